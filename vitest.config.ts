@@ -1,16 +1,23 @@
-// Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
+// Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot and
+// boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 
 /** Vite does not implement `import ... with { type: 'text' }`, by which the programs of src/helpers/ are embedded. */
 const plugins = [
-  { name: 'text', transform: (text: string, path: string) => (/\.(pl|pm|sh)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined) },
+  {
+    name: 'text',
+    transform: (text: string, path: string) =>
+      /\.(pl|pm|sh)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined,
+  },
 ];
 const setupFiles = ['test/support/bounded-processes.ts'];
 /** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests whose machines keep two processors busy. The others mostly have one machine, and run two at a time. */
-const clusters = ['test/machines/{batch,batch-native,cluster,farm,nodes,page,rival,shared,spreading,start,ways}.test.ts'];
+const clusters = [
+  'test/machines/{batch,batch-native,cluster,farm,nodes,page,rival,shared,spreading,start,ways}.test.ts',
+];
 
 export default defineConfig({
   test: {
@@ -34,7 +41,8 @@ export default defineConfig({
           expect,
           testTimeout: 60_000,
           hookTimeout: 120_000,
-          maxWorkers: 3, // most of these tests wait for a client's timers; each file has network namespaces and ports of its own
+          // Most of these tests wait for a client's timers; each file has network namespaces and ports of its own.
+          maxWorkers: 3,
           sequence: { groupOrder: 1 },
         },
       },

@@ -4,11 +4,14 @@ import { build } from 'esbuild';
 import { top } from '../scripts/ready.mjs';
 
 /** Packages of CommonJS call `require`, which a bundle of ES modules does not have. */
-const banner = { js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);" };
+const banner = {
+  js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
+};
 
 /**
- * Bundles `bench/ENTRY.ts` into a file in .farm/bench/, and returns the path of that file. src/cli/package.ts finds the package's own files two folders above.
- * With `whole` the bundle contains the npm packages too, so that it runs anywhere.
+ * Bundles `bench/ENTRY.ts` into a file in .farm/bench/, and returns the path of that file. src/cli/package.ts finds the
+ * package's own files two folders above. With `whole` the bundle contains the npm packages too, so that it runs
+ * anywhere.
  * @param {string} entry
  */
 export async function bundle(entry, { whole = false } = {}) {

@@ -9,14 +9,17 @@ import { openDiskTree } from '../src/tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../src/tree/disk/tagged-disk-tree.ts';
 
 const isSmoke = process.argv.includes('--smoke');
-const [where = tmpdir(), count = isSmoke ? '1000' : '100000'] = process.argv.slice(2).filter((word) => word !== '--smoke');
+const [where = tmpdir(), count = isSmoke ? '1000' : '100000'] = process.argv
+  .slice(2)
+  .filter((word) => word !== '--smoke');
 const files = Number(count);
 const mebibyte = 1 << 20;
 const pieces = isSmoke ? 8 : 512;
 
 const base = mkdtempSync(join(where, 'farm-disk-bench-'));
 mkdirSync(join(base, 'tree'));
-const open = () => openDiskTree({ directory: join(base, 'tree'), state: join(base, 'state'), clock: { now: () => Date.now() } });
+const open = () =>
+  openDiskTree({ directory: join(base, 'tree'), state: join(base, 'state'), clock: { now: () => Date.now() } });
 let tree = open();
 
 async function measure(what: string, times: number, act: () => unknown): Promise<number> {
@@ -71,7 +74,13 @@ await measure(
   files,
   each((name) => tree.lookup(many, name)),
 );
-const view = taggedDiskTree(tree, { address: '10.0.0.1' as Ipv4, host: 'n1', fqdn: 'n1.lan', mac: undefined, groups: [] });
+const view = taggedDiskTree(tree, {
+  address: '10.0.0.1' as Ipv4,
+  host: 'n1',
+  fqdn: 'n1.lan',
+  mac: undefined,
+  groups: [],
+});
 await measure(
   'look up, with tags',
   files,

@@ -1,4 +1,5 @@
-// Runs commands on the machines of a lab that is up, by their consoles, where root is logged in (`console_login: true` in farm.yaml).
+// Runs commands on the machines of a lab that is up, by their consoles, where root is logged in (`console_login: true`
+// in farm.yaml).
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,11 +27,16 @@ export function labMachines(directory: string, count: number): readonly LabMachi
   const lab = findLab(join(resolve(directory), '.lab'));
   const how = `farm -C ${directory} lab up ${count}`;
   if (lab === undefined) throw new Error(`no lab runs for the farm in ${directory}: ${how}`);
-  if (lab.machines.length < count) throw new Error(`the lab has ${lab.machines.length} machines, and ${count} are wanted: farm lab down, and ${how}`);
+  if (lab.machines.length < count)
+    throw new Error(`the lab has ${lab.machines.length} machines, and ${count} are wanted: farm lab down, and ${how}`);
   const nodes = new Map(loadFarm(directory).nodes.map((node) => [node.name, node]));
   return lab.machines.map((name) => {
     const address = nodes.get(name)?.address;
-    return { name, address, on: (line, seconds = commandTimeoutSeconds) => onConsole(lab.consoleSocket(name), name, line, seconds) };
+    return {
+      name,
+      address,
+      on: (line, seconds = commandTimeoutSeconds) => onConsole(lab.consoleSocket(name), name, line, seconds),
+    };
   });
 }
 
@@ -92,7 +98,10 @@ async function onConsole(path: string, name: string, line: string, seconds: numb
     // The shell joins the halves of a mark, so the echo of the typed line does not match the pattern.
     await heard(new RegExp(`${mark}-ready`), silent, `echo '${mark}'-'ready'\r`);
     socket.write(`echo '${mark}'-'begin'; { ${line}\n }; echo '${mark}'-'end'\r`);
-    const printed = await heard(new RegExp(`${mark}-begin\\r?\\n([\\s\\S]*?)${mark}-end`), `${name} has not ended in ${seconds} s: ${line}`);
+    const printed = await heard(
+      new RegExp(`${mark}-begin\\r?\\n([\\s\\S]*?)${mark}-end`),
+      `${name} has not ended in ${seconds} s: ${line}`,
+    );
     return printed.replaceAll('\r', '').replaceAll(`${mark}-ready\n`, '');
   } finally {
     socket.destroy();

@@ -1,6 +1,7 @@
 // Measures how many NFS calls a second one core answers, with a tree in memory and pipelined calls over loopback.
 //   node bench/run.mjs nfs-rpc [SECONDS CONNECTIONS CALLS] [--smoke]
-// SECONDS for each run (default 3), CONNECTIONS (8), CALLS in flight on each (8). SERVER_FLAGS go to the server's node (--cpu-prof).
+// SECONDS for each run (default 3), CONNECTIONS (8), CALLS in flight on each (8). SERVER_FLAGS go to the server's node
+// (--cpu-prof).
 import { fork } from 'node:child_process';
 import { connect } from 'node:net';
 import { cpuUsage } from 'node:process';
@@ -108,7 +109,9 @@ async function run(): Promise<void> {
   const isSmoke = process.argv.includes('--smoke');
   const numbers = process.argv.slice(2).flatMap((word) => (word === '--smoke' ? [] : [Number(word)]));
   const [seconds = isSmoke ? 0.2 : 3, connections = isSmoke ? 2 : 8, depth = 8] = numbers;
-  const child = fork(fileURLToPath(import.meta.url), ['serve'], { execArgv: process.env['SERVER_FLAGS']?.split(' ') ?? [] });
+  const child = fork(fileURLToPath(import.meta.url), ['serve'], {
+    execArgv: process.env['SERVER_FLAGS']?.split(' ') ?? [],
+  });
   const ask = <Answer>(question?: string) =>
     new Promise<Answer>((resolve) => {
       child.once('message', (message) => resolve(message as Answer));
@@ -122,7 +125,9 @@ async function run(): Promise<void> {
   const handles: Buffer[] = [];
   for (let index = 0; index < 32; index += 1) handles.push((await client.lookup(root, `file-${index}`)).handle ?? root);
   first.close();
-  console.log(`${connections} connections x ${depth} calls, ${seconds} s each; "per core" is calls per second of the server's own CPU time`);
+  console.log(
+    `${connections} connections x ${depth} calls, ${seconds} s each; "per core" is calls per second of the server's own CPU time`,
+  );
   for (const load of loads) {
     const before = await ask<{ cpu: NodeJS.CpuUsage }>('cpu');
     const runs = Array.from({ length: connections }, () => drive(port, load, root, handles, depth, seconds));
@@ -130,19 +135,31 @@ async function run(): Promise<void> {
     const after = await ask<{ cpu: NodeJS.CpuUsage }>('cpu');
     const calls = results.reduce((sum, { calls: count }) => sum + count, 0);
     const bytes = results.reduce((sum, { bytes: count }) => sum + count, 0);
-    if (calls === 0 || bytes < calls * (load.least ?? 0)) throw new Error(`farm has answered ${calls} calls of ${load.name}, with ${bytes} bytes`);
+    if (calls === 0 || bytes < calls * (load.least ?? 0))
+      throw new Error(`farm has answered ${calls} calls of ${load.name}, with ${bytes} bytes`);
     const cpu = (after.cpu.user + after.cpu.system - before.cpu.user - before.cpu.system) / 1e6;
     const rate = (value: number) => Math.round(value).toLocaleString('en').padStart(9);
-    console.log(`${load.name.padEnd(12)} ${rate(calls / seconds)} calls/s ${rate(calls / cpu)} per core ${rate(bytes / seconds / 1e6)} MB/s`);
+    console.log(
+      `${load.name.padEnd(12)} ${rate(calls / seconds)} calls/s ${rate(calls / cpu)} per core ${rate(bytes / seconds / 1e6)} MB/s`,
+    );
   }
   child.disconnect();
 }
 
 /** Keeps `depth` calls in flight on one connection; messages are made beforehand, so that the client costs little. */
-async function drive(port: number, load: Load, root: Buffer, handles: readonly Buffer[], depth: number, seconds: number) {
+async function drive(
+  port: number,
+  load: Load,
+  root: Buffer,
+  handles: readonly Buffer[],
+  depth: number,
+  seconds: number,
+) {
   const messages = Array.from({ length: 64 }, (_, index) => {
     const call = { xid: index, program: nfsProgram, version: 3, procedure: load.procedure, user: rootUser };
-    return marked(encodeCall(call, (writer) => load.args(writer, handles[index % handles.length] ?? root, root, index)));
+    return marked(
+      encodeCall(call, (writer) => load.args(writer, handles[index % handles.length] ?? root, root, index)),
+    );
   });
   const socket = connect({ port, host: '127.0.0.1' });
   await new Promise((resolve) => socket.once('connect', resolve));
@@ -166,7 +183,8 @@ async function drive(port: number, load: Load, root: Buffer, handles: readonly B
       records.push(chunk);
       const more: Buffer[] = [];
       for (let reply = records.next(); reply !== undefined; reply = records.next()) {
-        if (reply.length > 24 && load.procedure !== 0 && reply.readUInt32BE(24) !== 0) throw new Error(`${load.name}: status ${reply.readUInt32BE(24)}`);
+        if (reply.length > 24 && load.procedure !== 0 && reply.readUInt32BE(24) !== 0)
+          throw new Error(`${load.name}: status ${reply.readUInt32BE(24)}`);
         calls += 1;
         more.push(next());
       }

@@ -1,4 +1,5 @@
-// The option --smoke of the benchmarks: a run of some seconds that goes through the whole benchmark, and says which side did not answer.
+// The option --smoke of the benchmarks: a run of some seconds that goes through the whole benchmark, and says which
+// side did not answer.
 
 export const isSmoke = process.argv.includes('--smoke');
 

@@ -27,10 +27,26 @@ const alone = ['unshare', '--net', '--mount', '--pid', '--fork', '--kill-child',
 const start = 'mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns && ip link set lo up && exec "$@"';
 
 function smoke(/** @type {string} */ name, /** @type {number} */ seconds) {
-  return { name: `bench/${name}`, words: ['timeout', `${seconds}`, ...alone, 'sh', '-c', start, 'sh', 'node', ...`bench/${name}`.split(' '), '--smoke'] };
+  return {
+    name: `bench/${name}`,
+    words: [
+      'timeout',
+      `${seconds}`,
+      ...alone,
+      'sh',
+      '-c',
+      start,
+      'sh',
+      'node',
+      ...`bench/${name}`.split(' '),
+      '--smoke',
+    ],
+  };
 }
 
 export const smokes = benchmarks.map((name) => smoke(name, secondsMax));
 
 /** The benchmarks that need the image of the boot tests, and run after those. */
-export const imageSmokes = ['boot/run.mjs', 'migration/run.mjs', 'visits/run.mjs', 'node/run.mjs'].map((name) => smoke(name, 2 * secondsMax));
+export const imageSmokes = ['boot/run.mjs', 'migration/run.mjs', 'visits/run.mjs', 'node/run.mjs'].map((name) =>
+  smoke(name, 2 * secondsMax),
+);

@@ -1,4 +1,5 @@
-// Sends files by TFTP with as few steps as node:dgram allows. Whatever a transfer of farm costs more than this is farm's own work.
+// Sends files by TFTP with as few steps as node:dgram allows. Whatever a transfer of farm costs more than this is
+// farm's own work.
 //   node tftp-dgram.mjs PORT ROOT
 // In lock step, from memory, and only for benchmarks: without timers and limits.
 import { createSocket } from 'node:dgram';

@@ -1,6 +1,8 @@
-// Farm's side of the TFTP benchmarks: the TFTP server alone, and a UDP echo in the same event loop, which stands for DHCP.
+// Farm's side of the TFTP benchmarks: the TFTP server alone, and a UDP echo in the same event loop, which stands for
+// DHCP.
 //   node tftp-farm.mjs PORT ROOT [single]; `single`: all transfers through one port
-// A parent process with a channel is told the ports. Between its messages `begin` and `end` the delays of the event loop are measured.
+// A parent process with a channel is told the ports. Between its messages `begin` and `end` the delays of the event
+// loop are measured.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -11,7 +13,10 @@ import { startTftpServer } from '../src/tftp/server.ts';
 import { tftpFileBelow } from '../src/tftp/tftp-files.ts';
 
 const [port, root = '', mode] = process.argv.slice(2);
-const echo = createSocket('udp4', (datagram, peer) => echo.send(datagram, peer.port, peer.address)).bind(0, '127.0.0.1');
+const echo = createSocket('udp4', (datagram, peer) => echo.send(datagram, peer.port, peer.address)).bind(
+  0,
+  '127.0.0.1',
+);
 await once(echo, 'listening');
 const service = await startTftpServer({
   address: ipv4('127.0.0.1'),

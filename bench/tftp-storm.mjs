@@ -40,10 +40,25 @@ async function ask(port) {
   return Array.from(sentAt, (_, number) => took[number] ?? Number.POSITIVE_INFINITY).sort((a, b) => a - b);
 }
 
-const curl = (port, into) => ({ program: 'curl', args: ['-sS', '--tftp-blksize', '1468', '-o', into, `tftp://127.0.0.1:${port}/file`] });
+const curl = (port, into) => ({
+  program: 'curl',
+  args: ['-sS', '--tftp-blksize', '1468', '-o', into, `tftp://127.0.0.1:${port}/file`],
+});
 const atftp = (port, into) => ({
   program: 'atftp',
-  args: ['-g', '--option', 'blksize 1468', '--option', 'windowsize 32', '-r', 'file', '-l', into, '127.0.0.1', `${port}`],
+  args: [
+    '-g',
+    '--option',
+    'blksize 1468',
+    '--option',
+    'windowsize 32',
+    '-r',
+    'file',
+    '-l',
+    into,
+    '127.0.0.1',
+    `${port}`,
+  ],
 });
 const storms = { idle: undefined, [`${clients} x curl`]: curl, [`${clients} x atftp, window 32`]: atftp };
 const results = {};
@@ -53,7 +68,9 @@ writeFileSync(join(place, 'file'), randomBytes(isSmoke ? 500_000 : 20_000_000));
 const script = await bundle('tftp-farm');
 try {
   for (const mode of ['own ports', 'single']) {
-    const server = spawn(process.execPath, [script, '0', place, mode], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+    const server = spawn(process.execPath, [script, '0', place, mode], {
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    });
     running = server;
     const [ports] = await within(60, `farm (${mode})`, once(server, 'message'));
     for (const [name, client] of Object.entries(storms)) {
@@ -81,7 +98,12 @@ try {
         'max ms': at(0.9999),
         unanswered: took.filter((time) => time === Number.POSITIVE_INFINITY).length,
       };
-      results[`${mode}: ${name}`] = { ...column, 'loop p99 ms': loop.p99.toFixed(2), 'loop max ms': loop.max.toFixed(2), files };
+      results[`${mode}: ${name}`] = {
+        ...column,
+        'loop p99 ms': loop.p99.toFixed(2),
+        'loop max ms': loop.max.toFixed(2),
+        files,
+      };
     }
     server.kill();
     await once(server, 'exit');

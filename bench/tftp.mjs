@@ -1,9 +1,10 @@
-// Compares farm's TFTP server with tftpd-hpa, atftpd, dnsmasq, npm tftp-server, and the least that node:dgram costs (tftp-dgram.mjs).
-// The clients are curl, atftp and busybox.
+// Compares farm's TFTP server with tftpd-hpa, atftpd, dnsmasq, npm tftp-server, and the least that node:dgram costs
+// (tftp-dgram.mjs). The clients are curl, atftp and busybox.
 //   unshare -n node bench/tftp.mjs [--json] [--quick] [--smoke] [--pinned] [--only WORD] [--servers NAME,NAME] [--rounds N]
-// --quick takes small files, --smoke even smaller ones in two of the ways. --rounds shows the median of so many downloads from each server, in turn.
-// The network namespace is needed because dnsmasq serves only port 69. Peers that are not in PATH are left out. Downloads are compared byte for byte.
-// NPM_TFTP=<directory of the package `tftp`> takes that one instead of tftp-server.
+// --quick takes small files, --smoke even smaller ones in two of the ways. --rounds shows the median of so many
+// downloads from each server, in turn. The network namespace is needed because dnsmasq serves only port 69. Peers that
+// are not in PATH are left out. Downloads are compared byte for byte. NPM_TFTP=<directory of the package `tftp`> takes
+// that one instead of tftp-server.
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -24,23 +25,45 @@ const run = promisify(execFile);
 const environment = { ...process.env, PATH: [process.env['PATH'], '/usr/sbin', '/sbin'].join(delimiter) };
 
 const quick = process.argv.includes('--quick');
-const option = (name, otherwise) => (process.argv.includes(name) ? (process.argv[process.argv.indexOf(name) + 1] ?? otherwise) : otherwise);
+const option = (name, otherwise) =>
+  process.argv.includes(name) ? (process.argv[process.argv.indexOf(name) + 1] ?? otherwise) : otherwise;
 const only = option('--only', '');
 const wantedServers = option('--servers', '');
 const rounds = Number(option('--rounds', '1'));
-const files = isSmoke ? { large: 1_000_000, small: 200_000 } : quick ? { large: 5_000_000, small: 500_000 } : { large: 100_000_000, small: 5_000_000 };
+const files = isSmoke
+  ? { large: 1_000_000, small: 200_000 }
+  : quick
+    ? { large: 5_000_000, small: 500_000 }
+    : { large: 100_000_000, small: 5_000_000 };
 /** Download timeout in seconds. Generous, because smoke runs detect hangs, not slowness. */
 const limit = 60;
 
 /**
- * The servers, by name: `args` are those with which `program` serves `root` on a port. `farm` is the bundle of tftp-farm.ts.
+ * The servers, by name: `args` are those with which `program` serves `root` on a port. `farm` is the bundle of
+ * tftp-farm.ts.
  * @type {Record<string, { program: string, args: (port: string, farm: string) => string[], fixedPort?: number }>}
  */
 const servers = {
   farm: { program: process.execPath, args: (port, farm) => [farm, port, root] },
   'farm, one port': { program: process.execPath, args: (port, farm) => [farm, port, root, 'single'] },
-  'tftpd-hpa': { program: 'in.tftpd', args: (port) => ['--foreground', '--user', 'root', '--address', `127.0.0.1:${port}`, '--secure', root] },
-  atftpd: { program: 'atftpd', args: (port) => ['--daemon', '--no-fork', '--maxthread', '100', '--bind-address', '127.0.0.1', '--port', port, root] },
+  'tftpd-hpa': {
+    program: 'in.tftpd',
+    args: (port) => ['--foreground', '--user', 'root', '--address', `127.0.0.1:${port}`, '--secure', root],
+  },
+  atftpd: {
+    program: 'atftpd',
+    args: (port) => [
+      '--daemon',
+      '--no-fork',
+      '--maxthread',
+      '100',
+      '--bind-address',
+      '127.0.0.1',
+      '--port',
+      port,
+      root,
+    ],
+  },
   dnsmasq: {
     program: 'dnsmasq',
     args: () => [
@@ -49,16 +72,39 @@ const servers = {
     ],
     fixedPort: 69,
   },
-  [process.env['NPM_TFTP'] === undefined ? 'npm tftp-server' : 'npm tftp']: { program: process.execPath, args: (port) => [npmServer, port, root] },
+  [process.env['NPM_TFTP'] === undefined ? 'npm tftp-server' : 'npm tftp']: {
+    program: process.execPath,
+    args: (port) => [npmServer, port, root],
+  },
   'node:dgram': { program: process.execPath, args: (port) => [dgramServer, port, root] },
 };
 
 /** @typedef {(file: string, into: string, port: number) => string[]} Client The command that downloads a file. */
 
 /** @returns {Client} */
-const curl = (blksize) => (file, into, port) => ['curl', '-sS', '--tftp-blksize', blksize, '-o', into, `tftp://127.0.0.1:${port}/${file}`];
+const curl = (blksize) => (file, into, port) => [
+  'curl',
+  '-sS',
+  '--tftp-blksize',
+  blksize,
+  '-o',
+  into,
+  `tftp://127.0.0.1:${port}/${file}`,
+];
 /** @returns {Client} */
-const busybox = (blksize) => (file, into, port) => ['busybox', 'tftp', '-g', '-b', blksize, '-r', file, '-l', into, '127.0.0.1', `${port}`];
+const busybox = (blksize) => (file, into, port) => [
+  'busybox',
+  'tftp',
+  '-g',
+  '-b',
+  blksize,
+  '-r',
+  file,
+  '-l',
+  into,
+  '127.0.0.1',
+  `${port}`,
+];
 /** @returns {Client} */
 const atftp = (blksize, window) => (file, into, port) => {
   const options = ['--option', `blksize ${blksize}`, '--option', `windowsize ${window}`];
@@ -78,7 +124,12 @@ const tries = [
     file: 'small',
     parallel: 32,
   })),
-  ...[512, 1468].map((blksize) => ({ name: `1 x curl, ${blksize}, 1 % lost each way`, client: curl(`${blksize}`), file: 'small', loss: 0.01 })),
+  ...[512, 1468].map((blksize) => ({
+    name: `1 x curl, ${blksize}, 1 % lost each way`,
+    client: curl(`${blksize}`),
+    file: 'small',
+    loss: 0.01,
+  })),
   { name: '1 x busybox, 1468, 1 % lost each way', client: busybox('1468'), file: 'small', loss: 0.01 },
 ];
 
@@ -107,7 +158,10 @@ function cpuSeconds(pid) {
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
 
-/** Gives server and client a core each, as on a network. Without this they sometimes share one, which makes some servers twice as fast and others slower. */
+/**
+ * Gives server and client a core each, as on a network. Without this they sometimes share one, which makes some servers
+ * twice as fast and others slower.
+ */
 const pinned = process.argv.includes('--pinned');
 
 async function pin(pid, isApart) {
@@ -125,12 +179,17 @@ async function measure(attempt, port, pid) {
     const into = join(place, `got${index}`);
     rmSync(into, { force: true });
     const prefix = pinned && isApart ? ['taskset', '-c', '1'] : [];
-    await run('env', [...prefix, ...attempt.client(attempt.file, into, port)], { timeout: limit * 1000, env: environment });
+    await run('env', [...prefix, ...attempt.client(attempt.file, into, port)], {
+      timeout: limit * 1000,
+      env: environment,
+    });
     return into;
   });
   const got = await Promise.allSettled(downloads);
   const seconds = (performance.now() - started) / 1000;
-  const isRight = got.every((download) => download.status === 'fulfilled' && readFileSync(download.value).equals(wanted));
+  const isRight = got.every(
+    (download) => download.status === 'fulfilled' && readFileSync(download.value).equals(wanted),
+  );
   const bytes = wanted.length * downloads.length;
   return isRight ? { speed: bytes / 1e6 / seconds, cpu: (cpuSeconds(pid) - cpu) / (bytes / 1e9), seconds } : undefined;
 }
@@ -153,7 +212,9 @@ await run('ip', ['link', 'set', 'bench0', 'up']);
 const running = [];
 try {
   const farm = await bundle('tftp-farm');
-  const { lossyUdp, random } = /** @type {typeof import('./tftp-network.ts')} */ (await import(await bundle('tftp-network')));
+  const { lossyUdp, random } = /** @type {typeof import('./tftp-network.ts')} */ (
+    await import(await bundle('tftp-network'))
+  );
   for (const [name, { program, args, fixedPort }] of Object.entries(servers)) {
     if (wantedServers !== '' && !wantedServers.split(',').includes(name)) continue;
     if (program !== process.execPath && !(await isInstalled(program))) continue;
@@ -161,13 +222,19 @@ try {
     const child = spawn(program, args(`${port}`, farm), { env: environment, stdio: ['ignore', 'ignore', 'inherit'] });
     running.push({ name, port, child });
     // A server is up when it answers: the first download is repeated until it succeeds.
-    for (let attempt = 0; (await measure({ client: curl('512'), file: 'small' }, port, child.pid)) === undefined; attempt += 1) {
+    for (
+      let attempt = 0;
+      (await measure({ client: curl('512'), file: 'small' }, port, child.pid)) === undefined;
+      attempt += 1
+    ) {
       if (attempt === 20 || child.exitCode !== null) throw new Error(`${name} does not answer`);
     }
   }
   const results = [];
   const chosen = tries.filter(({ name }) => name.includes(only));
-  for (const attempt of isSmoke ? chosen.filter(({ name }) => /^(1 x curl|32 x atftp), 1468, window/.test(name)).slice(0, 2) : chosen) {
+  for (const attempt of isSmoke
+    ? chosen.filter(({ name }) => /^(1 x curl|32 x atftp), 1468, window/.test(name)).slice(0, 2)
+    : chosen) {
     const row = { name: attempt.name };
     /** @type {{ speed: number, cpu: number, seconds: number }[][]} */
     const measured = running.map(() => []);
@@ -176,7 +243,8 @@ try {
         const bad = attempt.loss === undefined ? undefined : await lossyUdp(port, attempt.loss, random(1));
         let result = await measure(attempt, bad?.port ?? port, child.pid);
         // Some servers drop a client that is starved on a busy machine.
-        for (let again = 0; isSmoke && again < 2 && result === undefined; again += 1) result = await measure(attempt, bad?.port ?? port, child.pid);
+        for (let again = 0; isSmoke && again < 2 && result === undefined; again += 1)
+          result = await measure(attempt, bad?.port ?? port, child.pid);
         bad?.close();
         if (result !== undefined) measured[index]?.push(result);
         else if (isSmoke) throw new Error(`${name} has not delivered ${attempt.name} in ${limit} s`);
@@ -184,19 +252,27 @@ try {
     }
     for (const [index, { name }] of running.entries()) row[name] = median(measured[index] ?? []);
     results.push(row);
-    if (!process.argv.includes('--json')) console.error(attempt.name, ...running.map(({ name }) => `${name}=${row[name]?.speed.toFixed(1) ?? 'failed'}`));
+    if (!process.argv.includes('--json'))
+      console.error(attempt.name, ...running.map(({ name }) => `${name}=${row[name]?.speed.toFixed(1) ?? 'failed'}`));
   }
   if (process.argv.includes('--json')) {
     console.log(JSON.stringify(results));
   } else {
-    console.log(`TFTP on loopback, median of ${rounds}: MB/s (seconds of CPU a GB; how many times as fast farm is); Node ${process.version}`);
+    console.log(
+      `TFTP on loopback, median of ${rounds}: MB/s (seconds of CPU a GB; how many times as fast farm is); Node ${process.version}`,
+    );
     const show = (row, name) => {
       const value = row[name];
       if (value === undefined) return 'failed';
-      const ratio = name.startsWith('farm') || row.farm === undefined ? '' : `; ${(row.farm.speed / value.speed).toFixed(2)}x`;
+      const ratio =
+        name.startsWith('farm') || row.farm === undefined ? '' : `; ${(row.farm.speed / value.speed).toFixed(2)}x`;
       return `${value.speed.toFixed(1)} (${value.cpu.toFixed(1)}${ratio})`;
     };
-    console.table(Object.fromEntries(results.map((row) => [row.name, Object.fromEntries(running.map(({ name }) => [name, show(row, name)]))])));
+    console.table(
+      Object.fromEntries(
+        results.map((row) => [row.name, Object.fromEntries(running.map(({ name }) => [name, show(row, name)]))]),
+      ),
+    );
   }
 } finally {
   for (const { child } of running) {

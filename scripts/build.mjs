@@ -1,4 +1,5 @@
-// Compiles src/ to dist/ and bundles the node agent into one file. Run by `npm run build` and, through `prepare`, by `npm install`.
+// Compiles src/ to dist/ and bundles the node agent into one file. Run by `npm run build` and, through `prepare`, by
+// `npm install`.
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,7 +25,9 @@ await build({
       name: 'imports stay',
       setup: (plugin) =>
         plugin.onResolve({ filter: /./ }, ({ kind, path, with: { type } }) =>
-          kind === 'entry-point' || type === 'text' ? undefined : { path: path.replace(/\.ts$/, '.js'), external: true },
+          kind === 'entry-point' || type === 'text'
+            ? undefined
+            : { path: path.replace(/\.ts$/, '.js'), external: true },
         ),
     },
   ],
@@ -35,14 +38,32 @@ const { outlineOf } = await import(join(top, 'dist/cli/help/outline.js'));
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify((await commandsFor(commandNames)).map(outlineOf)));
 
 // Nodes of Debian 12 and Ubuntu 24.04 have Node 18.
-const common = /** @type {const} */ ({ bundle: true, platform: 'node', format: 'esm', target: 'node18', logLevel: 'warning' });
-await build({ ...common, entryPoints: [join(top, 'src/agent/main.ts')], outfile: join(top, 'dist/agent/farm-agent.mjs') });
+const common = /** @type {const} */ ({
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node18',
+  logLevel: 'warning',
+});
+await build({
+  ...common,
+  entryPoints: [join(top, 'src/agent/main.ts')],
+  outfile: join(top, 'dist/agent/farm-agent.mjs'),
+});
 // The tools are links to this program, so it needs a shebang. It is kept small because every mosctl call loads it.
 const shebang = { js: '#!/usr/bin/node' };
-await build({ ...common, minify: true, banner: shebang, entryPoints: [join(top, 'src/agent/tools/main.ts')], outfile: join(top, 'dist/agent/farm-tools.mjs') });
-// From this one, `farm image build` makes a startup snapshot of agent and tools. Some of Node.js's modules cannot be loaded while a snapshot is made, so each is
-// loaded when the program first uses it.
-const later = ['child_process', 'dgram', 'dns/promises', 'http', 'net', 'readline', 'tls', 'worker_threads'].map((name) => `node:${name}`);
+await build({
+  ...common,
+  minify: true,
+  banner: shebang,
+  entryPoints: [join(top, 'src/agent/tools/main.ts')],
+  outfile: join(top, 'dist/agent/farm-tools.mjs'),
+});
+// From this one, `farm image build` makes a startup snapshot of agent and tools. Some of Node.js's modules cannot be
+// loaded while a snapshot is made, so each is loaded when the program first uses it.
+const later = ['child_process', 'dgram', 'dns/promises', 'http', 'net', 'readline', 'tls', 'worker_threads'].map(
+  (name) => `node:${name}`,
+);
 const loader = `const requireNow = require;
 require = (name) => ${JSON.stringify(later)}.includes(name)
   ? new Proxy({}, { get: (_, key) => process.getBuiltinModule(name)[key] })
@@ -77,18 +98,23 @@ const page = await build({
   ],
 });
 
-// Bundles the command and the programs that it starts, in place of their single files: Node.js takes a quarter of a second to find and read 500 files,
-// for every Tab. The bundles stay one folder below dist/, as the sources are below src/: src/cli/package.ts finds the package's own files from there.
+// Bundles the command and the programs that it starts, in place of their single files: Node.js takes a quarter of a
+// second to find and read 500 files, for every Tab. The bundles stay one folder below dist/, as the sources are below
+// src/: src/cli/package.ts finds the package's own files from there.
 const cli = await build({
   ...common,
   target: 'node20',
-  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker-thread', 'lab/supervisor'].map((name) => join(top, `src/${name}.ts`)),
+  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker-thread', 'lab/supervisor'].map((name) =>
+    join(top, `src/${name}.ts`),
+  ),
   outbase: join(top, 'src'),
   outdir: join(top, 'dist'),
   chunkNames: 'parts/[name]-[hash]',
   splitting: true,
   // Packages of CommonJS load Node's own modules with `require`.
-  banner: { js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);" },
+  banner: {
+    js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
+  },
   metafile: true,
 });
 const copied = Object.values({ ...cli.metafile.outputs, ...page.metafile.outputs }).flatMap(({ inputs }) =>

@@ -1,13 +1,19 @@
-// npm run demo: makes a fresh clone ready and starts `farm demo`, a cluster of diskless virtual machines. Passes all options on.
+// npm run demo: makes a fresh clone ready and starts `farm demo`, a cluster of diskless virtual machines. Passes all
+// options on.
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { bootPackages, ready, top } from './ready.mjs';
 
 ready(bootPackages);
-const demo = spawn(process.execPath, [join(top, 'bin', 'farm'), 'demo', '--directory', join(top, '.farm', 'demo'), ...process.argv.slice(2)], {
-  stdio: 'inherit',
-});
-// The terminal sends Ctrl-C to both processes. The demo takes its machines down and ends, and then this process ends too.
+const demo = spawn(
+  process.execPath,
+  [join(top, 'bin', 'farm'), 'demo', '--directory', join(top, '.farm', 'demo'), ...process.argv.slice(2)],
+  {
+    stdio: 'inherit',
+  },
+);
+// The terminal sends Ctrl-C to both processes. The demo takes its machines down and ends, and then this process ends
+// too.
 for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) process.on(signal, () => demo.kill(signal));
 demo.on('exit', (code) => {
   process.exitCode = code ?? 2;

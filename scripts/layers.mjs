@@ -2,7 +2,10 @@
 // @ts-expect-error Biome itself provides this module, when it loads a plugin.
 import { ast, defineRule, registerDiagnostic } from '@biomejs/runtime/plugin';
 
-/** Directories, lowest layer first. Those on one line may not import each other. A listed file counts as its own directory. */
+/**
+ * Directories, lowest layer first. Those on one line may not import each other. A listed file counts as its own
+ * directory.
+ */
 const levels = [
   ['helpers'],
   ['base'],
@@ -43,7 +46,9 @@ const levels = [
   ['cli/main.ts'],
 ];
 
-const levelOf = new Map(levels.flatMap((layers, level) => layers.map((layer) => /** @type {const} */ ([layer, level]))));
+const levelOf = new Map(
+  levels.flatMap((layers, level) => layers.map((layer) => /** @type {const} */ ([layer, level]))),
+);
 
 export const layers = defineRule({
   query: ast('JS_MODULE_SOURCE'),

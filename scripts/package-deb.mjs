@@ -1,5 +1,6 @@
-// npm run package:deb: builds farm_VERSION_all.deb without root, with the same bytes for the same sources and SOURCE_DATE_EPOCH. See deb(5).
-// The package contains what `npm pack` packs and the production dependencies of package-lock.json, in the places of Debian's policy.
+// npm run package:deb: builds farm_VERSION_all.deb without root, with the same bytes for the same sources and
+// SOURCE_DATE_EPOCH. See deb(5). The package contains what `npm pack` packs and the production dependencies of
+// package-lock.json, in the places of Debian's policy.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -36,8 +37,12 @@ const suggests = ['ipmitool', 'pamtester', 'nginx-light | nginx', 'busybox-stati
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(top, '.farm') } } });
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
-const seconds = Number(process.env['SOURCE_DATE_EPOCH'] ?? execFileSync('git', ['log', '-1', '--format=%ct'], { cwd: top, encoding: 'utf8' }));
-if (!Number.isInteger(seconds)) throw new Error(`SOURCE_DATE_EPOCH is "${process.env['SOURCE_DATE_EPOCH']}", and not a number of seconds`);
+const seconds = Number(
+  process.env['SOURCE_DATE_EPOCH'] ??
+    execFileSync('git', ['log', '-1', '--format=%ct'], { cwd: top, encoding: 'utf8' }),
+);
+if (!Number.isInteger(seconds))
+  throw new Error(`SOURCE_DATE_EPOCH is "${process.env['SOURCE_DATE_EPOCH']}", and not a number of seconds`);
 const date = new Date(seconds * 1000);
 npmPackages();
 build();
@@ -58,7 +63,10 @@ try {
   const deb = resolve(values.out, `farm_${version}_all.deb`);
   // The number of threads changes the blocks that xz writes.
   const env = { ...process.env, SOURCE_DATE_EPOCH: String(seconds), DPKG_DEB_THREADS_MAX: '1' };
-  execFileSync('dpkg-deb', ['--root-owner-group', '-Zxz', '--build', root, deb], { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  execFileSync('dpkg-deb', ['--root-owner-group', '-Zxz', '--build', root, deb], {
+    env,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
   console.log(deb);
 } finally {
   rmSync(work, { recursive: true });
@@ -66,18 +74,28 @@ try {
 
 /** Installs the packed files and their dependencies, as npm would. */
 function program(share) {
-  const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', work], { cwd: top, encoding: 'utf8' }).trim();
+  const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', work], {
+    cwd: top,
+    encoding: 'utf8',
+  }).trim();
   mkdirSync(share, { recursive: true });
   execFileSync('tar', ['-xzf', join(work, packed), '-C', share, '--strip-components=1', '--no-same-owner']);
   for (const { path } of productionPackages()) {
     const from = join(top, path);
-    cpSync(from, join(share, path), { recursive: true, filter: (source) => isProgram(relative(from, source), lstatSync(source).isDirectory()) });
+    cpSync(from, join(share, path), {
+      recursive: true,
+      filter: (source) => isProgram(relative(from, source), lstatSync(source).isDirectory()),
+    });
   }
 }
 
-/** Returns false for files of an npm package that farm does not run: types, tests, benchmarks, pages, commands, and settings of other tools. */
+/**
+ * Returns false for files of an npm package that farm does not run: types, tests, benchmarks, pages, commands, and
+ * settings of other tools.
+ */
 function isProgram(path, isDirectory) {
-  if (/(?:^|\/)\.|^bin(?:[/.]|$)|^(?:tests?|docs?|bench(?:marks?)?|examples?|node_modules)(?:\/|$)/.test(path)) return false;
+  if (/(?:^|\/)\.|^bin(?:[/.]|$)|^(?:tests?|docs?|bench(?:marks?)?|examples?|node_modules)(?:\/|$)/.test(path))
+    return false;
   return isDirectory || ['.js', '.cjs', '.mjs', '.json'].includes(extname(path));
 }
 
@@ -94,7 +112,9 @@ function documentation(share, doc) {
   writeFileSync(join(doc, 'changelog.gz'), gzipSync(changes, { level: 9 }));
 }
 
-/** Installs the command, its manual pages and its completion for each shell, which the packaged program itself writes. */
+/**
+ * Installs the command, its manual pages and its completion for each shell, which the packaged program itself writes.
+ */
 function commands(root, share) {
   const farm = (...words) => execFileSync(process.execPath, [join(share, 'bin/farm'), ...words], { encoding: 'utf8' });
   mkdirSync(join(root, 'usr/bin'));
@@ -105,21 +125,41 @@ function commands(root, share) {
     writeFileSync(join(man, `${page}.gz`), gzipSync(readFileSync(join(man, page)), { level: 9 }));
     rmSync(join(man, page));
   }
-  const places = { bash: 'bash-completion/completions/farm', zsh: 'zsh/vendor-completions/_farm', fish: 'fish/vendor_completions.d/farm.fish' };
+  const places = {
+    bash: 'bash-completion/completions/farm',
+    zsh: 'zsh/vendor-completions/_farm',
+    fish: 'fish/vendor_completions.d/farm.fish',
+  };
   for (const [shell, place] of Object.entries(places)) write(join(root, 'usr/share', place), farm('completion', shell));
 }
 
 /** lintian takes neo-async for a copy of async. */
 function overrides(root) {
-  write(join(root, 'usr/share/lintian/overrides/farm'), 'farm: embedded-javascript-library please use libjs-async *neo-async*\n');
+  write(
+    join(root, 'usr/share/lintian/overrides/farm'),
+    'farm: embedded-javascript-library please use libjs-async *neo-async*\n',
+  );
 }
 
-/** Writes the unit for the farm in `farmDirectory`. For a farm elsewhere, and for more farms, `farm unit` makes units. */
+/**
+ * Writes the unit for the farm in `farmDirectory`. For a farm elsewhere, and for more farms, `farm unit` makes units.
+ */
 async function service(root, share) {
-  const { unitText } = /** @type {typeof import('../src/farm/systemd/unit.ts')} */ (await import(join(share, 'dist/farm/systemd/unit.js')));
-  // The package does not know farm.yaml, so the unit has to allow what a farm with shared paths needs: nodes make device files there.
-  const any = { directory: farmDirectory, name: farmDirectory, profiles: [{ shared: ['/'] }], usersFromServer: undefined };
-  write(join(root, 'usr/lib/systemd/system/farm.service'), unitText(any, { program: ['/usr/bin/farm'], user: undefined, doc: 'man:farm(1)' }));
+  const { unitText } = /** @type {typeof import('../src/farm/systemd/unit.ts')} */ (
+    await import(join(share, 'dist/farm/systemd/unit.js'))
+  );
+  // The package does not know farm.yaml, so the unit has to allow what a farm with shared paths needs: nodes make
+  // device files there.
+  const any = {
+    directory: farmDirectory,
+    name: farmDirectory,
+    profiles: [{ shared: ['/'] }],
+    usersFromServer: undefined,
+  };
+  write(
+    join(root, 'usr/lib/systemd/system/farm.service'),
+    unitText(any, { program: ['/usr/bin/farm'], user: undefined, doc: 'man:farm(1)' }),
+  );
 }
 
 function control(root) {
@@ -155,7 +195,8 @@ function control(root) {
     prerm: 'if [ "$1" = remove ] && [ -d /run/systemd/system ]; then\n  deb-systemd-invoke stop farm.service\nfi',
     postrm: 'if [ "$1" = remove ] && [ -d /run/systemd/system ]; then\n  systemctl --system daemon-reload\nfi',
   };
-  for (const [name, lines] of Object.entries(scripts)) write(join(root, 'DEBIAN', name), `#!/bin/sh\nset -e\n${lines}\n`, 0o755);
+  for (const [name, lines] of Object.entries(scripts))
+    write(join(root, 'DEBIAN', name), `#!/bin/sh\nset -e\n${lines}\n`, 0o755);
 }
 
 function write(path, text, mode = 0o644) {

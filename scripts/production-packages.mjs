@@ -1,9 +1,13 @@
-// Lists the npm packages that farm runs with, from package-lock.json, and writes their licences for Debian's copyright file and for dist/.
+// Lists the npm packages that farm runs with, from package-lock.json, and writes their licences for Debian's copyright
+// file and for dist/.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { top } from './ready.mjs';
 
-/** Dependencies that Node.js never loads: bare-* are for another runtime, with binaries for every machine; uglify-js is for a tool of handlebars. */
+/**
+ * Dependencies that Node.js never loads: bare-* are for another runtime, with binaries for every machine; uglify-js is
+ * for a tool of handlebars.
+ */
 const unused = /^node_modules\/(?:bare-[^/]+|uglify-js)$/;
 
 /** Lists the packages that farm needs, sorted by path. */
@@ -15,10 +19,16 @@ export function productionPackages() {
     .sort((one, other) => (one.path < other.path ? -1 : 1));
 }
 
-/** Writes the text of /usr/share/doc/farm/copyright. It only refers to the Apache licence, which every Debian system has. */
+/**
+ * Writes the text of /usr/share/doc/farm/copyright. It only refers to the Apache licence, which every Debian system
+ * has.
+ */
 export function copyright(own, ownLicense) {
   const parts = productionPackages().map((each) => {
-    const text = each.license === 'Apache-2.0' ? 'On Debian systems its text is in /usr/share/common-licenses/Apache-2.0.' : licenceOf(each.path);
+    const text =
+      each.license === 'Apache-2.0'
+        ? 'On Debian systems its text is in /usr/share/common-licenses/Apache-2.0.'
+        : licenceOf(each.path);
     return notice(each, `, in /usr/share/farm/${each.path}`, text);
   });
   return `farm, ${ownLicense}:\n\n${indented(own)}\n\nThe npm packages that it is installed with, of some of which /usr/share/farm/dist has copies:\n\n${parts.join('\n')}`;

@@ -1,6 +1,6 @@
-// Checks all shell and Perl programs, as part of npm test: shellcheck(1), and perl -c with strict and warnings (perlrun(1)).
-// A program inside a JavaScript or TypeScript file is checked if its string has its language in front: /* sh */, /* bash */ or /* perl */.
-// Programs inside the recipes of images are checked too.
+// Checks all shell and Perl programs, as part of npm test: shellcheck(1), and perl -c with strict and warnings
+// (perlrun(1)). A program inside a JavaScript or TypeScript file is checked if its string has its language in front: /*
+// sh */, /* bash */ or /* perl */. Programs inside the recipes of images are checked too.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -38,7 +38,8 @@ try {
     const places = programs.filter((program) => program.language === language).map(({ place }) => place);
     run('shellcheck', [`--shell=${shell}`, `--exclude=${Object.keys(exclusions)}`, ...places]);
   }
-  for (const { place } of programs.filter(({ language }) => language === 'perl')) run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
+  for (const { place } of programs.filter(({ language }) => language === 'perl'))
+    run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
 } finally {
   rmSync(work, { recursive: true });
 }
@@ -68,7 +69,9 @@ function programsIn(/** @type {string} */ place) {
   if (place.endsWith('.yaml')) return programsInRecipe(place, text);
   const language = languageOf(text) ?? /\.(sh|pl)$/.exec(place)?.[1]?.replace('pl', 'perl');
   // These two share variables with frames.pl, which is put in front of them when they run.
-  const prelude = /adoption\/(deputy|relay)\.pl$/.test(place) ? `${readFileSync(join(top, dirname(place), 'frames.pl'))}#line 1\n` : '';
+  const prelude = /adoption\/(deputy|relay)\.pl$/.test(place)
+    ? `${readFileSync(join(top, dirname(place), 'frames.pl'))}#line 1\n`
+    : '';
   return language === undefined ? [] : [{ place, language, text: prelude + text }];
 }
 
@@ -84,7 +87,12 @@ function programsInRecipe(/** @type {string} */ path, /** @type {string} */ reci
   visit(parseDocument(recipe), {
     Scalar(_, { value, range }) {
       const language = typeof value === 'string' ? languageOf(value) : undefined;
-      if (language !== undefined) found.push({ place: `${path}:${recipe.slice(0, range?.[0]).split('\n').length}`, language, text: String(value) });
+      if (language !== undefined)
+        found.push({
+          place: `${path}:${recipe.slice(0, range?.[0]).split('\n').length}`,
+          language,
+          text: String(value),
+        });
     },
   });
   return found;
@@ -118,8 +126,11 @@ function textOf(/** @type {ts.Node} */ node, isRaw = false) {
   const part = (/** @type {{ text: string, rawText?: string }} */ { text, rawText = text }) => (isRaw ? rawText : text);
   if (ts.isStringLiteralLike(node)) return part(node);
   if (ts.isTaggedTemplateExpression(node)) return textOf(node.template, true);
-  if (ts.isTemplateExpression(node)) return part(node.head) + node.templateSpans.map((span) => textOf(span.expression) + part(span.literal)).join('');
+  if (ts.isTemplateExpression(node))
+    return part(node.head) + node.templateSpans.map((span) => textOf(span.expression) + part(span.literal)).join('');
   const statements = node.getSourceFile().statements.filter(ts.isVariableStatement);
-  const constant = statements.flatMap(({ declarationList }) => declarationList.declarations).find(({ name }) => name.getText() === node.getText());
+  const constant = statements
+    .flatMap(({ declarationList }) => declarationList.declarations)
+    .find(({ name }) => name.getText() === node.getText());
   return constant?.initializer === undefined ? node.getText().replaceAll(/\W+/g, '_') : textOf(constant.initializer);
 }

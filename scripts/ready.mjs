@@ -1,4 +1,5 @@
-// Makes a fresh clone ready: installs npm and Debian packages, and compiles the program. It has no dependencies, because it installs them.
+// Makes a fresh clone ready: installs npm and Debian packages, and compiles the program. It has no dependencies,
+// because it installs them.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -137,7 +138,9 @@ function debianPackages(packages) {
   if (process.getuid?.() !== 0) {
     // Without root, mmdebstrap works in a user namespace, which needs newuidmap (mmdebstrap(1), --mode=unshare).
     const all = isInstalled('uidmap') || !missing.includes('mmdebstrap') ? missing : [...missing, 'uidmap'];
-    fail(`Debian packages are missing. Install them with:\n\n  sudo apt-get update && sudo apt-get install -y --no-install-recommends ${all.join(' ')}\n`);
+    fail(
+      `Debian packages are missing. Install them with:\n\n  sudo apt-get update && sudo apt-get install -y --no-install-recommends ${all.join(' ')}\n`,
+    );
   }
   step(`apt-get install ${missing.join(' ')}`);
   run('apt-get', ['update', '-q']);
@@ -160,7 +163,11 @@ export function build() {
 }
 
 function newest(directory) {
-  return Math.max(...readdirSync(directory, { withFileTypes: true, recursive: true }).map((entry) => statSync(join(entry.parentPath, entry.name)).mtimeMs));
+  return Math.max(
+    ...readdirSync(directory, { withFileTypes: true, recursive: true }).map(
+      (entry) => statSync(join(entry.parentPath, entry.name)).mtimeMs,
+    ),
+  );
 }
 
 function step(text) {
@@ -169,7 +176,11 @@ function step(text) {
 
 /** Runs a program. Its output goes to stderr, because stdout belongs to the program that is made ready. */
 function run(command, args, environment = {}) {
-  const { status, signal, error } = spawnSync(command, args, { cwd: top, stdio: ['inherit', 2, 'inherit'], env: { ...process.env, ...environment } });
+  const { status, signal, error } = spawnSync(command, args, {
+    cwd: top,
+    stdio: ['inherit', 2, 'inherit'],
+    env: { ...process.env, ...environment },
+  });
   if (error) fail(`${command} cannot be started: ${error.message}\n`);
   if (status !== 0) fail(`${command} ${args.join(' ')} ended with ${signal ?? status}\n`);
 }

@@ -1,6 +1,6 @@
 // npm run test:deb: tests the Debian package on a clean Debian 13. Run it by hand, as root.
-// Builds the package twice and compares, runs lintian, installs the package with apt in a new chroot, and uses it there without a network.
-// Needs mmdebstrap, lintian and the Debian mirror that this machine's apt uses.
+// Builds the package twice and compares, runs lintian, installs the package with apt in a new chroot, and uses it there
+// without a network. Needs mmdebstrap, lintian and the Debian mirror that this machine's apt uses.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,17 +35,25 @@ test ! -e /usr/share/farm && test ! -e /usr/bin/farm && test -e /srv/farm/farm.y
 
 const work = mkdtempSync(join(tmpdir(), 'farm-test-deb-'));
 try {
-  const packed = (name) => execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', join(work, name)], { encoding: 'utf8' }).trim();
+  const packed = (name) =>
+    execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', join(work, name)], {
+      encoding: 'utf8',
+    }).trim();
   const deb = packed('one');
   if (!readFileSync(deb).equals(readFileSync(packed('two')))) throw new Error('two builds differ');
   // package-deb.mjs has built dist/ just now.
-  const { hostMirror, sourceLines } = /** @type {typeof import('../src/image/mirror.ts')} */ (await import(join(top, 'dist/image/mirror.js')));
+  const { hostMirror, sourceLines } = /** @type {typeof import('../src/image/mirror.ts')} */ (
+    await import(join(top, 'dist/image/mirror.js'))
+  );
   step('lintian');
   run('lintian', ['--fail-on', 'error,warning', deb]);
   step(`a clean ${suite}`);
   const script = join(work, 'check');
   writeFileSync(script, check);
-  const sources = ['sources.list', ...readdirSync('/etc/apt/sources.list.d').map((name) => join('sources.list.d', name))].flatMap((path) => {
+  const sources = [
+    'sources.list',
+    ...readdirSync('/etc/apt/sources.list.d').map((name) => join('sources.list.d', name)),
+  ].flatMap((path) => {
     try {
       return [readFileSync(join('/etc/apt', path), 'utf8')];
     } catch (error) {

@@ -1,5 +1,5 @@
-// Where the time of `npm test` goes. Vitest loads this file as a reporter, which appends a line for each test file to the file that FARM_TEST_TIMES names;
-// scripts/test.mjs adds lines for the other programs, and prints all as a table.
+// Where the time of `npm test` goes. Vitest loads this file as a reporter, which appends a line for each test file to
+// the file that FARM_TEST_TIMES names; scripts/test.mjs adds lines for the other programs, and prints all as a table.
 import { appendFileSync, readFileSync } from 'node:fs';
 
 /** @typedef {{ part: string, name: string, at: number, seconds?: number }} Line `at` is the time of the line in ms; a line without `seconds` tells of a beginning. */
@@ -47,7 +47,14 @@ export function timesTable(lines, now) {
     const begun = found.get(`${part} ${name}`)?.from;
     const from = begun ?? at - (seconds ?? 0) * 1000;
     const to = seconds === undefined ? now : at;
-    found.set(`${part} ${name}`, { part, name, seconds: seconds ?? (now - at) / 1000, from, to, hasEnded: seconds !== undefined });
+    found.set(`${part} ${name}`, {
+      part,
+      name,
+      seconds: seconds ?? (now - at) / 1000,
+      from,
+      to,
+      hasEnded: seconds !== undefined,
+    });
   }
   const rows = [...found.values()].sort((a, b) => b.seconds - a.seconds);
   const parts = [...new Set([...found.values()].map(({ part }) => part))].map((part) => {
@@ -55,9 +62,14 @@ export function timesTable(lines, now) {
     const wall = (Math.max(...own.map(({ to }) => to)) - Math.min(...own.map(({ from }) => from))) / 1000;
     return `${cell(sum(own))}  ${cell(wall).padStart(8)}  ${part}, ${own.length} ${own.length === 1 ? 'file' : 'files'}`;
   });
-  const slowest = rows.slice(0, maxRows).map(({ seconds, part, name, hasEnded }) => `${cell(seconds)}  ${part}  ${name}${hasEnded ? '' : ' (has not ended)'}`);
+  const slowest = rows
+    .slice(0, maxRows)
+    .map(
+      ({ seconds, part, name, hasEnded }) => `${cell(seconds)}  ${part}  ${name}${hasEnded ? '' : ' (has not ended)'}`,
+    );
   return ['', 'seconds  the slowest', ...slowest, '', 'seconds  by clock  part', ...parts, ''].join('\n');
 }
 
-const sum = (/** @type {readonly { seconds: number }[]} */ rows) => rows.reduce((total, { seconds }) => total + seconds, 0);
+const sum = (/** @type {readonly { seconds: number }[]} */ rows) =>
+  rows.reduce((total, { seconds }) => total + seconds, 0);
 const cell = (/** @type {number} */ seconds) => seconds.toFixed(1).padStart(7);

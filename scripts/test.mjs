@@ -6,7 +6,16 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { imageSmokes, smokes } from '../bench/smokes.mjs';
 import { installNode } from './other-node.mjs';
-import { benchPackages, bootPackages, checkPackages, interopPackages, pagePackages, ready, releasedPackages, top } from './ready.mjs';
+import {
+  benchPackages,
+  bootPackages,
+  checkPackages,
+  interopPackages,
+  pagePackages,
+  ready,
+  releasedPackages,
+  top,
+} from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
 
 /** The parts that can be asked for by name, with the Debian packages that each needs. */
@@ -59,7 +68,17 @@ if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
 for (const major of [22, 24]) {
   if (!wanted.includes(`node${major}`)) continue;
   const path = `PATH=${installNode(major)}:${process.env['PATH']}`;
-  await runStreaming(['env', path, 'node', 'node_modules/vitest/vitest.mjs', 'run', '--project', 'unit', '--maxWorkers', '2']);
+  await runStreaming([
+    'env',
+    path,
+    'node',
+    'node_modules/vitest/vitest.mjs',
+    'run',
+    '--project',
+    'unit',
+    '--maxWorkers',
+    '2',
+  ]);
 }
 const released = ['interface/check.sh', '50022bf/check.sh', 'check.sh'].map((name) => ({
   name: `test/released/${name}`,
@@ -74,7 +93,19 @@ if (wanted.includes('boot')) await runInParallel('bench', imageSmokes);
 /** Runs the tests of one project. @param {string} project @param {string[]} more */
 async function vitest(project, ...more) {
   const reporter = fileURLToPath(new URL('test-times.mjs', import.meta.url));
-  await runStreaming(['npx', '--no-install', 'vitest', 'run', '--project', project, ...more, '--reporter', 'default', '--reporter', reporter]);
+  await runStreaming([
+    'npx',
+    '--no-install',
+    'vitest',
+    'run',
+    '--project',
+    project,
+    ...more,
+    '--reporter',
+    'default',
+    '--reporter',
+    reporter,
+  ]);
 }
 
 /**
@@ -88,7 +119,10 @@ async function runStreaming(words) {
 }
 
 /** Runs a part's programs two at a time with buffered output. Exits with 1 afterwards if any failed. */
-async function runInParallel(/** @type {string} */ part, /** @type {readonly { name: string, words: string[] }[]} */ programs) {
+async function runInParallel(
+  /** @type {string} */ part,
+  /** @type {readonly { name: string, words: string[] }[]} */ programs,
+) {
   const left = [...programs];
   let isGood = true;
   const worker = async () => {
@@ -110,7 +144,11 @@ async function runInParallel(/** @type {string} */ part, /** @type {readonly { n
 }
 
 /** Returns the exit status of a program, 2 if a signal has ended it. @returns {Promise<number>} */
-function runToExit(/** @type {string[]} */ [program = '', ...args], /** @type {'inherit' | 'pipe'} */ output, /** @type {(text: string) => void} */ hear) {
+function runToExit(
+  /** @type {string[]} */ [program = '', ...args],
+  /** @type {'inherit' | 'pipe'} */ output,
+  /** @type {(text: string) => void} */ hear,
+) {
   return new Promise((resolve, reject) => {
     const env = { ...process.env, FARM_TEST_TIMES: times };
     const child = spawn(program, args, { cwd: top, stdio: ['ignore', output, output], env, detached: true });

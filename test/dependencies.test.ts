@@ -1,4 +1,5 @@
-// The runtime dependencies are few and chosen: docs/decisions/dependencies.md says why each is there. A new one changes this list on purpose.
+// The runtime dependencies are few and chosen: docs/decisions/dependencies.md says why each is there. A new one changes
+// this list on purpose.
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 

@@ -1,4 +1,5 @@
-// Times jobs started together on one lab node (plain, mosrun and mosrun -b) against the ideal, which divides the work by node speed under full load. Speeds are measured because the machines share the host's cores.
+// Times jobs started together on one lab node (plain, mosrun and mosrun -b) against the ideal, which divides the work
+// by node speed under full load. Speeds are measured because the machines share the host's cores.
 import { setTimeout as delay } from 'node:timers/promises';
 import { deployFiles, type LabMachine, labMachines } from '../lab-console.ts';
 import { type BalanceRow, type JobsRun, type Way, ways } from './table.ts';
@@ -54,8 +55,13 @@ export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => 
     const [first] = machines;
     if (first === undefined) throw new Error('the lab has no machines');
     const lab = { machines, first, programs, signal };
-    if (choice.ways.includes('plain') && !/^ADOPT=(users|all)$/m.test(await first.on('cat /etc/openmosix/openmosix.config')))
-      throw new Error('plain programs are not adopted in this farm: write openmosix: { adopt: users } in its profile, or leave them out by --ways');
+    if (
+      choice.ways.includes('plain') &&
+      !/^ADOPT=(users|all)$/m.test(await first.on('cat /etc/openmosix/openmosix.config'))
+    )
+      throw new Error(
+        'plain programs are not adopted in this farm: write openmosix: { adopt: users } in its profile, or leave them out by --ways',
+      );
     await limitGuestsTo(lab, machines.length);
     // Warm each node's file cache with one job.
     for (const { id } of machines) await first.on(`mosrun -${id} perl ${programs}/job.pl work 1 1`);
@@ -71,17 +77,27 @@ export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => 
   }
 }
 
-async function measure(lab: BalanceLab, size: number, { jobs, ways: wanted }: LabChoice, rounds: number, alone: number): Promise<BalanceRow> {
+async function measure(
+  lab: BalanceLab,
+  size: number,
+  { jobs, ways: wanted }: LabChoice,
+  rounds: number,
+  alone: number,
+): Promise<BalanceRow> {
   const relative = (speeds: readonly number[]): readonly number[] => speeds.map((speed) => speed / alone);
   await limitGuestsTo(lab, size);
   await waitUntilIdle(lab);
   const before = await speeds(lab, size);
-  process.stderr.write(`${size} nodes: each as fast as ${relative(before).map((speed) => speed.toFixed(2))} of the first alone\n`);
+  process.stderr.write(
+    `${size} nodes: each as fast as ${relative(before).map((speed) => speed.toFixed(2))} of the first alone\n`,
+  );
   await waitUntilIdle(lab);
   const runs: JobsRun[] = [];
   for (const way of wanted) {
     const done = await run(lab, jobs, rounds, way);
-    process.stderr.write(`${size} nodes, ${way}: ${done.seconds.toFixed(1)} s, ${done.moves.length} moves, and ${done.failedMoves} that failed\n`);
+    process.stderr.write(
+      `${size} nodes, ${way}: ${done.seconds.toFixed(1)} s, ${done.moves.length} moves, and ${done.failedMoves} that failed\n`,
+    );
     runs.push(done);
     await waitUntilIdle(lab);
   }
@@ -93,10 +109,15 @@ async function measure(lab: BalanceLab, size: number, { jobs, ways: wanted }: La
 /** Returns the machine's node id. Throws if it does not come up, or has flags that the benchmark would clear. */
 async function idOf({ name, on }: LabMachine, signal: AbortSignal): Promise<number> {
   for (const until = Date.now() + agentStartSeconds * 1000; ; ) {
-    const [, id, status] = /^id (\d+) (.*)$/m.exec(await on('echo id $(cat /hpc/admin/mospe) $(mosctl status 2>&1)')) ?? [];
+    const [, id, status] =
+      /^id (\d+) (.*)$/m.exec(await on('echo id $(cat /hpc/admin/mospe) $(mosctl status 2>&1)')) ?? [];
     if (status === 'up') return Number(id);
-    if (status?.startsWith('up ')) throw new Error(`${name} is ${status}, and is to be without flags: mosctl noblock, nostay, nolstay, noquiet, there`);
-    if (Date.now() > until) throw new Error(`${name} is not in the cluster after ${agentStartSeconds} s: systemctl status farm-agent, there`);
+    if (status?.startsWith('up '))
+      throw new Error(
+        `${name} is ${status}, and is to be without flags: mosctl noblock, nostay, nolstay, noquiet, there`,
+      );
+    if (Date.now() > until)
+      throw new Error(`${name} is not in the cluster after ${agentStartSeconds} s: systemctl status farm-agent, there`);
     await delay(3000, undefined, { signal });
   }
 }
@@ -107,7 +128,8 @@ async function limitGuestsTo({ machines, first, signal }: BalanceLab, size: numb
   for (const until = Date.now() + flagPropagationSeconds * 1000; ; ) {
     const flags = await readNodeValues(machines, first, 'status');
     if (flags.every((status, index) => ((status & block) !== 0) === index >= size)) return;
-    if (Date.now() > until) throw new Error(`after ${flagPropagationSeconds} s ${first.name} does not know who takes guests`);
+    if (Date.now() > until)
+      throw new Error(`after ${flagPropagationSeconds} s ${first.name} does not know who takes guests`);
     await delay(2000, undefined, { signal });
   }
 }
@@ -121,11 +143,15 @@ async function waitUntilIdle({ machines, first, signal }: BalanceLab): Promise<v
       await readNodeValues(machines, first, 'cpus'),
       await readNodeValues(machines, first, 'guests'),
     ];
-    const wanted = loads.map((load, index) => (load / 100) * (cpus[index] ?? 0) * ((paces[index] ?? 0) / standardSpeed));
+    const wanted = loads.map(
+      (load, index) => (load / 100) * (cpus[index] ?? 0) * ((paces[index] ?? 0) / standardSpeed),
+    );
     const own = Number(/^own (\d+)$/m.exec(await first.on('echo own $(ls /hpc/jobs | wc -l)'))?.[1]);
-    if (own === 0 && guests.every((count) => count === 0) && wanted.every((programs) => programs <= maxIdleLoad)) return;
+    if (own === 0 && guests.every((count) => count === 0) && wanted.every((programs) => programs <= maxIdleLoad))
+      return;
     const what = `${own} jobs of ${first.name}, guests ${guests}, programs that want a processor ${wanted.map((programs) => programs.toFixed(1))}`;
-    if (Date.now() > until) throw new Error(`not at rest after ${idleTimeoutSeconds} s: ${what}: does something else run there?`);
+    if (Date.now() > until)
+      throw new Error(`not at rest after ${idleTimeoutSeconds} s: ${what}: does something else run there?`);
     await delay(pollIntervalMs, undefined, { signal });
   }
 }
@@ -150,14 +176,23 @@ async function speeds({ machines, programs, signal }: BalanceLab, size: number):
 }
 
 /** Runs the jobs, and verifies what they print. */
-async function run({ machines, first, programs, signal }: BalanceLab, jobs: number, rounds: number, way: Way): Promise<JobsRun> {
+async function run(
+  { machines, first, programs, signal }: BalanceLab,
+  jobs: number,
+  rounds: number,
+  way: Way,
+): Promise<JobsRun> {
   const journal = `journalctl -u farm-agent -o cat --no-pager --cursor-file=${place}.cursor`;
   for (const { on } of machines) await on(`rm -f ${place}.cursor; ${journal} -n 1 > /dev/null`);
-  await first.on(`rm -rf ${place}; (setsid sh ${programs}/jobs.sh begin ${jobs} ${rounds} ${ways[way]} > /dev/null 2>&1 < /dev/null &)`);
+  await first.on(
+    `rm -rf ${place}; (setsid sh ${programs}/jobs.sh begin ${jobs} ${rounds} ${ways[way]} > /dev/null 2>&1 < /dev/null &)`,
+  );
   let over: RegExpExecArray | null = null;
   while (over === null) {
     await delay(5000, undefined, { signal });
-    over = /^over ([\d.]+) ([\d.]+) (\d+)$/m.exec(await first.on(`[ ! -e ${place}/over ] || echo over $(cat ${place}/over)`));
+    over = /^over ([\d.]+) ([\d.]+) (\d+)$/m.exec(
+      await first.on(`[ ! -e ${place}/over ] || echo over $(cat ${place}/over)`),
+    );
   }
   const [, began, ended, failed] = over;
   const said = await first.on(`cat ${place}/said/*`);
@@ -165,11 +200,18 @@ async function run({ machines, first, programs, signal }: BalanceLab, jobs: numb
   const lines = new Set(said.split('\n'));
   const wrong = right.filter((line) => !lines.delete(line));
   if (wrong.length > 0 || Number(failed) > 0)
-    throw new Error(`${failed} jobs failed, the output of ${wrong.length} is wrong: ${[...lines].slice(0, 5).join(' | ')}`);
+    throw new Error(
+      `${failed} jobs failed, the output of ${wrong.length} is wrong: ${[...lines].slice(0, 5).join(' | ')}`,
+    );
   const done = `${journal} | sed -n 's/^move.done .* to=\\([0-9]*\\) ms=\\([0-9]*\\) frozen=\\([0-9]*\\) .*/moved \\1 \\2 \\3/p; s/^move.failed .*/failed/p'`;
   const news = await Promise.all(machines.map(async ({ name, on }) => ({ from: name, text: await on(done) })));
   const moves = news.flatMap(({ from, text }) =>
-    [...text.matchAll(/^moved (\d+) (\d+) (\d+)$/gm)].map(([, to, total, frozen]) => ({ from, to: Number(to), total: Number(total), frozen: Number(frozen) })),
+    [...text.matchAll(/^moved (\d+) (\d+) (\d+)$/gm)].map(([, to, total, frozen]) => ({
+      from,
+      to: Number(to),
+      total: Number(total),
+      frozen: Number(frozen),
+    })),
   );
   const failedMoves = news.flatMap(({ text }) => text.match(/^failed$/gm) ?? []).length;
   return { way, seconds: Number(ended) - Number(began), moves, failedMoves };

@@ -1,4 +1,5 @@
-// The balancing tables of docs/benchmarks.md, all from fixed seeds: 40 jobs on few nodes, and jobs that come at random to many.
+// The balancing tables of docs/benchmarks.md, all from fixed seeds: 40 jobs on few nodes, and jobs that come at random
+// to many.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Arrival, ideal, type Outcome, randomArrivals, simulate } from '../../test/support/balance-simulation.ts';
 
@@ -8,14 +9,32 @@ const mebibyte = 2 ** 20;
 
 function makespans(): string {
   const lines = [1, 2, 3].map((nodes) => {
-    const arrivals: readonly Arrival[] = Array.from({ length: 40 }, () => ({ at: 0, home: 1, work: meanWork, memory: 64 * mebibyte }));
+    const arrivals: readonly Arrival[] = Array.from({ length: 40 }, () => ({
+      at: 0,
+      home: 1,
+      work: meanWork,
+      memory: 64 * mebibyte,
+    }));
     const best = ideal(nodes, arrivals).makespan;
-    const [stay, move, placed] = (['none', 'migrate', 'place'] as const).map((policy) => simulate({ nodes, seed: 1, arrivals, policy }));
+    const [stay, move, placed] = (['none', 'migrate', 'place'] as const).map((policy) =>
+      simulate({ nodes, seed: 1, arrivals, policy }),
+    );
     if (stay === undefined || move === undefined || placed === undefined) throw new Error('three policies');
     const seconds = (millis: number) => Math.round(millis / 1000);
-    return [nodes, seconds(best), seconds(stay.makespan), seconds(move.makespan), over(move.makespan, best), move.migrations, seconds(placed.makespan)];
+    return [
+      nodes,
+      seconds(best),
+      seconds(stay.makespan),
+      seconds(move.makespan),
+      over(move.makespan, best),
+      move.migrations,
+      seconds(placed.makespan),
+    ];
   });
-  return table(['nodes', 'ideal, s', 'no balancing, s', 'balanced, s', 'over the ideal', 'moves', '`mosrun -b`, s'], lines);
+  return table(
+    ['nodes', 'ideal, s', 'no balancing, s', 'balanced, s', 'over the ideal', 'moves', '`mosrun -b`, s'],
+    lines,
+  );
 }
 
 interface Fixture {
@@ -31,15 +50,26 @@ function arriving({ nodes, load, mixed }: Fixture): readonly (string | number)[]
   const speedOf = (node: number) => (mixed && node % 2 === 0 ? 20_000 : 10_000);
   const best = mean(ideal(nodes, arrivals, speedOf).responses);
   const turns = arrivals.map((arrival, i) => ({ ...arrival, home: (i % nodes) + 1 }));
-  const run = (policy: 'none' | 'migrate' | 'place', jobs = arrivals) => simulate({ nodes, seed: 1, arrivals: jobs, policy, speedOf });
+  const run = (policy: 'none' | 'migrate' | 'place', jobs = arrivals) =>
+    simulate({ nodes, seed: 1, arrivals: jobs, policy, speedOf });
   const [random, roundRobin, move, placed] = [run('none'), run('none', turns), run('migrate'), run('place')];
   const compared = ({ responses }: Outcome) => over(mean(responses), best);
   const perJob = ({ migrations }: Outcome) => (migrations / arrivals.length).toFixed(2);
-  process.stderr.write(`${nodes} nodes, load ${load}${mixed ? ', mixed' : ''}: ${Math.round((performance.now() - begun) / 1000)} s\n`);
+  process.stderr.write(
+    `${nodes} nodes, load ${load}${mixed ? ', mixed' : ''}: ${Math.round((performance.now() - begun) / 1000)} s\n`,
+  );
   const fixture = [mixed ? `${nodes}, two speeds` : nodes, load, arrivals.length, (best / 1000).toFixed(1)];
   const gained = move.moved.filter((index) => (move.responses[index] ?? 0) <= (random.responses[index] ?? 0)).length;
   const moving = [compared(move), perJob(move), move.pingPongs, `${Math.round((100 * gained) / move.moved.length)} %`];
-  return [...fixture, compared(random), compared(roundRobin), ...moving, compared(placed), perJob(placed), placed.pingPongs];
+  return [
+    ...fixture,
+    compared(random),
+    compared(roundRobin),
+    ...moving,
+    compared(placed),
+    perJob(placed),
+    placed.pingPongs,
+  ];
 }
 
 const head = [
@@ -73,7 +103,8 @@ export function main(page: string, nodes: string | undefined): void {
   }
   const tables = `${makespans()}\n${table(head, scenes.map(arriving))}`;
   const [before, , after] = readFileSync(page, 'utf8').split(/(<!-- bench:balance -->\n(?:.|\n)*?<!-- end -->)/);
-  if (before === undefined || after === undefined) throw new Error(`${page} has no <!-- bench:balance --> ... <!-- end -->`);
+  if (before === undefined || after === undefined)
+    throw new Error(`${page} has no <!-- bench:balance --> ... <!-- end -->`);
   writeFileSync(page, `${before}<!-- bench:balance -->\n\n${tables}\n<!-- end -->${after}`);
 }
 

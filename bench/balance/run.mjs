@@ -1,5 +1,6 @@
-// npm run bench:balance: compares the rules of balancing with static placement and with a scheduler that knows everything.
-// Runs on a virtual clock with 1 to 2,000 nodes, and writes the tables of docs/benchmarks.md. This takes minutes, most of them for 2,000 nodes.
+// npm run bench:balance: compares the rules of balancing with static placement and with a scheduler that knows
+// everything. Runs on a virtual clock with 1 to 2,000 nodes, and writes the tables of docs/benchmarks.md. This takes
+// minutes, most of them for 2,000 nodes.
 //   --nodes 10,100    measures only these numbers of nodes, and only prints
 //   --smoke           measures 10 nodes, which takes some seconds
 //   --lab DIR         runs real jobs on the machines of the lab of the farm in DIR, which must be up, and only prints
@@ -34,11 +35,16 @@ async function inLab(directory) {
   const { measureLab } = /** @type {typeof import('./lab.ts')} */ (await import(await bundle('balance/lab')));
   const { labTable, ways } = /** @type {typeof import('./table.ts')} */ (await import(await bundle('balance/table')));
   const chosen = /** @type {import('./table.ts').Way[]} */ (values.ways.split(','));
-  if (!chosen.every((way) => Object.hasOwn(ways, way))) throw new Error(`--ways takes some of ${Object.keys(ways).join()}, not ${values.ways}`);
+  if (!chosen.every((way) => Object.hasOwn(ways, way)))
+    throw new Error(`--ways takes some of ${Object.keys(ways).join()}, not ${values.ways}`);
   const results = fileURLToPath(new URL('../../.farm/bench', import.meta.url));
   const ended = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => ended.abort(new Error(`${signal}: ended before all was measured`)));
-  const timer = setTimeout(() => ended.abort(new Error(`${values.minutes} minutes are over: not all was measured`)), Number(values.minutes) * 60_000);
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.once(signal, () => ended.abort(new Error(`${signal}: ended before all was measured`)));
+  const timer = setTimeout(
+    () => ended.abort(new Error(`${values.minutes} minutes are over: not all was measured`)),
+    Number(values.minutes) * 60_000,
+  );
   const found = [];
   const wanted = {
     directory,
@@ -46,7 +52,9 @@ async function inLab(directory) {
     jobs: Number(values.jobs),
     ways: chosen,
     work: Number(values.work),
-    programs: Object.fromEntries(['job.pl', 'jobs.sh'].map((name) => [name, readFileSync(new URL(name, import.meta.url))])),
+    programs: Object.fromEntries(
+      ['job.pl', 'jobs.sh'].map((name) => [name, readFileSync(new URL(name, import.meta.url))]),
+    ),
     signal: ended.signal,
   };
   try {
@@ -62,6 +70,9 @@ async function inLab(directory) {
   }
   if (found.length === 0) return;
   mkdirSync(results, { recursive: true });
-  writeFileSync(join(results, 'balance.json'), `${JSON.stringify({ processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`);
+  writeFileSync(
+    join(results, 'balance.json'),
+    `${JSON.stringify({ processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`,
+  );
   process.stdout.write(labTable(found));
 }

@@ -10,7 +10,12 @@ export interface JobsRun {
   /** From the first job's start to the last job's end. */
   readonly seconds: number;
   /** `from` is a node name, `to` a node id. `total` and `frozen` are migration and freeze times in ms. */
-  readonly moves: readonly { readonly from: string; readonly to: number; readonly total: number; readonly frozen: number }[];
+  readonly moves: readonly {
+    readonly from: string;
+    readonly to: number;
+    readonly total: number;
+    readonly frozen: number;
+  }[];
   readonly failedMoves: number;
 }
 
@@ -28,7 +33,17 @@ export interface BalanceRow {
   readonly runs: readonly JobsRun[];
 }
 
-const head = ['nodes', 'as fast as', 'started by', 'ideal, s', 'took, s', 'over the ideal', 'moves', 'a move, s', 'stood still, s'];
+const head = [
+  'nodes',
+  'as fast as',
+  'started by',
+  'ideal, s',
+  'took, s',
+  'over the ideal',
+  'moves',
+  'a move, s',
+  'stood still, s',
+];
 
 export function labTable(rows: readonly BalanceRow[]): string {
   const cells = rows.flatMap(({ size, before, after, ideal, runs }) =>

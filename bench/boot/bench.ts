@@ -1,9 +1,10 @@
-// Runs the rounds of the boot benchmark: for each number of machines the sides take turns. Prints a table and writes .farm/bench/boot.json.
+// Runs the rounds of the boot benchmark: for each number of machines the sides take turns. Prints a table and writes
+// .farm/bench/boot.json.
 import { rmSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { FarmError, errorMessage } from '../../src/base/errors.ts';
+import { errorMessage, FarmError } from '../../src/base/errors.ts';
 import { run } from '../../src/base/processes.ts';
 import { numberArgument } from '../../src/cli/options.ts';
 import { commandPath } from '../../src/cli/package.ts';
@@ -27,21 +28,32 @@ interface Options {
 
 const machineCount = numberArgument(1, 64);
 
-/** Runs the benchmark with the arguments of a command line; returns the exit status. `peerProgram` is peer.ts, bundled. */
+/**
+ * Runs the benchmark with the arguments of a command line; returns the exit status. `peerProgram` is peer.ts, bundled.
+ */
 export async function bench(args: readonly string[], peerProgram: string): Promise<number> {
   const abort = new AbortController();
-  const stop = () => abort.abort(new FarmError('bench.interrupted', 'interrupted', 'everything was taken down; no figures were written'));
+  const stop = () =>
+    abort.abort(
+      new FarmError('bench.interrupted', 'interrupted', 'everything was taken down; no figures were written'),
+    );
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, stop);
   try {
     const options = readOptions(args);
     if (process.geteuid?.() !== 0) {
-      throw new FarmError('bench.root', 'only root can run the peer: nfs-ganesha opens files by handle (open_by_handle_at(2))', 'sudo npm run bench:boot');
+      throw new FarmError(
+        'bench.root',
+        'only root can run the peer: nfs-ganesha opens files by handle (open_by_handle_at(2))',
+        'sudo npm run bench:boot',
+      );
     }
     await measure(options.smoke === true ? { ...options, machines: [1], runs: 1 } : options, peerProgram, abort.signal);
     return 0;
   } catch (error) {
     const reason: unknown = abort.signal.aborted ? abort.signal.reason : error;
-    process.stderr.write(`bench: ${errorMessage(reason)}\n${reason instanceof FarmError && reason.hint !== undefined ? `  ${reason.hint}\n` : ''}`);
+    process.stderr.write(
+      `bench: ${errorMessage(reason)}\n${reason instanceof FarmError && reason.hint !== undefined ? `  ${reason.hint}\n` : ''}`,
+    );
     return 2;
   } finally {
     rmSync(join(directory, 'peer'), { recursive: true, force: true }); // gigabytes of roots
@@ -50,11 +62,23 @@ export async function bench(args: readonly string[], peerProgram: string): Promi
 
 function readOptions(args: readonly string[]): Options {
   return new Command('npm run bench:boot --')
-    .description('power-on to `up` by stages: farm serve next to dnsmasq + nfs-ganesha, with the same machines, kernel, initramfs and root')
-    .option('--machines <list>', 'how many machines boot at once, one comparison each', (text) => text.split(',').map(machineCount), [1, 4])
+    .description(
+      'power-on to `up` by stages: farm serve next to dnsmasq + nfs-ganesha, with the same machines, kernel, initramfs and root',
+    )
+    .option(
+      '--machines <list>',
+      'how many machines boot at once, one comparison each',
+      (text) => text.split(',').map(machineCount),
+      [1, 4],
+    )
     .option('--smoke', 'one machine, booted once by each side: some minutes')
     .option('--runs <n>', 'boots of each side in each comparison', numberArgument(1, 100), 1)
-    .option('--deliver <list>', 'how dnsmasq delivers kernel and initramfs: tftp, http (busybox httpd), or both', deliveries, ['http'])
+    .option(
+      '--deliver <list>',
+      'how dnsmasq delivers kernel and initramfs: tftp, http (busybox httpd), or both',
+      deliveries,
+      ['http'],
+    )
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2)) // as every command of farm
     .parse(args, { from: 'user' })
     .opts<Options>();
@@ -76,13 +100,20 @@ async function measure({ machines, runs, deliver }: Options, peerProgram: string
   const boots: Boot[] = [];
   for (const count of machines) {
     for (let round = 1; round <= runs; round++) {
-      console.log(`\n${count} ${count === 1 ? 'machine' : 'machines'}, run ${round} of ${runs}: writing each node's root for the peer`);
+      console.log(
+        `\n${count} ${count === 1 ? 'machine' : 'machines'}, run ${round} of ${runs}: writing each node's root for the peer`,
+      );
       // All sides are prepared before the first clock starts: then the image is in the page cache for every side.
       for (const side of [ours, ...peers]) await side.prepare(farm.nodes.slice(0, count), signal);
       for (const side of [ours, ...peers]) {
         console.log(`${side.title}:`);
         const lab = join(directory, 'labs', `${side.name}-${count}-${round}`);
-        boots.push({ side: side.name, machines: count, run: round, ...(await bootOnce(side, farm, count, lab, signal)) });
+        boots.push({
+          side: side.name,
+          machines: count,
+          run: round,
+          ...(await bootOnce(side, farm, count, lab, signal)),
+        });
       }
     }
   }

@@ -1,4 +1,5 @@
-// Boots machines once with the servers of one side: starts the lab, follows it until all machines are up, verifies it, and takes it down.
+// Boots machines once with the servers of one side: starts the lab, follows it until all machines are up, verifies it,
+// and takes it down.
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/clock.ts';
 import { FarmError } from '../../src/base/errors.ts';
@@ -7,7 +8,7 @@ import { followFile } from '../../src/lab/follow.ts';
 import { type Lab, startLab } from '../../src/lab/lab.ts';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { type MachineStage, openStages } from '../../src/lab/stages.ts';
-import { measureCpuTime, type CpuTime } from './processor-time.ts';
+import { type CpuTime, measureCpuTime } from './processor-time.ts';
 import type { BenchFarm, Side } from './sides.ts';
 import { type BootLog, type BootProgress, type NodeBoot, openBoot, stages } from './stages.ts';
 
@@ -35,8 +36,17 @@ export interface Boot extends Measured {
 /** When each machine was switched on, in milliseconds since the epoch, by name. */
 type PowerOn = ReadonlyMap<string, number>;
 
-/** Boots the first `count` nodes of `farm` at once. Throws `bench.failed` unless every machine came up with the root and the NFS server of `side`. */
-export async function bootOnce(side: Side, farm: BenchFarm, count: number, directory: string, signal: AbortSignal): Promise<Measured> {
+/**
+ * Boots the first `count` nodes of `farm` at once. Throws `bench.failed` unless every machine came up with the root and
+ * the NFS server of `side`.
+ */
+export async function bootOnce(
+  side: Side,
+  farm: BenchFarm,
+  count: number,
+  directory: string,
+  signal: AbortSignal,
+): Promise<Measured> {
   const nodes = farm.nodes.slice(0, count);
   const cpuTime = measureCpuTime(side);
   const lab = await startLab({
@@ -57,13 +67,21 @@ export async function bootOnce(side: Side, farm: BenchFarm, count: number, direc
     const megabytes = await sent(lab, farm.labNetwork.interface, count);
     await verify(side, lab, log.boots);
     return {
-      nodes: log.boots.map(({ node, boot }) => ({ node: node.name, seconds: secondsSince(since.get(node.name) ?? 0, boot.at) })),
+      nodes: log.boots.map(({ node, boot }) => ({
+        node: node.name,
+        seconds: secondsSince(since.get(node.name) ?? 0, boot.at),
+      })),
       processorTime: used,
       megabytes,
     };
   } catch (error) {
     if (!(error instanceof FarmError)) throw error;
-    throw new FarmError(error.code, `${side.title}, ${count} at once: ${error.message}`, error.hint ?? `logs: ${directory}`, error);
+    throw new FarmError(
+      error.code,
+      `${side.title}, ${count} at once: ${error.message}`,
+      error.hint ?? `logs: ${directory}`,
+      error,
+    );
   } finally {
     await lab.down();
   }
@@ -105,8 +123,14 @@ async function follow(lab: Lab, log: BootLog, since: PowerOn, signal: AbortSigna
   }
   signal.throwIfAborted();
   failure.signal.throwIfAborted();
-  const waiting = log.boots.filter(({ boot }) => boot.at.up === undefined).map(({ node, boot }) => `${node.name} (${reached(boot)?.title ?? 'switched on'})`);
-  if (waiting.length > 0) throw new FarmError('bench.failed', `not up after ${since.size * minutesPerMachine} minutes: ${waiting.join(', ')}`);
+  const waiting = log.boots
+    .filter(({ boot }) => boot.at.up === undefined)
+    .map(({ node, boot }) => `${node.name} (${reached(boot)?.title ?? 'switched on'})`);
+  if (waiting.length > 0)
+    throw new FarmError(
+      'bench.failed',
+      `not up after ${since.size * minutesPerMachine} minutes: ${waiting.join(', ')}`,
+    );
 }
 
 /** Aborts `failure` if a machine or the server has exited. */
@@ -114,8 +138,10 @@ async function watchLab(lab: Lab, failure: AbortController): Promise<void> {
   try {
     const { machines, serve } = await lab.status();
     const ended = machines.find(({ state }) => state !== 'running');
-    if (serve.state === 'ended') throw new FarmError('bench.failed', `the server ended: ${serve.ended}`, `its log: ${lab.serveLog}`);
-    if (ended !== undefined) throw new FarmError('bench.failed', `${ended.name} ended: ${ended.ended}`, `its console: ${ended.log}`);
+    if (serve.state === 'ended')
+      throw new FarmError('bench.failed', `the server ended: ${serve.ended}`, `its log: ${lab.serveLog}`);
+    if (ended !== undefined)
+      throw new FarmError('bench.failed', `${ended.name} ended: ${ended.ended}`, `its console: ${ended.log}`);
   } catch (error) {
     failure.abort(error);
   }
@@ -127,7 +153,13 @@ function reached({ at }: NodeBoot): (typeof stages)[number] | undefined {
 
 function shown({ node: { name }, boot }: BootProgress, since: PowerOn): MachineStage {
   const stage = reached(boot);
-  return { name, since: since.get(name) ?? 0, stage: stage?.shown ?? 'DHCP', until: boot.at.up, detail: stage?.title ?? 'switched on' };
+  return {
+    name,
+    since: since.get(name) ?? 0,
+    stage: stage?.shown ?? 'DHCP',
+    until: boot.at.up,
+    detail: stage?.title ?? 'switched on',
+  };
 }
 
 /** Verifies that each node uses the root and NFS server of `side`, and that systemd is healthy. */
@@ -141,7 +173,8 @@ async function verify(side: Side, lab: Lab, boots: readonly BootProgress[]): Pro
     const missing = stages.filter(({ name }) => at[name] === undefined).map(({ title }) => title);
     if (missing.length > 0) refuse(`was up without: ${missing.join(', ')}`);
     if (details.up !== 'running') refuse(`is ${details.up}, so it has not done the same work`);
-    if (details.root !== `mounted: ${side.root(node)}`) refuse(`says "${details.root}", not its root ${side.root(node)}`);
+    if (details.root !== `mounted: ${side.root(node)}`)
+      refuse(`says "${details.root}", not its root ${side.root(node)}`);
     const served = sockets.filter((line) =>
       line
         .replaceAll(/[[\]]|::ffff:/g, ' ')
@@ -149,6 +182,7 @@ async function verify(side: Side, lab: Lab, boots: readonly BootProgress[]): Pro
         .includes(node.address),
     );
     const by = served.map((line) => /users:\(\("([^"]+)"/.exec(line)?.[1] ?? '?');
-    if (by.length === 0 || !by.every((name) => side.nfsProcess.test(name))) refuse(`has its root from ${by.join(', ') || 'nobody'}`);
+    if (by.length === 0 || !by.every((name) => side.nfsProcess.test(name)))
+      refuse(`has its root from ${by.join(', ') || 'nobody'}`);
   }
 }

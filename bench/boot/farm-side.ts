@@ -1,4 +1,5 @@
-// Farm's side of the boot benchmark: a farm directory of its own with the image that all tests share, and nodes without any state.
+// Farm's side of the boot benchmark: a farm directory of its own with the image that all tests share, and nodes without
+// any state.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +20,11 @@ const sharedImages = join(commandPath, '../../.farm/images');
 
 /** Makes a farm with `count` nodes. The image is built if there is none yet. */
 export async function makeFarm(directory: string, count: number): Promise<BenchFarm> {
-  initFarm(directory, { name: 'bench', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' }, []);
+  initFarm(
+    directory,
+    { name: 'bench', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' },
+    [],
+  );
   // The peers serve a root and nothing else.
   const config = join(directory, 'farm.yaml');
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, ''));
@@ -31,15 +36,22 @@ export async function makeFarm(directory: string, count: number): Promise<BenchF
   }
   await addNodes(
     directory,
-    Array.from({ length: count }, (_, index) => ({ mac: mac(`52:54:00:be:00:${(index + 1).toString(16).padStart(2, '0')}`) })),
+    Array.from({ length: count }, (_, index) => ({
+      mac: mac(`52:54:00:be:00:${(index + 1).toString(16).padStart(2, '0')}`),
+    })),
   );
-  const { farm, overlay } = new LiveFarm({ directory, builtinOverlay, programFiles: programFiles(), log: silentLog }).published;
+  const { farm, overlay } = new LiveFarm({ directory, builtinOverlay, programFiles: programFiles(), log: silentLog })
+    .published;
   const images = new Images(directory, overlay);
   const version = images.current(image);
   const base = version === undefined ? undefined : images.base(version);
   const [network] = farm.networks;
-  if (version === undefined || base === undefined || network === undefined) throw new Error(`${directory} has no image ${image}, or no network`);
-  const labNetwork = { interface: network.link.interface, address: { address: network.server, prefix: network.subnet.prefix } };
+  if (version === undefined || base === undefined || network === undefined)
+    throw new Error(`${directory} has no image ${image}, or no network`);
+  const labNetwork = {
+    interface: network.link.interface,
+    address: { address: network.server, prefix: network.subnet.prefix },
+  };
   const nodes = farm.nodes.flatMap((node) => (node.mac === undefined ? [] : [{ ...node, mac: node.mac }]));
   return { directory, farm, network, labNetwork, nodes, version, base };
 }
@@ -48,13 +60,17 @@ export function farmSide({ directory, network, version }: BenchFarm): Side {
   return {
     name: 'farm',
     title: 'farm serve (HTTP, NFSv3)',
-    serve: { command: process.execPath, args: [commandPath, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs] },
+    serve: {
+      command: process.execPath,
+      args: [commandPath, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],
+    },
     /** Node.js calls its main thread `MainThread` from version 22 on. */
     nfsProcess: /^(node|MainThread)$/,
     programs: /^(node|MainThread)$/,
     root: () => `${network.server}:/${version}`,
     async prepare() {
-      for (const name of ['private', 'observed']) rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
+      for (const name of ['private', 'observed'])
+        rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
     },
   };
 }

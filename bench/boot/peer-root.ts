@@ -1,5 +1,18 @@
-// Writes a node's view of the farm's root to disk: a server without overlays and tagged names needs a copy of the root for each node.
-import { chmodSync, chownSync, constants, copyFileSync, lchownSync, linkSync, lutimesSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+// Writes a node's view of the farm's root to disk: a server without overlays and tagged names needs a copy of the root
+// for each node.
+import {
+  chmodSync,
+  chownSync,
+  constants,
+  copyFileSync,
+  lchownSync,
+  linkSync,
+  lutimesSync,
+  mkdirSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { run } from '../../src/base/processes.ts';
 import type { Base, BaseObject } from '../../src/tree/base.ts';
@@ -7,8 +20,8 @@ import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { ObjectId } from '../../src/tree/tree.ts';
 
 /**
- * Writes everything that `client` sees of `base` below `directory`, which must not exist: with resolved tags, owners, modes, device nodes, hard links and
- * times. Only root can do this.
+ * Writes everything that `client` sees of `base` below `directory`, which must not exist: with resolved tags, owners,
+ * modes, device nodes, hard links and times. Only root can do this.
  */
 export async function writeRoot(base: Base, client: TagClient, directory: string, signal: AbortSignal): Promise<void> {
   const written = new Map<ObjectId, Buffer>();
@@ -39,7 +52,8 @@ async function put(path: Buffer, { kind, target, content, device }: BaseObject):
   else if (kind === 'symlink' && target !== undefined) symlinkSync(Buffer.from(target, 'latin1'), path);
   else if (content?.kind === 'bytes') writeFileSync(path, content.bytes);
   else if (content !== undefined) copyFileSync(content.path, path, constants.COPYFILE_FICLONE);
-  else if (device !== undefined) await run('mknod', [path.toString(), kind === 'block' ? 'b' : 'c', String(device.major), String(device.minor)]);
+  else if (device !== undefined)
+    await run('mknod', [path.toString(), kind === 'block' ? 'b' : 'c', String(device.major), String(device.minor)]);
   else throw new Error(`${path}: a ${kind} cannot be written to disk`);
 }
 

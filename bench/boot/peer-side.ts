@@ -1,4 +1,5 @@
-// The peers' side of the boot benchmark: dnsmasq and nfs-ganesha as their users configure them, with a writable root for each node.
+// The peers' side of the boot benchmark: dnsmasq and nfs-ganesha as their users configure them, with a writable root
+// for each node.
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { networkAddress } from '../../src/base/addresses.ts';
@@ -35,7 +36,8 @@ const ipv6Prefix = 'fd00:11::';
 /** `program` is peer.ts, bundled. */
 export function peerSide(farm: BenchFarm, directory: string, how: Delivery, program: string): Side {
   // These paths go onto the kernel command line and into configuration files without quotes.
-  if (!/^[\w./-]+$/.test(directory)) throw new FarmError('bench.path', `${directory} has characters that a kernel command line cannot carry`);
+  if (!/^[\w./-]+$/.test(directory))
+    throw new FarmError('bench.path', `${directory} has characters that a kernel command line cannot carry`);
   const { network, version } = farm;
   const address = network.server;
   const roots = join(directory, 'roots');
@@ -52,7 +54,8 @@ export function peerSide(farm: BenchFarm, directory: string, how: Delivery, prog
     async prepare(nodes, signal) {
       rmSync(directory, { recursive: true, force: true });
       for (const made of [roots, files]) mkdirSync(made, { recursive: true, mode: 0o755 });
-      for (const name of ['kernel', 'initramfs']) copyFileSync(join(imagesDirectory(farm.directory), version, name), join(files, name));
+      for (const name of ['kernel', 'initramfs'])
+        copyFileSync(join(imagesDirectory(farm.directory), version, name), join(files, name));
       for (const node of nodes) {
         writeFileSync(join(files, `${node.name}.ipxe`), script(farm, node, root(node), how));
         await writeRoot(farm.base, tagClient(farm.farm, node), join(roots, node.name), signal);
@@ -112,7 +115,10 @@ function dnsmasqConf({ farm, network }: BenchFarm, nodes: readonly Node[], direc
     'enable-tftp',
     `tftp-root=${files}`,
     'dhcp-match=set:ipxe,175',
-    ...nodes.flatMap(({ name, mac, address }) => [`dhcp-host=${mac},${address},${name},infinite,set:${name}`, `dhcp-boot=tag:ipxe,tag:${name},${name}.ipxe`]),
+    ...nodes.flatMap(({ name, mac, address }) => [
+      `dhcp-host=${mac},${address},${name},infinite,set:${name}`,
+      `dhcp-boot=tag:ipxe,tag:${name},${name}.ipxe`,
+    ]),
   ];
   return `${lines.join('\n')}\n`;
 }

@@ -1,4 +1,5 @@
-// Runs the peers as the server of a lab: dnsmasq, rpcbind and nfs-ganesha, and a collector for the stages that nodes report.
+// Runs the peers as the server of a lab: dnsmasq, rpcbind and nfs-ganesha, and a collector for the stages that nodes
+// report.
 //   node peer.mjs SETTINGS, a file with the JSON of `PeerSettings`
 // Logs the same events as `farm serve`, so that one reader times both sides.
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -44,18 +45,37 @@ function end(wrong?: string): void {
 
 async function startDnsmasq(): Promise<void> {
   await run('ip', ['address', 'add', settings.ipv6.address, 'dev', settings.ipv6.interface, 'nodad']);
-  return start('dnsmasq', ['--keep-in-foreground', '--log-facility=-', `--conf-file=${settings.dnsmasq}`], /started, version/, (line) => {
-    const [, event, mac] = /DHCP(OFFER|ACK)\(\S+\) \S+ ([0-9a-f:]{17})/.exec(line) ?? [];
-    if (event !== undefined) log('info', `dhcp.${event.toLowerCase()}`, { mac });
-    const [, file, client] = /: sent (\S+) to (\S+)$/.exec(line) ?? [];
-    if (file !== undefined) log('info', 'tftp.done', { client, file });
-  });
+  return start(
+    'dnsmasq',
+    ['--keep-in-foreground', '--log-facility=-', `--conf-file=${settings.dnsmasq}`],
+    /started, version/,
+    (line) => {
+      const [, event, mac] = /DHCP(OFFER|ACK)\(\S+\) \S+ ([0-9a-f:]{17})/.exec(line) ?? [];
+      if (event !== undefined) log('info', `dhcp.${event.toLowerCase()}`, { mac });
+      const [, file, client] = /: sent (\S+) to (\S+)$/.exec(line) ?? [];
+      if (file !== undefined) log('info', 'tftp.done', { client, file });
+    },
+  );
 }
 
-/** Starts rpcbind and nfs-ganesha, which needs it. The socket of rpcbind has a fixed name in /run, so both get a /run of their own. */
+/**
+ * Starts rpcbind and nfs-ganesha, which needs it. The socket of rpcbind has a fixed name in /run, so both get a /run of
+ * their own.
+ */
 function startGanesha(): Promise<void> {
   const inside = /* sh */ 'mount -t tmpfs tmpfs /run && rpcbind && exec "$0" "$@"';
-  const ganesha = ['ganesha.nfsd', '-F', '-f', settings.ganesha, '-p', settings.pidFile, '-L', 'STDOUT', '-N', 'NIV_EVENT'];
+  const ganesha = [
+    'ganesha.nfsd',
+    '-F',
+    '-f',
+    settings.ganesha,
+    '-p',
+    settings.pidFile,
+    '-L',
+    'STDOUT',
+    '-N',
+    'NIV_EVENT',
+  ];
   return start('unshare', ['--mount', 'sh', '-c', inside, ...ganesha], /NFS SERVER INITIALIZED/, () => {});
 }
 
@@ -68,13 +88,19 @@ interface HttpDone {
 /** With -vvv busybox logs each request, response and close. */
 function startHttpd({ port, directory }: { readonly port: number; readonly directory: string }): void {
   const asked = new Map<string, HttpDone>();
-  const begun = start('busybox', ['httpd', '-f', '-vvv', '-p', `${settings.address}:${port}`, '-h', directory], /^never$/, (line) => {
-    const [, connection = '', client, what, value] = /^((?:\[::ffff:)?([\d.]+)\]?:\d+): ?(url|response|closed):?(.*)$/.exec(line) ?? [];
-    const done = asked.get(connection);
-    if (what === 'url') asked.set(connection, { client, path: value });
-    if (what === 'response' && done !== undefined) done.status = Number(value);
-    if (what === 'closed') log('info', 'http.done', { ...done });
-  });
+  const begun = start(
+    'busybox',
+    ['httpd', '-f', '-vvv', '-p', `${settings.address}:${port}`, '-h', directory],
+    /^never$/,
+    (line) => {
+      const [, connection = '', client, what, value] =
+        /^((?:\[::ffff:)?([\d.]+)\]?:\d+): ?(url|response|closed):?(.*)$/.exec(line) ?? [];
+      const done = asked.get(connection);
+      if (what === 'url') asked.set(connection, { client, path: value });
+      if (what === 'response' && done !== undefined) done.status = Number(value);
+      if (what === 'closed') log('info', 'http.done', { ...done });
+    },
+  );
   // busybox prints nothing when it is ready; it listens before dnsmasq has answered anybody.
   begun.catch((error: unknown) => end(errorMessage(error)));
 }
@@ -89,11 +115,16 @@ function startCollector(): Promise<void> {
     let status = 200;
     if (node === undefined) status = 403;
     else if (url.pathname === '/stage') {
-      log('info', 'node.stage', { node: node.name, stage: url.searchParams.get('stage'), detail: url.searchParams.get('detail') });
+      log('info', 'node.stage', {
+        node: node.name,
+        stage: url.searchParams.get('stage'),
+        detail: url.searchParams.get('detail'),
+      });
     } else if (url.pathname === reportPath) {
       const report = readReport(JSON.parse(Buffer.concat(chunks).toString()));
       if (report.id !== node.id || report.name !== node.name) status = 409;
-      else if (stages.get(node.name) !== report.stage) log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
+      else if (stages.get(node.name) !== report.stage)
+        log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
       if (report.takesJobs === true) log('info', 'node.takes-jobs', { node: node.name });
       stages.set(node.name, report.stage);
     } else status = 404;

@@ -17,7 +17,10 @@ export interface CpuTime {
 export function measureCpuTime(side: Side): (lab: Lab) => Promise<CpuTime> {
   const before = busySeconds();
   return async (lab) => {
-    const stats = (await lab.exec('sh', ['-c', 'cat /proc/[0-9]*/stat 2>/dev/null || true'])).toString().trim().split('\n');
+    const stats = (await lab.exec('sh', ['-c', 'cat /proc/[0-9]*/stat 2>/dev/null || true']))
+      .toString()
+      .trim()
+      .split('\n');
     const used = { servers: 0, machines: 0, others: busySeconds() - before };
     for (const { name, parent, seconds } of stats.map(parseStat)) {
       const isSupervisor = parent === 1 && /^(node|MainThread)$/.test(name);
@@ -33,7 +36,10 @@ function busySeconds(): number {
   return cpus().reduce((sum, { times }) => sum + (times.user + times.nice + times.sys + times.irq) / 1000, 0);
 }
 
-/** Reads a line of proc_pid_stat(5): pid (comm) state ppid ... with utime stime cutime cstime in fields 14 to 17. comm may hold a parenthesis. */
+/**
+ * Reads a line of proc_pid_stat(5): pid (comm) state ppid ... with utime stime cutime cstime in fields 14 to 17. comm
+ * may hold a parenthesis.
+ */
 function parseStat(line: string): { readonly name: string; readonly parent: number; readonly seconds: number } {
   const end = line.lastIndexOf(')');
   const [, parent, ...rest] = line.slice(end + 2).split(' ');

@@ -1,4 +1,5 @@
-// Summarises the boots: for each stage the median and the slowest machine of each side, and the ratio of farm's time to the peer's.
+// Summarises the boots: for each stage the median and the slowest machine of each side, and the ratio of farm's time to
+// the peer's.
 import { table } from '../../src/cli/text.ts';
 import type { Boot, StageSeconds } from './boot-once.ts';
 import type { CpuTime } from './processor-time.ts';
@@ -34,10 +35,17 @@ interface Row {
   readonly of: (seconds: StageSeconds) => number;
 }
 
-/** The stages, and the time from the root to `up`: there the NFS servers differ, while the stages before are mostly firmware. */
+/**
+ * The stages, and the time from the root to `up`: there the NFS servers differ, while the stages before are mostly
+ * firmware.
+ */
 const rows: readonly Row[] = [
   ...stages.map(({ name, title }) => ({ name, title, of: (seconds: StageSeconds) => seconds[name] ?? Number.NaN })),
-  { name: 'root-to-up', title: 'root mounted to up', of: (seconds) => (seconds['up'] ?? Number.NaN) - (seconds['root'] ?? Number.NaN) },
+  {
+    name: 'root-to-up',
+    title: 'root mounted to up',
+    of: (seconds) => (seconds['up'] ?? Number.NaN) - (seconds['root'] ?? Number.NaN),
+  },
 ];
 
 /** Makes one summary for each number of machines and each peer. The machines of all runs of a side count as one set. */
@@ -45,17 +53,38 @@ export function summarise(boots: readonly Boot[], ours: Side, peers: readonly Si
   const counts = [...new Set(boots.map(({ machines }) => machines))];
   return counts.flatMap((machines) =>
     peers.map((peer): Summary => {
-      const of = (side: Side): readonly Boot[] => boots.filter((boot) => boot.side === side.name && boot.machines === machines);
-      const figuresOf = (side: Side, row: Row): Figures => figures(of(side).flatMap(({ nodes }) => nodes.map(({ seconds }) => row.of(seconds))));
+      const of = (side: Side): readonly Boot[] =>
+        boots.filter((boot) => boot.side === side.name && boot.machines === machines);
+      const figuresOf = (side: Side, row: Row): Figures =>
+        figures(of(side).flatMap(({ nodes }) => nodes.map(({ seconds }) => row.of(seconds))));
       const compared = rows.map((row): StageSummary => {
         const own = figuresOf(ours, row);
         const theirs = figuresOf(peer, row);
-        return { name: row.name, title: row.title, ours: own, peer: theirs, ratio: { median: own.median / theirs.median, max: own.max / theirs.max } };
+        return {
+          name: row.name,
+          title: row.title,
+          ours: own,
+          peer: theirs,
+          ratio: { median: own.median / theirs.median, max: own.max / theirs.max },
+        };
       });
       const cpuTime = { ours: meanTime(of(ours)), peer: meanTime(of(peer)) };
-      const sent = (side: Side, part: keyof Boot['megabytes']) => figures(of(side).map((boot) => boot.megabytes[part])).median;
-      const megabytes = (['nfs', 'all'] as const).map((title) => ({ title, ours: sent(ours, title), peer: sent(peer, title) }));
-      return { megabytes, machines, runs: of(ours).length, ours: ours.title, peer: peer.title, stages: compared, processorTime: cpuTime };
+      const sent = (side: Side, part: keyof Boot['megabytes']) =>
+        figures(of(side).map((boot) => boot.megabytes[part])).median;
+      const megabytes = (['nfs', 'all'] as const).map((title) => ({
+        title,
+        ours: sent(ours, title),
+        peer: sent(peer, title),
+      }));
+      return {
+        megabytes,
+        machines,
+        runs: of(ours).length,
+        ours: ours.title,
+        peer: peer.title,
+        stages: compared,
+        processorTime: cpuTime,
+      };
     }),
   );
 }
@@ -68,8 +97,13 @@ function figures(values: readonly number[]): Figures {
 }
 
 function meanTime(boots: readonly Boot[]): CpuTime {
-  const mean = (of: (time: CpuTime) => number): number => boots.reduce((sum, { processorTime: cpuTime }) => sum + of(cpuTime), 0) / boots.length;
-  return { servers: mean(({ servers }) => servers), machines: mean(({ machines }) => machines), others: mean(({ others }) => others) };
+  const mean = (of: (time: CpuTime) => number): number =>
+    boots.reduce((sum, { processorTime: cpuTime }) => sum + of(cpuTime), 0) / boots.length;
+  return {
+    servers: mean(({ servers }) => servers),
+    machines: mean(({ machines }) => machines),
+    others: mean(({ others }) => others),
+  };
 }
 
 export function summaryText(summaries: readonly Summary[]): string {
@@ -100,6 +134,9 @@ function oneText({ machines, runs, ours, peer, stages: compared, processorTime: 
       return [title, own.toFixed(1), theirs.toFixed(1), (own / theirs).toFixed(2)];
     }),
   ];
-  const sent = [['MB SENT TO A MACHINE', 'OURS', 'PEER'], ...megabytes.map((row) => [row.title, row.ours.toFixed(1), row.peer.toFixed(1)])];
+  const sent = [
+    ['MB SENT TO A MACHINE', 'OURS', 'PEER'],
+    ...megabytes.map((row) => [row.title, row.ours.toFixed(1), row.peer.toFixed(1)]),
+  ];
   return `${head}\n  ours: ${ours}\n  peer: ${peer}\n${table([titles, ...cells])}${table(times)}${table(sent)}`;
 }

@@ -1,4 +1,5 @@
-// npm run bench:boot: compares the boot of machines, from power-on to `up`, by farm and by dnsmasq with nfs-ganesha. Needs root.
+// npm run bench:boot: compares the boot of machines, from power-on to `up`, by farm and by dnsmasq with nfs-ganesha.
+// Needs root.
 import { benchPackages, bootPackages, ready } from '../../scripts/ready.mjs';
 
 ready([...bootPackages, ...benchPackages]);

@@ -1,4 +1,5 @@
-// Reads the stages of a boot from the log of the server: the first line that shows that a node has reached a stage gives its time.
+// Reads the stages of a boot from the log of the server: the first line that shows that a node has reached a stage
+// gives its time.
 import { FarmError } from '../../src/base/errors.ts';
 import type { MachineStage } from '../../src/lab/stages.ts';
 import type { BenchNode } from './sides.ts';
@@ -6,7 +7,11 @@ import type { BenchNode } from './sides.ts';
 type StageName = 'dhcp' | 'ack' | 'script' | 'kernel' | 'initramfs' | 'address' | 'root' | 'agent' | 'up' | 'jobs';
 
 /** All stages, in order. `shown` is the name of the stage in the progress display of a lab. */
-export const stages: readonly { readonly name: StageName; readonly title: string; readonly shown: MachineStage['stage'] }[] = [
+export const stages: readonly {
+  readonly name: StageName;
+  readonly title: string;
+  readonly shown: MachineStage['stage'];
+}[] = [
   { name: 'dhcp', title: 'first DHCP offer', shown: 'DHCP' },
   { name: 'ack', title: 'DHCP ACK', shown: 'DHCP' },
   { name: 'script', title: 'boot script fetched', shown: 'loader' },
@@ -67,7 +72,8 @@ export function openBoot(nodes: readonly BenchNode[]): BootLog {
       const who = entry.node ?? entry.mac ?? entry.client;
       const found = boots.find(({ node }) => [node.name, node.mac, node.address].some((each) => each === who));
       if (found === undefined) return;
-      if (entry.stage === 'failed') throw new FarmError('bench.failed', `${found.node.name} cannot boot: ${entry.detail}`);
+      if (entry.stage === 'failed')
+        throw new FarmError('bench.failed', `${found.node.name} cannot boot: ${entry.detail}`);
       const stage = stageOf(entry);
       const { at, details } = found.boot;
       if (stage === undefined || at[stage] !== undefined) return;

@@ -1,4 +1,5 @@
-// Measures what one agent costs in a cluster of 100 nodes: resident memory, processor time, time to start. Needs `npm run build`.
+// Measures what one agent costs in a cluster of 100 nodes: resident memory, processor time, time to start. Needs `npm
+// run build`.
 //   node bench/cluster/agent.mjs [--seconds 60] [--nodes 100] [--smoke] [-- FLAGS OF NODE]; --smoke is a run of some seconds with 5 nodes
 // The other nodes are one process (peers.ts) on loopback addresses.
 import { spawn } from 'node:child_process';
@@ -11,7 +12,11 @@ import { parseArgs } from 'node:util';
 import { bundle } from '../bundle.mjs';
 
 const { values, positionals } = parseArgs({
-  options: { seconds: { type: 'string', default: '60' }, nodes: { type: 'string', default: '100' }, smoke: { type: 'boolean', default: false } },
+  options: {
+    seconds: { type: 'string', default: '60' },
+    nodes: { type: 'string', default: '100' },
+    smoke: { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 });
 if (values.smoke) Object.assign(values, { seconds: '1', nodes: '5' });
@@ -27,16 +32,44 @@ process.on('exit', () => {
 
 writeFileSync(file('map'), `1 ${network}.1 ${values.nodes}\n`);
 writeFileSync(file('key'), 'c0ffee00'.repeat(8));
-children.push(spawn(process.execPath, [await bundle('cluster/peers'), network, values.nodes, file('key'), port], { stdio: 'inherit' }));
+children.push(
+  spawn(process.execPath, [await bundle('cluster/peers'), network, values.nodes, file('key'), port], {
+    stdio: 'inherit',
+  }),
+);
 await delay(2000);
 
 const agent = fileURLToPath(new URL('../../dist/agent/farm-agent.mjs', import.meta.url));
-const options = ['--map', file('map'), '--key-file', file('key'), '--server', '127.0.0.1:9', '--address', `${network}.1`, '--cluster-port', port];
-const places = ['--socket', file('agent.sock'), '--state-dir', file('state'), '--boot-env', file('none'), '--config', file('none')];
+const options = [
+  '--map',
+  file('map'),
+  '--key-file',
+  file('key'),
+  '--server',
+  '127.0.0.1:9',
+  '--address',
+  `${network}.1`,
+  '--cluster-port',
+  port,
+];
+const places = [
+  '--socket',
+  file('agent.sock'),
+  '--state-dir',
+  file('state'),
+  '--boot-env',
+  file('none'),
+  '--config',
+  file('none'),
+];
 const begun = performance.now();
-const child = spawn(process.execPath, [...positionals, agent, ...options, ...places, '--hpc', file('hpc'), '--hpc-port', '46610'], {
-  stdio: ['ignore', 'ignore', 'pipe'],
-});
+const child = spawn(
+  process.execPath,
+  [...positionals, agent, ...options, ...places, '--hpc', file('hpc'), '--hpc-port', '46610'],
+  {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  },
+);
 children.push(child);
 let said = '';
 let startedAt;
@@ -48,7 +81,10 @@ await delay(10_000); // by then the agent knows all nodes
 const before = spent(child.pid);
 await delay(Number(values.seconds) * 1000);
 const used = spent(child.pid) - before;
-const memory = (name) => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))?.[1] ?? Number.NaN) / 1024;
+const memory = (name) =>
+  Number(
+    new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))?.[1] ?? Number.NaN,
+  ) / 1024;
 const figures = {
   nodes: Number(values.nodes),
   alive: said.match(/^member\.alive /gm)?.length ?? 0,

@@ -11,13 +11,20 @@ const [width, height, left, bottom, top, right] = [640, 400, 60, 50, 20, 150];
 const [nodesMin, nodesMax, ageMin, ageMax] = [8, 2500, 0.5, 1000];
 
 export function plot(points: readonly Point[]): string {
-  const x = (nodes: number) => left + ((width - left - right) * Math.log(nodes / nodesMin)) / Math.log(nodesMax / nodesMin);
-  const y = (age: number) => height - bottom - ((height - top - bottom) * Math.log(age / ageMin)) / Math.log(ageMax / ageMin);
+  const x = (nodes: number) =>
+    left + ((width - left - right) * Math.log(nodes / nodesMin)) / Math.log(nodesMax / nodesMin);
+  const y = (age: number) =>
+    height - bottom - ((height - top - bottom) * Math.log(age / ageMin)) / Math.log(ageMax / ageMin);
   const at = (nodes: number, age: number) => `${x(nodes).toFixed(1)},${y(age).toFixed(1)}`;
   const line = (value: (point: Point) => number, style: string) =>
     `<polyline fill="none" ${style} points="${points.map((point) => at(point.nodes, value(point))).join(' ')}"/>`;
   const dots = (value: (point: Point) => number, colour: string) =>
-    points.map((point) => `<circle cx="${x(point.nodes).toFixed(1)}" cy="${y(value(point)).toFixed(1)}" r="3.5" fill="${colour}"/>`).join('');
+    points
+      .map(
+        (point) =>
+          `<circle cx="${x(point.nodes).toFixed(1)}" cy="${y(value(point)).toFixed(1)}" r="3.5" fill="${colour}"/>`,
+      )
+      .join('');
   const label = (text: string, px: number, py: number, anchor = 'start') =>
     `<text x="${px.toFixed(1)}" y="${py.toFixed(1)}" text-anchor="${anchor}">${text}</text>`;
   const grid = [

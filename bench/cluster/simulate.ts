@@ -1,4 +1,5 @@
-// The cluster figures of docs/benchmarks.md: one row for each size of the cluster and loss of the network, all from fixed seeds.
+// The cluster figures of docs/benchmarks.md: one row for each size of the cluster and loss of the network, all from
+// fixed seeds.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -54,15 +55,19 @@ function measure(nodes: number, loss: number): Row {
   for (const id of victims) simulation.kill(id);
   simulation.run(timeoutSeconds * 1000);
   const delays = victims.map((id) =>
-    simulation.events.filter((event) => event.id === id && event.to === 'dead' && event.at >= since).map(({ at }) => (at - since) / 1000),
+    simulation.events
+      .filter((event) => event.id === id && event.to === 'dead' && event.at >= since)
+      .map(({ at }) => (at - since) / 1000),
   );
   const survivors = nodes - victims.length;
   for (const [i, found] of delays.entries()) {
-    if (new Set(found).size === 0 || found.length < survivors) throw new Error(`${found.length} of ${survivors} have noticed that ${victims[i]} is dead`);
+    if (new Set(found).size === 0 || found.length < survivors)
+      throw new Error(`${found.length} of ${survivors} have noticed that ${victims[i]} is dead`);
   }
   const hours = (simulation.now / 3_600_000) * nodes;
   // A false report causes one event on each node that receives it.
-  const wrong = (to: 'suspect' | 'dead') => simulation.events.filter((event) => event.to === to && !victims.includes(event.id)).length / nodes / hours;
+  const wrong = (to: 'suspect' | 'dead') =>
+    simulation.events.filter((event) => event.to === to && !victims.includes(event.id)).length / nodes / hours;
   return {
     nodes,
     loss,
@@ -92,7 +97,9 @@ export function main(docs: string, args: string[]): void {
   for (const nodes of numbers(values.nodes)) {
     for (const loss of numbers(values.loss)) {
       const begun = performance.now();
-      rows = [...rows.filter((row) => row.nodes !== nodes || row.loss !== loss), measure(nodes, loss)].sort((a, b) => a.nodes - b.nodes || a.loss - b.loss);
+      rows = [...rows.filter((row) => row.nodes !== nodes || row.loss !== loss), measure(nodes, loss)].sort(
+        (a, b) => a.nodes - b.nodes || a.loss - b.loss,
+      );
       process.stderr.write(`${nodes} nodes, loss ${loss}: ${Math.round((performance.now() - begun) / 1000)} s\n`);
       if (!values.print) publish(docs, figures, rows);
     }
@@ -108,7 +115,9 @@ function numbers(list: string): number[] {
 function publish(docs: string, figures: string, rows: readonly Row[]): void {
   writeFileSync(figures, `[\n${rows.map((row) => `  ${JSON.stringify(row)}`).join(',\n')}\n]\n`);
   const page = join(docs, 'benchmarks.md');
-  const [before = '', , after = ''] = readFileSync(page, 'utf8').split(/(<!-- bench:cluster -->\n(?:.|\n)*?<!-- end -->)/);
+  const [before = '', , after = ''] = readFileSync(page, 'utf8').split(
+    /(<!-- bench:cluster -->\n(?:.|\n)*?<!-- end -->)/,
+  );
   writeFileSync(page, `${before}<!-- bench:cluster -->\n\n${table(rows)}\n<!-- end -->${after}`);
   writeFileSync(join(docs, 'cluster-age.svg'), plot(rows.filter(({ loss }) => loss === 0)));
 }

@@ -17,13 +17,24 @@ const nics = new BootNics();
 const [network] = farm.networks;
 if (network === undefined) throw new Error('farm.yaml has no network');
 const log = openLog('json');
-const leases = openLeases({ path: join(directory, 'leases'), log, clock: systemClock, elapsed: () => performance.now() });
+const leases = openLeases({
+  path: join(directory, 'leases'),
+  log,
+  clock: systemClock,
+  elapsed: () => performance.now(),
+});
 const service = await startDhcpServer({
   address: network.server,
   interface: name,
   callbacks: {
     place: (client) =>
-      placeClient(client, { farm, registry, cards: nics, nicInUse: () => undefined, register: () => ({ reason: 'unknown-machine', detail: 'nobody registered it' }) }),
+      placeClient(client, {
+        farm,
+        registry,
+        cards: nics,
+        nicInUse: () => undefined,
+        register: () => ({ reason: 'unknown-machine', detail: 'nobody registered it' }),
+      }),
     bootFile: () => undefined,
     mode: (link) => registry.networkOf(link)?.dhcp ?? 'off',
     isServer: (address) => address === network.server,

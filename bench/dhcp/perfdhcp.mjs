@@ -34,9 +34,13 @@ function read(text, rate, seconds) {
   };
 }
 
-/** Yields the milliseconds from each packet to its answer: `-x t` prints both times since the start of the run, as hhmmss.microseconds. */
+/**
+ * Yields the milliseconds from each packet to its answer: `-x t` prints both times since the start of the run, as
+ * hhmmss.microseconds.
+ */
 function* timers(text) {
-  for (const [, sent, received] of text.matchAll(/^sent \/ received: (\d{6}\.\d{6}) \/ (\d{6}\.\d{6})$/gm)) yield milliseconds(received) - milliseconds(sent);
+  for (const [, sent, received] of text.matchAll(/^sent \/ received: (\d{6}\.\d{6}) \/ (\d{6}\.\d{6})$/gm))
+    yield milliseconds(received) - milliseconds(sent);
 }
 
 function milliseconds(time) {

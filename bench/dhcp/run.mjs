@@ -1,7 +1,9 @@
-// Compares farm's DHCP server with Kea (with its lease file) and dnsmasq; perfdhcp asks them through a pair of network namespaces.
+// Compares farm's DHCP server with Kea (with its lease file) and dnsmasq; perfdhcp asks them through a pair of network
+// namespaces.
 //   node bench/dhcp/run.mjs [--seconds 5] [--nodes 0,1000,50000] [--only farm,dnsmasq] [--json] [--smoke]
-// --smoke is a run of some seconds, which fails if a server does not answer. Needs root. Peers that are not installed are left out.
-// perfdhcp keeps more than one processor busy. On a machine with two it takes turns with the server, and every figure is a lower bound.
+// --smoke is a run of some seconds, which fails if a server does not answer. Needs root. Peers that are not installed
+// are left out. perfdhcp keeps more than one processor busy. On a machine with two it takes turns with the server, and
+// every figure is a lower bound.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
@@ -25,7 +27,10 @@ const seconds = Number(values.seconds);
 const counts = values.nodes.split(',').map(Number);
 const wanted = values.only?.split(',');
 
-/** Rates of offered exchanges a second. After the first rate with too many losses, rates between this one and the last good one are tried. */
+/**
+ * Rates of offered exchanges a second. After the first rate with too many losses, rates between this one and the last
+ * good one are tried.
+ */
 const ladder = values.smoke ? [100] : [250, 500, 1_000, 2_000, 4_000, 6_000, 8_000, 10_000, 12_000, 16_000, 24_000];
 const halvings = values.smoke ? 0 : 2;
 const tolerableLoss = 0.01;
@@ -49,7 +54,20 @@ function layWires() {
     ip('netns', 'add', name);
     ip('-n', name, 'link', 'set', 'lo', 'up');
   }
-  ip('-n', space.server, 'link', 'add', server.interface, 'type', 'veth', 'peer', 'name', client.interface, 'netns', space.client);
+  ip(
+    '-n',
+    space.server,
+    'link',
+    'add',
+    server.interface,
+    'type',
+    'veth',
+    'peer',
+    'name',
+    client.interface,
+    'netns',
+    space.client,
+  );
   for (const { name, end } of [
     { name: space.server, end: server },
     { name: space.client, end: client },
@@ -71,7 +89,9 @@ async function offer(running, rate, clients) {
 async function tolerable(running, rate, clients) {
   let best = await offer(running, rate, clients);
   for (let round = 1; ; round++) {
-    say(`    offered ${rate}: ${best.finished.toFixed(0)}/s, ${(best.lost * 100).toFixed(2)} % lost, p99 ${best.p99.toFixed(1)} ms`);
+    say(
+      `    offered ${rate}: ${best.finished.toFixed(0)}/s, ${(best.lost * 100).toFixed(2)} % lost, p99 ${best.p99.toFixed(1)} ms`,
+    );
     if (best.lost < tolerableLoss || round === tries) return best;
     const again = await offer(running, rate, clients);
     if (again.lost < best.lost) best = again;
@@ -107,7 +127,8 @@ async function measure(name, count, ours) {
     const clients = count === 0 ? unknownClients : count;
     await offer(running, 200, clients); // warms the server up
     const limit = await limitOf(running, clients);
-    if (values.smoke && limit === undefined) throw new Error(`${name} has not answered ${ladder[0]} exchanges a second`);
+    if (values.smoke && limit === undefined)
+      throw new Error(`${name} has not answered ${ladder[0]} exchanges a second`);
     const base = limit?.offered ?? ladder[0];
     const twice = await offer(running, 2 * base, clients);
     const fourfold = await offer(running, 4 * base, clients);
@@ -121,11 +142,24 @@ const column = (text, width) => String(text).padStart(width);
 const fixed = (number, digits) => (number === undefined || Number.isNaN(number) ? '-' : number.toFixed(digits));
 
 function table(results) {
-  const heads = ['known nodes', 'server', 'exchanges/s', 'p50 ms', 'p99 ms', 'us CPU each', 'MB', 'start s', 'offered 2x', 'offered 4x', 'ours is'];
+  const heads = [
+    'known nodes',
+    'server',
+    'exchanges/s',
+    'p50 ms',
+    'p99 ms',
+    'us CPU each',
+    'MB',
+    'start s',
+    'offered 2x',
+    'offered 4x',
+    'ours is',
+  ];
   const widths = [11, 14, 11, 7, 7, 11, 6, 7, 14, 14, 8];
   const rows = results.map(({ server: name, nodes, started, limit, twice, fourfold }) => {
     const ours = results.find((other) => other.server === 'farm' && other.nodes === nodes)?.limit?.finished;
-    const ratio = name === 'farm' || ours === undefined || limit === undefined ? '' : `${(ours / limit.finished).toFixed(2)} x`;
+    const ratio =
+      name === 'farm' || ours === undefined || limit === undefined ? '' : `${(ours / limit.finished).toFixed(2)} x`;
     const over = (run) => `${fixed(run.finished, 0)} of ${fixed(run.begun, 0)}`;
     const figures = [
       fixed(limit?.finished, 0),

@@ -1,4 +1,5 @@
-// Configures the DHCP servers that are compared, each with the same nodes and range, and starts them in the server's namespace.
+// Configures the DHCP servers that are compared, each with the same nodes and range, and starts them in the server's
+// namespace.
 import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,19 +17,33 @@ const range = [address(65_536), address(131_070)];
 /** Returns the MAC address of perfdhcp's client `index`: perfdhcp counts up from 00:0c:01:02:03:04. */
 const nodeMac = (index) => {
   const number = 0x01_02_03_04 + index;
-  return ['00', '0c', ...[24, 16, 8, 0].map((shift) => ((number >>> shift) & 255).toString(16).padStart(2, '0'))].join(':');
+  return ['00', '0c', ...[24, 16, 8, 0].map((shift) => ((number >>> shift) & 255).toString(16).padStart(2, '0'))].join(
+    ':',
+  );
 };
 
-const nodes = (count) => Array.from({ length: count }, (_, index) => ({ name: `n${index}`, mac: nodeMac(index), ip: nodeAddress(index) }));
+const nodes = (count) =>
+  Array.from({ length: count }, (_, index) => ({ name: `n${index}`, mac: nodeMac(index), ip: nodeAddress(index) }));
 
-/** The servers by name. `command` writes the configuration and returns the program and its arguments; `ready` matches the log once the server serves. */
+/**
+ * The servers by name. `command` writes the configuration and returns the program and its arguments; `ready` matches
+ * the log once the server serves.
+ */
 export const servers = {
   farm: {
     program: process.execPath,
     command: (place, count, ours) => {
-      const known = nodes(count).map(({ name, mac, ip }, index) => `  ${name}: { id: ${index + 1}, mac: "${mac}", ip: ${ip} }`);
+      const known = nodes(count).map(
+        ({ name, mac, ip }, index) => `  ${name}: { id: ${index + 1}, mac: "${mac}", ip: ${ip} }`,
+      );
       const network = `{ interface: ${server.interface}, address: ${server.address}/${prefix}, dynamic: ${range.join('-')}, unknown: lease, lease_time: 1h }`;
-      const lines = ['name: bench', 'domain: farm.test', 'networks:', `  main: ${network}`, ...(known.length === 0 ? [] : ['nodes:', ...known])];
+      const lines = [
+        'name: bench',
+        'domain: farm.test',
+        'networks:',
+        `  main: ${network}`,
+        ...(known.length === 0 ? [] : ['nodes:', ...known]),
+      ];
       writeFileSync(join(place, 'farm.yaml'), `${lines.join('\n')}\n`);
       return [process.execPath, [ours, server.interface, place]];
     },
@@ -37,7 +52,11 @@ export const servers = {
   'Kea (memfile)': {
     program: 'kea-dhcp4',
     command: (place, count) => {
-      const reservations = nodes(count).map(({ name, mac, ip }) => ({ hostname: name, 'hw-address': mac, 'ip-address': ip }));
+      const reservations = nodes(count).map(({ name, mac, ip }) => ({
+        hostname: name,
+        'hw-address': mac,
+        'ip-address': ip,
+      }));
       const subnet = { id: 1, subnet: `10.98.0.0/${prefix}`, pools: [{ pool: range.join(' - ') }], reservations };
       const config = {
         'interfaces-config': { interfaces: [server.interface], 'dhcp-socket-type': 'udp' },
@@ -60,9 +79,22 @@ export const servers = {
           .map(({ name, mac, ip }) => `${mac},${name},${ip}\n`)
           .join(''),
       );
-      const files = [`--dhcp-leasefile=${join(place, 'leases')}`, `--dhcp-hostsfile=${join(place, 'hosts')}`, `--pid-file=${join(place, 'pid')}`];
-      const what = [`--dhcp-range=${range.join(',')},255.254.0.0,1h`, '--dhcp-lease-max=100000', '--dhcp-authoritative', '--no-ping', '--log-facility=-'];
-      return ['dnsmasq', ['-k', '-p', '0', '-C', '/dev/null', '--user=root', `--interface=${server.interface}`, ...what, ...files]];
+      const files = [
+        `--dhcp-leasefile=${join(place, 'leases')}`,
+        `--dhcp-hostsfile=${join(place, 'hosts')}`,
+        `--pid-file=${join(place, 'pid')}`,
+      ];
+      const what = [
+        `--dhcp-range=${range.join(',')},255.254.0.0,1h`,
+        '--dhcp-lease-max=100000',
+        '--dhcp-authoritative',
+        '--no-ping',
+        '--log-facility=-',
+      ];
+      return [
+        'dnsmasq',
+        ['-k', '-p', '0', '-C', '/dev/null', '--user=root', `--interface=${server.interface}`, ...what, ...files],
+      ];
     },
     ready: /DHCP, IP range/,
   },
@@ -93,7 +125,8 @@ export async function start(name, count, folder, space, ours) {
   });
   const began = performance.now();
   while (!ready.test(readFileSync(path, 'utf8'))) {
-    if (ended || performance.now() - began > startLimit) throw new Error(`${name} did not start:\n${readFileSync(path, 'utf8').slice(-2000)}`);
+    if (ended || performance.now() - began > startLimit)
+      throw new Error(`${name} did not start:\n${readFileSync(path, 'utf8').slice(-2000)}`);
     await sleep(100);
   }
   return {

@@ -1,4 +1,5 @@
-// Farm's side of the HTTP benchmark: the HTTP server alone, and a UDP echo in the same event loop, which stands for DHCP.
+// Farm's side of the HTTP benchmark: the HTTP server alone, and a UDP echo in the same event loop, which stands for
+// DHCP.
 //   node farm.mjs DIRECTORY PORT TLS_PORT ECHO_PORT CERTIFICATE KEY; prints `ready`
 import { createSocket } from 'node:dgram';
 import { ipv4 } from '../../src/base/addresses.ts';

@@ -1,6 +1,7 @@
 // Compares farm's HTTP server with nginx: 100 MB to one client and to 32 at once, plain and by TLS, on loopback.
 //   node bench/http/run.mjs [--json] [--smoke]; --smoke is a run of some seconds with small files
-// Also measures how long a datagram to the same process waits during many downloads. Needs the Debian packages nginx-light, curl and openssl.
+// Also measures how long a datagram to the same process waits during many downloads. Needs the Debian packages
+// nginx-light, curl and openssl.
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -10,7 +11,7 @@ import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { isSmoke, within } from '../smoke.mjs';
-import { peakMemory, cpuSeconds, startFarm, startNginx } from './servers.mjs';
+import { cpuSeconds, peakMemory, startFarm, startNginx } from './servers.mjs';
 
 const run = promisify(execFile);
 const megabytes = isSmoke ? 2 : 100;
@@ -34,7 +35,8 @@ async function measure(server, url, clients, times) {
   const startedAt = performance.now();
   // The clients run under nice(1) because they compete with the server for CPU.
   const one = async () => {
-    for (let count = 0; count < times; count += 1) await run('nice', ['-n', '10', 'curl', '-sSfk', '-o', '/dev/null', url]);
+    for (let count = 0; count < times; count += 1)
+      await run('nice', ['-n', '10', 'curl', '-sSfk', '-o', '/dev/null', url]);
   };
   await Promise.all(Array.from({ length: clients }, one));
   const seconds = (performance.now() - startedAt) / 1000;
@@ -44,7 +46,10 @@ async function measure(server, url, clients, times) {
 
 const middle = (values) => values.sort((a, b) => a - b)[Math.floor(values.length / 2)];
 
-/** Measures how many milliseconds a datagram waits for its answer while `clients` download. A process of its own sends the datagrams. */
+/**
+ * Measures how many milliseconds a datagram waits for its answer while `clients` download. A process of its own sends
+ * the datagrams.
+ */
 async function echoDelay(port, url, clients) {
   const script = `
     const socket = require('node:dgram').createSocket('udp4');
@@ -78,7 +83,11 @@ function prepare(place) {
   writeFileSync(join(directory, 'file'), file);
   const tls = { certificate: join(place, 'pem'), key: join(place, 'key') };
   const subject = ['-subj', '/CN=localhost', '-days', '2', '-out', tls.certificate, '-keyout', tls.key];
-  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', ...subject], { stdio: 'ignore' });
+  execFileSync(
+    'openssl',
+    ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', ...subject],
+    { stdio: 'ignore' },
+  );
   return { directory, digest: createHash('sha256').update(file).digest('hex'), tls };
 }
 
@@ -92,7 +101,13 @@ async function compare(servers, scheme, clients) {
       costs.push(cost);
     }
   }
-  return measured.map(({ name, rates, costs }) => ({ server: name, scheme, clients, rate: middle(rates), cost: middle(costs) }));
+  return measured.map(({ name, rates, costs }) => ({
+    server: name,
+    scheme,
+    clients,
+    rate: middle(rates),
+    cost: middle(costs),
+  }));
 }
 
 async function checkBytes({ name, urls }, digest) {
@@ -104,15 +119,29 @@ async function checkBytes({ name, urls }, digest) {
 
 async function bench(place) {
   const { directory, digest, tls } = prepare(place);
-  const [http, https, nginxHttp, nginxHttps, echo] = [await freePort(), await freePort(), await freePort(), await freePort(), await freePort()];
-  const urls = (plain, secure) => ({ http: `http://127.0.0.1:${plain}/file`, https: `https://127.0.0.1:${secure}/file` });
+  const [http, https, nginxHttp, nginxHttps, echo] = [
+    await freePort(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+  ];
+  const urls = (plain, secure) => ({
+    http: `http://127.0.0.1:${plain}/file`,
+    https: `https://127.0.0.1:${secure}/file`,
+  });
   const farm = { name: 'farm', urls: urls(http, https), child: await startFarm(directory, http, https, echo, tls) };
-  const nginx = { name: 'nginx', urls: urls(nginxHttp, nginxHttps), child: await startNginx(place, directory, nginxHttp, nginxHttps, tls) };
+  const nginx = {
+    name: 'nginx',
+    urls: urls(nginxHttp, nginxHttps),
+    child: await startNginx(place, directory, nginxHttp, nginxHttps, tls),
+  };
   const servers = [farm, nginx];
   try {
     for (const server of servers) await within(timeoutSeconds, server.name, checkBytes(server, digest));
     const rows = [];
-    for (const scheme of ['http', 'https']) for (const clients of [1, concurrentClients]) rows.push(...(await compare(servers, scheme, clients)));
+    for (const scheme of ['http', 'https'])
+      for (const clients of [1, concurrentClients]) rows.push(...(await compare(servers, scheme, clients)));
     const delays = await within(timeoutSeconds, 'farm', echoDelay(echo, farm.urls.http, storm));
     if (delays.datagrams === 0) throw new Error('farm has answered no datagram');
     const memory = servers.map(({ name, child }) => ({ name, megabytes: peakMemory(child) }));
@@ -126,11 +155,16 @@ async function bench(place) {
 }
 
 function table({ processors, rows, delays, memory }) {
-  const lines = [`${megabytes} MB over loopback, ${processors} processors, median of ${rounds}`, 'scheme  clients  server    MB/s  CPU s/GB  per CPU second'];
+  const lines = [
+    `${megabytes} MB over loopback, ${processors} processors, median of ${rounds}`,
+    'scheme  clients  server    MB/s  CPU s/GB  per CPU second',
+  ];
   for (const { server, scheme, clients, rate, cost } of rows) {
     const nginx = rows.find((row) => row.server === 'nginx' && row.scheme === scheme && row.clients === clients);
     const ratio = server === 'farm' && nginx !== undefined ? `${(nginx.cost / cost).toFixed(2)} of nginx` : '';
-    lines.push(`${scheme.padEnd(8)}${String(clients).padEnd(9)}${server.padEnd(8)}${rate.toFixed(0).padStart(6)}${cost.toFixed(3).padStart(10)}  ${ratio}`);
+    lines.push(
+      `${scheme.padEnd(8)}${String(clients).padEnd(9)}${server.padEnd(8)}${rate.toFixed(0).padStart(6)}${cost.toFixed(3).padStart(10)}  ${ratio}`,
+    );
   }
   lines.push(`peak memory: ${memory.map(({ name, megabytes: size }) => `${name} ${size.toFixed(0)} MB`).join(', ')}`);
   const { clients, datagrams, p50, p99, max } = delays;

@@ -1,4 +1,5 @@
-// Asks a server what the kernel's NFS client asks with the mount options of /mfs. Prints the milliseconds of each task as JSON.
+// Asks a server what the kernel's NFS client asks with the mount options of /mfs. Prints the milliseconds of each task
+// as JSON.
 //   node load.mjs PORT MOUNT_PORT PATH_TO_MOUNT PATH_BELOW [--smoke]; `getattr` is the median of single calls
 import { performance } from 'node:perf_hooks';
 import { Nfs3Client } from '../../test/support/nfs3-client.ts';
@@ -69,7 +70,8 @@ const calls: number[] = [];
 for (let count = 0; count < singleCalls; count += 1) calls.push(await measured(() => client.getattr(root)));
 figures['getattr'] = calls.toSorted((a, b) => a - b)[calls.length / 2] ?? 0;
 figures['list'] = await measured(async () => {
-  for (const name of await names(await walk(top, [...parts, 'many']))) await client.getattr(await walk(top, [...parts, 'many', name]));
+  for (const name of await names(await walk(top, [...parts, 'many'])))
+    await client.getattr(await walk(top, [...parts, 'many', name]));
 });
 figures['tar'] = await measured(async () => {
   const directory = await walk(root, ['tree']);

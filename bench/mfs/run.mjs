@@ -1,5 +1,6 @@
-// npm run bench:mfs: compares /mfs between two agents with nfs-ganesha on the same files, in network and mount namespaces of their own.
-// Prints the best of the rounds, in milliseconds. Needs root, and the Debian packages nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2.
+// npm run bench:mfs: compares /mfs between two agents with nfs-ganesha on the same files, in network and mount
+// namespaces of their own. Prints the best of the rounds, in milliseconds. Needs root, and the Debian packages
+// nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2.
 //   [--rounds 5] [--only own,mfs,ganesha] [--flags FLAGS] [--profile DIRECTORY] [--smoke]; --smoke is one round with fewer files
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -23,8 +24,20 @@ if (options.smoke) options.rounds = '1';
 /** Time limit for one round, in seconds. */
 const roundTimeoutSeconds = 180;
 if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const inside = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child', process.execPath, ...process.argv.slice(1)];
-  const { status } = spawnSync('unshare', inside, { stdio: 'inherit', env: { ...process.env, FARM_BENCH_INSIDE: '1' } });
+  const inside = [
+    '--net',
+    '--mount',
+    '--pid',
+    '--fork',
+    '--mount-proc',
+    '--kill-child',
+    process.execPath,
+    ...process.argv.slice(1),
+  ];
+  const { status } = spawnSync('unshare', inside, {
+    stdio: 'inherit',
+    env: { ...process.env, FARM_BENCH_INSIDE: '1' },
+  });
   process.exitCode = status ?? 2;
 } else await compare();
 
@@ -33,7 +46,12 @@ async function compare() {
   const file = (name) => join(folder, name);
   const closers = [];
   try {
-    for (const [program, ...args] of [...networkCommands, ['mount', '-t', 'tmpfs', 'tmpfs', '/run'], ['mount', '-t', 'tmpfs', 'tmpfs', folder], ['rpcbind']])
+    for (const [program, ...args] of [
+      ...networkCommands,
+      ['mount', '-t', 'tmpfs', 'tmpfs', '/run'],
+      ['mount', '-t', 'tmpfs', 'tmpfs', folder],
+      ['rpcbind'],
+    ])
       execFileSync(String(program), args);
     const load = await bundle('mfs/load');
     const node = await bundle('../test/support/mfs-node');
@@ -53,7 +71,9 @@ async function compare() {
     for (let round = 0; round < Number(options.rounds); round += 1) {
       for (const { name, port, mountPort, path, below, rounds } of measured) {
         const args = [load, port, mountPort ?? port, path, below, ...(options.smoke ? ['--smoke'] : [])].map(String);
-        const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: roundTimeoutSeconds * 1000 }).catch((error) => {
+        const { stdout } = await promisify(execFile)(process.execPath, args, {
+          timeout: roundTimeoutSeconds * 1000,
+        }).catch((error) => {
           throw error.killed ? new Error(`${name} has not answered in ${roundTimeoutSeconds} s`) : error;
         });
         rounds.push(JSON.parse(stdout));
@@ -73,7 +93,8 @@ function fill(directory) {
   mkdirSync(join(directory, 'many'), { recursive: true });
   mkdirSync(join(directory, 'tree'));
   for (let count = 0; count < 1000 * part; count += 1) writeFileSync(join(directory, 'many', `file${count}`), 'x');
-  for (let count = 0; count < 500 * part; count += 1) writeFileSync(join(directory, 'tree', `file${count}`), Buffer.alloc(102_400, count));
+  for (let count = 0; count < 500 * part; count += 1)
+    writeFileSync(join(directory, 'tree', `file${count}`), Buffer.alloc(102_400, count));
   writeFileSync(join(directory, 'large'), Buffer.alloc(50 * part * 1024 * 1024, 7));
 }
 
@@ -92,7 +113,9 @@ async function startNode(program, self, folder) {
   };
   const flags = options.flags.split(' ').filter((flag) => flag !== '');
   if (options.profile !== undefined) flags.push('--cpu-prof', `--cpu-prof-dir=${join(options.profile, `node${self}`)}`);
-  const child = spawn(process.execPath, [...flags, program, JSON.stringify(settings)], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, [...flags, program, JSON.stringify(settings)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   const ready = /** @type {Promise<void>} */ (
     new Promise((settle, reject) => {
       let said = '';
@@ -109,7 +132,9 @@ async function startNode(program, self, folder) {
       .replace(/^.*\) /, '')
       .split(' ');
     const resident = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))?.[1];
-    console.log(`node ${self}: ${(Number(spent[11]) + Number(spent[12])) / 100} s of processor time, ${Math.round(Number(resident) / 1024)} MiB resident`);
+    console.log(
+      `node ${self}: ${(Number(spent[11]) + Number(spent[12])) / 100} s of processor time, ${Math.round(Number(resident) / 1024)} MiB resident`,
+    );
     const ended = new Promise((settle) => child.on('exit', settle));
     child.stdin.write('end\n');
     await ended;
@@ -118,7 +143,9 @@ async function startNode(program, self, folder) {
 
 /** Returns the shortest time of each row: other work on this machine can only make a round slower. */
 function best(rounds) {
-  return Object.fromEntries(Object.keys(rounds[0]).map((name) => [name, Math.min(...rounds.map((round) => round[name]))]));
+  return Object.fromEntries(
+    Object.keys(rounds[0]).map((name) => [name, Math.min(...rounds.map((round) => round[name]))]),
+  );
 }
 
 function addressOf(node) {

@@ -24,21 +24,30 @@ export async function labNodes(directory: string, files: Readonly<Record<string,
     const ready = `cp ${place}/job.pl /tmp/; mount -o remount,size=90% /tmp; rm -f ${orders}; mkfifo ${orders}; : > /run/bench-answers`;
     const run = `${node} ${place}/node.mjs ${index} ${first.address} ${second.address} /sys/fs/cgroup/bench-migration`;
     // The node opens the FIFO for reading and writing, so that the FIFO never ends.
-    await machine.on(`${ready}; (${run} <> ${orders} > /run/bench-answers 2> /run/bench-errors & echo $! > /run/bench-pid)`);
+    await machine.on(
+      `${ready}; (${run} <> ${orders} > /run/bench-answers 2> /run/bench-errors & echo $! > /run/bench-pid)`,
+    );
     await answers(machine, 1);
   };
   /** Waits for answer number `count`, a line of JSON. */
-  const answers = async (machine: LabMachine, count: number, until = Date.now() + replyTimeoutMs): Promise<{ readonly error?: string }> => {
+  const answers = async (
+    machine: LabMachine,
+    count: number,
+    until = Date.now() + replyTimeoutMs,
+  ): Promise<{ readonly error?: string }> => {
     for (;;) {
       const said = (await machine.on('cat /run/bench-answers')).split('\n').filter((line) => line.startsWith('{'));
       if (said.length >= count) return JSON.parse(said[count - 1] ?? '');
-      if (Date.now() > until) throw new Error(`${machine.name} has not answered in time: ${await machine.on('tail -3 /run/bench-errors')}`);
+      if (Date.now() > until)
+        throw new Error(`${machine.name} has not answered in time: ${await machine.on('tail -3 /run/bench-errors')}`);
       await delay(5000);
     }
   };
   const close = async (): Promise<void> => {
-    const all = 'kill $(cat /run/bench-pid); pkill -f "^perl /tmp/job.pl"; echo 1 > /sys/fs/cgroup/bench-migration/cgroup.kill';
-    for (const { on } of machines) await on(`{ ${all}; } 2> /dev/null; true`).catch(() => {}); // the machine may be gone
+    const all =
+      'kill $(cat /run/bench-pid); pkill -f "^perl /tmp/job.pl"; echo 1 > /sys/fs/cgroup/bench-migration/cgroup.kill';
+    // The machine may be gone.
+    for (const { on } of machines) await on(`{ ${all}; } 2> /dev/null; true`).catch(() => {});
     remove();
   };
   try {

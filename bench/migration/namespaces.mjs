@@ -1,4 +1,5 @@
-// Makes two nodes on this machine: network and mount namespaces with the root of an image, and a link of a given rate between them.
+// Makes two nodes on this machine: network and mount namespaces with the root of an image, and a link of a given rate
+// between them.
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +14,10 @@ const enter = fileURLToPath(new URL('enter.sh', import.meta.url));
 const run = (program, ...args) => execFileSync(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
 const ip = (...args) => run('ip', ...args);
 
-/** `image` is a root directory with criu, node and perl, `rate` the speed of the link as tc(8) writes it, `files` are node.mjs and job.pl. */
+/**
+ * `image` is a root directory with criu, node and perl, `rate` the speed of the link as tc(8) writes it, `files` are
+ * node.mjs and job.pl.
+ */
 export async function namespaceNodes(image, rate, files) {
   const work = mkdtempSync(join(tmpdir(), 'farm-migration-bench-'));
   for (const [name, content] of Object.entries(files)) writeFileSync(join(work, name), content);
@@ -28,8 +32,20 @@ export async function namespaceNodes(image, rate, files) {
   // A cgroup for the nodes; cgroup2 may be mounted beside cgroup1.
   const group = `bench-migration-${process.pid}`;
   const startNode = (name, index) => {
-    const inside = ['sh', enter, realpathSync(image), work, '/usr/bin/node', '/tmp/node.mjs', String(index + 1), ...addresses, `/sys/fs/cgroup/${group}`];
-    const child = spawn('ip', ['netns', 'exec', name, 'unshare', '--mount', '--propagation', 'private', ...inside], { stdio: ['pipe', 'pipe', 'inherit'] });
+    const inside = [
+      'sh',
+      enter,
+      realpathSync(image),
+      work,
+      '/usr/bin/node',
+      '/tmp/node.mjs',
+      String(index + 1),
+      ...addresses,
+      `/sys/fs/cgroup/${group}`,
+    ];
+    const child = spawn('ip', ['netns', 'exec', name, 'unshare', '--mount', '--propagation', 'private', ...inside], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
     const answer = async () => {
       const { done, value } = await lines.next();
@@ -52,7 +68,9 @@ export async function namespaceNodes(image, rate, files) {
       for (const node of nodes) node.child.stdin.end();
       await Promise.all(nodes.map(({ ended }) => ended));
       for (const name of names) ip('netns', 'del', name);
-      removeGroups(join(/^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8'))?.[1] ?? '/sys/fs/cgroup', group));
+      removeGroups(
+        join(/^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8'))?.[1] ?? '/sys/fs/cgroup', group),
+      );
       rmSync(work, { recursive: true, force: true });
     },
   };
@@ -60,6 +78,7 @@ export async function namespaceNodes(image, rate, files) {
 
 /** Removes a cgroup and all cgroups below it. Their files disappear with them. */
 function removeGroups(path) {
-  for (const entry of readdirSync(path, { withFileTypes: true })) if (entry.isDirectory()) removeGroups(join(path, entry.name));
+  for (const entry of readdirSync(path, { withFileTypes: true }))
+    if (entry.isDirectory()) removeGroups(join(path, entry.name));
   rmdirSync(path);
 }

@@ -1,4 +1,5 @@
-// Runs one node of the migration benchmark: link, job engine and migration driver, without balancer, deputies or /mfs. Reads JSON commands from stdin and replies with one JSON line each.
+// Runs one node of the migration benchmark: link, job engine and migration driver, without balancer, deputies or /mfs.
+// Reads JSON commands from stdin and replies with one JSON line each.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,12 +11,12 @@ import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { ThisNode } from '../../src/agent/jobs/job/this-node.ts';
 import type { Attach, AttachedStreams } from '../../src/agent/jobs/job/types.ts';
-import type { MigrationStats } from '../../src/agent/jobs/migration/outgoing-migration.ts';
 import { MigrationDriver } from '../../src/agent/jobs/migration/driver.ts';
+import type { MigrationStats } from '../../src/agent/jobs/migration/outgoing-migration.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
+import { defaultJobOptions, initialJobMetadata } from '../../src/cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import { initialJobMetadata, defaultJobOptions } from '../../src/cluster/messages/job-metadata.ts';
 
 /** Arguments: the number of this node, 1 or 2; the addresses of both nodes; a cgroup. */
 const [id = '1', first = '', second = '', cgroups = ''] = process.argv.slice(2);
@@ -29,7 +30,8 @@ const peerImages = '/run/peer-images';
 /** MB/s of TCP payload. */
 const gigabit = 118;
 const now = () => performance.now();
-const log = (_level: string, event: string, fields: object = {}): void => void process.stderr.write(`${self} ${event} ${JSON.stringify(fields)}\n`);
+const log = (_level: string, event: string, fields: object = {}): void =>
+  void process.stderr.write(`${self} ${event} ${JSON.stringify(fields)}\n`);
 
 const link = await startLink({
   self: { id: self, address: ipv4(own) },
@@ -39,7 +41,12 @@ const link = await startLink({
   refuse: (reason, from, why) => log('warn', 'refused', { reason, from, why }),
   log,
 });
-const engine = await startJobEngine({ log, rootOf: async () => '/', directory: `/run/jobs-${self}`, cgroups: `${cgroups}/node-${self}` });
+const engine = await startJobEngine({
+  log,
+  rootOf: async () => '/',
+  directory: `/run/jobs-${self}`,
+  cgroups: `${cgroups}/node-${self}`,
+});
 let moved: (figures: MigrationStats | undefined) => void = () => {};
 let precopy = true;
 const nowhere = { input: 0, inputEnded: false, output: 0, errors: 0 };
@@ -84,7 +91,14 @@ function specOf(args: readonly string[]): JobSpec {
   count += 1;
   const nobody = { uid: 0, gid: 0, groups: [], umask: 0o22, niceness: 0, limits: [] };
   const place = { directory: '/tmp', mounts: ['/tmp'], image: '', environment: ['PATH=/usr/bin:/bin'] };
-  const rest = { home: 1, hostname: 'bench', deputy: count, name: undefined, streams: 'merged', window: undefined } as const;
+  const rest = {
+    home: 1,
+    hostname: 'bench',
+    deputy: count,
+    name: undefined,
+    streams: 'merged',
+    window: undefined,
+  } as const;
   return { id: `${self}-${count}-${Math.round(Date.now() / 1000)}`, args, ...nobody, ...place, ...rest };
 }
 
@@ -124,7 +138,12 @@ const commands: Readonly<Record<string, (...words: string[]) => Promise<object>>
     });
     const machine = { id: self, cpus: 1, speed: 1, wanted: 0, memory: { total: 2 ** 31, usable: 2 ** 30 } };
     const bytes = jobs.get(job)?.memory ?? 0;
-    const offered = { job: { id: job, home: 1, cpu: 1, memory: bytes, traffic: { node: 1, ratio: 0 } }, source: machine, reason: 'cost', nodes: 2 } as const;
+    const offered = {
+      job: { id: job, home: 1, cpu: 1, memory: bytes, traffic: { node: 1, ratio: 0 } },
+      source: machine,
+      reason: 'cost',
+      nodes: 2,
+    } as const;
     if (!driver.offer(3 - self, offered)) throw new Error('the offer was not made');
     const figures = await done;
     if (figures === undefined) throw new Error(jobs.get(job)?.failure ?? 'it stayed');
@@ -143,12 +162,16 @@ const commands: Readonly<Record<string, (...words: string[]) => Promise<object>>
     const { socket, scanLogLine } = await askPeer('link');
     const piece = Buffer.alloc(256 * 1024, 'x');
     const began = now();
-    for (let left = Number(megabytes) * 1e6; left > 0; left -= piece.length) if (!socket.write(piece)) await once(socket, 'drain');
+    for (let left = Number(megabytes) * 1e6; left > 0; left -= piece.length)
+      if (!socket.write(piece)) await once(socket, 'drain');
     socket.end();
     await scanLogLine('done');
     return { ms: now() - began };
   },
-  /** Measures one size with every method, and the link before and after. Arguments: MiB, kind, and MB/s or `part` (10 MB/s scaled from Gigabit Ethernet to this link). */
+  /**
+   * Measures one size with every method, and the link before and after. Arguments: MiB, kind, and MB/s or `part` (10
+   * MB/s scaled from Gigabit Ethernet to this link).
+   */
   async compare(size = '', kind = '', rate = '') {
     const megabytes = Math.min(256, Math.max(32, Number(size)));
     const before = megabytes / (await timed('link', megabytes));
@@ -175,7 +198,19 @@ const commands: Readonly<Record<string, (...words: string[]) => Promise<object>>
     await progress(file);
     const { socket, scanLogLine } = await askPeer('move');
     const began = now();
-    await run('criu', ['dump', '-t', String(job.pid), '-D', peerImages, '--manage-cgroups=ignore', '--network-lock', 'skip', '-v1', '-o', 'dump.log']);
+    await run('criu', [
+      'dump',
+      '-t',
+      String(job.pid),
+      '-D',
+      peerImages,
+      '--manage-cgroups=ignore',
+      '--network-lock',
+      'skip',
+      '-v1',
+      '-o',
+      'dump.log',
+    ]);
     const dumped = now() - began;
     const tar = spawn('tar', ['-c', '-C', peerImages, '.'], { stdio: ['ignore', 'pipe', 'inherit'] });
     tar.stdout.pipe(socket);
@@ -238,7 +273,18 @@ async function servePeer(socket: Socket): Promise<void> {
   socket.pipe(tar.stdin);
   await once(tar, 'exit');
   socket.write('received\n');
-  await run('criu', ['restore', '-d', '-D', peerImages, '--manage-cgroups=ignore', '--pidfile', '/run/peer.pid', '-v1', '-o', 'restore.log']);
+  await run('criu', [
+    'restore',
+    '-d',
+    '-D',
+    peerImages,
+    '--manage-cgroups=ignore',
+    '--pidfile',
+    '/run/peer.pid',
+    '-v1',
+    '-o',
+    'restore.log',
+  ]);
   socket.end('done\n');
   process.kill(Number(readFileSync('/run/peer.pid', 'utf8')), 'SIGKILL');
   rmSync(peerImages, { recursive: true, force: true });

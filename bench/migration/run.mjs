@@ -1,5 +1,6 @@
-// npm run bench:migration: measures moves of a job, frozen at once and with pre-copy, next to the same done by hand with criu and tar over TCP.
-// Runs on two nodes made of network namespaces, or with --lab on the first two machines of a lab that is up. Needs root.
+// npm run bench:migration: measures moves of a job, frozen at once and with pre-copy, next to the same done by hand
+// with criu and tar over TCP. Runs on two nodes made of network namespaces, or with --lab on the first two machines of
+// a lab that is up. Needs root.
 //   --smoke    one small job, which ends after two minutes at the latest
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
@@ -17,7 +18,10 @@ const { values } = parseArgs({
     kinds: { type: 'string', default: 'random,hex' },
     dirty: { type: 'string', default: '10' }, // MB/s, or `part`: 10 MB/s scaled from Gigabit Ethernet to this link
     rate: { type: 'string', default: '1gbit' }, // of the link between the namespaces, as tc(8) writes it
-    image: { type: 'string', default: fileURLToPath(new URL('../../.farm/images/debian-13/current/root', import.meta.url)) },
+    image: {
+      type: 'string',
+      default: fileURLToPath(new URL('../../.farm/images/debian-13/current/root', import.meta.url)),
+    },
     lab: { type: 'string' }, // directory of a farm with `farm lab up 2 --memory 1536`
     minutes: { type: 'string', default: '12' },
     smoke: { type: 'boolean', default: false },
@@ -30,8 +34,14 @@ let nodes;
 const found = [];
 try {
   const { labNodes } = /** @type {typeof import('./lab.ts')} */ (await import(await bundle('migration/lab')));
-  const files = { 'node.mjs': readFileSync(await bundle('migration/node', { whole: true })), 'job.pl': readFileSync(new URL('job.pl', import.meta.url)) };
-  nodes = values.lab === undefined ? await namespaceNodes(values.image, values.rate, files) : await labNodes(values.lab, files);
+  const files = {
+    'node.mjs': readFileSync(await bundle('migration/node', { whole: true })),
+    'job.pl': readFileSync(new URL('job.pl', import.meta.url)),
+  };
+  nodes =
+    values.lab === undefined
+      ? await namespaceNodes(values.image, values.rate, files)
+      : await labNodes(values.lab, files);
   for (const kind of values.kinds.split(',')) {
     for (const size of values.sizes.split(',')) {
       if (Date.now() > until) throw new Error(`${values.minutes} minutes are over; not measured: ${kind} ${size}`);
@@ -50,6 +60,9 @@ try {
 if (found.length > 0) {
   mkdirSync(results, { recursive: true });
   const environment = values.lab === undefined ? `namespaces, ${values.rate}` : 'lab';
-  writeFileSync(join(results, 'migration.json'), `${JSON.stringify({ environment, processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`);
+  writeFileSync(
+    join(results, 'migration.json'),
+    `${JSON.stringify({ environment, processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`,
+  );
   process.stdout.write(table(found));
 }

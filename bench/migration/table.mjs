@@ -1,6 +1,18 @@
 // Formats migration times as a Markdown table, with a linear fit through the smallest and largest size.
 
-const head = ['MiB', 'memory', 'MB/s written', 'link MB/s', 'way', 'total s', 'stood still s', 'MB sent', 'rounds', 'MB/s', 'of the link'];
+const head = [
+  'MiB',
+  'memory',
+  'MB/s written',
+  'link MB/s',
+  'way',
+  'total s',
+  'stood still s',
+  'MB sent',
+  'rounds',
+  'MB/s',
+  'of the link',
+];
 
 /** `found` holds the replies to the `compare` command of node.ts. */
 export function table(found) {
@@ -22,8 +34,15 @@ export function table(found) {
         percent(speed / link),
       ];
     };
-    const moved = (way, figures) => (figures === undefined ? [] : [row(way, figures.total, figures.frozen, (figures.sent / 1e6).toFixed(1), figures.rounds)]);
-    return [...moved('with pre-copy', one.precopy), ...moved('frozen at once', one.plain), row('by hand', one.byHand.total, one.byHand.total, '', '')];
+    const moved = (way, figures) =>
+      figures === undefined
+        ? []
+        : [row(way, figures.total, figures.frozen, (figures.sent / 1e6).toFixed(1), figures.rounds)];
+    return [
+      ...moved('with pre-copy', one.precopy),
+      ...moved('frozen at once', one.plain),
+      row('by hand', one.byHand.total, one.byHand.total, '', ''),
+    ];
   });
   const lines = [head, head.map(() => '---:'), ...rows].map((cells) => `| ${cells.join(' | ')} |`);
   return `${lines.join('\n')}\n\n${fits(found).join('\n')}\n`;
@@ -40,7 +59,9 @@ function fits(found) {
       if (large[way] === undefined || small[way] === undefined) return [];
       const perMegabyte = (large[way].total - small[way].total) / ((large.size - small.size) * 1.048576);
       const fixed = small[way].total - perMegabyte * small.size * 1.048576;
-      return [`${kind}, ${way}: ${seconds(fixed)} s + ${perMegabyte.toFixed(1)} ms a MB (${percent(1000 / perMegabyte / link)} of the link)`];
+      return [
+        `${kind}, ${way}: ${seconds(fixed)} s + ${perMegabyte.toFixed(1)} ms a MB (${percent(1000 / perMegabyte / link)} of the link)`,
+      ];
     });
   });
 }

@@ -24,7 +24,12 @@ export const NOENT = 2;
 const markBytes = 4;
 const lastFragment = 0x8000_0000;
 /** AUTH_SYS of root on the machine `bench`, without groups; then the verifier, AUTH_NONE. */
-const credential = Buffer.concat([words(1, 4 + 4 + 8 + 12, 0), opaque(Buffer.from('bench')), words(0, 0, 0), words(0, 0)]);
+const credential = Buffer.concat([
+  words(1, 4 + 4 + 8 + 12, 0),
+  opaque(Buffer.from('bench')),
+  words(0, 0, 0),
+  words(0, 0),
+]);
 
 export function words(...values) {
   const bytes = Buffer.alloc(values.length * 4);
@@ -64,7 +69,14 @@ export const args = {
 /** Opens a TCP connection; with `privileged` from a port below 1024, as servers ask of root's mounts. */
 export async function open({ host, port, from, privileged, onread }) {
   for (let localPort = 1023; ; localPort -= 1) {
-    const socket = connect({ host, port, noDelay: true, ...(from && { localAddress: from }), ...(privileged && { localPort }), ...(onread && { onread }) });
+    const socket = connect({
+      host,
+      port,
+      noDelay: true,
+      ...(from && { localAddress: from }),
+      ...(privileged && { localPort }),
+      ...(onread && { onread }),
+    });
     const error = await new Promise((resolve) => {
       socket.once('connect', () => resolve(undefined));
       socket.once('error', resolve);
@@ -134,7 +146,10 @@ const attributeBytes = 84;
 
 /** fattr3 at an offset: what kind of object, and its size. */
 export function attributes(reply, at) {
-  return { kind: kinds[reply.readUInt32BE(at)], size: reply.readUInt32BE(at + 20) * 2 ** 32 + reply.readUInt32BE(at + 24) };
+  return {
+    kind: kinds[reply.readUInt32BE(at)],
+    size: reply.readUInt32BE(at + 20) * 2 ** 32 + reply.readUInt32BE(at + 24),
+  };
 }
 
 /** Decodes a LOOKUP result; undefined if the name does not exist. */
@@ -161,7 +176,9 @@ export async function resolvePaths(client, root, paths) {
       levels.get(depth).map(async (path) => {
         const parent = found.get(parentOf(path));
         if (parent === undefined) return;
-        const object = lookedUp(await client.ask(nfs, procedures.lookup, args.lookup({ handle: parent.handle, name: nameOf(path) })));
+        const object = lookedUp(
+          await client.ask(nfs, procedures.lookup, args.lookup({ handle: parent.handle, name: nameOf(path) })),
+        );
         if (object !== undefined) found.set(path, object);
       }),
     );

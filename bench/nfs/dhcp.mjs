@@ -1,8 +1,10 @@
-// Measures how long a DHCP client waits for its ACK while nobody reads, while nodes read by NFS, and while farm.yaml changes. Needs root.
+// Measures how long a DHCP client waits for its ACK while nobody reads, while nodes read by NFS, and while farm.yaml
+// changes. Needs root.
 //   node bench/nfs/dhcp.mjs --images .farm/images
 //   --farm PROGRAM    the bin/farm of another version, to compare with
 //   --smoke           a run of some seconds, which fails if no answers come; without --images, of a small image
-// A node renews its address 200 times a second (RFC 2131 4.3.2, RENEWING). The others read over 8 connections, with 4 reads of 128 KiB at once on each.
+// A node renews its address 200 times a second (RFC 2131 4.3.2, RENEWING). The others read over 8 connections, with 4
+// reads of 128 KiB at once on each.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -32,14 +34,28 @@ const betweenMilliseconds = 5;
 const lostAfterMilliseconds = 1000;
 
 if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const inside = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child', process.execPath, ...process.argv.slice(1)];
-  process.exitCode = spawnSync('unshare', inside, { stdio: 'inherit', env: { ...process.env, FARM_BENCH_INSIDE: '1' } }).status ?? 2;
+  const inside = [
+    '--net',
+    '--mount',
+    '--pid',
+    '--fork',
+    '--mount-proc',
+    '--kill-child',
+    process.execPath,
+    ...process.argv.slice(1),
+  ];
+  process.exitCode =
+    spawnSync('unshare', inside, { stdio: 'inherit', env: { ...process.env, FARM_BENCH_INSIDE: '1' } }).status ?? 2;
 } else await measure();
 
 async function measure() {
   const directory = mkdtempSync(join(tmpdir(), 'farm-dhcp-bench-'));
-  for (const [program, ...args] of [...networkCommands, ['mount', '-t', 'tmpfs', 'tmpfs', '/run']]) execFileSync(String(program), args);
-  const server = await startFarm(directory, await imagesFor(options, directory), nodes, '', { command: options.farm, only: 'dhcp,nfs' });
+  for (const [program, ...args] of [...networkCommands, ['mount', '-t', 'tmpfs', 'tmpfs', '/run']])
+    execFileSync(String(program), args);
+  const server = await startFarm(directory, await imagesFor(options, directory), nodes, '', {
+    command: options.farm,
+    only: 'dhcp,nfs',
+  });
   try {
     console.log('| reading | ACKs | lost | p50 ms | p99 ms | longest ms | MB/s |');
     console.log('|---|---:|---:|---:|---:|---:|---:|');
@@ -47,8 +63,28 @@ async function measure() {
     print('nobody', await renew(Number(options.seconds)));
     const load = fileURLToPath(new URL('load.mjs', import.meta.url));
     const clients = Array.from({ length: 8 }, (_, index) => clientAddress(index + 1)).join(',');
-    const how = ['--mix', 'stream:131072', '--connections', '8', '--depth', '4', '--seconds', String(Number(options.seconds) + 2), '--json'];
-    const reading = spawn(process.execPath, [load, '--server', address, '--path', server.path, '--clients', clients, '--privileged', ...how]);
+    const how = [
+      '--mix',
+      'stream:131072',
+      '--connections',
+      '8',
+      '--depth',
+      '4',
+      '--seconds',
+      String(Number(options.seconds) + 2),
+      '--json',
+    ];
+    const reading = spawn(process.execPath, [
+      load,
+      '--server',
+      address,
+      '--path',
+      server.path,
+      '--clients',
+      clients,
+      '--privileged',
+      ...how,
+    ]);
     const closed = once(reading, 'close');
     let said = '';
     reading.stdout.on('data', (chunk) => {
@@ -84,7 +120,9 @@ async function whileReloading(server, log) {
   addNodes(largeFarm - nodes);
   await within(60, "farm's reload", loaded());
   const adding = setInterval(() => addNodes(1), 1000);
-  const [dhcp, nfs] = await Promise.all([renew(Number(options.seconds)), pingNfs(Number(options.seconds))]).finally(() => clearInterval(adding));
+  const [dhcp, nfs] = await Promise.all([renew(Number(options.seconds)), pingNfs(Number(options.seconds))]).finally(
+    () => clearInterval(adding),
+  );
   await within(60, "farm's reload", loaded());
   print(`nobody; ${largeFarm} nodes reload`, dhcp);
   print('the same, NFS NULL calls', nfs);
@@ -110,8 +148,11 @@ async function pingNfs(seconds) {
 
 function print(reading, { latencies, asked, megabytes = 0 }) {
   const sorted = latencies.sort((a, b) => a - b);
-  const at = (share) => (sorted[Math.min(Math.floor(sorted.length * share), sorted.length - 1)] ?? Number.NaN).toFixed(2);
-  console.log(`| ${reading} | ${sorted.length} | ${asked - sorted.length} | ${at(0.5)} | ${at(0.99)} | ${at(1)} | ${Math.round(megabytes)} |`);
+  const at = (share) =>
+    (sorted[Math.min(Math.floor(sorted.length * share), sorted.length - 1)] ?? Number.NaN).toFixed(2);
+  console.log(
+    `| ${reading} | ${sorted.length} | ${asked - sorted.length} | ${at(0.5)} | ${at(0.99)} | ${at(1)} | ${Math.round(megabytes)} |`,
+  );
 }
 
 /** The node's DHCPREQUEST as it renews; its answer goes to port 68 of its address. */

@@ -1,6 +1,8 @@
-// Loads any NFSv3 server over TCP with a recorded boot or a mix of operations, over many connections with many calls at once.
+// Loads any NFSv3 server over TCP with a recorded boot or a mix of operations, over many connections with many calls at
+// once.
 //   node bench/nfs/load.mjs --server 10.0.0.1 --path /srv/root --mix boot --connections 8 --depth 8
-// `--help` lists all options. Prints operations and bytes per second, latencies, and the processor time and memory of the server, if --pid names it.
+// `--help` lists all options. Prints operations and bytes per second, latencies, and the processor time and memory of
+// the server, if --pid names it.
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -8,7 +10,7 @@ import { args, mountPath, nfs, openClient, procedures, resolvePaths } from './ca
 import { callsOf, mixNames } from './mixes.mjs';
 import { newTally, openPipeline, percentile, script } from './pipeline.mjs';
 import { readRecording } from './recording.mjs';
-import { memory, cpuSeconds } from './usage.mjs';
+import { cpuSeconds, memory } from './usage.mjs';
 
 const help = `node load.mjs [options]
   --server ADDRESS      default 127.0.0.1
@@ -97,7 +99,10 @@ async function run() {
   const own = process.cpuUsage();
   const server = pid === undefined ? 0 : cpuSeconds(pid);
   const start = performance.now();
-  await playAll(tally, boots === undefined ? forSeconds(Number(options.seconds)) : { until: () => false, calls: length * boots });
+  await playAll(
+    tally,
+    boots === undefined ? forSeconds(Number(options.seconds)) : { until: () => false, calls: length * boots },
+  );
   const elapsed = (performance.now() - start) / 1000;
   const { user, system } = process.cpuUsage(own);
   const used = pid === undefined ? 0 : cpuSeconds(pid) - server;
@@ -118,12 +123,19 @@ async function run() {
     firstFailure: tally.firstFailure,
     absent: first.absent,
     generatorShare: (user + system) / 1e6 / elapsed,
-    ...(pid === undefined ? {} : { serverShare: used / elapsed, microsecondsPerOperation: (used * 1e6) / tally.operations, memory: memory(pid) }),
+    ...(pid === undefined
+      ? {}
+      : {
+          serverShare: used / elapsed,
+          microsecondsPerOperation: (used * 1e6) / tally.operations,
+          memory: memory(pid),
+        }),
   };
 }
 
 function print(result) {
-  const rounded = (value, digits = 0) => value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
+  const rounded = (value, digits = 0) =>
+    value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
   console.log(
     `${result.mix} ${result.connections}x${result.depth}, ${result.clients} clients, ${rounded(result.operations)} operations in ${rounded(result.seconds, 2)} s`,
   );

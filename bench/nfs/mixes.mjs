@@ -1,4 +1,5 @@
-// Makes the calls of one client, as bytes: a recording as it is, or a mix of operations on the objects that the recording names.
+// Makes the calls of one client, as bytes: a recording as it is, or a mix of operations on the objects that the
+// recording names.
 import { args, call, nfs, procedures } from './calls.mjs';
 
 /** The number of calls in a mix. Their order is the same every time. */
@@ -46,8 +47,9 @@ function suits({ operation }, { kind }) {
 }
 
 /**
- * `objects`: what the recording's paths are, { handle, kind, size } by path. `plus`: whether the server has READDIRPLUS. `client` shifts where in the
- * recording its calls begin, unless they are to begin at its start (`fromStart`).
+ * `objects`: what the recording's paths are, { handle, kind, size } by path. `plus`: whether the server has
+ * READDIRPLUS. `client` shifts where in the recording its calls begin, unless they are to begin at its start
+ * (`fromStart`).
  */
 export function callsOf(mix, operations, objects, { plus, client, fromStart }) {
   if (mix === 'boot') {
@@ -96,7 +98,8 @@ function streamed(files, bytes, client) {
   const calls = [];
   for (let index = 0; calls.length < 1024; index += 1) {
     const { handle, size } = large[(index + client) % large.length];
-    for (let offset = 0; offset + bytes <= size; offset += bytes) calls.push(call(nfs, procedures.read, args.read({ handle, offset, bytes })));
+    for (let offset = 0; offset + bytes <= size; offset += bytes)
+      calls.push(call(nfs, procedures.read, args.read({ handle, offset, bytes })));
   }
   return calls;
 }

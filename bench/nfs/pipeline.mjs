@@ -1,9 +1,12 @@
 // Keeps a number of calls under way on one connection, at a small cost compared with the server that is measured.
-// Calls are made beforehand, and only the xid is set. All replies are read into one buffer, and only their first 28 bytes are examined. One write sends all
-// calls that are ready.
+// Calls are made beforehand, and only the xid is set. All replies are read into one buffer, and only their first 28
+// bytes are examined. One write sends all calls that are ready.
 import { NOENT, OK, open } from './calls.mjs';
 
-/** A record begins with its mark. The 28 bytes after it are xid, type, reply_stat, verifier, accept_stat, and the status of NFS. */
+/**
+ * A record begins with its mark. The 28 bytes after it are xid, type, reply_stat, verifier, accept_stat, and the status
+ * of NFS.
+ */
 const markBytes = 4;
 const headBytes = 28;
 const lastFragment = 0x8000_0000;
@@ -15,7 +18,14 @@ const microseconds = 200_000;
 /** Makes the counters that all connections of a run share. */
 export function newTally() {
   const latencies = new Uint32Array(microseconds + 1);
-  return { operations: 0, bytes: 0, failed: 0, firstFailure: /** @type {string | undefined} */ (undefined), latencies, maxWait: 0 };
+  return {
+    operations: 0,
+    bytes: 0,
+    failed: 0,
+    firstFailure: /** @type {string | undefined} */ (undefined),
+    latencies,
+    maxWait: 0,
+  };
 }
 
 /** Returns the latency in microseconds that a share of the operations stayed within. */
@@ -40,7 +50,10 @@ export function script(calls) {
   return { bytes: Buffer.concat(calls), starts, count: calls.length };
 }
 
-/** Opens a connection and returns `play({ tally, until, calls })`, which resolves after `calls` replies, or once `until()` is true and pending calls have finished. */
+/**
+ * Opens a connection and returns `play({ tally, until, calls })`, which resolves after `calls` replies, or once
+ * `until()` is true and pending calls have finished.
+ */
 export async function openPipeline(where, { bytes, starts, count }, depth) {
   if (depth > count) throw new Error(`${count} calls are too few for ${depth} at once`);
   const sentAt = new Float64Array(count);

@@ -1,7 +1,8 @@
 // Makes a recording from a capture of one client's NFSv3 traffic over TCP, with any server:
 //   tcpdump -i eth1 -s 0 -B 65536 -w boot.pcap 'tcp port 2049'    while the client boots
 //   node bench/nfs/record.mjs boot.pcap > boot.txt
-// Operations that change something are left out: a boot of a diskless node has a handful, and they could not be played twice.
+// Operations that change something are left out: a boot of a diskless node has a handful, and they could not be played
+// twice.
 import { readFileSync } from 'node:fs';
 import { nfs, procedures } from './calls.mjs';
 import { formatRecording } from './recording.mjs';
@@ -13,7 +14,8 @@ const readdirplus = procedures.readdirplus;
 /** Segments of each direction of each connection, in the order of their sequence numbers, as one stream of bytes. */
 function streams(file) {
   const capture = readFileSync(file);
-  if (capture.readUInt32LE(0) !== 0xa1b2c3d4 || capture.readUInt32LE(20) !== 1) throw new Error(`${file} is no little-endian pcap of Ethernet frames`);
+  if (capture.readUInt32LE(0) !== 0xa1b2c3d4 || capture.readUInt32LE(20) !== 1)
+    throw new Error(`${file} is no little-endian pcap of Ethernet frames`);
   const found = new Map();
   for (let at = 24; at + 16 <= capture.length; ) {
     const seconds = capture.readUInt32LE(at) + capture.readUInt32LE(at + 4) / 1e6;
@@ -24,7 +26,11 @@ function streams(file) {
     const tcp = ip.subarray((ip.readUInt8(0) & 15) * 4, ip.readUInt16BE(2));
     const data = tcp.subarray((tcp.readUInt8(12) >> 4) * 4);
     const key = `${ip.toString('hex', 12, 20)}${tcp.toString('hex', 0, 4)}`;
-    const stream = found.get(key) ?? { call: tcp.readUInt16BE(2) === nfsPort, client: `${tcp.readUInt16BE(0)}/${tcp.readUInt16BE(2)}`, segments: [] };
+    const stream = found.get(key) ?? {
+      call: tcp.readUInt16BE(2) === nfsPort,
+      client: `${tcp.readUInt16BE(0)}/${tcp.readUInt16BE(2)}`,
+      segments: [],
+    };
     found.set(key, stream);
     if (data.length > 0) stream.segments.push({ sequence: tcp.readUInt32BE(4), data, seconds });
   }
@@ -38,7 +44,8 @@ function* messages({ segments }) {
   let record = [];
   for (const { sequence, data, seconds } of sorted) {
     const known = (next - sequence) | 0;
-    if (known < 0) throw new Error(`${-known} bytes of the capture are missing; give tcpdump a larger buffer: -B 65536`);
+    if (known < 0)
+      throw new Error(`${-known} bytes of the capture are missing; give tcpdump a larger buffer: -B 65536`);
     if (known >= data.length) continue;
     bytes = Buffer.concat([bytes, data.subarray(known)]);
     next = (sequence + data.length) >>> 0;
@@ -74,7 +81,8 @@ for (const stream of streams(process.argv[2])) {
 }
 const replies = new Map();
 for (const stream of streams(process.argv[2])) {
-  if (!stream.call) for (const { message } of messages(stream)) replies.set(message.readUInt32BE(0), message.subarray(24));
+  if (!stream.call)
+    for (const { message } of messages(stream)) replies.set(message.readUInt32BE(0), message.subarray(24));
 }
 calls.sort((a, b) => a.seconds - b.seconds);
 
@@ -104,7 +112,12 @@ for (const { xid, procedure, args } of calls) {
     operations.push({ operation, path, name });
     if (ok) learn(opaqueAt(reply, 4).value, below(path, name));
   } else if (operation === 'read') {
-    operations.push({ operation, path, offset: args.readUInt32BE(next) * 2 ** 32 + args.readUInt32BE(next + 4), bytes: args.readUInt32BE(next + 8) });
+    operations.push({
+      operation,
+      path,
+      offset: args.readUInt32BE(next) * 2 ** 32 + args.readUInt32BE(next + 4),
+      bytes: args.readUInt32BE(next + 8),
+    });
   } else operations.push({ operation, path });
   if (procedure === readdirplus && ok) {
     for (let at = afterAttributes(reply, 4) + 8; reply.readUInt32BE(at) === 1; ) {
@@ -119,5 +132,6 @@ for (const { xid, procedure, args } of calls) {
     }
   }
 }
-if (unknown > 0) console.error(`${unknown} of ${calls.length} calls are of objects whose name was not seen, and left out`);
+if (unknown > 0)
+  console.error(`${unknown} of ${calls.length} calls are of objects whose name was not seen, and left out`);
 process.stdout.write(formatRecording(operations), 'latin1');

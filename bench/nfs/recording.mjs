@@ -1,4 +1,5 @@
-// A recording of NFS operations, as text: paths, each once, then the operations in their order. `record.mjs` makes one, `load.mjs` plays it.
+// A recording of NFS operations, as text: paths, each once, then the operations in their order. `record.mjs` makes one,
+// `load.mjs` plays it.
 import { readFileSync } from 'node:fs';
 
 const title = 'NFS recording 1';
@@ -15,7 +16,11 @@ export function formatRecording(operations) {
   const numbers = new Map();
   for (const { path } of operations) if (!numbers.has(path)) numbers.set(path, numbers.size);
   const lines = operations.map(({ operation, path, name, offset, bytes }) =>
-    [operation, numbers.get(path), ...(operation === 'lookup' ? [name] : operation === 'read' ? [offset, bytes] : [])].join(' '),
+    [
+      operation,
+      numbers.get(path),
+      ...(operation === 'lookup' ? [name] : operation === 'read' ? [offset, bytes] : []),
+    ].join(' '),
   );
   return `${[title, ...[...numbers.keys()].map((path) => `path ${path}`), ...lines].join('\n')}\n`;
 }
@@ -35,7 +40,8 @@ export function readRecording(file) {
     const path = paths[Number(number)];
     if (path === undefined) throw new Error(`${file}: there is no path ${number}`);
     if (operation === 'lookup') operations.push({ operation, path, name: more });
-    else if (operation === 'read') operations.push({ operation, path, offset: Number(split(more)[0]), bytes: Number(split(more)[1]) });
+    else if (operation === 'read')
+      operations.push({ operation, path, offset: Number(split(more)[0]), bytes: Number(split(more)[1]) });
     else operations.push({ operation, path });
   }
   return operations;

@@ -1,6 +1,7 @@
 // Compares farm, nfs-ganesha and unfs3 under the same loads, in network and mount namespaces of their own.
 //   node bench/nfs/run.mjs --images .farm/images --unfs3 /usr/local/sbin/unfsd
-// Needs root, `npm run build`, and the Debian packages nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2. unfs3 is built by hand: scripts/unfsd.sh.
+// Needs root, `npm run build`, and the Debian packages nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2. unfs3 is
+// built by hand: scripts/unfsd.sh.
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +30,8 @@ const { values: options } = parseArgs({
     only: { type: 'string', default: 'farm,ganesha,unfs3' },
     loads: {
       type: 'string',
-      default: 'boot@1x1,boot@8x8,boot@64x4,usual@1x1,usual@8x8,usual@64x4,getattr@8x8,lookup@8x8,read:32768@8x4,stream:131072@8x4,boots@64x4',
+      default:
+        'boot@1x1,boot@8x8,boot@64x4,usual@1x1,usual@8x8,usual@64x4,getattr@8x8,lookup@8x8,read:32768@8x4,stream:131072@8x4,boots@64x4',
     },
     rounds: { type: 'string', default: '2' },
     seconds: { type: 'string', default: '3' },
@@ -49,8 +51,20 @@ const load = fileURLToPath(new URL('load.mjs', import.meta.url));
 if (options.help) {
   console.log(help);
 } else if (process.env['FARM_BENCH_INSIDE'] === undefined) {
-  const inside = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child', process.execPath, ...process.argv.slice(1)];
-  const { status } = spawnSync('unshare', inside, { stdio: 'inherit', env: { ...process.env, FARM_BENCH_INSIDE: '1' } });
+  const inside = [
+    '--net',
+    '--mount',
+    '--pid',
+    '--fork',
+    '--mount-proc',
+    '--kill-child',
+    process.execPath,
+    ...process.argv.slice(1),
+  ];
+  const { status } = spawnSync('unshare', inside, {
+    stdio: 'inherit',
+    env: { ...process.env, FARM_BENCH_INSIDE: '1' },
+  });
   process.exitCode = status ?? 2;
 } else {
   await compare();
@@ -59,20 +73,25 @@ if (options.help) {
 async function compare() {
   const directory = options.keep === undefined ? mkdtempSync(join(tmpdir(), 'farm-nfs-bench-')) : resolve(options.keep);
   mkdirSync(directory, { recursive: true });
-  for (const [program, ...args] of [...networkCommands, ['mount', '-t', 'tmpfs', 'tmpfs', '/run'], ['rpcbind']]) execFileSync(String(program), args);
+  for (const [program, ...args] of [...networkCommands, ['mount', '-t', 'tmpfs', 'tmpfs', '/run'], ['rpcbind']])
+    execFileSync(String(program), args);
   const images = await imagesFor(options, directory);
   const root = resolve(images, 'debian-13', readlinkSync(join(images, 'debian-13', 'current')), 'root');
   const only = options.only.split(',');
   const servers = [];
   try {
     if (only.includes('farm')) {
-      servers.push(await startFarm(directory, images, clientsMax, options.processes && `nfs: { processes: ${options.processes} }`));
+      servers.push(
+        await startFarm(directory, images, clientsMax, options.processes && `nfs: { processes: ${options.processes} }`),
+      );
     }
     if (only.includes('ganesha')) servers.push(await startGanesha(directory, root));
-    if (only.includes('unfs3') && options.unfs3 !== undefined) servers.push(await startUnfs3(directory, resolve(options.unfs3), root, options.tags));
+    if (only.includes('unfs3') && options.unfs3 !== undefined)
+      servers.push(await startUnfs3(directory, resolve(options.unfs3), root, options.tags));
     const results = [];
     for (let round = 0; round < Number(options.rounds); round += 1) {
-      for (const wanted of options.loads.split(',')) for (const server of servers) results.push(await measure(server, wanted));
+      for (const wanted of options.loads.split(','))
+        for (const server of servers) results.push(await measure(server, wanted));
     }
     table(servers, results);
   } finally {
@@ -84,20 +103,48 @@ async function compare() {
 async function measure(server, wanted) {
   const [, mix, connections, depth] = /^(.+)@(\d+)x(\d+)$/.exec(wanted) ?? [];
   if (mix === undefined) throw new Error(`no load: ${wanted}`);
-  const clients = Array.from({ length: Math.min(Number(connections), clientsMax) }, (_, index) => clientAddress(index + 1));
-  const args = [load, '--server', address, '--port', server.port, '--path', server.path, '--connections', connections, '--depth', depth];
-  args.push(...(server.mountPort === undefined ? [] : ['--mount-port', server.mountPort]), '--clients', clients.join(','), '--privileged');
-  args.push(...(mix === 'boots' ? ['--mix', 'boot', '--boots', '1'] : ['--mix', mix, '--seconds', options.seconds]), '--pid', server.pid, '--json');
+  const clients = Array.from({ length: Math.min(Number(connections), clientsMax) }, (_, index) =>
+    clientAddress(index + 1),
+  );
+  const args = [
+    load,
+    '--server',
+    address,
+    '--port',
+    server.port,
+    '--path',
+    server.path,
+    '--connections',
+    connections,
+    '--depth',
+    depth,
+  ];
+  args.push(
+    ...(server.mountPort === undefined ? [] : ['--mount-port', server.mountPort]),
+    '--clients',
+    clients.join(','),
+    '--privileged',
+  );
+  args.push(
+    ...(mix === 'boots' ? ['--mix', 'boot', '--boots', '1'] : ['--mix', mix, '--seconds', options.seconds]),
+    '--pid',
+    server.pid,
+    '--json',
+  );
   const limit = graceSeconds + Number(options.seconds);
-  const { stdout } = await promisify(execFile)(process.execPath, args.map(String), { timeout: limit * 1000 }).catch((error) => {
-    if (error.killed) throw new Error(`${server.name} has not answered all calls of ${wanted} in ${limit} s`);
-    // Status 1 still prints a result, which reports the failed calls.
-    if (error.stdout) return error;
-    throw new Error(`${server.name}, ${wanted}: ${error.stderr || error.message}`);
-  });
+  const { stdout } = await promisify(execFile)(process.execPath, args.map(String), { timeout: limit * 1000 }).catch(
+    (error) => {
+      if (error.killed) throw new Error(`${server.name} has not answered all calls of ${wanted} in ${limit} s`);
+      // Status 1 still prints a result, which reports the failed calls.
+      if (error.stdout) return error;
+      throw new Error(`${server.name}, ${wanted}: ${error.stderr || error.message}`);
+    },
+  );
   const result = { server: server.name, load: wanted, ...JSON.parse(stdout) };
   if (options.smoke && (result.failed > 0 || result.operations === 0 || result.megabytesPerSecond === 0)) {
-    throw new Error(`${server.name} answered ${result.operations} calls of ${wanted}, and ${result.failed} wrongly: ${result.firstFailure}`);
+    throw new Error(
+      `${server.name} answered ${result.operations} calls of ${wanted}, and ${result.failed} wrongly: ${result.firstFailure}`,
+    );
   }
   console.error(`${server.name} ${wanted} ${Math.round(result.operationsPerSecond)} op/s`);
   return result;
@@ -105,8 +152,11 @@ async function measure(server, wanted) {
 
 /** Prints one row for each load and server. The last column compares farm with the best of the others. */
 function table(servers, results) {
-  const number = (value, digits = 0) => value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
-  console.log('| load | server | op/s | MB/s | p50 us | p99 us | us CPU each | MB (PSS) | MB resident | generator | farm is |');
+  const number = (value, digits = 0) =>
+    value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
+  console.log(
+    '| load | server | op/s | MB/s | p50 us | p99 us | us CPU each | MB (PSS) | MB resident | generator | farm is |',
+  );
   console.log('|---|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|');
   for (const wanted of new Set(results.map((result) => result.load))) {
     const rows = servers.map((server) => {
@@ -132,7 +182,8 @@ function table(servers, results) {
         server === 'farm' && rows.length > 1 ? `${number(rate({ median }) / best, 2)} x` : '',
       ];
       console.log(`| ${wanted} | ${server} | ${cells.join(' | ')} |`);
-      if (failed !== undefined) console.log(`| | ${server}: ${failed.failed} failed, ${failed.firstFailure} | | | | | | | | |`);
+      if (failed !== undefined)
+        console.log(`| | ${server}: ${failed.failed} failed, ${failed.firstFailure} | | | | | | | | |`);
     }
   }
 }

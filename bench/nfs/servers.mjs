@@ -1,6 +1,16 @@
-// Starts the NFS servers that are compared, each as its users run it, all with the files of one image and in one network namespace.
+// Starts the NFS servers that are compared, each as its users run it, all with the files of one image and in one
+// network namespace.
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +18,10 @@ import { bundle } from '../bundle.mjs';
 import { readRecording } from './recording.mjs';
 
 const ours = fileURLToPath(new URL('../../bin/farm', import.meta.url));
-/** The servers' address. All addresses of this network belong to the loopback device of the namespace, so each client can have its own. */
+/**
+ * The servers' address. All addresses of this network belong to the loopback device of the namespace, so each client
+ * can have its own.
+ */
 export const address = '10.99.0.1';
 const prefix = 16;
 export const networkCommands = [
@@ -22,8 +35,8 @@ const ports = { ganesha: 2050, ganeshaMount: 20_048, unfs3: 2051 };
 const startLimit = 60;
 
 /**
- * Starts a program, and waits until its log matches `ready`. The output goes straight to the file `log`: a pipe that nobody empties while a load runs would
- * stop the server as soon as the pipe is full.
+ * Starts a program, and waits until its log matches `ready`. The output goes straight to the file `log`: a pipe that
+ * nobody empties while a load runs would stop the server as soon as the pipe is full.
  */
 async function start(log, program, args, ready) {
   const file = openSync(log, 'w');
@@ -39,7 +52,9 @@ async function start(log, program, args, ready) {
   for (const until = Date.now() + startLimit * 1000; !ready.test(readFileSync(log, 'utf8')); await delay(50)) {
     if (failed === undefined && Date.now() < until) continue;
     child.kill('SIGKILL');
-    throw new Error(`${program} ${failed ?? `is not ready after ${startLimit} s`}: ${readFileSync(log, 'utf8').slice(-500)}`);
+    throw new Error(
+      `${program} ${failed ?? `is not ready after ${startLimit} s`}: ${readFileSync(log, 'utf8').slice(-500)}`,
+    );
   }
   return { pid: child.pid, close: () => end(child) };
 }
@@ -58,26 +73,30 @@ function end(child) {
 }
 
 /**
- * Returns the directory of the images that the options name, or .farm/images. A smoke run without the option gets a small image of its own.
+ * Returns the directory of the images that the options name, or .farm/images. A smoke run without the option gets a
+ * small image of its own.
  * @param {{ images?: string, smoke?: boolean }} options
  * @param {string} directory
  */
 export async function imagesFor({ images, smoke }, directory) {
   if (images !== undefined || !smoke) return images ?? '.farm/images';
-  const { makeSmallImage } = /** @type {typeof import('./small-image.ts')} */ (await import(await bundle('nfs/small-image')));
+  const { makeSmallImage } = /** @type {typeof import('./small-image.ts')} */ (
+    await import(await bundle('nfs/small-image'))
+  );
   const made = join(directory, 'images');
   await makeSmallImage(made, readRecording(fileURLToPath(new URL('boot.txt', import.meta.url))));
   return made;
 }
 
 /**
- * Starts a farm of `nodes` nodes over the image in `images`. The directories that a boot reads most have a tagged file for each node, so that the translation
- * of tags, which is never off, has work to do.
+ * Starts a farm of `nodes` nodes over the image in `images`. The directories that a boot reads most have a tagged file
+ * for each node, so that the translation of tags, which is never off, has work to do.
  */
 export async function startFarm(directory, images, nodes, settings = '', { command = ours, only = 'nfs' } = {}) {
   const farm = join(directory, 'farm');
   rmSync(farm, { recursive: true, force: true });
-  for (const path of ['overlays/root/usr/lib/x86_64-linux-gnu', 'overlays/root/etc', 'overlays/root/usr/bin']) mkdirSync(join(farm, path), { recursive: true });
+  for (const path of ['overlays/root/usr/lib/x86_64-linux-gnu', 'overlays/root/etc', 'overlays/root/usr/bin'])
+    mkdirSync(join(farm, path), { recursive: true });
   mkdirSync(join(farm, 'state'), { recursive: true, mode: 0o700 });
   writeFileSync(join(farm, 'state', 'key'), `${'5a'.repeat(32)}\n`, { mode: 0o600 });
   symlinkSync(resolve(images), join(farm, 'images'));
@@ -90,7 +109,9 @@ export async function startFarm(directory, images, nodes, settings = '', { comma
     'nodes:',
   ];
   for (let number = 1; number <= nodes; number += 1) {
-    lines.push(`  n${number}: { id: ${number}, mac: "52:54:00:00:01:${number.toString(16).padStart(2, '0')}", ip: ${clientAddress(number)} }`);
+    lines.push(
+      `  n${number}: { id: ${number}, mac: "52:54:00:00:01:${number.toString(16).padStart(2, '0')}", ip: ${clientAddress(number)} }`,
+    );
     for (const path of ['usr/lib/x86_64-linux-gnu', 'etc', 'usr/bin'])
       writeFileSync(join(farm, 'overlays/root', path, `bench$$HOST=n${number}$$`), `${number}\n`);
   }
@@ -139,7 +160,18 @@ EXPORT {
 export async function startUnfs3(directory, program, root, tags) {
   const exportsFile = join(directory, 'exports');
   writeFileSync(exportsFile, `${root} (rw,no_root_squash)\n`);
-  const args = ['-d', '-t', '-p', '-e', exportsFile, '-n', String(ports.unfs3), '-m', String(ports.unfs3), ...(tags ? ['-c'] : [])];
+  const args = [
+    '-d',
+    '-t',
+    '-p',
+    '-e',
+    exportsFile,
+    '-n',
+    String(ports.unfs3),
+    '-m',
+    String(ports.unfs3),
+    ...(tags ? ['-c'] : []),
+  ];
   const name = tags ? 'unfs3 -c' : 'unfs3';
   const child = spawn(program, args, { stdio: 'ignore' });
   await new Promise((settle, reject) => {

@@ -1,4 +1,5 @@
-// Makes an image for --smoke of the NFS benchmarks: the files that a recorded boot reads, cut short, so that nobody has to build a real one.
+// Makes an image for --smoke of the NFS benchmarks: the files that a recorded boot reads, cut short, so that nobody has
+// to build a real one.
 import { makeImage } from '../../test/support/made-image.ts';
 
 /** Applies to all files except the streamed one. */
@@ -6,8 +7,13 @@ const bytesMax = 65_536;
 const streamed = { path: '/usr/lib/x86_64-linux-gnu/libc.so.6', bytes: 2 * 2 ** 20 };
 
 /** Publishes it in the directory `images` as `debian-13`. */
-export async function makeSmallImage(images: string, operations: readonly { readonly operation: string; readonly path: string }[]): Promise<void> {
+export async function makeSmallImage(
+  images: string,
+  operations: readonly { readonly operation: string; readonly path: string }[],
+): Promise<void> {
   const read = new Set(operations.filter(({ operation }) => operation === 'read').map(({ path }) => path));
-  const files = Object.fromEntries([...read].map((path) => [path.slice(1), 'x'.repeat(path === streamed.path ? streamed.bytes : bytesMax)]));
+  const files = Object.fromEntries(
+    [...read].map((path) => [path.slice(1), 'x'.repeat(path === streamed.path ? streamed.bytes : bytesMax)]),
+  );
   await makeImage(images, { name: 'debian-13', files });
 }

@@ -37,7 +37,9 @@ export function cpuSeconds(pid) {
   return ticks / ticksPerSecond;
 }
 
-/** Returns the memory in bytes: `resident` counts shared pages once for each process, `proportional` divides them (PSS). */
+/**
+ * Returns the memory in bytes: `resident` counts shared pages once for each process, `proportional` divides them (PSS).
+ */
 export function memory(pid) {
   let resident = 0;
   let proportional = 0;

@@ -1,4 +1,5 @@
-// Boots one emulated machine with and without `batch: slurm`, in turn, and prints the seconds from power-on until it is up.
+// Boots one emulated machine with and without `batch: slurm`, in turn, and prints the seconds from power-on until it is
+// up.
 import { mac } from '../../src/base/addresses.ts';
 import { farm, labOf, makeFarm, waitForNodes } from '../../test/support/farm-under-test.ts';
 import { makeBatchFarm, setInFarm } from '../../test/support/native-queue.ts';
@@ -14,7 +15,10 @@ function plainFarm(): string {
 }
 
 async function boot(directory: string): Promise<string> {
-  const lab = await labOf(directory, { machines: [{ name: 'n1', mac: nic, memoryMiB: 512, firmware: 'bios' }], powerOn: false });
+  const lab = await labOf(directory, {
+    machines: [{ name: 'n1', mac: nic, memoryMiB: 512, firmware: 'bios' }],
+    powerOn: false,
+  });
   try {
     const began = performance.now();
     await lab.power('n1', 'on');
@@ -27,5 +31,6 @@ async function boot(directory: string): Promise<string> {
 
 export async function bench(rounds: number): Promise<void> {
   console.log('| without, s | with `batch: slurm`, s |\n|---:|---:|');
-  for (let round = 0; round < rounds; round++) console.log(`| ${await boot(plainFarm())} | ${await boot(makeBatchFarm('batch-boot'))} |`);
+  for (let round = 0; round < rounds; round++)
+    console.log(`| ${await boot(plainFarm())} | ${await boot(makeBatchFarm('batch-boot'))} |`);
 }

@@ -1,4 +1,5 @@
-// npm run bench:node: measures latency on an emulated node: tools, job start, and the pointer while guests run. Needs root.
+// npm run bench:node: measures latency on an emulated node: tools, job start, and the pointer while guests run. Needs
+// root.
 // --smoke: one round of the commands.
 // --batch-boot: measures the boot overhead of `batch: slurm` instead.
 import { bootPackages, ready } from '../../scripts/ready.mjs';

@@ -22,7 +22,8 @@ const watchFirstPicture = (jobs: number) => `(function look() {
   if (document.querySelectorAll('[data-job]').length < ${jobs}) requestAnimationFrame(look);
   else setTimeout(() => { window.firstPicture = performance.now(); });
 })()`;
-const countFrames = 'window.frames_ = []; requestAnimationFrame(function frame(at) { frames_.push(at); requestAnimationFrame(frame); })';
+const countFrames =
+  'window.frames_ = []; requestAnimationFrame(function frame(at) { frames_.push(at); requestAnimationFrame(frame); })';
 
 export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
   const room = await simulateRoom({ nodes, jobsEach });
@@ -50,8 +51,12 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
       if (browser.faults.length > 0) throw new Error(`the page has failed: ${browser.faults.join('; ')}`);
       const perSecond = (1000 * gaps.length) / gaps.reduce((sum, gap) => sum + gap);
       console.log(`${nodes} nodes, ${nodes * jobsEach} jobs`);
-      console.log(`first picture, ms:  median ${pictures[loads >> 1]?.toFixed(0)}, slowest ${pictures.at(-1)?.toFixed(0)} of ${loads}`);
-      console.log(`while dragging:     ${perSecond.toFixed(1)} frames a second, the longest ${Math.max(...gaps).toFixed(0)} ms`);
+      console.log(
+        `first picture, ms:  median ${pictures[loads >> 1]?.toFixed(0)}, slowest ${pictures.at(-1)?.toFixed(0)} of ${loads}`,
+      );
+      console.log(
+        `while dragging:     ${perSecond.toFixed(1)} frames a second, the longest ${Math.max(...gaps).toFixed(0)} ms`,
+      );
       console.log(`server, % of a processor:  ${alone.toFixed(1)} without a browser, ${watched.toFixed(1)} with one`);
     } finally {
       await browser.close();
@@ -90,7 +95,11 @@ async function dragFrames(page: Page, seconds: number): Promise<readonly number[
 /** Returns a process's CPU percentage over the next `seconds`. proc_pid_stat(5) counts hundredths of a second. */
 async function cpuPercent(pid: number, seconds: number): Promise<number> {
   const ticks = (): number => {
-    const [user = 0, system = 0] = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ').slice(11, 13).map(Number);
+    const [user = 0, system = 0] = readFileSync(`/proc/${pid}/stat`, 'utf8')
+      .replace(/.*\) /, '')
+      .split(' ')
+      .slice(11, 13)
+      .map(Number);
     return user + system;
   };
   const before = ticks();

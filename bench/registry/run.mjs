@@ -1,4 +1,5 @@
-// npm run bench:registry: measures how long farm's commands take in farms of 10, 1,000 and 10,000 nodes, next to the start of Node.js itself.
+// npm run bench:registry: measures how long farm's commands take in farms of 10, 1,000 and 10,000 nodes, next to the
+// start of Node.js itself.
 //   node bench/registry/run.mjs [--json] [--smoke] [ROUNDS]; --smoke is one round with 10 nodes
 // Prints the shortest of the rounds. Other work on the machine changes processor time less than wall-clock time.
 import { execFileSync } from 'node:child_process';
@@ -29,9 +30,14 @@ function cost(words, before = () => {}) {
     const cpu = childMilliseconds();
     const start = performance.now();
     try {
-      execFileSync(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'], timeout: commandTimeoutSeconds * 1000 });
+      execFileSync(process.execPath, words, {
+        stdio: ['ignore', 'ignore', 'inherit'],
+        timeout: commandTimeoutSeconds * 1000,
+      });
     } catch (error) {
-      throw /** @type {NodeJS.ErrnoException} */ (error).code === 'ETIMEDOUT' ? new Error(`node ${words.join(' ')} has not ended in ${commandTimeoutSeconds} s`) : error;
+      throw /** @type {NodeJS.ErrnoException} */ (error).code === 'ETIMEDOUT'
+        ? new Error(`node ${words.join(' ')} has not ended in ${commandTimeoutSeconds} s`)
+        : error;
     }
     return { wall: performance.now() - start, cpu: childMilliseconds() - cpu };
   });
@@ -53,7 +59,9 @@ try {
   row(0, 'farm --help', [farm, '--help']);
   for (const nodes of sizes) {
     const directory = join(work, `lab-${nodes}`);
-    execFileSync(process.execPath, [farm, 'init', directory, '--interface', 'lo', '--address', '10.0.0.1/16'], { stdio: 'ignore' });
+    execFileSync(process.execPath, [farm, 'init', directory, '--interface', 'lo', '--address', '10.0.0.1/16'], {
+      stdio: 'ignore',
+    });
     const config = join(directory, 'farm.yaml');
     const lines = Array.from({ length: nodes }, (_, index) => nodeLine(index + 1)).join('');
     const text = readFileSync(config, 'utf8').replace(/^nodes:.*\n/m, `nodes:\n${lines}`);

@@ -15,7 +15,10 @@ export interface Cost {
 
 function times(): NonNullable<Cost['turn']> {
   process.cpuUsage(); // makes the kernel count up to now, and not to its last tick
-  return { processor: Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6, clock: performance.now() };
+  return {
+    processor: Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6,
+    clock: performance.now(),
+  };
 }
 
 /** Returns the cost of work in this process. */

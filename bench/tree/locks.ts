@@ -7,13 +7,28 @@ import { LockTable } from '../../src/nlm/lock-table.ts';
 const clients = Array.from({ length: 9 }, (_, index) => ipv4(`10.11.0.${11 + index}`));
 const ownerHandle = Buffer.alloc(8);
 
-/** Yields requests of three kinds in turn: each in a file of its own, each of another owner in one file, and many of one owner in one file. */
+/**
+ * Yields requests of three kinds in turn: each in a file of its own, each of another owner in one file, and many of one
+ * owner in one file.
+ */
 function* requests(count: number): Iterable<LockRequest> {
   for (let number = 0; number < count; number++) {
     const kind = number % 3;
-    const owner = { client: clients[number % clients.length] ?? ipv4('10.11.0.11'), via: '4 tcp', svid: kind === 1 ? number : 0 };
+    const owner = {
+      client: clients[number % clients.length] ?? ipv4('10.11.0.11'),
+      via: '4 tcp',
+      svid: kind === 1 ? number : 0,
+    };
     const start = BigInt(number);
-    yield { file: String(kind === 0 ? number : kind), owner, start, end: start, exclusive: true, ownerHandle, state: 1 };
+    yield {
+      file: String(kind === 0 ? number : kind),
+      owner,
+      start,
+      end: start,
+      exclusive: true,
+      ownerHandle,
+      state: 1,
+    };
   }
 }
 

@@ -1,5 +1,6 @@
-// Does one thing with the private tree of a node that has written many files, and prints its cost as JSON. run.mjs starts a new process for each.
-// Arguments: the phase, a directory, the number of files, the number of files in one directory, the path of the command farm.
+// Does one thing with the private tree of a node that has written many files, and prints its cost as JSON. run.mjs
+// starts a new process for each. Arguments: the phase, a directory, the number of files, the number of files in one
+// directory, the path of the command farm.
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -34,7 +35,13 @@ async function open(version = versions.first) {
   if (base === undefined) throw new Error(`${farm} has no image ${version}`);
   const store = await runCooperatively(PrivateStore.opening(privateDirectory(farm, 'n1'), base, client));
   await store.catchUp();
-  const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() });
+  const tree = new LayeredTree({
+    store,
+    client,
+    imageFiles: new OpenFiles(),
+    clock: { now: () => Date.now() },
+    disk: testDisk(),
+  });
   return { store, tree, top: tree.lookup(tree.root, 'var') };
 }
 
@@ -42,7 +49,8 @@ async function open(version = versions.first) {
 function* createFiles(tree: LayeredTree, top: ObjectId): Steps {
   let parent = top;
   for (let file = 0; file < files; file++) {
-    if (file % inDirectory === 0) parent = tree.create(top, `directory-${file / inDirectory}`, { kind: 'directory' }, {});
+    if (file % inDirectory === 0)
+      parent = tree.create(top, `directory-${file / inDirectory}`, { kind: 'directory' }, {});
     const id = tree.create(parent, `file-${file}.txt`, { kind: 'file' }, {});
     if (file % 2 === 0) tree.write(id, 0, Buffer.from('x'));
     yield;
@@ -75,7 +83,11 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
     makeSmallImage(farm, versions.first, ['var']);
     makeSmallImage(farm, versions.next, ['usr', 'var']);
     const node = `n1: { id: 1, mac: "52:54:00:00:00:01", ip: ${client.address} }`;
-    makeSmallFarm(farm, ['name: bench', 'networks: { main: { interface: lo, address: 10.11.0.1/24 } }', `nodes: { ${node} }`]);
+    makeSmallFarm(farm, [
+      'name: bench',
+      'networks: { main: { interface: lo, address: 10.11.0.1/24 } }',
+      `nodes: { ${node} }`,
+    ]);
     const { store, tree, top } = await open();
     return costOf(() => runCooperatively(createFiles(tree, top)).then(() => store.close()));
   },
@@ -95,7 +107,8 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
       if (statSync(journal).ino === ino) throw new Error(`${journal} was not rewritten`);
     });
   },
-  // Time and memory are those of the command with restic. The turns are those of the tree, whose node overwrites its files meanwhile.
+  // Time and memory are those of the command with restic. The turns are those of the tree, whose node overwrites its
+  // files meanwhile.
   backup: async () => {
     const { store, tree, top } = await open();
     const [first] = tree.entries(top, 0);

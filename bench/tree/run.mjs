@@ -1,7 +1,9 @@
-// npm run bench:tree: measures how the cost of a private tree grows with its files, and that of locks with their number.
+// npm run bench:tree: measures how the cost of a private tree grows with its files, and that of locks with their
+// number.
 //   [--sizes 1000,10000,100000,1000000] [--wide 1000] [--only open,rebase] [--in /dev/shm] [--smoke]
 //   --wide is the number of files in one directory; --smoke is one size of 1,000 files
-// Prints processor time, the memory of the whole process, and the longest turn of its event loop, in which no node is served.
+// Prints processor time, the memory of the whole process, and the longest turn of its event loop, in which no node is
+// served.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -31,13 +33,17 @@ const titles = {
   rebase: 'open over a new image',
   locks: 'take and free locks',
 };
-const phases = Object.entries(titles).filter(([phase]) => phase === 'write' || (options.only?.split(',').includes(phase) ?? true));
+const phases = Object.entries(titles).filter(
+  ([phase]) => phase === 'write' || (options.only?.split(',').includes(phase) ?? true),
+);
 /** Milliseconds that one phase may take. */
 const phaseTimeoutMs = 600_000;
 
 if (!options.smoke) ready(['restic']); // `npm test` has done that
 const program = await bundle('tree/phase');
-console.log('| files | | processor, s | memory, MB | longest turn, ms | by the clock |\n|---:|---|---:|---:|---:|---:|');
+console.log(
+  '| files | | processor, s | memory, MB | longest turn, ms | by the clock |\n|---:|---|---:|---:|---:|---:|',
+);
 for (const size of sizes) {
   const directory = mkdtempSync(join(options.in, 'farm-tree-'));
   try {

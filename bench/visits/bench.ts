@@ -9,7 +9,9 @@ import { farmSide, slurmSide } from './sides.ts';
 const sides: Readonly<Record<string, () => Promise<Side>>> = { farm: farmSide, slurm: slurmSide, condor: condorSide };
 
 export async function bench(names: readonly string[], work: Work): Promise<void> {
-  console.log('| system | seconds | visits | processor time, s | computed in vain, s | all else, s | useful |\n|---|---:|---:|---:|---:|---:|---:|');
+  console.log(
+    '| system | seconds | visits | processor time, s | computed in vain, s | all else, s | useful |\n|---|---:|---:|---:|---:|---:|---:|',
+  );
   for (const name of names) {
     const start = sides[name];
     if (start === undefined) throw new Error(`there is no side ${name}; there are ${Object.keys(sides).join(', ')}`);
@@ -32,7 +34,10 @@ async function measure(side: Side, { jobs, seconds }: Work): Promise<readonly st
   const [took, all] = [(performance.now() - began) / 1000, (side.cpuTime() - before) / 1000];
   const done = Array.from({ length: jobs }, (_, job) => stepsOf(join(side.directory, `steps.${job}`), steps));
   const [useful, vain] = [sum(done.map((each) => each.useful)), sum(done.map((each) => each.vain))];
-  return [...[took, await people, all, vain, all - useful - vain].map((each) => each.toFixed(0)), `${((100 * useful) / all).toFixed(1)} %`];
+  return [
+    ...[took, await people, all, vain, all - useful - vain].map((each) => each.toFixed(0)),
+    `${((100 * useful) / all).toFixed(1)} %`,
+  ];
 }
 
 /** Simulates console users until `signal` aborts, and returns the number of visits. */
@@ -47,12 +52,16 @@ async function visit(side: Side, signal: AbortSignal): Promise<number> {
   }
 }
 
-/** Returns the seconds of a job's last run, and of the runs before it. Throws unless the last run has made each step once. */
+/**
+ * Returns the seconds of a job's last run, and of the runs before it. Throws unless the last run has made each step
+ * once.
+ */
 function stepsOf(path: string, steps: number): { readonly useful: number; readonly vain: number } {
   const lines = readFileSync(path, 'utf8').trim().split('\n');
   const made = lines.map((line) => line.split(' ').map(Number));
   const last = made.slice(-steps);
-  if (last.length < steps || last.some(([step], index) => step !== index + 1)) throw new Error(`${path} does not end with the steps 1 to ${steps}`);
+  if (last.length < steps || last.some(([step], index) => step !== index + 1))
+    throw new Error(`${path} does not end with the steps 1 to ${steps}`);
   const seconds = (some: typeof made): number => sum(some.map(([, spent = 0]) => spent));
   return { useful: seconds(last), vain: seconds(made.slice(0, -steps)) };
 }

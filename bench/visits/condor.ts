@@ -8,7 +8,10 @@ import type { Side } from './side.ts';
 
 const server = 4;
 
-/** The namespace is isolated, so authentication is off. Eviction is immediate; HTCondor's desktop policy waits ten minutes. */
+/**
+ * The namespace is isolated, so authentication is off. Eviction is immediate; HTCondor's desktop policy waits ten
+ * minutes.
+ */
 const settings = (node: number, isSeated = false): string => `RELEASE_DIR = /usr
 LIBEXEC = /usr/libexec/condor
 LOCAL_DIR = /run/condor
@@ -57,8 +60,10 @@ function condorRoot(): string {
 
 export async function condorSide(): Promise<Side> {
   const nodes = await startNativeNodes({ root: condorRoot(), count: server, agents: 'none' });
-  const on = (node: number, line: string): Promise<string> => nodes.run(`export CONDOR_CONFIG=/tmp/condor.${node}; ${line}`, node);
-  const asUser = (line: string): Promise<string> => on(server, `setpriv --reuid=daemon --regid=daemon --clear-groups ${line}`);
+  const on = (node: number, line: string): Promise<string> =>
+    nodes.run(`export CONDOR_CONFIG=/tmp/condor.${node}; ${line}`, node);
+  const asUser = (line: string): Promise<string> =>
+    on(server, `setpriv --reuid=daemon --regid=daemon --clear-groups ${line}`);
   for (const node of [server, 1, 2, 3]) {
     writeFileSync(join(nodes.shared, `condor.${node}`), settings(node));
     const prepare = 'install -d -o condor /run/condor/{,log,spool,execute,lock,run}';
@@ -89,7 +94,10 @@ export async function condorSide(): Promise<Side> {
     // These nodes have no keyboard, so the policy itself is changed, and the daemon is told to read it.
     seat(node, isThere) {
       writeFileSync(join(nodes.shared, `condor.${node}`), settings(node, isThere));
-      return on(node, 'for pid in $(cat /sys/fs/cgroup/user.slice/session/cgroup.procs); do grep -qsx condor_startd /proc/$pid/comm && kill -HUP $pid; done');
+      return on(
+        node,
+        'for pid in $(cat /sys/fs/cgroup/user.slice/session/cgroup.procs); do grep -qsx condor_startd /proc/$pid/comm && kill -HUP $pid; done',
+      );
     },
     cpuTime: () => nodes.cpuTime(1) + nodes.cpuTime(2) + nodes.cpuTime(3),
     end: nodes.end,

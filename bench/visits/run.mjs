@@ -1,4 +1,5 @@
-// npm run bench:visits: the same jobs on three nodes at which people sit down, run by farm, by Slurm with requeue, and by HTCondor. Needs root.
+// npm run bench:visits: the same jobs on three nodes at which people sit down, run by farm, by Slurm with requeue, and
+// by HTCondor. Needs root.
 //   --only farm,slurm,condor   --jobs 40   --seconds 15   (of processor time for each job)
 //   --smoke                    three short jobs by farm alone: the others need images of their own, which take minutes to build
 import { parseArgs } from 'node:util';
@@ -18,4 +19,8 @@ ready(bootPackages);
 const { bundle } = await import('../bundle.mjs');
 const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('visits/bench')));
 const work = values.smoke ? { jobs: 3, seconds: 4 } : { jobs: Number(values.jobs), seconds: Number(values.seconds) };
-await within(values.smoke ? 240 : 600 + 6 * work.jobs * work.seconds, 'a side', bench(values.smoke ? ['farm'] : values.only.split(','), work));
+await within(
+  values.smoke ? 240 : 600 + 6 * work.jobs * work.seconds,
+  'a side',
+  bench(values.smoke ? ['farm'] : values.only.split(','), work),
+);

@@ -36,7 +36,9 @@ export async function slurmSide(): Promise<Side> {
   return {
     directory: queue.home(''),
     async run(jobs, steps) {
-      await queue.ann(`sbatch --array=0-${jobs - 1} --output=/dev/null --wrap 'exec perl job.pl ${steps} steps.$SLURM_ARRAY_TASK_ID'`);
+      await queue.ann(
+        `sbatch --array=0-${jobs - 1} --output=/dev/null --wrap 'exec perl job.pl ${steps} steps.$SLURM_ARRAY_TASK_ID'`,
+      );
       while ((await queue.root('squeue -h')) !== '') await delay(2000);
     },
     async seat(node, isThere) {

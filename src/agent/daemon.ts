@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import manifest from '../../package.json' with { type: 'json' };
 import type { Ipv4 } from '../base/addresses.ts';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
 import { expandMap } from '../cluster/map/nodes.ts';
@@ -11,9 +11,9 @@ import { startHpc } from './hpc/server.ts';
 import { hpcSource } from './hpc-source.ts';
 import { startGuestEviction } from './jobs/guest-eviction.ts';
 import { notReadyError, writeNoJobsReason } from './jobs/home/no-jobs.ts';
+import { raiseAgentPriority } from './machine/cpu-priority.ts';
 import { linkSpeed } from './machine/link-speed.ts';
 import { loggedInUids } from './machine/logged-in-users.ts';
-import { raiseAgentPriority } from './machine/cpu-priority.ts';
 import { hardware, openSampler } from './machine/sample.ts';
 import { followSpeed } from './machine/speed.ts';
 import { isStopping, isUp, type SystemState, watchSystem } from './machine/system.ts';
@@ -28,13 +28,13 @@ import { type Peers, startPeers } from './peers.ts';
 import { reportComposer } from './reports/own-report.ts';
 import { Reporter } from './reports/report.ts';
 import { createCommandRunner } from './reports/run-commands.ts';
-import { openState } from './settings/persistent-state.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
+import { openState } from './settings/persistent-state.ts';
 import { sessionInstructions } from './settings/session-instructions.ts';
 import type { Settings } from './settings/settings.ts';
 import { type Status, serveStatus, statusMembers } from './status.ts';
-import { startToolServer } from './tools/tool-server.ts';
 import { hpcMountPoint } from './tools/hpc.ts';
+import { startToolServer } from './tools/tool-server.ts';
 
 /** For display only. Compatibility depends on protocol and format numbers. */
 export const agentVersion = manifest.version;
@@ -103,8 +103,22 @@ export class Agent {
     this.config = config;
     this.state = state;
     const guests = (): number => this.peers?.migration?.guests() ?? 0;
-    this.userPriority = startGuestEviction({ rule: config.peopleFirst, flags: () => state.get().flags, guests, tell: () => this.membership?.tell(), now, log });
-    this.metrics = ownFacts({ state, flags: this.userPriority.flags, sampler: this.sampler, guests, version: agentVersion, now });
+    this.userPriority = startGuestEviction({
+      rule: config.peopleFirst,
+      flags: () => state.get().flags,
+      guests,
+      tell: () => this.membership?.tell(),
+      now,
+      log,
+    });
+    this.metrics = ownFacts({
+      state,
+      flags: this.userPriority.flags,
+      sampler: this.sampler,
+      guests,
+      version: agentVersion,
+      now,
+    });
   }
 
   /** If the machine is shutting down, migrates its guests away and kills the remaining jobs that hold locks. */
@@ -125,7 +139,12 @@ export class Agent {
     this.stopMeasuringSpeed?.();
     this.map?.close();
     this.stage = 'leaving';
-    await Promise.all([this.membership?.stop(), this.discovery?.stop(), this.reporter?.sendFinal(shutdownStepTimeoutMs), this.state.settled(shutdownStepTimeoutMs)]);
+    await Promise.all([
+      this.membership?.stop(),
+      this.discovery?.stop(),
+      this.reporter?.sendFinal(shutdownStepTimeoutMs),
+      this.state.settled(shutdownStepTimeoutMs),
+    ]);
     await this.peersStarted;
     await this.peers?.close();
     await this.hpc?.close();
@@ -138,7 +157,9 @@ export class Agent {
     const { settings, config, state, log } = this;
     if (mapFile === undefined) this.discovery = await this.discoverNodes();
     const file = mapFile ?? discoveredMap(this.discovery);
-    const self = this.discovery ?? (file.entries.length === 0 ? undefined : identifySelf(file.map, settings, file.path, config.id));
+    const self =
+      this.discovery ??
+      (file.entries.length === 0 ? undefined : identifySelf(file.map, settings, file.path, config.id));
     const map = this.watchMap(file, self);
     this.map = map;
     try {
@@ -150,17 +171,26 @@ export class Agent {
     }
     if (self !== undefined) {
       const nodes = map.file.map.addresses.size;
-      log('info', 'agent.started', { name: settings.name, id: self.id, address: self.address, cluster: settings.cluster, nodes });
+      log('info', 'agent.started', {
+        name: settings.name,
+        id: self.id,
+        address: self.address,
+        cluster: settings.cluster,
+        nodes,
+      });
       this.reporter = this.startReporting(self);
     } else {
       log('info', 'agent.apart', { name: settings.name, file: map.file.path });
-      writeNoJobsReason(new FarmError('agent.apart', 'this node is in no cluster', 'give it a map: setpe -w -f /etc/openmosix.map'));
+      writeNoJobsReason(
+        new FarmError('agent.apart', 'this node is in no cluster', 'give it a map: setpe -w -f /etc/openmosix.map'),
+      );
     }
     watchSystem((system) => this.handleSystemState(system), this.stopping.signal);
     // The remaining steps take seconds while a slow machine boots, so report to the server first.
     await this.reporter?.firstReport;
     this.stopMeasuringSpeed = followSpeed({ state, log });
-    if (self !== undefined && this.membership !== undefined) this.peersStarted = this.connectPeers(self, this.membership, map);
+    if (self !== undefined && this.membership !== undefined)
+      this.peersStarted = this.connectPeers(self, this.membership, map);
     this.hpc = await this.serveHpc(map);
     this.reloadTimer = setInterval(() => this.reloadFiles(), settings.reportInterval);
   }
@@ -178,7 +208,9 @@ export class Agent {
       onChange: () => this.map?.setMap(discoveredMap(this.discovery)),
       onRenumber: (id) => {
         state.set({ discoveredId: id });
-        this.fail(new FarmError('agent.restart', `another machine has our id, and had it first: this one becomes node ${id}`));
+        this.fail(
+          new FarmError('agent.restart', `another machine has our id, and had it first: this one becomes node ${id}`),
+        );
       },
       refuse: this.countRefusal,
       log,
@@ -223,13 +255,27 @@ export class Agent {
     const { settings, config, key, log } = this;
     const to = { server: settings.server, port: settings.serverPort };
     const incarnation = () => this.membership?.table.incarnation ?? 0;
-    const runCommands = createCommandRunner({ ...to, node: self.id, incarnation, keys: () => key.keys, hpc: settings.hpc?.mountPoint ?? '', log });
+    const runCommands = createCommandRunner({
+      ...to,
+      node: self.id,
+      incarnation,
+      keys: () => key.keys,
+      hpc: settings.hpc?.mountPoint ?? '',
+      log,
+    });
     const applyCpuFeatures = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
     const onReply = (body: string): void => {
       runCommands(body);
       void applyCpuFeatures(body);
     };
-    return new Reporter({ ...to, interval: settings.reportInterval, report: () => this.currentReport(self), key: () => key.keys[0], answered: onReply, log });
+    return new Reporter({
+      ...to,
+      interval: settings.reportInterval,
+      report: () => this.currentReport(self),
+      key: () => key.keys[0],
+      answered: onReply,
+      log,
+    });
   }
 
   /** Starts the link, /mfs and migration. If that fails, the node remains a cluster member that runs no jobs. */
@@ -266,7 +312,10 @@ export class Agent {
       this.reporter?.poke();
     } catch (error) {
       writeNoJobsReason(error);
-      log('warn', 'link.absent', { reason: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
+      log('warn', 'link.absent', {
+        reason: errorMessage(error),
+        hint: error instanceof FarmError ? error.hint : undefined,
+      });
     }
   }
 
@@ -290,7 +339,8 @@ export class Agent {
     const { mountPoint, port } = settings.hpc;
     try {
       const service = await startHpc(source, { log, mountPoint, key: key.keys[0], port });
-      if (mountPoint === hpcMountPoint) this.stopping.signal.addEventListener('abort', startToolServer(service.tree, log));
+      if (mountPoint === hpcMountPoint)
+        this.stopping.signal.addEventListener('abort', startToolServer(service.tree, log));
       return service;
     } catch (error) {
       // Cluster membership does not depend on /hpc.
@@ -358,5 +408,12 @@ export class Agent {
 
 function discoveredMap(discovery: RunningDiscovery | undefined): MapFile {
   const entries = discovery?.entries() ?? [];
-  return { path: 'discovery', stamp: '', entries, map: expandMap(entries, new Map(), 'discovery'), names: new Map<Ipv4, string>(), warnings: [] };
+  return {
+    path: 'discovery',
+    stamp: '',
+    entries,
+    map: expandMap(entries, new Map(), 'discovery'),
+    names: new Map<Ipv4, string>(),
+    warnings: [],
+  };
 }

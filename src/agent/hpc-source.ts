@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Ipv4, ipv4Any } from '../base/addresses.ts';
 import { FarmError, systemCode } from '../base/errors.ts';
-import type { AdminFlags, NodeFacts, Measures } from '../cluster/entry.ts';
+import type { AdminFlags, Measures, NodeFacts } from '../cluster/entry.ts';
 import { parseHosts } from '../cluster/map/hosts.ts';
 import { parseMap } from '../cluster/map/map.ts';
 import { type ClusterMap, expandMap } from '../cluster/map/nodes.ts';
@@ -12,7 +12,13 @@ import type { HpcNode, HpcSource } from './hpc/source.ts';
 import { type MapFile, mapText } from './membership/cluster-files.ts';
 import type { AgentState } from './settings/persistent-state.ts';
 
-const statusOf: Readonly<Record<MemberState, HpcNode['status']>> = { alive: 'up', suspect: 'suspect', dead: 'down', left: 'left', unknown: 'unknown' };
+const statusOf: Readonly<Record<MemberState, HpcNode['status']>> = {
+  alive: 'up',
+  suspect: 'suspect',
+  dead: 'down',
+  left: 'left',
+  unknown: 'unknown',
+};
 
 /** Shown for quiet nodes and nodes never seen. */
 const unmeasured: Measures = {
@@ -36,7 +42,9 @@ export interface HpcSourceOptions {
   readonly tablePath: string;
   /** Announces changed flags or speed to the cluster. */
   readonly tell: () => void;
-  /** Throws `FarmError` `map.self` if the map omits this machine, which would keep the agent from starting until reboot. */
+  /**
+   * Throws `FarmError` `map.self` if the map omits this machine, which would keep the agent from starting until reboot.
+   */
   readonly assertContainsSelf: (map: ClusterMap) => void;
   /** Called after the map was set or cleared. */
   readonly reloadMap: () => void;
@@ -72,7 +80,11 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
   const migration = (what: string): MigrationSource => {
     const jobs = options.jobs();
     if (jobs !== undefined) return jobs;
-    throw new FarmError('migration.absent', `this node does not migrate processes: there are no ${what}`, 'journalctl -u farm-agent shows what is missing');
+    throw new FarmError(
+      'migration.absent',
+      `this node does not migrate processes: there are no ${what}`,
+      'journalctl -u farm-agent shows what is missing',
+    );
   };
   return {
     self,
@@ -95,7 +107,8 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
       options.tell();
     },
     setGateways(count) {
-      if (![0, 1, 2].includes(count)) throw new FarmError('gateways.invalid', `${count} is not a number of gateways`, 'give 0, 1 or 2');
+      if (![0, 1, 2].includes(count))
+        throw new FarmError('gateways.invalid', `${count} is not a number of gateways`, 'give 0, 1 or 2');
       state.set({ gateways: count });
     },
     map: () => mapText(options.map().entries),
@@ -129,7 +142,14 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
   };
 }
 
-function node(id: number, name: string, address: string, status: HpcNode['status'], facts: NodeFacts | undefined, age: number): HpcNode {
+function node(
+  id: number,
+  name: string,
+  address: string,
+  status: HpcNode['status'],
+  facts: NodeFacts | undefined,
+  age: number,
+): HpcNode {
   const { flags, guests, version, speed, cpus, measures } = facts ?? unknownFacts;
   return { id, name, address, status, speed, cpus, flags, guests, version, age, ...(measures ?? unmeasured) };
 }

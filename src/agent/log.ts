@@ -9,7 +9,9 @@ const priorities: Readonly<Record<Level, number>> = { error: 3, warn: 4, info: 6
 export function openAgentLog(out: NodeJS.WritableStream, prefixed: boolean): Log {
   return (level, event, fields) => {
     if (level === 'debug') return;
-    const pairs = Object.entries(fields ?? {}).flatMap(([key, value]) => (value === undefined ? [] : [`${key}=${printable(value)}`]));
+    const pairs = Object.entries(fields ?? {}).flatMap(([key, value]) =>
+      value === undefined ? [] : [`${key}=${printable(value)}`],
+    );
     out.write(`${prefixed ? `<${priorities[level]}>` : ''}${[event, ...pairs].join(' ')}\n`);
   };
 }

@@ -1,5 +1,5 @@
 // Maintains the facts that this node gossips: load, speed, flags and guest count.
-import type { AdminFlags, NodeFacts, Measures } from '../cluster/entry.ts';
+import type { AdminFlags, Measures, NodeFacts } from '../cluster/entry.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { AgentState } from './settings/persistent-state.ts';
 

@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { parseIpv4 } from '../base/addresses.ts';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import { noFlags } from '../cluster/entry.ts';
 import { startLink } from '../cluster/link/tls-link.ts';
@@ -10,8 +10,8 @@ import { kernelMounts, startRoots } from './jobs/criu/root.ts';
 import { isGivenUp } from './jobs/home/lost-jobs.ts';
 import { startRootsServer } from './jobs/locks/roots-server.ts';
 import { bootId, locksDirectory } from './jobs/locks/service.ts';
-import { type Migration, type MigrationOptions, startMigration } from './jobs/start.ts';
 import { servePowerRequests } from './jobs/server-requests.ts';
+import { type Migration, type MigrationOptions, startMigration } from './jobs/start.ts';
 import { mfsMountPoint, startMfs } from './mfs/server.ts';
 
 export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'image'> {
@@ -59,14 +59,27 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
   });
   const inUse = () => migration?.homes() ?? new Set<number>();
   const isLost = (home: number): boolean => members().find(({ id }) => id === home)?.isLost ?? true;
-  const rootsServer = mfs && (await startRootsServer({ directory: locksDirectory, nfs: mfs.nfs, wake: mfs.wake, link, boot: bootId(), isLost, log }));
+  const rootsServer =
+    mfs &&
+    (await startRootsServer({
+      directory: locksDirectory,
+      nfs: mfs.nfs,
+      wake: mfs.wake,
+      link,
+      boot: bootId(),
+      isLost,
+      log,
+    }));
   const roots = rootsServer && (await startRoots({ self: self.id, mounts: kernelMounts(rootsServer), inUse, log }));
   if (mfs !== undefined && roots !== undefined) {
     try {
       const image = bootedImage(await readFile('/proc/self/mountinfo', 'utf8'));
       migration = await startMigration({ ...options, link, rootOf: roots.rootOf, locate: mfs.locate, image });
     } catch (error) {
-      log('warn', 'migration.absent', { reason: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
+      log('warn', 'migration.absent', {
+        reason: errorMessage(error),
+        hint: error instanceof FarmError ? error.hint : undefined,
+      });
     }
   }
   return {
@@ -83,7 +96,10 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
   };
 }
 
-/** Returns `/NAME/VERSION` of a root that the farm's server serves, from proc_pid_mountinfo(5), and an empty string for another root. */
+/**
+ * Returns `/NAME/VERSION` of a root that the farm's server serves, from proc_pid_mountinfo(5), and an empty string for
+ * another root.
+ */
 function bootedImage(mountinfo: string): string {
   const root = mountinfo.split('\n').find((line) => line.split(' ')[4] === '/' && / - nfs4? /.test(line));
   const [, image = ''] = / - nfs4? [^ :]+:(\/[^ /]+\/[^ /]+) /.exec(root ?? '') ?? [];

@@ -1,6 +1,7 @@
-// The farm-agent command: runs the daemon, or queries it with `status`. Loading this module must have no side effects or I/O, because the startup snapshot is built on another machine.
+// The farm-agent command: runs the daemon, or queries it with `status`. Loading this module must have no side effects
+// or I/O, because the startup snapshot is built on another machine.
 import { parseArgs } from 'node:util';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
 import { Agent, agentVersion } from './daemon.ts';
 import { openAgentLog } from './log.ts';
@@ -53,7 +54,8 @@ async function runDaemon(args: readonly string[], onStarted: () => void): Promis
 
 function fail(error: unknown): void {
   const isUsageError = systemCode(error)?.startsWith('ERR_PARSE_ARGS') === true;
-  const hint = error instanceof FarmError ? error.hint : isUsageError ? 'farm-agent --help lists the options' : undefined;
+  const hint =
+    error instanceof FarmError ? error.hint : isUsageError ? 'farm-agent --help lists the options' : undefined;
   process.stderr.write(`farm-agent: ${errorMessage(error)}\n${hint === undefined ? '' : `  ${hint}\n`}`);
   process.exit(configErrorStatus);
 }

@@ -1,4 +1,5 @@
-// Entry point for the startup snapshot of the agent and tools (--build-snapshot-config, nodejs.org/api/cli.html). At run time, the first argument selects the program.
+// Entry point for the startup snapshot of the agent and tools (--build-snapshot-config, nodejs.org/api/cli.html). At
+// run time, the first argument selects the program.
 import { renameSync } from 'node:fs';
 import { basename } from 'node:path';
 import { startupSnapshot } from 'node:v8';

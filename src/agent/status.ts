@@ -2,10 +2,10 @@
 import { chmodSync, mkdirSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { dirname } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
-import { nonNegative, fields, list, oneOf, optionalField, text, integer } from '../base/fields.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
+import { fields, integer, list, nonNegative, oneOf, optionalField, text } from '../base/fields.ts';
 import { isListening } from '../base/network/unix-socket.ts';
-import { type NodeFacts, flagNames } from '../cluster/entry.ts';
+import { flagNames, type NodeFacts } from '../cluster/entry.ts';
 import { maxNodeId } from '../cluster/map/map.ts';
 import { type MemberState, type MemberTable, memberStates } from '../cluster/members.ts';
 import { readFacts } from '../cluster/messages/server/facts.ts';
@@ -41,11 +41,19 @@ export interface Status {
 }
 
 /** Lists this node, with its own `facts`, and all known members. */
-export function statusMembers(table: MemberTable, facts: NodeFacts, addresses: ReadonlyMap<number, string>, now: number): readonly StatusMember[] {
+export function statusMembers(
+  table: MemberTable,
+  facts: NodeFacts,
+  addresses: ReadonlyMap<number, string>,
+  now: number,
+): readonly StatusMember[] {
   const address = (id: number) => addresses.get(id) ?? '-';
   const members: StatusMember[] = [{ id: table.self, address: address(table.self), state: 'self', facts }];
   for (const member of table.members.values()) {
-    const known = member.facts === undefined ? {} : { facts: member.facts, age: Math.max(0, Math.round(now - member.madeAt) / 1000) };
+    const known =
+      member.facts === undefined
+        ? {}
+        : { facts: member.facts, age: Math.max(0, Math.round(now - member.madeAt) / 1000) };
     members.push({ id: member.id, address: address(member.id), state: member.state, ...known });
   }
   return members.sort((a, b) => a.id - b.id);
@@ -55,7 +63,12 @@ export function statusMembers(table: MemberTable, facts: NodeFacts, addresses: R
 export async function serveStatus(path: string, status: () => Status): Promise<Server> {
   try {
     mkdirSync(dirname(path), { recursive: true });
-    if (await isListening(path)) throw new FarmError('agent.running', `an agent answers on ${path} already`, 'stop it first: systemctl stop farm-agent');
+    if (await isListening(path))
+      throw new FarmError(
+        'agent.running',
+        `an agent answers on ${path} already`,
+        'stop it first: systemctl stop farm-agent',
+      );
     rmSync(path, { force: true });
     const server = createServer((socket) => {
       socket.on('error', () => socket.destroy()); // the client disconnected
@@ -67,7 +80,12 @@ export async function serveStatus(path: string, status: () => Status): Promise<S
     return server;
   } catch (error) {
     if (error instanceof FarmError) throw error;
-    throw new FarmError('agent.socket', `${path} cannot be opened: ${errorMessage(error)}`, 'run the agent as root, or choose another path with --socket', error);
+    throw new FarmError(
+      'agent.socket',
+      `${path} cannot be opened: ${errorMessage(error)}`,
+      'run the agent as root, or choose another path with --socket',
+      error,
+    );
   }
 }
 
@@ -114,8 +132,15 @@ export function readStatus(value: unknown): Status {
 
 function readMember(value: unknown): StatusMember {
   const from = fields(value, 'a member');
-  const [age, facts] = [optionalField(from, 'age', nonNegative), optionalField(from, 'facts', (all, name) => readFacts(all.get(name)))];
-  const member = { id: integer(from, 'id', 1, maxNodeId), address: text(from, 'address'), state: oneOf(from, 'state', ['self', ...memberStates] as const) };
+  const [age, facts] = [
+    optionalField(from, 'age', nonNegative),
+    optionalField(from, 'facts', (all, name) => readFacts(all.get(name))),
+  ];
+  const member = {
+    id: integer(from, 'id', 1, maxNodeId),
+    address: text(from, 'address'),
+    state: oneOf(from, 'state', ['self', ...memberStates] as const),
+  };
   return { ...member, age, facts };
 }
 
@@ -129,7 +154,9 @@ export function printStatus(status: Status): string {
     facts?.measures === undefined ? '-' : String(Math.round(facts.measures.load)),
     facts === undefined ? '-' : String(facts.speed),
     facts === undefined ? '-' : String(facts.cpus),
-    facts?.measures === undefined ? '-' : `${mebibytes(facts.measures.memory.free)}/${mebibytes(facts.measures.memory.total)} MiB`,
+    facts?.measures === undefined
+      ? '-'
+      : `${mebibytes(facts.measures.memory.free)}/${mebibytes(facts.measures.memory.total)} MiB`,
     facts === undefined ? '-' : flagNames.filter((name) => facts.flags[name]).join(',') || '-',
   ]);
   const table = [['ID', 'ADDRESS', 'STATE', 'HEARD', 'LOAD', 'SPEED', 'CPUS', 'FREE MEMORY', 'FLAGS'], ...rows];
@@ -142,7 +169,10 @@ export function printStatus(status: Status): string {
   );
   const refused = Object.entries(status.refused).filter(([, count]) => count > 0);
   const head = `${status.name} is node ${status.id} of cluster ${status.cluster} (${status.map}), stage ${status.stage}, system ${status.system}`;
-  const tail = refused.length === 0 ? [] : [`datagrams refused: ${refused.map(([reason, count]) => `${reason} ${count}`).join(', ')}`];
+  const tail =
+    refused.length === 0
+      ? []
+      : [`datagrams refused: ${refused.map(([reason, count]) => `${reason} ${count}`).join(', ')}`];
   return [head, ...lines, ...tail].map((line) => `${line}\n`).join('');
 }
 

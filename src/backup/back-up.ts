@@ -3,10 +3,17 @@ import { existsSync, lstatSync, readdirSync, realpathSync, rmSync } from 'node:f
 import { dirname, join, relative } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, systemCode, WireError } from '../base/errors.ts';
-import { nonNegative, type Fields, fields, optionalField, readJson, text, texts, integer } from '../base/fields.ts';
+import { type Fields, fields, integer, nonNegative, optionalField, readJson, text, texts } from '../base/fields.ts';
 import { makeOwnedDirectory } from '../base/owner.ts';
 import { checkpointsPath } from '../cluster/messages/server/jobs.ts';
-import { allSharedDirectory, backupDirectory, backupHolder, heldDirectory, sharedDirectory, stateDirectory } from '../farm/config/directory.ts';
+import {
+  allSharedDirectory,
+  backupDirectory,
+  backupHolder,
+  heldDirectory,
+  sharedDirectory,
+  stateDirectory,
+} from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { takeLock } from '../farm/edit/config-lock.ts';
 import { holdJournals, holdOtherState, holdPath } from '../farm/roots/backup-hold.ts';
@@ -14,12 +21,20 @@ import { privateTrees } from '../farm/roots/private-directories.ts';
 import { runOnServerOrLocally } from '../farm/roots/server-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { type DiskSurvey, disksFile, isSameDirectory, noteDisks, surveyDisks } from './disks.ts';
+import { compareInventories, objectsBelow, readInventory, writeInventory } from './file-inventory.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
 import { recordBackup, usedRepositories } from './last-backup.ts';
 import { isWithin, type Link, linksOf, targetsBelow } from './linked-parts.ts';
-import { filesOfTag, filesTag, incompleteTag, stateSnapshotTag, openOrInitRepository, type Snapshot, snapshots } from './repository.ts';
-import { type Repository, restic, incompleteExitStatus } from './restic.ts';
-import { objectsBelow, readInventory, compareInventories, writeInventory } from './file-inventory.ts';
+import {
+  filesOfTag,
+  filesTag,
+  incompleteTag,
+  openOrInitRepository,
+  type Snapshot,
+  snapshots,
+  stateSnapshotTag,
+} from './repository.ts';
+import { incompleteExitStatus, type Repository, restic } from './restic.ts';
 
 export interface BackupOptions {
   readonly farm: Pick<Farm, 'directory' | 'name' | 'profiles'>;
@@ -61,14 +76,18 @@ export function isInFilesSnapshot(path: string): boolean {
 /** File with the objects of the shared paths, by which `farm restore` keeps their file handles valid. */
 export const seenFile = 'shared-objects';
 
-/** Makes a backup. Throws `FarmError` `backup.*`, or the signal's reason. Whatever an interrupted one has stored need not be stored again. */
+/**
+ * Makes a backup. Throws `FarmError` `backup.*`, or the signal's reason. Whatever an interrupted one has stored need
+ * not be stored again.
+ */
 export async function backUp(options: BackupOptions): Promise<BackupReport> {
   const { farm, repository, signal } = options;
   const own = backupDirectory(farm.directory);
   makeOwnedDirectory(own, 0o700);
   const lock = join(own, 'lock');
   const holder = takeLock(lock);
-  if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
+  if (holder !== undefined)
+    throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
   try {
     const mayCreate = options.init || !usedRepositories(farm.directory).includes(repository.location);
     const earlier = await openOrInitRepository(repository, farm.name, mayCreate, signal);
@@ -78,15 +97,25 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
     noteDisks(farm.directory, disks);
     const { unmounted, empty, mounted } = disks;
     const sources = { earlier, links: followed, mounted };
-    const broken = links.filter(({ kind }) => kind === 'broken').map(({ path, target }) => `${path}: a symlink to ${target}, which is missing`);
+    const broken = links
+      .filter(({ kind }) => kind === 'broken')
+      .map(({ path, target }) => `${path}: a symlink to ${target}, which is missing`);
     const files = await backUpFiles(options, sources);
     const lacksFiles = [...unmounted, ...broken, ...(files?.unread ?? [])].length > 0;
-    const tags = [stateSnapshotTag, ...(files === undefined ? [] : [filesOfTag(files.id)]), ...(lacksFiles ? [incompleteTag] : [])];
+    const tags = [
+      stateSnapshotTag,
+      ...(files === undefined ? [] : [filesOfTag(files.id)]),
+      ...(lacksFiles ? [incompleteTag] : []),
+    ];
     const moment = await backUpState(options, sources, tags);
     const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(options, moment.id, earlier) : moment.id;
     const parts = files === undefined ? [moment] : [files, moment];
     const unread = [...broken, ...parts.flatMap((part) => part.unread)];
-    recordBackup(farm.directory, { id, time: options.clock.now(), to: repository.location }, unread.length + unmounted.length === 0);
+    recordBackup(
+      farm.directory,
+      { id, time: options.clock.now(), to: repository.location },
+      unread.length + unmounted.length === 0,
+    );
     const sum = (of: (part: Stored) => number): number => parts.reduce((total, part) => total + of(part), 0);
     return {
       id,
@@ -105,11 +134,18 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
 }
 
 /** Marks the snapshot that was just made as incomplete, and returns the new id that restic gives it. */
-async function tagIncomplete({ repository, farm }: BackupOptions, id: string, earlier: readonly Snapshot[]): Promise<string> {
+async function tagIncomplete(
+  { repository, farm }: BackupOptions,
+  id: string,
+  earlier: readonly Snapshot[],
+): Promise<string> {
   await restic(repository, ['tag', '--add', incompleteTag, id]);
-  const added = (await snapshots(repository, farm.name)).filter((snapshot) => !earlier.some((old) => old.id === snapshot.id));
+  const added = (await snapshots(repository, farm.name)).filter(
+    (snapshot) => !earlier.some((old) => old.id === snapshot.id),
+  );
   const tagged = added.findLast(({ tags }) => tags.includes(incompleteTag));
-  if (tagged === undefined) throw new FarmError('backup.failed', `backup ${id} lacks files, and restic has not tagged it so`, 'run it again');
+  if (tagged === undefined)
+    throw new FarmError('backup.failed', `backup ${id} lacks files, and restic has not tagged it so`, 'run it again');
   return tagged.id.slice(0, id.length);
 }
 
@@ -123,15 +159,29 @@ async function backUpFiles(options: BackupOptions, sources: Sources): Promise<St
   rmSync(seen, { force: true });
   if (entries.length === 0) return undefined;
   options.onProgress('look at shared files');
-  const frozen = await freeze(options.farm.profiles.flatMap(({ shared }) => shared.map(({ path }) => sharedDirectory(directory, path))));
+  const frozen = await freeze(
+    options.farm.profiles.flatMap(({ shared }) => shared.map(({ path }) => sharedDirectory(directory, path))),
+  );
   try {
     const top = allSharedDirectory(directory);
     const before = `${seen}.before`;
-    const linked = sources.links.filter(({ path }) => isWithin(path, 'shared')).map(({ path, target }) => ({ directory: join(directory, path), view: target }));
+    const linked = sources.links
+      .filter(({ path }) => isWithin(path, 'shared'))
+      .map(({ path, target }) => ({ directory: join(directory, path), view: target }));
     const views = [...linked, ...frozen];
     writeInventory(before, objectsBelow(top, views));
-    const excluded = [join(sharedDirectory(directory, checkpointsPath), '*'), join(directory, 'images', '*', '.build-*')];
-    const report = await store(options, { ...sources, entries, excluded, tags: [filesTag], frozen, step: 'store images and shared files' });
+    const excluded = [
+      join(sharedDirectory(directory, checkpointsPath), '*'),
+      join(directory, 'images', '*', '.build-*'),
+    ];
+    const report = await store(options, {
+      ...sources,
+      entries,
+      excluded,
+      tags: [filesTag],
+      frozen,
+      step: 'store images and shared files',
+    });
     const changed: string[] = [];
     const note = (path: string): void => void changed.push(join('shared', Buffer.from(path, 'latin1').toString()));
     writeInventory(seen, compareInventories(readInventory(before), objectsBelow(top, views), note));
@@ -146,11 +196,21 @@ async function backUpFiles(options: BackupOptions, sources: Sources): Promise<St
 async function backUpState(options: BackupOptions, sources: Sources, tags: readonly string[]): Promise<Stored> {
   const { directory } = options.farm;
   const held = heldDirectory(directory);
-  const entries = readdirSync(directory).filter((entry) => !sharedEntries.includes(entry) && entry !== '.lab' && !entry.startsWith('farm.yaml.lock'));
+  const entries = readdirSync(directory).filter(
+    (entry) => !sharedEntries.includes(entry) && entry !== '.lab' && !entry.startsWith('farm.yaml.lock'),
+  );
   const state = stateDirectory(directory);
   const own = backupDirectory(directory);
   const excluded = [
-    ...['control.sock', 'page.sock', 'page-tokens', 'nfs-*.sock', 'nfs-*.done', 'private/*/journal', 'private/.wiped-*'].map((path) => join(state, path)),
+    ...[
+      'control.sock',
+      'page.sock',
+      'page-tokens',
+      'nfs-*.sock',
+      'nfs-*.done',
+      'private/*/journal',
+      'private/.wiped-*',
+    ].map((path) => join(state, path)),
     join(state, 'private', '.farm-restore-*'),
     // The batch queue recreates these at startup.
     ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
@@ -159,10 +219,15 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
   rmSync(held, { recursive: true, force: true });
   makeOwnedDirectory(held, 0o700); // a server of another user puts its journals there
   const holder = takeLock(backupHolder(directory));
-  if (holder !== undefined) throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
+  if (holder !== undefined)
+    throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
   try {
     const here = (): void => holdJournals(directory, privateTrees(directory));
-    await runOnServerOrLocally(directory, { path: holdPath, body: '', runLocally: here, busyMessage: 'a backup begins' }, options.clock);
+    await runOnServerOrLocally(
+      directory,
+      { path: holdPath, body: '', runLocally: here, busyMessage: 'a backup begins' },
+      options.clock,
+    );
     holdOtherState(directory);
     return await store(options, { ...sources, entries, excluded, tags, step: 'store what nodes have written' });
   } finally {
@@ -194,10 +259,13 @@ async function store(
   const parent = earlier.findLast((snapshot) => snapshot.tags.includes(tags[0] ?? ''));
   const escaped = (pattern: string): string => directory.replace(/[\\*?[]/g, '\\$&') + pattern.slice(directory.length);
   const followed = links.filter(({ path }) => entries.some((entry) => isWithin(path, entry)));
-  const ownPaths = [...followed.map(({ path }) => path), ...mounted].flatMap((path) => repositoryBelow(directory, path, repository));
+  const ownPaths = [...followed.map(({ path }) => path), ...mounted].flatMap((path) =>
+    repositoryBelow(directory, path, repository),
+  );
   const patterns = [...excluded, ...ownPaths.map((path) => join(directory, path.replace(/[\\*?[]/g, '\\$&')))];
   // Some versions of restic store a target even if a pattern excludes it.
-  const isExcluded = (path: string): boolean => ownPaths.includes(path) || excluded.some((pattern) => matches(path, relative(directory, pattern)));
+  const isExcluded = (path: string): boolean =>
+    ownPaths.includes(path) || excluded.some((pattern) => matches(path, relative(directory, pattern)));
   const args = [
     ...['backup', '--json', '--host', name],
     ...(parent === undefined ? [] : ['--parent', parent.id]),
@@ -208,20 +276,40 @@ async function store(
   let summary: Fields | undefined;
   const told = (message: Fields): void => {
     if (message.get('message_type') === 'summary') summary = message;
-    else onProgress(step, optionalField(message, 'current_files', (from, field) => texts(from, field, 1000))?.[0], optionalField(message, 'percent_done', nonNegative));
+    else
+      onProgress(
+        step,
+        optionalField(message, 'current_files', (from, field) => texts(from, field, 1000))?.[0],
+        optionalField(message, 'percent_done', nonNegative),
+      );
   };
   onProgress(step);
-  const { status, complaints: errors } = await restic(repository, args, { cwd: directory, frozen, signal, told }, { status: incompleteExitStatus });
-  if (summary === undefined) throw new FarmError('backup.failed', 'restic printed no backup summary', 'is it another program of this name? restic version');
+  const { status, complaints: errors } = await restic(
+    repository,
+    args,
+    { cwd: directory, frozen, signal, told },
+    { status: incompleteExitStatus },
+  );
+  if (summary === undefined)
+    throw new FarmError(
+      'backup.failed',
+      'restic printed no backup summary',
+      'is it another program of this name? restic version',
+    );
   const readErrors = errors.flatMap((line) => parseReadError(line, directory));
   const stillExists = ({ path }: ReadError): boolean => !isGone(join(directory, path));
-  const unnamed = status === incompleteExitStatus && readErrors.length === 0 ? [`restic does not name them: ${errors.slice(-3).join('; ')}`] : [];
+  const unnamed =
+    status === incompleteExitStatus && readErrors.length === 0
+      ? [`restic does not name them: ${errors.slice(-3).join('; ')}`]
+      : [];
   return {
     id: text(summary, 'snapshot_id'),
     addedBytes: integer(summary, 'data_added'),
     totalBytes: integer(summary, 'total_bytes_processed'),
     files: integer(summary, 'total_files_processed'),
-    changed: readErrors.filter((fault) => !stillExists(fault) && fault.path.startsWith('shared/')).map(({ path }) => path),
+    changed: readErrors
+      .filter((fault) => !stillExists(fault) && fault.path.startsWith('shared/'))
+      .map(({ path }) => path),
     unread: [...readErrors.filter(stillExists).map(({ path, why }) => `${path}: ${why}`), ...unnamed],
   };
 }
@@ -232,7 +320,10 @@ function matches(path: string, pattern: string): boolean {
   return new RegExp(`^${source}$`).test(path);
 }
 
-/** Returns the path of the repository from the farm's directory, if it lies below this symlink or mount point. A backup must not contain itself. */
+/**
+ * Returns the path of the repository from the farm's directory, if it lies below this symlink or mount point. A backup
+ * must not contain itself.
+ */
 function repositoryBelow(directory: string, path: string, { location }: Repository): readonly string[] {
   if (!location.startsWith('local:')) return [];
   const real = realpathSync(location.slice('local:'.length));
@@ -242,7 +333,10 @@ function repositoryBelow(directory: string, path: string, { location }: Reposito
   return [];
 }
 
-/** Returns true if a path that restic names is known to be gone. restic garbles names that are not UTF-8, so those cannot be looked up. */
+/**
+ * Returns true if a path that restic names is known to be gone. restic garbles names that are not UTF-8, so those
+ * cannot be looked up.
+ */
 function isGone(path: string): boolean {
   try {
     return !path.includes('\uFFFD') && lstatSync(path, { throwIfNoEntry: false }) === undefined;

@@ -5,11 +5,23 @@ import type { Repository } from './restic.ts';
 
 const dayMilliseconds = 86_400_000;
 
-/** Returns the latest backup of `farm` that `at` allows. Without `farm`, the place must have backups of one farm only. Throws `restore.absent`, `restore.which`. */
-export async function chooseBackup(repository: Repository, farm: string | undefined, at: string | undefined): Promise<Backup> {
+/**
+ * Returns the latest backup of `farm` that `at` allows. Without `farm`, the place must have backups of one farm only.
+ * Throws `restore.absent`, `restore.which`.
+ */
+export async function chooseBackup(
+  repository: Repository,
+  farm: string | undefined,
+  at: string | undefined,
+): Promise<Backup> {
   const all = backupsIn(await snapshots(repository, farm));
   const farms = [...new Set(all.map((backup) => backup.farm))];
-  if (farms.length > 1) throw new FarmError('restore.which', `${repository.location} has backups of ${farms.join(', ')}`, 'say which: --farm NAME');
+  if (farms.length > 1)
+    throw new FarmError(
+      'restore.which',
+      `${repository.location} has backups of ${farms.join(', ')}`,
+      'say which: --farm NAME',
+    );
   const chosen = all.findLast(backupMatcher(at));
   if (chosen !== undefined) return chosen;
   const which = at === undefined ? '' : ` of ${at} or before`;
@@ -26,11 +38,16 @@ export function backupMatcher(at: string | undefined): (backup: Pick<Backup, 'id
   const [, day, clock] = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::\d\d)?)Z?)?$/.exec(at) ?? [];
   if (day === undefined) {
     if (!/^[0-9a-f]{8,64}$/.test(at))
-      throw new FarmError('usage', `${at} is neither a time nor a backup`, 'write 2026-12-20, "2026-12-20 14:30" (UTC), or an ID of farm backup list');
+      throw new FarmError(
+        'usage',
+        `${at} is neither a time nor a backup`,
+        'write 2026-12-20, "2026-12-20 14:30" (UTC), or an ID of farm backup list',
+      );
     return ({ id }) => id.startsWith(at);
   }
   const start = Date.parse(`${day}T${clock ?? '00:00'}Z`);
-  if (Number.isNaN(start)) throw new FarmError('usage', `there is no ${at}`, 'write the time as 2026-12-20 or "2026-12-20 14:30"');
+  if (Number.isNaN(start))
+    throw new FarmError('usage', `there is no ${at}`, 'write the time as 2026-12-20 or "2026-12-20 14:30"');
   // A time without seconds means the whole minute, and a day the whole day.
   const length = clock === undefined ? dayMilliseconds : clock.length === 5 ? 60_000 : 1000;
   return ({ time }) => time < start + length;

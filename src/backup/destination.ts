@@ -1,4 +1,5 @@
-// Opens the directory into which a path is restored. Users can put a symlink anywhere in a shared path at any time, so directories are held by descriptors.
+// Opens the directory into which a path is restored. Users can put a symlink anywhere in a shared path at any time, so
+// directories are held by descriptors.
 import {
   closeSync,
   constants,
@@ -33,11 +34,15 @@ function openDirectory(path: string, flags = constants.O_NOFOLLOW): OpenDirector
   return { path: `${realpathSync('/proc/self')}/fd/${fd}`, close: () => closeSync(fd) };
 }
 
-/** Returns the real paths of the directories in which users write: the shared paths, and what is left of former ones. */
+/**
+ * Returns the real paths of the directories in which users write: the shared paths, and what is left of former ones.
+ */
 function userDirectories(farm: Pick<Farm, 'directory' | 'profiles'>): readonly string[] {
   const shared = outerSharedPaths(farm);
   const present = unlessGone(() => readdirSync(join(farm.directory, 'shared'))) ?? [];
-  const former = present.map((name) => join('shared', name)).filter((path) => !shared.some((one) => isWithin(one, path)));
+  const former = present
+    .map((name) => join('shared', name))
+    .filter((path) => !shared.some((one) => isWithin(one, path)));
   return [...shared, ...former]
     .map((path) => join(farm.directory, path))
     .filter((path) => existsSync(path))
@@ -45,10 +50,14 @@ function userDirectories(farm: Pick<Farm, 'directory' | 'profiles'>): readonly s
 }
 
 /**
- * Opens the deepest directory above the absolute path `to` that exists, and returns it with the names that lead from there to `to`. With `makeParents`, the
- * missing directories are made. Throws `restore.link` and `restore.there`.
+ * Opens the deepest directory above the absolute path `to` that exists, and returns it with the names that lead from
+ * there to `to`. With `makeParents`, the missing directories are made. Throws `restore.link` and `restore.there`.
  */
-export function openExistingAncestor(farm: Pick<Farm, 'directory' | 'profiles'>, to: string, makeParents: boolean): { parent: OpenDirectory; missing: readonly string[] } {
+export function openExistingAncestor(
+  farm: Pick<Farm, 'directory' | 'profiles'>,
+  to: string,
+  makeParents: boolean,
+): { parent: OpenDirectory; missing: readonly string[] } {
   const ofUsers = userDirectories(farm);
   const names = to.split('/').filter((name) => name !== '');
   let parent = openDirectory('/');
@@ -62,10 +71,18 @@ export function openExistingAncestor(farm: Pick<Farm, 'directory' | 'profiles'>,
       if (isLast) break;
       const isLink = stat?.isSymbolicLink() === true;
       if (isLink && ofUsers.some((directory) => isWithin(readlinkSync(parent.path), directory))) {
-        throw new FarmError('restore.link', `${shown} is a symlink in a shared path, and is not followed`, otherDestinationHint);
+        throw new FarmError(
+          'restore.link',
+          `${shown} is a symlink in a shared path, and is not followed`,
+          otherDestinationHint,
+        );
       }
       if (isLink && !existsSync(entry)) {
-        throw new FarmError('restore.link', `${shown} is a symlink to ${readlinkSync(entry)}, which is missing`, `mount its disk, or ${otherDestinationHint}`);
+        throw new FarmError(
+          'restore.link',
+          `${shown} is a symlink to ${readlinkSync(entry)}, which is missing`,
+          `mount its disk, or ${otherDestinationHint}`,
+        );
       }
       if (stat === undefined) mkdirSync(entry);
       else if (!statSync(entry).isDirectory()) throw pathExistsError(shown);
@@ -86,7 +103,10 @@ export function pathExistsError(path: string): FarmError {
   return new FarmError('restore.there', `${path} already exists`, otherDestinationHint);
 }
 
-/** Makes a directory in `parent` that no other user can change, and returns a path in it. `close` removes both. Throws `restore.unsafe`. */
+/**
+ * Makes a directory in `parent` that no other user can change, and returns a path in it. `close` removes both. Throws
+ * `restore.unsafe`.
+ */
 export function openStage(parent: OpenDirectory, prefix: string): OpenDirectory {
   const entry = mkdtempSync(join(parent.path, prefix));
   const stage = openDirectory(entry);
@@ -95,7 +115,11 @@ export function openStage(parent: OpenDirectory, prefix: string): OpenDirectory 
     // The owner of `parent` may have put another directory in its place.
     const { uid, mode } = statSync(stage.path);
     if (uid !== process.geteuid?.() || (mode & 0o022) !== 0) {
-      throw new FarmError('restore.unsafe', `another user can change ${readlinkSync(stage.path)}`, 'name a place on a local disk: --to DIR');
+      throw new FarmError(
+        'restore.unsafe',
+        `another user can change ${readlinkSync(stage.path)}`,
+        'name a place on a local disk: --to DIR',
+      );
     }
     mkdirSync(path, { mode: 0o700 });
   } catch (error) {

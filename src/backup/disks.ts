@@ -35,12 +35,19 @@ export interface DiskSurvey {
 }
 
 /** Compares the disks that are mounted with those that should be. With `forget`, only fstab says which should be. */
-export function surveyDisks(farm: Pick<Farm, 'directory' | 'profiles'>, links: readonly Link[], forget: boolean, fstab = '/etc/fstab'): DiskSurvey {
+export function surveyDisks(
+  farm: Pick<Farm, 'directory' | 'profiles'>,
+  links: readonly Link[],
+  forget: boolean,
+  fstab = '/etc/fstab',
+): DiskSurvey {
   const top = realpathSync(farm.directory);
   const linked = links.filter(({ kind, isPart }) => isPart && kind !== 'broken');
   const roots = [top, ...linked.map(({ target }) => target)];
   const holdsFiles = (point: string): boolean =>
-    !isWithin(top, point) && !/\/\.(?:lab|build-[^/]*)(?:\/|$)/.test(point) && roots.some((root) => isWithin(point, root) || isWithin(root, point));
+    !isWithin(top, point) &&
+    !/\/\.(?:lab|build-[^/]*)(?:\/|$)/.test(point) &&
+    roots.some((root) => isWithin(point, root) || isWithin(root, point));
   const mounted = mountPoints().filter(holdsFiles);
   const isUnmounted = (point: string): boolean => holdsFiles(point) && !mounted.includes(point);
   const shared = outerSharedPaths(farm);
@@ -93,7 +100,12 @@ function readRecords(directory: string): DiskRecords {
     });
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new FarmError('backup.unmounted', `${path} is damaged`, 'check that all disks are mounted, then run: farm backup --forget-disks', error);
+    throw new FarmError(
+      'backup.unmounted',
+      `${path} is damaged`,
+      'check that all disks are mounted, then run: farm backup --forget-disks',
+      error,
+    );
   }
 }
 
@@ -122,7 +134,9 @@ export function isSameDirectory(one: string, other: string): boolean {
 
 /** Returns the mount points, without the FUSE mounts of users, which come and go. */
 function mountPoints(): readonly string[] {
-  const lasting = mountTable('/proc/self/mounts').filter(({ options }) => !options.some((option) => /^user_id=[1-9]/.test(option)));
+  const lasting = mountTable('/proc/self/mounts').filter(
+    ({ options }) => !options.some((option) => /^user_id=[1-9]/.test(option)),
+  );
   return [...new Set(lasting.map(({ point }) => point))];
 }
 
@@ -137,7 +151,9 @@ function mountTable(path: string): readonly { readonly point: string; readonly o
   return (unlessGone(() => readFileSync(path, 'utf8')) ?? '').split('\n').flatMap((line) => {
     const [source = '', escaped = '', , options = ''] = line.trim().split(/[ \t]+/);
     if (source.startsWith('#') || !escaped.startsWith('/')) return [];
-    const point = escaped.replace(/\\([0-7]{3})/g, (_all, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+    const point = escaped.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
+      String.fromCharCode(Number.parseInt(octal, 8)),
+    );
     return [{ point, options: options.split(',') }];
   });
 }

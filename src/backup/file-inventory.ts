@@ -11,15 +11,24 @@ import type { Frozen } from './frozen-paths.ts';
 export interface InventoryEntry {
   readonly path: string;
   readonly identity: Identity;
-  /** Time of the last change of content or attributes, in nanoseconds since the epoch; empty for directories, whose names are seen one by one. */
+  /**
+   * Time of the last change of content or attributes, in nanoseconds since the epoch; empty for directories, whose
+   * names are seen one by one.
+   */
   readonly changed: string;
 }
 
 const linesPerWrite = 1000;
 
-/** Yields all objects below `top`, sorted by `comparePaths`. What disappears meanwhile is left out. Frozen directories are read where they are frozen. */
+/**
+ * Yields all objects below `top`, sorted by `comparePaths`. What disappears meanwhile is left out. Frozen directories
+ * are read where they are frozen.
+ */
 export function objectsBelow(top: string, frozen: readonly Frozen[] = []): Iterable<InventoryEntry> {
-  return objectsFrom({ top, from: 0, views: new Map(frozen.map(({ directory, view }) => [directory.slice(top.length), view])) }, '');
+  return objectsFrom(
+    { top, from: 0, views: new Map(frozen.map(({ directory, view }) => [directory.slice(top.length), view])) },
+    '',
+  );
 }
 
 interface Place {
@@ -37,7 +46,8 @@ function* objectsFrom(above: Place, path: string): Iterable<InventoryEntry> {
   if (stat === undefined) return;
   yield { path: path.slice(1), identity: identityOf(stat), changed: stat.isDirectory() ? '' : String(stat.ctimeNs) };
   if (!stat.isDirectory()) return;
-  for (const name of ifExists(() => readdirSync(bytes, 'latin1'))?.sort() ?? []) yield* objectsFrom(place, `${path}/${name}`);
+  for (const name of ifExists(() => readdirSync(bytes, 'latin1'))?.sort() ?? [])
+    yield* objectsFrom(place, `${path}/${name}`);
 }
 
 function ifExists<Result>(act: () => Result): Result | undefined {
@@ -78,10 +88,14 @@ export function* readInventory(file: string): Iterable<InventoryEntry> {
 }
 
 /**
- * Compares two lists of the same directory. Yields the objects that were at the same path both times, and gives `changed` the paths of all others, and of
- * files that were written in between.
+ * Compares two lists of the same directory. Yields the objects that were at the same path both times, and gives
+ * `changed` the paths of all others, and of files that were written in between.
  */
-export function* compareInventories(before: Iterable<InventoryEntry>, after: Iterable<InventoryEntry>, changed: (path: string) => void): Iterable<InventoryEntry> {
+export function* compareInventories(
+  before: Iterable<InventoryEntry>,
+  after: Iterable<InventoryEntry>,
+  changed: (path: string) => void,
+): Iterable<InventoryEntry> {
   const earlier = before[Symbol.iterator]();
   let old = earlier.next();
   for (const now of after) {

@@ -46,7 +46,10 @@ export async function thaw(frozen: readonly Frozen[]): Promise<void> {
   }
 }
 
-/** Runs btrfs(8). Returns false if it is not installed or refuses: the directory is read file by file then, and the backup names what changed meanwhile. */
+/**
+ * Runs btrfs(8). Returns false if it is not installed or refuses: the directory is read file by file then, and the
+ * backup names what changed meanwhile.
+ */
 async function tryBtrfs(args: readonly string[]): Promise<boolean> {
   try {
     await run('btrfs', args);
@@ -57,7 +60,10 @@ async function tryBtrfs(args: readonly string[]): Promise<boolean> {
   }
 }
 
-/** Returns the top directory of the subvolume that a directory is in; undefined for other file systems, and if it is not mounted as a whole. */
+/**
+ * Returns the top directory of the subvolume that a directory is in; undefined for other file systems, and if it is not
+ * mounted as a whole.
+ */
 function subvolumeOf(directory: string): string | undefined {
   if (statfsSync(directory).type !== btrfsMagic) return undefined;
   const { dev } = statSync(directory);
@@ -68,9 +74,14 @@ function subvolumeOf(directory: string): string | undefined {
   return undefined;
 }
 
-/** Returns true if other file systems are mounted below a directory: a snapshot would lack them. proc_pid_mountinfo(5) */
+/**
+ * Returns true if other file systems are mounted below a directory: a snapshot would lack them. proc_pid_mountinfo(5)
+ */
 function hasMountsBelow(directory: string): boolean {
-  const escaped = directory.replace(/[ \t\n\\]/g, (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`);
+  const escaped = directory.replace(
+    /[ \t\n\\]/g,
+    (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`,
+  );
   return readFileSync('/proc/self/mountinfo', 'utf8')
     .split('\n')
     .some((line) => line.split(' ')[4]?.startsWith(`${escaped}/`) === true);

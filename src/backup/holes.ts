@@ -1,5 +1,16 @@
 // Makes restored files sparse again. restic 0.15 and later does this itself.
-import { closeSync, fchmodSync, fstatSync, lstatSync, mkdtempSync, openSync, readdirSync, readSync, realpathSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  fchmodSync,
+  fstatSync,
+  lstatSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readSync,
+  realpathSync,
+  rmSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { FarmError, systemCode } from '../base/errors.ts';
@@ -33,7 +44,8 @@ function* largeFiles(path: Buffer): Iterable<Buffer> {
   const stat = ifPermitted(() => lstatSync(path));
   if (stat?.isFile() === true && stat.size >= zeros.length) yield path;
   if (stat?.isDirectory() !== true) return;
-  for (const name of ifPermitted(() => readdirSync(path, 'buffer')) ?? []) yield* largeFiles(Buffer.concat([path, Buffer.from('/'), name]));
+  for (const name of ifPermitted(() => readdirSync(path, 'buffer')) ?? [])
+    yield* largeFiles(Buffer.concat([path, Buffer.from('/'), name]));
 }
 
 /** A user other than root cannot read all files that they restore. Those keep their zeros. */
@@ -51,10 +63,14 @@ function hasZeros(fd: number): boolean {
   return false;
 }
 
-/** Returns false if the file system has no holes. fallocate(1) changes the file's time and drops its capabilities, so `saved` keeps the attributes meanwhile. */
+/**
+ * Returns false if the file system has no holes. fallocate(1) changes the file's time and drops its capabilities, so
+ * `saved` keeps the attributes meanwhile.
+ */
 async function dig(fd: number, saved: string): Promise<boolean> {
   const file = `${realpathSync('/proc/self')}/fd/${fd}`;
-  const copyAttributes = (from: string, to: string): Promise<Buffer> => run('cp', ['--attributes-only', '--preserve=all', '--dereference', from, to]);
+  const copyAttributes = (from: string, to: string): Promise<Buffer> =>
+    run('cp', ['--attributes-only', '--preserve=all', '--dereference', from, to]);
   await copyAttributes(file, saved);
   fchmodSync(fd, fstatSync(fd).mode | 0o200);
   try {

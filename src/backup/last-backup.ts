@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WireError } from '../base/errors.ts';
-import { fields, readJson, text, integer } from '../base/fields.ts';
+import { fields, integer, readJson, text } from '../base/fields.ts';
 import { chownToDirectoryOwner } from '../base/owner.ts';
 import { allSharedDirectory, backupDirectory } from '../farm/config/directory.ts';
 import type { Finding } from '../farm/explain/finding.ts';
@@ -70,14 +70,30 @@ export function backupFindings(directory: string, now: number): readonly Finding
   const last = lastBackup(directory);
   const remedy = 'farm backup; a timer does it each day: farm unit --backup';
   if (existsSync(incompleteFile(directory))) {
-    return [{ check, state: 'warn', says: 'the last one lacks files that could not be read', remedy: 'run as root: farm backup; it names them' }];
+    return [
+      {
+        check,
+        state: 'warn',
+        says: 'the last one lacks files that could not be read',
+        remedy: 'run as root: farm backup; it names them',
+      },
+    ];
   }
   if (last === undefined) {
     const isPrecious = existsSync(allSharedDirectory(directory)) || privateTrees(directory).length > 0;
-    return isPrecious ? [{ check, state: 'warn', says: 'there is none: what nodes write is on this disk alone', remedy }] : [];
+    return isPrecious
+      ? [{ check, state: 'warn', says: 'there is none: what nodes write is on this disk alone', remedy }]
+      : [];
   }
   const days = Math.floor((now - last.time) / 86_400_000);
   const says = `the last good one was made ${new Date(last.time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
   if (now - last.time <= maxBackupAgeMs) return [{ check, state: 'ok', says }];
-  return [{ check, state: 'warn', says: `${says}, ${days} days ago`, remedy: 'journalctl -u farm-backup says why; then run: farm backup' }];
+  return [
+    {
+      check,
+      state: 'warn',
+      says: `${says}, ${days} days ago`,
+      remedy: 'journalctl -u farm-backup says why; then run: farm backup',
+    },
+  ];
 }

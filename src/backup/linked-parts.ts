@@ -1,4 +1,5 @@
-// Finds the parts of a farm that its administrator has moved elsewhere and replaced by symlinks. restic by itself would store only the symlinks.
+// Finds the parts of a farm that its administrator has moved elsewhere and replaced by symlinks. restic by itself would
+// store only the symlinks.
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Farm } from '../farm/config/farm.ts';
@@ -8,7 +9,10 @@ export interface Link {
   /** Path from the farm's directory. */
   readonly path: string;
   readonly target: string;
-  /** `followed`: the backup has the files of the target. `broken`: it should have them, but the target is missing. `kept`: it has only the symlink. */
+  /**
+   * `followed`: the backup has the files of the target. `broken`: it should have them, but the target is missing.
+   * `kept`: it has only the symlink.
+   */
   readonly kind: 'followed' | 'broken' | 'kept';
   /** True if it stands for a directory that may be on another disk. */
   readonly isPart: boolean;
@@ -32,7 +36,10 @@ export function outerSharedPaths({ profiles }: Layout): readonly string[] {
   return paths.filter((path) => !paths.some((other) => isWithin(dirname(path), other)));
 }
 
-/** Returns the symlinks that lead out of the farm. It never looks into a shared path, because users make the symlinks there. */
+/**
+ * Returns the symlinks that lead out of the farm. It never looks into a shared path, because users make the symlinks
+ * there.
+ */
 export function linksOf(farm: Layout): readonly Link[] {
   const top = realpathSync(farm.directory);
   const shared = outerSharedPaths(farm);
@@ -51,7 +58,8 @@ export function linksOf(farm: Layout): readonly Link[] {
       const path = join(directory, name);
       const links = linkAt(path);
       const isSearched = searched.includes(path) || shared.some((one) => isWithin(dirname(one), path));
-      const isOpen = isSearched && links.every(({ kind }) => kind === 'followed') && statSync(join(top, path)).isDirectory();
+      const isOpen =
+        isSearched && links.every(({ kind }) => kind === 'followed') && statSync(join(top, path)).isDirectory();
       return isOpen ? [...links, ...linksIn(path)] : links;
     });
   return linksIn('');
@@ -62,10 +70,16 @@ function namesIn(directory: string): readonly string[] {
   return readdirSync(directory).filter((name) => !name.includes('\uFFFD'));
 }
 
-/** Number of entries of a linked directory that are named. One is enough; the others are there in case it is removed before restic starts. */
+/**
+ * Number of entries of a linked directory that are named. One is enough; the others are there in case it is removed
+ * before restic starts.
+ */
 const entriesNamed = 16;
 
-/** Returns further targets for `restic backup`. restic stores a symlink as a directory, with all its entries, if a target lies below it. */
+/**
+ * Returns further targets for `restic backup`. restic stores a symlink as a directory, with all its entries, if a
+ * target lies below it.
+ */
 export function targetsBelow({ path, target }: Link, isExcluded: (path: string) => boolean): readonly string[] {
   return namesIn(target)
     .map((name) => join(path, name))

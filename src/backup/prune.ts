@@ -4,13 +4,22 @@ import { backupsIn, filesTag, snapshots } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import { retained } from './retention.ts';
 
-/** Keeps the last backup of each of so many days, weeks and months, and all of the last day. Returns the number of backups that were removed. */
-export async function prune(repository: Repository, farm: string, rules: KeepRules, signal?: AbortSignal): Promise<number> {
+/**
+ * Keeps the last backup of each of so many days, weeks and months, and all of the last day. Returns the number of
+ * backups that were removed.
+ */
+export async function prune(
+  repository: Repository,
+  farm: string,
+  rules: KeepRules,
+  signal?: AbortSignal,
+): Promise<number> {
   const all = await snapshots(repository, farm, signal);
   const backups = retained(backupsIn(all), rules, Date.now());
   const expired = backupsIn(all).filter(({ id }) => !backups.some((kept) => kept.id === id));
   const last = backups.at(-1)?.time ?? 0;
-  // Orphaned files snapshots come from removed or interrupted backups. The latest are kept so the next backup can resume.
+  // Orphaned files snapshots come from removed or interrupted backups. The latest are kept so the next backup can
+  // resume.
   const isOrphan = (id: string): boolean => !backups.some(({ files }) => files !== undefined && id.startsWith(files));
   const orphans = all.filter(({ id, tags, time }) => tags.includes(filesTag) && time < last && isOrphan(id));
   // Backups go first, so that an interruption leaves none without its files.

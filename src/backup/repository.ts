@@ -14,7 +14,9 @@ import { isMissing, type Repository, restic } from './restic.ts';
 const remote = /^(sftp|rest|s3|b2|azure|gs|swift|rclone):/;
 /** scp syntax: `HOST:DIR` or `USER@HOST:DIR`. A colon before the first slash means remote. */
 const scpLocation = /^([^/:]+@)?\w[\w.-]*:(?!:|\/\/)/;
-/** Other ways to name another machine, which restic does not know: URLs, modules of an rsync daemon, and Windows shares. */
+/**
+ * Other ways to name another machine, which restic does not know: URLs, modules of an rsync daemon, and Windows shares.
+ */
 const otherRemote = /^([^/]*:|\\\\)/;
 
 /** A backup is two restic snapshots: the shared files, then the farm's state, which completes it. */
@@ -48,24 +50,38 @@ export function locationOf(to: string, from: string): string {
   if (scpLocation.test(to)) return `sftp:${to}`;
   const [, server] = /^\/(\/[^/]+)/.exec(to) ?? [];
   if (otherRemote.test(to) || (server !== undefined && !existsSync(server))) {
-    const hint = 'write sftp:USER@HOST:/DIR, or mount the share and name its directory; a local directory with a colon begins with ./';
+    const hint =
+      'write sftp:USER@HOST:/DIR, or mount the share and name its directory; a local directory with a colon begins with ./';
     throw new FarmError('backup.place', `${to} names another machine in a way that restic does not know`, hint);
   }
   return `local:${resolve(from, to)}`;
 }
 
 /** Returns the repository at `to`, or the one in farm.yaml. Throws `backup.nowhere` and `backup.inside`. */
-export function repositoryOf({ directory, backup }: Pick<Farm, 'directory' | 'backup'>, to: string | undefined, passwordFile?: string): Repository {
+export function repositoryOf(
+  { directory, backup }: Pick<Farm, 'directory' | 'backup'>,
+  to: string | undefined,
+  passwordFile?: string,
+): Repository {
   const named = to === undefined ? backup.to : resolveLocation(to);
   if (named === undefined) {
-    const hint = 'farm backup --to DIR, or write `backup: { to: DIR }` in farm.yaml; best is another machine: sftp:USER@HOST:/DIR';
+    const hint =
+      'farm backup --to DIR, or write `backup: { to: DIR }` in farm.yaml; best is another machine: sftp:USER@HOST:/DIR';
     throw new FarmError('backup.nowhere', 'no backup destination is configured', hint);
   }
   const location = locationOf(named, directory);
   if (location.startsWith('local:') && isInside(location.slice('local:'.length), directory)) {
-    throw new FarmError('backup.inside', `${named} is in the farm's own directory, and would be lost with it`, 'name another disk, or another machine');
+    throw new FarmError(
+      'backup.inside',
+      `${named} is in the farm's own directory, and would be lost with it`,
+      'name another disk, or another machine',
+    );
   }
-  return { location, passwordFile: passwordFile ?? backup.passwordFile, cache: join(backupDirectory(directory), 'cache') };
+  return {
+    location,
+    passwordFile: passwordFile ?? backup.passwordFile,
+    cache: join(backupDirectory(directory), 'cache'),
+  };
 }
 
 /** Makes a local path absolute; leaves remote locations remote. */
@@ -79,7 +95,9 @@ function isInside(path: string, directory: string): boolean {
 
 /** Returns the path without symlinks, also of a directory that does not exist yet. */
 function truePath(path: string): string {
-  return existsSync(path) || dirname(path) === path ? realpathSync(path) : join(truePath(dirname(path)), path.slice(dirname(path).length));
+  return existsSync(path) || dirname(path) === path
+    ? realpathSync(path)
+    : join(truePath(dirname(path)), path.slice(dirname(path).length));
 }
 
 /** Makes the file with the password of the backups if there is none. Returns true if it was made. */
@@ -91,14 +109,24 @@ export function makePassword(path: string): boolean {
 }
 
 /** Lists a farm's snapshots, initializing a missing repository if `mayCreate` is set. */
-export async function openOrInitRepository(repository: Repository, farm: string, mayCreate: boolean, signal?: AbortSignal): Promise<readonly Snapshot[]> {
+export async function openOrInitRepository(
+  repository: Repository,
+  farm: string,
+  mayCreate: boolean,
+  signal?: AbortSignal,
+): Promise<readonly Snapshot[]> {
   try {
     return await snapshots(repository, farm, signal);
   } catch (error) {
     if (!isMissing(error)) throw error;
     if (!mayCreate) {
       const hint = 'mount its disk; to start over there, such as on a new disk, add --init';
-      throw new FarmError('backup.missing', `there are no backups in ${repository.location}, but this farm has made some there`, hint, error);
+      throw new FarmError(
+        'backup.missing',
+        `there are no backups in ${repository.location}, but this farm has made some there`,
+        hint,
+        error,
+      );
     }
     await restic(repository, ['init', '--quiet'], { signal });
     return [];
@@ -106,10 +134,22 @@ export async function openOrInitRepository(repository: Repository, farm: string,
 }
 
 /** Returns all snapshots with one of farm's tags, the oldest first. */
-export async function snapshots(repository: Repository, farm: string | undefined, signal?: AbortSignal): Promise<readonly Snapshot[]> {
-  const { text: json } = await restic(repository, ['snapshots', '--json', '--no-lock', ...(farm === undefined ? [] : ['--host', farm])], { signal });
-  const all = readJson(json, (value) => list(new Map([['snapshots', value]]), 'snapshots', Number.POSITIVE_INFINITY, readSnapshot));
-  return all.filter(({ tags }) => tags.includes(stateSnapshotTag) || tags.includes(filesTag)).sort((one, other) => one.time - other.time);
+export async function snapshots(
+  repository: Repository,
+  farm: string | undefined,
+  signal?: AbortSignal,
+): Promise<readonly Snapshot[]> {
+  const { text: json } = await restic(
+    repository,
+    ['snapshots', '--json', '--no-lock', ...(farm === undefined ? [] : ['--host', farm])],
+    { signal },
+  );
+  const all = readJson(json, (value) =>
+    list(new Map([['snapshots', value]]), 'snapshots', Number.POSITIVE_INFINITY, readSnapshot),
+  );
+  return all
+    .filter(({ tags }) => tags.includes(stateSnapshotTag) || tags.includes(filesTag))
+    .sort((one, other) => one.time - other.time);
 }
 
 function readSnapshot(value: unknown): Snapshot {

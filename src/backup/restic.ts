@@ -1,4 +1,5 @@
-// Runs restic, which stores the backups: restic.readthedocs.io, "Scripting". docs/decisions/backup.md says why it is restic.
+// Runs restic, which stores the backups: restic.readthedocs.io, "Scripting". docs/decisions/backup.md says why it is
+// restic.
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { FarmError, WireError } from '../base/errors.ts';
@@ -47,8 +48,16 @@ const maxStderrLines = 100_000;
 /** restic's exit status when some files were unreadable. */
 export const incompleteExitStatus = 3;
 
-/** Runs a restic command, accepting `tolerated` failures. Throws `FarmError` `backup.*`, or the signal's reason. Stale locks are removed; `backup.locked` means a live holder. */
-export async function restic(repository: Repository, args: readonly string[], options: ResticOptions = {}, tolerated: Tolerated = {}): Promise<ResticResult> {
+/**
+ * Runs a restic command, accepting `tolerated` failures. Throws `FarmError` `backup.*`, or the signal's reason. Stale
+ * locks are removed; `backup.locked` means a live holder.
+ */
+export async function restic(
+  repository: Repository,
+  args: readonly string[],
+  options: ResticOptions = {},
+  tolerated: Tolerated = {},
+): Promise<ResticResult> {
   try {
     return await runRestic(repository, args, options, tolerated);
   } catch (error) {
@@ -74,7 +83,11 @@ async function runRestic(
     RESTIC_PROGRESS_FPS: '4',
   };
   // restic must die with this process: an orphaned backup would be inconsistent.
-  const child = spawn('setpriv', ['--pdeathsig', 'INT', ...bindMountPrefix(frozen), 'restic', ...args], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn('setpriv', ['--pdeathsig', 'INT', ...bindMountPrefix(frozen), 'restic', ...args], {
+    cwd,
+    env,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   const stop = (): void => void child.kill('SIGINT');
   signal?.addEventListener('abort', stop, { once: true });
   const text: string[] = [];
@@ -86,18 +99,25 @@ async function runRestic(
     else if (onLine === undefined) text.push(line);
     else onLine(line);
   });
-  createInterface({ input: child.stderr }).on('line', (line) => stderrLines.length < maxStderrLines && stderrLines.push(line));
+  createInterface({ input: child.stderr }).on(
+    'line',
+    (line) => stderrLines.length < maxStderrLines && stderrLines.push(line),
+  );
   const status = await new Promise<number>((resolve, reject) => {
     child.on('error', reject);
     child.on('close', (code) => resolve(code ?? -1));
   }).finally(() => signal?.removeEventListener('abort', stop));
   signal?.throwIfAborted();
-  const isTolerated = status === tolerated.status || stderrLines.some((line) => tolerated.complaint?.test(line) === true);
+  const isTolerated =
+    status === tolerated.status || stderrLines.some((line) => tolerated.complaint?.test(line) === true);
   if (status !== 0 && !isTolerated) throw failure(location, stderrLines, args);
   return { status, text: text.join('\n'), complaints: stderrLines };
 }
 
-/** Returns the beginning of a command line that runs a program in a mount namespace of its own, in which the frozen directories have their usual paths. */
+/**
+ * Returns the beginning of a command line that runs a program in a mount namespace of its own, in which the frozen
+ * directories have their usual paths.
+ */
 function bindMountPrefix(frozen: readonly Frozen[]): readonly string[] {
   if (frozen.length === 0) return [];
   const pairs = frozen.flatMap(({ directory, view }) => [view, directory]);
@@ -115,11 +135,19 @@ function messageOf(line: string): Fields | undefined {
 
 /** Maps restic's error output to errors with hints. */
 const reasons: readonly (readonly [RegExp, (location: string, line: string) => FarmError])[] = [
-  [/failed to execute restic/, () => new FarmError('backup.engine', 'restic, which stores the backups, is not installed', 'apt-get install restic')],
+  [
+    /failed to execute restic/,
+    () =>
+      new FarmError('backup.engine', 'restic, which stores the backups, is not installed', 'apt-get install restic'),
+  ],
   [
     /wrong password|no key found|empty password|an empty password/i,
     (location) =>
-      new FarmError('backup.password', `this password does not open ${location}`, 'name the file with the right one: --password-file FILE, or `password_file`'),
+      new FarmError(
+        'backup.password',
+        `this password does not open ${location}`,
+        'name the file with the right one: --password-file FILE, or `password_file`',
+      ),
   ],
   [
     /Resolving password failed/,
@@ -133,19 +161,34 @@ const reasons: readonly (readonly [RegExp, (location: string, line: string) => F
   [
     /already locked/,
     (location, line) =>
-      new FarmError('backup.locked', `another program works on ${location}: ${line.replace(/^.*(?=repo)/, '')}`, 'wait until it has ended, and try again'),
+      new FarmError(
+        'backup.locked',
+        `another program works on ${location}: ${line.replace(/^.*(?=repo)/, '')}`,
+        'wait until it has ended, and try again',
+      ),
   ],
   [
     /no space left|disk quota exceeded/i,
-    (location) => new FarmError('backup.full', `there is no space left in ${location}`, 'free some space and run it again: data already stored is reused'),
+    (location) =>
+      new FarmError(
+        'backup.full',
+        `there is no space left in ${location}`,
+        'free some space and run it again: data already stored is reused',
+      ),
   ],
   [
     /Is there a repository at|unable to open config file|repository does not exist/,
-    (location) => new FarmError('backup.missing', `there are no backups in ${location}`, 'check the place, and whether its disk is mounted'),
+    (location) =>
+      new FarmError(
+        'backup.missing',
+        `there are no backups in ${location}`,
+        'check the place, and whether its disk is mounted',
+      ),
   ],
   [
     /ciphertext verification failed|invalid data returned|is damaged|hash does not match|not found in repository|not found in index|unexpected EOF/,
-    (location, line) => new FarmError('backup.damaged', `${location} is damaged: ${line}`, 'farm verify names the files that are lost'),
+    (location, line) =>
+      new FarmError('backup.damaged', `${location} is damaged: ${line}`, 'farm verify names the files that are lost'),
   ],
 ];
 
@@ -155,7 +198,11 @@ function failure(location: string, stderrLines: readonly string[], args: readonl
     if (line !== undefined) return make(location, line);
   }
   const last = stderrLines.slice(-8).join('\n  ');
-  return new FarmError('backup.failed', `restic ${args[0]} has failed:\n  ${last}`, `the place of the backups is ${location}`);
+  return new FarmError(
+    'backup.failed',
+    `restic ${args[0]} has failed:\n  ${last}`,
+    `the place of the backups is ${location}`,
+  );
 }
 
 /** Returns true if this error says that the repository has not been made yet. */

@@ -11,14 +11,19 @@ import { run } from '../base/processes.ts';
 import { configFile, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { isHeld } from '../farm/roots/backup-hold.ts';
-import { installReplacement, removePrivate, replacementDirectory, wipePath } from '../farm/roots/private-directories.ts';
+import {
+  installReplacement,
+  removePrivate,
+  replacementDirectory,
+  wipePath,
+} from '../farm/roots/private-directories.ts';
 import { runOnServerOrLocally } from '../farm/roots/server-lock.ts';
 import removeDefaultAcl from '../helpers/remove-default-acl.pl' with { type: 'text' };
 import type { OnProgress } from '../image/progress.ts';
 import { xattrCalls } from '../tree/disk/xattr-calls.ts';
 import { skipIdsAfterRestore } from '../tree/private/skip-numbers.ts';
 import { isInFilesSnapshot } from './back-up.ts';
-import { pathExistsError, openExistingAncestor, openStage } from './destination.ts';
+import { openExistingAncestor, openStage, pathExistsError } from './destination.ts';
 import { digHoles } from './holes.ts';
 import type { Backup } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
@@ -38,7 +43,11 @@ const stagingName = '.farm-restore';
 export async function restoreFarm(options: RestoreSettings, to: string): Promise<readonly string[]> {
   makeDirectory(to);
   if (readdirSync(to).some((name) => name !== stagingName && name !== 'lost+found')) {
-    throw new FarmError('restore.there', `${to} is not empty`, 'name an empty or new directory, or say what to restore of this farm: farm restore --help');
+    throw new FarmError(
+      'restore.there',
+      `${to} is not empty`,
+      'name an empty or new directory, or say what to restore of this farm: farm restore --help',
+    );
   }
   const stage = join(to, stagingName);
   rmSync(stage, { recursive: true, force: true });
@@ -53,7 +62,8 @@ export async function restoreFarm(options: RestoreSettings, to: string): Promise
 async function restoreFarmThrough(options: RestoreSettings, stage: string, to: string): Promise<readonly string[]> {
   const { backup } = options;
   const errors: string[] = [];
-  if (backup.files !== undefined) errors.push(...(await unpack(options, backup.files, { stage, to }, 'restore images and shared files')));
+  if (backup.files !== undefined)
+    errors.push(...(await unpack(options, backup.files, { stage, to }, 'restore images and shared files')));
   errors.push(...(await unpack(options, backup.id, { stage, to }, 'restore what nodes have written')));
   options.onProgress('make the state ready');
   errors.push(...(await prepareState(stage)));
@@ -66,7 +76,12 @@ async function restoreFarmThrough(options: RestoreSettings, stage: string, to: s
 }
 
 /** Restores one path as `to`, which must not exist. An in-place restore also restores missing parents. */
-export async function restorePath(options: RestoreSettings, farm: Pick<Farm, 'directory' | 'profiles'>, path: string, to: string): Promise<readonly string[]> {
+export async function restorePath(
+  options: RestoreSettings,
+  farm: Pick<Farm, 'directory' | 'profiles'>,
+  path: string,
+  to: string,
+): Promise<readonly string[]> {
   const snapshot = isInFilesSnapshot(path) ? options.backup.files : options.backup.id;
   if (snapshot === undefined) throw absent(options.backup, path);
   const { parent, missing } = openExistingAncestor(farm, to, to !== join(farm.directory, path));
@@ -93,7 +108,12 @@ function entryExists(path: string): boolean {
 }
 
 /** Restores a node's private tree. An existing tree is replaced only if the backup is intact. */
-export async function restoreNode(options: RestoreSettings, farm: string, node: string, clock: Clock): Promise<readonly string[]> {
+export async function restoreNode(
+  options: RestoreSettings,
+  farm: string,
+  node: string,
+  clock: Clock,
+): Promise<readonly string[]> {
   const to = privateDirectory(farm, node);
   // The stage is beside the tree, because state/private may be a file system of its own.
   const stage = join(dirname(to), `${stagingName}-${node}`);
@@ -105,7 +125,11 @@ export async function restoreNode(options: RestoreSettings, farm: string, node: 
     const errors = await unpack(options, options.backup.id, { stage, to }, `restore what ${node} has written`, wanted);
     if (errors.length > 0 && entryExists(to)) {
       const hint = `try an earlier backup with --at; to take what is left of this one, first run: farm private wipe ${node}`;
-      throw new FarmError('restore.damaged', `the backup is damaged, so ${node} keeps its present files: ${errors.length} cannot be restored`, hint);
+      throw new FarmError(
+        'restore.damaged',
+        `the backup is damaged, so ${node} keeps its present files: ${errors.length} cannot be restored`,
+        hint,
+      );
     }
     if (!existsSync(heldDirectory(stage))) throw absent(options.backup, `what ${node} has written`);
     installHeldFiles(heldDirectory(stage), stateDirectory(stage));
@@ -121,20 +145,33 @@ export async function restoreNode(options: RestoreSettings, farm: string, node: 
 
 /** Puts the tree in `stage` in place of the node's. A running server has the old tree open, so it swaps them itself. */
 async function replaceTree(farm: string, node: string, stage: string, clock: Clock): Promise<void> {
-  if (isHeld(farm)) throw new FarmError('private.refused', `a backup reads what ${node} has written`, 'restore it when the backup has ended');
+  if (isHeld(farm))
+    throw new FarmError(
+      'private.refused',
+      `a backup reads what ${node} has written`,
+      'restore it when the backup has ended',
+    );
   const replacement = replacementDirectory(farm, node);
   // A restore that was killed may have left a replacement.
   installReplacement(farm, node);
   if (entryExists(replacement)) renameSync(replacement, join(stage, 'superseded'));
   renameSync(privateDirectory(stage, node), replacement);
   const here = (): void => removePrivate(farm, node);
-  await runOnServerOrLocally(farm, { path: wipePath, body: node, runLocally: here, busyMessage: 'a private tree is being restored' }, clock);
+  await runOnServerOrLocally(
+    farm,
+    { path: wipePath, body: node, runLocally: here, busyMessage: 'a private tree is being restored' },
+    clock,
+  );
   // A server of 0.2.0 only wipes.
   if (entryExists(replacement)) renameSync(replacement, privateDirectory(farm, node));
 }
 
 function absent({ time }: Backup, what: string): FarmError {
-  return new FarmError('restore.absent', `the backup of ${timeText(time)} does not have ${what}`, 'see the others: farm backup list');
+  return new FarmError(
+    'restore.absent',
+    `the backup of ${timeText(time)} does not have ${what}`,
+    'see the others: farm backup list',
+  );
 }
 
 /** Formats a time for display and for `--at`. */
@@ -144,7 +181,10 @@ export function timeText(time: number): string {
 
 const noSpacePattern = /: (no space left on device|disk quota exceeded)/i;
 
-/** Extracts a snapshot, or only `paths`, into `stage`; `to` is the final destination. Returns a message per damaged file. Throws `restore.full`. */
+/**
+ * Extracts a snapshot, or only `paths`, into `stage`; `to` is the final destination. Returns a message per damaged
+ * file. Throws `restore.full`.
+ */
 async function unpack(
   { repository, onProgress, signal }: RestoreSettings,
   id: string,
@@ -156,13 +196,19 @@ async function unpack(
   // Otherwise files without an ACL would come back with that of the directory above the stage.
   await run('perl', ['-e', perlProgram(removeDefaultAcl), '--', xattrCalls.remove, stage]);
   const included = paths.flatMap((path) => ['--include', `/${path.replace(/^\//, '').replace(/[\\*?[]/g, '\\$&')}`]);
-  const full = new FarmError('restore.full', `there is no space left on the disk of ${to}; nothing has changed`, 'free some space and run it again');
+  const full = new FarmError(
+    'restore.full',
+    `there is no space left on the disk of ${to}; nothing has changed`,
+    'free some space and run it again',
+  );
   const { text: help } = await restic(repository, ['restore', '--help'], { signal });
   const keepsHoles = help.includes('--sparse');
   const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included];
-  const { complaints } = await restic(repository, args, { signal }, { complaint: /There were \d+ errors/ }).catch((error: unknown) => {
-    throw error instanceof FarmError && error.code === 'backup.full' ? full : error;
-  });
+  const { complaints } = await restic(repository, args, { signal }, { complaint: /There were \d+ errors/ }).catch(
+    (error: unknown) => {
+      throw error instanceof FarmError && error.code === 'backup.full' ? full : error;
+    },
+  );
   if (complaints.some((line) => noSpacePattern.test(line))) throw full;
   if (!keepsHoles) await digHoles(stage, signal);
   const errors = new Map(complaints.flatMap((line) => parseFileError(line)));
@@ -176,7 +222,12 @@ function parseFileError(line: string): readonly (readonly [path: string, why: st
   try {
     return readJson(line, (value) => {
       const from = fields(value, 'a complaint');
-      return [[text(from, 'item', Number.POSITIVE_INFINITY), text(fields(from.get('error'), 'error'), 'message', Number.POSITIVE_INFINITY)]];
+      return [
+        [
+          text(from, 'item', Number.POSITIVE_INFINITY),
+          text(fields(from.get('error'), 'error'), 'message', Number.POSITIVE_INFINITY),
+        ],
+      ];
     });
   } catch (error) {
     if (!(error instanceof WireError)) throw error;

@@ -3,7 +3,13 @@ import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } fr
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
 import { listDirectory } from '../base/list-directory.ts';
-import { allSharedDirectory, backupDirectory, heldDirectory, privateDirectory, stateDirectory } from '../farm/config/directory.ts';
+import {
+  allSharedDirectory,
+  backupDirectory,
+  heldDirectory,
+  privateDirectory,
+  stateDirectory,
+} from '../farm/config/directory.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
 import { type Identity, identityOf } from '../tree/disk/object.ts';
 import { renumber } from '../tree/disk/renumber.ts';
@@ -16,12 +22,16 @@ export async function prepareState(farm: string): Promise<readonly string[]> {
   installHeldFiles(heldDirectory(farm), stateDirectory(farm));
   const errors: string[] = [];
   for (const node of privateTrees(farm)) {
-    await skipIdsAfterRestore(privateDirectory(farm, node)).catch((error: unknown) => errors.push(`what ${node} has written: ${errorMessage(error)}`));
+    await skipIdsAfterRestore(privateDirectory(farm, node)).catch((error: unknown) =>
+      errors.push(`what ${node} has written: ${errorMessage(error)}`),
+    );
   }
   const numbers = join(stateDirectory(farm), 'shared');
   for (const name of listDirectory(numbers)) {
     const path = decodeURIComponent(name);
-    await renumber(join(numbers, name), identitiesOf(farm, path)).catch((error: unknown) => errors.push(`the file handles of /${path}: ${errorMessage(error)}`));
+    await renumber(join(numbers, name), identitiesOf(farm, path)).catch((error: unknown) =>
+      errors.push(`the file handles of /${path}: ${errorMessage(error)}`),
+    );
   }
   rmSync(heldDirectory(farm), { recursive: true, force: true });
   rmSync(join(backupDirectory(farm), seenFile), { force: true });

@@ -14,7 +14,11 @@ export function retained<One extends Dated>(backups: readonly One[], rules: Keep
 }
 
 /** Selects the last backup of each period, in local time, and all within 24 hours of the latest. */
-function selected<One extends Dated>(backups: readonly One[], { daily, weekly, monthly }: KeepRules, nowMs: number): readonly One[] {
+function selected<One extends Dated>(
+  backups: readonly One[],
+  { daily, weekly, monthly }: KeepRules,
+  nowMs: number,
+): readonly One[] {
   // Backups that a wrong clock has dated in the future are kept, but not counted.
   const past = backups.filter(({ time }) => time <= nowMs);
   const latest = past.at(-1)?.time ?? nowMs;

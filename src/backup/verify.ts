@@ -33,7 +33,12 @@ export async function verify(repository: Repository, onProgress: OnProgress, sig
     const [, percent] = /(\d+\.\d+)%.*packs/.exec(line) ?? [];
     if (percent !== undefined) onProgress('read everything that is stored', undefined, Number(percent) / 100);
   };
-  const { complaints: errors } = await restic(repository, ['check', '--read-data'], { signal, said: onLine }, { complaint: damaged });
+  const { complaints: errors } = await restic(
+    repository,
+    ['check', '--read-data'],
+    { signal, said: onLine },
+    { complaint: damaged },
+  );
   const about = errors.filter((line) => !damaged.test(line) && !/retrying after/.test(line));
   const names = new Set(about.flatMap((line) => [...line.matchAll(packs)].map(([, name = '']) => name)));
   const files = names.size === 0 ? [] : await filesIn(repository, [...names], all, signal);
@@ -41,10 +46,17 @@ export async function verify(repository: Repository, onProgress: OnProgress, sig
 }
 
 /** Returns the files with data in these packs. */
-async function filesIn(repository: Repository, names: readonly string[], all: readonly Snapshot[], signal?: AbortSignal): Promise<readonly DamagedFile[]> {
+async function filesIn(
+  repository: Repository,
+  names: readonly string[],
+  all: readonly Snapshot[],
+  signal?: AbortSignal,
+): Promise<readonly DamagedFile[]> {
   const { text: answer } = await restic(repository, ['find', '--json', '--pack', ...names], { signal });
   const json = answer.split('\n').findLast((line) => line.startsWith('[')) ?? '[]';
-  const found = readJson(json, (value) => list(new Map([['found', value]]), 'found', Number.POSITIVE_INFINITY, readFound));
+  const found = readJson(json, (value) =>
+    list(new Map([['found', value]]), 'found', Number.POSITIVE_INFINITY, readFound),
+  );
   const files = new Map<string, { readonly farm: string; readonly path: string; readonly times: Set<number> }>();
   for (const { path, snapshot } of found) {
     const { farm, time } = all.find(({ id }) => id === snapshot) ?? { farm: '', time: 0 };
@@ -52,7 +64,11 @@ async function filesIn(repository: Repository, names: readonly string[], all: re
     file.times.add(time);
     files.set(`${farm} ${path}`, file);
   }
-  return [...files.values()].map(({ farm, path, times }) => ({ farm, path, times: [...times].sort((one, other) => one - other) }));
+  return [...files.values()].map(({ farm, path, times }) => ({
+    farm,
+    path,
+    times: [...times].sort((one, other) => one - other),
+  }));
 }
 
 function readFound(value: unknown): { readonly path: string; readonly snapshot: string } {

@@ -47,7 +47,11 @@ export function parseIpv4(text: string): Ipv4 | undefined {
 export function ipv4(text: string): Ipv4 {
   const address = parseIpv4(text);
   if (address === undefined) {
-    throw new FarmError('address.ipv4', `"${text}" is not an IPv4 address`, 'write it as four numbers from 0 to 255, e.g. 10.11.0.7');
+    throw new FarmError(
+      'address.ipv4',
+      `"${text}" is not an IPv4 address`,
+      'write it as four numbers from 0 to 255, e.g. 10.11.0.7',
+    );
   }
   return address;
 }
@@ -91,7 +95,8 @@ export function ipv4FromPeer(address: string): Ipv4 | undefined {
 export function parseCidr(text: string): Cidr | undefined {
   const [host, bits, ...more] = text.split('/');
   const address = parseIpv4(host ?? '');
-  if (address === undefined || bits === undefined || more.length > 0 || !/^\d{1,2}$/.test(bits) || Number(bits) > 32) return undefined;
+  if (address === undefined || bits === undefined || more.length > 0 || !/^\d{1,2}$/.test(bits) || Number(bits) > 32)
+    return undefined;
   return { address, prefix: Number(bits) };
 }
 
@@ -112,7 +117,10 @@ export function broadcastAddress(cidr: Cidr): Ipv4 {
   return ipv4FromNumber((ipv4Number(cidr.address) | ~prefixMask(cidr.prefix)) >>> 0);
 }
 
-/** Returns true for a .0 or .255 address in a network wider than /24. It is valid, but some clients reject it as a network or broadcast address. */
+/**
+ * Returns true for a .0 or .255 address in a network wider than /24. It is valid, but some clients reject it as a
+ * network or broadcast address.
+ */
 export function looksReserved({ prefix }: Pick<Cidr, 'prefix'>, address: number): boolean {
   const last = address & 0xff;
   return prefix < 24 && (last === 0 || last === 0xff);
@@ -123,12 +131,20 @@ export function inNetwork(cidr: Cidr, address: Ipv4): boolean {
   return (ipv4Number(address) & mask) >>> 0 === (ipv4Number(cidr.address) & mask) >>> 0;
 }
 
-/** Hex digits in each group of a MAC address, by the number of groups: 52:54:00:12:34:56, 5254.0012.3456, 525400-123456, 525400123456. */
-const macGroups: Readonly<Record<number, RegExp>> = { 6: /^[0-9a-f]{1,2}$/, 3: /^[0-9a-f]{4}$/, 2: /^[0-9a-f]{6}$/, 1: /^[0-9a-f]{12}$/ };
+/**
+ * Hex digits in each group of a MAC address, by the number of groups: 52:54:00:12:34:56, 5254.0012.3456, 525400-123456,
+ * 525400123456.
+ */
+const macGroups: Readonly<Record<number, RegExp>> = {
+  6: /^[0-9a-f]{1,2}$/,
+  3: /^[0-9a-f]{4}$/,
+  2: /^[0-9a-f]{6}$/,
+  1: /^[0-9a-f]{12}$/,
+};
 
 /**
- * Reads every usual spelling of an Ethernet address: six, three or two groups with colons, hyphens, dots or blanks between them, or none; any case,
- * single-digit groups (`0:1b:…`), and PXELINUX's `01-52-54-…` with its hardware type.
+ * Reads every usual spelling of an Ethernet address: six, three or two groups with colons, hyphens, dots or blanks
+ * between them, or none; any case, single-digit groups (`0:1b:…`), and PXELINUX's `01-52-54-…` with its hardware type.
  */
 export function parseMac(text: string): Mac | undefined {
   const all = text

@@ -49,7 +49,10 @@ export function ignoreGone(error: unknown): undefined {
   if (!goneCodes.includes(systemCode(error))) throw error;
 }
 
-/** Returns the result of `action`, or undefined if its target no longer exists, e.g. the /proc files of an exited process. */
+/**
+ * Returns the result of `action`, or undefined if its target no longer exists, e.g. the /proc files of an exited
+ * process.
+ */
 export function unlessGone<Value>(action: () => Value): Value | undefined {
   try {
     return action();

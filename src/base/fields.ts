@@ -97,17 +97,27 @@ export function integers(from: Fields, name: string, max: number, min: number, m
 }
 
 /** Returns undefined if the field is absent or null. */
-export function optionalField<Value>(from: Fields, name: string, read: (from: Fields, name: string) => Value): Value | undefined {
+export function optionalField<Value>(
+  from: Fields,
+  name: string,
+  read: (from: Fields, name: string) => Value,
+): Value | undefined {
   const value = from.get(name);
   return value === undefined || value === null ? undefined : read(from, name);
 }
 
 /** Drops undefined fields, as `exactOptionalPropertyTypes` requires. */
-export function omitUndefined<Optional extends object>(optional: Optional): { [Name in keyof Optional]?: Exclude<Optional[Name], undefined> } {
-  return Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as ReturnType<typeof omitUndefined<Optional>>;
+export function omitUndefined<Optional extends object>(
+  optional: Optional,
+): { [Name in keyof Optional]?: Exclude<Optional[Name], undefined> } {
+  return Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as ReturnType<
+    typeof omitUndefined<Optional>
+  >;
 }
 
-/** Validates with `read` but keeps unknown fields at every depth, so that `--json` also prints those of a newer server. */
+/**
+ * Validates with `read` but keeps unknown fields at every depth, so that `--json` also prints those of a newer server.
+ */
 export function readKeepingUnknown<Value>(value: unknown, read: (value: unknown) => Value): Value {
   return mergeParsed(value, read(value)) as Value;
 }
@@ -117,7 +127,10 @@ function mergeParsed(raw: unknown, parsed: unknown): unknown {
   if (Array.isArray(raw) && Array.isArray(parsed)) return parsed.map((item, at) => mergeParsed(raw[at], item));
   if (!isObject(raw) || !isObject(parsed)) return parsed;
   const before = new Map(Object.entries(raw));
-  return { ...raw, ...Object.fromEntries(Object.entries(parsed).map(([name, value]) => [name, mergeParsed(before.get(name), value)])) };
+  return {
+    ...raw,
+    ...Object.fromEntries(Object.entries(parsed).map(([name, value]) => [name, mergeParsed(before.get(name), value)])),
+  };
 }
 
 function isObject(value: unknown): value is object {

@@ -17,8 +17,15 @@ export interface FullScreen {
   readonly close: () => void;
 }
 
-/** `onKey` gets one key at a time, a character or an escape sequence; `onResize` is called when the size has changed. */
-export function openFullScreen(input: ReadStream, output: WriteStream, onKey: (key: string) => void, onResize: () => void): FullScreen {
+/**
+ * `onKey` gets one key at a time, a character or an escape sequence; `onResize` is called when the size has changed.
+ */
+export function openFullScreen(
+  input: ReadStream,
+  output: WriteStream,
+  onKey: (key: string) => void,
+  onResize: () => void,
+): FullScreen {
   let open = true;
   const keys = (text: string) => {
     for (const key of splitKeys(text)) onKey(key);
@@ -46,5 +53,7 @@ export function openFullScreen(input: ReadStream, output: WriteStream, onKey: (k
 /** Splits terminal input into keys. Over ssh, escape sequences arrive intact, but several keys may arrive together. */
 export function splitKeys(text: string): readonly string[] {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: keys are control characters
-  return text.match(/\u001b\[[0-9;]*[A-Za-z~]|\u001bO[A-Z]|[\s\S]/g)?.map((key) => key.replace(/^\u001bO/, '\u001b[')) ?? [];
+  return (
+    text.match(/\u001b\[[0-9;]*[A-Za-z~]|\u001bO[A-Z]|[\s\S]/g)?.map((key) => key.replace(/^\u001bO/, '\u001b[')) ?? []
+  );
 }

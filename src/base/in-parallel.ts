@@ -1,7 +1,11 @@
 // Asynchronous map with limited concurrency.
 
 /** Returns the results in input order. Rejects on the first error. */
-export async function inParallel<Item, Result>(items: readonly Item[], concurrency: number, work: (item: Item) => Promise<Result>): Promise<readonly Result[]> {
+export async function inParallel<Item, Result>(
+  items: readonly Item[],
+  concurrency: number,
+  work: (item: Item) => Promise<Result>,
+): Promise<readonly Result[]> {
   const results: Result[] = new Array(items.length);
   const left = items.entries();
   const worker = async (): Promise<void> => {

@@ -29,10 +29,14 @@ export function fullBudget(now: number, limits: BudgetLimits = unknownClientLimi
 }
 
 /** Takes a token if one is available. `suppressed` counts the lines dropped before this one. */
-export function spendToken(budget: LogBudget, now: number): { readonly allowed: boolean; readonly suppressed: number; readonly next: LogBudget } {
+export function spendToken(
+  budget: LogBudget,
+  now: number,
+): { readonly allowed: boolean; readonly suppressed: number; readonly next: LogBudget } {
   const { limits } = budget;
   const elapsed = Math.max(0, now - budget.at);
   const tokens = Math.min(limits.burst, budget.tokens + (elapsed * limits.perSecond) / 1000);
-  if (tokens < 1) return { allowed: false, suppressed: 0, next: { limits, tokens, at: now, suppressed: budget.suppressed + 1 } };
+  if (tokens < 1)
+    return { allowed: false, suppressed: 0, next: { limits, tokens, at: now, suppressed: budget.suppressed + 1 } };
   return { allowed: true, suppressed: budget.suppressed, next: { limits, tokens: tokens - 1, at: now, suppressed: 0 } };
 }

@@ -15,7 +15,13 @@ export const silentLog: Log = () => {};
 export function openLog(format: LogFormat, out: NodeJS.WritableStream = process.stdout, minLevel: Level = 'info'): Log {
   if (format === 'json') {
     const logger = pino(
-      { base: null, level: minLevel, messageKey: 'event', timestamp: pino.stdTimeFunctions.isoTime, formatters: { level: (label) => ({ level: label }) } },
+      {
+        base: null,
+        level: minLevel,
+        messageKey: 'event',
+        timestamp: pino.stdTimeFunctions.isoTime,
+        formatters: { level: (label) => ({ level: label }) },
+      },
       out,
     );
     return (level, event, fields) => logger[level](fields ?? {}, event);

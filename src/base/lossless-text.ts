@@ -13,12 +13,18 @@ export function decodeLossless(bytes: Buffer): string {
   return bytes
     .toString('latin1')
     .replace(sequence, (found, whole?: string) =>
-      whole === undefined ? String.fromCharCode(surrogateBase + found.charCodeAt(0)) : Buffer.from(whole, 'latin1').toString('utf8'),
+      whole === undefined
+        ? String.fromCharCode(surrogateBase + found.charCodeAt(0))
+        : Buffer.from(whole, 'latin1').toString('utf8'),
     );
 }
 
 /** Inverse of `decodeLossless`; the text may have been edited. */
 export function encodeLossless(text: string): Buffer {
   const parts = text.split(/([\udc80-\udcff])/u);
-  return Buffer.concat(parts.map((part, index) => (index % 2 === 0 ? Buffer.from(part) : Buffer.from([part.charCodeAt(0) - surrogateBase]))));
+  return Buffer.concat(
+    parts.map((part, index) =>
+      index % 2 === 0 ? Buffer.from(part) : Buffer.from([part.charCodeAt(0) - surrogateBase]),
+    ),
+  );
 }

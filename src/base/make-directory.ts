@@ -1,4 +1,5 @@
-// mkdir -p with accurate errors. Node's recursive mkdir reports ENOENT on a read-only file system, because libuv treats any error as a missing parent.
+// mkdir -p with accurate errors. Node's recursive mkdir reports ENOENT on a read-only file system, because libuv treats
+// any error as a missing parent.
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 

@@ -7,19 +7,25 @@ import { FarmError, systemCode } from './errors.ts';
 const notFoundCodes: readonly (string | undefined)[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ENXIO'];
 
 /**
- * Opens `path`, relative to `directory`, for reading. Symlinks are followed as long as they end below `directory`. Returns undefined if there is no regular
- * file of that name below it; throws `FarmError` `file.unreadable` if this process may not read the file.
+ * Opens `path`, relative to `directory`, for reading. Symlinks are followed as long as they end below `directory`.
+ * Returns undefined if there is no regular file of that name below it; throws `FarmError` `file.unreadable` if this
+ * process may not read the file.
  */
-export async function openBelow(directory: string, path: string): Promise<{ readonly handle: FileHandle; readonly stats: Stats } | undefined> {
+export async function openBelow(
+  directory: string,
+  path: string,
+): Promise<{ readonly handle: FileHandle; readonly stats: Stats } | undefined> {
   if (path.includes('\0') || path.split('/').includes('..')) return undefined;
   let handle: FileHandle | undefined;
   try {
     const root = await realpath(directory);
     const real = await realpath(`${root}/${path}`);
     if (!isBelow(root, real)) return undefined; // checked before the file is opened: opening a device can have effects
-    handle = await open(real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW); // O_NONBLOCK: opening a FIFO must not wait for its writer
+    // O_NONBLOCK: opening a FIFO must not wait for its writer.
+    handle = await open(real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
     const stats = await handle.stat();
-    // A path component may have been swapped for a symlink since the check, so ask the kernel which file was opened (proc(5)).
+    // A path component may have been swapped for a symlink since the check, so ask the kernel which file was opened
+    // (proc(5)).
     if (stats.isFile() && isBelow(root, await readlink(`/proc/self/fd/${handle.fd}`))) {
       const opened = { handle, stats };
       handle = undefined;
@@ -30,7 +36,12 @@ export async function openBelow(directory: string, path: string): Promise<{ read
     const code = systemCode(error);
     if (notFoundCodes.includes(code)) return undefined;
     if (code === 'EACCES' || code === 'EPERM') {
-      throw new FarmError('file.unreadable', `${directory}/${path} may not be read by this process`, 'give its user read permission (chmod a+r)', error);
+      throw new FarmError(
+        'file.unreadable',
+        `${directory}/${path} may not be read by this process`,
+        'give its user read permission (chmod a+r)',
+        error,
+      );
     }
     throw error;
   } finally {

@@ -19,7 +19,14 @@ const quotedLines = 8;
 /** Debian packages for required programs that a minimal server lacks. */
 const packages: ReadonlyMap<string, string> = new Map([
   ...['mmdebstrap', 'openssl', 'syslinux', 'xorriso', 'zstd'].map((name) => [name, name] as const),
-  ...Object.entries({ depmod: 'kmod', ip: 'iproute2', mcopy: 'mtools', mformat: 'mtools', mksquashfs: 'squashfs-tools', xz: 'xz-utils' }),
+  ...Object.entries({
+    depmod: 'kmod',
+    ip: 'iproute2',
+    mcopy: 'mtools',
+    mformat: 'mtools',
+    mksquashfs: 'squashfs-tools',
+    xz: 'xz-utils',
+  }),
 ]);
 
 /** The error `program.failed`. */
@@ -51,7 +58,10 @@ export function isInstalled(program: string): boolean {
   });
 }
 
-/** Runs `command` and returns its stdout. Throws `FarmError` `program.missing` or `program.failed`, or the signal's reason. */
+/**
+ * Runs `command` and returns its stdout. Throws `FarmError` `program.missing` or `program.failed`, or the signal's
+ * reason.
+ */
 export async function run(command: string, args: readonly string[], options: RunOptions = {}): Promise<Buffer> {
   const child = spawn(command, args, {
     cwd: options.cwd,
@@ -74,7 +84,8 @@ export async function run(command: string, args: readonly string[], options: Run
   child.stdin.end(options.input);
   const status = await new Promise<number | string>((resolve, reject) => {
     child.on('error', (error) => {
-      if (options.signal?.aborted === true) return reject(options.signal.reason); // the signal's reason says more than Node's AbortError
+      // The signal's reason says more than Node's AbortError.
+      if (options.signal?.aborted === true) return reject(options.signal.reason);
       const missing = systemCode(error) === 'ENOENT';
       reject(
         missing

@@ -5,8 +5,12 @@ export function quoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** Puts assignments of `variables` in front of a program, and removes its comment lines, because ps(1) shows the text. */
+/**
+ * Puts assignments of `variables` in front of a program, and removes its comment lines, because ps(1) shows the text.
+ */
 export function shellProgram(source: string, variables: Readonly<Record<string, string | undefined>> = {}): string {
-  const assignments = Object.entries(variables).map(([name, value]) => (value === undefined ? '' : `${name}=${quoted(value)}\n`));
+  const assignments = Object.entries(variables).map(([name, value]) =>
+    value === undefined ? '' : `${name}=${quoted(value)}\n`,
+  );
   return assignments.join('') + source.replace(/^ *# .*\n/gm, '');
 }

@@ -1,8 +1,9 @@
-// Supervises a Perl helper that holds a resource Node.js cannot open, such as a raw socket. Restarts it with exponential backoff.
+// Supervises a Perl helper that holds a resource Node.js cannot open, such as a raw socket. Restarts it with
+// exponential backoff.
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
-import { FarmError, errorMessage } from './errors.ts';
+import { errorMessage, FarmError } from './errors.ts';
 
 /** Backoff range: recovers quickly from a brief failure, while a lasting one costs a process every 30 s. */
 const minRetryMs = 1_000;
@@ -81,7 +82,15 @@ export class SupervisedChild {
           resolve();
         };
         child.once('error', (error) => {
-          if (child.pid === undefined) end(new FarmError('program.missing', `perl did not start (${errorMessage(error)})`, 'apt-get install perl-base', error));
+          if (child.pid === undefined)
+            end(
+              new FarmError(
+                'program.missing',
+                `perl did not start (${errorMessage(error)})`,
+                'apt-get install perl-base',
+                error,
+              ),
+            );
         });
         child.once('close', (status, signal) => {
           if (child.pid !== undefined) end(errorOf(describeExit(status ?? signal)));

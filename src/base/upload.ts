@@ -55,10 +55,20 @@ const maxFiles = 1000;
 const maxNameBytes = 200;
 const partialPrefix = '.upload-';
 
-/** Starts an upload, reserving the `announced` bytes. Throws `upload.name`, `upload.exists`, `upload.full` or a system error. */
-export async function openUpload({ directory, limit, name, replace }: UploadTarget, announced = 0): Promise<UploadFile> {
+/**
+ * Starts an upload, reserving the `announced` bytes. Throws `upload.name`, `upload.exists`, `upload.full` or a system
+ * error.
+ */
+export async function openUpload(
+  { directory, limit, name, replace }: UploadTarget,
+  announced = 0,
+): Promise<UploadFile> {
   if (name === '' || name.startsWith('.') || /[/\0]/.test(name) || Buffer.byteLength(name) > maxNameBytes) {
-    throw new FarmError('upload.name', 'A file name without directories is needed', 'only the last part of the path may be given');
+    throw new FarmError(
+      'upload.name',
+      'A file name without directories is needed',
+      'only the last part of the path may be given',
+    );
   }
   const usage = acquireUsage(directory);
   const tempName = `${partialPrefix}${randomBytes(8).toString('hex')}`;
@@ -69,11 +79,16 @@ export async function openUpload({ directory, limit, name, replace }: UploadTarg
     await usage.scanned;
     if (!replace && usage.whole.has(name)) throw existsError(name);
     const files = usage.whole.size + usage.partialSizes.size;
-    if (files >= maxFiles && !usage.whole.has(name)) throw new FarmError('upload.full', `${basename(directory)} has sent ${files} files`, cleanupHint(directory));
+    if (files >= maxFiles && !usage.whole.has(name))
+      throw new FarmError('upload.full', `${basename(directory)} has sent ${files} files`, cleanupHint(directory));
     maxBytes = maxFileSize(limit - usedBytes(usage, name));
     if (maxBytes < announced) throw quotaError(directory, limit);
     usage.partialSizes.set(tempName, announced);
-    handle = await open(tempPath, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW, 0o600);
+    handle = await open(
+      tempPath,
+      constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW,
+      0o600,
+    );
   } catch (error) {
     releaseUsage(directory, usage, tempName);
     throw error;
@@ -127,7 +142,12 @@ function acquireUsage(directory: string): DirectoryUsage {
     return known;
   }
   const whole = new Map<string, number>();
-  const usage: DirectoryUsage = { uploads: 1, partialSizes: new Map(), whole, scanned: scanDirectory(directory, whole) };
+  const usage: DirectoryUsage = {
+    uploads: 1,
+    partialSizes: new Map(),
+    whole,
+    scanned: scanDirectory(directory, whole),
+  };
   usageByDirectory.set(directory, usage);
   return usage;
 }
@@ -177,7 +197,11 @@ function maxFileSize(free: number): number {
 }
 
 function quotaError(directory: string, limit: number): FarmError {
-  return new FarmError('upload.full', `All files of ${basename(directory)} may have ${limit} bytes on disk together`, cleanupHint(directory));
+  return new FarmError(
+    'upload.full',
+    `All files of ${basename(directory)} may have ${limit} bytes on disk together`,
+    cleanupHint(directory),
+  );
 }
 
 function cleanupHint(directory: string): string {

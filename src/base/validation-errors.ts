@@ -33,7 +33,9 @@ export function describeZodIssue(issue: z.core.$ZodRawIssue): string | undefined
       return `${expected}, not ${JSON.stringify(issue.input).slice(0, 60)}${typeof issue.input === 'string' ? didYouMean(issue.input, choices) : ''}`;
     }
     case 'too_small':
-      return issue.origin === 'string' ? 'expected text that is not empty' : `expected a number of at least ${issue.minimum}`;
+      return issue.origin === 'string'
+        ? 'expected text that is not empty'
+        : `expected a number of at least ${issue.minimum}`;
     case 'too_big':
       return `expected a number of at most ${issue.maximum}`;
     case 'invalid_key':
@@ -44,10 +46,16 @@ export function describeZodIssue(issue: z.core.$ZodRawIssue): string | undefined
 }
 
 /** Returns one entry per issue and per unknown key. `keysAt` lists the valid keys at a path. */
-export function toValidationIssues(issues: readonly z.core.$ZodIssue[], keysAt: (path: readonly PropertyKey[]) => readonly string[]): readonly ValidationIssue[] {
+export function toValidationIssues(
+  issues: readonly z.core.$ZodIssue[],
+  keysAt: (path: readonly PropertyKey[]) => readonly string[],
+): readonly ValidationIssue[] {
   return issues.flatMap((issue) => {
     if (issue.code !== 'unrecognized_keys') return [{ path: issue.path, message: issue.message }];
-    return issue.keys.map((key) => ({ path: [...issue.path, key], message: `there is no such key${didYouMean(key, keysAt(issue.path))}` }));
+    return issue.keys.map((key) => ({
+      path: [...issue.path, key],
+      message: `there is no such key${didYouMean(key, keysAt(issue.path))}`,
+    }));
   });
 }
 
@@ -56,7 +64,9 @@ export function didYouMean(name: string, candidates: readonly string[]): string 
   const best = candidates
     .map((candidate) => ({ candidate, distance: editDistance(name.toLowerCase(), candidate.toLowerCase()) }))
     .sort((a, b) => a.distance - b.distance)[0];
-  return best !== undefined && best.distance <= Math.min(2, name.length - 1) ? ` (did you mean ${best.candidate}?)` : '';
+  return best !== undefined && best.distance <= Math.min(2, name.length - 1)
+    ? ` (did you mean ${best.candidate}?)`
+    : '';
 }
 
 /** Returns the Levenshtein distance. */
@@ -65,7 +75,9 @@ function editDistance(a: string, b: string): number {
   for (let i = 1; i <= a.length; i++) {
     const next = [i];
     for (let j = 1; j <= b.length; j++) {
-      next.push(Math.min((row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1, (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1)));
+      next.push(
+        Math.min((row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1, (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1)),
+      );
     }
     row = next;
   }

@@ -15,7 +15,10 @@ export type YamlFile<Data> =
 /** About one screenful. */
 const maxReportedErrors = 40;
 
-/** Parses `text`; `file` is used in messages. `prepare` may modify the document before `check` validates its plain value. */
+/**
+ * Parses `text`; `file` is used in messages. `prepare` may modify the document before `check` validates its plain
+ * value.
+ */
 export function readYaml<Data>(
   text: string,
   file: string,
@@ -31,7 +34,10 @@ export function readYaml<Data>(
   };
   const [error] = document.errors;
   if (error !== undefined) {
-    return { kind: 'syntax', message: `${location(error.pos[0])}: ${error.message.replace(/ at line \d+, column \d+:?[\s\S]*/, '')}` };
+    return {
+      kind: 'syntax',
+      message: `${location(error.pos[0])}: ${error.message.replace(/ at line \d+, column \d+:?[\s\S]*/, '')}`,
+    };
   }
   prepare(document);
   let value: unknown;
@@ -47,9 +53,15 @@ export function readYaml<Data>(
   const errors: readonly LocatedIssue[] = result.complaints;
   const shown = errors.slice(0, maxReportedErrors);
   const rest = errors.length > maxReportedErrors ? [`and ${errors.length - maxReportedErrors} more`] : [];
-  const plain = ({ path, message }: LocatedIssue): string => (path.length === 0 ? message : `${path.join('.')}: ${message}`);
-  const positioned = (each: LocatedIssue): string => `${location(each.offset ?? offsetOf(document, each.path))}: ${plain(each)}`;
-  return { kind: 'invalid', message: [...shown.map(positioned), ...rest].join('\n'), withoutPositions: [...shown.map(plain), ...rest].join('\n') };
+  const plain = ({ path, message }: LocatedIssue): string =>
+    path.length === 0 ? message : `${path.join('.')}: ${message}`;
+  const positioned = (each: LocatedIssue): string =>
+    `${location(each.offset ?? offsetOf(document, each.path))}: ${plain(each)}`;
+  return {
+    kind: 'invalid',
+    message: [...shown.map(positioned), ...rest].join('\n'),
+    withoutPositions: [...shown.map(plain), ...rest].join('\n'),
+  };
 }
 
 interface LocatedIssue extends ValidationIssue {

@@ -1,5 +1,19 @@
-// Converts a parsed YAML document to plain data, limiting the expanded size of aliases (`*name`) rather than their number.
-import { type Alias, type Document, isAlias, isMap, isPair, isScalar, isSeq, type Node, type Scalar, visit, type YAMLMap, type YAMLSeq } from 'yaml';
+// Converts a parsed YAML document to plain data, limiting the expanded size of aliases (`*name`) rather than their
+// number.
+import {
+  type Alias,
+  type Document,
+  isAlias,
+  isMap,
+  isPair,
+  isScalar,
+  isSeq,
+  type Node,
+  type Scalar,
+  visit,
+  type YAMLMap,
+  type YAMLSeq,
+} from 'yaml';
 
 /** An alias that is undefined, recursive or expands too far. */
 export class AliasError extends Error {
@@ -52,7 +66,11 @@ function linkAliases(contents: unknown): void {
     if (found === undefined) throw new AliasError(alias, `is undefined: there is no &${alias.source} before it`);
     if (found.size === undefined) throw new AliasError(alias, `is used inside &${alias.source} itself`);
     aliased += found.size;
-    if (aliased > maxAliasedValues) throw new AliasError(alias, `is one too many: the aliases up to here stand for more than ${maxAliasedValues} values`);
+    if (aliased > maxAliasedValues)
+      throw new AliasError(
+        alias,
+        `is one too many: the aliases up to here stand for more than ${maxAliasedValues} values`,
+      );
     alias.resolve = () => found.target;
     return found.size;
   };
@@ -69,7 +87,8 @@ function linkAliases(contents: unknown): void {
   };
 
   const sizeWithin = (node: Anchor['target']): number => {
-    if (isScalar(node)) return 1 + (typeof node.value === 'string' ? Math.floor(node.value.length / charactersPerValue) : 0);
+    if (isScalar(node))
+      return 1 + (typeof node.value === 'string' ? Math.floor(node.value.length / charactersPerValue) : 0);
     let size = 1;
     for (const item of node.items) size += sizeOf(item);
     return size;

@@ -1,4 +1,5 @@
-// Generates the server's wrappers for srun, sbatch etc. Each runs the node image's binary with the image's libraries (ld.so(8)), so it needs no privileges, sees the server's files and matches the nodes' Slurm version.
+// Generates the server's wrappers for srun, sbatch etc. Each runs the node image's binary with the image's libraries
+// (ld.so(8)), so it needs no privileges, sees the server's files and matches the nodes' Slurm version.
 import { join } from 'node:path';
 import { allSharedDirectory } from '../farm/config/directory.ts';
 import { batchPaths } from './paths.ts';
@@ -36,7 +37,12 @@ export function shellWord(text: string): string {
 /** Returns the argv that runs a Slurm command from the image at `root`. */
 export function slurmCommandArgs(root: string, name: string): readonly string[] {
   const from = join(root, libraries);
-  return [join(from, 'ld-linux-x86-64.so.2'), '--library-path', `${from}:${from}/slurm-wlm`, join(root, 'usr/bin', name)];
+  return [
+    join(from, 'ld-linux-x86-64.so.2'),
+    '--library-path',
+    `${from}:${from}/slurm-wlm`,
+    join(root, 'usr/bin', name),
+  ];
 }
 
 /** Returns the scripts by their names. `root` is the root of the image. */
@@ -49,7 +55,12 @@ shared=${shellWord(allSharedDirectory(farm))}
 here=$(pwd -P)
 case $here in "$shared"/*) set -- --chdir="\${here#"$shared"}" "$@" ;; esac`;
   const run = (name: string): string => `exec ${slurmCommandArgs(root, name).map(shellWord).join(' ')} "$@"\n`;
-  return new Map([...launchCommands, ...otherCommands].map((name) => [name, [start, ...(launchCommands.includes(name) ? [inShared] : []), run(name)].join('\n')]));
+  return new Map(
+    [...launchCommands, ...otherCommands].map((name) => [
+      name,
+      [start, ...(launchCommands.includes(name) ? [inShared] : []), run(name)].join('\n'),
+    ]),
+  );
 }
 
 /** Returns the wrappers' configuration: slurm.conf plus the server's plugin and munge paths. */

@@ -15,18 +15,18 @@ import { replaceFile } from '../farm/edit/edit-config.ts';
 import { readKey } from '../farm/edit/key-file.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
 import { mungeKey } from '../farm/published/values.ts';
-import { syncControllerAccounts, syncServerAccounts, removeServerAccounts } from './accounts.ts';
+import { removeServerAccounts, syncControllerAccounts, syncServerAccounts } from './accounts.ts';
 import { sweepCheckpoints } from './checkpoints.ts';
 import { isConfigured, writeConfiguration } from './configuration.ts';
-import { createPublicDirectory } from './sync-files.ts';
-import { hardwareAfterReport, changeKnownHardware, hardwareOfNode, type KnownHardware } from './known-hardware.ts';
+import { changeKnownHardware, hardwareAfterReport, hardwareOfNode, type KnownHardware } from './known-hardware.ts';
 import { inUseReason, isReporting, type StateChange, stateChange } from './node-states.ts';
 import { type BatchPaths, batchPaths } from './paths.ts';
-import { isUsed, type BatchPowerRequest, takePowerRequests } from './sleep.ts';
-import { isSlurmctldUp, changeState, requeueJobsOf, slurm, slurmNodes } from './slurm.ts';
+import { ProblemRecorder } from './problems.ts';
+import { type BatchPowerRequest, isUsed, takePowerRequests } from './sleep.ts';
+import { changeState, isSlurmctldUp, requeueJobsOf, slurm, slurmNodes } from './slurm.ts';
 import { type SlurmImages, slurmImages } from './slurm-image.ts';
 import { isErrorLine, type Slurmctld, startSlurmctld } from './slurmctld.ts';
-import { ProblemRecorder } from './problems.ts';
+import { createPublicDirectory } from './sync-files.ts';
 
 export interface ControllerOptions {
   readonly directory: string;
@@ -44,7 +44,10 @@ const restartDelayMs = 15_000;
 /** When stopping, slurmctld waits ten seconds for unresponsive nodes. */
 const shutdownTimeoutMs = 20_000;
 
-/** Serves the queue until `signal` aborts. Throws `batch.off`, `batch.privilege`, `batch.running` and farm.yaml errors at startup; later errors are logged. */
+/**
+ * Serves the queue until `signal` aborts. Throws `batch.off`, `batch.privilege`, `batch.running` and farm.yaml errors
+ * at startup; later errors are logged.
+ */
 export async function serveBatch(options: ControllerOptions): Promise<void> {
   const { directory, signal } = options;
   const farm = loadFarm(directory);
@@ -74,7 +77,11 @@ async function acquireQueueLock(lock: string): Promise<void> {
     const holder = takeLock(lock);
     if (holder === undefined) return;
     if (waited >= shutdownTimeoutMs)
-      throw new FarmError('batch.running', `${holder} serves the queue of this farm already`, 'stop it first, or check it with: farm doctor');
+      throw new FarmError(
+        'batch.running',
+        `${holder} serves the queue of this farm already`,
+        'stop it first, or check it with: farm doctor',
+      );
     await delay(pollIntervalMs);
   }
 }
@@ -83,7 +90,12 @@ async function acquireQueueLock(lock: string): Promise<void> {
 async function requireMounts(): Promise<void> {
   await run('unshare', ['--mount', 'true']).catch((error: unknown) => {
     const hint = 'as root: farm unit --install creates a service with this privilege; or: farm batch serve';
-    throw new FarmError('batch.privilege', 'this process may not mount the node image, from which slurmctld runs', hint, error);
+    throw new FarmError(
+      'batch.privilege',
+      'this process may not mount the node image, from which slurmctld runs',
+      hint,
+      error,
+    );
   });
 }
 
@@ -141,7 +153,9 @@ class Controller {
     // slurmctld restarts to reconfigure, so defer commands to the next round.
     if (await problems.step('reconfigure Slurm', () => this.reconfigure())) return;
     await problems.step('set the states of nodes', () => this.setStates(seen, known));
-    await problems.step('switch nodes', () => this.switchNodes(images.nodes.flatMap(({ name }) => seen.get(name) ?? [])));
+    await problems.step('switch nodes', () =>
+      this.switchNodes(images.nodes.flatMap(({ name }) => seen.get(name) ?? [])),
+    );
     const swept = (await problems.step('remove old checkpoints', () => sweepCheckpoints(directory))) ?? [];
     if (swept.length > 0) log('info', 'batch.swept', { checkpoints: swept });
   }
@@ -155,7 +169,11 @@ class Controller {
     const startKey = [version, serverName(farm), farm.networks[0]?.server, ...boundInodes].join(' ');
     if (this.running?.settings === startKey) return;
     if (lastCrash !== undefined && !this.isStale && Date.now() < lastCrash.until) {
-      throw new FarmError('batch.ended', `slurmctld has ended: ${lastCrash.lines}`, `it is started again; look at the files in ${this.paths.own}`);
+      throw new FarmError(
+        'batch.ended',
+        `slurmctld has ended: ${lastCrash.lines}`,
+        `it is started again; look at the files in ${this.paths.own}`,
+      );
     }
     await this.stop();
     const daemons = startSlurmctld(farm, directory, (line) => {
@@ -191,7 +209,10 @@ class Controller {
     const byChange = new Map<string, { readonly change: StateChange; readonly names: string[] }>();
     for (const each of inSlurm) {
       const [node, status] = [nodes.get(each.name), seen.get(each.name)];
-      const change = node === undefined || status === undefined ? undefined : stateChange(each, status, hardwareOfNode(known, node), setting);
+      const change =
+        node === undefined || status === undefined
+          ? undefined
+          : stateChange(each, status, hardwareOfNode(known, node), setting);
       if (change === undefined) continue;
       const key = JSON.stringify(change);
       byChange.set(key, { change, names: [...(byChange.get(key)?.names ?? []), each.name] });
@@ -201,7 +222,9 @@ class Controller {
       if (change.to === 'drain') log('info', 'batch.drained', { nodes: foldNames(names), reason: change.reason });
       else log('info', 'batch.resumed', { nodes: foldNames(names) });
     }
-    const occupied = inSlurm.filter(({ reason, states }) => reason === inUseReason && !states.includes('idle')).map(({ name }) => name);
+    const occupied = inSlurm
+      .filter(({ reason, states }) => reason === inUseReason && !states.includes('idle'))
+      .map(({ name }) => name);
     const jobs = occupied.length === 0 ? [] : await requeueJobsOf(directory, occupied);
     if (jobs.length > 0) log('info', 'batch.requeued', { jobs, nodes: foldNames(occupied) });
   }
@@ -210,11 +233,17 @@ class Controller {
     const { directory, power, log } = this.options;
     if (this.farm.batch?.sleepSeconds === undefined || seen.length === 0) return;
     const used = seen.filter(isUsed).map(({ name }) => name);
-    if (this.awake !== used.join(',')) await slurm(directory, 'scontrol', ['update', `SuspendExcNodes=${used.join(',')}`]);
+    if (this.awake !== used.join(','))
+      await slurm(directory, 'scontrol', ['update', `SuspendExcNodes=${used.join(',')}`]);
     this.awake = used.join(',');
     for (const { order, nodes: named } of takePowerRequests(this.paths.orders)) {
       // A user may have logged in since Slurm's request.
-      const nodes = order === 'on' ? named : seen.filter((node) => named.includes(node.name) && isReporting(node) && !isUsed(node)).map(({ name }) => name);
+      const nodes =
+        order === 'on'
+          ? named
+          : seen
+              .filter((node) => named.includes(node.name) && isReporting(node) && !isUsed(node))
+              .map(({ name }) => name);
       if (nodes.length === 0) continue;
       log('info', 'batch.power', { order, nodes: foldNames(nodes) });
       await this.problems.step(`switch nodes ${order}`, () => power({ order, nodes }));

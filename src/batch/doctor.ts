@@ -1,4 +1,5 @@
-// `farm doctor` checks for the batch queue: slurmctld, munge keys and clocks, unknown machines, drained nodes, accounts.
+// `farm doctor` checks for the batch queue: slurmctld, munge keys and clocks, unknown machines, drained nodes,
+// accounts.
 import { existsSync } from 'node:fs';
 import { FarmError } from '../base/errors.ts';
 import type { Farm } from '../farm/config/farm.ts';
@@ -7,13 +8,13 @@ import type { Finding } from '../farm/explain/finding.ts';
 import type { NodeStatus } from '../farm/machines/status.ts';
 import { accountClashes } from './accounts.ts';
 import { confLines } from './conf-lines.ts';
-import { readFiles } from './sync-files.ts';
-import { hardwareOfNode, describeHardwareLoss, readKnownHardware } from './known-hardware.ts';
+import { describeHardwareLoss, hardwareOfNode, readKnownHardware } from './known-hardware.ts';
 import { isRoutineReason, type SlurmNode } from './node-states.ts';
 import { batchPaths } from './paths.ts';
+import { type Refusal, readBatchProblems, refusalTtlMs } from './problems.ts';
 import { isSlurmctldUp, slurmNodes } from './slurm.ts';
 import { slurmImages } from './slurm-image.ts';
-import { type Refusal, readBatchProblems, refusalTtlMs } from './problems.ts';
+import { readFiles } from './sync-files.ts';
 
 const check = 'batch';
 
@@ -25,9 +26,15 @@ function warning(says: string, remedy: string | undefined): Finding {
 }
 
 /** Returns no finding for a farm without a queue. */
-export async function batchFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {
+export async function batchFindings(
+  farm: Farm,
+  statuses: readonly NodeStatus[],
+  now: number,
+): Promise<readonly Finding[]> {
   if (farm.batch === undefined) return [];
-  const clashes = accountClashes(farm).map((says) => warning(says, "jobs run by uid: give the user the server's name and uid in farm.yaml"));
+  const clashes = accountClashes(farm).map((says) =>
+    warning(says, "jobs run by uid: give the user the server's name and uid in farm.yaml"),
+  );
   try {
     return [...(await queueFindings(farm, statuses, now)), ...clashes];
   } catch (error) {
@@ -42,7 +49,9 @@ export function batchFirewallFindings(farm: Farm, rules: readonly string[] = [])
   const lines = confLines(readFiles(batchPaths(farm.directory).own), 'slurm.conf');
   const settings = new Map(lines.flatMap(({ values }) => [...values]));
   const ports = `${settings.get('slurmctldport') ?? 6817}/tcp ${settings.get('srunportrange') ?? suggestedSrunPorts}/tcp`;
-  const setRange = settings.has('srunportrange') ? '' : `, and add SrunPortRange=${suggestedSrunPorts} to batch/conf/slurm.conf`;
+  const setRange = settings.has('srunportrange')
+    ? ''
+    : `, and add SrunPortRange=${suggestedSrunPorts} to batch/conf/slurm.conf`;
   return [warning('the firewall may block slurmctld and srun', `let in from the nodes: ${ports}${setRange}`)];
 }
 
@@ -50,10 +59,18 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
   const { nodes, release } = slurmImages(farm);
   const { troubles: problemsPath } = batchPaths(farm.directory);
   const { failures, refusals } = readBatchProblems(problemsPath);
-  const failed = failures.map(({ step, error, hint }) => warning(`cannot ${step}: ${error.replace(/\s+/g, ' ')}`, hint));
+  const failed = failures.map(({ step, error, hint }) =>
+    warning(`cannot ${step}: ${error.replace(/\s+/g, ' ')}`, hint),
+  );
   // This file exists only while the queue is served, as does the slurm user that the commands require.
   if (!existsSync(problemsPath) || !(await isSlurmctldUp(farm.directory))) {
-    return [warning('slurmctld does not run: no job can be submitted or begin', 'farm serve starts it, or: systemctl start farm-batch'), ...failed];
+    return [
+      warning(
+        'slurmctld does not run: no job can be submitted or begin',
+        'farm serve starts it, or: systemctl start farm-batch',
+      ),
+      ...failed,
+    ];
   }
   const queued = new Set(nodes.map(({ name }) => name));
   const outside = farm.nodes.map(({ name }) => name).filter((name) => !queued.has(name));
@@ -62,21 +79,33 @@ async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: n
   return [
     { check, state: 'ok', says: `slurmctld ${release.toFixed(2)} answers; nodes in the queue: ${inSlurm.length}` },
     ...failed,
-    ...(outside.length === 0 ? [] : [warning(`${foldNames(outside)}: not in the queue, as the image has no Slurm`, 'farm image build, with its recipe')]),
+    ...(outside.length === 0
+      ? []
+      : [
+          warning(
+            `${foldNames(outside)}: not in the queue, as the image has no Slurm`,
+            'farm image build, with its recipe',
+          ),
+        ]),
     ...refusalFindings(farm, recent),
     ...drainedFindings(inSlurm, nodesWithLostHardware(farm, statuses)),
   ];
 }
 
 const refusalMessages: Readonly<Record<Refusal['why'], readonly [says: string, remedy: string]>> = {
-  key: ['has another munge key', 'on the node: systemctl restart munge slurmd; farm explain NODE /etc/farm/munge.key says if a file hides the key'],
+  key: [
+    'has another munge key',
+    'on the node: systemctl restart munge slurmd; farm explain NODE /etc/farm/munge.key says if a file hides the key',
+  ],
   clock: ["its clock and the server's are more than five minutes apart, so munge refuses it", 'on both: timedatectl'],
 };
 
 function refusalFindings({ nodes }: Pick<Farm, 'nodes'>, refusals: readonly Refusal[]): readonly Finding[] {
   const names = new Set(nodes.map(({ name }) => name));
   const ofNodes = Object.entries(refusalMessages).flatMap(([why, [says, remedy]]) => {
-    const senders = refusals.filter((refusal) => refusal.why === why && names.has(refusal.from)).map(({ from }) => from);
+    const senders = refusals
+      .filter((refusal) => refusal.why === why && names.has(refusal.from))
+      .map(({ from }) => from);
     return senders.length === 0 ? [] : [warning(`${foldNames(senders)}: ${says}`, remedy)];
   });
   if (refusals.every(({ from }) => names.has(from))) return ofNodes;
@@ -95,13 +124,17 @@ function nodesWithLostHardware(farm: Farm, statuses: readonly NodeStatus[]): Rea
 }
 
 function drainedFindings(nodes: readonly SlurmNode[], withLostHardware: ReadonlySet<string>): readonly Finding[] {
-  const reasons = new Set(nodes.flatMap(({ reason }) => (reason === undefined || isRoutineReason(reason) ? [] : [reason])));
+  const reasons = new Set(
+    nodes.flatMap(({ reason }) => (reason === undefined || isRoutineReason(reason) ? [] : [reason])),
+  );
   return [...reasons].map((reason) => {
     const drained = nodes.filter((node) => node.reason === reason).map(({ name }) => name);
     const names = foldNames(drained);
     return warning(
       `${names}: takes no jobs: ${reason}`,
-      drained.every((name) => withLostHardware.has(name)) ? `repair the PC, or: farm batch accept ${names}` : `scontrol show node ${names}`,
+      drained.every((name) => withLostHardware.has(name))
+        ? `repair the PC, or: farm batch accept ${names}`
+        : `scontrol show node ${names}`,
     );
   });
 }

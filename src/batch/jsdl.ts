@@ -1,4 +1,5 @@
-// Translates JSDL 1.0 (OGF GFD.136) into sbatch(1) arguments. Pure. Unsupported elements are rejected, since JSDL forbids partial fulfilment.
+// Translates JSDL 1.0 (OGF GFD.136) into sbatch(1) arguments. Pure. Unsupported elements are rejected, since JSDL
+// forbids partial fulfilment.
 import { FarmError } from '../base/errors.ts';
 import { shellWord } from './commands.ts';
 import { type Element, readXml } from './xml.ts';
@@ -27,9 +28,15 @@ function byChildren(children: Readonly<Record<string, Translation>>, many: reado
   return (parent) =>
     parent.children.flatMap((child) => {
       const translate = known.get(child.name);
-      if (translate === undefined) throw new ElementError(child, `is not supported in <${parent.name}>, which may have: ${[...known.keys()].join(', ')}`);
-      if (!many.includes(child.name) && parent.children.find(({ name }) => name === child.name) !== child) throw new ElementError(child, 'occurs twice');
-      if (child.attributes.has('filesystemName')) throw new ElementError(child, 'names a file system: write the path that nodes have');
+      if (translate === undefined)
+        throw new ElementError(
+          child,
+          `is not supported in <${parent.name}>, which may have: ${[...known.keys()].join(', ')}`,
+        );
+      if (!many.includes(child.name) && parent.children.find(({ name }) => name === child.name) !== child)
+        throw new ElementError(child, 'occurs twice');
+      if (child.attributes.has('filesystemName'))
+        throw new ElementError(child, 'names a file system: write the path that nodes have');
       return translate(child);
     });
 }
@@ -54,7 +61,8 @@ function fileName(element: Element): string {
 function count(element: Element): number {
   const given = /^\+?\d+(\.\d*)?(e[+-]?\d+)?$/i.test(element.text.trim()) ? Number(element.text) : Number.NaN;
   const number = element.attributes.get('exclusiveBound') === 'true' ? Math.floor(given) + 1 : Math.ceil(given);
-  if (number < 1 || !Number.isSafeInteger(number)) throw new ElementError(element, `has ${JSON.stringify(element.text.trim())}: expected a number above 0`);
+  if (number < 1 || !Number.isSafeInteger(number))
+    throw new ElementError(element, `has ${JSON.stringify(element.text.trim())}: expected a number above 0`);
   return number;
 }
 
@@ -68,7 +76,8 @@ function lowerBound(element: Element): number {
 
 function oneOf(...allowed: readonly string[]): Translation {
   return (element) => {
-    if (!allowed.includes(requiredText(element))) throw new ElementError(element, `has ${JSON.stringify(requiredText(element))}: expected ${allowed.join(' or ')}`);
+    if (!allowed.includes(requiredText(element)))
+      throw new ElementError(element, `has ${JSON.stringify(requiredText(element))}: expected ${allowed.join(' or ')}`);
     return [];
   };
 }
@@ -101,8 +110,14 @@ const resources = byChildren({
     byChildren({ HostName: ignored }, ['HostName'])(element);
     return [{ option: `--nodelist=${element.children.map(requiredText).join(',')}` }];
   },
-  ExclusiveExecution: (element) => [...oneOf('true', 'false', '1', '0')(element), ...(/true|1/.test(element.text) ? [{ option: '--exclusive' }] : [])],
-  OperatingSystem: byChildren({ OperatingSystemType: byChildren({ OperatingSystemName: oneOf('LINUX') }), Description: ignored }),
+  ExclusiveExecution: (element) => [
+    ...oneOf('true', 'false', '1', '0')(element),
+    ...(/true|1/.test(element.text) ? [{ option: '--exclusive' }] : []),
+  ],
+  OperatingSystem: byChildren({
+    OperatingSystemType: byChildren({ OperatingSystemName: oneOf('LINUX') }),
+    Description: ignored,
+  }),
   CPUArchitecture: byChildren({ CPUArchitectureName: oneOf('x86_64', 'x86') }),
   IndividualCPUCount: option('mincpus', lowerBound),
   IndividualPhysicalMemory: option('mem', (element) => megabytes(lowerBound(element))),
@@ -112,9 +127,15 @@ const resources = byChildren({
 
 const definition = byChildren({
   JobDescription: byChildren({
-    JobIdentification: byChildren({ JobName: option('job-name', requiredText), JobProject: option('account', requiredText), Description: ignored, JobAnnotation: ignored }, [
-      'JobAnnotation',
-    ]),
+    JobIdentification: byChildren(
+      {
+        JobName: option('job-name', requiredText),
+        JobProject: option('account', requiredText),
+        Description: ignored,
+        JobAnnotation: ignored,
+      },
+      ['JobAnnotation'],
+    ),
     Application: byChildren({
       POSIXApplication: program,
       HPCProfileApplication: program,
@@ -130,19 +151,25 @@ const definition = byChildren({
 export function sbatchArguments(text: string, file: string): readonly string[] {
   const root = readXml(text, file);
   try {
-    if (root.name !== 'JobDefinition') throw new ElementError(root, 'is not a job description, which starts with <JobDefinition>');
+    if (root.name !== 'JobDefinition')
+      throw new ElementError(root, 'is not a job description, which starts with <JobDefinition>');
     const parts = definition(root);
     const all = (key: keyof Part): readonly string[] => parts.flatMap((part) => part[key] ?? []);
     if (all('program').length !== 1) throw new ElementError(root, 'needs one <Executable>, in a <POSIXApplication>');
     const options = all('option');
     const has = (name: string): number => options.filter((each) => each.startsWith(`--${name}=`)).length;
-    if (has('mem') > 1) throw new ElementError(root, 'has <MemoryLimit> and <IndividualPhysicalMemory>, which are one value for Slurm');
+    if (has('mem') > 1)
+      throw new ElementError(root, 'has <MemoryLimit> and <IndividualPhysicalMemory>, which are one value for Slurm');
     // Without a number of nodes sbatch would take all candidates.
     const oneCandidate = has('nodelist') > 0 && has('nodes') === 0 ? ['--nodes=1'] : [];
     const command = `exec ${[...all('program'), ...all('argument')].map(shellWord).join(' ')}`;
     return [...options, ...oneCandidate, `--wrap=${[...all('before'), command].join('; ')}`];
   } catch (error) {
     if (!(error instanceof ElementError)) throw error;
-    throw new FarmError('jsdl.invalid', `${file}:${error.message}`, 'docs/jobs/slurm.md lists the elements that are taken');
+    throw new FarmError(
+      'jsdl.invalid',
+      `${file}:${error.message}`,
+      'docs/jobs/slurm.md lists the elements that are taken',
+    );
   }
 }

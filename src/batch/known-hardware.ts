@@ -19,7 +19,8 @@ export function cpusOf({ sockets, cores, threads }: Hardware): number {
 
 /** Returns undefined if the node still has all its known hardware. */
 export function describeHardwareLoss(known: Hardware, now: Hardware): string | undefined {
-  if (now.memoryMiB * 100 < known.memoryMiB * minMemoryPercent) return `has ${now.memoryMiB} MB of memory, and had ${known.memoryMiB} MB`;
+  if (now.memoryMiB * 100 < known.memoryMiB * minMemoryPercent)
+    return `has ${now.memoryMiB} MB of memory, and had ${known.memoryMiB} MB`;
   return cpusOf(now) < cpusOf(known) ? `has ${cpusOf(now)} processors, and had ${cpusOf(known)}` : undefined;
 }
 
@@ -36,10 +37,18 @@ export function hardwareOfNode(known: KnownHardware, node: Node): Hardware | und
 export function readKnownHardware(path: string): KnownHardware {
   if (!existsSync(path)) return new Map();
   try {
-    return readJson(readFileSync(path, 'utf8'), (value) => new Map([...fields(value, 'the file')].map(([machine, has]) => [machine, readHardware(has)])));
+    return readJson(
+      readFileSync(path, 'utf8'),
+      (value) => new Map([...fields(value, 'the file')].map(([machine, has]) => [machine, readHardware(has)])),
+    );
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new FarmError('batch.damaged', `${path} is damaged (${error.message})`, 'remove it: nodes report their hardware again', error);
+    throw new FarmError(
+      'batch.damaged',
+      `${path} is damaged (${error.message})`,
+      'remove it: nodes report their hardware again',
+      error,
+    );
   }
 }
 

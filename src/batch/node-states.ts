@@ -1,4 +1,5 @@
-// Decides which nodes to drain, and why. Pure. Never sets a node down, which would kill its jobs when the agent is merely slow or restarting.
+// Decides which nodes to drain, and why. Pure. Never sets a node down, which would kill its jobs when the agent is
+// merely slow or restarting.
 import type { Hardware } from '../cluster/messages/server/facts.ts';
 import type { BatchSetting } from '../farm/config/batch-setting.ts';
 import type { NodeStatus } from '../farm/machines/status.ts';
@@ -23,7 +24,12 @@ export const inUseReason = `${reasonPrefix}somebody is logged in`;
 const slurmReasons = /^(Not responding|Low |ResumeTimeout reached)/;
 
 /** Returns the change needed to sync Slurm with the farm, if any. */
-export function stateChange(slurm: SlurmNode, status: NodeStatus, known: Hardware | undefined, setting: BatchSetting): StateChange | undefined {
+export function stateChange(
+  slurm: SlurmNode,
+  status: NodeStatus,
+  known: Hardware | undefined,
+  setting: BatchSetting,
+): StateChange | undefined {
   const { reason: currentReason, states } = slurm;
   const isOurs = currentReason?.startsWith(reasonPrefix) === true;
   if (currentReason !== undefined && !isOurs && !slurmReasons.test(currentReason)) return undefined;
@@ -35,15 +41,23 @@ export function stateChange(slurm: SlurmNode, status: NodeStatus, known: Hardwar
   return reason === currentReason ? undefined : { to: 'drain', reason };
 }
 
-function reasonFor(slurm: SlurmNode, status: NodeStatus, known: Hardware | undefined, { givesWay, sleepSeconds }: BatchSetting): string | undefined {
+function reasonFor(
+  slurm: SlurmNode,
+  status: NodeStatus,
+  known: Hardware | undefined,
+  { givesWay, sleepSeconds }: BatchSetting,
+): string | undefined {
   if (!isReporting(status)) {
-    if (slurm.reason?.startsWith('ResumeTimeout') === true || slurm.reason?.startsWith(wakeFailedReason) === true) return `${wakeFailedReason}; farm status says ${status.stage}`;
+    if (slurm.reason?.startsWith('ResumeTimeout') === true || slurm.reason?.startsWith(wakeFailedReason) === true)
+      return `${wakeFailedReason}; farm status says ${status.stage}`;
     const sleeps = sleepSeconds !== undefined && known !== undefined && slurm.states.includes('powered_down');
     return sleeps ? undefined : `${reasonPrefix}${absenceReason(status)}`;
   }
   if (known === undefined) return `${reasonPrefix}has not reported its hardware yet`;
-  // Slurm would wait for a boot that never happens. This is brief after a manual boot, but lasts until reboot if the node failed to power off.
-  if (slurm.states.includes('powered_down')) return `${reasonPrefix}is on, but its slurmd has not registered since it slept`;
+  // Slurm would wait for a boot that never happens. This is brief after a manual boot, but lasts until reboot if the
+  // node failed to power off.
+  if (slurm.states.includes('powered_down'))
+    return `${reasonPrefix}is on, but its slurmd has not registered since it slept`;
   const { agent, cluster } = status;
   // After a server restart, only the stage is known until the node's next report.
   if (agent === undefined) return slurm.reason?.startsWith(reasonPrefix) === true ? slurm.reason : undefined;
@@ -55,7 +69,10 @@ function reasonFor(slurm: SlurmNode, status: NodeStatus, known: Hardware | undef
 
 /** Returns true if the node is merely off, booting or in use. */
 export function isRoutineReason(reason: string): boolean {
-  return reason === inUseReason || (['off', 'leaving', 'kernel'] as const).some((stage) => reason === `${reasonPrefix}${absenceReason({ stage })}`);
+  return (
+    reason === inUseReason ||
+    (['off', 'leaving', 'kernel'] as const).some((stage) => reason === `${reasonPrefix}${absenceReason({ stage })}`)
+  );
 }
 
 export function isReporting({ stage }: NodeStatus): boolean {

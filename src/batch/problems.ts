@@ -1,7 +1,7 @@
 // Records failed steps and munge rejections for `farm doctor`.
 import { existsSync, readFileSync } from 'node:fs';
-import { FarmError, errorMessage, WireError } from '../base/errors.ts';
-import { nonNegative, fields, list, oneOf, optionalField, readJson, text } from '../base/fields.ts';
+import { errorMessage, FarmError, WireError } from '../base/errors.ts';
+import { fields, list, nonNegative, oneOf, optionalField, readJson, text } from '../base/fields.ts';
 import type { Log } from '../base/log.ts';
 import { replaceFile } from '../farm/edit/edit-config.ts';
 
@@ -63,13 +63,17 @@ export class ProblemRecorder {
     if (refused !== undefined) this.why = refused === 'Invalid' ? 'key' : 'clock';
     const [, from] = /\[\[([\w.:-]+)\]:\d+\] auth_g_verify/.exec(line) ?? [];
     if (from === undefined || this.why === undefined) return;
-    if (this.refusals.has(from) || this.refusals.size < maxRefusals) this.refusals.set(from, { from, why: this.why, at: now });
+    if (this.refusals.has(from) || this.refusals.size < maxRefusals)
+      this.refusals.set(from, { from, why: this.why, at: now });
     this.why = undefined;
   }
 
   save(now: number): void {
     for (const { from, at } of this.refusals.values()) if (now - at > refusalTtlMs) this.refusals.delete(from);
-    const recorded = JSON.stringify({ failures: [...this.failures.values()], refusals: [...this.refusals.values()] } satisfies RecordedProblems);
+    const recorded = JSON.stringify({
+      failures: [...this.failures.values()],
+      refusals: [...this.refusals.values()],
+    } satisfies RecordedProblems);
     if (recorded !== this.saved) replaceFile(this.path, recorded);
     this.saved = recorded;
   }

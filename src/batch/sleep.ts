@@ -3,8 +3,8 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expandNames } from '../farm/config/host-range.ts';
 import type { NodeStatus } from '../farm/machines/status.ts';
-import { readFiles } from './sync-files.ts';
 import { isReporting } from './node-states.ts';
+import { readFiles } from './sync-files.ts';
 
 export interface BatchPowerRequest {
   readonly order: 'on' | 'off';
@@ -18,7 +18,9 @@ const busyLoad = 0.5;
 export function isUsed(status: NodeStatus): boolean {
   const { agent, cluster } = status;
   const { guests = 0, cpus = 1, measures } = cluster?.facts ?? {};
-  return isReporting(status) && ((agent?.loggedIn ?? 0) > 0 || guests > 0 || (measures?.utilization ?? 0) * cpus > busyLoad);
+  return (
+    isReporting(status) && ((agent?.loggedIn ?? 0) > 0 || guests > 0 || (measures?.utilization ?? 0) * cpus > busyLoad)
+  );
 }
 
 /** Consumes the spooled requests. The last one per node wins. */
@@ -30,5 +32,8 @@ export function takePowerRequests(directory: string): readonly BatchPowerRequest
     // Split `n[1-3,7],gpu1` only at commas outside brackets.
     for (const node of list.split(/,(?![^[]*\])/).flatMap(expandNames)) last.set(node, order);
   }
-  return (['on', 'off'] as const).map((order) => ({ order, nodes: [...last.keys()].filter((node) => last.get(node) === order) }));
+  return (['on', 'off'] as const).map((order) => ({
+    order,
+    nodes: [...last.keys()].filter((node) => last.get(node) === order),
+  }));
 }

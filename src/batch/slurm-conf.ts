@@ -23,7 +23,10 @@ const defaultPartition = 'all';
 const bootSeconds = 600;
 const shutdownSeconds = 60;
 
-/** Returns all files of Slurm's /etc/slurm. `nodes` are those in the queue, and `own` the files of batch/conf/. Throws `batch.conf`. */
+/**
+ * Returns all files of Slurm's /etc/slurm. `nodes` are those in the queue, and `own` the files of batch/conf/. Throws
+ * `batch.conf`.
+ */
 export function slurmFiles(farm: Farm, nodes: readonly Node[], known: KnownHardware, own: Files): Files {
   const names = nodes.map(({ name }) => name);
   checkNodeReferences(confLines(own, 'slurm.conf'), names);
@@ -35,11 +38,18 @@ export function slurmFiles(farm: Farm, nodes: readonly Node[], known: KnownHardw
     // A duplicate key makes every Slurm command warn.
     const kept = settings.filter(([key]) => !setsKey(custom, key)).map(([key, value]) => `${key}=${value}`);
     const head = `# Made by farm, and made anew at every change. Your own lines belong into batch/conf/${name} of the farm.`;
-    files.set(name, `${[head, ...kept, ...more, ...(custom === undefined ? [] : [`Include own-${name}`])].join('\n')}\n`);
+    files.set(
+      name,
+      `${[head, ...kept, ...more, ...(custom === undefined ? [] : [`Include own-${name}`])].join('\n')}\n`,
+    );
   };
   const nodeLines = nodes.map((node) => nodeLine(node, hardwareOfNode(known, node), gpus.get(node.name)));
   const gresTypes: readonly Setting[] = gpus.size === 0 ? [] : [['GresTypes', 'gpu']];
-  render('slurm.conf', [...farmSettings(farm), ...powerSettings(farm), ...gresTypes], [...nodeLines, ...partitionLines(nodes, known, own.get('slurm.conf'))]);
+  render(
+    'slurm.conf',
+    [...farmSettings(farm), ...powerSettings(farm), ...gresTypes],
+    [...nodeLines, ...partitionLines(nodes, known, own.get('slurm.conf'))],
+  );
   render('cgroup.conf', [
     ['ConstrainCores', 'yes'],
     ['ConstrainRAMSpace', 'yes'],
@@ -75,7 +85,8 @@ function farmSettings(farm: Farm): readonly Setting[] {
     ['SlurmdSpoolDir', '/var/lib/slurm/slurmd'],
     ['MailProg', '/bin/true'],
     ['ReturnToService', 2],
-    // A requeued job keeps the output of its earlier runs, and `resumable` has time to write a checkpoint of some gigabytes.
+    // A requeued job keeps the output of its earlier runs, and `resumable` has time to write a checkpoint of some
+    // gigabytes.
     ['JobFileAppend', 1],
     ['KillWait', 120],
     ['ProctrackType', 'proctrack/cgroup'],
@@ -113,13 +124,18 @@ function groupsOf({ profile, tags }: Node): readonly string[] {
 /** Returns partitions for all nodes and for each profile and tag, except those the administrator defines. */
 function partitionLines(nodes: readonly Node[], known: KnownHardware, own: string | undefined): readonly string[] {
   // Slurm reserves the name `default`.
-  const names = new Set([defaultPartition, ...nodes.flatMap(groupsOf).filter((name) => name.toLowerCase() !== 'default')]);
+  const names = new Set([
+    defaultPartition,
+    ...nodes.flatMap(groupsOf).filter((name) => name.toLowerCase() !== 'default'),
+  ]);
   const hasOwnDefault = /^[^#\n]*\bDefault=yes/im.test(own ?? '');
   return [...names]
     .filter((name) => !setsKey(own, 'PartitionName', name))
     .map((name) => {
       const members = nodes.filter((node) => name === defaultPartition || groupsOf(node).includes(name));
-      const shares = members.flatMap((node) => hardwareOfNode(known, node) ?? []).map((has) => Math.floor(has.memoryMiB / cpusOf(has)));
+      const shares = members
+        .flatMap((node) => hardwareOfNode(known, node) ?? [])
+        .map((has) => Math.floor(has.memoryMiB / cpusOf(has)));
       return [
         `PartitionName=${name} Nodes=${members.length === 0 ? '""' : foldNames(members.map((node) => node.name))}`,
         // Otherwise a job without a memory request takes the whole node.

@@ -14,7 +14,11 @@ const oldestRelease = 23.11;
 /** By default the packages would enable their daemons and embed a random munge key in the downloadable image. */
 const files: readonly RecipeFile[] = [
   ...['munge', 'slurmd', 'slurmctld'].map(
-    (name): RecipeFile => ({ path: `etc/systemd/system/multi-user.target.wants/${name}.service`, kind: 'symlink', target: '/dev/null' }),
+    (name): RecipeFile => ({
+      path: `etc/systemd/system/multi-user.target.wants/${name}.service`,
+      kind: 'symlink',
+      target: '/dev/null',
+    }),
   ),
   { path: 'etc/munge/munge.key', kind: 'file', content: Buffer.alloc(0), mode: 0o600 },
 ];
@@ -23,7 +27,11 @@ const files: readonly RecipeFile[] = [
 export function withSlurm(recipe: Recipe): Recipe {
   if (recipe.base !== 'packages') return recipe;
   const named = new Set(recipe.packages.map((name) => name.replace(/[=/].*/, '')));
-  return { ...recipe, packages: [...recipe.packages, ...packages.filter((name) => !named.has(name))], files: [...files, ...recipe.files] };
+  return {
+    ...recipe,
+    packages: [...recipe.packages, ...packages.filter((name) => !named.has(name))],
+    files: [...files, ...recipe.files],
+  };
 }
 
 export interface SlurmImages {
@@ -45,7 +53,9 @@ export function slurmImages(farm: Pick<Farm, 'directory' | 'profiles' | 'nodes'>
     const has = found?.manifest?.packages ?? {};
     const release = Number.parseFloat(has['slurmctld'] ?? '');
     const isSuitable = used.has(name) && packages.every((each) => each in has) && release >= oldestRelease;
-    return found !== undefined && isSuitable ? [{ name, version: `${name}/${current}`, directory: found.directory, release }] : [];
+    return found !== undefined && isSuitable
+      ? [{ name, version: `${name}/${current}`, directory: found.directory, release }]
+      : [];
   });
   const [newest] = suitable.toSorted((one, other) => other.release - one.release);
   if (newest === undefined) {
@@ -56,5 +66,10 @@ export function slurmImages(farm: Pick<Farm, 'directory' | 'profiles' | 'nodes'>
     );
   }
   const { version, directory, release } = newest;
-  return { version, directory, release, nodes: farm.nodes.filter(({ profile }) => suitable.some(({ name }) => name === profile.image)) };
+  return {
+    version,
+    directory,
+    release,
+    nodes: farm.nodes.filter(({ profile }) => suitable.some(({ name }) => name === profile.image)),
+  };
 }

@@ -11,7 +11,10 @@ const commandTimeoutMs = 120_000;
 export async function slurm(farm: string, command: string, args: readonly string[]): Promise<readonly string[]> {
   // Inherited variables such as SINFO_PARTITION would change the output.
   const env = { PATH: '/usr/bin:/bin' };
-  const output = await run(join(batchPaths(farm).commands, command), args, { env, signal: AbortSignal.timeout(commandTimeoutMs) });
+  const output = await run(join(batchPaths(farm).commands, command), args, {
+    env,
+    signal: AbortSignal.timeout(commandTimeoutMs),
+  });
   return output.toString().split('\n').slice(0, -1);
 }
 
@@ -27,17 +30,31 @@ export async function isSlurmctldUp(farm: string): Promise<boolean> {
 }
 
 export async function slurmNodes(farm: string): Promise<readonly SlurmNode[]> {
-  const lines = await slurm(farm, 'sinfo', ['--all', '--Node', '--noheader', '--Format=NodeList:|,StateComplete:|,Reason:|']);
+  const lines = await slurm(farm, 'sinfo', [
+    '--all',
+    '--Node',
+    '--noheader',
+    '--Format=NodeList:|,StateComplete:|,Reason:|',
+  ]);
   // A node has a line for each of its partitions.
   return [...new Set(lines)].map((line) => {
     const [, name = '', states = '', reason = ''] = /^([^|]*)\|([^|]*)\|(.*)\|$/.exec(line) ?? [];
     // Without accounting Slurm keeps the reason of a node that was resumed.
-    return { name, states: states.split('+'), reason: reason !== 'none' && /\b(drain|down|fail)\b/.test(states) ? reason : undefined };
+    return {
+      name,
+      states: states.split('+'),
+      reason: reason !== 'none' && /\b(drain|down|fail)\b/.test(states) ? reason : undefined,
+    };
   });
 }
 
 export async function changeState(farm: string, nodes: readonly string[], change: StateChange): Promise<void> {
-  await slurm(farm, 'scontrol', ['update', `NodeName=${nodes.join(',')}`, `State=${change.to}`, `Reason=${change.to === 'drain' ? change.reason : 'none'}`]);
+  await slurm(farm, 'scontrol', [
+    'update',
+    `NodeName=${nodes.join(',')}`,
+    `State=${change.to}`,
+    `Reason=${change.to === 'drain' ? change.reason : 'none'}`,
+  ]);
 }
 
 /** Requeues these nodes' requeueable batch jobs and returns their ids. */

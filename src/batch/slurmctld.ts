@@ -1,4 +1,5 @@
-// Runs munged and slurmctld on the server, chrooted into an overlay of the node image. Mounts and daemons end with this process.
+// Runs munged and slurmctld on the server, chrooted into an overlay of the node image. Mounts and daemons end with this
+// process.
 import { spawn } from 'node:child_process';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +29,10 @@ export function isErrorLine(line: string): boolean {
 /** slurmctld's hosts(5), next to slurm.conf. It avoids DNS, since a hung name server would stall all of Slurm. */
 export const hostsFile = 'hosts';
 
-/** Includes the server's own host name, which differs from the name nodes use, because slurmctld replies to srun by host name. */
+/**
+ * Includes the server's own host name, which differs from the name nodes use, because slurmctld replies to srun by host
+ * name.
+ */
 export function hostsText(farm: Farm): string {
   const own = hostname();
   const server = `${farm.networks[0]?.server} ${[...new Set([serverName(farm), own, own.split('.')[0]])].join(' ')}`;
@@ -38,14 +42,33 @@ export function hostsText(farm: Farm): string {
 /** Starts the daemons from the image version in `image`. `onLine` gets each line of their logs. */
 export function startSlurmctld(farm: Farm, image: string, onLine: (line: string) => void): Slurmctld {
   const { mounts, rendered, munge, accounts, saved, orders, mungeKey } = batchPaths(farm.directory);
-  const args = [join(image, squashfsFile), mounts, rendered, munge, accounts, saved, orders, mungeKey, serverName(farm)];
+  const args = [
+    join(image, squashfsFile),
+    mounts,
+    rendered,
+    munge,
+    accounts,
+    saved,
+    orders,
+    mungeKey,
+    serverName(farm),
+  ];
   const namespaces = ['--mount', '--propagation', 'private', '--uts', '--pid', '--fork', '--kill-child=TERM'];
-  const script = shellProgram(slurmctld, { state_path: savedPath, hosts_file: hostsFile, power_on: powerPrograms.on, power_off: powerPrograms.off });
-  const child = spawn('setpriv', ['--pdeathsig', 'KILL', 'unshare', ...namespaces, 'sh', '-c', script, 'farm-slurmctld', ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG: 'C.UTF-8' },
-    detached: true, // Ctrl-C must not end munged before slurmctld
+  const script = shellProgram(slurmctld, {
+    state_path: savedPath,
+    hosts_file: hostsFile,
+    power_on: powerPrograms.on,
+    power_off: powerPrograms.off,
   });
+  const child = spawn(
+    'setpriv',
+    ['--pdeathsig', 'KILL', 'unshare', ...namespaces, 'sh', '-c', script, 'farm-slurmctld', ...args],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG: 'C.UTF-8' },
+      detached: true, // Ctrl-C must not end munged before slurmctld
+    },
+  );
   const last: string[] = [];
   const remember = (line: string): void => {
     // Output of the shell and mount has no log level.

@@ -1,16 +1,31 @@
 // Reads and synchronizes flat directories of text files.
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import type { Files } from './slurm-conf.ts';
 
 /** Skips hidden and editor backup files. A missing directory counts as empty. */
 export function readFiles(directory: string): Files {
   const names = existsSync(directory) ? readdirSync(directory).filter((name) => !/^[.#]|~$/.test(name)) : [];
-  const files = names.sort().filter((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.isFile() === true);
+  const files = names
+    .sort()
+    .filter((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.isFile() === true);
   return new Map(files.map((name) => [name, readFileSync(join(directory, name), 'utf8')]));
 }
 
-/** Atomically writes changed files and removes obsolete ones, leaving those that fail `isOurs`. Returns true if anything changed. */
+/**
+ * Atomically writes changed files and removes obsolete ones, leaving those that fail `isOurs`. Returns true if anything
+ * changed.
+ */
 export function syncFiles(directory: string, files: Files, isOurs: (text: string) => boolean = () => true): boolean {
   createPublicDirectory(directory);
   const before = readFiles(directory);

@@ -16,7 +16,9 @@ interface OpenElement extends Element {
   text: string;
 }
 
-const entities: ReadonlyMap<string, string> = new Map(Object.entries({ lt: '<', gt: '>', amp: '&', quot: '"', apos: "'" }));
+const entities: ReadonlyMap<string, string> = new Map(
+  Object.entries({ lt: '<', gt: '>', amp: '&', quot: '"', apos: "'" }),
+);
 
 const tokenPattern =
   /<!--[\s\S]*?-->|<\?[\s\S]*?\?>|<!\[CDATA\[(?<data>[\s\S]*?)\]\]>|<\/(?<closed>[\w:.-]+)\s*>|<(?<tag>[\w:.-]+)(?<attributes>(?:\s+[\w:.-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(?<empty>\/)?>|(?<text>[^<]+)/gy;
@@ -25,7 +27,8 @@ const tokenPattern =
 export function readXml(document: string, file: string): Element {
   const source = document.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n');
   let [line, at] = [1, 0];
-  const syntaxError = (why: string): FarmError => new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE');
+  const syntaxError = (why: string): FarmError =>
+    new FarmError('jsdl.syntax', `${file}:${line}: ${why}`, 'the file has to be XML in UTF-8, without a DOCTYPE');
   const top: OpenElement = { tag: '', name: '', line, attributes: new Map(), children: [], text: '' };
   const open: OpenElement[] = [];
   for (const match of source.matchAll(tokenPattern)) {
@@ -33,12 +36,21 @@ export function readXml(document: string, file: string): Element {
     const current = open.at(-1) ?? top;
     current.text += data ?? decoded(text, syntaxError);
     if (tag !== undefined) {
-      const element: OpenElement = { tag, name: tag.replace(/^.*:/, ''), line, attributes: attributesOf(attributes, syntaxError), children: [], text: '' };
+      const element: OpenElement = {
+        tag,
+        name: tag.replace(/^.*:/, ''),
+        line,
+        attributes: attributesOf(attributes, syntaxError),
+        children: [],
+        text: '',
+      };
       current.children.push(element);
       if (empty === undefined) open.push(element);
     }
     if (closed !== undefined && open.pop()?.tag !== closed)
-      throw syntaxError(`</${closed}> closes ${current === top ? 'nothing' : `<${current.tag}> of line ${current.line}`}`);
+      throw syntaxError(
+        `</${closed}> closes ${current === top ? 'nothing' : `<${current.tag}> of line ${current.line}`}`,
+      );
     line += match[0].split('\n').length - 1;
     at += match[0].length;
   }
@@ -46,12 +58,18 @@ export function readXml(document: string, file: string): Element {
   const unclosed = open.at(-1);
   if (unclosed !== undefined) throw syntaxError(`<${unclosed.tag}> of line ${unclosed.line} is not closed`);
   const [root, second] = top.children;
-  if (root === undefined || second !== undefined || top.text.trim() !== '') throw syntaxError('expected one element around all others');
+  if (root === undefined || second !== undefined || top.text.trim() !== '')
+    throw syntaxError('expected one element around all others');
   return root;
 }
 
 function attributesOf(text: string, syntaxError: (why: string) => FarmError): ReadonlyMap<string, string> {
-  return new Map([...text.matchAll(/([\w:.-]+)\s*=\s*(["'])(.*?)\2/gs)].map(([, name = '', , value = '']) => [name, decoded(value, syntaxError)]));
+  return new Map(
+    [...text.matchAll(/([\w:.-]+)\s*=\s*(["'])(.*?)\2/gs)].map(([, name = '', , value = '']) => [
+      name,
+      decoded(value, syntaxError),
+    ]),
+  );
 }
 
 function decoded(text: string, syntaxError: (why: string) => FarmError): string {

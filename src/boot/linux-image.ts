@@ -7,7 +7,10 @@ export interface LinuxImage {
   readonly setupBytes: number;
   /** Version of the boot protocol, e.g. 0x020f. */
   readonly protocol: number;
-  /** `pref_address` and `init_size`: the preferred load address, and the bytes needed there until the kernel reads its memory map. */
+  /**
+   * `pref_address` and `init_size`: the preferred load address, and the bytes needed there until the kernel reads its
+   * memory map.
+   */
   readonly preferredAddress: number;
   readonly initSize: number;
   /** Highest address the initramfs may occupy. */
@@ -24,13 +27,18 @@ const loadedHigh = 1;
 
 /** Reads the header. Throws `WireError` `linux.short`, `linux.magic`, `linux.old`. */
 export function readLinuxImage(file: Buffer): LinuxImage {
-  if (file.length < linuxHeaderBytes) throw new WireError('linux.short', file.length, `a kernel's header has ${linuxHeaderBytes} bytes`);
+  if (file.length < linuxHeaderBytes)
+    throw new WireError('linux.short', file.length, `a kernel's header has ${linuxHeaderBytes} bytes`);
   if (file.readUInt16LE(0x1fe) !== 0xaa55 || file.toString('latin1', 0x202, 0x206) !== 'HdrS') {
     throw new WireError('linux.magic', 0x202, 'not an x86 Linux kernel: "HdrS" is missing');
   }
   const protocol = file.readUInt16LE(0x206);
   if (protocol < minBootProtocol || (file.readUInt8(0x211) & loadedHigh) === 0) {
-    throw new WireError('linux.old', 0x206, `boot protocol ${protocol >> 8}.${protocol & 255} is older than Linux 2.6.31`);
+    throw new WireError(
+      'linux.old',
+      0x206,
+      `boot protocol ${protocol >> 8}.${protocol & 255} is older than Linux 2.6.31`,
+    );
   }
   return {
     setupBytes: ((file.readUInt8(0x1f1) || 4) + 1) * 512, // the value 0 stands for 4

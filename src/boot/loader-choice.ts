@@ -13,7 +13,10 @@ const loaderFiles: Readonly<Record<BootableFirmware, Partial<Readonly<Record<Loa
   'efi-x64': { ipxe: 'ipxe.efi', 'ipxe-snp': 'snponly.efi', grub: 'grubx64.efi', shim: 'shimx64.efi' },
 };
 
-/** Each failed boot advances to the next loader. First comes iPXE on the firmware's network driver, which has just proved to work. The rest have their own drivers or are not iPXE. Secure Boot starts only shim. */
+/**
+ * Each failed boot advances to the next loader. First comes iPXE on the firmware's network driver, which has just
+ * proved to work. The rest have their own drivers or are not iPXE. Secure Boot starts only shim.
+ */
 const autoLoaderOrder: Readonly<Record<BootableFirmware, readonly [string, ...string[]]>> = {
   bios: ['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0'],
   'efi-x64': ['snponly.efi', 'shimx64.efi', 'ipxe.efi'],
@@ -23,12 +26,19 @@ export function isBootable(firmware: BootClient['firmware']): firmware is Bootab
   return firmware === 'bios' || firmware === 'efi-x64';
 }
 
-/** Returns an explicitly chosen non-iPXE loader, which is served even to an iPXE ROM. It does not repeat DHCP, so it cannot loop. */
+/**
+ * Returns an explicitly chosen non-iPXE loader, which is served even to an iPXE ROM. It does not repeat DHCP, so it
+ * cannot loop.
+ */
 export function loaderInsteadOfIpxe(firmware: BootableFirmware, choice: LoaderChoice): string | undefined {
   return choice === 'ipxe' || choice === 'ipxe-snp' ? undefined : loaderFiles[firmware][choice];
 }
 
-/** Detects clients that must chainload `ipxe.pxe`: gPXE cannot run farm's script, and VirtualBox's iPXE cannot start a kernel. Debian's build advertises `bzimage`, so this does not loop. `undionly.kpxe` loses the network when loaded by another iPXE. */
+/**
+ * Detects clients that must chainload `ipxe.pxe`: gPXE cannot run farm's script, and VirtualBox's iPXE cannot start a
+ * kernel. Debian's build advertises `bzimage`, so this does not loop. `undionly.kpxe` loses the network when loaded by
+ * another iPXE.
+ */
 export function needsOurIpxe({ firmware, gpxe, features }: BootClient): boolean {
   return firmware === 'bios' && (gpxe === true || (features.size > 0 && !features.has('bzimage')));
 }

@@ -12,7 +12,10 @@ const noTypedArguments = 'NOESCAPE 1\nALLOWOPTIONS 0\n';
 /** Lines with which nobody gets GRUB's prompt, as after a boot that failed because the medium was pulled out. */
 const noGrubPrompt = 'set superusers=""\nexport superusers\n';
 
-/** Returns an iPXE script that fetches the machine's menu, with any DHCP server. It contains no secret. Unknown machines retry until they are added. */
+/**
+ * Returns an iPXE script that fetches the machine's menu, with any DHCP server. It contains no secret. Unknown machines
+ * retry until they are added.
+ */
 export function mediaScript(farm: string, server: Ipv4, httpPort: number): string {
   return `#!ipxe
 echo Boot medium of the farm ${farm}
@@ -38,8 +41,15 @@ export interface FullImageMedium extends Pick<BootPlan, 'server' | 'httpPort' | 
   readonly root: { readonly sha256: string; readonly bytes: number };
 }
 
-/** Returns the name by which GRUB and the initramfs find the root on such a medium, and its menus for a BIOS and for UEFI. */
-export function fullImageMediumMenus(medium: FullImageMedium): { readonly rootName: string; readonly syslinux: string; readonly grub: string } {
+/**
+ * Returns the name by which GRUB and the initramfs find the root on such a medium, and its menus for a BIOS and for
+ * UEFI.
+ */
+export function fullImageMediumMenus(medium: FullImageMedium): {
+  readonly rootName: string;
+  readonly syslinux: string;
+  readonly grub: string;
+} {
   const { version, root, kernelArgs } = medium;
   const rootName = `${root.sha256}.squashfs`;
   const rootArg = `farm.root=ram:medium,sha256=${root.sha256},bytes=${root.bytes},overlay=/boot/medium/${version}/overlay.tar`;

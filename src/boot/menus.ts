@@ -1,7 +1,16 @@
 // Renders the menu that a boot loader gets for one node: an iPXE script, a pxelinux.cfg or a grub.cfg.
 // The templates are in templates/boot/.
 import { renderTemplate } from '../overlay/render.ts';
-import { type BootPlan, httpBase, imagePath, isIpxeSyntax, kernelArguments, kernelCommandLine, scriptPath, startsKernel } from './plan.ts';
+import {
+  type BootPlan,
+  httpBase,
+  imagePath,
+  isIpxeSyntax,
+  kernelArguments,
+  kernelCommandLine,
+  scriptPath,
+  startsKernel,
+} from './plan.ts';
 
 export interface MenuTemplate {
   readonly text: string;
@@ -21,7 +30,10 @@ export const menuTemplateNames: Readonly<Record<TextMenu, string>> = {
   grub: 'grub.cfg.hbs',
 };
 
-/** Renders one node's menu. Throws `FarmError` `overlay.*` for a template that cannot be rendered, and `boot.command-line`. */
+/**
+ * Renders one node's menu. Throws `FarmError` `overlay.*` for a template that cannot be rendered, and
+ * `boot.command-line`.
+ */
 export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: string, plan: BootPlan): string {
   const { text, origin } = templates[menu];
   const path = imagePath(plan.image);

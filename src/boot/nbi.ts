@@ -1,4 +1,5 @@
-// Reads and writes net boot images for Etherboot and BOOTP ROMs, like mknbi and wraplinux ("Draft Net Boot Image Proposal 0.3", J. Honan, G. Kuhlmann, K. Yap). A 512-byte header gives the load addresses and the entry point.
+// Reads and writes net boot images for Etherboot and BOOTP ROMs, like mknbi and wraplinux ("Draft Net Boot Image
+// Proposal 0.3", J. Honan, G. Kuhlmann, K. Yap). A 512-byte header gives the load addresses and the entry point.
 import { FarmError, WireError } from '../base/errors.ts';
 import { readLinuxImage, withLoaderFields } from './linux-image.ts';
 
@@ -13,7 +14,10 @@ export interface NbiSegment {
 export interface NbiHeader {
   /** Linear address at which the loader keeps a copy of the header. */
   readonly location: number;
-  /** Entry point. `real`: a far call in real mode to an address below 1 MiB. `linear`: in flat protected mode, which Etherboot before 5.0 cannot enter. */
+  /**
+   * Entry point. `real`: a far call in real mode to an address below 1 MiB. `linear`: in flat protected mode, which
+   * Etherboot before 5.0 cannot enter.
+   */
   readonly entry: { readonly kind: 'real' | 'linear'; readonly address: number };
   /** In file order, contiguous after the header. */
   readonly segments: readonly NbiSegment[];
@@ -29,14 +33,17 @@ const addressModes = ['zero', 'last-end', 'memory-end', 'last-start'] as const;
 
 /** Reads a header. Throws `WireError` `nbi.short`, `nbi.magic`, `nbi.segments`. */
 export function readNbiHeader(file: Buffer): NbiHeader {
-  if (file.length < nbiHeaderBytes) throw new WireError('nbi.short', file.length, `the header of a net boot image has ${nbiHeaderBytes} bytes`);
-  if (file.readUInt32LE(0) !== magic) throw new WireError('nbi.magic', 0, 'not a net boot image: its magic number is missing');
+  if (file.length < nbiHeaderBytes)
+    throw new WireError('nbi.short', file.length, `the header of a net boot image has ${nbiHeaderBytes} bytes`);
+  if (file.readUInt32LE(0) !== magic)
+    throw new WireError('nbi.magic', 0, 'not a net boot image: its magic number is missing');
   const flags = file.readUInt32LE(4);
   const segments: NbiSegment[] = [];
   let at = recordLength(flags & 255);
   for (;;) {
     const length = recordLength(file.readUInt8(at));
-    if (length < 16 || at + length > nbiHeaderBytes - 2) throw new WireError('nbi.segments', at, 'the list of segments runs out of the header');
+    if (length < 16 || at + length > nbiHeaderBytes - 2)
+      throw new WireError('nbi.segments', at, 'the list of segments runs out of the header');
     const segmentFlags = file.readUInt8(at + 3);
     segments.push({
       from: addressModes[segmentFlags & 3] ?? 'zero',
@@ -50,7 +57,9 @@ export function readNbiHeader(file: Buffer): NbiHeader {
   const linear = (flags & 0x80000000) !== 0;
   return {
     location: farAddress(file, 8),
-    entry: linear ? { kind: 'linear', address: file.readUInt32LE(12) } : { kind: 'real', address: farAddress(file, 12) },
+    entry: linear
+      ? { kind: 'linear', address: file.readUInt32LE(12) }
+      : { kind: 'real', address: farAddress(file, 12) },
     segments,
   };
 }
@@ -84,7 +93,14 @@ export function writeNbiHeader({ location, entry, segments }: NbiHeader): Buffer
 }
 
 /** Load addresses. Those below 640 KiB avoid the BIOS, PXE and Etherboot (0x90000 and up). */
-const memoryLayout = { setup: 0x10000, setupEnd: 0x1e000, commandLine: 0x1e000, header: 0x20000, entry: 0x20200, kernel: 0x100000 } as const;
+const memoryLayout = {
+  setup: 0x10000,
+  setupEnd: 0x1e000,
+  commandLine: 0x1e000,
+  header: 0x20000,
+  entry: 0x20200,
+  kernel: 0x100000,
+} as const;
 
 /** x86 COMMAND_LINE_SIZE, including the NUL. Fixed, so that the command line can be patched per node. */
 const commandLineBytes = 2048;
@@ -95,7 +111,8 @@ export const nbiCommandLineOffset = 1024;
 const blockBytes = 512;
 const pageBytes = 4096;
 
-// Machine code that sets the segment registers as the boot protocol wants them ("Running the Kernel") and enters the setup at its offset 0x200.
+// Machine code that sets the segment registers as the boot protocol wants them ("Running the Kernel") and enters the
+// setup at its offset 0x200.
 const entryCode = Buffer.from([
   ...[0xfa, 0xfc], // cli; cld
   ...[0xb8, 0x00, 0x10], // mov ax, 0x1000
@@ -104,7 +121,10 @@ const entryCode = Buffer.from([
   ...[0xea, 0x00, 0x00, 0x20, 0x10], // jmp 0x1020:0
 ]);
 
-/** An image in three parts: `head`, then the kernel file from `kernelFrom` and the initramfs, each padded with zeros to a multiple of 512. */
+/**
+ * An image in three parts: `head`, then the kernel file from `kernelFrom` and the initramfs, each padded with zeros to
+ * a multiple of 512.
+ */
 export interface NbiParts {
   readonly head: Buffer;
   readonly kernelFrom: number;
@@ -112,17 +132,35 @@ export interface NbiParts {
   readonly initramfsPadding: number;
 }
 
-/** Builds an image from a kernel and an initramfs (size 0 for none). `kernelHead` must cover the header and setup. The initramfs gets a fixed address above the decompressed kernel, because loaders disagree on where memory ends. Throws `WireError` as `readLinuxImage` does, or `nbi.setup` or `nbi.initramfs` if a part does not fit. */
-export function nbiImage(kernelHead: Buffer, kernelBytes: number, initramfsBytes: number, commandLine: string): NbiParts {
+/**
+ * Builds an image from a kernel and an initramfs (size 0 for none). `kernelHead` must cover the header and setup. The
+ * initramfs gets a fixed address above the decompressed kernel, because loaders disagree on where memory ends. Throws
+ * `WireError` as `readLinuxImage` does, or `nbi.setup` or `nbi.initramfs` if a part does not fit.
+ */
+export function nbiImage(
+  kernelHead: Buffer,
+  kernelBytes: number,
+  initramfsBytes: number,
+  commandLine: string,
+): NbiParts {
   const kernel = readLinuxImage(kernelHead);
-  if (kernel.setupBytes > kernelHead.length) throw new WireError('linux.short', kernelHead.length, `the setup has ${kernel.setupBytes} bytes`);
+  if (kernel.setupBytes > kernelHead.length)
+    throw new WireError('linux.short', kernelHead.length, `the setup has ${kernel.setupBytes} bytes`);
   // Half of the segment is left for heap and stack: the setup of Linux 6.12 takes 20 KiB and asks for less.
-  if (kernel.setupBytes > (memoryLayout.setupEnd - memoryLayout.setup) / 2) throw new WireError('nbi.setup', 0x1f1, `a setup of ${kernel.setupBytes} bytes is too long`);
+  if (kernel.setupBytes > (memoryLayout.setupEnd - memoryLayout.setup) / 2)
+    throw new WireError('nbi.setup', 0x1f1, `a setup of ${kernel.setupBytes} bytes is too long`);
   const loaded = kernelBytes - kernel.setupBytes;
-  const unpackedEnd = Math.max(kernel.preferredAddress + kernel.initSize, memoryLayout.kernel + Math.max(loaded, kernel.initSize));
+  const unpackedEnd = Math.max(
+    kernel.preferredAddress + kernel.initSize,
+    memoryLayout.kernel + Math.max(loaded, kernel.initSize),
+  );
   const initramfs = { address: roundUp(unpackedEnd, pageBytes), bytes: initramfsBytes };
   if (initramfsBytes > 0 && initramfs.address + initramfsBytes - 1 > kernel.initramfsMax) {
-    throw new WireError('nbi.initramfs', 0x22c, `no room for ${initramfsBytes} bytes of initramfs above ${initramfs.address}`);
+    throw new WireError(
+      'nbi.initramfs',
+      0x22c,
+      `no room for ${initramfsBytes} bytes of initramfs above ${initramfs.address}`,
+    );
   }
   const setup = withLoaderFields(kernelHead.subarray(0, kernel.setupBytes), {
     commandLine: memoryLayout.commandLine,

@@ -1,8 +1,8 @@
 // Chooses a machine's next boot file from its firmware and its node's boot plan.
 import type { Ipv4, Mac } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
-import type { BootClient } from '../dhcp/pxe.ts';
 import type { BootFile, NothingToBoot } from '../dhcp/callbacks.ts';
+import type { BootClient } from '../dhcp/pxe.ts';
 import { isBootable, type LoaderChoice, loaderFor, loaderInsteadOfIpxe, needsOurIpxe } from './loader-choice.ts';
 
 export type { LoaderChoice } from './loader-choice.ts';
@@ -26,10 +26,14 @@ export interface BootPlan {
   /** Allows root access at the console: in the loader, and in the initramfs after a failure. */
   readonly consoleLogin?: boolean;
   /** `ram` downloads the root file system as one file; `sha256` is in hex. */
-  readonly root: { readonly kind: 'nfs' } | { readonly kind: 'ram'; readonly file: string; readonly sha256: string; readonly bytes: number };
+  readonly root:
+    | { readonly kind: 'nfs' }
+    | { readonly kind: 'ram'; readonly file: string; readonly sha256: string; readonly bytes: number };
   readonly loader: LoaderChoice;
   readonly action: BootAction;
-  /** Consecutive boots that fetched a loader but no kernel (default 0). With `auto`, each advances to the next loader. */
+  /**
+   * Consecutive boots that fetched a loader but no kernel (default 0). With `auto`, each advances to the next loader.
+   */
   readonly failedBoots?: number;
 }
 
@@ -64,12 +68,16 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
   if (loader === 'ipxe') {
     const other = loaderInsteadOfIpxe(firmware, plan.loader);
     if (other !== undefined) return byTftp(loaderPath(other));
-    if (plan.loader === 'nbi' && firmware === 'bios' && client.features.has('nbi') && startsKernel(plan.action)) return byTftp(nbiPath(plan.node));
+    if (plan.loader === 'nbi' && firmware === 'bios' && client.features.has('nbi') && startsKernel(plan.action))
+      return byTftp(nbiPath(plan.node));
     if (needsOurIpxe(client)) return byTftp(loaderPath('ipxe.pxe'));
-    return client.features.has('http') ? { kind: 'url', url: `${httpBase(plan)}${scriptPath(plan.node)}` } : byTftp(scriptPath(plan.node));
+    return client.features.has('http')
+      ? { kind: 'url', url: `${httpBase(plan)}${scriptPath(plan.node)}` }
+      : byTftp(scriptPath(plan.node));
   }
   if (loader === 'uboot') return nothing('U-Boot starts no kernel for x86-64');
-  if (needsNetBootImage(client)) return plan.action === 'local' ? nothing('it is to boot from its own disk') : byTftp(nbiPath(plan.node));
+  if (needsNetBootImage(client))
+    return plan.action === 'local' ? nothing('it is to boot from its own disk') : byTftp(nbiPath(plan.node));
   // Use the full path, so the loader finds its other files whichever DHCP server assigned the address.
   const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0));
   return client.http ? { kind: 'url', url: `${httpBase(plan)}${path}` } : byTftp(path);
@@ -101,7 +109,8 @@ function exportPath(image: BootPlan['image']): string {
 /** Returns the root arguments for images/initramfs/init. */
 function rootArgs(plan: BootPlan): readonly string[] {
   const { root } = plan;
-  // `nocto` skips revalidation on open, halving a boot's NFS calls (nfs(5)). Safe because the root is private to the node.
+  // `nocto` skips revalidation on open, halving a boot's NFS calls (nfs(5)). Safe because the root is private to the
+  // node.
   if (root.kind === 'nfs') return [`farm.root=${plan.server}:${exportPath(plan.image)},nocto`];
   const url = `${httpBase(plan)}${imagePath(plan.image)}/${root.file}`;
   return [`farm.root=ram:${url},sha256=${root.sha256},bytes=${root.bytes},overlay=${overlayPath(plan.node)}`];
@@ -149,5 +158,9 @@ export function kernelCommandLine(plan: BootPlan): string {
   const line = kernelArguments(plan).join(' ');
   const length = Buffer.byteLength(line);
   if (length <= maxCommandLineBytes) return line;
-  throw new FarmError('boot.command-line', `a kernel command line of ${length} bytes: Linux takes ${maxCommandLineBytes}`, "shorten the profile's kernel_args");
+  throw new FarmError(
+    'boot.command-line',
+    `a kernel command line of ${length} bytes: Linux takes ${maxCommandLineBytes}`,
+    "shorten the profile's kernel_args",
+  );
 }

@@ -1,4 +1,5 @@
-// Maps the configuration file names that PXELINUX, GRUB and iPXE try to a machine, by GUID, IP or MAC address. See SYSLINUX doc/pxelinux.txt "Configuration" and grub_net_search_config_file in GRUB's grub-core/net/net.c.
+// Maps the configuration file names that PXELINUX, GRUB and iPXE try to a machine, by GUID, IP or MAC address. See
+// SYSLINUX doc/pxelinux.txt "Configuration" and grub_net_search_config_file in GRUB's grub-core/net/net.c.
 import { type Ipv4, ipv4FromBytes, type Mac, parseMac } from '../base/addresses.ts';
 
 export type MenuKind = 'ipxe' | 'autoexec' | 'pxelinux' | 'grub' | 'nbi';
@@ -37,10 +38,15 @@ function menuKind(extension: string): MenuKind {
   return extension === 'pxelinux' || extension === 'grub' || extension === 'nbi' ? extension : 'ipxe';
 }
 
-/** Parses a GUID, a hardware type and address, or a hex IPv4 address. Group names such as `default` or an address prefix resolve to the requesting client. */
+/**
+ * Parses a GUID, a hardware type and address, or a hex IPv4 address. Group names such as `default` or an address prefix
+ * resolve to the requesting client.
+ */
 function machineFromName(name: string): MenuRequest['of'] {
   if (/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(name)) return { by: 'uuid', uuid: name.toLowerCase() };
   const macAddress = name.startsWith('01-') ? parseMac(name) : undefined;
   if (macAddress !== undefined) return { by: 'mac', mac: macAddress };
-  return /^[0-9a-f]{8}$/i.test(name) ? { by: 'address', address: ipv4FromBytes(Buffer.from(name, 'hex')) } : { by: 'client' };
+  return /^[0-9a-f]{8}$/i.test(name)
+    ? { by: 'address', address: ipv4FromBytes(Buffer.from(name, 'hex')) }
+    : { by: 'client' };
 }

@@ -7,8 +7,8 @@ import { loadFarm } from '../farm/config/config.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
 import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
-import { squashfsFile } from '../image/manifest.ts';
 import { buildImage } from '../image/making/build.ts';
+import { squashfsFile } from '../image/manifest.ts';
 import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { imageKeyFile } from '../server/node-files.ts';
 import { openInterrupts } from './interrupts.ts';
@@ -21,7 +21,9 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
   const { batch } = loadFarm(farm);
   const keyPath = join(farm, imageKeyFile);
   const signingKey = readImageKey(keyPath) ?? (sign ? generateImageKey(keyPath) : undefined);
-  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { exitOnSecondSignal: true });
+  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), {
+    exitOnSecondSignal: true,
+  });
   const started = Date.now();
   const progress = openProgress(process.stdout);
   try {
@@ -39,13 +41,22 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
       onProgress: progress.show,
     });
     const { kernel: booted, initramfs, contents } = image.manifest;
-    progress.done(`image ${image.name} ${image.version}, kernel ${booted.release}, built in ${Math.round((Date.now() - started) / 1000)} s`);
+    progress.done(
+      `image ${image.name} ${image.version}, kernel ${booted.release}, built in ${Math.round((Date.now() - started) / 1000)} s`,
+    );
     const sizes = ['kernel', 'initramfs', squashfsFile].map((path) => `${path} ${sizeText(contents[path]?.size ?? 0)}`);
-    progress.done(`${sizes.join(', ')}; ${initramfs.modules} modules in the initramfs, unpacked ${sizeText(initramfs.unpackedBytes)}`);
+    progress.done(
+      `${sizes.join(', ')}; ${initramfs.modules} modules in the initramfs, unpacked ${sizeText(initramfs.unpackedBytes)}`,
+    );
     const { lacksFirmware = [] } = initramfs;
-    if (lacksFirmware.length > 0) progress.done(`note: no firmware for network cards of ${lacksFirmware.join(', ')}; docs/images/building.md says how to add it`);
+    if (lacksFirmware.length > 0)
+      progress.done(
+        `note: no firmware for network cards of ${lacksFirmware.join(', ')}; docs/images/building.md says how to add it`,
+      );
     if (image.lacksSnapshot !== undefined)
-      progress.done(`note: the agent of these nodes starts without a snapshot, which takes longer: ${image.lacksSnapshot}`);
+      progress.done(
+        `note: the agent of these nodes starts without a snapshot, which takes longer: ${image.lacksSnapshot}`,
+      );
   } finally {
     progress.close();
     interrupts.close();

@@ -1,4 +1,5 @@
-// Lists farm's commands in --help order and loads them on demand. Loading all would dominate startup time (docs/decisions/startup.md).
+// Lists farm's commands in --help order and loads them on demand. Loading all would dominate startup time
+// (docs/decisions/startup.md).
 import type { Command } from 'commander';
 
 const commandLoaders: Readonly<Record<string, () => Promise<() => Command>>> = {

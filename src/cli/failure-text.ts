@@ -19,7 +19,8 @@ export const systemHints: Readonly<Record<string, string>> = {
 /** Returns the text for stderr; empty if commander has already printed it. */
 export function failureText(error: unknown): string {
   if (error instanceof CommanderError) return '';
-  if (error instanceof FarmError) return `farm: ${error.message}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`;
+  if (error instanceof FarmError)
+    return `farm: ${error.message}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`;
   const hint = systemHints[systemCode(error) ?? ''];
   if (error instanceof Error && hint !== undefined) return `farm: ${error.message}\n  ${hint}\n`;
   return `farm: internal error; please report it with what is below\n${error instanceof Error ? error.stack : String(error)}\n`;
@@ -30,12 +31,20 @@ export function failureJson(error: unknown): string {
   return `${JSON.stringify({ error: failure(error) })}\n`;
 }
 
-function failure(error: unknown): { readonly code: string; readonly message: string; readonly hint?: string | undefined } {
+function failure(error: unknown): {
+  readonly code: string;
+  readonly message: string;
+  readonly hint?: string | undefined;
+} {
   if (error instanceof FarmError) return { code: error.code, message: error.message, hint: error.hint };
   const code = systemCode(error) ?? '';
   const hint = systemHints[code];
   if (error instanceof Error && hint !== undefined) return { code, message: error.message, hint };
-  return { code: 'internal', message: error instanceof Error ? (error.stack ?? error.message) : String(error), hint: 'please report it' };
+  return {
+    code: 'internal',
+    message: error instanceof Error ? (error.stack ?? error.message) : String(error),
+    hint: 'please report it',
+  };
 }
 
 /** Returns 2, or 0 for `--help` and `--version`, which commander also throws. */

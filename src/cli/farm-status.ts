@@ -5,7 +5,10 @@ import { readStatus } from '../farm/machines/status-response.ts';
 
 const timeoutMs = 5000;
 
-/** Queries the running server, or falls back to its state files. Only the fallback reads farm.yaml, which is slower than the query. */
+/**
+ * Queries the running server, or falls back to its state files. Only the fallback reads farm.yaml, which is slower than
+ * the query.
+ */
 export async function fetchStatus(directory: string): Promise<FarmStatus> {
   const reply = await callServer(directory, '/status', timeoutMs);
   if (reply !== undefined) return parseControlResponse(reply, readStatus);

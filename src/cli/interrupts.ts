@@ -15,7 +15,10 @@ export interface Interrupts {
 }
 
 /** Makes signals abort `signal` with `reason`, instead of ending the process, until `close` is called. */
-export function openInterrupts(reason: FarmError, { signals = ['SIGINT', 'SIGTERM'], exitOnSecondSignal = false }: InterruptOptions = {}): Interrupts {
+export function openInterrupts(
+  reason: FarmError,
+  { signals = ['SIGINT', 'SIGTERM'], exitOnSecondSignal = false }: InterruptOptions = {},
+): Interrupts {
   const abort = new AbortController();
   const stop = (): void => abort.abort(reason);
   for (const name of signals) {

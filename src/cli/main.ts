@@ -2,26 +2,34 @@
 import { Command, CommanderError } from 'commander';
 import { loadCommands, wantedCommands } from './commands.ts';
 import { exitStatus, failureJson, failureText } from './failure-text.ts';
-import { stubCommand, readOutlines } from './help/outline.ts';
+import { readOutlines, stubCommand } from './help/outline.ts';
 import { version } from './package.ts';
 
 /** Builds the command tree. Only the requested command is loaded; the others are stubs. */
 async function farmProgram(): Promise<Command> {
   const program = new Command('farm')
     .description('Provision diskless PCs over the network and run them as one cluster.')
-    .option('-C, --directory <dir>', 'farm directory (default: $FARM_DIR, or search upwards from the current directory)')
+    .option(
+      '-C, --directory <dir>',
+      'farm directory (default: $FARM_DIR, or search upwards from the current directory)',
+    )
     .version(version(), '-V, --version')
     .enablePositionalOptions()
     .showHelpAfterError('(farm --help shows all commands)')
     .exitOverride();
   const loaded = await loadCommands(wantedCommands(process.argv.slice(2)));
   for (const outline of readOutlines()) {
-    program.addCommand(inheritSettings(loaded.find((command) => command.name() === outline.name) ?? stubCommand(outline), program));
+    program.addCommand(
+      inheritSettings(loaded.find((command) => command.name() === outline.name) ?? stubCommand(outline), program),
+    );
   }
   return program;
 }
 
-/** Copies settings recursively. Commander propagates only one level, but a usage error in `farm node list` must also exit with 2. */
+/**
+ * Copies settings recursively. Commander propagates only one level, but a usage error in `farm node list` must also
+ * exit with 2.
+ */
 function inheritSettings(command: Command, parent: Command): Command {
   command.copyInheritedSettings(parent);
   for (const subcommand of command.commands) inheritSettings(subcommand, command);

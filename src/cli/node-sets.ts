@@ -1,8 +1,8 @@
 // Node selection arguments shared by all commands: names, ranges, tags and profiles.
 import type { Command } from 'commander';
 import { FarmError } from '../base/errors.ts';
-import { everyNode } from '../farm/config/warnings.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
+import { everyNode } from '../farm/config/warnings.ts';
 import { selectNodes } from '../farm/select-nodes.ts';
 import { collectRepeated } from './options.ts';
 
@@ -26,7 +26,8 @@ export function chosenOrAllNodes({ exclude }: ExcludeOption, sets: readonly stri
 export function chosenNodes({ exclude }: ExcludeOption, sets: readonly string[]): (farm: Farm) => readonly Node[] {
   return (farm) => {
     const nodes = selectNodes(farm, sets, exclude);
-    if (nodes.length === 0) throw new FarmError('nodes.none', 'no node is left', 'check the selection with: farm node list NODES');
+    if (nodes.length === 0)
+      throw new FarmError('nodes.none', 'no node is left', 'check the selection with: farm node list NODES');
     return nodes;
   };
 }

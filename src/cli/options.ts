@@ -27,7 +27,8 @@ export function ipv4Argument(text: string): Ipv4 {
 
 export function cidrArgument(text: string): Cidr {
   const address = parseCidr(text);
-  if (address === undefined) throw new InvalidArgumentError('Write an address with prefix length such as 10.11.0.1/24.');
+  if (address === undefined)
+    throw new InvalidArgumentError('Write an address with prefix length such as 10.11.0.1/24.');
   return address;
 }
 
@@ -35,17 +36,23 @@ export function cidrArgument(text: string): Cidr {
 export function numberArgument(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = Number(text);
-    if (!/^\d+$/.test(text) || value < min || value > max) throw new InvalidArgumentError(`Write a whole number from ${min} to ${max}.`);
+    if (!/^\d+$/.test(text) || value < min || value > max)
+      throw new InvalidArgumentError(`Write a whole number from ${min} to ${max}.`);
     return value;
   };
 }
 
 export function uuidArgument(text: string): string {
-  return parseUuid(text) ?? refuse('Write a GUID such as 4c4c4544-0035-3010-8054-b4c04f4e4431, not of zeros or ones only.');
+  return (
+    parseUuid(text) ?? refuse('Write a GUID such as 4c4c4544-0035-3010-8054-b4c04f4e4431, not of zeros or ones only.')
+  );
 }
 
 export function clientIdArgument(text: string): Buffer {
-  return parseClientId(text) ?? refuse('Write option 61 in hex, two bytes at least, such as 01:52:54:00:12:34:56, or text:NAME.');
+  return (
+    parseClientId(text) ??
+    refuse('Write option 61 in hex, two bytes at least, such as 01:52:54:00:12:34:56, or text:NAME.')
+  );
 }
 
 export function relayIdArgument(text: string): Buffer {

@@ -9,9 +9,16 @@ import { formatOverlayError } from './text.ts';
 export function warnOfOverlayErrors(directory: string, { farm, before }: EditedConfig): void {
   const now = trialOverlay(farm, directory, builtinOverlay).faults;
   if (now.length === 0) return;
-  const known = new Map(trialOverlay(parseFarm(before, directory), directory, builtinOverlay).faults.map(({ file, count }) => [file, count]));
+  const known = new Map(
+    trialOverlay(parseFarm(before, directory), directory, builtinOverlay).faults.map(({ file, count }) => [
+      file,
+      count,
+    ]),
+  );
   const newErrors = now.filter(({ file, count }) => count > (known.get(file) ?? 0));
   if (newErrors.length === 0) return;
-  process.stderr.write(`farm: farm.yaml was changed, and now files of the overlays cannot be used:\n${newErrors.map(formatOverlayError).join('')}`);
+  process.stderr.write(
+    `farm: farm.yaml was changed, and now files of the overlays cannot be used:\n${newErrors.map(formatOverlayError).join('')}`,
+  );
   process.exitCode = 2;
 }

@@ -39,6 +39,11 @@ export function readProgramFile<Value>(path: string, read: (value: unknown) => V
     return readJson(readFileSync(path, 'utf8'), read);
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new FarmError('program.damaged', `${path} is damaged (${error.message})`, 'this file is a part of farm: install farm again', error);
+    throw new FarmError(
+      'program.damaged',
+      `${path} is damaged (${error.message})`,
+      'this file is a part of farm: install farm again',
+      error,
+    );
   }
 }

@@ -13,7 +13,8 @@ export const unprivilegedUser: UserIds = { groups: [] };
 
 /** Looks up a user through NSS. Returns `unprivilegedUser` if there is none. */
 export function lookUpUserIds(user: string): UserIds {
-  const numbers = (option: string): readonly number[] => spawnSync('id', [option, user], { encoding: 'utf8' }).stdout.split(/\s+/).filter(Boolean).map(Number);
+  const numbers = (option: string): readonly number[] =>
+    spawnSync('id', [option, user], { encoding: 'utf8' }).stdout.split(/\s+/).filter(Boolean).map(Number);
   const [uid] = numbers('-u');
   return uid === undefined ? unprivilegedUser : { uid, groups: numbers('-G') };
 }

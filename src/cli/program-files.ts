@@ -15,7 +15,13 @@ export function programFiles(): readonly OverlayFile[] {
   const links = (program: string, names: readonly string[]) =>
     names.map((name): OverlayFile => {
       const target = `../lib/farm/${program}`;
-      return { ...common, path: `usr/bin/${name}`, body: { kind: 'symlink', target }, size: target.length, origin: program };
+      return {
+        ...common,
+        path: `usr/bin/${name}`,
+        body: { kind: 'symlink', target },
+        size: target.length,
+        origin: program,
+      };
     });
   const names = [...links('start', toolNames), ...links('mosrun', mosrunNames)];
   return [...['farm-agent.mjs', 'farm-tools.mjs', 'mosrun'].map((name) => ({ ...common, ...bundled(name) })), ...names];
@@ -23,7 +29,8 @@ export function programFiles(): readonly OverlayFile[] {
 
 function bundled(name: string): Pick<OverlayFile, 'path' | 'body' | 'size' | 'origin'> {
   const from = join(agentDirectory, name);
-  if (!existsSync(from)) throw new FarmError('agent.missing', `the node agent's ${from} is not built`, 'run: npm run build');
+  if (!existsSync(from))
+    throw new FarmError('agent.missing', `the node agent's ${from} is not built`, 'run: npm run build');
   const stat = statSync(from);
   return { path: `usr/lib/farm/${name}`, body: fileBody(from, stat), size: stat.size, origin: from };
 }

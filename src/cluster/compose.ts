@@ -1,4 +1,5 @@
-// Composes a datagram: claims that have to be passed on, this node's entry, and the freshest entries of others that fit.
+// Composes a datagram: claims that have to be passed on, this node's entry, and the freshest entries of others that
+// fit.
 import { type Entry, entryBytes } from './entry.ts';
 import { type Claim, claimsBytes, type Gossip, maxPayloadBytes } from './gossip.ts';
 import type { MemberTable, Outgoing } from './members.ts';
@@ -17,14 +18,21 @@ export function composeGossip(table: MemberTable, outgoing: Outgoing, now: numbe
   const claims = claimsFor(table, recipient);
   const entries = selectEntries(table, recipient, maxPayloadBytes(cluster) - claimsBytes(claims.length), now);
   const head = { kind, cluster, sender: self, recipient, incarnation: table.incarnation, sequence: table.sequence };
-  return { ...head, echo: outgoing.echo ?? member?.incarnation ?? 0, subject: outgoing.subject ?? self, claims, entries };
+  return {
+    ...head,
+    echo: outgoing.echo ?? member?.incarnation ?? 0,
+    subject: outgoing.subject ?? self,
+    claims,
+    entries,
+  };
 }
 
 /** Selects the claims. One about the recipient goes first, so that it can refute it. */
 function claimsFor(table: MemberTable, recipient: number): Claim[] {
   const claims: Claim[] = [];
   const about = table.members.get(recipient);
-  if (about !== undefined && about.state !== 'alive' && about.state !== 'unknown') claims.push(claimOf(about, about.state));
+  if (about !== undefined && about.state !== 'alive' && about.state !== 'unknown')
+    claims.push(claimOf(about, about.state));
   const limit = Math.ceil(retransmitFactor * Math.log2(table.live.length + 2));
   for (const queue of [table.urgent, table.routine]) {
     for (const id of [...first(queue, maxClaims - claims.length)]) {
@@ -32,8 +40,10 @@ function claimsFor(table: MemberTable, recipient: number): Claim[] {
       queue.delete(id);
       if (sent < limit) queue.set(id, sent);
       const member = table.members.get(id);
-      if (id === table.self) claims.push({ id, state: 'alive', incarnation: table.incarnation, refutation: table.refutation });
-      else if (id !== recipient && member !== undefined && member.state !== 'unknown') claims.push(claimOf(member, member.state));
+      if (id === table.self)
+        claims.push({ id, state: 'alive', incarnation: table.incarnation, refutation: table.refutation });
+      else if (id !== recipient && member !== undefined && member.state !== 'unknown')
+        claims.push(claimOf(member, member.state));
     }
   }
   return claims;
@@ -63,7 +73,14 @@ function selectEntries(table: MemberTable, recipient: number, maxBytes: number, 
     left -= entryBytes(member.facts);
     if (left < 0) break;
     const age = Math.max(0, Math.ceil(now - member.madeAt));
-    entries.push({ id: other, incarnation: member.incarnation, refutation: member.refutation, beat: member.beat, age, facts: member.facts });
+    entries.push({
+      id: other,
+      incarnation: member.incarnation,
+      refutation: member.refutation,
+      beat: member.beat,
+      age,
+      facts: member.facts,
+    });
   }
   return entries;
 }

@@ -1,8 +1,10 @@
-// CPU features beyond baseline x86-64 that glibc dispatches on, and the tunable that masks them (glibc manual, "Hardware Capability Tunables"). Names follow /proc/cpuinfo.
+// CPU features beyond baseline x86-64 that glibc dispatches on, and the tunable that masks them (glibc manual,
+// "Hardware Capability Tunables"). Names follow /proc/cpuinfo.
 
-const dispatchFeatures: readonly string[] = 'ssse3 sse4_1 sse4_2 popcnt avx avx2 fma fma4 bmi1 bmi2 abm movbe rtm xsave xsavec'
-  .split(' ')
-  .concat(['f', 'cd', 'bw', 'dq', 'vl'].map((part) => `avx512${part}`));
+const dispatchFeatures: readonly string[] =
+  'ssse3 sse4_1 sse4_2 popcnt avx avx2 fma fma4 bmi1 bmi2 abm movbe rtm xsave xsavec'
+    .split(' ')
+    .concat(['f', 'cd', 'bw', 'dq', 'vl'].map((part) => `avx512${part}`));
 
 const tunable = 'glibc.cpu.hwcaps=';
 const maskToken = (instruction: string): string => `-${instruction === 'abm' ? 'LZCNT' : instruction.toUpperCase()}`;

@@ -1,4 +1,6 @@
-// Node discovery without a map, modelled on omdiscd (docs/reference/openmosix.md 2): nodes announce themselves and peers reply. Unlike omdiscd, it expires dead nodes, announces departures, resolves id collisions and trusts a peer only after it echoes our incarnation.
+// Node discovery without a map, modelled on omdiscd (docs/reference/openmosix.md 2): nodes announce themselves and
+// peers reply. Unlike omdiscd, it expires dead nodes, announces departures, resolves id collisions and trusts a peer
+// only after it echoes our incarnation.
 import { type Ipv4, ipv4Number } from '../base/addresses.ts';
 import { type Hello, maxHelloPeers } from './hello.ts';
 import { maxNodeId } from './map/map.ts';
@@ -44,20 +46,39 @@ export interface DiscoveryResult {
   /** True if the result of `discoveredNodes` changed. */
   readonly changed: boolean;
   /** Another node has this id too. `ours` is true if one of the two is this node; `winner` keeps the id. */
-  readonly collision: { readonly id: number; readonly winner: Ipv4; readonly loser: Ipv4; readonly ours: boolean } | undefined;
+  readonly collision:
+    | { readonly id: number; readonly winner: Ipv4; readonly loser: Ipv4; readonly ours: boolean }
+    | undefined;
   /** The id that this node must take instead of its own. */
   readonly renumber: number | undefined;
 }
 
 const emptyResult: DiscoveryResult = { send: [], changed: false, collision: undefined, renumber: undefined };
 
-/** Returns the id that omdiscd gave a node: the last two octets of its address. For x.y.0.0, which would be 0, it is 65535. */
+/**
+ * Returns the id that omdiscd gave a node: the last two octets of its address. For x.y.0.0, which would be 0, it is
+ * 65535.
+ */
 export function idOfAddress(address: Ipv4): number {
   return ipv4Number(address) & 0xffff || maxNodeId;
 }
 
-export function newDiscovery(cluster: string, id: number, addresses: readonly [Ipv4, ...Ipv4[]], incarnation: number): Discovery {
-  return { cluster, id, addresses, incarnation, sequence: 0, peers: new Map(), replies: maxRepliesPerInterval, told: 0 };
+export function newDiscovery(
+  cluster: string,
+  id: number,
+  addresses: readonly [Ipv4, ...Ipv4[]],
+  incarnation: number,
+): Discovery {
+  return {
+    cluster,
+    id,
+    addresses,
+    incarnation,
+    sequence: 0,
+    peers: new Map(),
+    replies: maxRepliesPerInterval,
+    told: 0,
+  };
 }
 
 /** Expires silent peers, except those that gossip reports `alive`, and returns the next announcement. */
@@ -78,26 +99,44 @@ export function receiveHello(discovery: Discovery, hello: Hello, from: Ipv4, now
   const known = discovery.peers.get(hello.id);
   const samePeer = known?.incarnation === hello.incarnation ? known : undefined;
   if (samePeer !== undefined && hello.sequence <= samePeer.sequence) return emptyResult;
-  if (hello.kind === 'leave') return samePeer === undefined ? emptyResult : { ...emptyResult, changed: discovery.peers.delete(hello.id) };
+  if (hello.kind === 'leave')
+    return samePeer === undefined ? emptyResult : { ...emptyResult, changed: discovery.peers.delete(hello.id) };
   if (samePeer !== undefined) discovery.peers.set(hello.id, { ...samePeer, sequence: hello.sequence, heardAt: now });
   if (hello.echo === discovery.incarnation) return addVerifiedPeer(discovery, hello, from, now, known);
   // Possibly a replay until the sender echoes our incarnation.
-  return samePeer === undefined ? { ...emptyResult, send: reply(discovery, 'answer', from, hello.incarnation) } : emptyResult;
+  return samePeer === undefined
+    ? { ...emptyResult, send: reply(discovery, 'answer', from, hello.incarnation) }
+    : emptyResult;
 }
 
 /** Adds a node that has echoed our current incarnation. */
-function addVerifiedPeer(discovery: Discovery, hello: Hello, from: Ipv4, now: number, known: Peer | undefined): DiscoveryResult {
+function addVerifiedPeer(
+  discovery: Discovery,
+  hello: Hello,
+  from: Ipv4,
+  now: number,
+  known: Peer | undefined,
+): DiscoveryResult {
   const { id, addresses, incarnation, sequence } = hello;
   const peer: Peer = { id, addresses, incarnation, sequence, heardAt: now };
   if (id === discovery.id) return resolveOwnCollision(discovery, peer, from);
   const send = hello.peers.flatMap(({ id: other, address }) =>
-    other === discovery.id || discovery.peers.has(other) || discovery.addresses.includes(address) ? [] : reply(discovery, 'announce', address, 0),
+    other === discovery.id || discovery.peers.has(other) || discovery.addresses.includes(address)
+      ? []
+      : reply(discovery, 'announce', address, 0),
   );
   if (known?.incarnation === incarnation) return { ...emptyResult, send };
   const collision = resolvePeerCollision(peer, known);
-  if (collision?.loser === addresses[0] || (known === undefined && discovery.peers.size >= maxPeers)) return { ...emptyResult, send, collision };
+  if (collision?.loser === addresses[0] || (known === undefined && discovery.peers.size >= maxPeers))
+    return { ...emptyResult, send, collision };
   discovery.peers.set(id, peer);
-  return { ...emptyResult, send: [...send, ...reply(discovery, 'answer', from, incarnation)], changed: true, collision }; // the reply lets the peer verify us
+  // The reply lets the peer verify us.
+  return {
+    ...emptyResult,
+    send: [...send, ...reply(discovery, 'answer', from, incarnation)],
+    changed: true,
+    collision,
+  };
 }
 
 function reply(discovery: Discovery, kind: 'announce' | 'answer', to: Ipv4, echo: number): OutgoingHello[] {
@@ -111,7 +150,12 @@ function resolveOwnCollision(discovery: Discovery, peer: Peer, from: Ipv4): Disc
   const ours = isEarlier(discovery, peer);
   const [winner, loser] = ours ? [discovery.addresses[0], from] : [from, discovery.addresses[0]];
   const send = reply(discovery, 'answer', from, peer.incarnation);
-  return { ...emptyResult, send: ours ? send : [], collision: { id: peer.id, winner, loser, ours: true }, renumber: ours ? undefined : nextFreeId(discovery) };
+  return {
+    ...emptyResult,
+    send: ours ? send : [],
+    collision: { id: peer.id, winner, loser, ours: true },
+    renumber: ours ? undefined : nextFreeId(discovery),
+  };
 }
 
 /** Resolves an id collision between two peers. The same address means a restart, not a collision. */
@@ -141,14 +185,25 @@ function nextFreeId(discovery: Discovery): number {
 export function composeHello(discovery: Discovery, { kind, echo }: OutgoingHello): Hello {
   discovery.sequence += 1;
   const all = [...discovery.peers.values()];
-  const peers = Array.from({ length: Math.min(maxHelloPeers, all.length) }, (_, i) => all[(discovery.told + i) % all.length]);
+  const peers = Array.from(
+    { length: Math.min(maxHelloPeers, all.length) },
+    (_, i) => all[(discovery.told + i) % all.length],
+  );
   discovery.told += peers.length;
   const { cluster, id, incarnation, sequence, addresses } = discovery;
-  const advertised = peers.flatMap((peer) => (peer?.addresses[0] === undefined ? [] : [{ id: peer.id, address: peer.addresses[0] }]));
+  const advertised = peers.flatMap((peer) =>
+    peer?.addresses[0] === undefined ? [] : [{ id: peer.id, address: peer.addresses[0] }],
+  );
   return { kind, cluster, id, incarnation, echo, sequence, addresses, peers: advertised };
 }
 
 /** Returns all nodes including this one, sorted by id, primary address first. */
-export function discoveredNodes({ id, addresses, peers }: Discovery): { readonly id: number; readonly addresses: readonly Ipv4[] }[] {
-  return [{ id, addresses }, ...[...peers.values()].map((peer) => ({ id: peer.id, addresses: peer.addresses }))].sort((a, b) => a.id - b.id);
+export function discoveredNodes({
+  id,
+  addresses,
+  peers,
+}: Discovery): { readonly id: number; readonly addresses: readonly Ipv4[] }[] {
+  return [{ id, addresses }, ...[...peers.values()].map((peer) => ({ id: peer.id, addresses: peer.addresses }))].sort(
+    (a, b) => a.id - b.id,
+  );
 }

@@ -19,9 +19,23 @@ export interface AdminFlags {
 }
 
 /** Names of the flags, in the order of their bits. */
-export const flagNames = ['stay', 'lstay', 'block', 'quiet', 'nomfs', 'expel'] as const satisfies readonly (keyof AdminFlags)[];
+export const flagNames = [
+  'stay',
+  'lstay',
+  'block',
+  'quiet',
+  'nomfs',
+  'expel',
+] as const satisfies readonly (keyof AdminFlags)[];
 
-export const noFlags: AdminFlags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
+export const noFlags: AdminFlags = {
+  stay: false,
+  lstay: false,
+  block: false,
+  quiet: false,
+  nomfs: false,
+  expel: false,
+};
 
 /** The values that a node measures once a round. */
 export interface Measures {
@@ -30,9 +44,20 @@ export interface Measures {
   /** Busy fraction across all CPUs, 0 to 1. */
   readonly utilization: number;
   /** Bytes of memory. `free` is the kernel's MemAvailable; `usable` is the part of it that a guest may take. */
-  readonly memory: { readonly total: number; readonly free: number; readonly usable: number; readonly swapTotal: number; readonly swapFree: number };
+  readonly memory: {
+    readonly total: number;
+    readonly free: number;
+    readonly usable: number;
+    readonly swapTotal: number;
+    readonly swapFree: number;
+  };
   /** Bytes a second. */
-  readonly rates: { readonly networkIn: number; readonly networkOut: number; readonly diskRead: number; readonly diskWrite: number };
+  readonly rates: {
+    readonly networkIn: number;
+    readonly networkOut: number;
+    readonly diskRead: number;
+    readonly diskWrite: number;
+  };
   /** Pressure, PSI `some avg10`, in percent (Documentation/accounting/psi.rst). */
   readonly pressure: { readonly cpu: number; readonly memory: number; readonly io: number };
 }
@@ -100,7 +125,8 @@ function writeMeasures(writer: ByteWriter, { load, utilization, memory, rates, p
   writer.u32(clampToUint(load, u32Max));
   writer.u16(clampToUint(utilization * 10_000, u16Max));
   const { total, free, usable, swapTotal, swapFree } = memory;
-  for (const bytes of [total, free, usable, swapTotal, swapFree]) writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
+  for (const bytes of [total, free, usable, swapTotal, swapFree])
+    writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
   const { networkIn, networkOut, diskRead, diskWrite } = rates;
   for (const rate of [networkIn, networkOut, diskRead, diskWrite]) writer.u32(clampToUint(rate / rateUnit, u32Max));
   for (const percent of [pressure.cpu, pressure.memory, pressure.io]) writer.u16(clampToUint(percent * 100, u16Max));
@@ -122,7 +148,14 @@ export function readEntry(reader: ByteReader): Entry {
   if (cpus === 0) throw new WireError('entry.cpus', at, `node ${id} has no CPUs`);
   if (speed === 0) throw new WireError('entry.speed', at - 4, `node ${id} without speed`);
   const measures = (bits & measuredBit) === 0 ? undefined : readMeasures(reader);
-  return { id, incarnation, refutation, beat, age, facts: { flags: flagsOf(bits), guests, version, speed, cpus, measures } };
+  return {
+    id,
+    incarnation,
+    refutation,
+    beat,
+    age,
+    facts: { flags: flagsOf(bits), guests, version, speed, cpus, measures },
+  };
 }
 
 function readMeasures(reader: ByteReader): Measures {
@@ -163,7 +196,14 @@ function flagsOf(bits: number): AdminFlags {
 
 /** Builds flags from a predicate. */
 export function flagsWhere(has: (name: keyof AdminFlags) => boolean): AdminFlags {
-  return { stay: has('stay'), lstay: has('lstay'), block: has('block'), quiet: has('quiet'), nomfs: has('nomfs'), expel: has('expel') };
+  return {
+    stay: has('stay'),
+    lstay: has('lstay'),
+    block: has('block'),
+    quiet: has('quiet'),
+    nomfs: has('nomfs'),
+    expel: has('expel'),
+  };
 }
 
 /** Reads `1.2.3-beta` as [1, 2, 3]. */

@@ -5,8 +5,8 @@
 //   claims u8 | entries u8 | claims x (id u16 | state u8 | incarnation u64 | refutation u16) | entries (cluster/entry.ts), the sender's own first
 //   16 bytes of HMAC-SHA256 of all that
 //
-// Replays: `echo` is the incarnation of the recipient, which no two starts of it share, and `sequence` grows with each datagram of a sender's
-// incarnation. So a recorded datagram is worth nothing later, and neither side needs a clock.
+// Replays: `echo` is the incarnation of the recipient, which no two starts of it share, and `sequence` grows with each
+// datagram of a sender's incarnation. So a recorded datagram is worth nothing later, and neither side needs a clock.
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
@@ -23,11 +23,16 @@ export const macBytes = 16;
 const fixedBytes = 4 + 1 + 1 + 1 + 2 + 2 + 8 + 8 + 4 + 2 + 1 + 1 + macBytes;
 const claimBytes = 13;
 
-/** Append only: versions are mixed during an upgrade. `push`: state update, answered by `ack`; `ask`: request to probe `subject`; `relay`: `subject` just replied to the sender; `leave`: the sender is leaving. */
+/**
+ * Append only: versions are mixed during an upgrade. `push`: state update, answered by `ack`; `ask`: request to probe
+ * `subject`; `relay`: `subject` just replied to the sender; `leave`: the sender is leaving.
+ */
 const kinds = ['push', 'ack', 'ask', 'relay', 'leave'] as const;
 export type Kind = (typeof kinds)[number];
 
-/** States that a claim may give a node. For the same incarnation and refutation, a later one overrides an earlier one. */
+/**
+ * States that a claim may give a node. For the same incarnation and refutation, a later one overrides an earlier one.
+ */
 const claimStates = ['alive', 'suspect', 'dead', 'left'] as const;
 export type ClaimState = (typeof claimStates)[number];
 
@@ -105,12 +110,16 @@ export function encodeGossip(gossip: Gossip, key: Buffer): Buffer {
   return Buffer.from(writer.bytes());
 }
 
-/** Decodes a datagram signed with one of `keys`, checking the HMAC before reading past the header. Throws `WireError` with `short`, `gossip.…` or `entry.…`. */
+/**
+ * Decodes a datagram signed with one of `keys`, checking the HMAC before reading past the header. Throws `WireError`
+ * with `short`, `gossip.…` or `entry.…`.
+ */
 export function decodeGossip(bytes: Buffer, keys: readonly Buffer[]): Gossip {
   const reader = openDatagram(bytes, magic, version, 'gossip');
   const kind = kinds[reader.u8() - 1];
   const cluster = readCluster(reader);
-  if (!hasValidHmac(bytes, keys)) throw new WireError('gossip.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
+  if (!hasValidHmac(bytes, keys))
+    throw new WireError('gossip.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
   if (kind === undefined) throw new WireError('gossip.kind', 5, `kind ${bytes[5]} of datagram is unknown`);
   const head = {
     kind,
@@ -127,19 +136,26 @@ export function decodeGossip(bytes: Buffer, keys: readonly Buffer[]): Gossip {
   const entries = Array.from({ length: entryCount }, () => readEntry(reader));
   const [own] = entries;
   if (own !== undefined && (own.id !== head.sender || own.incarnation !== head.incarnation)) {
-    throw new WireError('gossip.own', reader.offset, `the first entry is of node ${own.id}, not of the sender ${head.sender} as it is now`);
+    throw new WireError(
+      'gossip.own',
+      reader.offset,
+      `the first entry is of node ${own.id}, not of the sender ${head.sender} as it is now`,
+    );
   }
-  if (reader.left > 0) throw new WireError('gossip.trailing', reader.offset, `${reader.left} bytes after the last entry`);
+  if (reader.left > 0)
+    throw new WireError('gossip.trailing', reader.offset, `${reader.left} bytes after the last entry`);
   return { ...head, claims, entries };
 }
 
 /** Checks length, magic and version, and returns a reader for the rest up to the HMAC. */
 export function openDatagram(bytes: Buffer, expectedMagic: number, expectedVersion: number, what: string): ByteReader {
-  if (bytes.length > maxGossipBytes) throw new WireError(`${what}.long`, maxGossipBytes, `${bytes.length} bytes is too long for ${what}`);
+  if (bytes.length > maxGossipBytes)
+    throw new WireError(`${what}.long`, maxGossipBytes, `${bytes.length} bytes is too long for ${what}`);
   const reader = new ByteReader(bytes, 0, Math.max(0, bytes.length - macBytes));
   if (reader.u32() !== expectedMagic) throw new WireError(`${what}.magic`, 0, `not ${what}`);
   const sent = reader.u8();
-  if (sent !== expectedVersion) throw new WireError(`${what}.version`, 4, `version ${sent} of ${what}, this node speaks ${expectedVersion}`);
+  if (sent !== expectedVersion)
+    throw new WireError(`${what}.version`, 4, `version ${sent} of ${what}, this node speaks ${expectedVersion}`);
   return reader;
 }
 

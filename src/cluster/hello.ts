@@ -15,7 +15,10 @@ const version = 1;
 export const maxHelloAddresses = 6;
 export const maxHelloPeers = 32;
 
-/** Kinds of datagrams: `announce` makes the sender known, `answer` replies to one, and `leave` says that the sender leaves. */
+/**
+ * Kinds of datagrams: `announce` makes the sender known, `answer` replies to one, and `leave` says that the sender
+ * leaves.
+ */
 const kinds = ['announce', 'answer', 'leave'] as const;
 
 export interface Hello {
@@ -59,9 +62,17 @@ export function decodeHello(bytes: Buffer, keys: readonly Buffer[]): Hello {
   const reader = openDatagram(bytes, magic, version, 'hello');
   const kind = kinds[reader.u8() - 1];
   const cluster = readCluster(reader);
-  if (!hasValidHmac(bytes, keys)) throw new WireError('hello.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
+  if (!hasValidHmac(bytes, keys))
+    throw new WireError('hello.key', reader.end, `made with another key than ours, for cluster ${cluster}`);
   if (kind === undefined) throw new WireError('hello.kind', 5, `kind ${bytes[5]} is unknown`);
-  const head = { kind, cluster, id: readId(reader), incarnation: readSafeInteger(reader), echo: readSafeInteger(reader), sequence: reader.u32() };
+  const head = {
+    kind,
+    cluster,
+    id: readId(reader),
+    incarnation: readSafeInteger(reader),
+    echo: readSafeInteger(reader),
+    sequence: reader.u32(),
+  };
   const addresses = list(reader, maxHelloAddresses, () => ipv4FromBytes(reader.take(4)));
   if (addresses.length === 0) throw new WireError('hello.count', reader.offset, 'a node without an address');
   const peers = list(reader, maxHelloPeers, () => ({ id: readId(reader), address: ipv4FromBytes(reader.take(4)) }));

@@ -1,7 +1,10 @@
 // Cluster-wide job ids.
 import { type Fields, malformed, text } from '../base/fields.ts';
 
-/** `HOME-PID-START`, never reused. HOME is the home node's id and PID the deputy's process id. START is the deputy's start time in clock ticks (proc_pid_stat(5)) followed by six digits identifying the boot. */
+/**
+ * `HOME-PID-START`, never reused. HOME is the home node's id and PID the deputy's process id. START is the deputy's
+ * start time in clock ticks (proc_pid_stat(5)) followed by six digits identifying the boot.
+ */
 export type JobId = string;
 
 const idPattern = /^\d{1,10}-\d{1,10}-\d{1,20}$/;

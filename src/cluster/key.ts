@@ -11,12 +11,16 @@ export const maxKeyFileBytes = 4096;
 /** The signing key, plus one more accepted during rotation. */
 const maxKeys = 2;
 
-/** Returns the keys in the text of a key file, one a line; the first is the one to sign with. Throws `FarmError` `key.invalid`. `source` is for messages. */
+/**
+ * Returns the keys in the text of a key file, one a line; the first is the one to sign with. Throws `FarmError`
+ * `key.invalid`. `source` is for messages.
+ */
 export function parseFarmKeys(text: string, source: string): readonly [Buffer, ...Buffer[]] {
   const lines = text.split('\n').flatMap((line) => (line.trim() === '' ? [] : [line.trim()]));
   const isKey = (line: string) => line.length >= minKeyLength && /^[\x21-\x7e]+$/.test(line);
   const [first, ...more] = lines.map((line) => Buffer.from(line, 'latin1'));
-  if (first !== undefined && lines.length <= maxKeys && text.length <= maxKeyFileBytes && lines.every(isKey)) return [first, ...more];
+  if (first !== undefined && lines.length <= maxKeys && text.length <= maxKeyFileBytes && lines.every(isKey))
+    return [first, ...more];
   throw new FarmError(
     'key.invalid',
     `${source} holds no farm key`,

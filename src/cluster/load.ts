@@ -1,7 +1,10 @@
 // openMosix's units of load and speed, and how load is smoothed.
 // docs/reference/openmosix.md 5.1 and 5.2 (Kerrighed's re-implementation of MOSIX).
 
-/** The standard CPU deflates the yardstick text at 10 MB/s (agent/machine/yardstick.ts), roughly a 1 GHz Pentium III. openMosix's manuals name two different CPUs. */
+/**
+ * The standard CPU deflates the yardstick text at 10 MB/s (agent/machine/yardstick.ts), roughly a 1 GHz Pentium III.
+ * openMosix's manuals name two different CPUs.
+ */
 export const standardSpeed = 10_000;
 
 /** Converts an average run queue length to load units: 100 is one always-runnable process on the standard CPU. */

@@ -1,6 +1,13 @@
-// Selects the members a node reports to the server, failing ones first. One node, the speaker, also reports every node's facts.
+// Selects the members a node reports to the server, failing ones first. One node, the speaker, also reports every
+// node's facts.
 import type { MemberState, MemberTable } from './members.ts';
-import { type AgentReport, type ReportedMember, maxReportedMembers, type SeenMember, maxSeenMembers } from './messages/server/report.ts';
+import {
+  type AgentReport,
+  maxReportedMembers,
+  maxSeenMembers,
+  type ReportedMember,
+  type SeenMember,
+} from './messages/server/report.ts';
 
 const urgency: Readonly<Record<MemberState, number>> = { suspect: 0, dead: 1, left: 2, alive: 3, unknown: 4 };
 

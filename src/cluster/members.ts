@@ -1,4 +1,5 @@
-// Membership table and its updates, following SWIM (Das, Gupta, Motivala, DSN 2002). A claim about a node applies to one (incarnation, refutation) pair, which only that node can increase.
+// Membership table and its updates, following SWIM (Das, Gupta, Motivala, DSN 2002). A claim about a node applies to
+// one (incarnation, refutation) pair, which only that node can increase.
 import type { Entry, NodeFacts } from './entry.ts';
 import { type Claim, type ClaimState, type Gossip, type Kind, overrides } from './gossip.ts';
 
@@ -26,7 +27,10 @@ export interface Member {
   confirmedAt: number;
 }
 
-/** Why a datagram was rejected. `stranger`: sender not in the map; `address`: source address does not match the map; `session`: meant for another incarnation of this agent. */
+/**
+ * Why a datagram was rejected. `stranger`: sender not in the map; `address`: source address does not match the map;
+ * `session`: meant for another incarnation of this agent.
+ */
 export type Refusal = 'cluster' | 'stranger' | 'address' | 'recipient' | 'own' | 'session' | 'stale';
 
 export interface MemberChange {
@@ -58,7 +62,10 @@ export interface Outgoing {
   readonly echo?: number;
 }
 
-/** Mutated in place, because copying 2,000 members per datagram would dominate the agent's work. Callers supply time and randomness. */
+/**
+ * Mutated in place, because copying 2,000 members per datagram would dominate the agent's work. Callers supply time and
+ * randomness.
+ */
 export interface MemberTable {
   readonly cluster: string;
   readonly self: number;
@@ -116,7 +123,15 @@ const maxFresh = 24;
 /** About 90 KB. Requesters beyond this can use other members. */
 export const maxRepliesPerRound = 64;
 
-export function newMemberTable(cluster: string, self: number, ids: Iterable<number>, incarnation: number, facts: NodeFacts, interval: number, now: number): MemberTable {
+export function newMemberTable(
+  cluster: string,
+  self: number,
+  ids: Iterable<number>,
+  incarnation: number,
+  facts: NodeFacts,
+  interval: number,
+  now: number,
+): MemberTable {
   const table: MemberTable = {
     cluster,
     self,
@@ -160,7 +175,15 @@ export function replaceMap(table: MemberTable, ids: Iterable<number>, now: numbe
   for (const id of wanted) {
     if (id === table.self || table.members.has(id)) continue;
     const never = Number.NEGATIVE_INFINITY;
-    const nothing = { incarnation: 0, refutation: 0, facts: undefined, beat: 0, madeAt: never, sequence: 0, confirmedAt: never };
+    const nothing = {
+      incarnation: 0,
+      refutation: 0,
+      facts: undefined,
+      beat: 0,
+      madeAt: never,
+      sequence: 0,
+      confirmedAt: never,
+    };
     table.members.set(id, { id, state: 'unknown', since: now, ...nothing });
   }
 }
@@ -168,7 +191,8 @@ export function replaceMap(table: MemberTable, ids: Iterable<number>, now: numbe
 /** Applies a claim and returns true if it overrides the known state. */
 export function applyClaim(table: MemberTable, claim: Claim, now: number, changes: MemberChange[]): boolean {
   const member = table.members.get(claim.id);
-  if (member === undefined || (member.state !== 'unknown' && !overrides(claim, { ...member, state: member.state }))) return false;
+  if (member === undefined || (member.state !== 'unknown' && !overrides(claim, { ...member, state: member.state })))
+    return false;
   if (claim.incarnation !== member.incarnation) {
     member.sequence = 0;
     member.beat = 0;
@@ -224,7 +248,8 @@ export function applyEntry(table: MemberTable, entry: Entry, now: number, change
   member.facts = entry.facts;
   member.madeAt = madeAt;
   updateFreshList(table, member);
-  // The facts postdate the node's reported death, so probe it and let it refute. Allow one interval, since relayed ages are imprecise.
+  // The facts postdate the node's reported death, so probe it and let it refute. Allow one interval, since relayed ages
+  // are imprecise.
   if (member.state === 'dead' && madeAt > member.since + table.interval) table.checks.add(entry.id);
 }
 

@@ -3,7 +3,7 @@
 import process from 'node:process';
 import type { ReadStream, WriteStream } from 'node:tty';
 import { openFullScreen } from '../base/full-screen.ts';
-import { type MonitorNode, type MonitorView, handleMonitorKey, renderMonitor } from './monitor.ts';
+import { handleMonitorKey, type MonitorNode, type MonitorView, renderMonitor } from './monitor.ts';
 
 /** Matches openMosix and the gossip interval. */
 const refreshMs = 1000;

@@ -26,7 +26,14 @@ export interface MonitorView {
   readonly from: number;
 }
 
-export const defaultMonitorView: MonitorView = { metric: 'load', layout: 'auto', dead: false, totals: false, help: false, from: 0 };
+export const defaultMonitorView: MonitorView = {
+  metric: 'load',
+  layout: 'auto',
+  dead: false,
+  totals: false,
+  help: false,
+  from: 0,
+};
 
 export interface ScreenSize {
   readonly columns: number;
@@ -60,11 +67,18 @@ export const helpLines: readonly string[] = [
   ' h H  this text                           q  quit',
 ];
 
-/** Returns the lines of the screen: `rows` lines of at most `columns` characters, printable ASCII only. Works for every size. */
+/**
+ * Returns the lines of the screen: `rows` lines of at most `columns` characters, printable ASCII only. Works for every
+ * size.
+ */
 export function renderMonitor(nodes: readonly MonitorNode[], view: MonitorView, size: ScreenSize): readonly string[] {
   const { columns, rows } = size;
   const lines =
-    columns < minScreenSize.columns || rows < minScreenSize.rows ? [`needs ${minScreenSize.columns}x${minScreenSize.rows}`] : view.help ? helpLines : chart(nodes, view, size);
+    columns < minScreenSize.columns || rows < minScreenSize.rows
+      ? [`needs ${minScreenSize.columns}x${minScreenSize.rows}`]
+      : view.help
+        ? helpLines
+        : chart(nodes, view, size);
   return Array.from({ length: rows }, (_, row) => (lines[row] ?? '').slice(0, columns).trimEnd());
 }
 
@@ -146,10 +160,13 @@ function axisFraction(value: number, top: number, metric: Metric): number {
 function bar(node: MonitorNode, metric: Metric, top: number, height: number): Column {
   const value = shownValue(node, metric);
   const common = { id: node.id, value, node };
-  if (!isPresumedUp(node.status)) return { ...common, cells: [...(node.status === 'left' ? 'LEFT' : 'DEAD')].reverse().join('') };
+  if (!isPresumedUp(node.status))
+    return { ...common, cells: [...(node.status === 'left' ? 'LEFT' : 'DEAD')].reverse().join('') };
   const filled = Math.round(axisFraction(value, top, metric) * height);
   if (metric === 'memory' || metric === 'raw') {
-    const free = Math.round(axisFraction((metric === 'raw' ? node.memory.free : node.memory.usable) / mebibyte, top, metric) * height);
+    const free = Math.round(
+      axisFraction((metric === 'raw' ? node.memory.free : node.memory.usable) / mebibyte, top, metric) * height,
+    );
     return { ...common, cells: '#'.repeat(Math.max(0, filled - free)) + '+'.repeat(Math.min(free, filled)) };
   }
   const cells = filled === 0 && value > 0 ? '.' : '#'.repeat(filled);
@@ -158,7 +175,12 @@ function bar(node: MonitorNode, metric: Metric, top: number, height: number): Co
 }
 
 function axisLabel(row: number, height: number, top: number, metric: Metric): string {
-  const value = row === 0 ? top : row === Math.round(height / 2) && height > 4 ? top * inverseAxisFraction(1 / 2, metric) : undefined;
+  const value =
+    row === 0
+      ? top
+      : row === Math.round(height / 2) && height > 4
+        ? top * inverseAxisFraction(1 / 2, metric)
+        : undefined;
   if (value === undefined) return ' '.repeat(axisColumns - 1);
   const text = metric === 'load' || metric === 'log' ? value.toFixed(2) : String(Math.round(value));
   return `${text.padStart(axisColumns - 2)} `;
@@ -194,12 +216,31 @@ function totals(nodes: readonly MonitorNode[]): string {
 /** A new view, `quit`, or undefined for an unbound key. `typed` holds the digits entered so far after `+`. */
 export type KeyResult = { readonly view: MonitorView; readonly typed?: string } | 'quit' | undefined;
 
-const metricKeys: Readonly<Record<string, Metric>> = { l: 'load', L: 'log', s: 'speed', m: 'memory', r: 'raw', u: 'util' };
+const metricKeys: Readonly<Record<string, Metric>> = {
+  l: 'load',
+  L: 'log',
+  s: 'speed',
+  m: 'memory',
+  r: 'raw',
+  u: 'util',
+};
 const layoutKeys: Readonly<Record<string, Layout>> = { w: 'wide', v: 'vertical', V: 'tight', a: 'auto' };
-const steps: Readonly<Record<string, number>> = { '\u001b[C': 1, '\u001b[B': 1, '\u001b[D': -1, '\u001b[A': -1, '\u001b[6~': 20, '\u001b[5~': -20 };
+const steps: Readonly<Record<string, number>> = {
+  '\u001b[C': 1,
+  '\u001b[B': 1,
+  '\u001b[D': -1,
+  '\u001b[A': -1,
+  '\u001b[6~': 20,
+  '\u001b[5~': -20,
+};
 
 /** Handles a key. `nodes` are needed for scrolling, which goes node by node, not id by id. */
-export function handleMonitorKey(view: MonitorView, typed: string | undefined, key: string, nodes: readonly MonitorNode[]): KeyResult {
+export function handleMonitorKey(
+  view: MonitorView,
+  typed: string | undefined,
+  key: string,
+  nodes: readonly MonitorNode[],
+): KeyResult {
   if (typed !== undefined) return typing(view, typed, key);
   const metric = metricKeys[key];
   if (metric !== undefined) return { view: { ...view, metric } };

@@ -1,12 +1,13 @@
-// SWIM failure detection (DSN 2002, section 4). Each round, a member probes one peer. A silent peer is probed indirectly, then marked suspect and, unless it refutes that, dead. Load data is piggybacked on the same datagrams.
+// SWIM failure detection (DSN 2002, section 4). Each round, a member probes one peer. A silent peer is probed
+// indirectly, then marked suspect and, unless it refutes that, dead. Load data is piggybacked on the same datagrams.
 import { type Claim, type Gossip, overrides } from './gossip.ts';
 import {
-  maxRepliesPerRound,
   applyClaim,
   applyEntry,
   type MemberChange,
   type MemberEvent,
   type MemberTable,
+  maxRepliesPerRound,
   type Outgoing,
   type Refusal,
   replaceMap,
@@ -42,7 +43,10 @@ export function failureTimeouts(nodes: number, interval: number): FailureTimeout
   return { suspect: 2 * interval, dead: (suspicionRounds + Math.log2(Math.max(1, nodes))) * interval };
 }
 
-/** Applies `event` and returns the datagrams to send. `now` is monotonic, in milliseconds; `random` returns numbers in [0, 1). */
+/**
+ * Applies `event` and returns the datagrams to send. `now` is monotonic, in milliseconds; `random` returns numbers in
+ * [0, 1).
+ */
 export function step(table: MemberTable, event: MemberEvent, now: number, random: () => number): Step {
   switch (event.kind) {
     case 'heard':
@@ -68,7 +72,8 @@ function tick(table: MemberTable, now: number, random: () => number): Step {
   table.beat += 1;
   table.beatAt = now;
   table.answers = maxRepliesPerRound;
-  while ((table.indirectProbes[0]?.at ?? now) < now - indirectProbeRounds * table.interval) table.indirectProbes.shift();
+  while ((table.indirectProbes[0]?.at ?? now) < now - indirectProbeRounds * table.interval)
+    table.indirectProbes.shift();
   followProbes(table, now, random, send, changes);
   expireSuspects(table, now, changes);
   const next = nextProbeTarget(table, random);
@@ -82,7 +87,8 @@ function tick(table: MemberTable, now: number, random: () => number): Step {
     break;
   }
   const others = table.members.size - table.live.length;
-  if (next === undefined) for (const id of sampleNonLive(table, bootstrapProbeCount, random)) send.push({ kind: 'push', recipient: id });
+  if (next === undefined)
+    for (const id of sampleNonLive(table, bootstrapProbeCount, random)) send.push({ kind: 'push', recipient: id });
   else if (others > 0 && random() < 1 / Math.max(minReconnectRounds, table.live.length / reconnectsPerRound)) {
     for (const id of sampleNonLive(table, 1, random)) send.push({ kind: 'push', recipient: id });
   }
@@ -98,7 +104,13 @@ function resetTimeouts(table: MemberTable, now: number): void {
   }
 }
 
-function followProbes(table: MemberTable, now: number, random: () => number, send: Outgoing[], changes: MemberChange[]): void {
+function followProbes(
+  table: MemberTable,
+  now: number,
+  random: () => number,
+  send: Outgoing[],
+  changes: MemberChange[],
+): void {
   const { suspect } = failureTimeouts(table.live.length + 1, table.interval);
   const open = table.probes.splice(0);
   for (const probe of open) {
@@ -112,7 +124,8 @@ function followProbes(table: MemberTable, now: number, random: () => number, sen
     table.probes.push(probe);
     if (probe.asked) continue;
     probe.asked = true;
-    for (const id of sampleLive(table, indirectProbeCount, random, probe.id)) send.push({ kind: 'ask', recipient: id, subject: probe.id });
+    for (const id of sampleLive(table, indirectProbeCount, random, probe.id))
+      send.push({ kind: 'ask', recipient: id, subject: probe.id });
   }
 }
 
@@ -121,7 +134,12 @@ function expireSuspects(table: MemberTable, now: number, changes: MemberChange[]
   for (const id of table.suspects) {
     const member = table.members.get(id);
     if (member === undefined || now - member.since < dead) continue;
-    applyClaim(table, { id, state: 'dead', incarnation: member.incarnation, refutation: member.refutation }, now, changes);
+    applyClaim(
+      table,
+      { id, state: 'dead', incarnation: member.incarnation, refutation: member.refutation },
+      now,
+      changes,
+    );
   }
 }
 
@@ -178,8 +196,10 @@ function receiveGossip(table: MemberTable, gossip: Gossip, from: number | undefi
   const refusal = rejectionReason(table, gossip, from);
   if (refusal !== undefined) {
     table.refused[refusal] += 1;
-    // The sender does not know our incarnation. Ignore its data, but reply so that it learns it; a replay gains nothing from this.
-    if (refusal === 'session') queueReply(table, send, { kind: 'ack', recipient: gossip.sender, echo: gossip.incarnation });
+    // The sender does not know our incarnation. Ignore its data, but reply so that it learns it; a replay gains nothing
+    // from this.
+    if (refusal === 'session')
+      queueReply(table, send, { kind: 'ack', recipient: gossip.sender, echo: gossip.incarnation });
     return { send, changes, refusal };
   }
   const { sender, incarnation } = gossip;
@@ -191,7 +211,12 @@ function receiveGossip(table: MemberTable, gossip: Gossip, from: number | undefi
   member.confirmedAt = now;
   if (gossip.kind === 'leave') {
     const [own] = gossip.entries;
-    applyClaim(table, { id: sender, state: 'left', incarnation, refutation: own?.refutation ?? member.refutation }, now, changes);
+    applyClaim(
+      table,
+      { id: sender, state: 'left', incarnation, refutation: own?.refutation ?? member.refutation },
+      now,
+      changes,
+    );
     return { send, changes, refusal: undefined };
   }
   if (gossip.kind === 'relay') confirmAlive(table, gossip.subject, now);
@@ -199,7 +224,8 @@ function receiveGossip(table: MemberTable, gossip: Gossip, from: number | undefi
   completeIndirectProbes(table, sender, send);
   // Reply to a new node so that it learns of us, and to a suspect or dead one so that it can refute.
   if (gossip.kind === 'push') queueReply(table, send, { kind: 'ack', recipient: sender });
-  else if (isNewIncarnation || member.state === 'suspect' || member.state === 'dead') queueReply(table, send, { kind: 'push', recipient: sender });
+  else if (isNewIncarnation || member.state === 'suspect' || member.state === 'dead')
+    queueReply(table, send, { kind: 'push', recipient: sender });
   return { send, changes, refusal: undefined };
 }
 

@@ -4,7 +4,13 @@ export type NodeCondition = 'up' | 'suspect' | 'down' | 'left' | 'unknown';
 
 export interface StatusSource {
   readonly status: NodeCondition;
-  readonly flags: { readonly stay: boolean; readonly lstay: boolean; readonly block: boolean; readonly quiet: boolean; readonly nomfs: boolean };
+  readonly flags: {
+    readonly stay: boolean;
+    readonly lstay: boolean;
+    readonly block: boolean;
+    readonly quiet: boolean;
+    readonly nomfs: boolean;
+  };
 }
 
 const configured = 1;

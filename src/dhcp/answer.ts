@@ -1,22 +1,39 @@
-// Decides the reply to a DHCP or BOOTP request (RFC 2131 section 4.3, RFC 951, RFC 4039). ProxyDHCP is in boot-answers.ts, dynamic leases in pool-answers.ts.
+// Decides the reply to a DHCP or BOOTP request (RFC 2131 section 4.3, RFC 951, RFC 4039). ProxyDHCP is in
+// boot-answers.ts, dynamic leases in pool-answers.ts.
 import { type Ipv4, inNetwork, ipv4Any } from '../base/addresses.ts';
 import { WireError } from '../base/errors.ts';
-import { messageTypeName, identifyClient, claimOf, linkOf, macOf, requestedAddress } from './client-identity.ts';
 import { onBootServer, onProxy } from './boot-answers.ts';
-import { type DhcpDecision, type DhcpContext, describeExchange, ignore, type LocatedRequest, type ParsedRequest } from './exchange.ts';
+import type { DhcpClientIdentity, DhcpHost, Placement } from './callbacks.ts';
+import { claimOf, identifyClient, linkOf, macOf, messageTypeName, requestedAddress } from './client-identity.ts';
+import {
+  type DhcpContext,
+  type DhcpDecision,
+  describeExchange,
+  ignore,
+  type LocatedRequest,
+  type ParsedRequest,
+} from './exchange.ts';
 import { grantAddress, poolHost, replyWithNak } from './grant.ts';
 import { dhcpMessageTypes, option, readAddress, readU8 } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
 import { bootpInPool, discoverInPool, requestInPool } from './pool-answers.ts';
 import { bootClient } from './pxe.ts';
-import type { DhcpClientIdentity, DhcpHost, Placement } from './callbacks.ts';
 import { relayInformation } from './relay.ts';
 
-export type { DhcpDecision, DhcpContext, DhcpExchange } from './exchange.ts';
+export type { DhcpContext, DhcpDecision, DhcpExchange } from './exchange.ts';
 
-/** May change the leases in `context`. With `unknown: register`, the `place` callback may also add the machine to farm.yaml asynchronously. Throws only errors from `context`. */
+/**
+ * May change the leases in `context`. With `unknown: register`, the `place` callback may also add the machine to
+ * farm.yaml asynchronously. Throws only errors from `context`.
+ */
 export function answerDhcp(request: DhcpPacket, context: DhcpContext): DhcpDecision {
-  const incoming: ParsedRequest = { request, context, client: bootClient(request), message: messageTypeName(request), mac: macOf(request) };
+  const incoming: ParsedRequest = {
+    request,
+    context,
+    client: bootClient(request),
+    message: messageTypeName(request),
+    mac: macOf(request),
+  };
   try {
     return answerByRole(incoming);
   } catch (error) {
@@ -32,16 +49,33 @@ function answerByRole(incoming: ParsedRequest): DhcpDecision {
   const information = relayInformation(request);
   const link = linkOf(request, context, information.link);
   const { client, message: name, mac } = incoming;
-  const located: LocatedRequest = { request, context, client, message: name, mac, information, link, self: information.signAs ?? context.server };
+  const located: LocatedRequest = {
+    request,
+    context,
+    client,
+    message: name,
+    mac,
+    information,
+    link,
+    self: information.signAs ?? context.server,
+  };
   const identity = identifyClient(located);
-  if (identity === undefined) return ignore(incoming, 'no-mac', `hardware type ${request.htype}, address ${request.chaddr.toString('hex') || 'empty'}`);
+  if (identity === undefined)
+    return ignore(
+      incoming,
+      'no-mac',
+      `hardware type ${request.htype}, address ${request.chaddr.toString('hex') || 'empty'}`,
+    );
   const mode = context.callbacks.mode(link);
   if (mode === 'off') return ignore(incoming, 'off', `DHCP is off, or there is no network, at ${link}`);
   const type = readU8(request.options, option.messageType);
   const message = type === undefined ? 'BOOTP' : dhcpMessageTypes[type];
   const serverId = readAddress(request.options, option.serverIdentifier);
   const isNamed = serverId === context.server || (serverId !== undefined && serverId === located.self);
-  if (context.port === 4011) return serverId === undefined || isNamed ? onBootServer(located, identity, message) : ignore(incoming, 'other-server', `it chose ${serverId}`);
+  if (context.port === 4011)
+    return serverId === undefined || isNamed
+      ? onBootServer(located, identity, message)
+      : ignore(incoming, 'other-server', `it chose ${serverId}`);
   if (mode === 'proxy') return onProxy(located, identity, message);
   if (serverId !== undefined && !isNamed) return onOtherServerSelected(located, identity, message, serverId);
   return answerByMessage(located, identity, context.callbacks.place(identity), message, isNamed);
@@ -51,41 +85,77 @@ function answerByRole(incoming: ParsedRequest): DhcpDecision {
 function onReply(incoming: ParsedRequest): DhcpDecision {
   const { request, context } = incoming;
   const otherServer = readAddress(request.options, option.serverIdentifier);
-  if (otherServer === undefined || context.callbacks.isServer(otherServer) || context.port !== 67) return ignore(incoming, 'not-a-request', 'it is a reply');
-  const more = { otherServer, address: request.yiaddr, reason: 'other-server', detail: `the DHCP server ${otherServer} answers here` } as const;
+  if (otherServer === undefined || context.callbacks.isServer(otherServer) || context.port !== 67)
+    return ignore(incoming, 'not-a-request', 'it is a reply');
+  const more = {
+    otherServer,
+    address: request.yiaddr,
+    reason: 'other-server',
+    detail: `the DHCP server ${otherServer} answers here`,
+  } as const;
   return { kind: 'silence', exchange: describeExchange('dhcp.other-server', incoming, more) };
 }
 
-/** Logs a warning only if farm would have served this client. With `unknown: register` an unknown machine is still registered: farm cannot reply before that, so the other server always wins the first boot. */
-function onOtherServerSelected(incoming: LocatedRequest, identity: DhcpClientIdentity, message: string | undefined, otherServer: Ipv4): DhcpDecision {
+/**
+ * Logs a warning only if farm would have served this client. With `unknown: register` an unknown machine is still
+ * registered: farm cannot reply before that, so the other server always wins the first boot.
+ */
+function onOtherServerSelected(
+  incoming: LocatedRequest,
+  identity: DhcpClientIdentity,
+  message: string | undefined,
+  otherServer: Ipv4,
+): DhcpDecision {
   const { request, context } = incoming;
   const address = readAddress(request.options, option.requestedAddress);
   const chosen = `it chose ${otherServer}`;
-  // The client may have selected another of our addresses (through a relay, or two NICs on one switch). That address's socket replies.
+  // The client may have selected another of our addresses (through a relay, or two NICs on one switch). That address's
+  // socket replies.
   const isOurs = context.callbacks.isServer(otherServer);
   if (message !== 'REQUEST' || address === undefined || isOurs) return ignore(incoming, 'other-server', chosen);
   context.leases.recordForeignLease(address, otherServer, context.now);
   if (context.callbacks.place(identity).kind === 'nobody') return ignore(incoming, 'other-server', chosen);
-  const more = { address, otherServer, reason: 'other-server', detail: `it takes ${address} from the DHCP server ${otherServer}` } as const;
+  const more = {
+    address,
+    otherServer,
+    reason: 'other-server',
+    detail: `it takes ${address} from the DHCP server ${otherServer}`,
+  } as const;
   return { kind: 'silence', exchange: describeExchange('dhcp.other-server', incoming, more) };
 }
 
 /** Dispatches on the message type, as the network's DHCP server. */
-function answerByMessage(incoming: LocatedRequest, identity: DhcpClientIdentity, placement: Placement, message: string | undefined, isSelecting: boolean): DhcpDecision {
+function answerByMessage(
+  incoming: LocatedRequest,
+  identity: DhcpClientIdentity,
+  placement: Placement,
+  message: string | undefined,
+  isSelecting: boolean,
+): DhcpDecision {
   if (placement.kind === 'nobody') return ignore(incoming, placement.reason, placement.detail);
   const host = placement.kind === 'host' ? placement.host : undefined;
   switch (message) {
     case 'BOOTP':
       return onBootp(incoming, identity, placement);
     case 'DISCOVER':
-      return placement.kind === 'host' ? onDiscover(incoming, placement.host) : discoverInPool(incoming, identity, placement.pool);
+      return placement.kind === 'host'
+        ? onDiscover(incoming, placement.host)
+        : discoverInPool(incoming, identity, placement.pool);
     case 'REQUEST':
-      return placement.kind === 'host' ? onRequest(incoming, placement.host, isSelecting) : requestInPool(incoming, identity, placement.pool, isSelecting);
+      return placement.kind === 'host'
+        ? onRequest(incoming, placement.host, isSelecting)
+        : requestInPool(incoming, identity, placement.pool, isSelecting);
     case 'INFORM':
       return onInform(incoming, placement);
     case 'DECLINE':
       // A node's address is fixed, so the administrator must resolve the conflict.
-      return onDeclineOrRelease('dhcp.decline', incoming, identity, placement, readAddress(incoming.request.options, option.requestedAddress));
+      return onDeclineOrRelease(
+        'dhcp.decline',
+        incoming,
+        identity,
+        placement,
+        readAddress(incoming.request.options, option.requestedAddress),
+      );
     case 'RELEASE':
       return onDeclineOrRelease('dhcp.release', incoming, identity, placement, incoming.request.ciaddr);
     default:
@@ -94,8 +164,11 @@ function answerByMessage(incoming: LocatedRequest, identity: DhcpClientIdentity,
 }
 
 function onDiscover(incoming: LocatedRequest, host: DhcpHost): DhcpDecision {
-  if (isOnWrongNetwork(incoming, host)) return ignore(incoming, 'wrong-network', wrongNetworkMessage(incoming, host), host);
-  return incoming.request.options.has(option.rapidCommit) ? grantAddress('ack', incoming, host, { rapid: true }) : grantAddress('offer', incoming, host);
+  if (isOnWrongNetwork(incoming, host))
+    return ignore(incoming, 'wrong-network', wrongNetworkMessage(incoming, host), host);
+  return incoming.request.options.has(option.rapidCommit)
+    ? grantAddress('ack', incoming, host, { rapid: true })
+    : grantAddress('offer', incoming, host);
 }
 
 function isOnWrongNetwork({ link }: LocatedRequest, host: DhcpHost): boolean {
@@ -110,30 +183,48 @@ function nameOf(host: DhcpHost): string {
   return host.name ?? 'it';
 }
 
-function onBootp(incoming: LocatedRequest, identity: DhcpClientIdentity, placement: Exclude<Placement, { readonly kind: 'nobody' }>): DhcpDecision {
+function onBootp(
+  incoming: LocatedRequest,
+  identity: DhcpClientIdentity,
+  placement: Exclude<Placement, { readonly kind: 'nobody' }>,
+): DhcpDecision {
   const { sname } = incoming.request;
   const host = placement.kind === 'host' ? placement.host : undefined;
   const { server, names } = incoming.context;
-  if (sname !== '' && sname !== server && !names.includes(sname.toLowerCase())) return ignore(incoming, 'other-server', `it calls ${JSON.stringify(sname)}`, host);
+  if (sname !== '' && sname !== server && !names.includes(sname.toLowerCase()))
+    return ignore(incoming, 'other-server', `it calls ${JSON.stringify(sname)}`, host);
   if (placement.kind === 'pool') return bootpInPool(incoming, identity, placement.pool);
-  return isOnWrongNetwork(incoming, placement.host) ? ignore(incoming, 'wrong-network', wrongNetworkMessage(incoming, placement.host), host) : grantAddress('bootp', incoming, placement.host);
+  return isOnWrongNetwork(incoming, placement.host)
+    ? ignore(incoming, 'wrong-network', wrongNetworkMessage(incoming, placement.host), host)
+    : grantAddress('bootp', incoming, placement.host);
 }
 
 function onRequest(incoming: LocatedRequest, host: DhcpHost, isSelecting: boolean): DhcpDecision {
   // Some clients send a server identifier but no requested address; assume the offered one.
-  const wanted = requestedAddress(incoming, isSelecting) ?? (isSelecting ? { address: host.address, isBound: false } : undefined);
+  const wanted =
+    requestedAddress(incoming, isSelecting) ?? (isSelecting ? { address: host.address, isBound: false } : undefined);
   if (wanted === undefined) return ignore(incoming, 'no-address', 'a REQUEST with neither option 50 nor ciaddr', host);
   const { address, isBound } = wanted;
-  if (address !== host.address) return replyWithNak(incoming, address, 'wrong-address', `${nameOf(host)} has ${host.address}, not ${address}`, host);
-  if (!isBound && isOnWrongNetwork(incoming, host)) return replyWithNak(incoming, address, 'wrong-network', wrongNetworkMessage(incoming, host), host);
+  if (address !== host.address)
+    return replyWithNak(
+      incoming,
+      address,
+      'wrong-address',
+      `${nameOf(host)} has ${host.address}, not ${address}`,
+      host,
+    );
+  if (!isBound && isOnWrongNetwork(incoming, host))
+    return replyWithNak(incoming, address, 'wrong-network', wrongNetworkMessage(incoming, host), host);
   return grantAddress('ack', incoming, host);
 }
 
 /** Replies to an INFORM (RFC 2131 4.3.5) if ciaddr is in the client's subnet. */
 function onInform(incoming: LocatedRequest, placement: Exclude<Placement, { readonly kind: 'nobody' }>): DhcpDecision {
   const { ciaddr } = incoming.request;
-  const host = placement.kind === 'host' ? placement.host : poolHost(placement.pool, ciaddr, placement.pool.leaseSeconds);
-  if (ciaddr === ipv4Any || !inNetwork(host.subnet, ciaddr)) return ignore(incoming, 'no-address', `an INFORM from ${ciaddr}`, host);
+  const host =
+    placement.kind === 'host' ? placement.host : poolHost(placement.pool, ciaddr, placement.pool.leaseSeconds);
+  if (ciaddr === ipv4Any || !inNetwork(host.subnet, ciaddr))
+    return ignore(incoming, 'no-address', `an INFORM from ${ciaddr}`, host);
   return grantAddress('inform', incoming, host, placement.kind === 'pool' ? { pool: placement.pool } : {});
 }
 
@@ -146,10 +237,16 @@ function onDeclineOrRelease(
 ): DhcpDecision {
   const { request, context } = incoming;
   const what = address === undefined ? {} : { address };
-  if (placement.kind === 'host') return { kind: 'silence', exchange: describeExchange(event, incoming, { host: placement.host, ...what }) };
+  if (placement.kind === 'host')
+    return { kind: 'silence', exchange: describeExchange(event, incoming, { host: placement.host, ...what }) };
   const claim = claimOf(request, identity, placement.pool);
-  if (address === undefined || address === ipv4Any || claim === undefined) return ignore(incoming, 'no-address', `a ${incoming.message} of no address`);
+  if (address === undefined || address === ipv4Any || claim === undefined)
+    return ignore(incoming, 'no-address', `a ${incoming.message} of no address`);
   const own =
-    event === 'dhcp.decline' ? context.leases.decline({ ...claim, address }, context.now) : context.leases.release({ ...claim, address }, context.now);
-  return own ? { kind: 'silence', exchange: describeExchange(event, incoming, what) } : ignore(incoming, 'no-lease', `${address} is not leased to it`);
+    event === 'dhcp.decline'
+      ? context.leases.decline({ ...claim, address }, context.now)
+      : context.leases.release({ ...claim, address }, context.now);
+  return own
+    ? { kind: 'silence', exchange: describeExchange(event, incoming, what) }
+    : ignore(incoming, 'no-lease', `${address} is not leased to it`);
 }

@@ -1,13 +1,20 @@
-// Firmware-specific boot options, from PXE 2.1 section 2.2, UEFI 2.10 section 24.7, the iPXE and Etherboot sources and the Raspberry Pi documentation.
+// Firmware-specific boot options, from PXE 2.1 section 2.2, UEFI 2.10 section 24.7, the iPXE and Etherboot sources and
+// the Raspberry Pi documentation.
 import { type BoundedOptions, putOption } from './bounded-options.ts';
+import type { BootFile } from './callbacks.ts';
 import { option, textValue } from './options.ts';
 import { type DhcpPacket, maxFileNameBytes } from './packet.ts';
 import { type BootClient, ipxeNoProxyTag } from './pxe.ts';
-import type { BootFile } from './callbacks.ts';
 
-/** Option 43 with PXE_DISCOVERY_CONTROL (PXE 2.1 table 2-1), bit 3: "boot the file named here, ask no boot server". Without it EDK2 asks port 4011. */
+/**
+ * Option 43 with PXE_DISCOVERY_CONTROL (PXE 2.1 table 2-1), bit 3: "boot the file named here, ask no boot server".
+ * Without it EDK2 asks port 4011.
+ */
 const bootThisFile = Buffer.from([6, 1, 8, 255]);
-/** Option 43 for the Raspberry Pi, whose ROM fetches nothing unless a menu (9) has "Raspberry Pi Boot" in it; 6 and 10 are as its documentation has them. */
+/**
+ * Option 43 for the Raspberry Pi, whose ROM fetches nothing unless a menu (9) has "Raspberry Pi Boot" in it; 6 and 10
+ * are as its documentation has them.
+ */
 const raspberryPiMenu = Buffer.concat([
   Buffer.from([6, 1, 3, 10, 4, 0]),
   Buffer.from('PXE'),
@@ -42,7 +49,13 @@ export function pxeOptions(client: BootClient): Buffer {
 }
 
 /** Adds the options this client needs to boot, whether requested or not. */
-export function putBootOptions(into: BoundedOptions, request: DhcpPacket, client: BootClient, bootFile: BootFile | undefined, name: Buffer | undefined): void {
+export function putBootOptions(
+  into: BoundedOptions,
+  request: DhcpPacket,
+  client: BootClient,
+  bootFile: BootFile | undefined,
+  name: Buffer | undefined,
+): void {
   if (client.loader === 'ipxe') putOption(into, option.ipxe, noProxy);
   if (name === undefined || bootFile === undefined) return;
   if (client.http) putOption(into, option.vendorClass, httpClass);

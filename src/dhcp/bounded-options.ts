@@ -1,7 +1,7 @@
 // Adds options to a reply within the client's maximum message size (RFC 2131 section 2, RFC 2132 section 9.10).
-import { uefiRejectionReason, isUefiRom } from './firmware-options.ts';
+import { isUefiRom, uefiRejectionReason } from './firmware-options.ts';
 import { type Options, option, readU16 } from './options.ts';
-import { type DhcpPacket, datagramLength, optionLength, minDatagramBytes } from './packet.ts';
+import { type DhcpPacket, datagramLength, minDatagramBytes, optionLength } from './packet.ts';
 import type { BootClient } from './pxe.ts';
 
 /** Option 57 includes these headers; the datagram length does not. */
@@ -28,12 +28,20 @@ export interface BoundedOptions {
 
 /** Starts a size-limited option set from `options`. */
 export function boundedOptions(options: Map<number, Buffer>, request: DhcpPacket, client: BootClient): BoundedOptions {
-  return { options, omitted: [], isForUefiRom: isUefiRom(client), left: maxReplyBytes(request) - datagramLength(options) };
+  return {
+    options,
+    omitted: [],
+    isForUefiRom: isUefiRom(client),
+    left: maxReplyBytes(request) - datagramLength(options),
+  };
 }
 
 const nul = Buffer.alloc(1);
 
-/** Adds an option unless it is already set, does not fit, or would make the client drop the reply. NUL-terminates the boot file name, or EDK2 would overwrite the next option code (PxeBcDhcp4.c, HttpBootDhcp4.c). */
+/**
+ * Adds an option unless it is already set, does not fit, or would make the client drop the reply. NUL-terminates the
+ * boot file name, or EDK2 would overwrite the next option code (PxeBcDhcp4.c, HttpBootDhcp4.c).
+ */
 export function putOption(into: BoundedOptions, code: number, given: Buffer | undefined): void {
   if (given === undefined || into.options.has(code)) return;
   const value = code === option.bootFileName && given.at(-1) !== 0 ? Buffer.concat([given, nul]) : given;

@@ -1,7 +1,9 @@
 // Falls back to broadcast for clients that retransmit after a unicast reply (RFC 2131 4.1).
 import type { Route } from './route.ts';
 
-/** A repeat within this time means that the reply was missed. Clients retransmit after 4, 8, 16 and 32 s (RFC 2131 4.1). */
+/**
+ * A repeat within this time means that the reply was missed. Clients retransmit after 4, 8, 16 and 32 s (RFC 2131 4.1).
+ */
 const retransmitWindowMs = 60_000;
 /** About 100 bytes each. The oldest are evicted. */
 const maxClients = 8_192;
@@ -16,12 +18,16 @@ export class BroadcastFallback {
   /** Keyed by hardware address, oldest first. */
   private readonly clients = new Map<string, LastReply>();
 
-  /** Switches a client to broadcast for a minute once it repeats a message. Renewals are exempt, since the client may be behind a router. */
+  /**
+   * Switches a client to broadcast for a minute once it repeats a message. Renewals are exempt, since the client may be
+   * behind a router.
+   */
   route(route: Route, client: string, messageType: string, now: number): Route {
     const isUnicast = route.kind === 'unconfigured' || (route.kind === 'unicast' && messageType === 'DISCOVER');
     if (!isUnicast) return route;
     const last = this.clients.get(client);
-    const needsBroadcast = last !== undefined && now - last.at < retransmitWindowMs && (last.needsBroadcast || last.asked === messageType);
+    const needsBroadcast =
+      last !== undefined && now - last.at < retransmitWindowMs && (last.needsBroadcast || last.asked === messageType);
     this.clients.delete(client);
     this.clients.set(client, { asked: messageType, at: now, needsBroadcast });
     const [oldest = client] = this.clients.keys();

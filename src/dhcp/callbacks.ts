@@ -12,7 +12,10 @@ export interface DhcpClientIdentity {
   readonly uuid?: string | undefined;
   /** giaddr. */
   readonly relay?: Ipv4 | undefined;
-  /** An address of the machine's network: RFC 3527 link selection (82.5), else RFC 3011 (118), else giaddr, else the server's own address. */
+  /**
+   * An address of the machine's network: RFC 3527 link selection (82.5), else RFC 3011 (118), else giaddr, else the
+   * server's own address.
+   */
   readonly link: Ipv4;
   /** Agent Circuit ID (82.1): the client's switch port. */
   readonly circuitId?: Buffer | undefined;

@@ -1,11 +1,12 @@
-// Extracts the client's identity, network and requested address (RFC 2131 section 4.2, RFC 4390 for InfiniBand, RFC 6842).
+// Extracts the client's identity, network and requested address (RFC 2131 section 4.2, RFC 4390 for InfiniBand, RFC
+// 6842).
 import { type Ipv4, ipv4Any, type Mac } from '../base/addresses.ts';
 import { WireError } from '../base/errors.ts';
+import type { DhcpClientIdentity, LeaseClaim, Pool } from './callbacks.ts';
 import type { DhcpContext, LocatedRequest } from './exchange.ts';
 import { dhcpMessageTypes, option, readAddress, readText } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
 import type { Writable } from './pxe.ts';
-import type { DhcpClientIdentity, LeaseClaim, Pool } from './callbacks.ts';
 import { hasUnicastMac } from './route.ts';
 
 /** The longest identifier in use is a 130-byte DUID (RFC 8415 11.1). The minimum is 2 bytes (RFC 2132 9.14). */
@@ -35,10 +36,17 @@ export function linkOf(request: DhcpPacket, { server, callbacks }: DhcpContext, 
 }
 
 /** Returns undefined if the request has no identifier. Throws `WireError` for an overlong client identifier. */
-export function identifyClient({ request, client, information, link, mac }: LocatedRequest): DhcpClientIdentity | undefined {
+export function identifyClient({
+  request,
+  client,
+  information,
+  link,
+  mac,
+}: LocatedRequest): DhcpClientIdentity | undefined {
   const clientId = identifierOf(request);
   // InfiniBand clients must send a client identifier (RFC 4390 2.1).
-  if (mac === undefined && clientId === undefined && (request.htype === infiniBand || client.uuid === undefined)) return undefined;
+  if (mac === undefined && clientId === undefined && (request.htype === infiniBand || client.uuid === undefined))
+    return undefined;
   const identity: Writable<DhcpClientIdentity> = { link, client };
   if (mac !== undefined) identity.mac = mac;
   if (clientId !== undefined) identity.clientId = clientId;
@@ -53,7 +61,8 @@ export function identifyClient({ request, client, information, link, mac }: Loca
 
 function identifierOf(request: DhcpPacket): Buffer | undefined {
   const value = request.options.get(option.clientIdentifier);
-  if (value !== undefined && value.length > maxClientIdBytes) throw new WireError('dhcp.option', 0, `client identifier of ${value.length} bytes`);
+  if (value !== undefined && value.length > maxClientIdBytes)
+    throw new WireError('dhcp.option', 0, `client identifier of ${value.length} bytes`);
   return value === undefined || value.length < 2 ? undefined : value;
 }
 
@@ -64,8 +73,16 @@ function hostNameOf(request: DhcpPacket): string | undefined {
   return /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i.test(label) ? label.toLowerCase() : undefined;
 }
 
-/** Builds a lease claim; undefined for a client with only a UUID. The fallback key is htype + chaddr, so a ROM without a client identifier matches an OS that sends one of type 1 (RFC 2132 9.14). */
-export function claimOf(request: DhcpPacket, identity: DhcpClientIdentity, pool: Pool, rapid = false): LeaseClaim | undefined {
+/**
+ * Builds a lease claim; undefined for a client with only a UUID. The fallback key is htype + chaddr, so a ROM without a
+ * client identifier matches an OS that sends one of type 1 (RFC 2132 9.14).
+ */
+export function claimOf(
+  request: DhcpPacket,
+  identity: DhcpClientIdentity,
+  pool: Pool,
+  rapid = false,
+): LeaseClaim | undefined {
   const { clientId, mac } = identity;
   if (clientId === undefined && mac === undefined) return undefined;
   const claim: Writable<LeaseClaim> = {
@@ -86,7 +103,10 @@ export interface RequestedAddress {
   readonly isBound: boolean;
 }
 
-/** Options 50 and 54 and ciaddr distinguish the four client states of a REQUEST (RFC 2131 4.3.2). Some clients wrongly send option 54 when renewing, so use ciaddr if option 50 is absent. */
+/**
+ * Options 50 and 54 and ciaddr distinguish the four client states of a REQUEST (RFC 2131 4.3.2). Some clients wrongly
+ * send option 54 when renewing, so use ciaddr if option 50 is absent.
+ */
 export function requestedAddress({ request }: LocatedRequest, isSelecting: boolean): RequestedAddress | undefined {
   const requested = readAddress(request.options, option.requestedAddress);
   const isBound = request.ciaddr !== ipv4Any && (!isSelecting || requested === undefined);

@@ -1,8 +1,8 @@
 // Validates and encodes the DHCP options in farm.yaml.
 import { FarmError } from '../base/errors.ts';
+import type { CustomOption } from './callbacks.ts';
 import { knownOption, knownOptions, type OptionType, optionName } from './known-options.ts';
 import { isOptionType, optionBytes, optionTypes } from './option-values.ts';
-import type { CustomOption } from './callbacks.ts';
 
 /** Options that farm.yaml may not set, with the reason. */
 export const reservedOptions: ReadonlyMap<number, string> = new Map([
@@ -44,14 +44,19 @@ interface OptionSpec {
   readonly always: boolean;
 }
 
-/** Parses a YAML scalar, list or `{ code, type, value, always }`. The type defaults to the option's own; for unknown options, to text, or bytes after `hex:`. Throws `FarmError` `dhcp.option` if invalid. */
+/**
+ * Parses a YAML scalar, list or `{ code, type, value, always }`. The type defaults to the option's own; for unknown
+ * options, to text, or bytes after `hex:`. Throws `FarmError` `dhcp.option` if invalid.
+ */
 export function parseCustomOption(nameOrNumber: string, value: unknown): CustomOption {
   const { code, type, value: plain, always } = parseOptionSpec(nameOrNumber, value);
   const owned = reservedOptions.get(code);
   if (owned !== undefined) throw optionError(`option ${optionName(code)} cannot be set: ${owned}`, 'leave it out');
   const bytes = optionBytes(type, plain);
-  if (typeof bytes === 'string') throw optionError(`option ${named(nameOrNumber, code)} ${bytes}`, `its type is ${type}: ${optionTypes[type]}`);
-  if (bytes.length > maxValueBytes) throw optionError(`option ${named(nameOrNumber, code)} has ${bytes.length} bytes`, `${maxValueBytes} are possible`);
+  if (typeof bytes === 'string')
+    throw optionError(`option ${named(nameOrNumber, code)} ${bytes}`, `its type is ${type}: ${optionTypes[type]}`);
+  if (bytes.length > maxValueBytes)
+    throw optionError(`option ${named(nameOrNumber, code)} has ${bytes.length} bytes`, `${maxValueBytes} are possible`);
   return { code, value: bytes, always };
 }
 
@@ -60,14 +65,18 @@ function optionError(message: string, hint: string): FarmError {
 }
 
 function named(nameOrNumber: string, code: number): string {
-  return /^\d+$/.test(nameOrNumber) || knownOption(nameOrNumber) !== undefined ? optionName(code) : `${nameOrNumber}(${code})`;
+  return /^\d+$/.test(nameOrNumber) || knownOption(nameOrNumber) !== undefined
+    ? optionName(code)
+    : `${nameOrNumber}(${code})`;
 }
 
 function parseOptionSpec(nameOrNumber: string, value: unknown): OptionSpec {
   const { code: written, type, value: plain, always = false, ...unknown } = isMapping(value) ? value : { value };
   const surplus = Object.keys(unknown)[0];
-  if (surplus !== undefined) throw optionError(`an option has no "${surplus}"`, 'it may have code, type, value and always');
-  if (typeof always !== 'boolean') throw optionError('"always" is true or false', 'true sends it to clients that do not ask for it');
+  if (surplus !== undefined)
+    throw optionError(`an option has no "${surplus}"`, 'it may have code, type, value and always');
+  if (typeof always !== 'boolean')
+    throw optionError('"always" is true or false', 'true sends it to clients that do not ask for it');
   const code = codeOf(nameOrNumber, written);
   return { code, type: typeOf(nameOrNumber, code, type, plain), value: plain, always };
 }
@@ -80,7 +89,10 @@ function codeOf(nameOrNumber: string, written: unknown): number {
   const number = /^\d{1,3}$/.test(nameOrNumber) ? Number(nameOrNumber) : undefined;
   const own = number ?? knownOption(nameOrNumber)?.code;
   if (written !== undefined && own !== undefined && written !== own) {
-    throw optionError(`option "${nameOrNumber}" has the code ${own}`, `leave out "code", or take a name that is not ${optionName(own)}’s`);
+    throw optionError(
+      `option "${nameOrNumber}" has the code ${own}`,
+      `leave out "code", or take a name that is not ${optionName(own)}’s`,
+    );
   }
   const code = own ?? written;
   if (code === undefined) throw optionError(`there is no option "${nameOrNumber}"`, privateUse);
@@ -93,7 +105,10 @@ function codeOf(nameOrNumber: string, written: unknown): number {
 function typeOf(nameOrNumber: string, code: number, written: unknown, value: unknown): OptionType {
   if (written !== undefined) {
     if (typeof written === 'string' && isOptionType(written)) return written;
-    throw optionError(`${JSON.stringify(written)} is not an option type`, `types are ${Object.keys(optionTypes).join(', ')}`);
+    throw optionError(
+      `${JSON.stringify(written)} is not an option type`,
+      `types are ${Object.keys(optionTypes).join(', ')}`,
+    );
   }
   const known = knownOption(code);
   if (known !== undefined) return known.type;

@@ -1,4 +1,5 @@
-// Simulates a machine's DISCOVER (RFC 2131 4.4.1, RFC 4578). The iPXE, Etherboot and U-Boot options come from packet captures.
+// Simulates a machine's DISCOVER (RFC 2131 4.4.1, RFC 4578). The iPXE, Etherboot and U-Boot options come from packet
+// captures.
 import { type Ipv4, ipv4Any, type Mac, macBytes } from '../base/addresses.ts';
 import { addressesValue, dhcpMessageTypes, option, textValue, u8Value } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
@@ -22,18 +23,32 @@ export type DiscoveringLoader = 'rom' | 'http' | 'ipxe' | 'etherboot' | 'system'
 export type DiscoveringFirmware = 'bios' | 'efi-ia32' | 'efi-x64' | 'efi-arm64' | 'uboot-arm64' | 'rpi';
 
 /** IANA architecture types for option 93. */
-const architectures: Readonly<Record<DiscoveringFirmware, number>> = { bios: 0, 'efi-ia32': 6, 'efi-x64': 7, 'efi-arm64': 11, 'uboot-arm64': 22, rpi: 41 };
+const architectures: Readonly<Record<DiscoveringFirmware, number>> = {
+  bios: 0,
+  'efi-ia32': 6,
+  'efi-x64': 7,
+  'efi-arm64': 11,
+  'uboot-arm64': 22,
+  rpi: 41,
+};
 /** Option 93 of UEFI HTTP boot on x86-64. */
 const httpArchitecture = 16;
 
 /** Option 175 as Debian's iPXE sends it: its features, each with the value 1. */
-const ipxeFeatures: Buffer = Buffer.from('170101220101130101110101270101190101290101100102200101210101150101180101120101', 'hex');
+const ipxeFeatures: Buffer = Buffer.from(
+  '170101220101130101110101270101190101290101100102200101210101150101180101120101',
+  'hex',
+);
 
 /** A full Ethernet frame, so the reply omits nothing a real client could get. */
 const frameSize = Buffer.from([1500 >> 8, 1500 & 0xff]);
 const everyOption = Buffer.from(Array.from({ length: 254 }, (_, index) => index + 1));
 
-export function composeDiscover(machine: DiscoveringMachine, firmware: DiscoveringFirmware, loader: DiscoveringLoader): DhcpPacket {
+export function composeDiscover(
+  machine: DiscoveringMachine,
+  firmware: DiscoveringFirmware,
+  loader: DiscoveringLoader,
+): DhcpPacket {
   const { mac, clientId, uuid, relay, subnet, circuitId, remoteId } = machine;
   const options = new Map<number, Buffer>([
     [option.messageType, u8Value(dhcpMessageTypes.indexOf('DISCOVER'))],
@@ -65,7 +80,10 @@ export function composeDiscover(machine: DiscoveringMachine, firmware: Discoveri
   };
 }
 
-function loaderOptions(firmware: DiscoveringFirmware, loader: DiscoveringLoader): readonly (readonly [number, Buffer])[] {
+function loaderOptions(
+  firmware: DiscoveringFirmware,
+  loader: DiscoveringLoader,
+): readonly (readonly [number, Buffer])[] {
   if (loader === 'system') return [[option.parameterRequestList, everyOption]];
   if (loader === 'etherboot') return [[option.vendorClass, textValue('Etherboot-5.4')]];
   const architecture = loader === 'http' ? httpArchitecture : architectures[firmware];

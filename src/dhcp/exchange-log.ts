@@ -1,7 +1,8 @@
 // Counts and logs what happens to DHCP requests; docs/reference/events.md describes the events.
-import { servedClientLimits, fullBudget, spendToken } from '../base/log-budget.ts';
+
 import type { Clock } from '../base/clock.ts';
 import type { Fields, Level, Log } from '../base/log.ts';
+import { fullBudget, servedClientLimits, spendToken } from '../base/log-budget.ts';
 import type { DhcpExchange } from './exchange.ts';
 import { optionName } from './options.ts';
 import type { Route } from './route.ts';
@@ -37,7 +38,10 @@ export class ExchangeLog {
     const { event } = exchange;
     this.count(event);
     const isUntrusted = event === 'dhcp.ignore' || event === 'dhcp.other-server';
-    const { allowed, suppressed, next } = spendToken(isUntrusted ? this.untrustedBudget : this.replyBudget, this.clock.now());
+    const { allowed, suppressed, next } = spendToken(
+      isUntrusted ? this.untrustedBudget : this.replyBudget,
+      this.clock.now(),
+    );
     if (isUntrusted) this.untrustedBudget = next;
     else this.replyBudget = next;
     if (!allowed) return;

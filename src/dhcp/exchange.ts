@@ -1,8 +1,8 @@
 // Types for one DHCP exchange: the parsed request, the decision and its reason. Shared by the log and observers.
 import { type Ipv4, ipv4Any, type Mac } from '../base/addresses.ts';
+import type { DhcpCallbacks, DhcpHost, Leases } from './callbacks.ts';
 import type { DhcpPacket } from './packet.ts';
 import type { BootClient, Writable } from './pxe.ts';
-import type { DhcpHost, DhcpCallbacks, Leases } from './callbacks.ts';
 import type { RelayInformation } from './relay.ts';
 import type { Route } from './route.ts';
 

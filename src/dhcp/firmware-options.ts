@@ -20,7 +20,9 @@ const rows: readonly (readonly [LengthRule, readonly (number | readonly [first: 
 ]; // biome-ignore format: a table
 
 const lengthRules: ReadonlyMap<number, LengthRule> = new Map(
-  rows.flatMap(([rule, codes]) => codes.flatMap((code) => (typeof code === 'number' ? [code] : span(code))).map((code) => [code, rule] as const)),
+  rows.flatMap(([rule, codes]) =>
+    codes.flatMap((code) => (typeof code === 'number' ? [code] : span(code))).map((code) => [code, rule] as const),
+  ),
 );
 const booleanOptions: ReadonlySet<number> = new Set([19, 20, 27, 29, 30, 31, 34, 36, 39]);
 const routerSolicitation = 32;
@@ -39,7 +41,8 @@ export function uefiRejectionReason(code: number, value: Buffer): string | undef
   if (code === routerSolicitation) return 'some versions want one byte where an address belongs';
   const [unit, min, max] = lengthRules.get(code) ?? [1, 0, any];
   const units = value.length / unit;
-  if (!Number.isInteger(units) || units < min || units > max) return `it has ${value.length} bytes, not ${lengthText(unit, min, max)}`;
+  if (!Number.isInteger(units) || units < min || units > max)
+    return `it has ${value.length} bytes, not ${lengthText(unit, min, max)}`;
   return booleanOptions.has(code) && value.some((byte) => byte > 1) ? 'its value is neither 0 nor 1' : undefined;
 }
 

@@ -35,8 +35,10 @@ export const maxFramePayloadBytes: number = 1500 - ipHeader - udpHeader;
 /** Computes both checksums. The NIC pads frames shorter than 60 bytes. Throws `WireError` `frame.field`. */
 export function encodeUdpFrame(frame: UdpFrame): Buffer {
   const { toHardware, fromHardware, source, destination, sourcePort, destinationPort, payload } = frame;
-  if (toHardware.length !== 6 || fromHardware.length !== 6) throw new WireError('frame.field', 0, 'an Ethernet address has six bytes');
-  if (payload.length > maxFramePayloadBytes) throw new WireError('frame.field', payloadAt, `${payload.length} bytes do not fit into one frame`);
+  if (toHardware.length !== 6 || fromHardware.length !== 6)
+    throw new WireError('frame.field', 0, 'an Ethernet address has six bytes');
+  if (payload.length > maxFramePayloadBytes)
+    throw new WireError('frame.field', payloadAt, `${payload.length} bytes do not fit into one frame`);
   const bytes = Buffer.allocUnsafe(payloadAt + payload.length);
   bytes.set(toHardware, 0);
   bytes.set(fromHardware, 6);
@@ -57,8 +59,8 @@ export function encodeUdpFrame(frame: UdpFrame): Buffer {
   bytes.writeUInt16BE(udpHeader + payload.length, udpAt + 4);
   bytes.writeUInt16BE(0, udpAt + 6);
   bytes.set(payload, payloadAt);
-  // The UDP checksum covers a pseudo-header of both addresses, protocol and length. A checksum of zero is sent as all ones, because zero means that there is
-  // none (RFC 768).
+  // The UDP checksum covers a pseudo-header of both addresses, protocol and length. A checksum of zero is sent as all
+  // ones, because zero means that there is none (RFC 768).
   const pseudo = sum(bytes, ethernetHeader + 12, udpAt) + udp + udpHeader + payload.length;
   bytes.writeUInt16BE(folded(pseudo + sum(bytes, udpAt, bytes.length)) || 0xffff, udpAt + 6);
   return bytes;
@@ -77,7 +79,10 @@ function writeAddress(bytes: Buffer, address: Ipv4, at: number): void {
   bytes[offset] = value;
 }
 
-/** Sums 16-bit words for the Internet checksum (RFC 1071). The last folds are left to `folded`; a frame is too short to overflow. */
+/**
+ * Sums 16-bit words for the Internet checksum (RFC 1071). The last folds are left to `folded`; a frame is too short to
+ * overflow.
+ */
 function sum(bytes: Buffer, from: number, to: number): number {
   let total = 0;
   let at = from;

@@ -1,9 +1,15 @@
 // Builds replies that grant or refuse an address, with their route and log entry.
 import type { Ipv4 } from '../base/addresses.ts';
 import { usableFile } from './boot-options.ts';
-import { type DhcpDecision, type DhcpExchange, type DhcpReason, describeExchange, type LocatedRequest } from './exchange.ts';
-import type { BootClient, Writable } from './pxe.ts';
 import type { BootFile, DhcpHost, NothingToBoot, Pool } from './callbacks.ts';
+import {
+  type DhcpDecision,
+  type DhcpExchange,
+  type DhcpReason,
+  describeExchange,
+  type LocatedRequest,
+} from './exchange.ts';
+import type { BootClient, Writable } from './pxe.ts';
 import { type ComposedReply, composeNak, composeReply, type LeaseReplyKind } from './reply.ts';
 import { type ReplyKind, replyRoute } from './route.ts';
 
@@ -44,7 +50,15 @@ export function grantAddress(
   const { request, context, client, self } = incoming;
   const next = context.callbacks.bootFile(client, host);
   const bootFile = next?.kind === 'nothing' ? undefined : next;
-  const result = composeReply(kind, { request, client, host, facts: pool?.host ?? host, bootFile, server: self, rapid });
+  const result = composeReply(kind, {
+    request,
+    client,
+    host,
+    facts: pool?.host ?? host,
+    bootFile,
+    server: self,
+    rapid,
+  });
   const file = usableFile(client, bootFile);
   const address = kind === 'inform' ? request.ciaddr : host.address;
   const more: Partial<Writable<DhcpExchange>> = { host, address };
@@ -61,7 +75,13 @@ export function noBootFileReason(client: BootClient, next: BootFile | NothingToB
   return `nothing to boot: ${reason}`;
 }
 
-export function replyWithNak(incoming: LocatedRequest, address: Ipv4, reason: DhcpReason, detail: string, host?: DhcpHost): DhcpDecision {
+export function replyWithNak(
+  incoming: LocatedRequest,
+  address: Ipv4,
+  reason: DhcpReason,
+  detail: string,
+  host?: DhcpHost,
+): DhcpDecision {
   const more = { address, reason, detail, host };
   return replyWith('nak', incoming, composeNak(incoming.request, incoming.client, incoming.self, detail), more);
 }

@@ -1,7 +1,7 @@
 // Encodes and caches a host's options from its network and farm.yaml (RFC 2132).
 import { broadcastAddress, netmask } from '../base/addresses.ts';
-import { addressesValue, option, textValue } from './options.ts';
 import type { Pool } from './callbacks.ts';
+import { addressesValue, option, textValue } from './options.ts';
 
 /** A machine, or what the machines of a pool have in common. */
 export type HostFacts = Pool['host'];

@@ -2,10 +2,24 @@
 // Options that others have in use are listed too; other programs' spellings are aliases.
 
 /**
- * Type of an option's value. `ips` are one or more addresses, `ip-pairs` an even number of them; `domains` are RFC 1035 names as in RFC 3397; `routes` are
- * RFC 3442's; `codes` and `u16s` are lists of numbers of one and two bytes.
+ * Type of an option's value. `ips` are one or more addresses, `ip-pairs` an even number of them; `domains` are RFC 1035
+ * names as in RFC 3397; `routes` are RFC 3442's; `codes` and `u16s` are lists of numbers of one and two bytes.
  */
-export type OptionType = 'ip' | 'ips' | 'ip-pairs' | 'u8' | 'u16' | 'u32' | 'i32' | 'bool' | 'text' | 'codes' | 'u16s' | 'domains' | 'routes' | 'hex';
+export type OptionType =
+  | 'ip'
+  | 'ips'
+  | 'ip-pairs'
+  | 'u8'
+  | 'u16'
+  | 'u32'
+  | 'i32'
+  | 'bool'
+  | 'text'
+  | 'codes'
+  | 'u16s'
+  | 'domains'
+  | 'routes'
+  | 'hex';
 
 export interface KnownOption {
   readonly code: number;
@@ -174,10 +188,17 @@ const rows: readonly Row[] = [
 ];
 
 /** All options in the order of their codes. */
-export const knownOptions: readonly KnownOption[] = rows.map(([code, name, type, ...aliases]) => ({ code, name, type, aliases }));
+export const knownOptions: readonly KnownOption[] = rows.map(([code, name, type, ...aliases]) => ({
+  code,
+  name,
+  type,
+  aliases,
+}));
 
 const byCode: ReadonlyMap<number, KnownOption> = new Map(knownOptions.map((known) => [known.code, known]));
-const byName: ReadonlyMap<string, KnownOption> = new Map(knownOptions.flatMap((known) => [known.name, ...known.aliases].map((name) => [name, known])));
+const byName: ReadonlyMap<string, KnownOption> = new Map(
+  knownOptions.flatMap((known) => [known.name, ...known.aliases].map((name) => [name, known])),
+);
 
 export function knownOption(codeOrName: number | string): KnownOption | undefined {
   return typeof codeOrName === 'number' ? byCode.get(codeOrName) : byName.get(codeOrName);

@@ -68,7 +68,10 @@ function invalidValue(value: unknown, wanted: string): ValidationMessage {
 }
 
 /** Joins the bytes of all items; a single value is a list of one. */
-function encodeList(value: unknown, bytesOf: (item: unknown) => Buffer | ValidationMessage): Buffer | ValidationMessage {
+function encodeList(
+  value: unknown,
+  bytesOf: (item: unknown) => Buffer | ValidationMessage,
+): Buffer | ValidationMessage {
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
   if (items.length === 0) return 'has an empty list';
   const parts: Buffer[] = [];
@@ -101,14 +104,24 @@ function textBytes(value: unknown): Buffer | ValidationMessage {
   return Buffer.from(text, 'utf8');
 }
 
-/** Returns a domain name as labels of 1 to 63 bytes, 255 in all (RFC 1035 3.1). RFC 3397 allows compression, but some clients cannot read it. */
+/**
+ * Returns a domain name as labels of 1 to 63 bytes, 255 in all (RFC 1035 3.1). RFC 3397 allows compression, but some
+ * clients cannot read it.
+ */
 function domainBytes(value: unknown): Buffer | ValidationMessage {
   const labels = typeof value === 'string' ? value.replace(/\.$/, '').split('.') : [];
   const length = labels.reduce((sum, label) => sum + 1 + label.length, 1);
-  if (length > 255 || labels.length === 0 || !labels.every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))) {
+  if (
+    length > 255 ||
+    labels.length === 0 ||
+    !labels.every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))
+  ) {
     return invalidValue(value, 'a domain name');
   }
-  return Buffer.concat([...labels.flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')]), Buffer.alloc(1)]);
+  return Buffer.concat([
+    ...labels.flatMap((label) => [Buffer.from([label.length]), Buffer.from(label, 'latin1')]),
+    Buffer.alloc(1),
+  ]);
 }
 
 /** Returns a classless route: prefix length, the bytes of the network that the prefix covers, router (RFC 3442). */

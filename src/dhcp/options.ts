@@ -43,7 +43,17 @@ export const option = {
 } as const;
 
 /** DHCP message types (RFC 2132 9.6) by number; 0 is unused. */
-export const dhcpMessageTypes = ['', 'DISCOVER', 'OFFER', 'REQUEST', 'DECLINE', 'ACK', 'NAK', 'RELEASE', 'INFORM'] as const;
+export const dhcpMessageTypes = [
+  '',
+  'DISCOVER',
+  'OFFER',
+  'REQUEST',
+  'DECLINE',
+  'ACK',
+  'NAK',
+  'RELEASE',
+  'INFORM',
+] as const;
 
 function wrongLength(code: number, value: Buffer, wanted: string): WireError {
   return new WireError('dhcp.option', 0, `${optionName(code)} has ${value.length} bytes, ${wanted} wanted`);
@@ -55,7 +65,10 @@ function fixed(options: Options, code: number, length: number): Buffer | undefin
   return value;
 }
 
-/** Reads one byte. This and the other readers return undefined if the option is absent, and throw `WireError` `dhcp.option` if its length is wrong. */
+/**
+ * Reads one byte. This and the other readers return undefined if the option is absent, and throw `WireError`
+ * `dhcp.option` if its length is wrong.
+ */
 export function readU8(options: Options, code: number): number | undefined {
   return fixed(options, code, 1)?.readUInt8();
 }
@@ -92,7 +105,9 @@ export function readText(options: Options, code: number): string | undefined {
 /** Reads 16-bit numbers, e.g. option 93; an odd last byte is left out. */
 export function readU16s(options: Options, code: number): readonly number[] | undefined {
   const value = options.get(code);
-  return value === undefined ? undefined : Array.from({ length: value.length >> 1 }, (_, index) => value.readUInt16BE(index * 2));
+  return value === undefined
+    ? undefined
+    : Array.from({ length: value.length >> 1 }, (_, index) => value.readUInt16BE(index * 2));
 }
 
 export function readI32(options: Options, code: number): number | undefined {

@@ -47,7 +47,10 @@ export interface DhcpPacket {
   readonly cookie: boolean;
   /** Vendor area of a message without the cookie, less its trailing zeros. */
   readonly vendor: Buffer;
-  /** Values of all options by code, as bytes. Repeated options are joined (RFC 3396); option 52 (overload) is resolved and left out. */
+  /**
+   * Values of all options by code, as bytes. Repeated options are joined (RFC 3396); option 52 (overload) is resolved
+   * and left out.
+   */
   readonly options: ReadonlyMap<number, Buffer>;
 }
 
@@ -74,16 +77,23 @@ const overload = 52;
 const messageType = 53;
 const relayAgent = 82;
 
-/** Reads one message. Throws `WireError`: `short`, `dhcp.long`, `dhcp.op`, `dhcp.hlen`, `dhcp.option`, `dhcp.overload`. */
+/**
+ * Reads one message. Throws `WireError`: `short`, `dhcp.long`, `dhcp.op`, `dhcp.hlen`, `dhcp.option`, `dhcp.overload`.
+ */
 export function decodePacket(datagram: Buffer): DhcpPacket {
   if (datagram.length > maxDatagramBytes)
-    throw new WireError('dhcp.long', maxDatagramBytes, `${datagram.length} bytes, no client sends more than ${maxDatagramBytes}`);
+    throw new WireError(
+      'dhcp.long',
+      maxDatagramBytes,
+      `${datagram.length} bytes, no client sends more than ${maxDatagramBytes}`,
+    );
   const reader = new ByteReader(datagram);
   const op = reader.u8();
   if (op !== 1 && op !== 2) throw new WireError('dhcp.op', 0, `op is ${op}, neither request (1) nor reply (2)`);
   const htype = reader.u8();
   const hlen = reader.u8();
-  if (hlen > chaddrLength) throw new WireError('dhcp.hlen', 2, `hardware address of ${hlen} bytes, the field has ${chaddrLength}`);
+  if (hlen > chaddrLength)
+    throw new WireError('dhcp.hlen', 2, `hardware address of ${hlen} bytes, the field has ${chaddrLength}`);
   const hops = reader.u8();
   const xid = reader.u32();
   const secs = reader.u16();
@@ -132,7 +142,10 @@ function takeAddress(reader: ByteReader): Ipv4 {
   return number === 0 ? ipv4Any : ipv4FromNumber(number);
 }
 
-/** Reads options up to END. A missing END is tolerated, because clients that fill the area to its last byte leave it out. */
+/**
+ * Reads options up to END. A missing END is tolerated, because clients that fill the area to its last byte leave it
+ * out.
+ */
 function readOptions(reader: ByteReader, options: Map<number, Buffer>): void {
   while (reader.left > 0) {
     const at = reader.offset;
@@ -141,7 +154,11 @@ function readOptions(reader: ByteReader, options: Map<number, Buffer>): void {
     if (code === end) return;
     const length = reader.left > 0 ? reader.u8() : 1;
     if (length > reader.left) {
-      throw new WireError('dhcp.option', at, `option ${code} at offset ${at} claims ${length} bytes, ${reader.left} left`);
+      throw new WireError(
+        'dhcp.option',
+        at,
+        `option ${code} at offset ${at} claims ${length} bytes, ${reader.left} left`,
+      );
     }
     const value = reader.take(length);
     const before = options.get(code);
@@ -155,7 +172,8 @@ function overloadOf(options: ReadonlyMap<number, Buffer>): number {
   const value = options.get(overload);
   if (value === undefined) return 0;
   const bits = value.length === 1 ? (value[0] ?? 0) : 0;
-  if (bits < 1 || bits > 3) throw new WireError('dhcp.overload', headerLength, `option overload is ${value.toString('hex')}, not 01, 02 or 03`);
+  if (bits < 1 || bits > 3)
+    throw new WireError('dhcp.overload', headerLength, `option overload is ${value.toString('hex')}, not 01, 02 or 03`);
   return bits;
 }
 
@@ -172,15 +190,17 @@ function withoutTrailingZeros(bytes: Buffer): Buffer {
 }
 
 /**
- * Writes one message of at least 300 bytes: option 53 first, 82 last (RFC 3046 2.1), values over 255 bytes in several parts (RFC 3396), and no overload,
- * since PXE ROMs misread it. Throws `WireError` `dhcp.field` for a name that is too long for its field with a NUL, an impossible hardware address, or an
- * option with code 0, 52 or 255.
+ * Writes one message of at least 300 bytes: option 53 first, 82 last (RFC 3046 2.1), values over 255 bytes in several
+ * parts (RFC 3396), and no overload, since PXE ROMs misread it. Throws `WireError` `dhcp.field` for a name that is too
+ * long for its field with a NUL, an impossible hardware address, or an option with code 0, 52 or 255.
  */
 export function encodePacket(packet: DhcpPacket): Buffer {
   const { chaddr, options, vendor } = packet;
-  if (chaddr.length > chaddrLength) throw new WireError('dhcp.field', chaddrAt, `hardware address of ${chaddr.length} bytes`);
+  if (chaddr.length > chaddrLength)
+    throw new WireError('dhcp.field', chaddrAt, `hardware address of ${chaddr.length} bytes`);
   const length = packet.cookie ? datagramLength(options) : headerLength + vendor.length;
-  const bytes = Buffer.allocUnsafe(Math.max(length, minDatagramBytes)).fill(0); // allocUnsafe uses Node's pool; a separate allocation would cost more than the encoding
+  // allocUnsafe uses Node's pool; a separate allocation would cost more than the encoding.
+  const bytes = Buffer.allocUnsafe(Math.max(length, minDatagramBytes)).fill(0);
   bytes[0] = packet.op === 'request' ? 1 : 2;
   bytes[1] = packet.htype;
   bytes[2] = chaddr.length;
@@ -210,7 +230,11 @@ function putAddress(bytes: Buffer, at: number, address: Ipv4): void {
 function putName(bytes: Buffer, at: number, name: string, length: number): void {
   if (name === '') return;
   if (name.length >= length || name.includes('\0')) {
-    throw new WireError('dhcp.field', at, `${at === fileAt ? 'file' : 'sname'} "${name}" does not fit in ${length} bytes with its NUL`);
+    throw new WireError(
+      'dhcp.field',
+      at,
+      `${at === fileAt ? 'file' : 'sname'} "${name}" does not fit in ${length} bytes with its NUL`,
+    );
   }
   bytes.write(name, at, 'latin1');
 }
@@ -230,7 +254,8 @@ function putOptions(bytes: Buffer, options: ReadonlyMap<number, Buffer>): void {
 
 /** Writes one option and returns the offset of the next. */
 function putOption(bytes: Buffer, from: number, code: number, value: Buffer): number {
-  if (code <= pad || code >= end || code === overload) throw new WireError('dhcp.field', from, `${code} is no option with a value`);
+  if (code <= pad || code >= end || code === overload)
+    throw new WireError('dhcp.field', from, `${code} is no option with a value`);
   let at = from;
   let done = 0;
   do {

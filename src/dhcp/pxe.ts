@@ -1,4 +1,5 @@
-// Identifies a client's firmware and boot loader from its DHCP options. Based on RFC 4578, RFC 5970 and the iPXE, Etherboot 5.4 and U-Boot sources.
+// Identifies a client's firmware and boot loader from its DHCP options. Based on RFC 4578, RFC 5970 and the iPXE,
+// Etherboot 5.4 and U-Boot sources.
 import { type Options, option, readText, readU16s, subOptions } from './options.ts';
 import type { DhcpPacket } from './packet.ts';
 
@@ -19,7 +20,10 @@ type Firmware =
   | 'rpi'
   | 'other';
 
-/** The sender of a request. `none` is an OS or initramfs client, such as udhcpc, the kernel's `ip=dhcp` or anaconda. PXELINUX sends no request; it reuses the ROM's reply. */
+/**
+ * The sender of a request. `none` is an OS or initramfs client, such as udhcpc, the kernel's `ip=dhcp` or anaconda.
+ * PXELINUX sends no request; it reuses the ROM's reply.
+ */
 type Loader = 'rom' | 'ipxe' | 'etherboot' | 'uboot' | 'none';
 
 export interface BootClient {
@@ -49,7 +53,10 @@ export interface BootClient {
 /** For building objects by assignment: a spread per optional field costs more than the rest of parsing a request. */
 export type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
-/** Firmware by IANA's "Processor Architecture Types". 7 and 9 are both x86-64: RFC 4578 and its errata name them the other way round, and ROMs send either. */
+/**
+ * Firmware by IANA's "Processor Architecture Types". 7 and 9 are both x86-64: RFC 4578 and its errata name them the
+ * other way round, and ROMs send either.
+ */
 const firmwareByArchitecture: ReadonlyMap<number, Firmware> = new Map([
   [0, 'bios'],
   [6, 'efi-ia32'],
@@ -114,12 +121,21 @@ const ipxeFeatures: ReadonlyMap<number, string> = new Map([
 ]);
 
 const ipxeVersionTag = 0xeb;
-/** Sub-option 176 of 175. The value 1 tells iPXE that no proxyDHCP offer will follow, which saves the 2 s that iPXE waits for one. */
+/**
+ * Sub-option 176 of 175. The value 1 tells iPXE that no proxyDHCP offer will follow, which saves the 2 s that iPXE
+ * waits for one.
+ */
 export const ipxeNoProxyTag = 0xb0;
 
-/** Option 128: E4 "Eth" and version 0.0. Etherboot reads its own options (129 to 192) only in an answer that has this one. */
+/**
+ * Option 128: E4 "Eth" and version 0.0. Etherboot reads its own options (129 to 192) only in an answer that has this
+ * one.
+ */
 export const etherbootMagic: Buffer = Buffer.from([0xe4, 0x45, 0x74, 0x68, 0, 0]);
-/** NIC sub-option of option 150 (177 is the architecture). Nothing else distinguishes Etherboot built with PXE_DHCP_STRICT from a PXE ROM. */
+/**
+ * NIC sub-option of option 150 (177 is the architecture). Nothing else distinguishes Etherboot built with
+ * PXE_DHCP_STRICT from a PXE ROM.
+ */
 const etherbootNicTag = 175;
 
 const noFeatures: ReadonlySet<string> = new Set();
@@ -158,12 +174,18 @@ function firmwareOf(architectures: readonly number[], vendorClass = ''): Firmwar
     if (firmware !== undefined) return firmware;
   }
   // U-Boot sent 0x100 for any ARM before 21 to 24 were assigned: its vendor class is exact.
-  if (isUboot(vendorClass)) return /armv8/i.test(vendorClass) ? 'uboot-arm64' : /arm/i.test(vendorClass) ? 'uboot-arm32' : 'other';
+  if (isUboot(vendorClass))
+    return /armv8/i.test(vendorClass) ? 'uboot-arm64' : /arm/i.test(vendorClass) ? 'uboot-arm32' : 'other';
   return architectures.length === 0 ? 'bios' : 'other';
 }
 
 function isRaspberryPi({ htype, chaddr }: DhcpPacket, vendorClass: string | undefined): boolean {
-  return htype === 1 && chaddr.length === 6 && vendorClass === raspberryPiClass && raspberryPiVendors.has(chaddr.readUIntBE(0, 3));
+  return (
+    htype === 1 &&
+    chaddr.length === 6 &&
+    vendorClass === raspberryPiClass &&
+    raspberryPiVendors.has(chaddr.readUIntBE(0, 3))
+  );
 }
 
 /** Recognises U-Boot's vendor classes (CONFIG_BOOTP_VCI_STRING): `U-Boot.armv8`, `U-boot.armv7`, `U-Boot`. */
@@ -191,7 +213,10 @@ function hasEtherbootMark(options: Options): boolean {
 
 const noClasses: readonly string[] = [];
 
-/** Parses option 77. RFC 3004 requires a length prefix per class, which iPXE omits, so both interpretations are returned. */
+/**
+ * Parses option 77. RFC 3004 requires a length prefix per class, which iPXE omits, so both interpretations are
+ * returned.
+ */
 function userClasses(value: Buffer | undefined): readonly string[] {
   if (value === undefined || value.length === 0) return noClasses;
   const raw = value.toString('latin1').replace(/\0+$/, '');

@@ -10,8 +10,8 @@ export interface RelayInformation {
   /** Agent Remote ID (82.2). */
   readonly remoteId?: Buffer | undefined;
   /**
-   * An address of the client's network: RFC 3527 link selection (82.5), else RFC 3011 subnet selection (118), else giaddr; absent if the client is on the
-   * server's own.
+   * An address of the client's network: RFC 3527 link selection (82.5), else RFC 3011 subnet selection (118), else
+   * giaddr; absent if the client is on the server's own.
    */
   readonly link?: Ipv4 | undefined;
   /** Server identifier override (82.11, RFC 5107), which routes renewals through the relay agent. */
@@ -52,7 +52,8 @@ export function relayInformation(request: DhcpPacket): RelayInformation {
 function address(parts: ReadonlyMap<number, Buffer>, code: number): Ipv4 | undefined {
   const value = parts.get(code);
   if (value === undefined) return undefined;
-  if (value.length !== 4) throw new WireError('dhcp.option', 0, `relay sub-option ${code} has ${value.length} bytes, 4 wanted`);
+  if (value.length !== 4)
+    throw new WireError('dhcp.option', 0, `relay sub-option ${code} has ${value.length} bytes, 4 wanted`);
   const found = ipv4FromBytes(value);
   return found === ipv4Any ? undefined : found;
 }

@@ -3,11 +3,11 @@
 import { type Ipv4, ipv4Any } from '../base/addresses.ts';
 import { fileField, putBootOptions, usableName } from './boot-options.ts';
 import { boundedOptions, copyOption, putOption } from './bounded-options.ts';
+import type { BootFile, DhcpHost } from './callbacks.ts';
 import { type HostFacts, type HostOptions, hostOptions } from './host-options.ts';
 import { addressesValue, type Options, option, textValue, u8Value, u32Value } from './options.ts';
 import { broadcastFlag, type DhcpPacket } from './packet.ts';
 import { type BootClient, etherbootMagic } from './pxe.ts';
-import type { BootFile, DhcpHost } from './callbacks.ts';
 
 export interface ReplyParts {
   readonly request: DhcpPacket;
@@ -55,7 +55,8 @@ const defaultParameterList: readonly number[] = [
 
 export function composeReply(kind: LeaseReplyKind, parts: ReplyParts): ComposedReply {
   const { request, client, host, bootFile } = parts;
-  const { options, omitted } = kind === 'bootp' && !request.cookie ? { options: noOptions, omitted: [] } : chosenOptions(kind, parts);
+  const { options, omitted } =
+    kind === 'bootp' && !request.cookie ? { options: noOptions, omitted: [] } : chosenOptions(kind, parts);
   return {
     omitted,
     packet: {
@@ -84,12 +85,16 @@ export function composeNak(request: DhcpPacket, client: BootClient, server: Ipv4
   const relayed = request.giaddr !== ipv4Any;
   return {
     omitted: into.omitted,
-    // A relay must broadcast a NAK, because the client may not own the address that the NAK would be sent to (RFC 2131 4.3.2).
+    // A relay must broadcast a NAK, because the client may not own the address that the NAK would be sent to (RFC 2131
+    // 4.3.2).
     packet: { ...baseReply(request), flags: relayed ? request.flags | broadcastFlag : request.flags, options },
   };
 }
 
-/** Returns a reply with the fields copied from the request. Contrary to table 3 these include `hops`: relays check it, and dnsmasq, Kea and ISC preserve it. */
+/**
+ * Returns a reply with the fields copied from the request. Contrary to table 3 these include `hops`: relays check it,
+ * and dnsmasq, Kea and ISC preserve it.
+ */
 export function baseReply(request: DhcpPacket): DhcpPacket {
   const { htype, hops, xid, flags, giaddr, chaddr } = request;
   return {
@@ -124,8 +129,10 @@ function chosenOptions(kind: LeaseReplyKind, parts: ReplyParts): { options: Map<
     if (rapid) options.set(option.rapidCommit, empty);
   }
   options.set(option.subnetMask, known.subnetMask);
-  copyOption(options, request.options, option.relayAgentInformation); // always echoed, or the relay drops the reply (RFC 3046 2.2)
-  copyOption(options, request.options, option.subnetSelection); // always echoed, or the client drops the reply (RFC 3011 2)
+  // Always echoed, or the relay drops the reply (RFC 3046 2.2).
+  copyOption(options, request.options, option.relayAgentInformation);
+  // Always echoed, or the client drops the reply (RFC 3011 2).
+  copyOption(options, request.options, option.subnetSelection);
 
   const into = boundedOptions(options, request, parts.client);
   const name = usableName(parts.client, parts.bootFile);
@@ -146,7 +153,14 @@ function leaseTime(host: DhcpHost): number {
   return Math.max(1, Math.min(Math.floor(host.leaseSeconds), infinite));
 }
 
-function replyOptionValue(code: number, kind: LeaseReplyKind, parts: ReplyParts, known: HostOptions, name: Buffer | undefined, seconds: number): Buffer | undefined {
+function replyOptionValue(
+  code: number,
+  kind: LeaseReplyKind,
+  parts: ReplyParts,
+  known: HostOptions,
+  name: Buffer | undefined,
+  seconds: number,
+): Buffer | undefined {
   const { host, client, bootFile } = parts;
   const custom = known.values.get(code);
   switch (code) {

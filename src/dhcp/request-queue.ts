@@ -1,6 +1,8 @@
 // Queues pending DHCP requests and sheds load. Dropped requests are never decoded.
 
-/** New requests are dropped once the oldest has waited this long. Below the shortest client retry interval (iPXE: 1 s). */
+/**
+ * New requests are dropped once the oldest has waited this long. Below the shortest client retry interval (iPXE: 1 s).
+ */
 export const maxQueueDelayMs = 300;
 
 /** A shorter queue is never overloaded: a delay there only means that the process stalled briefly. */
@@ -22,7 +24,10 @@ export interface QueuedRequest<From> {
 /** `repeated`: a retransmission of a request that is still queued. */
 export type Admission = 'waiting' | 'repeated' | 'overload';
 
-/** Queues DISCOVER and BOOTP separately from other messages. Those others have priority, which maximizes completed exchanges under overload. */
+/**
+ * Queues DISCOVER and BOOTP separately from other messages. Those others have priority, which maximizes completed
+ * exchanges under overload.
+ */
 export class RequestQueue<From> {
   private readonly inProgress = new Queue<From>();
   private readonly newExchanges = new Queue<From>();
@@ -44,7 +49,8 @@ export class RequestQueue<From> {
 
   next(): QueuedRequest<From> | undefined {
     this.served = (this.served + 1) % newExchangePeriod;
-    const [first, second] = this.served === 0 ? [this.newExchanges, this.inProgress] : [this.inProgress, this.newExchanges];
+    const [first, second] =
+      this.served === 0 ? [this.newExchanges, this.inProgress] : [this.inProgress, this.newExchanges];
     return first.shift() ?? second.shift();
   }
 }

@@ -1,4 +1,5 @@
-// Chooses a reply's destination: RFC 2131 section 4.1, RFC 1542 section 4 (BOOTP), PXE 2.1 section 2.2.3 (proxy and boot server).
+// Chooses a reply's destination: RFC 2131 section 4.1, RFC 1542 section 4 (BOOTP), PXE 2.1 section 2.2.3 (proxy and
+// boot server).
 import { type Ipv4, ipv4Any } from '../base/addresses.ts';
 import { broadcastFlag, type DhcpPacket } from './packet.ts';
 
@@ -33,5 +34,10 @@ export function replyRoute(request: DhcpPacket, kind: ReplyKind, yiaddr: Ipv4): 
 
 /** Accepts Ethernet (1) and IEEE 802 (6). Some broken ROMs send zero or multicast addresses. */
 export function hasUnicastMac({ htype, chaddr }: DhcpPacket): boolean {
-  return (htype === 1 || htype === 6) && chaddr.length === 6 && ((chaddr[0] ?? 0) & 1) === 0 && chaddr.some((byte) => byte !== 0);
+  return (
+    (htype === 1 || htype === 6) &&
+    chaddr.length === 6 &&
+    ((chaddr[0] ?? 0) & 1) === 0 &&
+    chaddr.some((byte) => byte !== 0)
+  );
 }

@@ -20,15 +20,29 @@ export interface SendReplyOptions {
   readonly sendDatagram: (bytes: Buffer, to: UdpAddress) => void;
 }
 
-/** Returns the route used. `source` is the request's sender. An unsendable frame falls back to broadcast, which all clients accept (RFC 2131 4.1). */
-export function deliverReply(bytes: Buffer, packet: DhcpPacket, route: Route, source: UdpAddress, options: SendReplyOptions): Route['kind'] {
+/**
+ * Returns the route used. `source` is the request's sender. An unsendable frame falls back to broadcast, which all
+ * clients accept (RFC 2131 4.1).
+ */
+export function deliverReply(
+  bytes: Buffer,
+  packet: DhcpPacket,
+  route: Route,
+  source: UdpAddress,
+  options: SendReplyOptions,
+): Route['kind'] {
   if (route.kind === 'unconfigured' && sendFrame(bytes, packet, route.address, options)) return 'unconfigured';
-  const taken: Exclude<Route, { readonly kind: 'unconfigured' }> = route.kind === 'unconfigured' ? { kind: 'broadcast' } : route;
+  const taken: Exclude<Route, { readonly kind: 'unconfigured' }> =
+    route.kind === 'unconfigured' ? { kind: 'broadcast' } : route;
   options.sendDatagram(bytes, receiverOf(taken, source, options));
   return taken.kind;
 }
 
-function receiverOf(route: Exclude<Route, { readonly kind: 'unconfigured' }>, source: UdpAddress, { serverPort, clientPort }: SendReplyOptions): UdpAddress {
+function receiverOf(
+  route: Exclude<Route, { readonly kind: 'unconfigured' }>,
+  source: UdpAddress,
+  { serverPort, clientPort }: SendReplyOptions,
+): UdpAddress {
   switch (route.kind) {
     case 'relay':
       return { address: route.address, port: serverPort };
@@ -42,9 +56,16 @@ function receiverOf(route: Exclude<Route, { readonly kind: 'unconfigured' }>, so
   }
 }
 
-function sendFrame(payload: Buffer, { chaddr }: DhcpPacket, destination: Ipv4, { server, serverPort, clientPort, frames }: SendReplyOptions): boolean {
+function sendFrame(
+  payload: Buffer,
+  { chaddr }: DhcpPacket,
+  destination: Ipv4,
+  { server, serverPort, clientPort, frames }: SendReplyOptions,
+): boolean {
   const own = frames?.address;
   if (frames === undefined || own === undefined || payload.length > maxFramePayloadBytes) return false;
   const ports = { sourcePort: serverPort, destinationPort: clientPort };
-  return frames.send(encodeUdpFrame({ toHardware: chaddr, fromHardware: macBytes(own), source: server, destination, ...ports, payload }));
+  return frames.send(
+    encodeUdpFrame({ toHardware: chaddr, fromHardware: macBytes(own), source: server, destination, ...ports, payload }),
+  );
 }

@@ -3,19 +3,19 @@ import type { Socket } from 'node:dgram';
 import { hostname } from 'node:os';
 import { type Ipv4, ipv4Any, parseIpv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, errorMessage, systemCode, WireError } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode, WireError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 import { type FrameSocket, openFrameSocket } from '../base/network/ethernet-frames.ts';
 import type { Service } from '../base/service.ts';
-import { answerDhcp, type DhcpDecision, type DhcpContext, type DhcpExchange } from './answer.ts';
-import { ExchangeLog } from './exchange-log.ts';
-import { type QueuedRequest, RequestQueue } from './request-queue.ts';
-import { deliverReply, type UdpAddress } from './send-reply.ts';
-import { type DhcpPacket, decodePacket, encodePacket } from './packet.ts';
-import type { DhcpCallbacks, Leases } from './callbacks.ts';
-import type { Route } from './route.ts';
+import { answerDhcp, type DhcpContext, type DhcpDecision, type DhcpExchange } from './answer.ts';
 import { BroadcastFallback } from './broadcast-fallback.ts';
+import type { DhcpCallbacks, Leases } from './callbacks.ts';
+import { ExchangeLog } from './exchange-log.ts';
+import { type DhcpPacket, decodePacket, encodePacket } from './packet.ts';
+import { type QueuedRequest, RequestQueue } from './request-queue.ts';
+import type { Route } from './route.ts';
+import { deliverReply, type UdpAddress } from './send-reply.ts';
 import { UnsavedReplies } from './unsaved-replies.ts';
 
 export interface DhcpServerOptions {
@@ -40,13 +40,15 @@ export interface DhcpServerOptions {
 
 export interface DhcpService extends Service {
   /**
-   * Counts of each event since the start: `received`, `garbage`, `repeated`, `overload`, `send-failed`, `dropUnsaved`, `logError`, and those of the exchanges
-   * (`dhcp.offer`, ...).
+   * Counts of each event since the start: `received`, `garbage`, `repeated`, `overload`, `send-failed`, `dropUnsaved`,
+   * `logError`, and those of the exchanges (`dhcp.offer`, ...).
    */
   counters(): ReadonlyMap<string, number>;
 }
 
-/** Bytes of the socket's receive buffer: 100 ms of 10,000 exchanges a second, whose datagrams take up to 2.3 kB each. */
+/**
+ * Bytes of the socket's receive buffer: 100 ms of 10,000 exchanges a second, whose datagrams take up to 2.3 kB each.
+ */
 const receiveBufferBytes = 4 << 20;
 
 /** Each socket poll reads up to 32 datagrams, so reading stays ahead and `RequestQueue` decides what is dropped. */
@@ -55,10 +57,14 @@ const requestsPerBatch = 8;
 /** Logged whenever raw frames become unavailable. */
 const consequence = 'replies to machines that have no address yet are broadcast to the whole network';
 
-/** Starts the service on 0.0.0.0, because broadcasts reach no socket that is bound to a unicast address. Throws the `FarmError`s of `openUdp`. */
+/**
+ * Starts the service on 0.0.0.0, because broadcasts reach no socket that is bound to a unicast address. Throws the
+ * `FarmError`s of `openUdp`.
+ */
 export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpService> {
   const { interface: name, port = 67, bootServerPort = 4011, log } = options;
-  const open = (number: number) => openUdp({ address: ipv4Any, port: number, broadcast: true, receiveBuffer: receiveBufferBytes, interface: name });
+  const open = (number: number) =>
+    openUdp({ address: ipv4Any, port: number, broadcast: true, receiveBuffer: receiveBufferBytes, interface: name });
   const requests = await open(port);
   let bootServer: Socket;
   try {
@@ -73,7 +79,9 @@ export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpS
   let closed: Promise<void> | undefined;
   return {
     name: 'dhcp',
-    sockets: [requests, bootServer].map((socket) => `udp ${ipv4Any}:${socket.address().port}${name === undefined ? '' : ` on ${name}`}`),
+    sockets: [requests, bootServer].map(
+      (socket) => `udp ${ipv4Any}:${socket.address().port}${name === undefined ? '' : ` on ${name}`}`,
+    ),
     counters: () => new Map(server.counters),
     close: () => {
       closed ??= server.close();
@@ -82,7 +90,10 @@ export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpS
   };
 }
 
-/** Opens the interface for raw frames to machines without an address. A failure is logged once and tried again; replies are broadcast meanwhile. */
+/**
+ * Opens the interface for raw frames to machines without an address. A failure is logged once and tried again; replies
+ * are broadcast meanwhile.
+ */
 function openUnicast(name: string, log: Log): FrameSocket {
   let lastErrorCode: string | undefined;
   return openFrameSocket({
@@ -97,7 +108,13 @@ function openUnicast(name: string, log: Log): FrameSocket {
     },
     onLost: (error, retryMilliseconds) => {
       if (lastErrorCode !== error.code)
-        log('warn', 'dhcp.unicast-lost', { interface: name, reason: errorMessage(error), hint: error.hint, retryMilliseconds, consequence });
+        log('warn', 'dhcp.unicast-lost', {
+          interface: name,
+          reason: errorMessage(error),
+          hint: error.hint,
+          retryMilliseconds,
+          consequence,
+        });
       lastErrorCode = error.code;
     },
   });
@@ -159,7 +176,9 @@ class DhcpServer {
     this.log.close();
     await this.unsaved.settled();
     const { requests, bootServer, frames } = this.sockets;
-    await Promise.all([requests, bootServer].map((socket) => new Promise<void>((resolve) => socket.close(() => resolve()))));
+    await Promise.all(
+      [requests, bootServer].map((socket) => new Promise<void>((resolve) => socket.close(() => resolve()))),
+    );
     await frames?.close();
   }
 
@@ -167,7 +186,11 @@ class DhcpServer {
     socket.on('message', (datagram, peer) => {
       this.log.count('received');
       if (peer.port === 0) return this.log.count('garbage'); // no reply can be sent to port 0
-      const admission = this.queue.admit(datagram, { address: parseIpv4(peer.address) ?? ipv4Any, port: peer.port, socket, port67 }, performance.now());
+      const admission = this.queue.admit(
+        datagram,
+        { address: parseIpv4(peer.address) ?? ipv4Any, port: peer.port, socket, port67 },
+        performance.now(),
+      );
       if (admission === 'waiting') this.work();
       else if (admission === 'repeated') this.log.count('repeated');
       else this.overload();
@@ -213,14 +236,26 @@ class DhcpServer {
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.log.count('garbage');
-      this.log.logRateLimited('warn', 'dhcp.garbage', { from: `${from.address}:${from.port}`, bytes: datagram.length, code: error.code, detail: error.message });
+      this.log.logRateLimited('warn', 'dhcp.garbage', {
+        from: `${from.address}:${from.port}`,
+        bytes: datagram.length,
+        code: error.code,
+        detail: error.message,
+      });
       return undefined;
     }
   }
 
   private handle(request: DhcpPacket, source: Source): void {
     const { address, callbacks, leases, clock } = this.options;
-    const context: DhcpContext = { server: address, names: this.names, callbacks, leases, now: clock.now(), port: source.port67 ? 67 : 4011 };
+    const context: DhcpContext = {
+      server: address,
+      names: this.names,
+      callbacks,
+      leases,
+      now: clock.now(),
+      port: source.port67 ? 67 : 4011,
+    };
     const reply = answerDhcp(request, context);
     if (reply.kind === 'silence') {
       this.report(reply.exchange, source, undefined);
@@ -235,13 +270,24 @@ class DhcpServer {
   private send({ reply, bytes, source }: Outgoing): void {
     const { packet, exchange } = reply;
     const { address, clientPort = 68, clock } = this.options;
-    const route = this.broadcastFallback.route(reply.route, packet.chaddr.toString('latin1'), exchange.asked, clock.now());
+    const route = this.broadcastFallback.route(
+      reply.route,
+      packet.chaddr.toString('latin1'),
+      exchange.asked,
+      clock.now(),
+    );
     const { requests, frames } = this.sockets;
     const sendDatagram = (datagram: Buffer, to: UdpAddress): void =>
       (route.kind === 'source' ? source.socket : requests).send(datagram, to.port, to.address, (error) => {
         if (error !== null) this.sendFailed(to, exchange, error);
       });
-    const taken = deliverReply(bytes, packet, route, source, { server: address, serverPort: this.serverPort, clientPort, frames, sendDatagram });
+    const taken = deliverReply(bytes, packet, route, source, {
+      server: address,
+      serverPort: this.serverPort,
+      clientPort,
+      frames,
+      sendDatagram,
+    });
     this.report(exchange, source, taken);
   }
 
@@ -252,7 +298,11 @@ class DhcpServer {
 
   private sendFailed(to: UdpAddress, exchange: DhcpExchange, error: Error): void {
     this.log.count('send-failed');
-    this.log.logRateLimited('warn', 'dhcp.send-failed', { to: `${to.address}:${to.port}`, mac: exchange.mac, reason: systemCode(error) ?? errorMessage(error) });
+    this.log.logRateLimited('warn', 'dhcp.send-failed', {
+      to: `${to.address}:${to.port}`,
+      mac: exchange.mac,
+      reason: systemCode(error) ?? errorMessage(error),
+    });
   }
 
   /** Drops replies whose leases could not be written to the disk. */
@@ -264,7 +314,10 @@ class DhcpServer {
 
   private logError(error: unknown, from?: UdpAddress): void {
     this.log.count('fault');
-    this.log.logRateLimited('error', 'dhcp.fault', { from: from === undefined ? undefined : `${from.address}:${from.port}`, detail: errorMessage(error) });
+    this.log.logRateLimited('error', 'dhcp.fault', {
+      from: from === undefined ? undefined : `${from.address}:${from.port}`,
+      detail: errorMessage(error),
+    });
   }
 
   private overload(): void {

@@ -3,7 +3,14 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../base/processes.ts';
 import { remapIdsToCopy } from '../tree/disk/remap-ids.ts';
-import { configFile, imagesDirectory, labDirectory, sharedDirectory, sharedStateDirectory, stateDirectory } from './config/directory.ts';
+import {
+  configFile,
+  imagesDirectory,
+  labDirectory,
+  sharedDirectory,
+  sharedStateDirectory,
+  stateDirectory,
+} from './config/directory.ts';
 import { storedImages } from './images/stored-images.ts';
 
 /** Hard-links the immutable images into `to`. Throws `program.failed`, e.g. across file systems. */
@@ -16,15 +23,22 @@ export async function linkImages(farm: string, to: string): Promise<void> {
   }
 }
 
-/** Copies everything but images and virtual farm to the directory `to`. Other farms and saved labs in the farm's directory are left out, as `isOther` says. */
+/**
+ * Copies everything but images and virtual farm to the directory `to`. Other farms and saved labs in the farm's
+ * directory are left out, as `isOther` says.
+ */
 export async function copyFarm(farm: string, to: string, isOther: (directory: string) => boolean): Promise<void> {
   mkdirSync(to, { recursive: true });
   const apart = [imagesDirectory(farm), labDirectory(farm)];
   const paths = readdirSync(farm)
     .map((name) => join(farm, name))
-    .filter((path) => !apart.includes(path) && !to.startsWith(`${path}/`) && !existsSync(join(path, configFile)) && !isOther(path));
+    .filter(
+      (path) =>
+        !apart.includes(path) && !to.startsWith(`${path}/`) && !existsSync(join(path, configFile)) && !isOther(path),
+    );
   await run('cp', ['--archive', '--reflink=auto', '--', ...paths, to]);
-  for (const path of sharedPaths(to)) await remapIdsToCopy(sharedStateDirectory(to, path), sharedDirectory(farm, path), sharedDirectory(to, path));
+  for (const path of sharedPaths(to))
+    await remapIdsToCopy(sharedStateDirectory(to, path), sharedDirectory(farm, path), sharedDirectory(to, path));
 }
 
 /** Returns the shared paths whose objects have numbers. */

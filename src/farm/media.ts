@@ -1,10 +1,21 @@
-// Makes boot media for machines whose firmware cannot boot from the network: a floppy for a BIOS, and one image for CDs and USB sticks.
-// The programs and loaders are Debian's; those for UEFI come from the farm's images.
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+// Makes boot media for machines whose firmware cannot boot from the network: a floppy for a BIOS, and one image for CDs
+// and USB sticks. The programs and loaders are Debian's; those for UEFI come from the farm's images.
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
-import { mediaFiles, mediaMenu, mediaScript, fullImageMediumMenus } from '../boot/media.ts';
+import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../boot/media.ts';
 import { unpackInitramfs } from '../image/boot/initramfs.ts';
 import { imagesDirectory } from './config/directory.ts';
 import type { Farm, Network, Profile } from './config/farm.ts';
@@ -40,12 +51,26 @@ interface Disc {
   readonly uefi: MediumFiles;
 }
 
-/** Writes a boot medium for the server on `network` to `path`. `whole` embeds that profile's image instead of iPXE. Throws `media.programs` for missing packages, `media.loader` or `media.image` without a suitable image. */
-export async function makeMedium(kind: MediaKind, farm: Farm, network: Network, path: string, whole?: Profile): Promise<void> {
-  if (kind === 'floppy' && whole !== undefined) throw new FarmError('usage', 'a floppy has no room for an image', 'farm media iso --all, or usb');
+/**
+ * Writes a boot medium for the server on `network` to `path`. `whole` embeds that profile's image instead of iPXE.
+ * Throws `media.programs` for missing packages, `media.loader` or `media.image` without a suitable image.
+ */
+export async function makeMedium(
+  kind: MediaKind,
+  farm: Farm,
+  network: Network,
+  path: string,
+  whole?: Profile,
+): Promise<void> {
+  if (kind === 'floppy' && whole !== undefined)
+    throw new FarmError('usage', 'a floppy has no room for an image', 'farm media iso --all, or usb');
   const missing = parts[kind].filter((part) => !existsSync(installed[part][0])).map((part) => installed[part][1]);
   if (missing.length > 0)
-    throw new FarmError('media.programs', `a boot medium is made with Debian's ${missing.join(', ')}`, `apt-get install ${[...new Set(missing)].join(' ')}`);
+    throw new FarmError(
+      'media.programs',
+      `a boot medium is made with Debian's ${missing.join(', ')}`,
+      `apt-get install ${[...new Set(missing)].join(' ')}`,
+    );
   const target = resolve(path);
   const work = mkdtempSync(join(dirname(target), `.${basename(target)}-`));
   try {
@@ -70,14 +95,27 @@ async function makeFloppy(work: string, script: string): Promise<string> {
 /** Builds a hybrid CD/disk image for BIOS and UEFI. */
 async function makeDisc(work: string, files: Disc): Promise<string> {
   const tree = join(work, 'tree');
-  writeFiles(tree, { ...files.disc, 'isolinux/isolinux.bin': { from: installed.isolinux[0] }, 'isolinux/ldlinux.c32': { from: installed.ldlinux[0] } });
+  writeFiles(tree, {
+    ...files.disc,
+    'isolinux/isolinux.bin': { from: installed.isolinux[0] },
+    'isolinux/ldlinux.c32': { from: installed.ldlinux[0] },
+  });
   const partition = join(tree, 'efi.img');
   const contents = join(work, 'uefi');
   const mebibytes = Math.ceil(writeFiles(contents, files.uefi) / 2 ** 20) + 1;
   await run('mformat', ['-C', '-t', String(mebibytes), '-h', '64', '-s', '32', '-i', partition, '::']);
   await run('mcopy', ['-s', '-i', partition, ...readdirSync(contents).map((name) => join(contents, name)), '::']);
   const image = join(work, 'disc.iso');
-  const bios = ['-b', 'isolinux/isolinux.bin', '-c', 'isolinux/boot.cat', '-no-emul-boot', '-boot-load-size', '4', '-boot-info-table'];
+  const bios = [
+    '-b',
+    'isolinux/isolinux.bin',
+    '-c',
+    'isolinux/boot.cat',
+    '-no-emul-boot',
+    '-boot-load-size',
+    '4',
+    '-boot-info-table',
+  ];
   const uefi = ['-eltorito-alt-boot', '-e', 'efi.img', '-no-emul-boot', '-isohybrid-gpt-basdat'];
   await run('xorriso', [
     '-as',
@@ -112,28 +150,64 @@ function writeFiles(directory: string, files: MediumFiles): number {
 }
 
 function biosLoader(script: string): MediumFiles {
-  return { [mediaFiles.ipxe]: { from: installed.ipxe[0] }, [mediaFiles.script]: script, [mediaFiles.menu]: mediaMenu() };
+  return {
+    [mediaFiles.ipxe]: { from: installed.ipxe[0] },
+    [mediaFiles.script]: script,
+    [mediaFiles.menu]: mediaMenu(),
+  };
 }
 
 function loaderDisc(farm: Farm, script: string): Disc {
-  return { disc: biosLoader(script), uefi: { 'EFI/BOOT/BOOTX64.EFI': { from: uefiLoader(farm) }, 'autoexec.ipxe': script } };
+  return {
+    disc: biosLoader(script),
+    uefi: { 'EFI/BOOT/BOOTX64.EFI': { from: uefiLoader(farm) }, 'autoexec.ipxe': script },
+  };
 }
 
-async function wholeDisc({ directory, httpPort }: Farm, { server }: Network, { image, kernelArgs, consoleLogin }: Profile): Promise<Disc> {
+async function wholeDisc(
+  { directory, httpPort }: Farm,
+  { server }: Network,
+  { image, kernelArgs, consoleLogin }: Profile,
+): Promise<Disc> {
   const images = new Images(directory, []);
   const version = images.current(image);
   const root = version === undefined ? undefined : images.packedRoot(version);
   if (version === undefined || root === undefined)
-    throw new FarmError('media.image', `image ${image} is not built, or has no root in one file`, `farm image build ${image}`);
+    throw new FarmError(
+      'media.image',
+      `image ${image} is not built, or has no root in one file`,
+      `farm image build ${image}`,
+    );
   const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });
   const initramfs = await unpackInitramfs(part('initramfs').from);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))
-    throw new FarmError('media.image', `image ${version} cannot read a CD or stick`, `with disk among the modules of its recipe: farm image build ${image}`);
-  const { rootName, syslinux, grub } = fullImageMediumMenus({ server, httpPort, kernelArgs, consoleLogin, version, root });
+    throw new FarmError(
+      'media.image',
+      `image ${version} cannot read a CD or stick`,
+      `with disk among the modules of its recipe: farm image build ${image}`,
+    );
+  const { rootName, syslinux, grub } = fullImageMediumMenus({
+    server,
+    httpPort,
+    kernelArgs,
+    consoleLogin,
+    version,
+    root,
+  });
   // GRUB looks for its menu on the disc if that is a CD, and beside itself on a stick.
   return {
-    disc: { kernel: part('kernel'), initrd: part('initramfs'), [rootName]: part(root.file), [mediaFiles.menu]: syslinux, 'grub/grub.cfg': grub },
-    uefi: { 'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'), 'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi'), 'grub/grub.cfg': grub },
+    disc: {
+      kernel: part('kernel'),
+      initrd: part('initramfs'),
+      [rootName]: part(root.file),
+      [mediaFiles.menu]: syslinux,
+      'grub/grub.cfg': grub,
+    },
+    uefi: {
+      'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'),
+      'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi'),
+      'grub/grub.cfg': grub,
+    },
   };
 }
 

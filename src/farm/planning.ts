@@ -49,10 +49,16 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
 }
 
 function noPlanReason({ profile: { name, image, root } }: Node): string {
-  return root === 'nfs' ? `its image ${image} is not built` : `its image ${image} is not built, or has no root in one file, which profile ${name} wants`;
+  return root === 'nfs'
+    ? `its image ${image} is not built`
+    : `its image ${image} is not built, or has no root in one file, which profile ${name} wants`;
 }
 
-function rootOf(kind: 'nfs' | 'ram', image: BootPlan['image'], { packedRoot }: BootSources): BootPlan['root'] | undefined {
+function rootOf(
+  kind: 'nfs' | 'ram',
+  image: BootPlan['image'],
+  { packedRoot }: BootSources,
+): BootPlan['root'] | undefined {
   if (kind === 'nfs') return { kind };
   const packed = packedRoot?.(image);
   return packed === undefined ? undefined : { kind, ...packed };
@@ -71,7 +77,14 @@ export function createDhcpCallbacks(
 ): DhcpCallbacks {
   const bootNics = new BootNics();
   return {
-    place: (requester) => placeClient(requester, { farm: live.published.farm, registry: live.published, cards: bootNics, register, nicInUse }),
+    place: (requester) =>
+      placeClient(requester, {
+        farm: live.published.farm,
+        registry: live.published,
+        cards: bootNics,
+        register,
+        nicInUse,
+      }),
     bootFile: (client, host) => {
       const node = host.name === undefined ? undefined : live.published.byName.get(host.name);
       if (node === undefined) return { kind: 'nothing', reason: 'it is no node of the farm' };

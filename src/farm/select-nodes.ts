@@ -1,10 +1,11 @@
 // Resolves node sets (n[01-20,33], @tag, %profile, n*), modelled on ClusterShell's nodeset(1).
-import { didYouMean } from '../base/validation-errors.ts';
+
 import { FarmError } from '../base/errors.ts';
+import { didYouMean } from '../base/validation-errors.ts';
 import { globMatches } from '../tree/tags/glob.ts';
-import { everyNode } from './config/warnings.ts';
 import type { Farm, Node } from './config/farm.ts';
 import { expandNames, foldNames } from './config/host-range.ts';
+import { everyNode } from './config/warnings.ts';
 
 /** Evaluated left to right with equal precedence: `a,b!c` is (a plus b) minus c. */
 type Operator = ',' | '!' | '&' | '^';
@@ -16,10 +17,18 @@ interface Term {
 
 export type NodeSetFarm = Pick<Farm, 'nodes' | 'profiles'>;
 
-const hint = 'write names (n1), ranges (n[01-20,33]), patterns (n*), @tag, %profile or all; join them by , (and) ! (without) & (in both) ^ (in one)';
+const hint =
+  'write names (n1), ranges (n[01-20,33]), patterns (n*), @tag, %profile or all; join them by , (and) ! (without) & (in both) ^ (in one)';
 
-/** Returns `sets` minus `without`, in farm.yaml order. Throws `nodes.syntax`, or `nodes.missing` for an unknown name, tag or profile, so that typos cannot skip nodes. */
-export function selectNodes(farm: NodeSetFarm, sets: readonly string[], without: readonly string[] = []): readonly Node[] {
+/**
+ * Returns `sets` minus `without`, in farm.yaml order. Throws `nodes.syntax`, or `nodes.missing` for an unknown name,
+ * tag or profile, so that typos cannot skip nodes.
+ */
+export function selectNodes(
+  farm: NodeSetFarm,
+  sets: readonly string[],
+  without: readonly string[] = [],
+): readonly Node[] {
   const chosen = new Set(sets.flatMap((set) => [...membersOf(farm, set)]));
   for (const set of without) for (const node of membersOf(farm, set)) chosen.delete(node);
   return farm.nodes.filter((node) => chosen.has(node));
@@ -43,7 +52,10 @@ function combined(members: Set<Node>, operator: Operator, others: ReadonlySet<No
     case '&':
       return new Set([...members].filter((node) => others.has(node)));
     case '^':
-      return new Set([...[...members].filter((node) => !others.has(node)), ...[...others].filter((node) => !members.has(node))]);
+      return new Set([
+        ...[...members].filter((node) => !others.has(node)),
+        ...[...others].filter((node) => !members.has(node)),
+      ]);
   }
 }
 
@@ -91,7 +103,8 @@ function nodesOfTerm(farm: NodeSetFarm, term: string): readonly Node[] {
   if (term.startsWith('%')) {
     const wanted = term.slice(1);
     const names = profiles.map(({ name }) => name);
-    if (!names.includes(wanted)) throw missing(`there is no profile ${wanted}${didYouMean(wanted, names)}`, `profiles: ${names.join(', ')}`);
+    if (!names.includes(wanted))
+      throw missing(`there is no profile ${wanted}${didYouMean(wanted, names)}`, `profiles: ${names.join(', ')}`);
     return nodes.filter(({ profile }) => profile.name === wanted || profile.ancestors.includes(wanted));
   }
   if (/[*?]/.test(term)) {

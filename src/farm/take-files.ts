@@ -7,9 +7,9 @@ import { type Difference, differences } from '../tree/private/difference.ts';
 import { overlayDirectory } from './config/directory.ts';
 import { displayName } from './explain/explain-layers.ts';
 import { explainNode, type NodeRoot, nodeRoot } from './explain/explain-node.ts';
-import { lookupProvisionedFile, type NodeFile, lookupNodeFile } from './explain/node-file.ts';
+import { lookupNodeFile, lookupProvisionedFile, type NodeFile } from './explain/node-file.ts';
 import { Images } from './images/images.ts';
-import { overlayPath, type OverlayTarget } from './own-overlay.ts';
+import { type OverlayTarget, overlayPath } from './own-overlay.ts';
 import { type NamedOwner, namedOwnerOf } from './published/file-owners.ts';
 import type { Published } from './published/live.ts';
 import { type OverlayTemplate, overlayTemplates } from './published/overlay-templates.ts';
@@ -37,13 +37,24 @@ export interface Changes {
 /** Larger files belong in an image. */
 const maxFileBytes = 64 * 1024 ** 2;
 
-/** Returns the node's changes at or below `path`. Throws `overlay.unchanged` if none, `overlay.written` if a template would be lost, and `overlay.outranked` if another version would win. */
-export function changesOf(published: Published, builtinOverlay: string, node: string, path: string, target: OverlayTarget): Changes {
+/**
+ * Returns the node's changes at or below `path`. Throws `overlay.unchanged` if none, `overlay.written` if a template
+ * would be lost, and `overlay.outranked` if another version would win.
+ */
+export function changesOf(
+  published: Published,
+  builtinOverlay: string,
+  node: string,
+  path: string,
+  target: OverlayTarget,
+): Changes {
   const { directory } = published.farm;
   const root = nodeRoot(directory, published, node);
   const { layers } = root;
   const top = realPath(directory, published, node, path);
-  const found = differences(layers.written, layers.base, layers.client).filter((one) => displayName(one.path) === top || displayName(one.path).startsWith(`${top}/`));
+  const found = differences(layers.written, layers.base, layers.client).filter(
+    (one) => displayName(one.path) === top || displayName(one.path).startsWith(`${top}/`),
+  );
   const templates = overlayTemplates(builtinOverlay, overlayDirectory(directory));
   const others: string[] = [];
   const files = found.flatMap((difference): readonly Takeable[] => {
@@ -85,11 +96,18 @@ function realPath(directory: string, published: Published, node: string, path: s
   return `${leads === '/' ? '' : leads}${plain.slice(plain.lastIndexOf('/'))}`;
 }
 
-/** Returns the reason why a change cannot be taken; undefined for files, symlinks, and directories that come with the files in them. */
+/**
+ * Returns the reason why a change cannot be taken; undefined for files, symlinks, and directories that come with the
+ * files in them.
+ */
 function unsupportedReason({ change, kind, what = [] }: Difference, after: NodeFile | undefined): string | undefined {
   if (change === 'deleted') return 'the node removed it; an overlay can only leave out its own files, with {{omit}}';
   if (kind === 'directory')
-    return change === 'renamed' || change === 'linked' ? 'a renamed directory' : what.length > 0 ? 'mode or owner of a directory' : undefined;
+    return change === 'renamed' || change === 'linked'
+      ? 'a renamed directory'
+      : what.length > 0
+        ? 'mode or owner of a directory'
+        : undefined;
   if (kind !== 'file' && kind !== 'symlink') return 'neither a file nor a symbolic link';
   return after !== undefined && after.size > maxFileBytes ? 'larger than 64 MiB: put it into the image' : undefined;
 }
@@ -98,7 +116,11 @@ function unsupportedReason({ change, kind, what = [] }: Difference, after: NodeF
 function replacedBy(to: string, template: OverlayTemplate | undefined): string | undefined {
   const own = template?.own;
   if (own?.body.kind === 'template' && typeof readTemplateFile(own.body.bytes, own.origin).content === 'string') {
-    throw new FarmError('overlay.written', `${own.origin} is a template, which would be lost`, `make the change there: farm overlay edit '${to}'`);
+    throw new FarmError(
+      'overlay.written',
+      `${own.origin} is a template, which would be lost`,
+      `make the change there: farm overlay edit '${to}'`,
+    );
   }
   return own?.origin;
 }
@@ -107,14 +129,30 @@ function replacedBy(to: string, template: OverlayTemplate | undefined): string |
 function refuseClash(overlay: readonly OverlayFile[], to: string, template: OverlayTemplate | undefined): void {
   const origin = overlay.find(({ path }) => path === Buffer.from(to).toString('latin1'))?.origin;
   if (origin === undefined || origin === template?.own?.origin || origin === template?.builtin?.origin) return;
-  throw new FarmError('overlay.written', `${origin} makes ${to} already`, 'make the change there: farm overlay edit, with its name in quotes');
+  throw new FarmError(
+    'overlay.written',
+    `${origin} makes ${to} already`,
+    'make the change there: farm overlay edit, with its name in quotes',
+  );
 }
 
 /** Simulates the new overlay, since a node-specific version would outrank a general one. */
-function refuseOutranked({ farm, overlay }: Published, { node, layers, version }: NodeRoot, files: readonly Takeable[]): void {
+function refuseOutranked(
+  { farm, overlay }: Published,
+  { node, layers, version }: NodeRoot,
+  files: readonly Takeable[],
+): void {
   const marks = new Map(files.map(({ to }, index) => [Buffer.from(to).toString('latin1'), `taken ${index}`]));
   const made = [...marks].map(
-    ([path, origin]): OverlayFile => ({ path, origin, mode: 0, uid: 0, gid: 0, size: 0, body: { kind: 'bytes', bytes: Buffer.alloc(0) } }),
+    ([path, origin]): OverlayFile => ({
+      path,
+      origin,
+      mode: 0,
+      uid: 0,
+      gid: 0,
+      size: 0,
+      body: { kind: 'bytes', bytes: Buffer.alloc(0) },
+    }),
   );
   const base = new Images(farm.directory, [...overlay.filter(({ path }) => !marks.has(path)), ...made]).base(version);
   if (base === undefined) return;

@@ -1,6 +1,7 @@
 // Compares the packages and files of two image versions, ignoring timestamps.
-import type { ImageManifest } from './manifest.ts';
+
 import type { ManifestEntry } from './formats/mtree.ts';
+import type { ImageManifest } from './manifest.ts';
 
 /** A package that differs. Without `before` it was added, without `after` removed. */
 export interface PackageChange {
@@ -42,7 +43,9 @@ export function pathChanges(a: readonly ManifestEntry[], b: readonly ManifestEnt
     const what = changedAttributes(old, entry);
     return what.length === 0 ? [] : [{ path: entry.path, change: 'changed', what }];
   });
-  const removed = a.filter(({ path }) => !after.has(path)).map(({ path }): PathChange => ({ path, change: 'removed', what: [] }));
+  const removed = a
+    .filter(({ path }) => !after.has(path))
+    .map(({ path }): PathChange => ({ path, change: 'removed', what: [] }));
   return [...changed, ...removed];
 }
 

@@ -1,6 +1,6 @@
 // Translates system errors during an image build: disk full, permission denied, read-only file system.
 import { statfsSync } from 'node:fs';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 
 /** Messages from libc and apt. */
 const diskFullPattern = /No space left on device|Disk quota exceeded|don't have enough free space/;
@@ -17,11 +17,23 @@ export function isSystemError(error: unknown): boolean {
   return /^E[A-Z]+$/.test(systemCode(error) ?? '');
 }
 
-/** Maps `error` to `image.full`, `image.read-only` or `image.owner` where applicable. `directory` is the image's or an ancestor. */
+/**
+ * Maps `error` to `image.full`, `image.read-only` or `image.owner` where applicable. `directory` is the image's or an
+ * ancestor.
+ */
 export function translateImageError(error: unknown, directory: string): unknown {
   const code = systemCode(error);
-  if (code === 'ENOSPC' || code === 'EDQUOT' || (error instanceof FarmError && programErrorCodes.has(error.code) && isDiskFullMessage(error.message))) {
-    return new FarmError('image.full', `not enough space for the image in ${directory}: ${freeMegabytes(directory)}`, diskFullHint(), error);
+  if (
+    code === 'ENOSPC' ||
+    code === 'EDQUOT' ||
+    (error instanceof FarmError && programErrorCodes.has(error.code) && isDiskFullMessage(error.message))
+  ) {
+    return new FarmError(
+      'image.full',
+      `not enough space for the image in ${directory}: ${freeMegabytes(directory)}`,
+      diskFullHint(),
+      error,
+    );
   }
   if (code === 'EROFS') {
     return new FarmError(

@@ -1,4 +1,5 @@
-// Resolves an image's language, keyboard and time zone, and generates /etc/default/locale, /etc/default/keyboard (keyboard(5)) and /etc/localtime (localtime(5)).
+// Resolves an image's language, keyboard and time zone, and generates /etc/default/locale, /etc/default/keyboard
+// (keyboard(5)) and /etc/localtime (localtime(5)).
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
@@ -25,21 +26,36 @@ export const localePatterns = {
   timezone: /^[A-Z][\w+-]*(\/[\w+-]+)*$/,
 } as const;
 
-/** Replaces each `server` by the setting of the system whose root is `top`. Throws `recipe.invalid` if that setting cannot be understood. */
+/**
+ * Replaces each `server` by the setting of the system whose root is `top`. Throws `recipe.invalid` if that setting
+ * cannot be understood.
+ */
 export function resolveLocale(keys: LocaleKeys, top = '/'): Locale {
   const value = (key: keyof LocaleKeys, ofServer: (top: string) => string | undefined): string | undefined => {
     const found = keys[key] === 'server' ? ofServer(top) : keys[key];
     if (found === undefined || localePatterns[key].test(found)) return found;
-    throw new FarmError('recipe.invalid', `the ${key} of this server, ${JSON.stringify(found)}, is not valid for an image`, `set ${key}: in a recipe`);
+    throw new FarmError(
+      'recipe.invalid',
+      `the ${key} of this server, ${JSON.stringify(found)}, is not valid for an image`,
+      `set ${key}: in a recipe`,
+    );
   };
   const language = value('language', serverLanguage);
-  return { language: language === 'C' ? undefined : language, keyboard: value('keyboard', serverKeyboard), timezone: value('timezone', serverTimezone) };
+  return {
+    language: language === 'C' ? undefined : language,
+    keyboard: value('keyboard', serverKeyboard),
+    timezone: value('timezone', serverTimezone),
+  };
 }
 
 /** The first file that sets the variable wins. */
 function readShellVariable(top: string, files: readonly string[], name: string): string | undefined {
-  const texts = files.map((file) => join(top, file)).flatMap((path) => (existsSync(path) ? [readFileSync(path, 'utf8')] : []));
-  return texts.map((text) => new RegExp(`^${name}=["']?([^"'\\s]+)`, 'm').exec(text)?.[1]).find((found) => found !== undefined);
+  const texts = files
+    .map((file) => join(top, file))
+    .flatMap((path) => (existsSync(path) ? [readFileSync(path, 'utf8')] : []));
+  return texts
+    .map((text) => new RegExp(`^${name}=["']?([^"'\\s]+)`, 'm').exec(text)?.[1])
+    .find((found) => found !== undefined);
 }
 
 function serverLanguage(top: string): string | undefined {
@@ -50,7 +66,8 @@ function serverLanguage(top: string): string | undefined {
 }
 
 function serverKeyboard(top: string): string | undefined {
-  const list = (name: string) => readShellVariable(top, ['etc/default/keyboard', 'etc/vconsole.conf'], name)?.split(',');
+  const list = (name: string) =>
+    readShellVariable(top, ['etc/default/keyboard', 'etc/vconsole.conf'], name)?.split(',');
   const variants = list('XKBVARIANT') ?? [];
   return list('XKBLAYOUT')
     ?.map((layout, index) => ((variants[index] ?? '') === '' ? layout : `${layout}(${variants[index]})`))
@@ -69,21 +86,35 @@ export function localeName(language: string): string {
 
 /** Returns translation directory names, most specific first: `pt_BR`, `pt`. */
 export function languageNames(language: string): readonly string[] {
-  return [...new Set([language, language.replace(/_[A-Z]+/, ''), language.replace(/@.*/, ''), language.replace(/_.*/, '')])];
+  return [
+    ...new Set([language, language.replace(/_[A-Z]+/, ''), language.replace(/@.*/, ''), language.replace(/_.*/, '')]),
+  ];
 }
 
-/** Returns the packages that may hold the translation of a program: `firefox-esr-l10n` gives `firefox-esr-l10n-pt-br` and `firefox-esr-l10n-pt`. */
+/**
+ * Returns the packages that may hold the translation of a program: `firefox-esr-l10n` gives `firefox-esr-l10n-pt-br`
+ * and `firefox-esr-l10n-pt`.
+ */
 export function translationPackages(stem: string, language: string): readonly string[] {
   return languageNames(language.replace(/@.*/, '')).map((name) => `${stem}-${name.toLowerCase().replace('_', '-')}`);
 }
 
 export function localeFiles({ language, keyboard, timezone }: Locale): readonly RecipeFile[] {
-  const file = (path: string, text: string): RecipeFile => ({ path, kind: 'file', content: Buffer.from(text), mode: 0o644 });
+  const file = (path: string, text: string): RecipeFile => ({
+    path,
+    kind: 'file',
+    content: Buffer.from(text),
+    mode: 0o644,
+  });
   return [
     // PAM reads the first file, and systemd the second.
-    ...(language === undefined ? [] : ['etc/default/locale', 'etc/locale.conf'].map((path) => file(path, `LANG=${localeName(language)}\n`))),
+    ...(language === undefined
+      ? []
+      : ['etc/default/locale', 'etc/locale.conf'].map((path) => file(path, `LANG=${localeName(language)}\n`))),
     ...(keyboard === undefined ? [] : [file('etc/default/keyboard', keyboardText(keyboard))]),
-    ...(timezone === undefined ? [] : [{ path: 'etc/localtime', kind: 'symlink', target: `/usr/share/zoneinfo/${timezone}` } as const]),
+    ...(timezone === undefined
+      ? []
+      : [{ path: 'etc/localtime', kind: 'symlink', target: `/usr/share/zoneinfo/${timezone}` } as const]),
   ];
 }
 

@@ -52,8 +52,8 @@ export interface BuiltImage {
   /** Twelve hex digits. */
   readonly version: string;
   /**
-   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, kernel, initramfs, loaders/, manifest.json, and NAME.sig beside
-   * each signed file.
+   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, kernel, initramfs,
+   * loaders/, manifest.json, and NAME.sig beside each signed file.
    */
   readonly directory: string;
   readonly manifest: ImageManifest;
@@ -77,11 +77,18 @@ export function readManifest(directory: string): ImageManifest | undefined {
 }
 
 function isManifest(value: unknown): value is ImageManifest {
-  const has = (object: unknown, ...keys: readonly string[]): boolean => typeof object === 'object' && object !== null && keys.every((key) => key in object);
+  const has = (object: unknown, ...keys: readonly string[]): boolean =>
+    typeof object === 'object' && object !== null && keys.every((key) => key in object);
   if (!has(value, 'contents', 'root', 'kernel', 'packages', 'bootPackages')) return false;
   const { contents, root, kernel, packages, bootPackages } = value as Readonly<Record<string, unknown>>;
   const files = typeof contents === 'object' && contents !== null ? Object.values(contents) : [undefined];
-  return files.every((file) => has(file, 'sha256', 'size')) && has(root, 'bytes') && has(kernel, 'release') && has(packages) && has(bootPackages);
+  return (
+    files.every((file) => has(file, 'sha256', 'size')) &&
+    has(root, 'bytes') &&
+    has(kernel, 'release') &&
+    has(packages) &&
+    has(bootPackages)
+  );
 }
 
 /** An image whose current version nodes cannot boot. */

@@ -40,7 +40,10 @@ export type Distribution = keyof typeof distributions;
 /** Rolling suites, which have no separate updates or security archive. */
 const unreleased: ReadonlySet<string> = new Set(['sid', 'unstable']);
 
-/** Returns apt sources for the release, updates and security fixes. `security` is a URL, `none`, or undefined for the default. */
+/**
+ * Returns apt sources for the release, updates and security fixes. `security` is a URL, `none`, or undefined for the
+ * default.
+ */
 export function sourceLines(
   distribution: Distribution,
   suite: string,
@@ -56,14 +59,20 @@ export function sourceLines(
   return [release, `deb ${mirror} ${suite}-updates ${components}`, ...fixes];
 }
 
-/** Finds a full mirror of the distribution (e.g. ending in `/debian`, not a snapshot) in the contents of the host's apt sources. Falls back to the official one. */
+/**
+ * Finds a full mirror of the distribution (e.g. ending in `/debian`, not a snapshot) in the contents of the host's apt
+ * sources. Falls back to the official one.
+ */
 export function hostMirror(distribution: Distribution, sources: readonly string[]): string {
   const { directory, security, mirror: own } = distributions[distribution];
   for (const text of sources) {
     for (const line of text.split('\n')) {
       if (/^\s*#/.test(line) || !/^\s*(URIs:|deb\s)/.test(line)) continue;
       const addresses = line.match(/https?:\/\/[^\s]+/g) ?? [];
-      const mirror = addresses.find((address) => directory.test(address) && !/^https?:\/\/snapshot\./.test(address) && !address.startsWith(security));
+      const mirror = addresses.find(
+        (address) =>
+          directory.test(address) && !/^https?:\/\/snapshot\./.test(address) && !address.startsWith(security),
+      );
       if (mirror !== undefined) return mirror.replace(/\/$/, '');
     }
   }

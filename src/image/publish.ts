@@ -1,5 +1,16 @@
-// Publishes an image version atomically: builds in a sibling directory, syncs and renames it, then swaps the `current` link.
-import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, realpathSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+// Publishes an image version atomically: builds in a sibling directory, syncs and renames it, then swaps the `current`
+// link.
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
@@ -7,13 +18,17 @@ import { makeOwnedDirectory } from '../base/owner.ts';
 import { processStartTime } from '../base/process-start.ts';
 import { run } from '../base/processes.ts';
 import { isSnapshotName } from './agent-snapshot.ts';
-import { readManifest } from './manifest.ts';
 import { translateImageError } from './failure.ts';
+import { readManifest } from './manifest.ts';
 import { verifyVersion } from './verify.ts';
 
 const prefix = '.build-';
 
-/** Removes stale builds and creates `<imageDirectory>/.build-PID-START`, which also locks the image. The start time identifies stale locks even after a reboot. Throws `FarmError` `image.busy`, `image.owner`, `image.read-only` or `image.full`. */
+/**
+ * Removes stale builds and creates `<imageDirectory>/.build-PID-START`, which also locks the image. The start time
+ * identifies stale locks even after a reboot. Throws `FarmError` `image.busy`, `image.owner`, `image.read-only` or
+ * `image.full`.
+ */
 export function openBuildDirectory(imageDirectory: string): string {
   try {
     return claimBuildDirectory(imageDirectory);
@@ -27,7 +42,11 @@ function claimBuildDirectory(imageDirectory: string): string {
   const { builder, abandoned } = findUnfinishedBuilds(imageDirectory);
   if (builder !== undefined) {
     const { pid, name } = builder;
-    throw new FarmError('image.busy', `process ${pid} is building or changing this image (${join(imageDirectory, name)})`, 'wait until it has ended');
+    throw new FarmError(
+      'image.busy',
+      `process ${pid} is building or changing this image (${join(imageDirectory, name)})`,
+      'wait until it has ended',
+    );
   }
   for (const name of abandoned) removeTree(join(imageDirectory, name));
   const directory = join(imageDirectory, `${prefix}${process.pid}-${processStartTime(process.pid)}`);
@@ -51,13 +70,20 @@ export function findUnfinishedBuilds(imageDirectory: string): {
   return { builder, abandoned };
 }
 
-/** Removes a directory recursively. Throws `FarmError` `image.mounted` if it contains a mount, which could be the host's /dev. Retries, because a killed mmdebstrap may still be writing. */
+/**
+ * Removes a directory recursively. Throws `FarmError` `image.mounted` if it contains a mount, which could be the host's
+ * /dev. Retries, because a killed mmdebstrap may still be writing.
+ */
 export function removeTree(directory: string): void {
   const prefix = `${escapeMount(realpathSync(join(directory, '..')))}/${escapeMount(basename(directory))}/`;
   const mounts = readFileSync('/proc/self/mounts', 'latin1').split('\n');
   const mounted = mounts.map((line) => line.split(' ')[1] ?? '').find((at) => at.startsWith(prefix));
   if (mounted !== undefined) {
-    throw new FarmError('image.mounted', `${directory} cannot be removed: something is mounted on ${mounted}`, `unmount it: umount ${mounted}`);
+    throw new FarmError(
+      'image.mounted',
+      `${directory} cannot be removed: something is mounted on ${mounted}`,
+      `unmount it: umount ${mounted}`,
+    );
   }
   rmSync(directory, { recursive: true, force: true, maxRetries: 10 });
 }
@@ -69,7 +95,10 @@ function escapeMount(path: string): string {
     .replace(/[ \t\n\\#]/g, (byte) => `\\${byte.charCodeAt(0).toString(8).padStart(3, '0')}`);
 }
 
-/** Moves a build to `<imageDirectory>/<version>` and makes it current. An intact existing version is identical and may be in use, so only a new agent snapshot is added to it. A damaged one is replaced. */
+/**
+ * Moves a build to `<imageDirectory>/<version>` and makes it current. An intact existing version is identical and may
+ * be in use, so only a new agent snapshot is added to it. A damaged one is replaced.
+ */
 export async function publish(buildDirectory: string, imageDirectory: string, version: string): Promise<string> {
   const directory = join(imageDirectory, version);
   const exists = existsSync(directory);
@@ -115,7 +144,9 @@ export function linkedVersion(imageDirectory: string, name: VersionLink): string
   }
 }
 
-/** Switches `current` atomically and updates `previous`. The caller must hold the image's lock (its build directory). */
+/**
+ * Switches `current` atomically and updates `previous`. The caller must hold the image's lock (its build directory).
+ */
 export function makeCurrent(imageDirectory: string, version: string): void {
   const before = linkedVersion(imageDirectory, 'current');
   if (before === version) return;

@@ -1,4 +1,5 @@
-// systemd configuration that boots only what a diskless node needs. Other units start shortly after (farm-later.target) or on demand.
+// systemd configuration that boots only what a diskless node needs. Other units start shortly after (farm-later.target)
+// or on demand.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RecipeFile } from './recipe-file.ts';
@@ -33,7 +34,10 @@ const deferredUnits: Readonly<Record<string, readonly string[]>> = {
   'timers.target': ['fstrim.timer'],
 };
 
-/** Units removed from boot. mount.nfs(8) starts rpcbind and related units when locking is needed. The rest are useless on a node whose root is already mounted, whose journal is volatile and whose device nodes exist. */
+/**
+ * Units removed from boot. mount.nfs(8) starts rpcbind and related units when locking is needed. The rest are useless
+ * on a node whose root is already mounted, whose journal is volatile and whose device nodes exist.
+ */
 const onDemandUnits: Readonly<Record<string, readonly string[]>> = {
   'sysinit.target': [
     'kmod-static-nodes.service',
@@ -61,7 +65,9 @@ const onDemandUnits: Readonly<Record<string, readonly string[]>> = {
   'local-fs.target': ['run-lock.mount', 'systemd-remount-fs.service'],
 };
 
-/** Returns the files for an image whose recipe says `start: needed`. `imagesSource` is the directory of farm's recipes. */
+/**
+ * Returns the files for an image whose recipe says `start: needed`. `imagesSource` is the directory of farm's recipes.
+ */
 export function quickStartFiles(imagesSource: string): readonly RecipeFile[] {
   const file = (name: string, path: string): RecipeFile => ({
     path: `${units}/${path}`,
@@ -72,9 +78,13 @@ export function quickStartFiles(imagesSource: string): readonly RecipeFile[] {
   const link = (path: string, target: string): RecipeFile => ({ path: `${units}/${path}`, kind: 'symlink', target });
   // Pointing the .wants link at /dev/null removes a unit from boot but leaves it usable (systemd.unit(5)).
   const masks = [deferredUnits, onDemandUnits].flatMap((table) =>
-    Object.entries(table).flatMap(([target, names]) => names.map((name) => link(`${target}.wants/${name}`, '/dev/null'))),
+    Object.entries(table).flatMap(([target, names]) =>
+      names.map((name) => link(`${target}.wants/${name}`, '/dev/null')),
+    ),
   );
-  const deferredLinks = Object.values(deferredUnits).flatMap((names) => names.map((name) => link(`farm-later.target.wants/${name}`, `/usr/lib/systemd/system/${name}`)));
+  const deferredLinks = Object.values(deferredUnits).flatMap((names) =>
+    names.map((name) => link(`farm-later.target.wants/${name}`, `/usr/lib/systemd/system/${name}`)),
+  );
   return [
     ...masks,
     ...deferredLinks,

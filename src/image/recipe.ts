@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import * as z from 'zod';
-import { type ValidationIssue, toValidationIssues, describeZodIssue, didYouMean } from '../base/validation-errors.ts';
 import { FarmError, systemCode } from '../base/errors.ts';
+import { describeZodIssue, didYouMean, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import { type Checked, readYaml } from '../base/yaml-file.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
 import { type Locale, localeFiles, localePatterns, resolveLocale } from './locale.ts';
@@ -47,9 +47,18 @@ export const imagesSource = fileURLToPath(new URL('../../images/', import.meta.u
 export const imageNamePattern: RegExp = /^[a-z0-9][a-z0-9.-]*$/;
 
 // Package names follow Debian policy 5.6.1, with apt's `name=version` and `name/suite`.
-const packageSchema = z.string().regex(/^[a-z0-9][a-z0-9.+-]+([=/][A-Za-z0-9.+:~-]+)?$/, 'expected the name of a Debian package');
-const pathSchema = z.string().refine((path) => /^(\/[^/\0]+)+$/.test(path) && !/\/\.\.?(\/|$)/.test(path), 'expected an absolute path without . and ..');
-const modeSchema = z.string('expected a mode in quotes, such as "0755"').regex(/^[0-7]{3,4}$/, 'expected a mode in octal and in quotes, such as "0755"');
+const packageSchema = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9.+-]+([=/][A-Za-z0-9.+:~-]+)?$/, 'expected the name of a Debian package');
+const pathSchema = z
+  .string()
+  .refine(
+    (path) => /^(\/[^/\0]+)+$/.test(path) && !/\/\.\.?(\/|$)/.test(path),
+    'expected an absolute path without . and ..',
+  );
+const modeSchema = z
+  .string('expected a mode in quotes, such as "0755"')
+  .regex(/^[0-7]{3,4}$/, 'expected a mode in octal and in quotes, such as "0755"');
 const fileSchema = z.union(
   [
     z.strictObject({ link: z.string().min(1) }),
@@ -59,7 +68,9 @@ const fileSchema = z.union(
   'expected one of: link: TARGET; content: TEXT; source: FILE beside the recipe; the last two may have a mode in quotes, such as "0755"',
 );
 const classNames = Object.keys(moduleClasses) as [ModuleClassName, ...ModuleClassName[]];
-const suiteSchema = z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected the code name of a release, such as trixie or noble');
+const suiteSchema = z
+  .string()
+  .regex(/^[a-z][a-z0-9-]*$/, 'expected the code name of a release, such as trixie or noble');
 const noSecurity = 'expected none, or the address of security fixes, such as http://deb.debian.org/debian-security';
 const serverOrPattern = (pattern: RegExp, example: string) => {
   const expected = `expected server, or ${example}`;
@@ -73,11 +84,17 @@ const keysSchema = z.strictObject({
   base: z.enum(['packages', 'busybox']).optional(),
   distribution: z.enum(Object.keys(distributions) as [Distribution, ...Distribution[]]).optional(),
   suite: suiteSchema,
-  mirror: z.url({ protocol: /^https?$/, error: 'expected the address of a mirror, such as http://deb.debian.org/debian' }).optional(),
+  mirror: z
+    .url({ protocol: /^https?$/, error: 'expected the address of a mirror, such as http://deb.debian.org/debian' })
+    .optional(),
   security: z.union([z.literal('none'), z.url({ protocol: /^https?$/, error: noSecurity })], noSecurity).optional(),
-  components: z.array(z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected a component of the archive, such as non-free-firmware')).default([]),
+  components: z
+    .array(z.string().regex(/^[a-z][a-z0-9-]*$/, 'expected a component of the archive, such as non-free-firmware'))
+    .default([]),
   keyring: z.string().min(1).optional(),
-  epoch: z.iso.datetime({ offset: true, error: 'expected a time such as 2026-01-01T00:00:00Z' }).transform((text) => Math.floor(Date.parse(text) / 1000)),
+  epoch: z.iso
+    .datetime({ offset: true, error: 'expected a time such as 2026-01-01T00:00:00Z' })
+    .transform((text) => Math.floor(Date.parse(text) / 1000)),
   packages: z.array(packageSchema),
   kernel: packageSchema.optional(),
   modules: z.union([z.literal('all'), z.array(z.enum(classNames))], { error: moduleClassError }),
@@ -87,7 +104,14 @@ const keysSchema = z.strictObject({
   keyboard: serverOrPattern(localePatterns.keyboard, 'a layout such as de or ch(fr)'),
   timezone: serverOrPattern(localePatterns.timezone, 'a zone such as Europe/Berlin'),
   translations: z
-    .array(z.string().regex(/^[a-z0-9][a-z0-9.+-]+$/, 'expected the name of a package without its language, such as libreoffice-l10n'))
+    .array(
+      z
+        .string()
+        .regex(
+          /^[a-z0-9][a-z0-9.+-]+$/,
+          'expected the name of a package without its language, such as libreoffice-l10n',
+        ),
+    )
     .default([]),
   files: z.record(pathSchema, fileSchema).default({}),
 });
@@ -102,7 +126,9 @@ function moduleClassError({ input }: { readonly input?: unknown }): string {
   const expected = `expected all, or a list of: ${classNames.join(', ')}`;
   const words = (Array.isArray(input) ? input : [input]).filter((word) => typeof word === 'string');
   const wrong = words.find((word) => !classNames.some((name) => name === word));
-  return wrong === undefined ? expected : `there is no module class ${wrong}${didYouMean(wrong, ['all', ...classNames])}; ${expected}`;
+  return wrong === undefined
+    ? expected
+    : `there is no module class ${wrong}${didYouMean(wrong, ['all', ...classNames])}; ${expected}`;
 }
 
 export function isPackageName(text: string): boolean {
@@ -117,7 +143,10 @@ export function recipeNames(): readonly string[] {
     .sort();
 }
 
-/** Reads one of farm's recipes by its name, or any recipe by its path, which has a slash or ends in `.yaml`. Throws `FarmError` `recipe.*`. */
+/**
+ * Reads one of farm's recipes by its name, or any recipe by its path, which has a slash or ends in `.yaml`. Throws
+ * `FarmError` `recipe.*`.
+ */
 export function loadRecipe(nameOrPath: string): Recipe {
   const { text, path } = findRecipe(nameOrPath, '.');
   return parseRecipe(text, path);
@@ -134,16 +163,37 @@ function findRecipe(nameOrPath: string, directory: string): { readonly text: str
   const hint = isPath
     ? 'correct the path, or give the name of a built-in recipe'
     : `there are: ${recipeNames().join(', ')}; or give the path of your own`;
-  return { text: read(path, 'recipe.missing', `there is no recipe ${isPath ? path : `${nameOrPath}${guess}`}`, hint).toString(), path };
+  return {
+    text: read(
+      path,
+      'recipe.missing',
+      `there is no recipe ${isPath ? path : `${nameOrPath}${guess}`}`,
+      hint,
+    ).toString(),
+    path,
+  };
 }
 
 /** Parses a recipe. `source` files are relative to `path`. Throws `FarmError` `recipe.*`. */
 export function parseRecipe(text: string, path: string): Recipe {
   const name = basename(path, '.yaml');
   if (!imageNamePattern.test(name)) {
-    throw new FarmError('recipe.invalid', `${path}: "${name}" cannot be an image's name`, 'rename the file: lowercase letters, digits, dots and hyphens');
+    throw new FarmError(
+      'recipe.invalid',
+      `${path}: "${name}" cannot be an image's name`,
+      'rename the file: lowercase letters, digits, dots and hyphens',
+    );
   }
-  const { from: _, base = 'packages', distribution = 'debian', start, language, keyboard, timezone, ...keys } = readKeys(text, path, []);
+  const {
+    from: _,
+    base = 'packages',
+    distribution = 'debian',
+    start,
+    language,
+    keyboard,
+    timezone,
+    ...keys
+  } = readKeys(text, path, []);
   const locale = resolveLocale({ language, keyboard, timezone });
   return {
     ...keys,
@@ -155,13 +205,17 @@ export function parseRecipe(text: string, path: string): Recipe {
     keyring: keys.keyring,
     mirror: keys.mirror?.replace(/\/$/, ''),
     security: keys.security?.replace(/\/$/, ''),
-    files: mergeFiles(mergeFiles(start === 'needed' ? quickStartFiles(imagesSource) : [], keys.files), localeFiles(locale)),
+    files: mergeFiles(
+      mergeFiles(start === 'needed' ? quickStartFiles(imagesSource) : [], keys.files),
+      localeFiles(locale),
+    ),
   };
 }
 
 /** Reads a recipe and its ancestors. `derivedPaths` is for cycle detection. */
 function readKeys(text: string, path: string, derivedPaths: readonly string[]): Keys {
-  if (derivedPaths.includes(path)) throw new FarmError('recipe.invalid', `${path} is made from itself`, `correct from: in ${derivedPaths.at(-1)}`);
+  if (derivedPaths.includes(path))
+    throw new FarmError('recipe.invalid', `${path} is made from itself`, `correct from: in ${derivedPaths.at(-1)}`);
   const yaml = readYaml(text, path, (value): Checked<Keys> => {
     const hasFrom = typeof value === 'object' && value !== null && 'from' in value;
     const parsed = (hasFrom ? derivedRecipeSchema : keysSchema).safeParse(value, { error: describeZodIssue });
@@ -174,17 +228,29 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
     };
     const below = from === undefined ? undefined : findRecipe(from, dirname(path));
     // Without `from`, the schema has enforced all required keys.
-    const keys = below === undefined ? (own as Keys) : mergeRecipes(readKeys(below.text, below.path, [...derivedPaths, path]), own);
+    const keys =
+      below === undefined
+        ? (own as Keys)
+        : mergeRecipes(readKeys(below.text, below.path, [...derivedPaths, path]), own);
     const errors = keys.base === 'busybox' ? validateBusyboxRecipe(keys) : [];
     return errors.length > 0 ? { complaints: errors } : { data: keys };
   });
   if (yaml.kind === 'data') return yaml.data;
-  throw new FarmError('recipe.invalid', yaml.message, "correct the recipe; images/debian-13.yaml is an example with every key's meaning");
+  throw new FarmError(
+    'recipe.invalid',
+    yaml.message,
+    "correct the recipe; images/debian-13.yaml is an example with every key's meaning",
+  );
 }
 
 /** Merges lists and files; other keys of `own` override those of `below`. */
-function mergeRecipes(below: Keys, own: Pick<Keys, 'files'> & Omit<z.output<typeof derivedRecipeSchema>, 'files'>): Keys {
-  const both = (key: 'packages' | 'components' | 'exclude' | 'translations') => ({ [key]: [...new Set([...below[key], ...(own[key] ?? [])])] });
+function mergeRecipes(
+  below: Keys,
+  own: Pick<Keys, 'files'> & Omit<z.output<typeof derivedRecipeSchema>, 'files'>,
+): Keys {
+  const both = (key: 'packages' | 'components' | 'exclude' | 'translations') => ({
+    [key]: [...new Set([...below[key], ...(own[key] ?? [])])],
+  });
   const lists = { ...both('packages'), ...both('components'), ...both('exclude'), ...both('translations') };
   return Object.assign({}, below, own, lists, { files: mergeFiles(below.files, own.files) });
 }
@@ -196,7 +262,9 @@ function mergeFiles(below: readonly RecipeFile[], above: readonly RecipeFile[]):
 function validateBusyboxRecipe(keys: Keys): readonly ValidationIssue[] {
   const settings = (['language', 'keyboard', 'timezone'] as const).filter((key) => keys[key] !== undefined);
   return [
-    ...(keys.exclude.length > 0 ? [{ path: ['exclude'], message: 'packages on base: busybox are unpacked whole, so nothing can be excluded' }] : []),
+    ...(keys.exclude.length > 0
+      ? [{ path: ['exclude'], message: 'packages on base: busybox are unpacked whole, so nothing can be excluded' }]
+      : []),
     ...settings.map((key) => ({ path: [key], message: `base: busybox has no ${key} to set` })),
   ];
 }
@@ -212,7 +280,17 @@ function recipeFile(at: string, file: z.infer<typeof fileSchema>, recipe: string
   const mode = Number.parseInt(file.mode, 8);
   if ('content' in file) return { path, kind: 'file', content: Buffer.from(file.content), mode };
   const source = resolve(dirname(recipe), file.source);
-  return { path, kind: 'file', content: read(source, 'recipe.invalid', `${recipe}: there is no ${source}, the source of ${at}`, 'correct the recipe'), mode };
+  return {
+    path,
+    kind: 'file',
+    content: read(
+      source,
+      'recipe.invalid',
+      `${recipe}: there is no ${source}, the source of ${at}`,
+      'correct the recipe',
+    ),
+    mode,
+  };
 }
 
 function read(path: string, code: string, message: string, hint: string): Buffer {

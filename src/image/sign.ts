@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey, createSign, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import { createReadStream, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { chownToDirectoryOwner } from '../base/owner.ts';
 
 /** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
@@ -20,16 +20,30 @@ export function readImageKey(path: string): KeyObject | undefined {
     text = readFileSync(path, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
-    throw new FarmError('image.key', `the image key ${path} cannot be read: ${errorMessage(error)}`, 'run it as its owner, or as root', error);
+    throw new FarmError(
+      'image.key',
+      `the image key ${path} cannot be read: ${errorMessage(error)}`,
+      'run it as its owner, or as root',
+      error,
+    );
   }
   try {
     const key = createPrivateKey(text);
     const { modulusLength, publicExponent } = key.asymmetricKeyDetails ?? {};
     if (key.asymmetricKeyType === 'rsa' && modulusLength === modulusBits && publicExponent === 65_537n) return key;
   } catch (error) {
-    throw new FarmError('image.key', `${path} is not a private key: ${errorMessage(error)}`, 'restore it from a backup', error);
+    throw new FarmError(
+      'image.key',
+      `${path} is not a private key: ${errorMessage(error)}`,
+      'restore it from a backup',
+      error,
+    );
   }
-  throw new FarmError('image.key', `${path} is not an RSA key of ${modulusBits} bits with exponent 65537`, 'restore it from a backup, or remove it and sign again');
+  throw new FarmError(
+    'image.key',
+    `${path} is not an RSA key of ${modulusBits} bits with exponent 65537`,
+    'restore it from a backup, or remove it and sign again',
+  );
 }
 
 /** The key is readable only by the directory's owner, as whom the server signs. Throws if the file exists. */
@@ -51,7 +65,10 @@ export function publicModulus(key: KeyObject): string {
   return Buffer.from(n, 'base64url').toString('hex').toUpperCase();
 }
 
-/** Returns true if the initramfs is signed with `key`, or there is neither key nor signature. An initramfs containing the key accepts only signed files. */
+/**
+ * Returns true if the initramfs is signed with `key`, or there is neither key nor signature. An initramfs containing
+ * the key accepts only signed files.
+ */
 export async function isSignedWith(key: KeyObject | undefined, versionDirectory: string): Promise<boolean> {
   const initramfs = join(versionDirectory, 'initramfs');
   const signature = `${initramfs}${signatureSuffix}`;

@@ -1,12 +1,24 @@
 // Verifies an image version: file sizes, SHA-256 sums, and absence of extra files.
 import { createHash } from 'node:crypto';
-import { closeSync, constants, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  type Stats,
+} from 'node:fs';
 import { systemCode, WireError } from '../base/errors.ts';
 import { isSnapshotName } from './agent-snapshot.ts';
-import { type ImageManifest, versionOf } from './manifest.ts';
 import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
+import { type ImageManifest, versionOf } from './manifest.ts';
 
-/** A difference: `path` is from the version's directory, one character a byte; `says` is a clause such as `is missing`. */
+/**
+ * A difference: `path` is from the version's directory, one character a byte; `says` is a clause such as `is missing`.
+ */
 export interface FileMismatch {
   readonly path: string;
   readonly says: string;
@@ -15,8 +27,16 @@ export interface FileMismatch {
 /** Large enough to make system call overhead negligible. */
 const chunkBytes = 1 << 20;
 
-/** Reads every byte of the version in `directory` and returns the differences, sorted by path. `onProgress` gets the number of bytes read so far. */
-export function verifyVersion(directory: string, version: string, manifest: ImageManifest, onProgress: (bytes: number) => void): readonly FileMismatch[] {
+/**
+ * Reads every byte of the version in `directory` and returns the differences, sorted by path. `onProgress` gets the
+ * number of bytes read so far.
+ */
+export function verifyVersion(
+  directory: string,
+  version: string,
+  manifest: ImageManifest,
+  onProgress: (bytes: number) => void,
+): readonly FileMismatch[] {
   const top = Buffer.from(directory).toString('latin1');
   const mismatches: FileMismatch[] = [];
   let read = 0;
@@ -29,7 +49,8 @@ export function verifyVersion(directory: string, version: string, manifest: Imag
     const says = found === undefined ? 'is missing' : checkContent(`${top}/${path}`, found, wanted, onRead);
     if (says !== undefined) mismatches.push({ path, says });
   };
-  if (versionOf(manifest.contents) !== version) mismatches.push({ path: 'manifest.json', says: `is of version ${versionOf(manifest.contents)}` });
+  if (versionOf(manifest.contents) !== version)
+    mismatches.push({ path: 'manifest.json', says: `is of version ${versionOf(manifest.contents)}` });
   for (const [path, content] of Object.entries(manifest.contents)) check(path, content);
   const entries = rootEntries(`${top}/root.mtree`, mismatches);
   for (const entry of entries ?? []) {
@@ -42,10 +63,15 @@ export function verifyVersion(directory: string, version: string, manifest: Imag
   }
   // Without a readable list, every path of the root would be reported.
   if (entries !== undefined) {
-    const known = new Set(['manifest.json', ...Object.keys(manifest.contents), ...entries.map(({ path }) => (path === '.' ? 'root' : `root/${path}`))]);
+    const known = new Set([
+      'manifest.json',
+      ...Object.keys(manifest.contents),
+      ...entries.map(({ path }) => (path === '.' ? 'root' : `root/${path}`)),
+    ]);
     const parentDirectories = new Set([...known].flatMap(parentsOf));
     for (const path of walkPaths(top, ''))
-      if (!known.has(path) && !parentDirectories.has(path) && !isSnapshotName(path)) mismatches.push({ path, says: 'does not belong there' });
+      if (!known.has(path) && !parentDirectories.has(path) && !isSnapshotName(path))
+        mismatches.push({ path, says: 'does not belong there' });
   }
   return mismatches.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
 }
@@ -100,7 +126,8 @@ function hashFile(path: string, onRead: (bytes: number) => void): string {
 /** Checks a non-regular file. Devices, FIFOs and sockets exist only in root.mtree. */
 function checkKind(path: string, entry: ManifestEntry): string | undefined {
   const found = statsOf(path);
-  if (entry.kind !== 'directory' && entry.kind !== 'symlink') return found === undefined ? undefined : 'is on disk, but belongs into root.mtree only';
+  if (entry.kind !== 'directory' && entry.kind !== 'symlink')
+    return found === undefined ? undefined : 'is on disk, but belongs into root.mtree only';
   if (found === undefined) return 'is missing';
   if (entry.kind === 'directory') return found.isDirectory() ? undefined : 'is not a directory';
   if (!found.isSymbolicLink()) return 'is not a symlink';
@@ -113,7 +140,10 @@ function parentsOf(path: string): readonly string[] {
 }
 
 function* walkPaths(top: string, path: string): Iterable<string> {
-  for (const entry of readdirSync(Buffer.from(`${top}/${path}`, 'latin1'), { withFileTypes: true, encoding: 'latin1' })) {
+  for (const entry of readdirSync(Buffer.from(`${top}/${path}`, 'latin1'), {
+    withFileTypes: true,
+    encoding: 'latin1',
+  })) {
     const inner = path === '' ? entry.name : `${path}/${entry.name}`;
     yield inner;
     if (entry.isDirectory()) yield* walkPaths(top, inner);

@@ -15,14 +15,22 @@ export interface AcceleratorChoice {
 }
 
 /** Probes KVM if `requested` is `auto`. `kernel` is undefined if the farm has no image. */
-export async function chooseAccelerator(requested: Accelerator | 'auto', kernel: string | undefined): Promise<AcceleratorChoice> {
+export async function chooseAccelerator(
+  requested: Accelerator | 'auto',
+  kernel: string | undefined,
+): Promise<AcceleratorChoice> {
   if (requested !== 'auto') return { accelerator: requested };
-  const kvmFailure = kernel === undefined ? 'the farm has no image to test it with' : await probeBoot('kvm', kernel, probeTimeoutMs);
+  const kvmFailure =
+    kernel === undefined ? 'the farm has no image to test it with' : await probeBoot('kvm', kernel, probeTimeoutMs);
   return { accelerator: kvmFailure === undefined ? 'kvm' : 'tcg', kvmFailure };
 }
 
 /** Boots `kernel` until it looks for a root file system. Returns the reason if it does not get that far. */
-export async function probeBoot(accelerator: Accelerator, kernel: string, timeoutMs: number): Promise<string | undefined> {
+export async function probeBoot(
+  accelerator: Accelerator,
+  kernel: string,
+  timeoutMs: number,
+): Promise<string | undefined> {
   const args = [
     ['-accel', acceleratorOption(accelerator, 1), '-cpu', labCpuModel, '-m', '256'],
     ['-nodefaults', '-no-user-config', '-display', 'none', '-serial', 'stdio', '-no-reboot'],

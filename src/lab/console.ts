@@ -29,19 +29,34 @@ export function recentOutput(path: string, maxBytes: number): Buffer {
   }
 }
 
-/** Attaches to a console in raw mode until Ctrl-] or EOF (`left`) or the machine exits (`ended`). Throws `FarmError` `lab.console` if it is off. */
+/**
+ * Attaches to a console in raw mode until Ctrl-] or EOF (`left`) or the machine exits (`ended`). Throws `FarmError`
+ * `lab.console` if it is off.
+ */
 export async function attachConsole(
   lab: Pick<Lab, 'machines' | 'consoleLog' | 'consoleSocket'>,
   machine: string,
   stdin: Terminal,
   stdout: Writable,
 ): Promise<'left' | 'ended'> {
-  if (!lab.machines.includes(machine)) throw new FarmError('lab.machine-unknown', `the lab has no machine ${machine}`, `it has ${lab.machines.join(', ')}`);
+  if (!lab.machines.includes(machine))
+    throw new FarmError(
+      'lab.machine-unknown',
+      `the lab has no machine ${machine}`,
+      `it has ${lab.machines.join(', ')}`,
+    );
   const connection = connect(lab.consoleSocket(machine));
   await new Promise<void>((resolve, reject) => {
     connection.on('connect', resolve);
     connection.on('error', (error) =>
-      reject(new FarmError('lab.console', `${machine} has no console now: it is off`, `switch it on with: farm lab power ${machine} on`, error)),
+      reject(
+        new FarmError(
+          'lab.console',
+          `${machine} has no console now: it is off`,
+          `switch it on with: farm lab power ${machine} on`,
+          error,
+        ),
+      ),
     );
   });
   const terminal = stdin.isTTY === true;

@@ -7,7 +7,10 @@ import { lineSplitter } from './line-splitter.ts';
 export const requestSchema = z.discriminatedUnion('do', [
   z.object({ do: z.literal('status') }),
   z.object({ do: z.literal('power'), machine: z.string(), action: z.enum(['on', 'off', 'reset', 'shutdown']) }),
-  z.object({ do: z.literal('kill-serve'), signal: z.enum(['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP', 'SIGSTOP', 'SIGCONT']) }),
+  z.object({
+    do: z.literal('kill-serve'),
+    signal: z.enum(['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGHUP', 'SIGSTOP', 'SIGCONT']),
+  }),
   z.object({ do: z.literal('restart-serve') }),
   z.object({ do: z.literal('down') }),
   /** Pauses the lab and saves its memory. It resumes on request or disconnect. */
@@ -64,18 +67,39 @@ export function parseReply(line: string): Reply {
   try {
     return replySchema.parse(JSON.parse(line));
   } catch (error) {
-    throw new FarmError('lab.control', 'the lab answered something this version does not understand', 'end it with the farm that started it', error);
+    throw new FarmError(
+      'lab.control',
+      'the lab answered something this version does not understand',
+      'end it with the farm that started it',
+      error,
+    );
   }
 }
 
-/** Sends a request and returns the resulting status. `onReply` must close the connection. Throws `FarmError` `lab.gone` if nothing listens, or the lab's error. */
-export function sendLabRequest(socket: string, request: Request, onReply = (connection: Socket): unknown => connection.end()): Promise<LabStatus> {
+/**
+ * Sends a request and returns the resulting status. `onReply` must close the connection. Throws `FarmError` `lab.gone`
+ * if nothing listens, or the lab's error.
+ */
+export function sendLabRequest(
+  socket: string,
+  request: Request,
+  onReply = (connection: Socket): unknown => connection.end(),
+): Promise<LabStatus> {
   return new Promise((resolve, reject) => {
-    const gone = (cause?: unknown) => reject(new FarmError('lab.gone', 'no lab answers here', 'start one with: farm lab up', cause));
+    const gone = (cause?: unknown) =>
+      reject(new FarmError('lab.gone', 'no lab answers here', 'start one with: farm lab up', cause));
     const connection = connect(socket);
     connection.on('error', (error) => {
       if (['ENOENT', 'ECONNREFUSED', 'EPIPE', 'ECONNRESET', 'ENOTDIR'].includes(systemCode(error) ?? '')) gone(error);
-      else reject(new FarmError('lab.control', `the lab cannot be reached: ${error.message}`, 'it may belong to another user', error));
+      else
+        reject(
+          new FarmError(
+            'lab.control',
+            `the lab cannot be reached: ${error.message}`,
+            'it may belong to another user',
+            error,
+          ),
+        );
     });
     connection.on('close', () => gone());
     const receive = (line: string) => {

@@ -6,7 +6,11 @@ import { StringDecoder } from 'node:string_decoder';
 const chunkBytes = 65_536;
 
 /** Streams existing and appended data to `onChunk` until it returns true. Returns false on abort. */
-export async function followFile(path: string, onChunk: (chunk: Buffer) => boolean, signal: AbortSignal): Promise<boolean> {
+export async function followFile(
+  path: string,
+  onChunk: (chunk: Buffer) => boolean,
+  signal: AbortSignal,
+): Promise<boolean> {
   const file = await open(path, 'r');
   let changed = () => {};
   const watcher = watch(path, () => changed());
@@ -32,8 +36,15 @@ export async function followFile(path: string, onChunk: (chunk: Buffer) => boole
   }
 }
 
-/** Waits for `pattern` in a growing file, e.g. a console log, and returns the first match; undefined if `signal` aborts first. */
-export async function waitForText(path: string, pattern: RegExp, signal: AbortSignal): Promise<RegExpExecArray | undefined> {
+/**
+ * Waits for `pattern` in a growing file, e.g. a console log, and returns the first match; undefined if `signal` aborts
+ * first.
+ */
+export async function waitForText(
+  path: string,
+  pattern: RegExp,
+  signal: AbortSignal,
+): Promise<RegExpExecArray | undefined> {
   const decoder = new StringDecoder('utf8');
   let text = '';
   let match: RegExpExecArray | undefined;

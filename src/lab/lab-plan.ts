@@ -28,10 +28,16 @@ export interface MachineOptions {
   readonly cpus?: number;
   /** QEMU -cpu model; defaults to all features that emulate quickly. */
   readonly processor?: string | undefined;
-  /** NIC model. Defaults to `e1000`, which every kernel supports, or with UEFI `virtio-net-pci`, which EDK2 supports natively. */
+  /**
+   * NIC model. Defaults to `e1000`, which every kernel supports, or with UEFI `virtio-net-pci`, which EDK2 supports
+   * natively.
+   */
   readonly card?: NicModel;
   readonly firmware: Firmware;
-  /** Boot ROM; by default `card`, or with UEFI and `virtio-net-pci` `none`, because a ROM's iPXE would take the place of EDK2's own network boot. */
+  /**
+   * Boot ROM; by default `card`, or with UEFI and `virtio-net-pci` `none`, because a ROM's iPXE would take the place of
+   * EDK2's own network boot.
+   */
   readonly rom?: Rom;
   /** Adds a screen, keyboard and mouse over VNC. */
   readonly screen?: boolean;
@@ -39,7 +45,8 @@ export interface MachineOptions {
   readonly accelerator?: Accelerator | undefined;
 }
 
-export type MachinePlan = Required<Omit<MachineOptions, 'processor' | 'accelerator'>> & Pick<MachineOptions, 'processor' | 'accelerator'>;
+export type MachinePlan = Required<Omit<MachineOptions, 'processor' | 'accelerator'>> &
+  Pick<MachineOptions, 'processor' | 'accelerator'>;
 
 export interface LabNetwork {
   /** The farm's interface; the lab's bridge takes its name, so that farm.yaml fits unchanged. */
@@ -86,15 +93,29 @@ export function planMachines(machines: readonly MachineOptions[]): MachinePlan[]
     const plan = { memoryMiB: 512, cpus: 1, screen: false, ...nicDefaults(machine), ...machine };
     const minimum = minMemoryMiB[plan.firmware];
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(plan.name)) {
-      throw new FarmError('lab.machine', `"${plan.name}" cannot be a machine's name in the lab`, 'use letters, digits, dots and dashes, 63 at most');
+      throw new FarmError(
+        'lab.machine',
+        `"${plan.name}" cannot be a machine's name in the lab`,
+        'use letters, digits, dots and dashes, 63 at most',
+      );
     }
     for (const key of [plan.name, plan.mac]) {
-      if (seen.has(key)) throw new FarmError('lab.machine', `two machines of the lab have ${key}`, 'give each its own name and MAC address');
+      if (seen.has(key))
+        throw new FarmError(
+          'lab.machine',
+          `two machines of the lab have ${key}`,
+          'give each its own name and MAC address',
+        );
       seen.add(key);
     }
-    if (parseMac(plan.mac) !== plan.mac) throw new FarmError('lab.machine', `${plan.name} has no MAC address`, 'write it as 52:54:00:12:34:56');
+    if (parseMac(plan.mac) !== plan.mac)
+      throw new FarmError('lab.machine', `${plan.name} has no MAC address`, 'write it as 52:54:00:12:34:56');
     if (!Number.isInteger(plan.memoryMiB) || plan.memoryMiB < minimum) {
-      throw new FarmError('lab.machine', `${plan.name} cannot have ${plan.memoryMiB} MiB of memory`, `give it ${minimum} or more, in whole MiB`);
+      throw new FarmError(
+        'lab.machine',
+        `${plan.name} cannot have ${plan.memoryMiB} MiB of memory`,
+        `give it ${minimum} or more, in whole MiB`,
+      );
     }
     if (!Number.isInteger(plan.cpus) || plan.cpus < 1) {
       throw new FarmError('lab.machine', `${plan.name} cannot have ${plan.cpus} CPUs`, 'give it one or more');
@@ -105,7 +126,10 @@ export function planMachines(machines: readonly MachineOptions[]): MachinePlan[]
 
 export const networkSchema: z.ZodType<LabNetwork> = z.object({
   interface: z.string(),
-  address: z.object({ address: z.custom<Ipv4>((value) => typeof value === 'string' && parseIpv4(value) !== undefined), prefix: z.number() }),
+  address: z.object({
+    address: z.custom<Ipv4>((value) => typeof value === 'string' && parseIpv4(value) !== undefined),
+    prefix: z.number(),
+  }),
 });
 
 export const machineSchema: z.ZodType<MachinePlan> = z.object({
@@ -116,7 +140,9 @@ export const machineSchema: z.ZodType<MachinePlan> = z.object({
   processor: z.string().optional(),
   card: z.enum(nicModels),
   firmware: z.enum(firmwares),
-  rom: z.custom<Rom>((value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/'))),
+  rom: z.custom<Rom>(
+    (value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/')),
+  ),
   screen: z.boolean().default(false),
   accelerator: z.enum(accelerators).optional(),
 });

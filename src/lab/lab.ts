@@ -7,12 +7,26 @@ import { connect, type Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { RunOptions } from '../base/processes.ts';
 import { run } from '../base/processes.ts';
-import { sendLabRequest, type LabStatus, type PowerAction, parseReply, type Reply, type ServeSignal } from './control.ts';
+import {
+  type LabStatus,
+  type PowerAction,
+  parseReply,
+  type Reply,
+  type ServeSignal,
+  sendLabRequest,
+} from './control.ts';
 import { consoleLog, labLog, planFile, processFile, serveLog, variablesFile } from './lab-files.ts';
-import { type LabNetwork, type LabPlan, type MachineOptions, parsePlan, planMachines, type ServeCommand } from './lab-plan.ts';
+import {
+  type LabNetwork,
+  type LabPlan,
+  type MachineOptions,
+  parsePlan,
+  planMachines,
+  type ServeCommand,
+} from './lab-plan.ts';
 import { alive, type LabProcess, readProcess, waitForLabExit, writeProcess } from './lab-process.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { enterCommand, requireNamespaces } from './namespaces.ts';
@@ -79,7 +93,10 @@ export interface Lab {
   exec(command: string, args: readonly string[], options?: RunOptions): Promise<Buffer>;
   /** Starts a program inside the lab's namespaces. */
   spawn(command: string, args: readonly string[], stdio?: StdioOptions): ChildProcess;
-  /** Pauses the lab, saves its memory into `directory` and calls `copy` to copy the farm. Always resumes afterwards. See `readSaved`. */
+  /**
+   * Pauses the lab, saves its memory into `directory` and calls `copy` to copy the farm. Always resumes afterwards. See
+   * `readSaved`.
+   */
   save(directory: string, copy: () => Promise<void>): Promise<void>;
   /** Ends the lab: switches the machines off, closes the server, and leaves nothing but logs. */
   down(): Promise<void>;
@@ -162,7 +179,8 @@ function attach(lab: LabProcess, plan: LabPlan): Lab {
     restartServe: () => sendLabRequest(socket, { do: 'restart-serve' }),
     consoleLog: (machine) => consoleLog(directory, machine),
     consoleSocket: (machine) => machineSockets(plan.sockets, machine).serial,
-    exec: (command, args, options = {}) => run(...enterCommand(pid, resolve(options.cwd ?? '.'), command, args), options),
+    exec: (command, args, options = {}) =>
+      run(...enterCommand(pid, resolve(options.cwd ?? '.'), command, args), options),
     spawn: (command, args, stdio = 'inherit') => spawn(...enterCommand(pid, process.cwd(), command, args), { stdio }),
     save: (into, copy) => save(socket, resolve(into), copy),
     down: () => bringDown(lab, plan),
@@ -199,7 +217,13 @@ function firstReport(child: ChildProcess, directory: string): Promise<Reply> {
     child.on('close', () => {
       if (reported) return;
       const lines = readFileSync(labLog(directory), 'utf8').trimEnd().split('\n').slice(-6);
-      refuse(new FarmError('lab.failed', `the lab ended while it started:\n  ${lines.join('\n  ')}`, `its log: ${labLog(directory)}`));
+      refuse(
+        new FarmError(
+          'lab.failed',
+          `the lab ended while it started:\n  ${lines.join('\n  ')}`,
+          `its log: ${labLog(directory)}`,
+        ),
+      );
     });
   });
 }
@@ -207,13 +231,24 @@ function firstReport(child: ChildProcess, directory: string): Promise<Reply> {
 /** Copies a machine's saved or pristine UEFI variables. */
 function copyVariables(machine: string, saved: string | undefined, directory: string): void {
   try {
-    copyFileSync(saved === undefined ? ovmfVariables : variablesFile(saved, machine), variablesFile(directory, machine));
+    copyFileSync(
+      saved === undefined ? ovmfVariables : variablesFile(saved, machine),
+      variablesFile(directory, machine),
+    );
   } catch (error) {
-    throw new FarmError('lab.firmware', `the UEFI firmware cannot be copied: ${errorMessage(error)}`, 'apt-get install ovmf', error);
+    throw new FarmError(
+      'lab.firmware',
+      `the UEFI firmware cannot be copied: ${errorMessage(error)}`,
+      'apt-get install ovmf',
+      error,
+    );
   }
 }
 
-/** Starts the lab, and returns when the server is ready and the machines are on. Throws `FarmError` (`lab.*`) and leaves nothing running then. */
+/**
+ * Starts the lab, and returns when the server is ready and the machines are on. Throws `FarmError` (`lab.*`) and leaves
+ * nothing running then.
+ */
 export async function startLab(options: LabOptions): Promise<Lab> {
   const directory = resolve(options.directory);
   const saved = options.saved === undefined ? undefined : resolve(options.saved);
@@ -240,14 +275,25 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     saved,
   };
   writeFileSync(planFile(directory), `${JSON.stringify(plan, undefined, 2)}\n`);
-  for (const path of [serveLog(directory), ...names.map((name) => consoleLog(directory, name))]) writeFileSync(path, '', { mode: 0o600 });
+  for (const path of [serveLog(directory), ...names.map((name) => consoleLog(directory, name))])
+    writeFileSync(path, '', { mode: 0o600 });
   for (const { name, firmware } of machines) if (firmware !== 'bios') copyVariables(name, saved, directory);
   const supervisor = options.supervisor ?? fileURLToPath(new URL('../lab/supervisor.js', import.meta.url));
   const logFile = openSync(labLog(directory), 'w', 0o600);
-  // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest (pid_namespaces(7)). /sys is remounted to show the lab's NICs (network_namespaces(7)).
+  // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest
+  // (pid_namespaces(7)). /sys is remounted to show the lab's NICs (network_namespaces(7)).
   const child = spawn(
     'unshare',
-    [...unshare, 'sh', '-c', /* sh */ 'mount -t sysfs sysfs /sys; "$@"; exit "$?"', 'sh', process.execPath, supervisor, planFile(directory)],
+    [
+      ...unshare,
+      'sh',
+      '-c',
+      /* sh */ 'mount -t sysfs sysfs /sys; "$@"; exit "$?"',
+      'sh',
+      process.execPath,
+      supervisor,
+      planFile(directory),
+    ],
     {
       detached: true, // a session of its own: the terminal's Ctrl-C is the caller's to handle
       stdio: ['pipe', 'pipe', logFile],
@@ -266,12 +312,14 @@ export async function startLab(options: LabOptions): Promise<Lab> {
     child.stdout?.destroy();
     release(child, plan.keep);
     const found = readProcess(directory);
-    if (found === undefined) throw new FarmError('lab.gone', 'the lab ended as soon as it was up', `its log: ${labLog(directory)}`);
+    if (found === undefined)
+      throw new FarmError('lab.gone', 'the lab ended as soon as it was up', `its log: ${labLog(directory)}`);
     return attach(found, plan);
   } catch (error) {
     await abandon(child);
     tidy(directory);
-    if (options.signal?.aborted === true) throw new FarmError('lab.aborted', 'the lab was ended while it started', undefined, error);
+    if (options.signal?.aborted === true)
+      throw new FarmError('lab.aborted', 'the lab was ended while it started', undefined, error);
     throw error instanceof FarmError ? error : new FarmError('lab.failed', errorMessage(error), undefined, error);
   } finally {
     options.signal?.removeEventListener('abort', abort);
@@ -283,7 +331,13 @@ function release(child: ChildProcess, keep: boolean): void {
   child.unref();
   const lifeline: unknown = child.stdin;
   if (keep) child.stdin?.destroy();
-  else if (typeof lifeline === 'object' && lifeline !== null && 'unref' in lifeline && typeof lifeline.unref === 'function') lifeline.unref();
+  else if (
+    typeof lifeline === 'object' &&
+    lifeline !== null &&
+    'unref' in lifeline &&
+    typeof lifeline.unref === 'function'
+  )
+    lifeline.unref();
 }
 
 /** Closes the supervisor's pipe and waits for the exit, killing the lab on timeout. */

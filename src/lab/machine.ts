@@ -47,7 +47,16 @@ export class Machine {
     const { name, mac } = this.plan;
     const state = this.running === undefined ? 'stopped' : 'running';
     const ended = this.exitReason === undefined ? {} : { ended: this.exitReason };
-    return { name, mac, state, since: this.since, log: this.paths.log, serial: this.paths.serial, monitor: this.paths.monitor, ...ended };
+    return {
+      name,
+      mac,
+      state,
+      since: this.since,
+      log: this.paths.log,
+      serial: this.paths.serial,
+      monitor: this.paths.monitor,
+      ...ended,
+    };
   }
 
   /** `on` and `off` are idempotent. */
@@ -55,7 +64,11 @@ export class Machine {
     if (action === 'on') return this.on();
     if (action === 'off') return this.off();
     if (this.running === undefined) {
-      throw new FarmError('lab.machine-off', `${this.plan.name} is off`, `switch it on with: farm lab power ${this.plan.name} on`);
+      throw new FarmError(
+        'lab.machine-off',
+        `${this.plan.name} is off`,
+        `switch it on with: farm lab power ${this.plan.name} on`,
+      );
     }
     await this.running.qmp.execute(action === 'reset' ? 'system_reset' : 'system_powerdown');
   }
@@ -82,10 +95,15 @@ export class Machine {
   async load(file: string, version: string): Promise<void> {
     await this.on(['-incoming', 'defer']);
     const { running } = this;
-    if (running === undefined) throw new FarmError('lab.qemu', `${this.plan.name} ended as soon as it was started: ${this.exitReason}`);
+    if (running === undefined)
+      throw new FarmError('lab.qemu', `${this.plan.name} ended as soon as it was started: ${this.exitReason}`);
     const own = await qemuVersion(running.qmp);
     if (own !== version) {
-      throw new FarmError('lab.memory', `the lab was saved by QEMU ${version}, and this is QEMU ${own}`, 'save it again, or resume it where it was saved');
+      throw new FarmError(
+        'lab.memory',
+        `the lab was saved by QEMU ${version}, and this is QEMU ${own}`,
+        'save it again, or resume it where it was saved',
+      );
     }
     await readMemory(running.qmp, file, this.paths.memory);
   }
@@ -115,7 +133,12 @@ export class Machine {
     } catch (error) {
       child.kill('SIGKILL');
       await ended;
-      throw new FarmError('lab.qemu', `${this.plan.name} did not start: ${stderrLines.join(' ') || (this.exitReason ?? 'QEMU said nothing')}`, undefined, error);
+      throw new FarmError(
+        'lab.qemu',
+        `${this.plan.name} did not start: ${stderrLines.join(' ') || (this.exitReason ?? 'QEMU said nothing')}`,
+        undefined,
+        error,
+      );
     }
     this.since = Date.now();
     this.exitReason = undefined;

@@ -1,8 +1,9 @@
-// Saves and loads a paused machine's memory by QEMU migration (docs/devel/migration). We run zstd(1) behind a FIFO because QEMU does not report its own children's status.
+// Saves and loads a paused machine's memory by QEMU migration (docs/devel/migration). We run zstd(1) behind a FIFO
+// because QEMU does not report its own children's status.
 import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import { quoted } from '../base/shell.ts';
 import type { Qmp } from './qmp.ts';
@@ -32,11 +33,19 @@ export async function writeMemory(qmp: Qmp, file: string, fifo: string): Promise
       }
     });
   } catch (error) {
-    throw new FarmError('lab.save', `${file} cannot be written: ${errorMessage(error)}`, 'save the lab on a disk with more free space: df shows it', error);
+    throw new FarmError(
+      'lab.save',
+      `${file} cannot be written: ${errorMessage(error)}`,
+      'save the lab on a disk with more free space: df shows it',
+      error,
+    );
   }
 }
 
-/** Loads a machine started with `-incoming defer`, leaving it paused. If the file is missing or damaged, QEMU exits and this throws `lab.memory`. */
+/**
+ * Loads a machine started with `-incoming defer`, leaving it paused. If the file is missing or damaged, QEMU exits and
+ * this throws `lab.memory`.
+ */
 export async function readMemory(qmp: Qmp, file: string, fifo: string): Promise<void> {
   try {
     await migrateThroughFifo(fifo, /* sh */ 'exec zstd --quiet --decompress --stdout "$1" > "$0"', file, async () => {
@@ -44,12 +53,25 @@ export async function readMemory(qmp: Qmp, file: string, fifo: string): Promise<
       while (statusSchema.parse(await qmp.execute('query-status')).status === 'inmigrate') await delay(pollIntervalMs);
     });
   } catch (error) {
-    throw new FarmError('lab.memory', `${file} cannot be read: ${errorMessage(error)}`, 'the file is damaged: save the lab again', error);
+    throw new FarmError(
+      'lab.memory',
+      `${file} cannot be read: ${errorMessage(error)}`,
+      'the file is damaged: save the lab again',
+      error,
+    );
   }
 }
 
-/** Runs `script` with the paths of a new FIFO and of `file`, and `migrate`, which makes QEMU open the other end. Throws the error of the script, or else of `migrate`. */
-async function migrateThroughFifo(fifo: string, script: string, file: string, migrate: () => Promise<void>): Promise<void> {
+/**
+ * Runs `script` with the paths of a new FIFO and of `file`, and `migrate`, which makes QEMU open the other end. Throws
+ * the error of the script, or else of `migrate`.
+ */
+async function migrateThroughFifo(
+  fifo: string,
+  script: string,
+  file: string,
+  migrate: () => Promise<void>,
+): Promise<void> {
   await run('mkfifo', ['--mode=600', fifo]);
   const stuck = new AbortController();
   const packing = run('sh', ['-c', script, fifo, file], { signal: stuck.signal });

@@ -1,8 +1,9 @@
-// Creates and enters a lab's namespaces (unshare(1), nsenter(1)). A lab is isolated from the host network and dies with its first process.
+// Creates and enters a lab's namespaces (unshare(1), nsenter(1)). A lab is isolated from the host network and dies with
+// its first process.
 import { existsSync, readlinkSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { isInstalled, run } from '../base/processes.ts';
 import type { NicModel } from './lab-plan.ts';
 
@@ -17,7 +18,13 @@ const programs = [
 ] as const;
 
 /** Where distributions install QEMU's NIC ROMs (`qemu-system-x86_64 -L help`). */
-const romDirectories = ['/usr/lib/ipxe/qemu', '/usr/share/qemu', '/usr/share/ipxe/qemu', '/usr/share/ipxe', '/usr/local/share/qemu'];
+const romDirectories = [
+  '/usr/lib/ipxe/qemu',
+  '/usr/share/qemu',
+  '/usr/share/ipxe/qemu',
+  '/usr/share/ipxe',
+  '/usr/local/share/qemu',
+];
 const roms: Readonly<Record<NicModel, string>> = { e1000: 'efi-e1000.rom', 'virtio-net-pci': 'efi-virtio.rom' };
 
 async function requireTun(): Promise<void> {
@@ -25,9 +32,19 @@ async function requireTun(): Promise<void> {
     await (await open(tunDevice, 'r+')).close();
   } catch (error) {
     if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENODEV' || systemCode(error) === 'ENXIO') {
-      throw new FarmError('lab.tun', `this kernel has no ${tunDevice}`, 'as root: modprobe tun (in a container: start it with --device /dev/net/tun)', error);
+      throw new FarmError(
+        'lab.tun',
+        `this kernel has no ${tunDevice}`,
+        'as root: modprobe tun (in a container: start it with --device /dev/net/tun)',
+        error,
+      );
     }
-    throw new FarmError('lab.tun', `${tunDevice} cannot be opened: ${errorMessage(error)}`, `as root: chmod 666 ${tunDevice}, or run the lab as root`, error);
+    throw new FarmError(
+      'lab.tun',
+      `${tunDevice} cannot be opened: ${errorMessage(error)}`,
+      `as root: chmod 666 ${tunDevice}, or run the lab as root`,
+      error,
+    );
   }
 }
 
@@ -35,7 +52,12 @@ const common = ['--net', '--pid', '--mount', '--mount-proc', '--fork', '--kill-c
 
 /** Finds working unshare(1) arguments, as root or with a user namespace. Throws `FarmError` naming what is missing. */
 export async function requireNamespaces(nics: readonly NicModel[]): Promise<readonly string[]> {
-  if (process.platform !== 'linux') throw new FarmError('lab.platform', 'the lab needs Linux', 'run it on the server of the farm, or in a virtual machine');
+  if (process.platform !== 'linux')
+    throw new FarmError(
+      'lab.platform',
+      'the lab needs Linux',
+      'run it on the server of the farm, or in a virtual machine',
+    );
   const packages = new Set<string>(programs.filter(([program]) => !isInstalled(program)).map(([, from]) => from));
   const missing = programs.filter(([program]) => !isInstalled(program)).map(([program]) => program as string);
   for (const rom of new Set(nics.map((nic) => roms[nic]))) {
@@ -44,10 +66,17 @@ export async function requireNamespaces(nics: readonly NicModel[]): Promise<read
     packages.add('ipxe-qemu');
   }
   if (missing.length > 0) {
-    throw new FarmError('lab.programs', `the lab needs ${missing.join(', ')}, not installed here`, `apt-get install ${[...packages].join(' ')}`);
+    throw new FarmError(
+      'lab.programs',
+      `the lab needs ${missing.join(', ')}, not installed here`,
+      `apt-get install ${[...packages].join(' ')}`,
+    );
   }
   await requireTun();
-  const attempts = process.geteuid?.() === 0 ? [common, ['--user', '--map-root-user', ...common]] : [['--user', '--map-root-user', ...common]];
+  const attempts =
+    process.geteuid?.() === 0
+      ? [common, ['--user', '--map-root-user', ...common]]
+      : [['--user', '--map-root-user', ...common]];
   let reason: unknown;
   for (const attempt of attempts) {
     try {
@@ -66,20 +95,29 @@ export async function requireNamespaces(nics: readonly NicModel[]): Promise<read
 }
 
 /**
- * Returns the nsenter(1) call that runs `command` in `directory` inside the lab whose unshare(1) process is `pid`. That process has the lab's namespaces; its
- * children's pid namespace is the lab's (pid_namespaces(7)).
+ * Returns the nsenter(1) call that runs `command` in `directory` inside the lab whose unshare(1) process is `pid`. That
+ * process has the lab's namespaces; its children's pid namespace is the lab's (pid_namespaces(7)).
  */
-export function enterCommand(pid: number, directory: string, command: string, args: readonly string[]): [string, string[]] {
+export function enterCommand(
+  pid: number,
+  directory: string,
+  command: string,
+  args: readonly string[],
+): [string, string[]] {
   const namespaces = `/proc/${pid}/ns`;
   const rest = [`--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
   // Entering a mount namespace moves to its root, so the shell goes back to the caller's directory.
-  return ['nsenter', [...networkOptions(pid), ...rest, '--', 'sh', '-c', /* sh */ 'cd "$0" && exec "$@"', directory, command, ...args]];
+  return [
+    'nsenter',
+    [...networkOptions(pid), ...rest, '--', 'sh', '-c', /* sh */ 'cd "$0" && exec "$@"', directory, command, ...args],
+  ];
 }
 
 /** Returns nsenter(1) options for the network only. nsenter then execs the program, so signals reach it. */
 export function networkOptions(pid: number): readonly string[] {
   const namespaces = `/proc/${pid}/ns`;
   const foreign = readlinkSync(`${namespaces}/user`) !== readlinkSync('/proc/self/ns/user');
-  // nsenter with --user alone would drop groups, which a user namespace made without root forbids (user_namespaces(7), setgroups).
+  // nsenter with --user alone would drop groups, which a user namespace made without root forbids (user_namespaces(7),
+  // setgroups).
   return [...(foreign ? [`--user=${namespaces}/user`, '--preserve-credentials'] : []), `--net=${namespaces}/net`];
 }

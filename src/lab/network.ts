@@ -1,4 +1,5 @@
-// Describes the lab's network for ip-batch(8): a bridge in place of the server's interface, and one tap for each machine.
+// Describes the lab's network for ip-batch(8): a bridge in place of the server's interface, and one tap for each
+// machine.
 import { ipv4Bytes, macFromBytes } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 import type { LabNetwork } from './lab-plan.ts';
@@ -8,11 +9,21 @@ export function tapName(index: number): string {
   return `labtap${index}`;
 }
 
-/** Returns `ip -batch` commands for a new network namespace. The bridge needs a fixed MAC address: by default it changes as taps are added, leaving booting machines with stale ARP entries. */
+/**
+ * Returns `ip -batch` commands for a new network namespace. The bridge needs a fixed MAC address: by default it changes
+ * as taps are added, leaving booting machines with stale ARP entries.
+ */
 export function networkCommands(network: LabNetwork, machines: number): string[] {
   const { interface: bridge, address } = network;
   // IFNAMSIZ is 16 with its final NUL; the kernel refuses "/", ":" and blanks in a name (dev_valid_name).
-  if (!/^[^\s/:]{1,15}$/.test(bridge) || bridge.startsWith('-') || bridge === '.' || bridge === '..' || bridge === 'lo' || bridge.startsWith('labtap')) {
+  if (
+    !/^[^\s/:]{1,15}$/.test(bridge) ||
+    bridge.startsWith('-') ||
+    bridge === '.' ||
+    bridge === '..' ||
+    bridge === 'lo' ||
+    bridge.startsWith('labtap')
+  ) {
     throw new FarmError(
       'lab.interface',
       `the lab cannot name its bridge "${bridge}"`,

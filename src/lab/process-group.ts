@@ -14,10 +14,17 @@ export async function stopGroup(group: number): Promise<void> {
 
 function runs(group: number): boolean {
   const members = numbersIn('/proc').filter((pid) => fieldsOf(`/proc/${pid}`)[2] === String(group));
-  return members.some((pid) => numbersIn(`/proc/${pid}/task`).some((thread) => !['T', 'Z', 'X'].includes(fieldsOf(`/proc/${pid}/task/${thread}`)[0] ?? 'X')));
+  return members.some((pid) =>
+    numbersIn(`/proc/${pid}/task`).some(
+      (thread) => !['T', 'Z', 'X'].includes(fieldsOf(`/proc/${pid}/task/${thread}`)[0] ?? 'X'),
+    ),
+  );
 }
 
-/** Returns the fields of a process or thread from its state on: state, parent, group (proc_pid_stat(5)); none if it has ended. */
+/**
+ * Returns the fields of a process or thread from its state on: state, parent, group (proc_pid_stat(5)); none if it has
+ * ended.
+ */
 function fieldsOf(directory: string): readonly string[] {
   const text = unlessGone(() => readFileSync(`${directory}/stat`, 'latin1')) ?? '';
   return text === '' ? [] : text.slice(text.lastIndexOf(')') + 2).split(' ');

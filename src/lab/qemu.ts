@@ -18,7 +18,10 @@ export interface QemuPaths {
   readonly variables: string;
 }
 
-/** The default qemu64 cannot boot x86-64-v2 distributions such as RHEL 9. Features that emulate slowly are off: bytewise copies (erms, fsrm), 5-level paging and memory access checks. */
+/**
+ * The default qemu64 cannot boot x86-64-v2 distributions such as RHEL 9. Features that emulate slowly are off: bytewise
+ * copies (erms, fsrm), 5-level paging and memory access checks.
+ */
 export const labCpuModel = 'max,erms=off,fsrm=off,la57=off,mpx=off,smap=off,smep=off,pku=off';
 
 /** Long enough to read why booting failed. */
@@ -30,13 +33,15 @@ function escapeOption(text: string): string {
 }
 
 /**
- * Returns the arguments for qemu-system-x86_64. QMP for the supervisor is on stdin and stdout. `graphics=off` makes SeaBIOS copy the text screen to the
- * serial port (etc/sercon-port), so the console log has the output of BIOS, boot ROM and loader; EDK2 prints there by itself.
+ * Returns the arguments for qemu-system-x86_64. QMP for the supervisor is on stdin and stdout. `graphics=off` makes
+ * SeaBIOS copy the text screen to the serial port (etc/sercon-port), so the console log has the output of BIOS, boot
+ * ROM and loader; EDK2 prints there by itself.
  */
 export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPaths): string[] {
   return [
     ['-name', escapeOption(machine.name)],
-    ['-uuid', `00000000-0000-4000-8000-${machine.mac.replaceAll(':', '')}`], // sent as DHCP option 97, so it must be unique
+    // Sent as DHCP option 97, so it must be unique.
+    ['-uuid', `00000000-0000-4000-8000-${machine.mac.replaceAll(':', '')}`],
     ...firmware(machine, paths),
     ['-accel', acceleratorOption(machine.accelerator ?? 'tcg', machine.cpus)],
     ['-cpu', machine.processor ?? labCpuModel],
@@ -44,10 +49,24 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
     ['-m', String(machine.memoryMiB)],
     ['-nodefaults', '-no-user-config'],
     ['-display', 'none'],
-    machine.screen ? ['-device', 'VGA', '-device', 'qemu-xhci', '-device', 'usb-tablet', '-vnc', `unix:${escapeOption(paths.screen)}`] : [],
+    machine.screen
+      ? [
+          '-device',
+          'VGA',
+          '-device',
+          'qemu-xhci',
+          '-device',
+          'usb-tablet',
+          '-vnc',
+          `unix:${escapeOption(paths.screen)}`,
+        ]
+      : [],
     ['-netdev', `tap,id=net0,ifname=${tap},script=no,downscript=no`],
     ['-device', `${machine.card},netdev=net0,mac=${machine.mac}${rom(machine)}`],
-    ['-chardev', `socket,id=console,path=${escapeOption(paths.serial)},server=on,wait=off,logfile=${escapeOption(paths.log)},logappend=on`],
+    [
+      '-chardev',
+      `socket,id=console,path=${escapeOption(paths.serial)},server=on,wait=off,logfile=${escapeOption(paths.log)},logappend=on`,
+    ],
     ['-serial', 'chardev:console'],
     ['-chardev', 'stdio,id=control,signal=off'],
     ['-mon', 'chardev=control,mode=control'],
@@ -73,7 +92,9 @@ function firmware(machine: MachinePlan, paths: QemuPaths): string[][] {
     ['-drive', `if=pflash,unit=0,format=raw,readonly=on,file=${ovmfCode}`],
     ['-drive', `if=pflash,unit=1,format=raw,file=${escapeOption(paths.variables)}`],
     // EDK2 would first try PXE over IPv4 and IPv6 for two minutes (OvmfPkg/Library/PxeBcPcdProducerLib).
-    ...(machine.firmware === 'uefi-http' ? ['IPv4PXESupport', 'IPv6PXESupport'].map((name) => ['-fw_cfg', `name=opt/org.tianocore/${name},string=n`]) : []),
+    ...(machine.firmware === 'uefi-http'
+      ? ['IPv4PXESupport', 'IPv6PXESupport'].map((name) => ['-fw_cfg', `name=opt/org.tianocore/${name},string=n`])
+      : []),
   ];
 }
 

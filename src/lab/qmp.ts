@@ -46,14 +46,19 @@ function parse(line: string): Message | undefined {
 }
 
 /**
- * Waits for QEMU's greeting, leaves negotiation mode, and hands the name of every event (`RESET`, `SHUTDOWN`) to `onEvent`. Lines that are no message are
- * ignored.
+ * Waits for QEMU's greeting, leaves negotiation mode, and hands the name of every event (`RESET`, `SHUTDOWN`) to
+ * `onEvent`. Lines that are no message are ignored.
  */
 export async function openQmp(input: Readable, output: Writable, onEvent: (name: string) => void): Promise<Qmp> {
   const waiting = new Map<number, Waiting>();
   let next = 1;
   let closed = false;
-  const gone = (command: string) => new FarmError('qmp.closed', `the machine ended before it answered ${command}`, 'its console log and the lab’s log say why');
+  const gone = (command: string) =>
+    new FarmError(
+      'qmp.closed',
+      `the machine ended before it answered ${command}`,
+      'its console log and the lab’s log say why',
+    );
   let greeted: () => void = () => {};
   let notGreeted: (error: FarmError) => void = () => {};
   const greeting = new Promise<void>((resolve, reject) => {

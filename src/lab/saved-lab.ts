@@ -1,8 +1,9 @@
-// Describes a saved lab: a directory with saved.json, the memory of each machine that was on, and the UEFI variables of each machine that has some.
+// Describes a saved lab: a directory with saved.json, the memory of each machine that was on, and the UEFI variables of
+// each machine that has some.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as z from 'zod';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
 import { savedFile } from './lab-files.ts';
 import { type LabNetwork, type MachinePlan, machineSchema, networkSchema } from './lab-plan.ts';
@@ -41,7 +42,11 @@ export function writeSaved(directory: string, saved: SavedLab): void {
 export function readSaved(directory: string): SavedLab {
   const saved = parseSaved(directory);
   if (saved.hardware === hardwareOf(saved.machines)) return saved;
-  throw new FarmError('lab.memory', `the lab in ${directory} was saved by another version of farm, whose machines are built otherwise`, 'save it again');
+  throw new FarmError(
+    'lab.memory',
+    `the lab in ${directory} was saved by another version of farm, whose machines are built otherwise`,
+    'save it again',
+  );
 }
 
 function parseSaved(directory: string): SavedLab {
@@ -50,6 +55,11 @@ function parseSaved(directory: string): SavedLab {
     return readJson(readFileSync(path, 'utf8'), (value) => savedSchema.parse(value));
   } catch (error) {
     const why = systemCode(error) === undefined ? `${path} is damaged` : errorMessage(error);
-    throw new FarmError('lab.saved', `there is no saved lab in ${directory}: ${why}`, 'name a directory that farm lab save has made', error);
+    throw new FarmError(
+      'lab.saved',
+      `there is no saved lab in ${directory}: ${why}`,
+      'name a directory that farm lab save has made',
+      error,
+    );
   }
 }

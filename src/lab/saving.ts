@@ -1,6 +1,6 @@
 // Takes a consistent snapshot of a running lab, and resumes from one.
 import { copyFileSync } from 'node:fs';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { memoryFile, variablesFile } from './lab-files.ts';
 import type { LabPlan } from './lab-plan.ts';
@@ -30,13 +30,18 @@ export class LabSaver {
     if (this.saving !== undefined) throw new FarmError('lab.saving', 'the lab is being saved', 'try again in a moment');
   }
 
-  /** Pauses machines and server and saves memory into `directory`. The lab stays paused until `unpause` or `clientGone`. Throws `FarmError` `lab.save`. */
+  /**
+   * Pauses machines and server and saves memory into `directory`. The lab stays paused until `unpause` or `clientGone`.
+   * Throws `FarmError` `lab.save`.
+   */
   save(directory: string, clientGone: Promise<unknown>): Promise<void> {
     this.assertNotSaving();
     const saving = this.write(directory);
     this.saving = saving;
     // A late disconnect must not unpause a newer save.
-    clientGone.then(() => (this.saving === saving ? this.unpause() : undefined)).catch((error: unknown) => this.log('error', 'lab.failed', { reason: errorMessage(error) }));
+    clientGone
+      .then(() => (this.saving === saving ? this.unpause() : undefined))
+      .catch((error: unknown) => this.log('error', 'lab.failed', { reason: errorMessage(error) }));
     return this.saving.catch(async (error: unknown) => {
       await this.unpause();
       throw error;
@@ -53,7 +58,13 @@ export class LabSaver {
       if (firmware !== 'bios') copyFileSync(variablesFile(this.plan.directory, name), variablesFile(directory, name));
     }
     const { network, machines } = this.plan;
-    writeSaved(directory, { network, machines, on: this.stopped.map(({ plan }) => plan.name), qemu: await versions[0], hardware: hardwareOf(machines) });
+    writeSaved(directory, {
+      network,
+      machines,
+      on: this.stopped.map(({ plan }) => plan.name),
+      qemu: await versions[0],
+      hardware: hardwareOf(machines),
+    });
   }
 
   /** Resumes the server and machines paused by `save`. */
@@ -76,7 +87,10 @@ export class LabSaver {
   async resume(directory: string): Promise<void> {
     const { on, qemu = '' } = readSaved(directory);
     const machines = this.machines.filter(({ plan }) => on.includes(plan.name));
-    const ends = await Promise.allSettled([this.serve.start(), ...machines.map((machine) => machine.load(memoryFile(directory, machine.plan.name), qemu))]);
+    const ends = await Promise.allSettled([
+      this.serve.start(),
+      ...machines.map((machine) => machine.load(memoryFile(directory, machine.plan.name), qemu)),
+    ]);
     for (const end of ends) if (end.status === 'rejected') throw end.reason;
     await Promise.all(machines.map((machine) => machine.resume()));
   }

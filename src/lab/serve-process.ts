@@ -92,7 +92,13 @@ export class ServeProcess {
         });
       }
       const refuse = (what: string) =>
-        reject(new FarmError('lab.serve', `the server ${what}${recent.map((line) => `\n  ${line}`).join('')}`, `its log: ${this.logPath}`));
+        reject(
+          new FarmError(
+            'lab.serve',
+            `the server ${what}${recent.map((line) => `\n  ${line}`).join('')}`,
+            `its log: ${this.logPath}`,
+          ),
+        );
       const timer = setTimeout(() => refuse(`was not ready after ${readyTimeoutMs / 1000} seconds`), readyTimeoutMs);
       void ended.then((why) => refuse(`ended before it was ready (${why})`));
       void ended.then(() => clearTimeout(timer));
@@ -107,7 +113,10 @@ export class ServeProcess {
     await this.running.ready;
   }
 
-  /** Sends `signal`. For SIGTERM, SIGINT and SIGKILL, settles once the server has ended, and kills it if it does not end in time. */
+  /**
+   * Sends `signal`. For SIGTERM, SIGINT and SIGKILL, settles once the server has ended, and kills it if it does not end
+   * in time.
+   */
   async kill(signal: ServeSignal): Promise<void> {
     const running = this.running;
     if (running === undefined) return;

@@ -1,4 +1,5 @@
-// Places a lab's unix sockets within the 108-byte path limit (including NUL, unix(7)), which a farm directory may exceed.
+// Places a lab's unix sockets within the 108-byte path limit (including NUL, unix(7)), which a farm directory may
+// exceed.
 import { lstatSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../base/errors.ts';
@@ -32,15 +33,24 @@ function fits(directory: string, machines: readonly string[]): boolean {
   return paths.every((path) => Buffer.byteLength(path) <= maxSocketPathBytes);
 }
 
-/** Creates `directory`/sockets or, if too long, links it to a new directory under `runtime` (XDG_RUNTIME_DIR) or /tmp. Owner-only, because a serial console is a root shell. */
-export function makeSocketDirectory(directory: string, machines: readonly string[], runtime: string | undefined): string {
+/**
+ * Creates `directory`/sockets or, if too long, links it to a new directory under `runtime` (XDG_RUNTIME_DIR) or /tmp.
+ * Owner-only, because a serial console is a root shell.
+ */
+export function makeSocketDirectory(
+  directory: string,
+  machines: readonly string[],
+  runtime: string | undefined,
+): string {
   removeSocketDirectory(directory);
   const near = join(directory, linkName);
   if (fits(near, machines)) {
     mkdirSync(near, { mode: 0o700 });
     return near;
   }
-  const parent = [runtime].find((candidate) => candidate !== undefined && fits(join(candidate, 'farm-lab-XXXXXX'), machines)) ?? '/tmp';
+  const parent =
+    [runtime].find((candidate) => candidate !== undefined && fits(join(candidate, 'farm-lab-XXXXXX'), machines)) ??
+    '/tmp';
   const short = mkdtempSync(join(parent, 'farm-lab-'));
   symlinkSync(short, near);
   return short;

@@ -44,10 +44,15 @@ function elapsed(machine: MachineStage, now: number): string {
 }
 
 /**
- * Returns the lines to show at `now`: at most `rows` of them, with `width` characters at most. If there are too many, machines that are up are left out
- * first, and a last line counts them.
+ * Returns the lines to show at `now`: at most `rows` of them, with `width` characters at most. If there are too many,
+ * machines that are up are left out first, and a last line counts them.
  */
-export function renderStages(machines: readonly MachineStage[], now: number, width: number, rows = Number.POSITIVE_INFINITY): string[] {
+export function renderStages(
+  machines: readonly MachineStage[],
+  now: number,
+  width: number,
+  rows = Number.POSITIVE_INFINITY,
+): string[] {
   const names = Math.min(nameCells, Math.max(0, ...machines.map((machine) => plain(machine.name).length)));
   const fits = machines.length <= rows;
   const busy = machines.filter((machine) => machine.stage !== 'up');
@@ -59,7 +64,12 @@ export function renderStages(machines: readonly MachineStage[], now: number, wid
   });
   if (!fits) {
     const up = machines.length - busy.length;
-    lines.push(cut(`${up} of ${machines.length} up${busy.length > shown.length ? `, ${busy.length - shown.length} more on their way` : ''}`, width));
+    lines.push(
+      cut(
+        `${up} of ${machines.length} up${busy.length > shown.length ? `, ${busy.length - shown.length} more on their way` : ''}`,
+        width,
+      ),
+    );
   }
   return lines;
 }
@@ -89,7 +99,10 @@ export interface StageView {
 /** Keeps the elapsed seconds current. */
 const redrawIntervalMs = 1000;
 
-/** Draws on `out`: in place where it is a terminal, one line for each change of a machine's stage or detail where it is not (logs of CI). */
+/**
+ * Draws on `out`: in place where it is a terminal, one line for each change of a machine's stage or detail where it is
+ * not (logs of CI).
+ */
 export function openStages(out: StageOutput, clock: Clock): StageView {
   return out.isTTY === true ? liveView(out, clock) : logView(out, clock);
 }

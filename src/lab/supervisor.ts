@@ -3,7 +3,7 @@ import { chmodSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import { openLog } from '../base/log.ts';
 import { run } from '../base/processes.ts';
 import type { LabStatus, Reply, Request } from './control.ts';
@@ -66,7 +66,10 @@ async function perform(request: Request, connection: Socket): Promise<void> {
     case 'down':
       return shutDown('asked to');
     case 'save':
-      return saving.save(request.directory, connection.destroyed ? Promise.resolve() : new Promise((resolve) => connection.once('close', resolve)));
+      return saving.save(
+        request.directory,
+        connection.destroyed ? Promise.resolve() : new Promise((resolve) => connection.once('close', resolve)),
+      );
     case 'go-on':
       return saving.unpause();
   }
@@ -80,7 +83,11 @@ async function perform(request: Request, connection: Socket): Promise<void> {
     case 'power': {
       const machine = machines.find((candidate) => candidate.plan.name === request.machine);
       if (machine === undefined) {
-        throw new FarmError('lab.machine-unknown', `the lab has no machine ${request.machine}`, `it has ${machines.map((each) => each.plan.name).join(', ')}`);
+        throw new FarmError(
+          'lab.machine-unknown',
+          `the lab has no machine ${request.machine}`,
+          `it has ${machines.map((each) => each.plan.name).join(', ')}`,
+        );
       }
       return machine.power(request.action);
     }
@@ -157,7 +164,11 @@ watchStarter();
 try {
   await start();
   if (phase === 'starting') phase = 'up';
-  log('info', 'lab.up', { interface: plan.network.interface, machines: machines.length, server: join(plan.farmDirectory) });
+  log('info', 'lab.up', {
+    interface: plan.network.interface,
+    machines: machines.length,
+    server: join(plan.farmDirectory),
+  });
   await report({ ok: true, status: status() });
 } catch (error) {
   log('error', 'lab.failed', { reason: errorMessage(error) });

@@ -25,7 +25,9 @@ export type IgnoreReason =
   | 'not-loading'
   | 'limited';
 
-export type Verdict = { readonly kind: 'answer'; readonly to: Mac; readonly destination: Buffer } | { readonly kind: 'silent'; readonly why: IgnoreReason };
+export type Verdict =
+  | { readonly kind: 'answer'; readonly to: Mac; readonly destination: Buffer }
+  | { readonly kind: 'silent'; readonly why: IgnoreReason };
 
 /** Sized for a thousand machines booting together, each soliciting up to six times in 16 s. */
 const burst = 1000;
@@ -34,7 +36,10 @@ const perSecond = 100;
 /** Hop limit of a packet that passed no router (RFC 4861 6.1.1 and 6.1.2). */
 const onLinkHopLimit = 255;
 
-/** Any well-formed advertisement ends iPXE's wait (ipv6conf_rx_router_advertisement in its ndp.c). Lifetime 0 means no default router. Without a prefix, flags or options, iPXE configures nothing and does not wait for DHCPv6. */
+/**
+ * Any well-formed advertisement ends iPXE's wait (ipv6conf_rx_router_advertisement in its ndp.c). Lifetime 0 means no
+ * default router. Without a prefix, flags or options, iPXE configures nothing and does not wait for DHCPv6.
+ */
 const emptyAdvertisement: NdpMessage = {
   kind: 'advertisement',
   hopLimit: 0,
@@ -68,13 +73,17 @@ export function evaluateSolicitation(
   const elapsed = Math.max(0, now - budget.at);
   const tokens = Math.min(burst, budget.tokens + (elapsed * perSecond) / 1000);
   if (tokens < 1) return { verdict: { kind: 'silent', why: 'limited' }, budget: { tokens, at: now } };
-  return { verdict: { kind: 'answer', to: frame.from, destination: frame.source }, budget: { tokens: tokens - 1, at: now } };
+  return {
+    verdict: { kind: 'answer', to: frame.from, destination: frame.source },
+    budget: { tokens: tokens - 1, at: now },
+  };
 }
 
 function rejectionReason({ source, hopLimit }: IcmpFrame, message: NdpMessage): IgnoreReason | undefined {
   if (message.kind !== 'solicitation') return 'advertisement';
   if (hopLimit !== onLinkHopLimit) return 'hop-limit';
-  if (source.every((byte) => byte === 0)) return message.options.some(({ type }) => type === sourceLinkLayerAddress) ? 'link-layer' : 'no-source';
+  if (source.every((byte) => byte === 0))
+    return message.options.some(({ type }) => type === sourceLinkLayerAddress) ? 'link-layer' : 'no-source';
   return isLinkLocal(source) ? undefined : 'source';
 }
 
@@ -85,5 +94,12 @@ function isLinkLocal(address: Buffer): boolean {
 
 /** Builds a unicast advertisement, which RFC 4861 6.2.6 allows when the source is known. */
 export function advertisement(from: Mac, source: Buffer, to: Mac, destination: Buffer): Buffer {
-  return encodeIcmpFrame({ from, to, source, destination, hopLimit: onLinkHopLimit, message: encodeMessage(emptyAdvertisement) });
+  return encodeIcmpFrame({
+    from,
+    to,
+    source,
+    destination,
+    hopLimit: onLinkHopLimit,
+    message: encodeMessage(emptyAdvertisement),
+  });
 }

@@ -23,7 +23,10 @@ const ipv6Header = 40;
 export const nextHeaderOffset: number = ethernetHeader + 6;
 export const icmpTypeOffset: number = ethernetHeader + ipv6Header;
 
-/** Reads a frame; bytes behind the IPv6 packet are padding. Throws `WireError`: `short`, `ipv6.type`, `ipv6.version`, `ipv6.next`, `ipv6.checksum`. */
+/**
+ * Reads a frame; bytes behind the IPv6 packet are padding. Throws `WireError`: `short`, `ipv6.type`, `ipv6.version`,
+ * `ipv6.next`, `ipv6.checksum`.
+ */
 export function decodeIcmpFrame(bytes: Buffer): IcmpFrame {
   const reader = new ByteReader(bytes);
   const to = macFromBytes(reader.take(6));
@@ -39,7 +42,8 @@ export function decodeIcmpFrame(bytes: Buffer): IcmpFrame {
   const source = reader.take(16);
   const destination = reader.take(16);
   const message = reader.take(length);
-  if (checksum(source, destination, message) !== 0) throw new WireError('ipv6.checksum', icmpTypeOffset + 2, 'wrong ICMPv6 checksum');
+  if (checksum(source, destination, message) !== 0)
+    throw new WireError('ipv6.checksum', icmpTypeOffset + 2, 'wrong ICMPv6 checksum');
   return { from, to, source, destination, hopLimit, message };
 }
 

@@ -36,13 +36,14 @@ export const sourceLinkLayerAddress = 1;
 const optionUnitBytes = 8;
 
 /**
- * Reads an ICMPv6 message whose checksum was right. Throws `WireError`: `short`, `ndp.type` (neither of the two), `ndp.code` (not 0), `ndp.option` (an option
- * of length 0). RFC 4861 6.1 says to drop all of these silently.
+ * Reads an ICMPv6 message whose checksum was right. Throws `WireError`: `short`, `ndp.type` (neither of the two),
+ * `ndp.code` (not 0), `ndp.option` (an option of length 0). RFC 4861 6.1 says to drop all of these silently.
  */
 export function decodeMessage(bytes: Buffer): NdpMessage {
   const reader = new ByteReader(bytes);
   const type = reader.u8();
-  if (type !== types.solicitation && type !== types.advertisement) throw new WireError('ndp.type', 0, `ICMPv6 type ${type}`);
+  if (type !== types.solicitation && type !== types.advertisement)
+    throw new WireError('ndp.type', 0, `ICMPv6 type ${type}`);
   const code = reader.u8();
   if (code !== 0) throw new WireError('ndp.code', 1, `code ${code}`);
   reader.skip(2);
@@ -73,7 +74,10 @@ function readOptions(reader: ByteReader): NdpOption[] {
   return options;
 }
 
-/** Returns the bytes of a message with a checksum of 0, since the checksum covers addresses of the IPv6 header. Options are padded with zeros. */
+/**
+ * Returns the bytes of a message with a checksum of 0, since the checksum covers addresses of the IPv6 header. Options
+ * are padded with zeros.
+ */
 export function encodeMessage(message: NdpMessage): Buffer {
   const writer = new ByteWriter(64);
   writer.u8(types[message.kind]);

@@ -6,7 +6,7 @@ import type { Log } from '../base/log.ts';
 import { type FilterInstruction, openFrameSocket } from '../base/network/ethernet-frames.ts';
 import { type LinkLocal, linkLocal } from '../base/network/link-local.ts';
 import type { Service } from '../base/service.ts';
-import { advertisement, fullReplyBudget, evaluateSolicitation, readSolicitation } from './advertise.ts';
+import { advertisement, evaluateSolicitation, fullReplyBudget, readSolicitation } from './advertise.ts';
 import { etherTypeIpv6, icmpTypeOffset, nextHeaderOffset } from './frame.ts';
 
 export interface RouterAdvertiserOptions {
@@ -32,7 +32,10 @@ const solicitationsOnly: readonly FilterInstruction[] = [
   [0x06, 0, 0, 0],
 ];
 
-/** Address of all routers, ff02::2 (RFC 4291 2.7.1). A switch that snoops MLD passes solicitations on only to members of this group. */
+/**
+ * Address of all routers, ff02::2 (RFC 4291 2.7.1). A switch that snoops MLD passes solicitations on only to members of
+ * this group.
+ */
 const allRouters = Buffer.from('ff020000000000000000000000000002', 'hex');
 
 /** Logged whenever the service becomes unavailable. */
@@ -54,7 +57,12 @@ export async function startRouterAdvertiser(options: RouterAdvertiserOptions): P
     const found = linkLocal(name);
     if (found.kind === 'none' && addressKind !== 'none') {
       const hint = `allow IPv6 there with: sysctl -w net.ipv6.conf.${name}.disable_ipv6=0`;
-      log('warn', 'ra.no-address', { interface: name, reason: `${name} has no IPv6 link-local address`, consequence, hint });
+      log('warn', 'ra.no-address', {
+        interface: name,
+        reason: `${name} has no IPv6 link-local address`,
+        consequence,
+        hint,
+      });
     }
     addressKind = found.kind;
     return found.kind === 'address' ? found.address : undefined;
@@ -71,7 +79,10 @@ export async function startRouterAdvertiser(options: RouterAdvertiserOptions): P
       return;
     }
     const source = sourceAddress();
-    const sent = source !== undefined && ownMac !== undefined && frameSocket.send(advertisement(ownMac, source, verdict.to, verdict.destination));
+    const sent =
+      source !== undefined &&
+      ownMac !== undefined &&
+      frameSocket.send(advertisement(ownMac, source, verdict.to, verdict.destination));
     count(sent ? 'sent' : source === undefined ? 'no-address' : 'dropped');
     if (sent) log('debug', 'ra.sent', { mac: verdict.to });
   };
@@ -89,7 +100,14 @@ export async function startRouterAdvertiser(options: RouterAdvertiserOptions): P
     onLost: (error, retryMilliseconds) => {
       ownMac = undefined;
       // Retries continue forever, so log each reason once.
-      if (lastErrorCode !== error.code) log('warn', 'ra.lost', { interface: name, reason: errorMessage(error), hint: error.hint, retryMilliseconds, consequence });
+      if (lastErrorCode !== error.code)
+        log('warn', 'ra.lost', {
+          interface: name,
+          reason: errorMessage(error),
+          hint: error.hint,
+          retryMilliseconds,
+          consequence,
+        });
       lastErrorCode = error.code;
     },
     onFrame: (bytes) => {

@@ -8,7 +8,10 @@ export type User = AclUser;
 /** The options of an export, as in exports(5). */
 export interface Access {
   readonly readOnly: boolean;
-  /** Callers that become `anonuid` and `anongid`: none, only user and group 0, or all. A call without a credential always does. */
+  /**
+   * Callers that become `anonuid` and `anongid`: none, only user and group 0, or all. A call without a credential
+   * always does.
+   */
   readonly squash: 'none' | 'root' | 'all';
   readonly anonuid: number;
   readonly anongid: number;
@@ -19,11 +22,21 @@ export interface Access {
 /** User and group id of `nobody` on Linux. */
 export const overflowId = 65_534;
 
-/** Supplementary group that marks a node's agent and CRIU. They open files for all users' jobs, so root squashing treats them as the owner of every non-root file. This grants nothing new, since root on a node can become any user. Must match templates/root/usr/lib/farm/start. */
+/**
+ * Supplementary group that marks a node's agent and CRIU. They open files for all users' jobs, so root squashing treats
+ * them as the owner of every non-root file. This grants nothing new, since root on a node can become any user. Must
+ * match templates/root/usr/lib/farm/start.
+ */
 export const agentGroup = 60_817;
 
 /** Trusts all callers on any port. For trees that are served to the local kernel or check permissions themselves. */
-export const openAccess: Access = { readOnly: false, squash: 'none', anonuid: overflowId, anongid: overflowId, privileged: false };
+export const openAccess: Access = {
+  readOnly: false,
+  squash: 'none',
+  anonuid: overflowId,
+  anongid: overflowId,
+  privileged: false,
+};
 
 const setUid = 0o4000;
 const setGid = 0o2000;
@@ -41,7 +54,12 @@ export function squashCredential(credential: Credential, { squash, anonuid, anon
   const { uid, gid, gids } = credential;
   if (squash === 'none' || (uid !== 0 && gid !== 0 && !gids.includes(0))) return credential;
   const group = (id: number) => (id === 0 ? anongid : id);
-  return { uid: uid === 0 ? anonuid : uid, gid: group(gid), gids: gids.map(group), ...(uid === 0 && gids.includes(agentGroup) && { isAnyone: true }) };
+  return {
+    uid: uid === 0 ? anonuid : uid,
+    gid: group(gid),
+    gids: gids.map(group),
+    ...(uid === 0 && gids.includes(agentGroup) && { isAnyone: true }),
+  };
 }
 
 export function acceptsSourcePort({ privileged }: Access, port: number): boolean {
@@ -56,9 +74,13 @@ function isUser(user: User, uid: number): boolean {
   return user.uid === uid || (user.isAnyone === true && uid !== 0);
 }
 
-/** Returns true if the object's mode or ACL gives the user this right. Root has all rights, except to execute a file that nobody may execute. */
+/**
+ * Returns true if the object's mode or ACL gives the user this right. Root has all rights, except to execute a file
+ * that nobody may execute.
+ */
 export function permits(object: Attributes, user: User, permission: keyof typeof permissionMasks): boolean {
-  if (user.uid === 0 || (user.isAnyone && object.uid !== 0)) return permission !== 'execute' || object.kind === 'directory' || (object.mode & 0o111) !== 0;
+  if (user.uid === 0 || (user.isAnyone && object.uid !== 0))
+    return permission !== 'execute' || object.kind === 'directory' || (object.mode & 0o111) !== 0;
   const wanted = permissionMasks[permission];
   const [group, others] = [(object.mode >> 3) & 0o7, object.mode & 0o7];
   // With an ACL the group bits are its mask: no entry grants more, and Linux ignores an ACL whose mask is empty.
@@ -70,7 +92,10 @@ export function permits(object: Attributes, user: User, permission: keyof typeof
   return ((object.mode >> shift) & wanted) === wanted;
 }
 
-/** The owner may always read, since the file may have been opened before a chmod. Execute permission also suffices, since clients read a program to run it (RFC 1813 4.4). */
+/**
+ * The owner may always read, since the file may have been opened before a chmod. Execute permission also suffices,
+ * since clients read a program to run it (RFC 1813 4.4).
+ */
 export function mayRead(file: Attributes, user: User): boolean {
   return user.uid === file.uid || permits(file, user, 'read') || permits(file, user, 'execute');
 }
@@ -91,11 +116,15 @@ export function mayRemove(directory: Attributes, object: Attributes, user: User)
   return (directory.mode & sticky) === 0 || user.uid === 0 || isUser(user, directory.uid) || isUser(user, object.uid);
 }
 
-/** Returns the granted subset of the ACCESS bits. Devices, FIFOs and sockets are local to the client, so they stay writable on read-only exports. */
+/**
+ * Returns the granted subset of the ACCESS bits. Devices, FIFOs and sockets are local to the client, so they stay
+ * writable on read-only exports.
+ */
 export function grantedAccess(object: Attributes, user: User, requested: number, readOnly: boolean): number {
   const read = permits(object, user, 'read');
   const write =
-    permits(object, user, object.kind === 'directory' ? 'changeNames' : 'write') && !(readOnly && ['file', 'directory', 'symlink'].includes(object.kind));
+    permits(object, user, object.kind === 'directory' ? 'changeNames' : 'write') &&
+    !(readOnly && ['file', 'directory', 'symlink'].includes(object.kind));
   const execute = permits(object, user, 'execute');
   let granted = read ? accessBits.read : 0;
   if (object.kind === 'directory') {
@@ -117,7 +146,9 @@ export function checkSetattr(object: Attributes, user: User, requested: Attribut
   const { uid, gid, size } = requested;
   // Ignore a symlink's mode: Linux cannot change it, and clients that copy attributes must not fail.
   const mode = object.kind === 'symlink' ? undefined : requested.mode;
-  const givenTime = (requested.atime !== undefined && requested.atime !== 'now') || (requested.mtime !== undefined && requested.mtime !== 'now');
+  const givenTime =
+    (requested.atime !== undefined && requested.atime !== 'now') ||
+    (requested.mtime !== undefined && requested.mtime !== 'now');
   const nowTime = requested.atime === 'now' || requested.mtime === 'now';
   if ((mode !== undefined || uid !== undefined || gid !== undefined || givenTime) && !owner) return { refused: 'PERM' };
   if (!root && uid !== undefined && uid !== object.uid && !(user.isAnyone && uid !== 0)) return { refused: 'PERM' };
@@ -153,18 +184,36 @@ export function modeAfterWrite(file: Attributes, user: User): number | undefined
 }
 
 /**
- * Returns owner and mode of a new object. The object belongs to the caller; in a set-gid directory, it gets the directory's group. Only root can create
- * objects that belong to others.
+ * Returns owner and mode of a new object. The object belongs to the caller; in a set-gid directory, it gets the
+ * directory's group. Only root can create objects that belong to others.
  */
-export function initialAttributes(directory: Attributes, user: User, kind: Kind, requested: AttributeChange): AttributeChange {
+export function initialAttributes(
+  directory: Attributes,
+  user: User,
+  kind: Kind,
+  requested: AttributeChange,
+): AttributeChange {
   const inherited = (directory.mode & setGid) !== 0 ? directory.gid : user.gid;
   const uid = user.uid === 0 ? (requested.uid ?? user.uid) : user.uid;
-  const gid = requested.gid !== undefined && (user.uid === 0 || isMember(user, requested.gid)) ? requested.gid : inherited;
+  const gid =
+    requested.gid !== undefined && (user.uid === 0 || isMember(user, requested.gid)) ? requested.gid : inherited;
   const { size, ...rest } = requested;
-  return { ...rest, ...(kind === 'file' && size !== undefined && { size }), uid, gid, mode: initialMode(directory, user, kind, requested.mode, gid) };
+  return {
+    ...rest,
+    ...(kind === 'file' && size !== undefined && { size }),
+    uid,
+    gid,
+    mode: initialMode(directory, user, kind, requested.mode, gid),
+  };
 }
 
-function initialMode(directory: Attributes, user: User, kind: Kind, requested: number | undefined, gid: number): number {
+function initialMode(
+  directory: Attributes,
+  user: User,
+  kind: Kind,
+  requested: number | undefined,
+  gid: number,
+): number {
   if (kind === 'symlink') return 0o777;
   if (kind === 'directory') {
     const mode = requested ?? 0o700;

@@ -9,11 +9,17 @@ export const permissionBits = 0o7777;
 
 const maxSeconds = 0xffff_ffff;
 
-/** Identifies a file system to clients. All objects of one view have the same, or clients would see a mount point between them. */
+/**
+ * Identifies a file system to clients. All objects of one view have the same, or clients would see a mount point
+ * between them.
+ */
 export interface Fsid {
   readonly owner: number;
   readonly generation: number;
-  /** An fsid shared by several views, which clients then see as one file system. File ids include the owner to stay unique. */
+  /**
+   * An fsid shared by several views, which clients then see as one file system. File ids include the owner to stay
+   * unique.
+   */
   readonly joined?: number | undefined;
 }
 

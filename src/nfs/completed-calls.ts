@@ -1,4 +1,5 @@
-// Persists recent directory-modifying calls, because a crash loses the reply cache. Otherwise a retransmitted MKDIR that had succeeded would fail with "File exists" (RFC 1813 4.1).
+// Persists recent directory-modifying calls, because a crash loses the reply cache. Otherwise a retransmitted MKDIR
+// that had succeeded would fail with "File exists" (RFC 1813 4.1).
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
@@ -29,7 +30,9 @@ export class CompletedCalls {
     try {
       this.file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
       chownToDirectoryOwner(path, dirname(path));
-      for (const [, number = '', call = ''] of readFileSync(this.file, 'latin1').matchAll(/(\d{1,15}) ([\d.]+ [\d/]+) *\n/g)) {
+      for (const [, number = '', call = ''] of readFileSync(this.file, 'latin1').matchAll(
+        /(\d{1,15}) ([\d.]+ [\d/]+) *\n/g,
+      )) {
         this.earlier.add(call);
         this.next = Math.max(this.next, Number(number) + 1);
       }
@@ -46,7 +49,12 @@ export class CompletedCalls {
   record({ client, callKey }: Call): void {
     if (callKey === undefined || this.file === undefined) return;
     try {
-      writeSync(this.file, `${`${this.next} ${client} ${callKey}`.padEnd(lineBytes - 1)}\n`, (this.next % ringLines) * lineBytes, 'latin1');
+      writeSync(
+        this.file,
+        `${`${this.next} ${client} ${callKey}`.padEnd(lineBytes - 1)}\n`,
+        (this.next % ringLines) * lineBytes,
+        'latin1',
+      );
       this.next += 1;
       this.isFailing = false;
     } catch (error) {

@@ -21,9 +21,15 @@ export interface ExportView extends ServedTree {
 }
 
 export interface NfsExports {
-  /** Returns the view for a mount, or undefined for ACCES. Check the source `port` before opening or creating anything, since any client process can send this call. May throw `TreeError` and `NotReady`. */
+  /**
+   * Returns the view for a mount, or undefined for ACCES. Check the source `port` before opening or creating anything,
+   * since any client process can send this call. May throw `TreeError` and `NotReady`.
+   */
   readonly mount: (client: Ipv4, path: string, port: number) => ExportView | undefined;
-  /** Returns the tree that a file handle belongs to; undefined if the view is gone or belongs to another client. May throw `NotReady`. */
+  /**
+   * Returns the tree that a file handle belongs to; undefined if the view is gone or belongs to another client. May
+   * throw `NotReady`.
+   */
   readonly view: (owner: number, generation: number, client: Ipv4) => ServedTree | undefined;
   /** The paths that `client` may mount, for `showmount -e`. */
   readonly paths: (client: Ipv4) => readonly string[];

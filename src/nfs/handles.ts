@@ -1,4 +1,5 @@
-// NFS file handles (RFC 1094 2.3.3, RFC 1813 2.6). They are self-contained, so they survive restarts, and carry a MAC against forgery.
+// NFS file handles (RFC 1094 2.3.3, RFC 1813 2.6). They are self-contained, so they survive restarts, and carry a MAC
+// against forgery.
 import { createHash } from 'node:crypto';
 import type { ObjectId, Tree } from '../tree/tree.ts';
 import { type SipKey, sipHash, sipKey } from './siphash.ts';
@@ -68,8 +69,14 @@ export class FileHandles {
     if (handle.length !== handleBytes || handle.readUInt8(3) !== layout) return undefined;
     sipHash(this.key, handle, fieldBytes, mac, 0);
     // Constant-time comparison.
-    const wrong = (mac.readInt32LE(0) ^ handle.readInt32LE(fieldBytes)) | (mac.readInt32LE(4) ^ handle.readInt32LE(fieldBytes + 4));
+    const wrong =
+      (mac.readInt32LE(0) ^ handle.readInt32LE(fieldBytes)) | (mac.readInt32LE(4) ^ handle.readInt32LE(fieldBytes + 4));
     if (wrong !== 0) return undefined;
-    return { owner: handle.readUInt32BE(4), generation: handle.readUInt32BE(8), object: handle.readUInt32BE(12), series: handle.readUIntBE(0, 3) };
+    return {
+      owner: handle.readUInt32BE(4),
+      generation: handle.readUInt32BE(8),
+      object: handle.readUInt32BE(12),
+      series: handle.readUIntBE(0, 3),
+    };
   }
 }

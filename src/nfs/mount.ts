@@ -18,7 +18,10 @@ import { padHandle } from './v2/handle.ts';
 import { toV2Status } from './v2/status.ts';
 
 const authSys = 1;
-/** Number of mounts that are remembered for DUMP. The list is a hint only (RFC 1813 I.4.2): clients that crash never unmount. */
+/**
+ * Number of mounts that are remembered for DUMP. The list is a hint only (RFC 1813 I.4.2): clients that crash never
+ * unmount.
+ */
 const maxMounts = 8192;
 /** Keeps a DUMP reply within one RPC record. */
 const maxDumpBytes = 1024 * 1024;
@@ -38,7 +41,17 @@ interface Mounted {
 }
 
 /** The statuses that mountstat3 has in common with nfsstat3; any other becomes IO. */
-const mountFailures: readonly ErrorStatus[] = ['PERM', 'NOENT', 'IO', 'ACCES', 'NOTDIR', 'INVAL', 'NAMETOOLONG', 'NOTSUPP', 'SERVERFAULT'];
+const mountFailures: readonly ErrorStatus[] = [
+  'PERM',
+  'NOENT',
+  'IO',
+  'ACCES',
+  'NOTDIR',
+  'INVAL',
+  'NAMETOOLONG',
+  'NOTSUPP',
+  'SERVERFAULT',
+];
 
 /** Writes the result of MNT, the only part that differs between the versions. */
 interface MountResult {
@@ -92,7 +105,13 @@ function procedures(state: MountState, mounted: Map<string, Mounted>, result: Mo
   ];
 }
 
-function mountPath(state: MountState, mounted: Map<string, Mounted>, result: MountResult, { client, port }: Caller, path: string): Body {
+function mountPath(
+  state: MountState,
+  mounted: Map<string, Mounted>,
+  result: MountResult,
+  { client, port }: Caller,
+  path: string,
+): Body {
   try {
     const view = state.exports.mount(client, path, port);
     if (view === undefined || !acceptsSourcePort(view.access, port)) throw new Refusal('ACCES');

@@ -1,10 +1,11 @@
-// Steps common to all NFS procedures: resolving the file handle, checking the caller and mapping errors to a status. `inspect` wraps read-only procedures, `modify` the others.
+// Steps common to all NFS procedures: resolving the file handle, checking the caller and mapping errors to a status.
+// `inspect` wraps read-only procedures, `modify` the others.
 
 import type { BufferPool } from '../base/buffer-pool.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { Attributes, Name, ObjectId, Tree } from '../tree/tree.ts';
 import { nameMax } from '../tree/tree.ts';
-import { acceptsSourcePort, type User, squashCredential } from './access.ts';
+import { acceptsSourcePort, squashCredential, type User } from './access.ts';
 import type { FileAttributes, Fsid, Wcc } from './attributes.ts';
 import type { CompletedCalls } from './completed-calls.ts';
 import type { NfsExports, ServedTree } from './exports.ts';
@@ -51,7 +52,10 @@ export interface OpenObject {
   readonly mountedOn: ServedTree['mountedOn'] | undefined;
 }
 
-/** Resolves a file handle. Throws BADHANDLE if it is invalid, STALE if the tree or object is gone or belongs to another client, and PERM for a rejected source port. */
+/**
+ * Resolves a file handle. Throws BADHANDLE if it is invalid, STALE if the tree or object is gone or belongs to another
+ * client, and PERM for a rejected source port.
+ */
 export function openObject(request: Request, handle: Buffer): OpenObject {
   const fields = request.state.handles.decode(handle);
   if (fields === undefined) throw new Refusal('BADHANDLE');
@@ -110,7 +114,10 @@ export function refuseUnless(allowed: boolean, otherwise: ErrorStatus = 'ACCES')
   if (!allowed) throw new Refusal(otherwise);
 }
 
-/** Checks the name of a directory entry. An empty name throws ACCES, as the Linux server does; `.` and `..` throw `dots`. */
+/**
+ * Checks the name of a directory entry. An empty name throws ACCES, as the Linux server does; `.` and `..` throw
+ * `dots`.
+ */
 export function entryName(name: string, dots: ErrorStatus): Name {
   if (name === '') throw new Refusal('ACCES');
   if (name.length > nameMax) throw new Refusal('NAMETOOLONG');
@@ -144,7 +151,10 @@ export function inspect<Ok>(
   }
 }
 
-/** Runs a modifying procedure: `ready` prepares the object, `act` changes it, `settled` waits for the disk. `act` is synchronous, so the wcc_data is exact. */
+/**
+ * Runs a modifying procedure: `ready` prepares the object, `act` changes it, `settled` waits for the disk. `act` is
+ * synchronous, so the wcc_data is exact.
+ */
 export async function modify<Ok>(
   request: Request,
   handle: Buffer,
@@ -170,7 +180,10 @@ export async function modify<Ok>(
   }
 }
 
-/** A sync failure is reported only once and may have lost data in any file (fsync(2)). Renewing the write verifier makes all clients resend uncommitted data. */
+/**
+ * A sync failure is reported only once and may have lost data in any file (fsync(2)). Renewing the write verifier makes
+ * all clients resend uncommitted data.
+ */
 export async function waitForDisk({ state }: Request, change: Promise<void>): Promise<void> {
   try {
     await change;

@@ -20,7 +20,10 @@ export function mountedPath({ program, procedure }: CallTarget, args: ByteReader
   return program === mountProgram && procedure === mountProcedure ? readString(args, maxMountPathBytes) : undefined;
 }
 
-/** Returns the owner in a call's first file handle; undefined without a handle of our length. `args` must be positioned at the arguments. */
+/**
+ * Returns the owner in a call's first file handle; undefined without a handle of our length. `args` must be positioned
+ * at the arguments.
+ */
 export function claimedOwner({ program, version, procedure }: CallTarget, args: ByteReader): number | undefined {
   if (program !== nfsProgram || procedure === 0) return undefined;
   if (version === 2) return args.left < handleBytes ? undefined : args.bytes.readUInt32BE(args.offset + ownerOffset);

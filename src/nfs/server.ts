@@ -1,6 +1,7 @@
 // The NFS server without its sockets: NFS versions 2 and 3 and MOUNT as RPC programs. RFC 1094, RFC 1813.
-// `farm serve` runs them in processes of its own (server/nfs-process.ts); the agent of a node runs them for /hpc and /mfs.
-// A call goes from v3/program.ts to its function in operations/, which asks the tree behind the file handle (tree/tree.ts).
+// `farm serve` runs them in processes of its own (server/nfs-process.ts); the agent of a node runs them for /hpc and
+// /mfs. A call goes from v3/program.ts to its function in operations/, which asks the tree behind the file handle
+// (tree/tree.ts).
 import { randomBytes } from 'node:crypto';
 import { BufferPool } from '../base/buffer-pool.ts';
 import type { Log } from '../base/log.ts';
@@ -37,7 +38,8 @@ export const nfsVersions = [
 export function nfsPrograms({ exports, key, doneCalls, log, observe }: NfsOptions): readonly Program[] {
   const handles = new FileHandles(key);
   const verifier = writeVerifier(() => randomBytes(verifierBytes));
-  const fault = (error: unknown) => log('error', 'nfs.fault', { error: error instanceof Error ? error.stack : String(error) });
+  const fault = (error: unknown) =>
+    log('error', 'nfs.fault', { error: error instanceof Error ? error.stack : String(error) });
   const observed = (event: NfsEvent) => {
     logEvent(log, event);
     observe?.(event);

@@ -27,9 +27,15 @@ export function createLockAccessChecks({ handles, exports, admits }: LockableExp
   const resolveHandle = (handle: Buffer, client: Ipv4) => {
     const fields = decodeLockHandle(handles, handle);
     const served = fields === undefined ? undefined : exports.view(fields.owner, fields.generation, client);
-    return fields === undefined || served === undefined || !isCurrentHandle(fields, served.tree) ? undefined : { fields, ...served };
+    return fields === undefined || served === undefined || !isCurrentHandle(fields, served.tree)
+      ? undefined
+      : { fields, ...served };
   };
-  const permit = (handle: Buffer, { client, credential }: Caller, exclusive: boolean): ReturnType<LockAccessChecks['permit']> => {
+  const permit = (
+    handle: Buffer,
+    { client, credential }: Caller,
+    exclusive: boolean,
+  ): ReturnType<LockAccessChecks['permit']> => {
     const found = resolveHandle(handle, client);
     if (found === undefined) return 'stale';
     try {

@@ -6,8 +6,9 @@ import {
   type CancelArguments,
   type FreeArguments,
   type LockArguments,
-  type NlmVersion,
   maxNameBytes,
+  type NlmLock,
+  type NlmVersion,
   readExtent,
   readFlag,
   readNetobj,
@@ -15,7 +16,6 @@ import {
   shareBits,
   type TestArguments,
   type UnlockArguments,
-  type NlmLock,
   writeExtent,
 } from './nlm.ts';
 
@@ -47,7 +47,12 @@ export function writeTestArguments(writer: ByteWriter, version: NlmVersion, args
 }
 
 export function readCancelArguments(reader: ByteReader, version: NlmVersion): CancelArguments {
-  return { cookie: readNetobj(reader), block: readFlag(reader), exclusive: readFlag(reader), lock: readLock(reader, version) };
+  return {
+    cookie: readNetobj(reader),
+    block: readFlag(reader),
+    exclusive: readFlag(reader),
+    lock: readLock(reader, version),
+  };
 }
 
 export function writeCancelArguments(writer: ByteWriter, version: NlmVersion, args: CancelArguments): void {
@@ -81,7 +86,15 @@ export function readShareArguments(reader: ByteReader): ShareArguments {
   const caller = readString(reader, maxNameBytes);
   const handle = readNetobj(reader);
   const ownerHandle = readNetobj(reader);
-  return { cookie, caller, handle, ownerHandle, mode: readShareBits(reader), access: readShareBits(reader), reclaim: readFlag(reader) };
+  return {
+    cookie,
+    caller,
+    handle,
+    ownerHandle,
+    mode: readShareBits(reader),
+    access: readShareBits(reader),
+    reclaim: readFlag(reader),
+  };
 }
 
 function readShareBits(reader: ByteReader): number {

@@ -13,7 +13,10 @@ export interface HeldRange extends Range {
 /** OFFSET_MAX, since off_t is signed. Ranges to end of file end here. */
 export const lastByte = 0x7fff_ffff_ffff_ffffn;
 
-/** Converts an NLM offset and length; undefined (FBIG) if the offset is too large. Length 0 means to end of file, as do overflowing lengths such as 2^64 - 1. */
+/**
+ * Converts an NLM offset and length; undefined (FBIG) if the offset is too large. Length 0 means to end of file, as do
+ * overflowing lengths such as 2^64 - 1.
+ */
 export function rangeOf({ offset, length }: { readonly offset: bigint; readonly length: bigint }): Range | undefined {
   if (offset > lastByte) return undefined;
   const end = offset + length - 1n;
@@ -33,7 +36,10 @@ export function sameRange(one: Range, other: Range): boolean {
   return one.start === other.start && one.end === other.end;
 }
 
-/** Returns the index of the first range that ends at `byte` or later. `held` is sorted and has no overlaps, as everywhere in this file. */
+/**
+ * Returns the index of the first range that ends at `byte` or later. `held` is sorted and has no overlaps, as
+ * everywhere in this file.
+ */
 function firstEndingAt(held: readonly HeldRange[], byte: bigint): number {
   let low = 0;
   let high = held.length;
@@ -84,8 +90,12 @@ export function spliceForLock(
     exclusive,
   };
   const rest = touching.filter((other) => !joins(other));
-  const before = rest.flatMap((other) => (other.start < range.start ? [{ ...other, end: min(other.end, range.start - 1n) }] : []));
-  const after = rest.flatMap((other) => (other.end > range.end ? [{ ...other, start: max(other.start, range.end + 1n) }] : []));
+  const before = rest.flatMap((other) =>
+    other.start < range.start ? [{ ...other, end: min(other.end, range.start - 1n) }] : [],
+  );
+  const after = rest.flatMap((other) =>
+    other.end > range.end ? [{ ...other, start: max(other.start, range.end + 1n) }] : [],
+  );
   return { from, count: to - from, by: [...before, ...(kind === undefined ? [] : [set]), ...after] };
 }
 

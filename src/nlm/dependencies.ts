@@ -5,12 +5,18 @@ import type { Log } from '../base/log.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { FileIdentity } from './lock.ts';
 import type { NlmVersion } from './nlm.ts';
-import type { RemoteReply, RemoteCall } from './remote-call.ts';
+import type { RemoteCall, RemoteReply } from './remote-call.ts';
 
 export interface LockAccessChecks {
-  /** Returns true if the client may mount anything from this server. Other clients get no information and are never called. */
+  /**
+   * Returns true if the client may mount anything from this server. Other clients get no information and are never
+   * called.
+   */
   readonly admits: (client: Ipv4) => boolean;
-  /** Resolves a handle, even of a removed file, which must still be unlockable; undefined if it was not issued to this client. The identity must be the same for all clients, or their locks would not conflict. */
+  /**
+   * Resolves a handle, even of a removed file, which must still be unlockable; undefined if it was not issued to this
+   * client. The identity must be the same for all clients, or their locks would not conflict.
+   */
   readonly identify: (handle: Buffer, client: Ipv4) => FileIdentity | undefined;
   /** Checks permission for a shared or exclusive lock. `stale`: the file is gone or not a regular file. */
   readonly permit: (handle: Buffer, caller: Caller, exclusive: boolean) => 'yes' | 'stale' | 'denied' | 'read-only';

@@ -6,7 +6,11 @@ import type { Transport } from '../rpc/program.ts';
 
 export const getPort: RemoteProcedure = { program: portmapProgram, version: 2, procedure: 3 };
 
-export function writeGetPort(writer: ByteWriter, { program, version }: Omit<RemoteProcedure, 'procedure'>, transport: Transport): void {
+export function writeGetPort(
+  writer: ByteWriter,
+  { program, version }: Omit<RemoteProcedure, 'procedure'>,
+  transport: Transport,
+): void {
   writer.u32(program);
   writer.u32(version);
   writer.u32(protocolNumbers[transport]);

@@ -2,11 +2,11 @@
 import type { Ipv4 } from '../base/addresses.ts';
 import { WireError } from '../base/errors.ts';
 import { writeTestArguments } from './arguments.ts';
-import type { NlmCaller, GrantCallback, LockDependencies } from './dependencies.ts';
+import type { GrantCallback, LockDependencies, NlmCaller } from './dependencies.ts';
 import type { Grant } from './lock.ts';
 import type { LockTable } from './lock-table.ts';
-import { type NlmStatus, nlmProcedures, nlmProgram, type NlmLock } from './nlm.ts';
-import type { RemoteReply, RemoteCall } from './remote-call.ts';
+import { type NlmLock, type NlmStatus, nlmProcedures, nlmProgram } from './nlm.ts';
+import type { RemoteCall, RemoteReply } from './remote-call.ts';
 import { readStatusResult } from './results.ts';
 
 /** An unreachable client retries its request anyway; Linux does so every 30 s. */
@@ -54,7 +54,8 @@ export class GrantNotifier {
   /** Handles GRANTED_RES. */
   result(client: Ipv4, cookie: Buffer, status: NlmStatus): void {
     const pending = this.pendingGrants.get(cookie.toString('hex'));
-    if (pending?.grant.waiter.owner.client === client) this.handleResult(pending, status, pending.attempts > 1 && pending.mayHaveArrived);
+    if (pending?.grant.waiter.owner.client === client)
+      this.handleResult(pending, status, pending.attempts > 1 && pending.mayHaveArrived);
   }
 
   close(): void {
@@ -67,7 +68,8 @@ export class GrantNotifier {
     pending.cancel = undefined;
     if (!this.isStillPending(pending)) return;
     pending.attempts += 1;
-    // Alternate GRANTED and GRANTED_MSG. The former is answered immediately, but HP's lock manager accepts only the latter (lockd's svclock.c).
+    // Alternate GRANTED and GRANTED_MSG. The former is answered immediately, but HP's lock manager accepts only the
+    // latter (lockd's svclock.c).
     const isMessage = grant.waiter.callback.asynchronous || attempts % 2 === 1;
     const reply = await this.dependencies.call(grantedCall(pending, isMessage));
     if (!this.isStillPending(pending)) return;
@@ -110,7 +112,8 @@ export class GrantNotifier {
       return;
     }
     this.end(pending);
-    // A client that accepted the first call denies the duplicate. If it does not hold the lock, it will send CANCEL or UNLOCK.
+    // A client that accepted the first call denies the duplicate. If it does not hold the lock, it will send CANCEL or
+    // UNLOCK.
     if (status === 'GRANTED' || isRetransmission) this.table.confirm(grant);
     else this.notify(this.table.withdraw(grant));
   }

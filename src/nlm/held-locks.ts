@@ -1,5 +1,5 @@
 // A file's locked ranges, indexed by owner and by position so that a request visits only those it overlaps.
-import { type HeldRange, type LockKind, type Range, spliceForLock, rangesWithin } from './byte-ranges.ts';
+import { type HeldRange, type LockKind, type Range, rangesWithin, spliceForLock } from './byte-ranges.ts';
 import { type Conflict, keyOf, type LockRequest } from './lock.ts';
 import { RangeIndex } from './range-index.ts';
 
@@ -25,7 +25,16 @@ export class HeldLocks {
     const own = keyOf(wanted.owner);
     const found = this.exclusive.find(wanted, own) ?? (wanted.exclusive ? this.shared.find(wanted, own) : undefined);
     const last = found && this.owners.get(found.key)?.last;
-    return found && last && { start: found.start, end: found.end, exclusive: found.exclusive, svid: last.owner.svid, ownerHandle: last.ownerHandle };
+    return (
+      found &&
+      last && {
+        start: found.start,
+        end: found.end,
+        exclusive: found.exclusive,
+        svid: last.owner.svid,
+        ownerHandle: last.ownerHandle,
+      }
+    );
   }
 
   /** Returns the parts of the request's range that its owner has locked. */
@@ -33,7 +42,10 @@ export class HeldLocks {
     return rangesWithin(this.owners.get(keyOf(wanted.owner))?.held ?? [], wanted);
   }
 
-  /** Locks or unlocks a range and returns the change in range count. If that exceeds `maxAdded`, does nothing and returns undefined. */
+  /**
+   * Locks or unlocks a range and returns the change in range count. If that exceeds `maxAdded`, does nothing and
+   * returns undefined.
+   */
   set(request: LockRequest, range: Range, kind: LockKind, maxAdded = Number.POSITIVE_INFINITY): number | undefined {
     const key = keyOf(request.owner);
     const held = this.owners.get(key)?.held ?? [];

@@ -1,15 +1,15 @@
 // Handles all lock requests of a farm, and lock recovery after a server restart (C702 11.2, 12).
 import type { Ipv4 } from '../base/addresses.ts';
-import { type LogBudget, fullBudget, spendToken } from '../base/log-budget.ts';
 import { errorMessage } from '../base/errors.ts';
+import { fullBudget, type LogBudget, spendToken } from '../base/log-budget.ts';
 import { extentOf, rangeOf } from './byte-ranges.ts';
-import type { NlmCaller, GrantCallback, LockDependencies } from './dependencies.ts';
+import type { GrantCallback, LockDependencies, NlmCaller } from './dependencies.ts';
 import { GracePeriod, gracePeriodMs } from './grace.ts';
 import { callbackOf, GrantNotifier } from './grant-notifier.ts';
 import type { LockLimits, LockRequest } from './lock.ts';
 import { LockTable } from './lock-table.ts';
 import type { MonitoredClients } from './monitored.ts';
-import type { Holder, LockArguments, NlmStatus, ShareArguments, TestArguments, NlmLock } from './nlm.ts';
+import type { Holder, LockArguments, NlmLock, NlmStatus, ShareArguments, TestArguments } from './nlm.ts';
 import { RestartNotifier } from './restart-notifier.ts';
 import { type ShareLimits, ShareTable } from './shares.ts';
 
@@ -44,7 +44,14 @@ export class LockService {
   private readonly cancels = new Set<() => void>();
 
   /** Notifies previous lock holders of the restart and, if there are any, starts the grace period. */
-  constructor({ dependencies, monitored, firstCookie, graceTime: wait = gracePeriodMs, limits, shareLimits }: LockServiceOptions) {
+  constructor({
+    dependencies,
+    monitored,
+    firstCookie,
+    graceTime: wait = gracePeriodMs,
+    limits,
+    shareLimits,
+  }: LockServiceOptions) {
     this.dependencies = dependencies;
     this.monitored = monitored;
     this.table = new LockTable(limits);
@@ -68,7 +75,10 @@ export class LockService {
     return this.monitored.state;
   }
 
-  test(caller: NlmCaller, { lock, exclusive }: TestArguments): { readonly status: NlmStatus; readonly holder?: Holder } {
+  test(
+    caller: NlmCaller,
+    { lock, exclusive }: TestArguments,
+  ): { readonly status: NlmStatus; readonly holder?: Holder } {
     const request = this.toLockRequest(caller, lock, exclusive, 0);
     if (typeof request === 'string') return { status: request };
     const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
@@ -80,8 +90,15 @@ export class LockService {
     return { status: 'DENIED', holder: { exclusive: conflict.exclusive, svid, ownerHandle, ...extentOf(conflict) } };
   }
 
-  /** LOCK, or NM_LOCK if not `monitored` (such clients send FREE_ALL on restart). A client's first reply waits until the client is recorded on disk, so it can be notified after a crash. */
-  lock(caller: NlmCaller, args: LockArguments, how: { readonly monitored: boolean; readonly asynchronous: boolean }): NlmStatus | Promise<NlmStatus> {
+  /**
+   * LOCK, or NM_LOCK if not `monitored` (such clients send FREE_ALL on restart). A client's first reply waits until the
+   * client is recorded on disk, so it can be notified after a crash.
+   */
+  lock(
+    caller: NlmCaller,
+    args: LockArguments,
+    how: { readonly monitored: boolean; readonly asynchronous: boolean },
+  ): NlmStatus | Promise<NlmStatus> {
     const { lock, exclusive, block, reclaim, state } = args;
     const request = this.toLockRequest(caller, lock, exclusive, state);
     if (typeof request === 'string') return request;
@@ -125,7 +142,13 @@ export class LockService {
     const permit = this.dependencies.callbacks.permit(args.handle, caller, false);
     if (permit !== 'yes') return refusals[permit];
     if (!this.grace.isOver && !args.reclaim) return 'DENIED_GRACE_PERIOD';
-    const outcome = this.shares.share({ file, client, ownerHandle: Buffer.from(args.ownerHandle), mode: args.mode, access: args.access });
+    const outcome = this.shares.share({
+      file,
+      client,
+      ownerHandle: Buffer.from(args.ownerHandle),
+      mode: args.mode,
+      access: args.access,
+    });
     if (outcome === 'full') return this.denyOverLimit(client);
     return outcome === 'granted' ? 'GRANTED' : 'DENIED';
   }
@@ -149,7 +172,10 @@ export class LockService {
     this.release(client, 'it restarted', state);
   }
 
-  /** Frees the locks of a client that rebooted or left the farm, except those taken in NSM state `except`. `why` is logged. */
+  /**
+   * Frees the locks of a client that rebooted or left the farm, except those taken in NSM state `except`. `why` is
+   * logged.
+   */
   release(client: Ipv4, why: string, except?: number): void {
     const shares = this.shares.free(client);
     const { freed, grants } = this.table.free(client, except);
@@ -165,7 +191,12 @@ export class LockService {
     this.restartNotifier.close();
   }
 
-  private toLockRequest({ client, version, transport }: NlmCaller, lock: NlmLock, exclusive: boolean, state: number): LockRequest | NlmStatus {
+  private toLockRequest(
+    { client, version, transport }: NlmCaller,
+    lock: NlmLock,
+    exclusive: boolean,
+    state: number,
+  ): LockRequest | NlmStatus {
     const file = this.fileOf(client, lock.handle);
     if (file === undefined) return 'STALE_FH';
     const range = rangeOf(lock);
@@ -194,7 +225,13 @@ export class LockService {
   private denyOverLimit(client: Ipv4): NlmStatus {
     const { allowed, suppressed, next } = spendToken(this.limitLogBudget, this.dependencies.timers.now());
     this.limitLogBudget = next;
-    if (allowed) this.dependencies.log('warn', 'nlm.full', { client, ...this.table.used(client), shares: this.shares.held(client), suppressed });
+    if (allowed)
+      this.dependencies.log('warn', 'nlm.full', {
+        client,
+        ...this.table.used(client),
+        shares: this.shares.held(client),
+        suppressed,
+      });
     return 'DENIED_NOLOCKS';
   }
 

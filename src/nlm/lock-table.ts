@@ -58,8 +58,14 @@ export class LockTable<Callback> {
     return file === undefined ? undefined : file.locks.findConflict(request);
   }
 
-  /** Locks a range, or blocks on conflict if `callback` is given. A retransmission replaces the blocked or just-granted request. */
-  lock(request: LockRequest, callback?: Callback): { readonly outcome: LockOutcome; readonly grants: readonly Grant<Callback>[] } {
+  /**
+   * Locks a range, or blocks on conflict if `callback` is given. A retransmission replaces the blocked or just-granted
+   * request.
+   */
+  lock(
+    request: LockRequest,
+    callback?: Callback,
+  ): { readonly outcome: LockOutcome; readonly grants: readonly Grant<Callback>[] } {
     const file = this.files.get(request.file) ?? { locks: new HeldLocks(), waiting: [], grants: [] };
     this.files.set(request.file, file);
     this.confirmOverlapping(file, request);
@@ -147,7 +153,8 @@ export class LockTable<Callback> {
 
   /** Frees a client's locks and blocked requests, except those from its current NSM state `except`. */
   free(client: Ipv4, except?: number): { readonly freed: number; readonly grants: readonly Grant<Callback>[] } {
-    const shouldRemove = (one: { readonly owner: LockOwner; readonly state: number }) => one.owner.client === client && (one.state === 0 || one.state !== except);
+    const shouldRemove = (one: { readonly owner: LockOwner; readonly state: number }) =>
+      one.owner.client === client && (one.state === 0 || one.state !== except);
     if (!this.usage.has(client)) return { freed: 0, grants: [] };
     const grants: Grant<Callback>[] = [];
     let freed = 0;
@@ -167,12 +174,21 @@ export class LockTable<Callback> {
 
   /** Locks a range as `kind`, or clears it if that is undefined. Returns false if a limit forbids it. */
   private set(file: FileLocks<Callback>, request: LockRequest, kind: LockKind): boolean {
-    const maxAdded = Math.min(this.limits.perClient - this.used(request.owner.client).held, this.limits.inAll - this.held);
+    const maxAdded = Math.min(
+      this.limits.perClient - this.used(request.owner.client).held,
+      this.limits.inAll - this.held,
+    );
     return this.put(file, request, request, kind, Math.max(0, maxAdded));
   }
 
   /** Locks or unlocks a range. Returns false if that would add more than `maxAdded` ranges. */
-  private put(file: FileLocks<Callback>, request: LockRequest, range: HeldRange, kind: LockKind, maxAdded?: number): boolean {
+  private put(
+    file: FileLocks<Callback>,
+    request: LockRequest,
+    range: HeldRange,
+    kind: LockKind,
+    maxAdded?: number,
+  ): boolean {
     const held = file.locks.set(request, range, kind, maxAdded);
     if (held !== undefined) this.count(request.owner.client, { held });
     return held !== undefined;
@@ -181,7 +197,9 @@ export class LockTable<Callback> {
   /** A new request from the owner for the same bytes implicitly confirms a grant. */
   private confirmOverlapping(file: FileLocks<Callback>, request: LockRequest): void {
     if (file.grants.length === 0) return;
-    file.grants = file.grants.filter(({ waiter }) => !sameOwner(waiter.owner, request.owner) || !overlap(waiter, request));
+    file.grants = file.grants.filter(
+      ({ waiter }) => !sameOwner(waiter.owner, request.owner) || !overlap(waiter, request),
+    );
   }
 
   /** Skips the range limit, because blocked requests have their own. */

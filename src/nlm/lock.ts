@@ -9,8 +9,8 @@ export type FileIdentity = string;
 export interface LockOwner {
   readonly client: Ipv4;
   /**
-   * Protocol version and transport. A Linux client numbers its processes for each server, version and transport separately, so the same `svid` from two
-   * mounts may mean two processes.
+   * Protocol version and transport. A Linux client numbers its processes for each server, version and transport
+   * separately, so the same `svid` from two mounts may mean two processes.
    */
   readonly via: string;
   readonly svid: number;
@@ -21,7 +21,10 @@ export interface LockRequest extends Range {
   readonly file: FileIdentity;
   readonly owner: LockOwner;
   readonly exclusive: boolean;
-  /** The owner's handle, which is returned to other clients with conflicting requests. Must be a copy, not a view of a message. */
+  /**
+   * The owner's handle, which is returned to other clients with conflicting requests. Must be a copy, not a view of a
+   * message.
+   */
   readonly ownerHandle: Buffer;
   /** NSM state number of the client. */
   readonly state: number;
@@ -57,7 +60,12 @@ export interface LockLimits {
 }
 
 /** A range with its owner costs about 1 KiB, and up to 1 KiB more if a client sends owner handles of that size. */
-export const defaultLockLimits: LockLimits = { perClient: 8192, inAll: 65_536, waitingPerClient: 1024, waitingInAll: 16_384 };
+export const defaultLockLimits: LockLimits = {
+  perClient: 8192,
+  inAll: 65_536,
+  waitingPerClient: 1024,
+  waitingInAll: 16_384,
+};
 
 /** The outcome of a request; `full` if a limit is reached. */
 export type LockOutcome = 'granted' | 'denied' | 'blocked' | 'full';

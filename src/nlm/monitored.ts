@@ -1,7 +1,7 @@
 // Persists which clients hold locks, so they can be notified after a server restart (C702 chapter 12).
 import { type Ipv4, parseIpv4 } from '../base/addresses.ts';
 import { WireError } from '../base/errors.ts';
-import { type Fields, fields, flag, text, integer } from '../base/fields.ts';
+import { type Fields, fields, flag, integer, text } from '../base/fields.ts';
 
 /** The last entry for a client wins. */
 export type MonitoredEntry =
@@ -89,7 +89,10 @@ export class MonitoredClients {
     return this.record.clients.values();
   }
 
-  /** Records that a client holds locks. Resolves once on disk, or returns undefined if it already is. A write failure rejects and drops the record. */
+  /**
+   * Records that a client holds locks. Resolves once on disk, or returns undefined if it already is. A write failure
+   * rejects and drops the record.
+   */
   hold(client: Ipv4, server: Ipv4): Promise<void> | undefined {
     const known = this.record.clients.get(client);
     if (known?.holds === true && known.server === server) return this.writing.get(client);
@@ -127,6 +130,7 @@ export class MonitoredClients {
   private appendEntry(entry: MonitoredEntry): void {
     this.store.append(entry);
     this.record.replay(entry);
-    if (this.store.isLost || this.store.size > minCompactBytes + 4 * lineBytes * this.record.clients.size) this.store.compact(this.record.entries());
+    if (this.store.isLost || this.store.size > minCompactBytes + 4 * lineBytes * this.record.clients.size)
+      this.store.compact(this.record.entries());
   }
 }

@@ -1,4 +1,5 @@
-// Network Lock Manager constants and types, program 100021 (X/Open XNFS C702 chapters 10, 11, 14). Offsets are 32-bit in versions 1 and 3, and 64-bit in version 4.
+// Network Lock Manager constants and types, program 100021 (X/Open XNFS C702 chapters 10, 11, 14). Offsets are 32-bit
+// in versions 1 and 3, and 64-bit in version 4.
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { readOpaque } from '../rpc/xdr.ts';
 
@@ -8,7 +9,9 @@ export const nlmProgram = 100_021;
 export const nlmVersions = [1, 3, 4] as const;
 export type NlmVersion = (typeof nlmVersions)[number];
 
-/** Procedure numbers. `_MSG` and `_RES` are asynchronous calls and their results; each is a call with an empty reply. */
+/**
+ * Procedure numbers. `_MSG` and `_RES` are asynchronous calls and their results; each is a call with an empty reply.
+ */
 export const nlmProcedures = {
   TEST: 1,
   LOCK: 2,
@@ -37,7 +40,18 @@ const maxNetobjBytes = 1024;
 export const maxNameBytes = 1025;
 
 /** nlm4_stats by number. Versions 1 and 3 have only those before DEADLCK. */
-export const statuses = ['GRANTED', 'DENIED', 'DENIED_NOLOCKS', 'BLOCKED', 'DENIED_GRACE_PERIOD', 'DEADLCK', 'ROFS', 'STALE_FH', 'FBIG', 'FAILED'] as const;
+export const statuses = [
+  'GRANTED',
+  'DENIED',
+  'DENIED_NOLOCKS',
+  'BLOCKED',
+  'DENIED_GRACE_PERIOD',
+  'DEADLCK',
+  'ROFS',
+  'STALE_FH',
+  'FBIG',
+  'FAILED',
+] as const;
 export type NlmStatus = (typeof statuses)[number];
 /** Number of statuses that versions 1 and 3 have. */
 export const legacyStatusCount = 5;
@@ -127,7 +141,11 @@ export function readExtent(reader: ByteReader, version: NlmVersion): Pick<NlmLoc
 }
 
 /** For versions 1 and 3, a range that does not fit is widened to end of file, with its offset clamped. */
-export function writeExtent(writer: ByteWriter, version: NlmVersion, { offset, length }: Pick<NlmLock, 'offset' | 'length'>): void {
+export function writeExtent(
+  writer: ByteWriter,
+  version: NlmVersion,
+  { offset, length }: Pick<NlmLock, 'offset' | 'length'>,
+): void {
   if (version === 4) {
     writer.u64(offset);
     writer.u64(length);

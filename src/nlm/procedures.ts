@@ -5,10 +5,25 @@ import { ByteReader, type ByteWriter } from '../base/bytes.ts';
 import { whenReady } from '../nfs/not-ready.ts';
 import type { Body } from '../rpc/message.ts';
 import { type Caller, nullProcedure, type Procedure, type Program, voidBody } from '../rpc/program.ts';
-import { readCancelArguments, readFreeArguments, readLockArguments, readShareArguments, readTestArguments, readUnlockArguments } from './arguments.ts';
-import type { NlmCaller, LockDependencies } from './dependencies.ts';
+import {
+  readCancelArguments,
+  readFreeArguments,
+  readLockArguments,
+  readShareArguments,
+  readTestArguments,
+  readUnlockArguments,
+} from './arguments.ts';
+import type { LockDependencies, NlmCaller } from './dependencies.ts';
 import type { LockService } from './lock-service.ts';
-import { type LockArguments, type NlmVersion, nlmProcedures, nlmProgram, nlmVersions, type StatusResult, type TestResult } from './nlm.ts';
+import {
+  type LockArguments,
+  type NlmVersion,
+  nlmProcedures,
+  nlmProgram,
+  nlmVersions,
+  type StatusResult,
+  type TestResult,
+} from './nlm.ts';
 import { readStatusResult, writeShareResult, writeStatusResult, writeTestResult } from './results.ts';
 
 /** Its result is sent as the reply, or as a _RES call after a _MSG request. */
@@ -25,8 +40,15 @@ function whenSettled<Result>(result: Result | Promise<Result>, then: Settled<Res
 }
 
 /** Returns the program for one local address, which is also the source of callbacks. */
-export function nlm(service: LockService, dependencies: Pick<LockDependencies, 'call' | 'callbacks'>, server: Ipv4): Program {
-  return { number: nlmProgram, versions: new Map(nlmVersions.map((version) => [version, proceduresOf(service, dependencies, server, version)])) };
+export function nlm(
+  service: LockService,
+  dependencies: Pick<LockDependencies, 'call' | 'callbacks'>,
+  server: Ipv4,
+): Program {
+  return {
+    number: nlmProgram,
+    versions: new Map(nlmVersions.map((version) => [version, proceduresOf(service, dependencies, server, version)])),
+  };
 }
 
 function proceduresOf(
@@ -39,11 +61,22 @@ function proceduresOf(
   const table: (Procedure | undefined)[] = [nullProcedure];
   const define = (name: keyof typeof nlmProcedures, once: boolean, run: Procedure['run']) => {
     // Use a fresh reader, since a call that waits for its tree is decoded again.
-    table[nlmProcedures[name]] = { name, once, run: (caller, { bytes, offset }) => whenReady(() => run(caller, new ByteReader(bytes, offset))) };
+    table[nlmProcedures[name]] = {
+      name,
+      once,
+      run: (caller, { bytes, offset }) => whenReady(() => run(caller, new ByteReader(bytes, offset))),
+    };
   };
 
-  /** Defines a procedure with its _MSG and _RES variants. `once` marks non-idempotent ones, where a late duplicate would undo newer changes. */
-  const defineSyncAndAsync = <Result>(name: 'TEST' | 'LOCK' | 'CANCEL' | 'UNLOCK' | 'GRANTED', once: boolean, { run, write }: Operation<Result>) => {
+  /**
+   * Defines a procedure with its _MSG and _RES variants. `once` marks non-idempotent ones, where a late duplicate would
+   * undo newer changes.
+   */
+  const defineSyncAndAsync = <Result>(
+    name: 'TEST' | 'LOCK' | 'CANCEL' | 'UNLOCK' | 'GRANTED',
+    once: boolean,
+    { run, write }: Operation<Result>,
+  ) => {
     const bodyOf = (result: Result): Body => ({ encode: (writer) => write(writer, version, result) });
     define(name, once, (caller, args) => {
       const result = run(toNlmCaller(caller), args, false);
@@ -53,7 +86,10 @@ function proceduresOf(
       const nlmCaller = toNlmCaller(caller);
       const result = run(nlmCaller, args, true);
       if (dependencies.callbacks.admits(nlmCaller.client))
-        whenSettled(result, (settled) => void dependencies.call(resultCall(nlmCaller, name, (writer) => write(writer, version, settled))));
+        whenSettled(
+          result,
+          (settled) => void dependencies.call(resultCall(nlmCaller, name, (writer) => write(writer, version, settled))),
+        );
       return voidBody;
     });
     // Only GRANTED_RES matters: the server makes no other asynchronous calls.
@@ -72,13 +108,20 @@ function proceduresOf(
     },
     write: writeTestResult,
   });
-  const lock = (nlmCaller: NlmCaller, args: LockArguments, how: { readonly monitored: boolean; readonly asynchronous: boolean }) => {
+  const lock = (
+    nlmCaller: NlmCaller,
+    args: LockArguments,
+    how: { readonly monitored: boolean; readonly asynchronous: boolean },
+  ) => {
     const { cookie } = args;
     const status = service.lock(nlmCaller, args, how);
-    return status instanceof Promise ? status.then((settled): StatusResult => ({ cookie, status: settled })) : { cookie, status };
+    return status instanceof Promise
+      ? status.then((settled): StatusResult => ({ cookie, status: settled }))
+      : { cookie, status };
   };
   defineSyncAndAsync<StatusResult>('LOCK', true, {
-    run: (nlmCaller, reader, asynchronous) => lock(nlmCaller, readLockArguments(reader, version), { monitored: true, asynchronous }),
+    run: (nlmCaller, reader, asynchronous) =>
+      lock(nlmCaller, readLockArguments(reader, version), { monitored: true, asynchronous }),
     write: writeStatusResult,
   });
   defineSyncAndAsync<StatusResult>('CANCEL', true, {
@@ -102,7 +145,9 @@ function proceduresOf(
   });
   if (version === 1) return table;
 
-  const shareResult = (result: StatusResult): Body => ({ encode: (writer) => writeShareResult(writer, version, result) });
+  const shareResult = (result: StatusResult): Body => ({
+    encode: (writer) => writeShareResult(writer, version, result),
+  });
   define('SHARE', true, (caller, reader) => {
     const args = readShareArguments(reader);
     return shareResult({ cookie: args.cookie, status: service.share(toNlmCaller(caller), args) });
@@ -112,8 +157,13 @@ function proceduresOf(
     return shareResult({ cookie: args.cookie, status: service.unshare(toNlmCaller(caller), args) });
   });
   define('NM_LOCK', true, (caller, reader) => {
-    const result = lock(toNlmCaller(caller), readLockArguments(reader, version), { monitored: false, asynchronous: false });
-    const bodyOf = (settled: StatusResult): Body => ({ encode: (writer) => writeStatusResult(writer, version, settled) });
+    const result = lock(toNlmCaller(caller), readLockArguments(reader, version), {
+      monitored: false,
+      asynchronous: false,
+    });
+    const bodyOf = (settled: StatusResult): Body => ({
+      encode: (writer) => writeStatusResult(writer, version, settled),
+    });
     return result instanceof Promise ? result.then(bodyOf) : bodyOf(result);
   });
   define('FREE_ALL', true, ({ client }, reader) => {

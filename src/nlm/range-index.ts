@@ -23,7 +23,10 @@ export class RangeIndex<Item extends Keyed> {
 
   add(item: Item): void {
     const [before, after] = split(this.root, item);
-    this.root = merge(merge(before, { item, rank: Math.random(), left: undefined, right: undefined, maxEnd: item.end }), after);
+    this.root = merge(
+      merge(before, { item, rank: Math.random(), left: undefined, right: undefined, maxEnd: item.end }),
+      after,
+    );
   }
 
   delete(item: Keyed): void {
@@ -49,7 +52,11 @@ function isBefore(one: Keyed, other: Keyed): boolean {
 }
 
 /** Also recomputes `maxEnd`. */
-function setChildren<Item extends Keyed>(branch: Branch<Item>, left: Subtree<Item>, right: Subtree<Item>): Branch<Item> {
+function setChildren<Item extends Keyed>(
+  branch: Branch<Item>,
+  left: Subtree<Item>,
+  right: Subtree<Item>,
+): Branch<Item> {
   branch.left = left;
   branch.right = right;
   branch.maxEnd = branch.item.end;
@@ -63,12 +70,16 @@ function split<Item extends Keyed>(branch: Subtree<Item>, at: Keyed): readonly [
   if (branch === undefined) return [undefined, undefined];
   const isEarly = isBefore(branch.item, at);
   const [before, after] = split(isEarly ? branch.right : branch.left, at);
-  return isEarly ? [setChildren(branch, branch.left, before), after] : [before, setChildren(branch, after, branch.right)];
+  return isEarly
+    ? [setChildren(branch, branch.left, before), after]
+    : [before, setChildren(branch, after, branch.right)];
 }
 
 function merge<Item extends Keyed>(before: Subtree<Item>, after: Subtree<Item>): Subtree<Item> {
   if (before === undefined || after === undefined) return before ?? after;
-  return before.rank > after.rank ? setChildren(before, before.left, merge(before.right, after)) : setChildren(after, merge(before, after.left), after.right);
+  return before.rank > after.rank
+    ? setChildren(before, before.left, merge(before.right, after))
+    : setChildren(after, merge(before, after.left), after.right);
 }
 
 function removeItem<Item extends Keyed>(branch: Subtree<Item>, item: Keyed): Subtree<Item> {

@@ -71,7 +71,10 @@ export class RestartNotifier {
       this.onDone(client);
       return;
     }
-    notice.cancel = dependencies.timers.after(retryDelaysMs[notice.attempts] ?? maxRetryDelayMs, () => void this.attempt(client, notice));
+    notice.cancel = dependencies.timers.after(
+      retryDelaysMs[notice.attempts] ?? maxRetryDelayMs,
+      () => void this.attempt(client, notice),
+    );
     notice.attempts += 1;
   }
 }

@@ -3,9 +3,9 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { writeBool, writeOpaque } from '../rpc/xdr.ts';
 import {
+  legacyStatusCount,
   type NlmStatus,
   type NlmVersion,
-  legacyStatusCount,
   readExtent,
   readFlag,
   readNetobj,
@@ -48,7 +48,9 @@ export function readTestResult(reader: ByteReader, version: NlmVersion): TestRes
   return { cookie, status, holder: { exclusive, svid, ownerHandle, ...readExtent(reader, version) } };
 }
 
-/** Writes nlm_testres. DENIED must contain the conflicting lock; if that is unknown, DENIED_NOLOCKS is written instead. */
+/**
+ * Writes nlm_testres. DENIED must contain the conflicting lock; if that is unknown, DENIED_NOLOCKS is written instead.
+ */
 export function writeTestResult(writer: ByteWriter, version: NlmVersion, { cookie, status, holder }: TestResult): void {
   if (status !== 'DENIED' || holder === undefined) {
     writeStatusResult(writer, version, { cookie, status: status === 'DENIED' ? 'DENIED_NOLOCKS' : status });

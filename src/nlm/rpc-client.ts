@@ -4,10 +4,10 @@ import { WireError } from '../base/errors.ts';
 import { portmapPort } from '../rpc/portmap/mappings.ts';
 import type { Transport } from '../rpc/program.ts';
 import { CallLimiter } from './call-limiter.ts';
+import { getPort, readPort, writeGetPort } from './get-port.ts';
+import type { CallOutcome, RemoteCall, RemoteReply } from './remote-call.ts';
 import { openTcpCalls } from './tcp-client.ts';
 import { openUdpCalls } from './udp-client.ts';
-import { getPort, readPort, writeGetPort } from './get-port.ts';
-import type { CallOutcome, RemoteReply, RemoteCall } from './remote-call.ts';
 
 interface RpcClientOptions {
   /** Overrides port 111, for tests. */
@@ -66,7 +66,10 @@ export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 
     return found.port;
   }
 
-  /** Returns undefined if the program is not registered for this transport. If a cached port refuses the call, looks it up again, since the client may have restarted. */
+  /**
+   * Returns undefined if the program is not registered for this transport. If a cached port refuses the call, looks it
+   * up again, since the client may have restarted.
+   */
   async function tryTransport(call: RemoteCall, transport: Transport): Promise<CallOutcome | undefined> {
     const key = portKey(call, transport);
     const cached = ports.get(key)?.port;
@@ -100,7 +103,11 @@ export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 
   return {
     call: (call) =>
       (closed ? undefined : limiter.take(call.to, () => attempt(call))) ??
-      Promise.resolve({ kind: 'unanswered', reason: closed ? 'the server is shutting down' : 'too many calls are queued', arrived: false }),
+      Promise.resolve({
+        kind: 'unanswered',
+        reason: closed ? 'the server is shutting down' : 'too many calls are queued',
+        arrived: false,
+      }),
     close: () => {
       closed = true;
       clients.udp.close();

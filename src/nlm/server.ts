@@ -10,14 +10,17 @@ import type { Program } from '../rpc/program.ts';
 import { ReplyCache } from '../rpc/reply-cache.ts';
 import { type RpcServerOptions, type RpcService, startRpcServer } from '../rpc/server.ts';
 import { openCheckedJournal } from '../tree/checked-journal.ts';
-import type { LockDependencies, LockAccessChecks, Timers } from './dependencies.ts';
+import type { LockAccessChecks, LockDependencies, Timers } from './dependencies.ts';
 import { LockService } from './lock-service.ts';
 import { MonitoredClients, MonitoredRecord, readMonitoredEntry } from './monitored.ts';
 import { nlm } from './procedures.ts';
 import { openRpcClient, type RpcClient } from './rpc-client.ts';
 import { statd } from './statd.ts';
 
-/** The ports that NetApp and Solaris use. Clients ask the port mapper for them, but fixed ports are easier for firewalls. */
+/**
+ * The ports that NetApp and Solaris use. Clients ask the port mapper for them, but fixed ports are easier for
+ * firewalls.
+ */
 const defaultNlmPort = 4045;
 const defaultNsmPort = 4046;
 
@@ -36,7 +39,9 @@ interface LocksOptions {
   readonly graceTime?: number;
 }
 
-/** The locks of a farm. All its networks share them, so that locks of nodes in different networks exclude each other. */
+/**
+ * The locks of a farm. All its networks share them, so that locks of nodes in different networks exclude each other.
+ */
 export interface Locks {
   readonly service: LockService;
   readonly dependencies: LockDependencies;
@@ -51,8 +56,18 @@ export const systemTimers: Timers = {
   },
 };
 
-/** Loads the previous lock holders and starts notifying them of the restart. Logs and skips damaged journal lines. Throws system errors. */
-export function openLocks({ path, callbacks, log, timers = systemTimers, caller = openRpcClient(), graceTime }: LocksOptions): Locks {
+/**
+ * Loads the previous lock holders and starts notifying them of the restart. Logs and skips damaged journal lines.
+ * Throws system errors.
+ */
+export function openLocks({
+  path,
+  callbacks,
+  log,
+  timers = systemTimers,
+  caller = openRpcClient(),
+  graceTime,
+}: LocksOptions): Locks {
   const record = new MonitoredRecord();
   const damaged: FarmError[] = [];
   const journal = openCheckedJournal(
@@ -62,7 +77,11 @@ export function openLocks({ path, callbacks, log, timers = systemTimers, caller 
     (error) => damaged.push(error),
   );
   if (damaged[0] !== undefined) {
-    log('error', 'nlm.damaged', { error: damaged[0].message, lines: damaged.length, remedy: 'restart nodes whose programs wait for locks' });
+    log('error', 'nlm.damaged', {
+      error: damaged[0].message,
+      lines: damaged.length,
+      remedy: 'restart nodes whose programs wait for locks',
+    });
     // Clients detect a restart by a new state number. The current time exceeds any lost counter value.
     if (record.state === 0) record.state = Math.floor(timers.now() / 1000) % 2 ** 31;
   }

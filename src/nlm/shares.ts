@@ -41,7 +41,8 @@ export class ShareTable {
     const { file, client, mode, access } = share;
     const own = keyOf(share);
     const shares = this.files.get(file) ?? new Map<string, StoredShare>();
-    for (const [key, other] of shares) if (key !== own && ((access & other.mode) !== 0 || (mode & other.access) !== 0)) return 'denied';
+    for (const [key, other] of shares)
+      if (key !== own && ((access & other.mode) !== 0 || (mode & other.access) !== 0)) return 'denied';
     if (!shares.has(own)) {
       if (this.held(client) >= this.limits.perClient || this.count >= this.limits.inAll) return 'full';
       this.add(client, 1);

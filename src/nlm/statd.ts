@@ -2,7 +2,17 @@
 import type { Body } from '../rpc/message.ts';
 import { nullProcedure, type Procedure, type Program, voidBody } from '../rpc/program.ts';
 import type { LockService } from './lock-service.ts';
-import { nsmProcedures, nsmProgram, nsmVersion, readMonitorCallback, readMonitorId, readMonitorRequest, readName, readStateChange, writeMonitorResult } from './nsm.ts';
+import {
+  nsmProcedures,
+  nsmProgram,
+  nsmVersion,
+  readMonitorCallback,
+  readMonitorId,
+  readMonitorRequest,
+  readName,
+  readStateChange,
+  writeMonitorResult,
+} from './nsm.ts';
 
 export function statd(service: LockService): Program {
   const table: Procedure[] = [nullProcedure];

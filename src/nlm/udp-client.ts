@@ -74,7 +74,8 @@ export function openUdpCalls(timeScale: number): CallTransport {
       cancels.add(cancel);
       awaited.set(xid, { port, to: call.to, done: (reply) => end({ kind: 'reply', reply, repeated: sent > 1 }) });
       send();
-      for (const [index, time] of retransmitScheduleMs.entries()) timers.push(setTimeout(index === retransmitScheduleMs.length - 1 ? expire : send, time * timeScale));
+      for (const [index, time] of retransmitScheduleMs.entries())
+        timers.push(setTimeout(index === retransmitScheduleMs.length - 1 ? expire : send, time * timeScale));
     });
   };
 

@@ -9,7 +9,10 @@ const precision = -10;
 /** Seconds from 1900 to 1970. */
 const epochOffset = 2_208_988_800;
 
-/** `now` is in milliseconds since 1970. Returns undefined unless given a client request. The reply is never longer than the request. */
+/**
+ * `now` is in milliseconds since 1970. Returns undefined unless given a client request. The reply is never longer than
+ * the request.
+ */
 export function buildNtpReply(request: Buffer, now: number): Buffer | undefined {
   if (request.length < packetBytes) return undefined;
   const version = (request.readUInt8(0) >> 3) & 7;

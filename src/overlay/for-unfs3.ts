@@ -1,4 +1,6 @@
-// Retags rendered overlay files so that unfs3 serves each node the same files as farm. unfs3's tags(7) cover host names, addresses and $$CLIENT$$, but not profiles, MAC addresses, networks or users, so each client's version is resolved in advance.
+// Retags rendered overlay files so that unfs3 serves each node the same files as farm. unfs3's tags(7) cover host
+// names, addresses and $$CLIENT$$, but not profiles, MAC addresses, networks or users, so each client's version is
+// resolved in advance.
 import { FarmError } from '../base/errors.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { TagIndex } from '../tree/tags/tag-index.ts';
@@ -13,7 +15,12 @@ interface Directory {
   readonly plain: Map<string, 'single' | 'versions'>;
 }
 
-/** Returns the retagged files, sorted by path. Files common to all `clients` become `name$$CLIENT$$`. Per-client files get `$$HOST=...$$` if selected by host name, otherwise `$$IP=...$$`. Untagged directories keep their names, to merge with the image. Throws `FarmError` `render.user` for per-user versions, or `overlay.clash` if a name is both file and directory. */
+/**
+ * Returns the retagged files, sorted by path. Files common to all `clients` become `name$$CLIENT$$`. Per-client files
+ * get `$$HOST=...$$` if selected by host name, otherwise `$$IP=...$$`. Untagged directories keep their names, to merge
+ * with the image. Throws `FarmError` `render.user` for per-user versions, or `overlay.clash` if a name is both file and
+ * directory.
+ */
 export function overlayForUnfs3(files: readonly OverlayFile[], clients: readonly TagClient[]): readonly OverlayFile[] {
   const folded: OverlayFile[] = [];
   fold(directoryOf(files), '', clients, folded);
@@ -70,10 +77,19 @@ function add({ names, plain }: Directory, name: string, entry: Entry): void {
 }
 
 function nameClashError({ path, origin }: OverlayFile): FarmError {
-  return new FarmError('overlay.clash', `${origin ?? path}: there is a file and a directory of this name`, 'rename one of them');
+  return new FarmError(
+    'overlay.clash',
+    `${origin ?? path}: there is a file and a directory of this name`,
+    'rename one of them',
+  );
 }
 
-function fold({ names, plain: seen }: Directory, parentPath: string, clients: readonly TagClient[], folded: OverlayFile[]): void {
+function fold(
+  { names, plain: seen }: Directory,
+  parentPath: string,
+  clients: readonly TagClient[],
+  folded: OverlayFile[],
+): void {
   if (names.byUser) {
     const message = `/${parentPath.slice(0, -1)} has versions for users, which only farm serve knows`;
     throw new FarmError('render.user', message, 'take the $$UID=...$$ or $$GID=...$$ away');
@@ -84,11 +100,16 @@ function fold({ names, plain: seen }: Directory, parentPath: string, clients: re
   };
   for (const [plain, kind] of seen) {
     const single = kind === 'single' ? names.raw.get(plain) : undefined;
-    if (single !== undefined && clients.length > 0) put(single, `${parentPath}${plain}${single.kind === 'file' ? '$$CLIENT$$' : ''}`, clients);
-    else foldName(names, plain, clients, (entry, suffix, recipients) => put(entry, `${parentPath}${plain}${suffix}`, recipients));
+    if (single !== undefined && clients.length > 0)
+      put(single, `${parentPath}${plain}${single.kind === 'file' ? '$$CLIENT$$' : ''}`, clients);
+    else
+      foldName(names, plain, clients, (entry, suffix, recipients) =>
+        put(entry, `${parentPath}${plain}${suffix}`, recipients),
+      );
   }
   // Names with ALWAYS and CREATE stay as they are: unfs3 knows both.
-  for (const [name, entry] of names.raw) if (parseDirective(name) !== undefined) put(entry, `${parentPath}${name}`, clients);
+  for (const [name, entry] of names.raw)
+    if (parseDirective(name) !== undefined) put(entry, `${parentPath}${name}`, clients);
 }
 
 /** Calls `put` for each version of one name, with its new tag and the clients that get it. */
@@ -106,12 +127,17 @@ function foldName(
   const shared = common === undefined ? undefined : names.raw.get(common);
   if (shared !== undefined) {
     const mergesWithImage = shared.kind === 'directory' && common === plain;
-    put(shared, mergesWithImage ? '' : '$$CLIENT$$', allEqual ? clients : clients.filter((_, index) => stored[index] === common));
+    put(
+      shared,
+      mergesWithImage ? '' : '$$CLIENT$$',
+      allEqual ? clients : clients.filter((_, index) => stored[index] === common),
+    );
   }
   for (const [index, client] of clients.entries()) {
     const name = stored[index];
     const entry = entries[index];
-    if (name !== undefined && entry !== undefined && name !== common && !isSame(shared, entry)) put(entry, ownTag(name, client), [client]);
+    if (name !== undefined && entry !== undefined && name !== common && !isSame(shared, entry))
+      put(entry, ownTag(name, client), [client]);
   }
 }
 

@@ -1,5 +1,5 @@
 // Renders overlay templates (`.hbs`, Handlebars) per farm or per node. Other files pass through unchanged.
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import { encodeLossless } from '../base/lossless-text.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { overlayPathError } from '../tree/tags/overlay-path.ts';
@@ -35,7 +35,10 @@ export interface RenderContext {
 
 export const templateSuffix = '.hbs';
 
-/** Renders a template once per `node`, `user`, `group` or `membership` if its name refers to one, otherwise once. Sorts by path for reproducibility. An undefined value throws `FarmError` `overlay.render` with file, line and node. */
+/**
+ * Renders a template once per `node`, `user`, `group` or `membership` if its name refers to one, otherwise once. Sorts
+ * by path for reproducibility. An undefined value throws `FarmError` `overlay.render` with file, line and node.
+ */
 export function renderOverlay(sources: readonly OverlaySource[], context: RenderContext): readonly OverlayFile[] {
   const files = new Map<string, OverlayFile>();
   const render = sourceRenderer(context);
@@ -74,7 +77,11 @@ export function addFiles(files: Map<string, OverlayFile>, made: readonly Overlay
   for (const file of made) {
     if (files.has(file.path)) {
       const clash = `${file.origin}: a second file is rendered as ${file.path}`;
-      error ??= new FarmError('overlay.clash', clash, 'a template that differs by node needs {{node.name}} in its name');
+      error ??= new FarmError(
+        'overlay.clash',
+        clash,
+        'a template that differs by node needs {{node.name}} in its name',
+      );
     } else files.set(file.path, file);
   }
   return error;
@@ -84,28 +91,47 @@ export function sortedFiles(files: ReadonlyMap<string, OverlayFile>): readonly O
   return [...files.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** Values for one rendering, with a label for error messages. Shared by all templates, since there may be 10,000 nodes. */
+/**
+ * Values for one rendering, with a label for error messages. Shared by all templates, since there may be 10,000 nodes.
+ */
 interface Scope {
   readonly values: object;
   readonly who: string;
   readonly node?: string;
 }
 
-function scopesOf({ farm, vars = {}, nodes, users = [], groups = [], memberships = [] }: RenderContext): Readonly<Record<Loop | 'all', readonly Scope[]>> {
+function scopesOf({
+  farm,
+  vars = {},
+  nodes,
+  users = [],
+  groups = [],
+  memberships = [],
+}: RenderContext): Readonly<Record<Loop | 'all', readonly Scope[]>> {
   const common = { farm, vars, nodes, users, groups, memberships };
   return {
     all: [{ values: common, who: 'for all nodes' }],
-    node: nodes.map((node) => ({ values: { ...common, vars: node.vars ?? vars, node }, who: `for node ${node.name}`, node: node.name })),
+    node: nodes.map((node) => ({
+      values: { ...common, vars: node.vars ?? vars, node },
+      who: `for node ${node.name}`,
+      node: node.name,
+    })),
     user: users.map((user) => ({ values: { ...common, user }, who: `for user ${user.name}` })),
     group: groups.map((group) => ({ values: { ...common, group }, who: `for group ${group.name}` })),
-    membership: memberships.map((membership) => ({ values: { ...common, membership }, who: `for ${membership.user} in group ${membership.group}` })),
+    membership: memberships.map((membership) => ({
+      values: { ...common, membership },
+      who: `for ${membership.user} in group ${membership.group}`,
+    })),
   };
 }
 
 function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>): RenderedSource {
   const { body, size, origin } = source;
   if (body.kind !== 'template') {
-    return { files: [{ uid: 0, gid: 0, origin, path: targetPath(source, source.path), mode: source.mode, body, size }], fault: undefined };
+    return {
+      files: [{ uid: 0, gid: 0, origin, path: targetPath(source, source.path), mode: source.mode, body, size }],
+      fault: undefined,
+    };
   }
 
   const file = readTemplateFile(body.bytes, origin);
@@ -138,10 +164,15 @@ function onlyScope(name: string, scopes: ReturnType<typeof scopesOf>): readonly 
 }
 
 /** Returns a function that renders the content for one scope. */
-function contentOf({ content, isSymlink }: TemplateFile, loop: Loop | undefined, origin: string): (values: object) => Content | undefined {
+function contentOf(
+  { content, isSymlink }: TemplateFile,
+  loop: Loop | undefined,
+  origin: string,
+): (values: object) => Content | undefined {
   const hasEscapedBytes = typeof content === 'string' && /\p{Surrogate}/u.test(content);
   const made = (rendered: string | Buffer): Content => {
-    if (isSymlink) return { body: { kind: 'symlink', target: rendered.toString().trim() }, size: rendered.toString().trim().length };
+    if (isSymlink)
+      return { body: { kind: 'symlink', target: rendered.toString().trim() }, size: rendered.toString().trim().length };
     const bytes = hasEscapedBytes ? encodeLossless(rendered.toString()) : Buffer.from(rendered);
     return { body: { kind: 'bytes', bytes }, size: bytes.length };
   };
@@ -155,9 +186,16 @@ function contentOf({ content, isSymlink }: TemplateFile, loop: Loop | undefined,
 
 /** User and group names are resolved to ids later, per image. */
 function ownershipOf({ owner, group }: TemplateFile): Pick<OverlayFile, 'uid' | 'gid' | 'ownerNames'> {
-  const names = { ...(typeof owner === 'string' ? { user: owner } : {}), ...(typeof group === 'string' ? { group } : {}) };
+  const names = {
+    ...(typeof owner === 'string' ? { user: owner } : {}),
+    ...(typeof group === 'string' ? { group } : {}),
+  };
   const isNamed = Object.keys(names).length > 0;
-  return { uid: typeof owner === 'string' ? 0 : owner, gid: typeof group === 'string' ? 0 : group, ...(isNamed ? { ownerNames: names } : {}) };
+  return {
+    uid: typeof owner === 'string' ? 0 : owner,
+    gid: typeof group === 'string' ? 0 : group,
+    ...(isNamed ? { ownerNames: names } : {}),
+  };
 }
 
 /** A template that exceeds the rendering limits is not retried for other nodes. */
@@ -181,7 +219,11 @@ function loopOf(name: string): Loop | undefined {
 const maxMissesWithoutHit = 100;
 
 /** Memoizes `text` on the values it reads, so nodes with equal values share one result. */
-function memoizeTemplate(text: Template, loop: Loop, made: (rendered: string) => Content): (values: object) => Content | undefined {
+function memoizeTemplate(
+  text: Template,
+  loop: Loop,
+  made: (rendered: string) => Content,
+): (values: object) => Content | undefined {
   const paths = text.reads([loop, 'vars']);
   if (paths === undefined) return (values) => made(text(values));
   const known: ResultTrie = new Map();
@@ -191,7 +233,10 @@ function memoizeTemplate(text: Template, loop: Loop, made: (rendered: string) =>
     if (hits === 0 && count >= maxMissesWithoutHit) return made(text(values));
     let at = known;
     for (const path of paths) {
-      const value = path.reduce((above: unknown, part) => (above instanceof Object ? Reflect.get(above, part) : undefined), values);
+      const value = path.reduce(
+        (above: unknown, part) => (above instanceof Object ? Reflect.get(above, part) : undefined),
+        values,
+      );
       const below = at.get(value);
       const next: ResultTrie = below instanceof Map ? below : new Map();
       if (below === undefined) at.set(value, next);
@@ -222,18 +267,26 @@ function catchOmitted<Content>(action: () => Content): Content | Omitted {
 
 const ascii = /^[\x20-\x7e]*$/;
 
-/** Returns the path as a byte string (latin1), as trees store it. Throws `FarmError` `overlay.path` for an invalid path or tag. */
+/**
+ * Returns the path as a byte string (latin1), as trees store it. Throws `FarmError` `overlay.path` for an invalid path
+ * or tag.
+ */
 function targetPath(source: OverlaySource, path: string): string {
   const fault = overlayPathError(path);
   if (fault !== undefined)
-    throw new FarmError('overlay.path', `${source.origin}: ${JSON.stringify(path)} ${fault}`, 'name the file by its path on the node');
+    throw new FarmError(
+      'overlay.path',
+      `${source.origin}: ${JSON.stringify(path)} ${fault}`,
+      'name the file by its path on the node',
+    );
   return ascii.test(path) ? path : Buffer.from(path).toString('latin1');
 }
 
 /** Renders a single template, such as a boot menu. It has the same rules and errors as templates of overlays. */
 export function renderTemplate(text: string, origin: string, values: object): string {
   const rendered = apply(compile(text, origin), values, origin, 'rendered alone');
-  if (rendered === undefined) throw new FarmError('overlay.render', `${origin}: {{omit}} is for overlay files`, 'remove it');
+  if (rendered === undefined)
+    throw new FarmError('overlay.render', `${origin}: {{omit}} is for overlay files`, 'remove it');
   return rendered;
 }
 
@@ -246,15 +299,26 @@ function compile(text: string, origin: string): Template {
 }
 
 /** Renders a template for one scope; undefined if the template used `{{omit}}`. */
-function apply<Result>(template: (values: object) => Result, values: object, origin: string, who: string): Result | undefined {
+function apply<Result>(
+  template: (values: object) => Result,
+  values: object,
+  origin: string,
+  who: string,
+): Result | undefined {
   try {
     return template(values);
   } catch (error) {
     if (error instanceof Omitted) return undefined;
     const [message, line] = splitErrorPosition(errorMessage(error));
     if (error instanceof RenderLimitError) {
-      const hint = 'an each or a partial within another multiplies the work: make the list once, in a template without node in its name';
-      throw new FarmError('overlay.limit', `${origin}${line}: the template takes too much work: ${message}`, hint, error);
+      const hint =
+        'an each or a partial within another multiplies the work: make the list once, in a template without node in its name';
+      throw new FarmError(
+        'overlay.limit',
+        `${origin}${line}: the template takes too much work: ${message}`,
+        hint,
+        error,
+      );
     }
     throw new FarmError(
       'overlay.render',

@@ -1,7 +1,7 @@
 // Reads overlay directories from disk. A file in a later directory replaces the same file of an earlier one.
 import { accessSync, constants, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import type { Content } from '../tree/base.ts';
 import { type OverlaySource, templateSuffix } from './render.ts';
 
@@ -11,8 +11,14 @@ const maxInlineBytes = 256 * 1024;
 /** Handles an unusable file or directory: returns a substitute, returns undefined to skip it, or throws. */
 export type SourceErrorHandler = (origin: string, error: FarmError) => OverlaySource | undefined;
 
-/** Reads `directories`, lowest precedence first; missing ones count as empty. Without `onError`, throws `FarmError` `overlay.unreadable` or `overlay.special`. */
-export function readOverlaySources(directories: readonly string[], onError: SourceErrorHandler = rethrow): readonly OverlaySource[] {
+/**
+ * Reads `directories`, lowest precedence first; missing ones count as empty. Without `onError`, throws `FarmError`
+ * `overlay.unreadable` or `overlay.special`.
+ */
+export function readOverlaySources(
+  directories: readonly string[],
+  onError: SourceErrorHandler = rethrow,
+): readonly OverlaySource[] {
   const sources = new Map<string, OverlaySource>();
   for (const directory of directories) {
     for (const source of walk(directory, '', onError)) {
@@ -51,7 +57,12 @@ function* walk(top: string, below: string, onError: SourceErrorHandler): Iterabl
     const origin = join(top, path);
     let source: OverlaySource | undefined;
     try {
-      if (name.includes('\ufffd')) throw new FarmError('overlay.encoding', `${origin}: the name of this file is not UTF-8`, 'rename it, e.g. with convmv');
+      if (name.includes('\ufffd'))
+        throw new FarmError(
+          'overlay.encoding',
+          `${origin}: the name of this file is not UTF-8`,
+          'rename it, e.g. with convmv',
+        );
       const stat = lstatSync(origin);
       if (stat.isDirectory()) {
         yield* walk(top, path, onError);
@@ -69,13 +80,24 @@ function* walk(top: string, below: string, onError: SourceErrorHandler): Iterabl
 function readSource(path: string, origin: string, stat: Stats): OverlaySource {
   const common = { path, origin, mode: stat.mode & 0o7777, size: 0 };
   if (stat.isSymbolicLink()) return { ...common, body: { kind: 'symlink', target: readlinkSync(origin) } };
-  if (!stat.isFile()) throw new FarmError('overlay.special', `${origin} is a FIFO, a socket or a device, not a regular file`, 'remove it from the overlays');
+  if (!stat.isFile())
+    throw new FarmError(
+      'overlay.special',
+      `${origin} is a FIFO, a socket or a device, not a regular file`,
+      'remove it from the overlays',
+    );
   if (path.endsWith(templateSuffix)) return { ...common, body: { kind: 'template', bytes: readFileSync(origin) } };
-  if (stat.size <= maxInlineBytes) return { ...common, body: { kind: 'bytes', bytes: readFileSync(origin) }, size: stat.size };
+  if (stat.size <= maxInlineBytes)
+    return { ...common, body: { kind: 'bytes', bytes: readFileSync(origin) }, size: stat.size };
   accessSync(origin, constants.R_OK);
   return { ...common, body: fileBody(origin, stat), size: stat.size };
 }
 
 function unreadable(origin: string, error: unknown): FarmError {
-  return new FarmError('overlay.unreadable', `${origin} cannot be read: ${errorMessage(error)}`, 'check its permissions and the disk', error);
+  return new FarmError(
+    'overlay.unreadable',
+    `${origin} cannot be read: ${errorMessage(error)}`,
+    'check its permissions and the disk',
+    error,
+  );
 }

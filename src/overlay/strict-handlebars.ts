@@ -1,7 +1,9 @@
-// Handlebars that fails on every undefined value (docs/decisions/overlays.md). The built-in strict mode misses helper arguments, block parameters and intermediate path segments, so each path is rewritten into a lookup helper call that knows its source position.
+// Handlebars that fails on every undefined value (docs/decisions/overlays.md). The built-in strict mode misses helper
+// arguments, block parameters and intermediate path segments, so each path is rewritten into a lookup helper call that
+// knows its source position.
 import Handlebars from 'handlebars';
 import { wrapPartials } from './partials.ts';
-import { exceededLimit, type RenderUsage, RenderLimitError } from './work-limits.ts';
+import { exceededLimit, RenderLimitError, type RenderUsage } from './work-limits.ts';
 
 /** Thrown by `{{omit}}`: the node does not get this file. */
 export class Omitted extends Error {}
@@ -14,11 +16,16 @@ const handlebars = Handlebars.create();
 
 export interface Template {
   (values: object): string;
-  /** Returns the paths under `roots` that the output depends on. Undefined if a root is used as a whole or the paths are dynamic. */
+  /**
+   * Returns the paths under `roots` that the output depends on. Undefined if a root is used as a whole or the paths are
+   * dynamic.
+   */
   reads(roots: readonly string[]): readonly (readonly string[])[] | undefined;
 }
 
-/** The compiled template throws `Omitted`, `RenderLimitError`, or an error ending in ` - line:column` (0-based column). */
+/**
+ * The compiled template throws `Omitted`, `RenderLimitError`, or an error ending in ` - line:column` (0-based column).
+ */
 export function compileStrictly(text: string): Template {
   const program = handlebars.parse(text);
   const paths = [...pathsOf(program, false)];
@@ -37,7 +44,10 @@ export function compileStrictly(text: string): Template {
   return Object.assign(bounded, { reads: (roots: readonly string[]) => readsOf(paths, roots) });
 }
 
-/** Throws `RenderLimitError` if a limit is exceeded. `given`, the calling helper's arguments, supplies the source position. */
+/**
+ * Throws `RenderLimitError` if a limit is exceeded. `given`, the calling helper's arguments, supplies the source
+ * position.
+ */
 function checkLimits(given?: readonly unknown[]): void {
   const what = exceededLimit(usage);
   if (what === undefined) return;
@@ -48,15 +58,27 @@ function compileFull(program: hbs.AST.Program): (values: object) => string {
   rewrite(program);
   wrapPartials(program, partialHelper);
   // Templates are configuration files, so disable HTML escaping.
-  return handlebars.compile(program, { strict: true, noEscape: true, knownHelpers: Object.fromEntries(ownHelpers.map((name) => [name, true])) });
+  return handlebars.compile(program, {
+    strict: true,
+    noEscape: true,
+    knownHelpers: Object.fromEntries(ownHelpers.map((name) => [name, true])),
+  });
 }
 
-/** Fast path for templates with only text and values, ten times faster than Handlebars. Returns undefined for others. */
+/**
+ * Fast path for templates with only text and values, ten times faster than Handlebars. Returns undefined for others.
+ */
 function compileSimple(program: hbs.AST.Program): ((values: object) => string) | undefined {
   const parts: (string | readonly unknown[])[] = [];
   for (const statement of program.body) {
     if (isContent(statement)) parts.push(statement.value);
-    else if (isMustache(statement) && isValue(statement) && isPath(statement.path) && !statement.path.data && statement.path.depth === 0) {
+    else if (
+      isMustache(statement) &&
+      isValue(statement) &&
+      isPath(statement.path) &&
+      !statement.path.data &&
+      statement.path.depth === 0
+    ) {
       const { path, loc } = statement;
       if (path.parts.length === 0 || /^(this\b|\.)/.test(path.original)) return undefined;
       parts.push([path.original, undefined, ...path.parts, { loc }]);
@@ -64,7 +86,11 @@ function compileSimple(program: hbs.AST.Program): ((values: object) => string) |
   }
   return (values) => {
     let text = '';
-    for (const part of parts) text += typeof part === 'string' ? part : (textAt(values, part) ?? String(printableValue([part[0], values, ...part.slice(2)])));
+    for (const part of parts)
+      text +=
+        typeof part === 'string'
+          ? part
+          : (textAt(values, part) ?? String(printableValue([part[0], values, ...part.slice(2)])));
     return text;
   };
 }
@@ -80,14 +106,17 @@ function textAt(values: object, part: readonly unknown[]): string | undefined {
   return typeof value === 'string' ? value : undefined;
 }
 
-/** Yields all paths in a template. Inside `each` or `with` (`within`), skips `this`, which the block's own path covers. */
+/**
+ * Yields all paths in a template. Inside `each` or `with` (`within`), skips `this`, which the block's own path covers.
+ */
 function* pathsOf(part: unknown, within: boolean): Iterable<hbs.AST.PathExpression> {
   if (typeof part !== 'object' || part === null) return;
   if ('type' in part && part.type === 'PathExpression') {
     const path = part as hbs.AST.PathExpression; // checked above
     if (!(within && isThis(path))) yield path;
   }
-  const narrows = 'type' in part && part.type === 'BlockStatement' && isNarrowing(part as hbs.AST.BlockStatement); // checked above
+  // Checked above.
+  const narrows = 'type' in part && part.type === 'BlockStatement' && isNarrowing(part as hbs.AST.BlockStatement);
   for (const [key, value] of Object.entries(part)) {
     const inner = within || (narrows && key === 'program');
     if (key !== 'loc') for (const each of Array.isArray(value) ? value : [value]) yield* pathsOf(each, inner);
@@ -101,10 +130,19 @@ function isThis({ parts, depth, data }: hbs.AST.PathExpression): boolean {
 /** Whether a block narrows the context to its single path argument. */
 function isNarrowing({ path, params }: hbs.AST.BlockStatement): boolean {
   const [of] = params;
-  return isPath(path) && (path.original === 'each' || path.original === 'with') && params.length === 1 && of !== undefined && isPath(of);
+  return (
+    isPath(path) &&
+    (path.original === 'each' || path.original === 'with') &&
+    params.length === 1 &&
+    of !== undefined &&
+    isPath(of)
+  );
 }
 
-function readsOf(paths: readonly hbs.AST.PathExpression[], roots: readonly string[]): readonly (readonly string[])[] | undefined {
+function readsOf(
+  paths: readonly hbs.AST.PathExpression[],
+  roots: readonly string[],
+): readonly (readonly string[])[] | undefined {
   const read: (readonly string[])[] = [];
   for (const { parts, data } of paths) {
     const names = data && parts[0] === 'root' ? parts.slice(1) : parts;
@@ -167,7 +205,9 @@ function isValue({ path, params }: hbs.AST.MustacheStatement): boolean {
 type Call = hbs.AST.MustacheStatement | hbs.AST.BlockStatement | hbs.AST.SubExpression;
 
 function rewriteCall(call: Call): void {
-  const kind = conditionalHelpers.includes('original' in call.path ? String(call.path.original) : '') ? lookups.test : lookups.need;
+  const kind = conditionalHelpers.includes('original' in call.path ? String(call.path.original) : '')
+    ? lookups.test
+    : lookups.need;
   call.params = call.params.map((given) => {
     if (isCall(given)) rewriteCall(given);
     return isPath(given) ? { type: 'SubExpression', ...lookup(kind, given, given.loc) } : given;
@@ -183,8 +223,20 @@ function lookup(name: string, given: hbs.AST.Node, loc: hbs.AST.SourceLocation):
   const heads = whole.depth > 0 && !whole.data ? 0 : 1;
   const word = (value: string): hbs.AST.StringLiteral => ({ type: 'StringLiteral', value, original: value, loc });
   const head = { ...whole, parts: whole.parts.slice(0, heads) };
-  const path: hbs.AST.PathExpression = { type: 'PathExpression', data: false, depth: 0, parts: [name], original: name, loc };
-  return { path, params: [word(whole.original), head, ...whole.parts.slice(heads).map(word)], hash: { type: 'Hash', pairs: [], loc }, loc };
+  const path: hbs.AST.PathExpression = {
+    type: 'PathExpression',
+    data: false,
+    depth: 0,
+    parts: [name],
+    original: name,
+    loc,
+  };
+  return {
+    path,
+    params: [word(whole.original), head, ...whole.parts.slice(heads).map(word)],
+    hash: { type: 'Hash', pairs: [], loc },
+    loc,
+  };
 }
 
 handlebars.registerHelper(lookups.print, (...given: unknown[]) => printableValue(given));
@@ -193,7 +245,8 @@ handlebars.registerHelper(lookups.test, (...given: unknown[]) => optionalValue(g
 
 function printableValue(given: readonly unknown[]): unknown {
   const value = requiredValue(given);
-  if (typeof value === 'object' || typeof value === 'function') throw templateError(given, `"${String(given[0])}" is a list or mapping, not text: select one of its fields`);
+  if (typeof value === 'object' || typeof value === 'function')
+    throw templateError(given, `"${String(given[0])}" is a list or mapping, not text: select one of its fields`);
   if (typeof value === 'string') {
     usage.characters += value.length;
     checkLimits(given);
@@ -213,7 +266,8 @@ function optionalValue(given: readonly unknown[]): unknown {
   // A loop is faster than slices here, and this runs for every value of every node.
   for (let at = 2; at < given.length - 1; at++) {
     const part = String(given[at]);
-    if (value === undefined || value === null) throw templateError(given, `"${String(given[0])}": cannot read "${part}" of an undefined value`);
+    if (value === undefined || value === null)
+      throw templateError(given, `"${String(given[0])}": cannot read "${part}" of an undefined value`);
     value = Object.hasOwn(value, part) ? Reflect.get(Object(value), part) : undefined;
   }
   return value ?? undefined;
@@ -232,7 +286,8 @@ handlebars.registerHelper('eq', (...given: unknown[]) => {
 
 handlebars.registerHelper('lookup', (...given: unknown[]) => {
   const [of, key] = given;
-  if (given.length !== 3 || of === undefined || of === null || !Object.hasOwn(of, String(key))) throw templateError(given, `lookup finds no "${String(key)}"`);
+  if (given.length !== 3 || of === undefined || of === null || !Object.hasOwn(of, String(key)))
+    throw templateError(given, `lookup finds no "${String(key)}"`);
   return Reflect.get(Object(of), String(key));
 });
 
@@ -240,7 +295,10 @@ const each: (this: unknown, ...given: unknown[]) => unknown = Object(handlebars.
 handlebars.registerHelper('each', function listed(this: unknown, ...given: unknown[]) {
   if (given.length !== 2 || typeof given[0] !== 'object') throw templateError(given, 'each needs a list');
   const options: { readonly fn: (context: unknown, more: unknown) => unknown } = Object(given[1]);
-  return each.call(this, given[0], { ...options, fn: (context: unknown, more: unknown) => countIteration(given, () => options.fn(context, more)) });
+  return each.call(this, given[0], {
+    ...options,
+    fn: (context: unknown, more: unknown) => countIteration(given, () => options.fn(context, more)),
+  });
 });
 
 handlebars.registerHelper(partialHelper, function used(this: unknown, ...given: unknown[]) {
@@ -265,6 +323,7 @@ function countIteration(given: readonly unknown[], renderBlock: () => unknown): 
 
 /** Returns an error with the source position appended, like Handlebars' own. */
 function templateError(given: readonly unknown[], text: string): Error {
-  const { loc }: { readonly loc: hbs.AST.SourceLocation } = Object(given.at(-1)); // the options argument that every helper receives
+  // The options argument that every helper receives.
+  const { loc }: { readonly loc: hbs.AST.SourceLocation } = Object(given.at(-1));
   return new Handlebars.Exception(text, { type: 'MustacheStatement', loc });
 }

@@ -20,10 +20,20 @@ export interface TemplateFile {
 /** `origin` names the file in errors. Throws `FarmError` `overlay.encoding` or `overlay.header`. */
 export function readTemplateFile(bytes: Buffer, origin: string): TemplateFile {
   const bomLength = bytes.subarray(0, 3).equals(utf8Bom) ? 3 : 0;
-  const { isPlain, isCrlf: _isCrlf, length, ...settings } = readHeader(bytes.toString('latin1', bomLength, bomLength + maxHeaderBytes), origin);
+  const {
+    isPlain,
+    isCrlf: _isCrlf,
+    length,
+    ...settings
+  } = readHeader(bytes.toString('latin1', bomLength, bomLength + maxHeaderBytes), origin);
   if (isPlain) return { ...settings, content: bytes.subarray(bomLength + length) };
   const content = textOf(bytes, origin);
-  const { isPlain: _isPlain, isCrlf, length: _length, ...header } = readHeader(content.slice(0, maxHeaderBytes), origin);
+  const {
+    isPlain: _isPlain,
+    isCrlf,
+    length: _length,
+    ...header
+  } = readHeader(content.slice(0, maxHeaderBytes), origin);
   return { ...header, content: isCrlf ? content.replaceAll('\n', '\r\n') : content };
 }
 
@@ -33,14 +43,16 @@ const utf8Bom = Buffer.from('\ufeff');
 /** Strips the BOM and normalizes line endings to LF. */
 function textOf(bytes: Buffer, origin: string): string {
   const text = decoded(bytes, origin);
-  if (text.includes('\0')) throw new FarmError('overlay.encoding', `${origin}: the template has NUL characters`, 'save it as UTF-8');
+  if (text.includes('\0'))
+    throw new FarmError('overlay.encoding', `${origin}: the template has NUL characters`, 'save it as UTF-8');
   return text.includes('\n') ? text.replaceAll('\r\n', '\n') : text.replaceAll('\r', '\n');
 }
 
 /** Detects UTF-16 by its BOM. Otherwise preserves invalid UTF-8 bytes, since their encoding is unknown. */
 function decoded(bytes: Buffer, origin: string): string {
   const [first, second] = bytes;
-  const encoding = first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : undefined;
+  const encoding =
+    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : undefined;
   if (encoding === undefined) return decodeLossless(bytes).replace(/^\ufeff/, '');
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
@@ -78,18 +90,28 @@ function readHeader(text: string, origin: string): Header {
   };
 }
 
-/** Distinguishes mistyped settings from prose such as `owner=Ms Brook, room 12`. Anything resembling permission bits is a setting, since they protect secrets. A missed owner safely defaults to root. */
+/**
+ * Distinguishes mistyped settings from prose such as `owner=Ms Brook, room 12`. Anything resembling permission bits is
+ * a setting, since they protect secrets. A missed owner safely defaults to root.
+ */
 function isMeantAsSettings(comment: string): boolean {
   if (!/^(?:mode|owner|group)\s*=/i.test(comment)) return false;
   const words = comment.replace(/\s*=\s*/g, '=').match(/[^\s,]+/g) ?? [];
   if (words.some((word) => /^mode=/i.test(word) && !nonPermissionMode.test(word))) return true;
-  return words.filter((word) => setting.test(word)).length > 1 || words.every((word) => setting.test(word) || mistypedSetting.test(word));
+  return (
+    words.filter((word) => setting.test(word)).length > 1 ||
+    words.every((word) => setting.test(word) || mistypedSetting.test(word))
+  );
 }
 
 /** Returns true for a valid `key=value` with at most two other words, such as `owner=munge plian`. */
 function resemblesSettings(words: readonly string[]): boolean {
   const others = words.filter((word) => !setting.test(word));
-  return others.length <= 2 && words[0]?.endsWith(':') === false && words.some((word) => word.includes('=') && setting.test(word));
+  return (
+    others.length <= 2 &&
+    words[0]?.endsWith(':') === false &&
+    words.some((word) => word.includes('=') && setting.test(word))
+  );
 }
 
 /** Matches `mode=kiosk`, but not ls(1) permission letters. */

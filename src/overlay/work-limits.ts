@@ -2,7 +2,9 @@
 
 export class RenderLimitError extends Error {}
 
-/** Iterations (`each` and partial calls) per rendering and in total, partial nesting depth, and total output characters. */
+/**
+ * Iterations (`each` and partial calls) per rendering and in total, partial nesting depth, and total output characters.
+ */
 const limits = { roundsAtOnce: 1_000_000, rounds: 10_000_000, depth: 100, characters: 128 * 1024 ** 2 } as const;
 
 export interface RenderUsage {
@@ -16,7 +18,13 @@ export interface RenderUsage {
 
 /** Describes the exceeded limit, if any. Runs for every value of every node. */
 export function exceededLimit({ roundsAtOnce, rounds, depth, characters }: RenderUsage): string | undefined {
-  if (roundsAtOnce <= limits.roundsAtOnce && rounds <= limits.rounds && depth <= limits.depth && characters <= limits.characters) return undefined;
+  if (
+    roundsAtOnce <= limits.roundsAtOnce &&
+    rounds <= limits.rounds &&
+    depth <= limits.depth &&
+    characters <= limits.characters
+  )
+    return undefined;
   if (characters > limits.characters) return `more than ${limits.characters / 1024 ** 2} MiB of text`;
   if (depth > limits.depth) return `more than ${limits.depth} partials within each other`;
   return `more than ${rounds > limits.rounds ? limits.rounds : limits.roundsAtOnce} rounds of each and partials`;

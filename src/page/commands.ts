@@ -25,7 +25,12 @@ export class Commands {
 
   /** Returns the output. Throws `FarmError` `page.busy`, or `page.refused` with the command's error message. */
   async run(...args: readonly string[]): Promise<CommandOutput> {
-    if (this.running >= maxConcurrent) throw new FarmError('page.busy', `${maxConcurrent} commands are running for the web UI`, 'try again in a few seconds');
+    if (this.running >= maxConcurrent)
+      throw new FarmError(
+        'page.busy',
+        `${maxConcurrent} commands are running for the web UI`,
+        'try again in a few seconds',
+      );
     this.running += 1;
     try {
       return await this.execute(args);
@@ -42,11 +47,21 @@ export class Commands {
     return new Promise((resolve, reject) => {
       const options = { timeout: commandTimeoutMs, maxBuffer: maxOutputBytes, signal: this.shutdown.signal };
       const child = execFile(process.execPath, [...this.program, ...args], options, (error, out, errorText) => {
-        if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') return resolve({ out: `${out}\n... the rest: farm ${args.join(' ')}\n`, complaint: errorText });
+        if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
+          return resolve({ out: `${out}\n... the rest: farm ${args.join(' ')}\n`, complaint: errorText });
         if (child.exitCode !== null && child.exitCode < exitError) return resolve({ out, complaint: errorText });
         const [first = '', ...hints] = errorText.trim().split('\n');
-        const message = first === '' ? `farm ${args[0]} did not finish: ${child.signalCode ?? error?.message}` : first.replace(/^farm: /, '');
-        reject(new FarmError('page.refused', message, hints.length === 0 ? undefined : hints.map((line) => line.trim()).join('\n')));
+        const message =
+          first === ''
+            ? `farm ${args[0]} did not finish: ${child.signalCode ?? error?.message}`
+            : first.replace(/^farm: /, '');
+        reject(
+          new FarmError(
+            'page.refused',
+            message,
+            hints.length === 0 ? undefined : hints.map((line) => line.trim()).join('\n'),
+          ),
+        );
       });
     });
   }

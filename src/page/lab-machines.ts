@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { FarmError } from '../base/errors.ts';
 import { labDirectory } from '../farm/config/directory.ts';
 import { recentOutput } from '../lab/console.ts';
-import { sendLabRequest, type MachineStatus, type PowerAction } from '../lab/control.ts';
+import { type MachineStatus, type PowerAction, sendLabRequest } from '../lab/control.ts';
 import { controlSocket, findSocketDirectory } from '../lab/socket-paths.ts';
 
 const shownBytes = 16_384;
@@ -20,7 +20,12 @@ export async function labMachines(farm: string): Promise<ReadonlyMap<string, Lab
   const socket = controlSocket(sockets);
   try {
     const { machines } = await sendLabRequest(socket, { do: 'status' });
-    return new Map(machines.map((machine) => [machine.name, { ...machine, power: (action) => sendLabRequest(socket, { do: 'power', machine: machine.name, action }) }]));
+    return new Map(
+      machines.map((machine) => [
+        machine.name,
+        { ...machine, power: (action) => sendLabRequest(socket, { do: 'power', machine: machine.name, action }) },
+      ]),
+    );
   } catch (error) {
     if (error instanceof FarmError && error.code === 'lab.gone') return new Map(); // stale sockets of a killed lab
     throw error;
@@ -30,7 +35,9 @@ export async function labMachines(farm: string): Promise<ReadonlyMap<string, Lab
 /** Returns recent console output without escape sequences (ECMA-48 5.4). */
 export function consoleText({ log }: LabMachine): string {
   const [, ...sequences] = `\x1b[m${recentOutput(log, shownBytes)}`.split('\x1b');
-  return sequences.map((part) => part.replace(/^(?:\[[0-?]*[ -/]*[@-~]|.)/, '').replace(/[^\P{Cc}\n\t]/gu, '')).join('');
+  return sequences
+    .map((part) => part.replace(/^(?:\[[0-?]*[ -/]*[@-~]|.)/, '').replace(/[^\P{Cc}\n\t]/gu, ''))
+    .join('');
 }
 
 /** Types a line at the console. Throws `FarmError` `lab.console` if the machine is off. */

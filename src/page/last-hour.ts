@@ -31,7 +31,9 @@ export class LastHour {
       if (ring === undefined) continue;
       machines.set(node.name, ring);
       ring.set(
-        measures === undefined ? [noData, noData] : [Math.round(measures.busy * 100), Math.round(measures.memoryUsed * 100)],
+        measures === undefined
+          ? [noData, noData]
+          : [Math.round(measures.busy * 100), Math.round(measures.memoryUsed * 100)],
         2 * (this.sampleCount % samples),
       );
       if (measures === undefined) continue;
@@ -41,7 +43,11 @@ export class LastHour {
       sums.used += measures.memory * measures.memoryUsed;
     }
     const up = nodes.filter(({ stage }) => stage === 'up').length;
-    if (this.totals.push({ busy: ratio(sums.busy, sums.cpus), memoryUsed: ratio(sums.used, sums.memory), up, jobs }) > samples) this.totals.shift();
+    if (
+      this.totals.push({ busy: ratio(sums.busy, sums.cpus), memoryUsed: ratio(sums.used, sums.memory), up, jobs }) >
+      samples
+    )
+      this.totals.shift();
     this.machines = machines;
     this.sampleCount += 1;
     this.end = now;
@@ -49,7 +55,14 @@ export class LastHour {
 
   ofFarm(): History {
     const curve = (name: keyof Totals) => this.totals.map((totals) => totals[name]);
-    return { end: this.end, step: sampleIntervalMs, busy: curve('busy'), memoryUsed: curve('memoryUsed'), up: curve('up'), jobs: curve('jobs') };
+    return {
+      end: this.end,
+      step: sampleIntervalMs,
+      busy: curve('busy'),
+      memoryUsed: curve('memoryUsed'),
+      up: curve('up'),
+      jobs: curve('jobs'),
+    };
   }
 
   ofMachine(name: string): History {

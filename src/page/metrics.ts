@@ -1,7 +1,7 @@
 // Renders /metrics in the Prometheus text format and conventions. Exposes nothing beyond /status.
 import { bootStages } from '../farm/machines/observed.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
-import { isReporting, findProblems } from './room.ts';
+import { findProblems, isReporting } from './room.ts';
 
 export const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
 
@@ -17,12 +17,20 @@ const nodeGauges: readonly (readonly [string, string, (node: NodeStatus) => numb
     'Time from the first DHCP message to the stage up.',
     ({ bootedAt, reached }) => bootedAt && reached?.up && (reached.up - bootedAt) / 1000,
   ],
-  ['failed_units', 'Failed systemd units, at most 16.', (node) => (isReporting(node) ? node.agent?.failedUnits?.length : undefined)],
+  [
+    'failed_units',
+    'Failed systemd units, at most 16.',
+    (node) => (isReporting(node) ? node.agent?.failedUnits?.length : undefined),
+  ],
   ['cpus', 'Online CPUs.', (node) => facts(node)?.cpus],
   ['cpu_busy_ratio', 'Fraction of time the CPUs are busy.', (node) => facts(node)?.measures?.utilization],
   ['load', 'Load, where 1 is one busy standard CPU.', (node) => divided(facts(node)?.measures?.load, 100)],
   ['memory_size_bytes', 'Memory of the node.', (node) => facts(node)?.measures?.memory.total],
-  ['memory_available_bytes', 'Memory that programs can get without swapping.', (node) => facts(node)?.measures?.memory.free],
+  [
+    'memory_available_bytes',
+    'Memory that programs can get without swapping.',
+    (node) => facts(node)?.measures?.memory.free,
+  ],
   ['guest_jobs', 'Jobs of other nodes that run here.', (node) => facts(node)?.guests],
 ];
 
@@ -48,7 +56,11 @@ export function metricsText(status: FarmStatus, now: number): string {
   ].join('');
 }
 
-function gauge(name: string, help: string, values: readonly (readonly [labels: string, value: number | undefined])[]): string {
+function gauge(
+  name: string,
+  help: string,
+  values: readonly (readonly [labels: string, value: number | undefined])[],
+): string {
   const lines = values.flatMap(([labels, value]) => (value === undefined ? [] : [`${name}${labels} ${value}\n`]));
   return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${lines.join('')}`;
 }

@@ -1,9 +1,9 @@
 // Serves the web UI, its API and /metrics. These routes take precedence over boot files.
 
-import { fullBudget } from '../base/log-budget.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { fullBudget } from '../base/log-budget.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { handleApiRequest } from './api/dispatch.ts';
@@ -31,7 +31,10 @@ export interface PageOptions {
 }
 
 const metricsPath = '/metrics';
-const files = new Map([['/', 'index.html'], ...['page.js', 'page.css', 'icon.svg'].map((name) => [`/page/${name}`, name] as const)]);
+const files = new Map([
+  ['/', 'index.html'],
+  ...['page.js', 'page.css', 'icon.svg'].map((name) => [`/page/${name}`, name] as const),
+]);
 
 /** Allow only our own script, and forbid HTML injection and framing. */
 const securityHeaders = {
@@ -84,7 +87,9 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
   async function handleRequest(request: HttpRequest): Promise<HttpResponse> {
     const path = files.get(request.path);
     if (path !== undefined) return { kind: 'file', directory, path };
-    return request.path === metricsPath ? { kind: 'text', type: metricsType, text: metricsText(status(), clock.now()) } : handleApiRequest(request, api);
+    return request.path === metricsPath
+      ? { kind: 'text', type: metricsType, text: metricsText(status(), clock.now()) }
+      : handleApiRequest(request, api);
   }
 
   return {

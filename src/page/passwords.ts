@@ -14,7 +14,10 @@ export class Passwords {
   /** The clients whose passwords are being checked; undefined is the server itself. */
   private readonly checking = new Set<Ipv4 | undefined>();
 
-  /** Returns true if the password is correct and the account is enabled and in `group`. Throws `FarmError` `page.busy`, `program.missing`. */
+  /**
+   * Returns true if the password is correct and the account is enabled and in `group`. Throws `FarmError` `page.busy`,
+   * `program.missing`.
+   */
   async admits(user: string, password: string, group: string, client: Ipv4 | undefined): Promise<boolean> {
     if (this.checking.has(client) || this.checking.size >= maxConcurrentChecks)
       throw new FarmError('page.busy', 'another password is being checked', 'try again in a few seconds');
@@ -27,7 +30,10 @@ export class Passwords {
         return false;
       }
       return (
-        (await outputIfSuccessful('pamtester', ['farm', user, 'authenticate(PAM_DISALLOW_NULL_AUTHTOK)', 'acct_mgmt'], { input: `${password}\n`, signal })) !== undefined
+        (await outputIfSuccessful('pamtester', ['farm', user, 'authenticate(PAM_DISALLOW_NULL_AUTHTOK)', 'acct_mgmt'], {
+          input: `${password}\n`,
+          signal,
+        })) !== undefined
       );
     } finally {
       this.checking.delete(client);
@@ -40,7 +46,11 @@ async function isMember(user: string, group: string, signal: AbortSignal): Promi
   return groups?.split('\0').includes(group) === true;
 }
 
-async function outputIfSuccessful(program: string, args: readonly string[], options: RunOptions): Promise<string | undefined> {
+async function outputIfSuccessful(
+  program: string,
+  args: readonly string[],
+  options: RunOptions,
+): Promise<string | undefined> {
   try {
     return String(await run(program, args, options));
   } catch (error) {

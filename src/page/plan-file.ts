@@ -2,10 +2,10 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../base/errors.ts';
-import { runInWorker } from '../farm/run-in-worker.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import { decodeWindows1252 } from '../farm/import/windows-1252.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
+import { runInWorker } from '../farm/run-in-worker.ts';
 import { type Plan, planName, readPlan, withPlaces } from './plan.ts';
 import type { Place } from './schemas.ts';
 
@@ -33,13 +33,25 @@ export class PlanFile {
       }
       return this.last.plan;
     } catch (error) {
-      return { places: new Map(), troubles: [{ check: 'plan', state: 'warn', says: errorMessage(error), remedy: `correct ${this.path}, or remove it` }] };
+      return {
+        places: new Map(),
+        troubles: [
+          { check: 'plan', state: 'warn', says: errorMessage(error), remedy: `correct ${this.path}, or remove it` },
+        ],
+      };
     }
   }
 
-  /** Writes are serialized and run in a worker thread, since the sync can be slow. Throws `FarmError` `plan.taken`, `plan.unreadable`. */
+  /**
+   * Writes are serialized and run in a worker thread, since the sync can be slow. Throws `FarmError` `plan.taken`,
+   * `plan.unreadable`.
+   */
   place(moves: ReadonlyMap<string, Place>): Promise<void> {
-    const write = () => runInWorker('replaceFile', { path: this.path, text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)) });
+    const write = () =>
+      runInWorker('replaceFile', {
+        path: this.path,
+        text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)),
+      });
     this.writing = this.writing.then(write, write);
     return this.writing;
   }
@@ -48,7 +60,11 @@ export class PlanFile {
     const stat = statSync(this.path, { throwIfNoEntry: false });
     if (stat === undefined) return '';
     if (!stat.isFile() || stat.size > maxBytes)
-      throw new FarmError('plan.unreadable', `${planName} is not a file of at most ${maxBytes} bytes`, `remove ${this.path}`);
+      throw new FarmError(
+        'plan.unreadable',
+        `${planName} is not a file of at most ${maxBytes} bytes`,
+        `remove ${this.path}`,
+      );
     // Editors save as UTF-16, UTF-8 or Windows-1252.
     const bytes = readFileSync(this.path);
     if (bytes[0] === 0xff && bytes[1] === 0xfe) return bytes.toString('utf16le');

@@ -1,10 +1,13 @@
 // Parses and edits room.txt, a grid of node names that mirrors the room's layout.
 import { FarmError } from '../base/errors.ts';
-import { maxColumns, type Place, maxRows, type Problem } from './schemas.ts';
+import { maxColumns, maxRows, type Place, type Problem } from './schemas.ts';
 
 export const planName = 'room.txt';
 const empty = '.';
-const heading = ['# The room, seen from above: a line for each row, a name for each PC, a dot for an empty place.', '# The page follows this file at once.'];
+const heading = [
+  '# The room, seen from above: a line for each row, a name for each PC, a dot for an empty place.',
+  '# The page follows this file at once.',
+];
 
 export interface Plan {
   readonly places: ReadonlyMap<string, Place>;
@@ -43,10 +46,21 @@ export function readPlan(text: string, isNode: (name: string) => boolean): Plan 
     row += 1;
   }
   const says = errors.length > 1 ? `${errors[0]} (and ${errors.length - 1} more)` : errors[0];
-  return { places, troubles: says === undefined ? [] : [{ check: 'plan', state: 'warn', says, remedy: 'correct the name, or write a dot in its place' }] };
+  return {
+    places,
+    troubles:
+      says === undefined
+        ? []
+        : [{ check: 'plan', state: 'warn', says, remedy: 'correct the name, or write a dot in its place' }],
+  };
 }
 
-function validatePlace(name: string, { column, row }: Place, places: Plan['places'], isNode: (name: string) => boolean): string | undefined {
+function validatePlace(
+  name: string,
+  { column, row }: Place,
+  places: Plan['places'],
+  isNode: (name: string) => boolean,
+): string | undefined {
   if (!isNode(name)) return 'is not a node of this farm';
   if (places.has(name)) return 'has a place already';
   return column < maxColumns && row < maxRows ? undefined : `is beyond ${maxColumns} columns or ${maxRows} rows`;
@@ -67,7 +81,11 @@ export function withPlaces(text: string, moves: ReadonlyMap<string, Place>, isNo
     while (cells.length <= column) cells.push(empty);
     const occupant = cells[column] ?? empty;
     if (isNode(occupant))
-      throw new FarmError('plan.taken', `${occupant} is already at that place`, 'choose another place, or drag one machine onto the other to swap them');
+      throw new FarmError(
+        'plan.taken',
+        `${occupant} is already at that place`,
+        'choose another place, or drag one machine onto the other to swap them',
+      );
     cells[column] = name;
   }
   return planText(lines);

@@ -21,7 +21,8 @@ export class RecentLog {
     return (level, event, fields) => {
       log(level, event, fields);
       if (level === 'debug' || fields === undefined) return;
-      if (this.entries.push({ at: Date.now(), level, event, fields }) > 2 * maxEntries) this.entries = this.entries.slice(-maxEntries);
+      if (this.entries.push({ at: Date.now(), level, event, fields }) > 2 * maxEntries)
+        this.entries = this.entries.slice(-maxEntries);
     };
   }
 
@@ -29,7 +30,11 @@ export class RecentLog {
   linesForNode(node: Node): string {
     const identifiers = new Set<unknown>([node.name, node.address, ...macsOf(node)]);
     return this.entries
-      .filter(({ fields }) => Object.values(fields).some((value) => (Array.isArray(value) ? value.includes(node.name) : identifiers.has(value))))
+      .filter(({ fields }) =>
+        Object.values(fields).some((value) =>
+          Array.isArray(value) ? value.includes(node.name) : identifiers.has(value),
+        ),
+      )
       .slice(-maxShownLines)
       .map(({ at, level, event, fields }) => prettyLine(at, level, event, fields))
       .join('');

@@ -6,7 +6,7 @@ import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
 import type { Plan } from './plan.ts';
-import type { Job, Machine, Room, RoomMaps, Problem } from './schemas.ts';
+import type { Job, Machine, Problem, Room, RoomMaps } from './schemas.ts';
 
 /** The anonymous view, which exposes nothing beyond /status. */
 export function publicRoom(status: FarmStatus, now: number): RoomMaps {
@@ -26,20 +26,43 @@ interface ReportView {
   readonly jobs: readonly (readonly [id: string, job: Job])[];
 }
 
-/** Returns a function that adds the data requiring a login: positions, users and jobs. Items are cached per report, so diffing them is an identity check. */
-export function roomFiller({ nodes, users }: Pick<Farm, 'nodes' | 'users'>, reportOf: (node: string) => AgentReport | undefined) {
+/**
+ * Returns a function that adds the data requiring a login: positions, users and jobs. Items are cached per report, so
+ * diffing them is an identity check.
+ */
+export function roomFiller(
+  { nodes, users }: Pick<Farm, 'nodes' | 'users'>,
+  reportOf: (node: string) => AgentReport | undefined,
+) {
   const names = new Map(nodes.map(({ id, name }) => [id, name]));
   const logins = new Map([[0, 'root'], ...users.map(({ uid, name }) => [uid, name] as const)]);
   const nameOf = (id: number): string => names.get(id) ?? String(id);
   const userOf = (uid: number): string => logins.get(uid) ?? String(uid);
   const cache = new WeakMap<AgentReport | Node, ReportView>();
 
-  function viewOfReport({ name: home, profile }: Node, { people = [], jobs = [] }: Partial<AgentReport> = {}): ReportView {
+  function viewOfReport(
+    { name: home, profile }: Node,
+    { people = [], jobs = [] }: Partial<AgentReport> = {},
+  ): ReportView {
     return {
       use: { image: profile.image, people: people.map(userOf) },
       jobs: jobs.map(({ id, node, goingTo, uid, command, state, cpu, memory, used, moves }) => {
         const going = goingTo === undefined ? undefined : nameOf(goingTo);
-        return [id, { home, node: nameOf(node), goingTo: going, user: userOf(uid), command, state, cpu: hundredths(cpu), memory, used, moves }];
+        return [
+          id,
+          {
+            home,
+            node: nameOf(node),
+            goingTo: going,
+            user: userOf(uid),
+            command,
+            state,
+            cpu: hundredths(cpu),
+            memory,
+            used,
+            moves,
+          },
+        ];
       }),
     };
   }
@@ -60,7 +83,14 @@ export function roomFiller({ nodes, users }: Pick<Farm, 'nodes' | 'users'>, repo
 /** Returns the room as the API writes it. */
 export function roomJson({ machines, strangers: unknownMachines, troubles, places, uses, jobs }: RoomMaps): Room {
   const plain = Object.fromEntries;
-  return { machines: plain(machines), strangers: plain(unknownMachines), troubles: plain(troubles), places: plain(places), uses: plain(uses), jobs: plain(jobs) };
+  return {
+    machines: plain(machines),
+    strangers: plain(unknownMachines),
+    troubles: plain(troubles),
+    places: plain(places),
+    uses: plain(uses),
+    jobs: plain(jobs),
+  };
 }
 
 export function isReporting(machine: Pick<Machine, 'stage'> | undefined): boolean {
@@ -68,7 +98,9 @@ export function isReporting(machine: Pick<Machine, 'stage'> | undefined): boolea
 }
 
 export function findProblems({ nodes, faults = [], damagedImages = [] }: FarmStatus, now: number): readonly Problem[] {
-  const images = damagedImages.map(({ image, error, hint }): Problem => ({ check: `image ${image}`, state: 'bad', says: error, remedy: hint }));
+  const images = damagedImages.map(
+    ({ image, error, hint }): Problem => ({ check: `image ${image}`, state: 'bad', says: error, remedy: hint }),
+  );
   return [...images, ...nodeFindings(nodes, now), ...overlayFindings(faults)];
 }
 
@@ -94,7 +126,13 @@ export function measuresOf(node: NodeStatus): Machine['measures'] {
   if (measures === undefined) return undefined;
   const { total, free } = measures.memory;
   const memoryUsed = total === 0 ? 0 : hundredths(Math.max(0, 1 - free / total));
-  return { cpus, busy: hundredths(measures.utilization), load: Math.round(measures.load) / 100, memory: total, memoryUsed };
+  return {
+    cpus,
+    busy: hundredths(measures.utilization),
+    load: Math.round(measures.load) / 100,
+    memory: total,
+    memoryUsed,
+  };
 }
 
 function hundredths(value: number): number {

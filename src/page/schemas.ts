@@ -14,7 +14,11 @@ const machineSchema = z.object({
   stage: z.enum(['off', 'silent', ...bootStages]),
   detail: z.string().optional(),
   since: time.optional(),
-  isAway: z.boolean().describe('true if no kernel has followed the boot loader for minutes; usually the machine booted from disk or is off'),
+  isAway: z
+    .boolean()
+    .describe(
+      'true if no kernel has followed the boot loader for minutes; usually the machine booted from disk or is off',
+    ),
   reached: z.partialRecord(z.enum(bootStages), time).optional().describe('when each stage of this boot was reached'),
   flags: z.array(z.string()).describe('as in farm status'),
   measures: z
@@ -53,10 +57,14 @@ export const placeSchema = z.object({ column: z.int().min(0).lt(maxColumns), row
 
 export const roomSchema = z.object({
   machines: z.record(z.string(), machineSchema).describe('by name'),
-  strangers: z.record(z.string(), z.object({ detail: z.string().optional(), lastSeen: time })).describe('by MAC address'),
+  strangers: z
+    .record(z.string(), z.object({ detail: z.string().optional(), lastSeen: time }))
+    .describe('by MAC address'),
   troubles: z.record(z.string(), problemSchema).describe('by message'),
   places: z.record(z.string(), placeSchema).describe('by name of the machine; empty without a login'),
-  uses: z.record(z.string(), z.object({ image: z.string(), people: z.array(z.string()) })).describe('by name of the machine; empty without a login'),
+  uses: z
+    .record(z.string(), z.object({ image: z.string(), people: z.array(z.string()) }))
+    .describe('by name of the machine; empty without a login'),
   jobs: z.record(z.string(), jobSchema).describe('by id; empty without a login'),
 });
 

@@ -1,4 +1,5 @@
-// Stores web UI sessions in state/page-tokens/. Each file is named by its token's SHA-256 and holds the expiry and user.
+// Stores web UI sessions in state/page-tokens/. Each file is named by its token's SHA-256 and holds the expiry and
+// user.
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -31,7 +31,10 @@ export class Watchers {
   }
 
   isFullFor(client: Ipv4 | undefined): boolean {
-    return this.streams.size >= maxWatchers || [...this.streams.values()].filter((each) => each.client === client).length >= maxWatchersPerClient;
+    return (
+      this.streams.size >= maxWatchers ||
+      [...this.streams.values()].filter((each) => each.client === client).length >= maxWatchersPerClient
+    );
   }
 
   source(watcher: Watcher): EventSource {
@@ -93,7 +96,8 @@ function changeText(before: RoomMaps, after: RoomMaps): string {
 
 function changedItems(before: ReadonlyMap<string, object>, after: ReadonlyMap<string, object>): readonly string[] {
   const changes: string[] = [];
-  for (const [key, item] of after) if (!deepEqual(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
+  for (const [key, item] of after)
+    if (!deepEqual(before.get(key), item)) changes.push(`${JSON.stringify(key)}:${JSON.stringify(item)}`);
   for (const key of before.keys()) if (!after.has(key)) changes.push(`${JSON.stringify(key)}:null`);
   return changes;
 }
@@ -102,5 +106,8 @@ function deepEqual(one: unknown, other: unknown): boolean {
   if (one === other) return true;
   if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null) return false;
   const keys = Object.keys(one);
-  return keys.length === Object.keys(other).length && keys.every((key) => deepEqual(Reflect.get(one, key), Reflect.get(other, key)));
+  return (
+    keys.length === Object.keys(other).length &&
+    keys.every((key) => deepEqual(Reflect.get(one, key), Reflect.get(other, key)))
+  );
 }

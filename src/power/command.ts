@@ -1,5 +1,5 @@
 // Power commands and their outcomes.
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 
 export type PowerCommand = 'on' | 'off' | 'shutdown' | 'cycle' | 'status';
 
@@ -13,11 +13,18 @@ export type PowerOutcome =
   | { readonly kind: 'failed'; readonly reason: string; readonly remedy?: string };
 
 export function failedOutcome(error: unknown): PowerOutcome {
-  return { kind: 'failed', reason: errorMessage(error), ...(error instanceof FarmError && error.hint !== undefined ? { remedy: error.hint } : {}) };
+  return {
+    kind: 'failed',
+    reason: errorMessage(error),
+    ...(error instanceof FarmError && error.hint !== undefined ? { remedy: error.hint } : {}),
+  };
 }
 
 /** Returns the step needed in this state. Cycling a powered-off machine becomes `on`, as most controllers reject it. */
-export function stepFor(command: Exclude<PowerCommand, 'status'>, state: PowerState): 'on' | 'off' | 'shutdown' | 'cycle' | 'nothing' {
+export function stepFor(
+  command: Exclude<PowerCommand, 'status'>,
+  state: PowerState,
+): 'on' | 'off' | 'shutdown' | 'cycle' | 'nothing' {
   if (state === 'unknown') return command;
   switch (command) {
     case 'on':

@@ -1,8 +1,8 @@
 // Controls power by IPMI 2.0 with ipmitool(1). The password is passed by file, because arguments are world-readable.
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
-import { type Controller, controllerOf } from './controller.ts';
 import { type PowerCommand, type PowerOutcome, type PowerState, stepFor } from './command.ts';
+import { type Controller, controllerOf } from './controller.ts';
 import { type IpmiPower, privileges } from './setting.ts';
 
 /** ipmitool itself tries 4 times for 1 s on each of about ten messages. */
@@ -26,7 +26,10 @@ export async function powerByIpmi(power: IpmiPower, command: PowerCommand, direc
 }
 
 /** Queries the state with the configured privilege, or else the highest one granted. */
-async function logIn(controller: Controller, { privilege: wanted, cipher }: IpmiPower): Promise<{ readonly login: Login; readonly state: PowerState }> {
+async function logIn(
+  controller: Controller,
+  { privilege: wanted, cipher }: IpmiPower,
+): Promise<{ readonly login: Login; readonly state: PowerState }> {
   let refusal: unknown;
   for (const privilege of wanted === undefined ? privileges : [wanted]) {
     const login = { ...controller, privilege, cipher };
@@ -49,7 +52,17 @@ export function stateIn(text: string): PowerState {
 async function chassis(login: Login, subcommand: string): Promise<string> {
   const { address, user, passwordFile, privilege, cipher } = login;
   const [host = '', port] = address.split(':');
-  const where = ['-I', 'lanplus', '-H', host, ...(port === undefined ? [] : ['-p', port]), '-U', user, '-f', passwordFile];
+  const where = [
+    '-I',
+    'lanplus',
+    '-H',
+    host,
+    ...(port === undefined ? [] : ['-p', port]),
+    '-U',
+    user,
+    '-f',
+    passwordFile,
+  ];
   // Without -v ipmitool has one message for a wrong password, an unknown user and a silent controller.
   const how = ['-L', privilege.toUpperCase(), ...(cipher === undefined ? [] : ['-C', String(cipher)]), '-v'];
   const signal = AbortSignal.timeout(ipmitoolTimeoutMs);
@@ -57,7 +70,12 @@ async function chassis(login: Login, subcommand: string): Promise<string> {
     return (await run('ipmitool', [...where, ...how, 'chassis', 'power', subcommand], { signal })).toString();
   } catch (error) {
     if (signal.aborted || errorMessage(error).includes('Get Auth Capabilities error')) {
-      throw new FarmError('power.silent', `${address} does not answer`, 'is it reachable from here, and IPMI over LAN allowed?', error);
+      throw new FarmError(
+        'power.silent',
+        `${address} does not answer`,
+        'is it reachable from here, and IPMI over LAN allowed?',
+        error,
+      );
     }
     throw classifyIpmiError(error, login) ?? error;
   }
@@ -66,16 +84,30 @@ async function chassis(login: Login, subcommand: string): Promise<string> {
 /** Recognizes privilege and authentication errors in ipmitool's output. */
 function classifyIpmiError(error: unknown, { address, user, passwordFile, privilege }: Login): FarmError | undefined {
   const output = errorMessage(error);
-  const levels = 'switching needs the privilege operator: compare the rights of the user in the controller, and `privilege` in farm.yaml';
+  const levels =
+    'switching needs the privilege operator: compare the rights of the user in the controller, and `privilege` in farm.yaml';
   if (/Set Session Privilege Level to \w+ failed|(?:unauthorized|invalid) role/i.test(output)) {
-    return new FarmError('power.privilege', `${address} does not grant user ${user} the privilege ${privilege}`, levels, error);
+    return new FarmError(
+      'power.privilege',
+      `${address} does not grant user ${user} the privilege ${privilege}`,
+      levels,
+      error,
+    );
   }
   if (/Chassis Power.*Insufficient privilege/i.test(output)) {
-    return new FarmError('power.privilege', `${address} does not let user ${user} do that as ${privilege}`, levels, error);
+    return new FarmError(
+      'power.privilege',
+      `${address} does not let user ${user} do that as ${privilege}`,
+      levels,
+      error,
+    );
   }
-  const refused = (problem: string, hint: string): FarmError => new FarmError('power.refused', `${address} ${problem}`, hint, error);
-  if (output.includes('RAKP 2 HMAC is invalid')) return refused(`refuses the password of user ${user}`, `compare the first line of ${passwordFile}`);
-  if (output.includes('unauthorized name')) return refused(`has no user ${user}`, 'compare `user` with its own settings');
+  const refused = (problem: string, hint: string): FarmError =>
+    new FarmError('power.refused', `${address} ${problem}`, hint, error);
+  if (output.includes('RAKP 2 HMAC is invalid'))
+    return refused(`refuses the password of user ${user}`, `compare the first line of ${passwordFile}`);
+  if (output.includes('unauthorized name'))
+    return refused(`has no user ${user}`, 'compare `user` with its own settings');
   if (/invalid \w+ algorithm|no matching cipher suite/.test(output))
     return refused('refuses the cipher suite', 'write `cipher: 17` or `cipher: 3` to `power.ipmi`');
   return undefined;

@@ -2,8 +2,8 @@
 import type { Mac } from '../base/addresses.ts';
 import { inParallel } from '../base/in-parallel.ts';
 import type { AgentPowerRequest } from '../cluster/messages/server/power.ts';
-import { powerByIpmi } from './ipmi.ts';
 import { failedOutcome, type PowerCommand, type PowerOutcome } from './command.ts';
+import { powerByIpmi } from './ipmi.ts';
 import { powerByRedfish } from './redfish.ts';
 import type { Power } from './setting.ts';
 import { type WakeNetwork, wake } from './wake.ts';
@@ -48,8 +48,13 @@ export function runPowerCommand<Node extends PowerTarget>(
   });
 }
 
-async function powerByAgent({ name }: PowerTarget, command: 'restart' | 'shutdown', { reports, runOnAgent }: ObservedNode): Promise<PowerOutcome> {
-  if (!reports) return { kind: 'failed', reason: 'its agent does not report', remedy: `if it is off: farm power on ${name}` };
+async function powerByAgent(
+  { name }: PowerTarget,
+  command: 'restart' | 'shutdown',
+  { reports, runOnAgent }: ObservedNode,
+): Promise<PowerOutcome> {
+  if (!reports)
+    return { kind: 'failed', reason: 'its agent does not report', remedy: `if it is off: farm power on ${name}` };
   try {
     await runOnAgent(command === 'restart' ? 'reboot' : 'poweroff');
     return { kind: 'told', detail: command === 'restart' ? 'it restarts' : 'it shuts down' };
@@ -58,7 +63,12 @@ async function powerByAgent({ name }: PowerTarget, command: 'restart' | 'shutdow
   }
 }
 
-async function outcomeFor(node: PowerTarget, command: PowerCommand, directory: string, seen: ObservedNode): Promise<PowerOutcome> {
+async function outcomeFor(
+  node: PowerTarget,
+  command: PowerCommand,
+  directory: string,
+  seen: ObservedNode,
+): Promise<PowerOutcome> {
   const { power } = node.profile;
   try {
     switch (power.kind) {
@@ -74,19 +84,31 @@ async function outcomeFor(node: PowerTarget, command: PowerCommand, directory: s
   }
 }
 
-async function powerByWake(node: PowerTarget, command: PowerCommand, { cards: macs, reports }: ObservedNode): Promise<PowerOutcome> {
+async function powerByWake(
+  node: PowerTarget,
+  command: PowerCommand,
+  { cards: macs, reports }: ObservedNode,
+): Promise<PowerOutcome> {
   if (command === 'status') {
-    return reports ? { kind: 'state', state: 'on', detail: 'its agent reports' } : { kind: 'state', state: 'unknown', detail: 'its agent does not report' };
+    return reports
+      ? { kind: 'state', state: 'on', detail: 'its agent reports' }
+      : { kind: 'state', state: 'unknown', detail: 'its agent does not report' };
   }
   if (command !== 'on') {
     const orderly = command === 'cycle' ? `restart ${node.name}` : `off ${node.name} --soft`;
     const remedy = `while its agent reports: farm power ${orderly}; or give it \`power: ipmi\` or \`redfish\` in farm.yaml`;
     return { kind: 'failed', reason: 'Wake-on-LAN can only switch on', remedy };
   }
-  if (macs.length === 0) return { kind: 'failed', reason: 'the MAC address of its NIC is not known', remedy: `farm node set ${node.name} mac=MAC` };
+  if (macs.length === 0)
+    return {
+      kind: 'failed',
+      reason: 'the MAC address of its NIC is not known',
+      remedy: `farm node set ${node.name} mac=MAC`,
+    };
   // Possibly only one NIC supports Wake-on-LAN.
   for (const mac of macs) await wake(mac, node.network);
   const { link } = node.network;
-  const way = link.kind === 'direct' ? `on ${link.interface}` : 'through the router, which has to pass directed broadcasts';
+  const way =
+    link.kind === 'direct' ? `on ${link.interface}` : 'through the router, which has to pass directed broadcasts';
   return { kind: 'told', detail: `magic packet to ${macs.join(', ')} ${way}` };
 }

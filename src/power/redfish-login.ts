@@ -1,8 +1,17 @@
-// Logs in to a Redfish service: by HTTP Basic authentication, or by a session where that is switched off (DSP0266 13.3).
+// Logs in to a Redfish service: by HTTP Basic authentication, or by a session where that is switched off (DSP0266
+// 13.3).
 import * as z from 'zod';
 import { FarmError } from '../base/errors.ts';
 import type { Controller } from './controller.ts';
-import { errorMessageSuffix, type RedfishResponse, type RedfishTransport, type RedfishRequest, referenceSchema, requireSuccess, parseResource } from './redfish-response.ts';
+import {
+  errorMessageSuffix,
+  parseResource,
+  type RedfishRequest,
+  type RedfishResponse,
+  type RedfishTransport,
+  referenceSchema,
+  requireSuccess,
+} from './redfish-response.ts';
 
 const rootSchema = z.object({ Links: z.object({ Sessions: referenceSchema.optional() }).optional() });
 
@@ -40,7 +49,9 @@ export class RedfishLogin {
   private withCredentials(request: RedfishRequest): RedfishRequest {
     const { user, password } = this.controller;
     const proof =
-      this.session === undefined ? { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` } : { 'x-auth-token': this.session.token };
+      this.session === undefined
+        ? { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` }
+        : { 'x-auth-token': this.session.token };
     return { ...request, headers: { ...request.headers, ...proof } };
   }
 
@@ -52,18 +63,26 @@ export class RedfishLogin {
     this.requireAccess(root);
     const sessions = parseResource(root, rootSchema).Links?.Sessions;
     if (sessions === undefined) return;
-    const response = await this.transport({ method: 'POST', link: sessions['@odata.id'], body: { UserName: user, Password: password } });
+    const response = await this.transport({
+      method: 'POST',
+      link: sessions['@odata.id'],
+      body: { UserName: user, Password: password },
+    });
     this.requireAccess(response);
     requireSuccess(response);
     const { 'x-auth-token': token, location } = response.headers;
-    if (typeof token !== 'string') throw new FarmError('power.redfish', `${address} opens a session without an X-Auth-Token`, 'update its firmware');
+    if (typeof token !== 'string')
+      throw new FarmError('power.redfish', `${address} opens a session without an X-Auth-Token`, 'update its firmware');
     this.session = { token, link: location ?? parseResource(response, referenceSchema)['@odata.id'] };
   }
 
   private requireAccess({ status, text }: RedfishResponse): void {
     if (status !== 401 && status !== 403) return;
     const { address, user } = this.controller;
-    const hint = status === 401 ? 'compare `user` and the password file with its own settings' : 'give that user the role Operator in the controller';
+    const hint =
+      status === 401
+        ? 'compare `user` and the password file with its own settings'
+        : 'give that user the role Operator in the controller';
     throw new FarmError('power.refused', `${address} refuses user ${user}${errorMessageSuffix(text)}`, hint);
   }
 }

@@ -28,7 +28,11 @@ export const referenceSchema = z.object({ '@odata.id': linkSchema });
 export function requireSuccess({ url, status, text }: RedfishResponse): void {
   if (status >= 200 && status <= 299) return;
   const hint = status === 429 || status === 503 ? 'the controller is busy: try again' : undefined;
-  throw new FarmError('power.redfish', `${url.host} answers ${url.pathname} with status ${status}${errorMessageSuffix(text)}`, hint);
+  throw new FarmError(
+    'power.redfish',
+    `${url.host} answers ${url.pathname} with status ${status}${errorMessageSuffix(text)}`,
+    hint,
+  );
 }
 
 /** Parses a successful response. Throws `power.redfish`. */

@@ -5,7 +5,7 @@ import { type RequestOptions, request } from 'node:https';
 import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { TLSSocket } from 'node:tls';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import type { RedfishResponse, RedfishTransport } from './redfish-response.ts';
 import type { RedfishPower } from './setting.ts';
 
@@ -25,7 +25,12 @@ export function openRedfish(address: string, { insecure, ca }: RedfishPower, dir
   const trust = { rejectUnauthorized: insecure !== true };
   return async ({ method, link, body, headers: own }) => {
     const text = body === undefined ? undefined : JSON.stringify(body);
-    const headers = { accept: 'application/json', 'odata-version': '4.0', ...(text === undefined ? {} : { 'content-type': 'application/json' }), ...own };
+    const headers = {
+      accept: 'application/json',
+      'odata-version': '4.0',
+      ...(text === undefined ? {} : { 'content-type': 'application/json' }),
+      ...own,
+    };
     let url = urlOf(link, service);
     for (let count = 0; count <= maxRedirects; count++) {
       const response = await exchange(url, { method, headers, ...trust }, text, named);
@@ -35,7 +40,11 @@ export function openRedfish(address: string, { insecure, ca }: RedfishPower, dir
       if (location === undefined || !redirects.includes(response.status)) return response;
       url = urlOf(location, url);
     }
-    throw new FarmError('power.redfish', `${address} redirects ${link} more than ${maxRedirects} times`, 'is it a Redfish service?');
+    throw new FarmError(
+      'power.redfish',
+      `${address} redirects ${link} more than ${maxRedirects} times`,
+      'is it a Redfish service?',
+    );
   };
 }
 
@@ -43,29 +52,56 @@ export function openRedfish(address: string, { insecure, ca }: RedfishPower, dir
 function urlOf(link: string, base: URL): URL {
   const url = URL.canParse(link, base.href) ? new URL(link, base) : undefined;
   if (url?.origin === base.origin) return url;
-  throw new FarmError('power.redfish', `${base.host} leads to another service: ${encodeURI(link)}`, 'if that is the same controller, write it as `address`');
+  throw new FarmError(
+    'power.redfish',
+    `${base.host} leads to another service: ${encodeURI(link)}`,
+    'if that is the same controller, write it as `address`',
+  );
 }
 
-/** Sends one request. `ca` is PEM text: the controller must present one of its certificates, or one they sign for its address. */
-function exchange(url: URL, options: RequestOptions, body: string | undefined, ca: string | undefined): Promise<RedfishResponse> {
+/**
+ * Sends one request. `ca` is PEM text: the controller must present one of its certificates, or one they sign for its
+ * address.
+ */
+function exchange(
+  url: URL,
+  options: RequestOptions,
+  body: string | undefined,
+  ca: string | undefined,
+): Promise<RedfishResponse> {
   const host = url.hostname;
   // Node.js has no certificate pinning, so verify after the handshake.
   const trust = ca === undefined ? {} : { ca, rejectUnauthorized: false };
   return new Promise((settle, reject) => {
-    const outgoing = request(url, { ...options, ...trust, agent: false, signal: AbortSignal.timeout(requestTimeoutMs) }, (response) => {
-      const chunks: Buffer[] = [];
-      let size = 0;
-      response.on('data', (chunk: Buffer) => {
-        size += chunk.length;
-        if (size > maxBodyBytes) outgoing.destroy(new FarmError('power.redfish', `${host} answers with more than ${maxBodyBytes} bytes`));
-        else chunks.push(chunk);
-      });
-      response.on('error', (error) => reject(failure(error, host)));
-      response.on('end', () => settle({ url, status: response.statusCode ?? 0, headers: response.headers, text: Buffer.concat(chunks).toString() }));
-    });
+    const outgoing = request(
+      url,
+      { ...options, ...trust, agent: false, signal: AbortSignal.timeout(requestTimeoutMs) },
+      (response) => {
+        const chunks: Buffer[] = [];
+        let size = 0;
+        response.on('data', (chunk: Buffer) => {
+          size += chunk.length;
+          if (size > maxBodyBytes)
+            outgoing.destroy(new FarmError('power.redfish', `${host} answers with more than ${maxBodyBytes} bytes`));
+          else chunks.push(chunk);
+        });
+        response.on('error', (error) => reject(failure(error, host)));
+        response.on('end', () =>
+          settle({
+            url,
+            status: response.statusCode ?? 0,
+            headers: response.headers,
+            text: Buffer.concat(chunks).toString(),
+          }),
+        );
+      },
+    );
     outgoing.on('error', (error) => reject(failure(error, host)));
     if (ca === undefined) outgoing.end(body);
-    else outgoing.once('socket', (socket) => socket.once('secureConnect', () => sendIfTrusted(outgoing, socket, body, ca)));
+    else
+      outgoing.once('socket', (socket) =>
+        socket.once('secureConnect', () => sendIfTrusted(outgoing, socket, body, ca)),
+      );
   });
 }
 
@@ -76,21 +112,30 @@ function sendIfTrusted(outgoing: ClientRequest, socket: Socket, body: string | u
   else outgoing.destroy(untrusted(outgoing.host, String(socket.authorizationError)));
 }
 
-/** Checks for an exact match in `ca`, ignoring names, dates and issuer, which are rarely valid in factory certificates. */
+/**
+ * Checks for an exact match in `ca`, ignoring names, dates and issuer, which are rarely valid in factory certificates.
+ */
 function isPinned(socket: TLSSocket, ca: string): boolean {
   const shown = socket.getPeerX509Certificate()?.toString();
   return shown !== undefined && ca.replace(/\s/g, '').includes(shown.replace(/\s/g, ''));
 }
 
 function untrusted(host: string, reason: string, cause?: Error): FarmError {
-  const hint = 'name that very certificate, or the one that signs it for this address, as `ca`; or, in a network that you trust, write `insecure: true`';
+  const hint =
+    'name that very certificate, or the one that signs it for this address, as `ca`; or, in a network that you trust, write `insecure: true`';
   return new FarmError('power.certificate', `the certificate of ${host} is not trusted: ${reason}`, hint, cause);
 }
 
 function failure(error: Error, host: string): FarmError {
   if (error instanceof FarmError) return error;
   const code = systemCode(error) ?? '';
-  if (code === 'ABORT_ERR') return new FarmError('power.silent', `${host} does not answer`, 'is it reachable from here?', error);
+  if (code === 'ABORT_ERR')
+    return new FarmError('power.silent', `${host} does not answer`, 'is it reachable from here?', error);
   if (/CERT|SELF_SIGNED|ALTNAME/.test(code)) return untrusted(host, errorMessage(error), error);
-  return new FarmError('power.silent', `${host} cannot be reached: ${errorMessage(error)}`, 'compare its address; is Redfish switched on there?', error);
+  return new FarmError(
+    'power.silent',
+    `${host} cannot be reached: ${errorMessage(error)}`,
+    'compare its address; is Redfish switched on there?',
+    error,
+  );
 }

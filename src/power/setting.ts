@@ -5,7 +5,10 @@ const bmcKeys = {
   /** Address of the baseboard management controller, with a port if it is not the usual one. */
   address: z
     .string()
-    .regex(/^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:\d{1,5})?$/i, 'expected the address or the name of the management controller')
+    .regex(
+      /^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:\d{1,5})?$/i,
+      'expected the address or the name of the management controller',
+    )
     .optional(),
   user: z
     .string()
@@ -32,10 +35,19 @@ const redfishSchema = z.strictObject({
   insecure: z.boolean().optional(),
 });
 
-const powerObjectSchema = z.strictObject({ wol: wolSchema.optional(), ipmi: ipmiSchema.optional(), redfish: redfishSchema.optional() });
+const powerObjectSchema = z.strictObject({
+  wol: wolSchema.optional(),
+  ipmi: ipmiSchema.optional(),
+  redfish: redfishSchema.optional(),
+});
 
 /** Used to report unknown keys. */
-export const powerSchemasByPath = { power: powerObjectSchema, 'power.wol': wolSchema, 'power.ipmi': ipmiSchema, 'power.redfish': redfishSchema };
+export const powerSchemasByPath = {
+  power: powerObjectSchema,
+  'power.wol': wolSchema,
+  'power.ipmi': ipmiSchema,
+  'power.redfish': redfishSchema,
+};
 
 /** Schema of `wol`, or of `{ ipmi: { address: 10.9.0.1, user: admin, password_file: bmc-password } }`. */
 export const powerSchema = z

@@ -23,12 +23,19 @@ export interface WakeNetwork {
 /** Broadcasts on the network's NIC, or by directed broadcast through the router. Throws socket errors. */
 export async function wake(mac: Mac, { link, subnet }: WakeNetwork): Promise<void> {
   const isDirect = link.kind === 'direct';
-  const socket = await openUdp({ address: ipv4Any, port: 0, broadcast: true, ...(isDirect ? { interface: link.interface } : {}) });
+  const socket = await openUdp({
+    address: ipv4Any,
+    port: 0,
+    broadcast: true,
+    ...(isDirect ? { interface: link.interface } : {}),
+  });
   try {
     const packet = magicPacket(mac);
     const to = isDirect ? ipv4Broadcast : broadcastAddress(subnet);
     for (let sent = 0; sent < repeats; sent++) {
-      await new Promise<void>((resolve, reject) => socket.send(packet, wakePort, to, (error) => (error === null ? resolve() : reject(error))));
+      await new Promise<void>((resolve, reject) =>
+        socket.send(packet, wakePort, to, (error) => (error === null ? resolve() : reject(error))),
+      );
     }
   } finally {
     socket.close();

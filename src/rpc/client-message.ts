@@ -1,7 +1,7 @@
 // Client side of ONC RPC: encodes calls and decodes replies (RFC 5531 9). See message.ts for the server side.
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
-import { maxAuthBytes, flavors, messageTypes, rpcVersion } from './message.ts';
+import { flavors, maxAuthBytes, messageTypes, rpcVersion } from './message.ts';
 import { readOpaque, writeOpaque, writeString } from './xdr.ts';
 
 export interface RemoteProcedure {
@@ -21,7 +21,11 @@ function rootCredential(): Buffer {
 
 const credential = rootCredential();
 
-export function encodeCall(xid: number, { program, version, procedure }: RemoteProcedure, args: (writer: ByteWriter) => void): Buffer {
+export function encodeCall(
+  xid: number,
+  { program, version, procedure }: RemoteProcedure,
+  args: (writer: ByteWriter) => void,
+): Buffer {
   const writer = new ByteWriter();
   for (const word of [xid, messageTypes.call, rpcVersion, program, version, procedure, flavors.unix]) writer.u32(word);
   writeOpaque(writer, credential);

@@ -7,7 +7,10 @@ import type { RpcLimits } from './limits.ts';
 import type { Reply, Tail } from './message.ts';
 import { lastFragment, RecordReader } from './record.ts';
 
-/** Initial reply buffer size in bytes, enough for several small replies. Below half of `Buffer.poolSize`, so it comes from Node's pool. */
+/**
+ * Initial reply buffer size in bytes, enough for several small replies. Below half of `Buffer.poolSize`, so it comes
+ * from Node's pool.
+ */
 const writerCapacity = 2048;
 
 /** Small tails are copied into the reply, since a separate chunk costs as much as copying a few KiB. */
@@ -74,7 +77,11 @@ export class Connection {
   }
 
   private isFull(): boolean {
-    return this.ending || this.inFlight >= this.limits.inFlight || this.queuedBytes + this.socket.writableLength >= this.limits.outputBytes;
+    return (
+      this.ending ||
+      this.inFlight >= this.limits.inFlight ||
+      this.queuedBytes + this.socket.writableLength >= this.limits.outputBytes
+    );
   }
 
   /** Handles received calls until a limit is reached. Resumes when a call completes or on 'drain'. */

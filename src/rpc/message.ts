@@ -1,4 +1,5 @@
-// Server side of ONC RPC: decodes calls and encodes replies (RFC 5531 9, appendix A). See client-message.ts for the client side.
+// Server side of ONC RPC: decodes calls and encodes replies (RFC 5531 9, appendix A). See client-message.ts for the
+// client side.
 import { ByteReader, type ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { readOpaque, readString } from './xdr.ts';
@@ -16,7 +17,13 @@ export const flavors = { none: 0, unix: 1 } as const;
 /** The caller's claimed identity. AUTH_UNIX is the old name of AUTH_SYS. */
 export type Credential =
   | { readonly flavor: 'none' }
-  | { readonly flavor: 'unix'; readonly machine: string; readonly uid: number; readonly gid: number; readonly gids: readonly number[] };
+  | {
+      readonly flavor: 'unix';
+      readonly machine: string;
+      readonly uid: number;
+      readonly gid: number;
+      readonly gids: readonly number[];
+    };
 
 export interface Call {
   readonly kind: 'call';
@@ -51,7 +58,10 @@ export type Reply =
   | { readonly kind: 'relayed'; readonly xid: number; readonly message: Buffer }
   | { readonly kind: 'success'; readonly xid: number; readonly body: Body }
   | { readonly kind: 'program-mismatch'; readonly xid: number; readonly low: number; readonly high: number }
-  | { readonly kind: 'program-unavailable' | 'procedure-unavailable' | 'garbage-arguments' | 'system-error'; readonly xid: number };
+  | {
+      readonly kind: 'program-unavailable' | 'procedure-unavailable' | 'garbage-arguments' | 'system-error';
+      readonly xid: number;
+    };
 
 /** Closes the connection, so that the client reconnects and retransmits. */
 export class NoReplyError extends Error {}
@@ -66,7 +76,10 @@ const acceptStatus = {
   'system-error': 5,
 } as const;
 
-/** auth_stat (RFC 5531 9). As in Linux, unknown flavors get AUTH_BADCRED, which makes clients try AUTH_SYS. AUTH_TOOWEAK rejects unprivileged source ports. */
+/**
+ * auth_stat (RFC 5531 9). As in Linux, unknown flavors get AUTH_BADCRED, which makes clients try AUTH_SYS. AUTH_TOOWEAK
+ * rejects unprivileged source ports.
+ */
 const authStatus = { 'bad-credential': 1, 'too-weak': 5 } as const;
 
 /** Decodes the header, leaving the reader at the arguments. Throws `WireError` for a truncated or non-call message. */

@@ -5,12 +5,13 @@ import { ipv4FromNumber, ipv4Number } from '../base/addresses.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { errorMessage, WireError } from '../base/errors.ts';
 import { defaultLimits } from './limits.ts';
-import { type Reply, NoReplyError } from './message.ts';
+import { NoReplyError, type Reply } from './message.ts';
 import { type DispatchContext, encodeReplySafely, type Peer } from './program.ts';
 import { lastFragment, RecordReader } from './record.ts';
 import type { RpcAcceptor } from './server.ts';
 
-// Uses record marking (RFC 5531 11). Call: sequence number, client, port, transport, message. Reply: sequence number, message (empty if there is no reply).
+// Uses record marking (RFC 5531 11). Call: sequence number, client, port, transport, message. Reply: sequence number,
+// message (empty if there is no reply).
 const callHeaderBytes = 16;
 const transports = ['tcp', 'udp'] as const;
 /** A 1 MiB READ reply plus headers. */
@@ -41,7 +42,11 @@ function onRecords(socket: Socket, take: (record: Buffer) => void): void {
 }
 
 /** Serves forwarded calls on a unix socket with mode 0600. */
-export async function startRelay(path: string, answer: RpcAcceptor['answer'], fault: DispatchContext['fault']): Promise<{ readonly close: () => void }> {
+export async function startRelay(
+  path: string,
+  answer: RpcAcceptor['answer'],
+  fault: DispatchContext['fault'],
+): Promise<{ readonly close: () => void }> {
   rmSync(path, { force: true });
   const open = new Set<Socket>();
   const server = createServer((socket) => {
@@ -63,10 +68,19 @@ export async function startRelay(path: string, answer: RpcAcceptor['answer'], fa
   };
 }
 
-async function handleRelayedCall(socket: Socket, record: Buffer, answer: RpcAcceptor['answer'], fault: DispatchContext['fault']): Promise<void> {
+async function handleRelayedCall(
+  socket: Socket,
+  record: Buffer,
+  answer: RpcAcceptor['answer'],
+  fault: DispatchContext['fault'],
+): Promise<void> {
   const reader = new ByteReader(record);
   const number = reader.u32();
-  const peer: Peer = { client: ipv4FromNumber(reader.u32()), port: reader.u32(), transport: transports[reader.u32()] ?? 'tcp' };
+  const peer: Peer = {
+    client: ipv4FromNumber(reader.u32()),
+    port: reader.u32(),
+    transport: transports[reader.u32()] ?? 'tcp',
+  };
   let reply: Reply | undefined;
   try {
     reply = await answer(peer, reader.rest());
@@ -84,7 +98,10 @@ async function handleRelayedCall(socket: Socket, record: Buffer, answer: RpcAcce
 export class Relay {
   private readonly path: string;
   private socket: Socket | undefined;
-  private readonly waiting = new Map<number, { readonly settle: (reply: Reply) => void; readonly refuse: (error: NoReplyError) => void }>();
+  private readonly waiting = new Map<
+    number,
+    { readonly settle: (reply: Reply) => void; readonly refuse: (error: NoReplyError) => void }
+  >();
   private number = 0;
 
   constructor(path: string) {
@@ -97,7 +114,8 @@ export class Relay {
     this.number = (this.number + 1) >>> 0;
     const { number } = this;
     send(socket, (writer) => {
-      for (const word of [number, ipv4Number(peer.client), peer.port, transports.indexOf(peer.transport)]) writer.u32(word);
+      for (const word of [number, ipv4Number(peer.client), peer.port, transports.indexOf(peer.transport)])
+        writer.u32(word);
       return message;
     });
     return new Promise((settle, refuse) => this.waiting.set(number, { settle, refuse }));
@@ -129,7 +147,8 @@ export class Relay {
     const pending = this.waiting.get(number);
     this.waiting.delete(number);
     const message = record.subarray(4);
-    if (message.length === 0) pending?.refuse(new NoReplyError('it was no call, or the process that would answer is ending'));
+    if (message.length === 0)
+      pending?.refuse(new NoReplyError('it was no call, or the process that would answer is ending'));
     else pending?.settle({ kind: 'relayed', xid: message.readUInt32BE(0), message });
   }
 }

@@ -34,7 +34,10 @@ export interface Program {
   readonly versions: ReadonlyMap<number, readonly (Procedure | undefined)[]>;
 }
 
-/** Forwards a call to another process or node, rejecting with `NoReplyError` if there is no reply. Returns undefined for local calls. `args` is positioned at the arguments. */
+/**
+ * Forwards a call to another process or node, rejecting with `NoReplyError` if there is no reply. Returns undefined for
+ * local calls. `args` is positioned at the arguments.
+ */
 export type CallForwarder = (peer: Peer, call: Call, args: ByteReader, message: Buffer) => Promise<Reply> | undefined;
 
 export interface DispatchContext {
@@ -78,7 +81,8 @@ export function dispatchCall(context: DispatchContext, peer: Peer, message: Buff
   if (call.kind === 'denied') return call;
   const { xid } = call;
   // Allow NULL from any port, so rpcinfo(8) works for non-root users.
-  if (context.privileged === true && peer.port > lastPrivilegedPort && call.procedure !== 0) return { kind: 'denied', xid, reason: 'too-weak' };
+  if (context.privileged === true && peer.port > lastPrivilegedPort && call.procedure !== 0)
+    return { kind: 'denied', xid, reason: 'too-weak' };
   const program = context.programs.get(call.program);
   if (program === undefined) return { kind: 'program-unavailable', xid };
   const procedures = program.versions.get(call.version);
@@ -88,12 +92,17 @@ export function dispatchCall(context: DispatchContext, peer: Peer, message: Buff
   }
   const procedure = procedures[call.procedure];
   if (procedure === undefined) return { kind: 'procedure-unavailable', xid };
-  const done = (callKey?: string): Reply | Promise<Reply> => perform(context, procedure, peer, call, reader, message, callKey);
+  const done = (callKey?: string): Reply | Promise<Reply> =>
+    perform(context, procedure, peer, call, reader, message, callKey);
   return procedure.once && context.replies !== undefined ? context.replies.once(peer.client, message, done) : done();
 }
 
 /** Writes a reply and returns its tail for the caller to send. An encoding error is reported and becomes SYSTEM_ERR. */
-export function encodeReplySafely(context: Pick<DispatchContext, 'fault'>, writer: ByteWriter, reply: Reply): Tail | undefined {
+export function encodeReplySafely(
+  context: Pick<DispatchContext, 'fault'>,
+  writer: ByteWriter,
+  reply: Reply,
+): Tail | undefined {
   const start = writer.length;
   try {
     encodeReply(writer, reply);

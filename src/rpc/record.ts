@@ -1,14 +1,19 @@
 // Record marking: splits the bytes of a TCP connection into RPC messages. RFC 5531 11.
 import { WireError } from '../base/errors.ts';
 
-/** Highest bit of a fragment's header: set in the last fragment of a record. The other bits are the fragment's length. */
+/**
+ * Highest bit of a fragment's header: set in the last fragment of a record. The other bits are the fragment's length.
+ */
 export const lastFragment = 0x8000_0000;
 
 const headerBytes = 4;
 /** The RFC allows many tiny fragments, but they waste memory and no client sends them. */
 const maxSlices = 4096;
 
-/** Reassembles records, without copying those that arrive in one chunk. `next` throws `WireError` `rpc.record` for a record over `maxBytes`, after which the stream is unusable. */
+/**
+ * Reassembles records, without copying those that arrive in one chunk. `next` throws `WireError` `rpc.record` for a
+ * record over `maxBytes`, after which the stream is unusable.
+ */
 export class RecordReader {
   private readonly maxBytes: number;
   private chunks: Buffer[] = [];
@@ -51,7 +56,8 @@ export class RecordReader {
 
   private readHeader(chunk: Buffer): void {
     const available = Math.min(this.headerLeft, chunk.length - this.at);
-    for (let index = 0; index < available; index += 1) this.header = ((this.header << 8) | chunk.readUInt8(this.at + index)) >>> 0;
+    for (let index = 0; index < available; index += 1)
+      this.header = ((this.header << 8) | chunk.readUInt8(this.at + index)) >>> 0;
     this.headerLeft -= available;
     if (this.headerLeft === 0) {
       this.last = this.header >= lastFragment;

@@ -1,4 +1,5 @@
-// The duplicate request cache for non-idempotent calls (RFC 1813 4.1). After reconnecting, a client retransmits calls with the same xid and bytes.
+// The duplicate request cache for non-idempotent calls (RFC 1813 4.1). After reconnecting, a client retransmits calls
+// with the same xid and bytes.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { flavors, type Reply } from './message.ts';
@@ -9,7 +10,10 @@ const maxRepliesPerClient = 512;
 const maxCachedReplies = 131_072;
 /** Twice Linux's default retransmission timeout (timeo=600). */
 const replyTtlMs = 120_000;
-/** Offsets of the credential flavor and the AUTH_SYS stamp (RFC 5531 9, appendix A). Linux up to 4.19 stamps the current time, so retransmissions differ there. */
+/**
+ * Offsets of the credential flavor and the AUTH_SYS stamp (RFC 5531 9, appendix A). Linux up to 4.19 stamps the current
+ * time, so retransmissions differ there.
+ */
 const flavorOffset = 24;
 const stampOffset = 32;
 const stampBytes = 4;

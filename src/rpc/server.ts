@@ -1,7 +1,7 @@
 // RPC server over TCP and UDP (RFC 5531).
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
-import { FarmError, errorMessage, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 import { claimPassedSocket } from '../base/network/passed-sockets.ts';
@@ -10,10 +10,21 @@ import { Connection } from './connection.ts';
 import { DatagramServer } from './datagrams.ts';
 import { defaultLimits, type RpcLimits } from './limits.ts';
 import type { Reply } from './message.ts';
-import { type DispatchContext, dispatchCall, encodeReplySafely, type CallForwarder, type Peer, type Program, type Transport } from './program.ts';
+import {
+  type CallForwarder,
+  type DispatchContext,
+  dispatchCall,
+  encodeReplySafely,
+  type Peer,
+  type Program,
+  type Transport,
+} from './program.ts';
 import type { ReplyCache } from './reply-cache.ts';
 
-/** UDP receive buffer in bytes, for bursts of calls of up to 64 KiB each. Capped by net.core.rmem_max unless bound to an interface. */
+/**
+ * UDP receive buffer in bytes, for bursts of calls of up to 64 KiB each. Capped by net.core.rmem_max unless bound to an
+ * interface.
+ */
 const receiveBuffer = 4 * 1024 * 1024;
 
 /** Number of tries to find a port that is free for both TCP and UDP. */
@@ -43,7 +54,10 @@ export interface RpcService extends Service {
   readonly port: number;
 }
 
-/** Binds and serves. Throws `FarmError` `port.taken`, `port.privilege`, `address.absent`, `port.unusable` or one of `openUdp`. */
+/**
+ * Binds and serves. Throws `FarmError` `port.taken`, `port.privilege`, `address.absent`, `port.unusable` or one of
+ * `openUdp`.
+ */
 export async function startRpcServer(options: RpcServerOptions): Promise<RpcService> {
   for (let tries = 1; ; tries += 1) {
     try {
@@ -98,9 +112,20 @@ export interface RpcAcceptor {
   readonly close: () => Promise<void>;
 }
 
-type RpcAcceptorOptions = Pick<RpcServerOptions, 'name' | 'programs' | 'privileged' | 'replies' | 'passOn' | 'limits' | 'log'>;
+type RpcAcceptorOptions = Pick<
+  RpcServerOptions,
+  'name' | 'programs' | 'privileged' | 'replies' | 'passOn' | 'limits' | 'log'
+>;
 
-export function openAcceptor({ name, programs, privileged = false, replies, passOn, limits: given, log }: RpcAcceptorOptions): RpcAcceptor {
+export function openAcceptor({
+  name,
+  programs,
+  privileged = false,
+  replies,
+  passOn,
+  limits: given,
+  log,
+}: RpcAcceptorOptions): RpcAcceptor {
   const limits = { ...defaultLimits, ...given };
   const context: DispatchContext = {
     programs: new Map(programs.map((program) => [program.number, program])),
@@ -119,7 +144,8 @@ export function openAcceptor({ name, programs, privileged = false, replies, pass
 
 /** Returns a logger for unexpected exceptions in procedures. */
 export function rpcErrorLogger(server: string, log: Log): DispatchContext['fault'] {
-  return (procedure, error) => log('error', 'rpc.fault', { server, procedure, error: error instanceof Error ? error.stack : String(error) });
+  return (procedure, error) =>
+    log('error', 'rpc.fault', { server, procedure, error: error instanceof Error ? error.stack : String(error) });
 }
 
 interface DatagramOptions extends Pick<RpcServerOptions, 'name' | 'address' | 'port' | 'interface' | 'log'> {
@@ -128,7 +154,15 @@ interface DatagramOptions extends Pick<RpcServerOptions, 'name' | 'address' | 'p
 }
 
 /** Opens a UDP socket and answers the calls that arrive there. */
-export async function serveDatagrams({ name, address, port, interface: device, answer, limits: given, log }: DatagramOptions): Promise<RpcService> {
+export async function serveDatagrams({
+  name,
+  address,
+  port,
+  interface: device,
+  answer,
+  limits: given,
+  log,
+}: DatagramOptions): Promise<RpcService> {
   const limits = { ...defaultLimits, ...given };
   const socket = await openUdp({ address, port, receiveBuffer, ...(device !== undefined && { interface: device }) });
   socket.on('error', (error) => log('warn', 'rpc.udp', { server: name, error: error.message }));
@@ -142,7 +176,14 @@ export async function serveDatagrams({ name, address, port, interface: device, a
   return { name, port: bound, sockets: [`udp ${address}:${bound}`], close: () => closeDatagrams(datagrams, limits) };
 }
 
-function accept(socket: Socket, connections: Map<Connection, Ipv4>, context: DispatchContext, limits: RpcLimits, server: string, log: Log): void {
+function accept(
+  socket: Socket,
+  connections: Map<Connection, Ipv4>,
+  context: DispatchContext,
+  limits: RpcLimits,
+  server: string,
+  log: Log,
+): void {
   const client = ipv4FromPeer(socket.remoteAddress ?? '');
   const port = socket.remotePort ?? 0;
   const refusal = client === undefined ? 'not an IPv4 client' : connectionLimitReason(connections, client, limits);
@@ -163,11 +204,17 @@ function accept(socket: Socket, connections: Map<Connection, Ipv4>, context: Dis
 }
 
 /** Returns undefined if another connection is allowed. */
-function connectionLimitReason(connections: ReadonlyMap<Connection, Ipv4>, client: Ipv4, limits: RpcLimits): string | undefined {
+function connectionLimitReason(
+  connections: ReadonlyMap<Connection, Ipv4>,
+  client: Ipv4,
+  limits: RpcLimits,
+): string | undefined {
   if (connections.size >= limits.connections) return `more than ${limits.connections} connections`;
   let ofClient = 0;
   for (const other of connections.values()) if (other === client) ofClient += 1;
-  return ofClient >= limits.connectionsPerClient ? `more than ${limits.connectionsPerClient} connections of one client` : undefined;
+  return ofClient >= limits.connectionsPerClient
+    ? `more than ${limits.connectionsPerClient} connections of one client`
+    : undefined;
 }
 
 /** Starts to listen and returns the port. */
@@ -215,8 +262,28 @@ export function bindError(error: unknown, name: string, address: Ipv4, port: num
   if (error instanceof FarmError) return error;
   const code = systemCode(error);
   const where = `${name} cannot listen on ${address} port ${port}`;
-  if (code === 'EADDRINUSE') return new FarmError('port.taken', `${where}: another program has it`, `find it with: ss -lnp 'sport = :${port}'`, error);
-  if (code === 'EACCES') return new FarmError('port.privilege', `${where}: not permitted`, 'ports below 1024 need root, or CAP_NET_BIND_SERVICE', error);
-  if (code === 'EADDRNOTAVAIL') return new FarmError('address.absent', `${where}: it is not an address of this machine`, 'list them with: ip -br address', error);
-  return code === undefined ? error : new FarmError('port.unusable', `${where}: ${errorMessage(error)}`, undefined, error);
+  if (code === 'EADDRINUSE')
+    return new FarmError(
+      'port.taken',
+      `${where}: another program has it`,
+      `find it with: ss -lnp 'sport = :${port}'`,
+      error,
+    );
+  if (code === 'EACCES')
+    return new FarmError(
+      'port.privilege',
+      `${where}: not permitted`,
+      'ports below 1024 need root, or CAP_NET_BIND_SERVICE',
+      error,
+    );
+  if (code === 'EADDRNOTAVAIL')
+    return new FarmError(
+      'address.absent',
+      `${where}: it is not an address of this machine`,
+      'list them with: ip -br address',
+      error,
+    );
+  return code === undefined
+    ? error
+    : new FarmError('port.unusable', `${where}: ${errorMessage(error)}`, undefined, error);
 }

@@ -7,7 +7,9 @@ export function padding(length: number): number {
   return -length & 3;
 }
 
-/** Reads opaque data of fixed length, as a view. The padding may contain anything, because old clients do not clear it. */
+/**
+ * Reads opaque data of fixed length, as a view. The padding may contain anything, because old clients do not clear it.
+ */
 export function readFixedOpaque(reader: ByteReader, length: number): Buffer {
   const bytes = reader.take(length);
   reader.skip(padding(length));
@@ -18,7 +20,8 @@ export function readFixedOpaque(reader: ByteReader, length: number): Buffer {
 export function readOpaque(reader: ByteReader, maxBytes: number): Buffer {
   const at = reader.offset;
   const length = reader.u32();
-  if (length > maxBytes) throw new WireError('xdr.length', at, `${length} bytes of opaque data where ${maxBytes} are allowed`);
+  if (length > maxBytes)
+    throw new WireError('xdr.length', at, `${length} bytes of opaque data where ${maxBytes} are allowed`);
   return readFixedOpaque(reader, length);
 }
 
@@ -48,7 +51,10 @@ export function readEnum<Member>(reader: ByteReader, members: readonly Member[])
   return member;
 }
 
-/** Reads an unsigned 64-bit number (hyper). Above 2^53 the result is rounded, so callers must compare it with a lower limit. */
+/**
+ * Reads an unsigned 64-bit number (hyper). Above 2^53 the result is rounded, so callers must compare it with a lower
+ * limit.
+ */
 export function readHyper(reader: ByteReader): number {
   const high = reader.u32();
   return high * 0x1_0000_0000 + reader.u32();
@@ -74,7 +80,11 @@ export function writeBool(writer: ByteWriter, value: boolean): void {
   writer.u32(value ? 1 : 0);
 }
 
-export function writeOptional<Value>(writer: ByteWriter, value: Value | undefined, write: (writer: ByteWriter, value: Value) => void): void {
+export function writeOptional<Value>(
+  writer: ByteWriter,
+  value: Value | undefined,
+  write: (writer: ByteWriter, value: Value) => void,
+): void {
   writeBool(writer, value !== undefined);
   if (value !== undefined) write(writer, value);
 }
@@ -85,8 +95,15 @@ export function writeHyper(writer: ByteWriter, value: number): void {
   writer.u32(value >>> 0);
 }
 
-/** Writes a linked list, which RPC programs use for sequences of unknown length: TRUE before each entry, and FALSE at the end. */
-export function writeList<Entry>(writer: ByteWriter, entries: Iterable<Entry>, write: (writer: ByteWriter, entry: Entry) => void): void {
+/**
+ * Writes a linked list, which RPC programs use for sequences of unknown length: TRUE before each entry, and FALSE at
+ * the end.
+ */
+export function writeList<Entry>(
+  writer: ByteWriter,
+  entries: Iterable<Entry>,
+  write: (writer: ByteWriter, entry: Entry) => void,
+): void {
   for (const entry of entries) {
     writeBool(writer, true);
     write(writer, entry);

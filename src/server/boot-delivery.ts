@@ -5,8 +5,8 @@ import { needsNetBootImage } from '../boot/plan.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
-import { seesDhcpOf } from '../farm/machines/overlay-access.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
+import { seesDhcpOf } from '../farm/machines/overlay-access.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { BootFileBody, BootFiles } from './boot-files.ts';
 
@@ -22,7 +22,10 @@ export interface BootDeliveryParts {
 }
 
 export function createBootDelivery({ files, actions, bootTracker, live, clock }: BootDeliveryParts): DeliverBootFile {
-  /** True if the node itself is the client: by address, or any address under another DHCP server. A user viewing a menu must not consume an action. */
+  /**
+   * True if the node itself is the client: by address, or any address under another DHCP server. A user viewing a menu
+   * must not consume an action.
+   */
   const isOwn = ({ name, network }: Node, client: Ipv4): boolean => {
     const { byAddress, farm } = live.published;
     const requester = byAddress.get(client);
@@ -38,8 +41,10 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
       bootTracker.fetched(client, found.stage, found.detail);
       return found.body;
     }
-    // A boot would have begun with DHCP. Should this be a loader all the same, it must not get an action that stays pending.
-    if (seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf)) return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
+    // A boot would have begun with DHCP. Should this be a loader all the same, it must not get an action that stays
+    // pending.
+    if (seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf))
+      return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
     // Persist consumption before sending the menu: a crash may lose the action but never repeats it.
     const action = await actions.menu(menuOf.name, clock.now());
     const menu = files.find(path, client, action ?? menuOf.profile.boot) ?? found;
@@ -51,8 +56,14 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
 /** A ROM without a bootable disk retries within this time; a real reboot takes longer. */
 const repeatWindowMs = 60_000;
 
-/** Returns a callback that applies DHCP replies to one-shot actions. `begins` marks a boot's first message. A menuless ROM gets `local` in the DHCP reply and fetches no file. */
-export function trackDhcpReplies(actions: BootActions, clock: Clock): (exchange: DhcpExchange, begins: boolean) => void {
+/**
+ * Returns a callback that applies DHCP replies to one-shot actions. `begins` marks a boot's first message. A menuless
+ * ROM gets `local` in the DHCP reply and fetches no file.
+ */
+export function trackDhcpReplies(
+  actions: BootActions,
+  clock: Clock,
+): (exchange: DhcpExchange, begins: boolean) => void {
   /** When each node's ROM was last told to boot from disk. */
   const sentToDisk = new Map<string, number>();
   return ({ event, client, host }, begins) => {

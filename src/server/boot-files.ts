@@ -1,4 +1,5 @@
-// Finds the boot file for a path that a machine asks for by TFTP or HTTP: loader, menu, kernel, initramfs or packed root.
+// Finds the boot file for a path that a machine asks for by TFTP or HTTP: loader, menu, kernel, initramfs or packed
+// root.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
@@ -15,7 +16,12 @@ import { type TftpFile, tftpBytes, tftpFileBelow } from '../tftp/tftp-files.ts';
 export type BootFileBody =
   | { readonly kind: 'text'; readonly text: string }
   /** A file on the disk. The bytes of `patch` replace those that the file has at that offset. */
-  | { readonly kind: 'file'; readonly directory: string; readonly path: string; readonly patch?: { readonly offset: number; readonly bytes: Buffer } };
+  | {
+      readonly kind: 'file';
+      readonly directory: string;
+      readonly path: string;
+      readonly patch?: { readonly offset: number; readonly bytes: Buffer };
+    };
 
 /** A boot file, and the stage that a node has reached by fetching it. */
 export interface BootFileFound {
@@ -27,17 +33,25 @@ export interface BootFileFound {
 }
 
 export interface BootFiles {
-  /** Finds the file of `path`, which has no leading slash. Returns undefined if there is none for this client. `action` replaces the action of the node's boot plan. */
+  /**
+   * Finds the file of `path`, which has no leading slash. Returns undefined if there is none for this client. `action`
+   * replaces the action of the node's boot plan.
+   */
   find(path: string, client: Ipv4, action?: BootAction): BootFileFound | undefined;
 }
 
 /** Paths of the files beside an image's root. No other files of an image are served. */
-const imageFile = /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|root\.squashfs)(?:\.sig)?|kernel\.nbi|loaders\/[\w.-]+)$/;
+const imageFile =
+  /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|root\.squashfs)(?:\.sig)?|kernel\.nbi|loaders\/[\w.-]+)$/;
 /** Names without a directory, by which loaders ask for their further files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
 
 /** `template` is the iPXE menu template; the other templates are in the same directory. */
-export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction) => BootPlan | undefined, template: MenuTemplate): BootFiles {
+export function bootFiles(
+  live: LiveFarm,
+  plan: (node: Node, action?: BootAction) => BootPlan | undefined,
+  template: MenuTemplate,
+): BootFiles {
   const templates: MenuTemplates = {
     ipxe: template,
     autoexec: siblingTemplate(template, menuTemplateNames.autoexec),
@@ -50,7 +64,14 @@ export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction
   const nodeForRequest = ({ of }: MenuRequest, client: Ipv4): Node | undefined => {
     const { byName, byMac, byUuid, byAddress } = live.published;
     if (of.by === 'name') return byName.get(of.name);
-    const known = of.by === 'mac' ? byMac.get(of.mac) : of.by === 'uuid' ? byUuid.get(of.uuid) : of.by === 'address' ? byAddress.get(of.address) : undefined;
+    const known =
+      of.by === 'mac'
+        ? byMac.get(of.mac)
+        : of.by === 'uuid'
+          ? byUuid.get(of.uuid)
+          : of.by === 'address'
+            ? byAddress.get(of.address)
+            : undefined;
     return known ?? byAddress.get(client);
   };
 
@@ -64,7 +85,9 @@ export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction
         : planned;
     if (node === undefined || boot === undefined) {
       const redirectByMac = request.menu === 'grub' && request.of.by === 'client';
-      return redirectByMac ? { body: { kind: 'text', text: grubConfigByMac }, stage: 'loader', detail: 'grub.cfg' } : undefined;
+      return redirectByMac
+        ? { body: { kind: 'text', text: grubConfigByMac }, stage: 'loader', detail: 'grub.cfg' }
+        : undefined;
     }
     if (request.menu === 'nbi') return netBootImage(images, node, boot);
     const text = renderMenu(request.menu, templates, live.published.farm.name, boot);
@@ -80,15 +103,27 @@ export function bootFiles(live: LiveFarm, plan: (node: Node, action?: BootAction
       const [, version, file] = imageFile.exec(path) ?? [];
       if (version !== undefined && file !== undefined) {
         const stage = file.startsWith('loaders/') ? 'loader' : 'kernel';
-        return { body: { kind: 'file', directory: images, path: `${version}/${file}` }, stage, detail: file.replace('loaders/', '') };
+        return {
+          body: { kind: 'file', directory: images, path: `${version}/${file}` },
+          stage,
+          detail: file.replace('loaders/', ''),
+        };
       }
       if (path === 'boot' || path === 'boot/')
-        return { body: { kind: 'text', text: index(live.published.farm.nodes) }, stage: 'seen', detail: 'list of menus' };
+        return {
+          body: { kind: 'text', text: index(live.published.farm.nodes) },
+          stage: 'seen',
+          detail: 'list of menus',
+        };
       if (!bareLoader.test(path)) return undefined;
       const node = live.published.byAddress.get(client);
       const boot = node === undefined ? undefined : plan(node);
       if (boot === undefined) return undefined;
-      return { body: { kind: 'file', directory: images, path: imageFilePath(boot, `loaders/${path}`) }, stage: 'loader', detail: path };
+      return {
+        body: { kind: 'file', directory: images, path: imageFilePath(boot, `loaders/${path}`) },
+        stage: 'loader',
+        detail: path,
+      };
     },
   };
 }
@@ -112,7 +147,8 @@ function imageFilePath({ image }: BootPlan, file: string): string {
 function netBootImage(directory: string, node: Node, boot: BootPlan): BootFileFound | undefined {
   if (boot.action === 'local') return undefined;
   const found = { stage: 'kernel', detail: `net boot image, ${boot.action}`, menuOf: node } as const;
-  if (!startsKernel(boot.action)) return { ...found, body: { kind: 'file', directory, path: imageFilePath(boot, 'loaders/memtest.nbi') } };
+  if (!startsKernel(boot.action))
+    return { ...found, body: { kind: 'file', directory, path: imageFilePath(boot, 'loaders/memtest.nbi') } };
   const patch = { offset: nbiCommandLineOffset, bytes: nbiCommandLine(kernelCommandLine(boot)) };
   return { ...found, body: { kind: 'file', directory, path: imageFilePath(boot, 'kernel.nbi'), patch } };
 }
@@ -129,7 +165,10 @@ export async function tftpBody(body: BootFileBody): Promise<TftpFile | undefined
   return file === undefined || body.patch === undefined ? file : patched(file, body.patch);
 }
 
-function patched(file: TftpFile, { offset: start, bytes }: { readonly offset: number; readonly bytes: Buffer }): TftpFile {
+function patched(
+  file: TftpFile,
+  { offset: start, bytes }: { readonly offset: number; readonly bytes: Buffer },
+): TftpFile {
   return {
     size: file.size,
     open: async () => {

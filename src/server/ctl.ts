@@ -1,12 +1,12 @@
 // Forwards `farm ctl` commands over the control socket and returns the nodes' replies.
-import { FarmError, errorMessage, WireError } from '../base/errors.ts';
+import { errorMessage, FarmError, WireError } from '../base/errors.ts';
 import { fields, list, oneOf, readJson, text, texts } from '../base/fields.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { readResult, validateCtlArgs } from '../cluster/messages/server/ctl-commands.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { callServer } from '../farm/edit/control-client.ts';
-import { type CtlQueue, type Outcome, ctlTimeoutMs } from '../farm/machines/ctl-queue.ts';
+import { type CtlQueue, ctlTimeoutMs, type Outcome } from '../farm/machines/ctl-queue.ts';
 import { selectNodes } from '../farm/select-nodes.ts';
 
 /** POST endpoint; responds once every node has replied or timed out. */
@@ -23,11 +23,17 @@ export interface CtlReply {
   readonly outcome: Outcome;
 }
 
-export async function onCtl({ method, body }: HttpRequest, orders: CtlQueue, { farm }: { readonly farm: Farm }): Promise<HttpResponse> {
+export async function onCtl(
+  { method, body }: HttpRequest,
+  orders: CtlQueue,
+  { farm }: { readonly farm: Farm },
+): Promise<HttpResponse> {
   if (method !== 'POST') return { kind: 'error', status: 405, message: 'orders are posted' };
   try {
     const { nodes, words } = readJson((body ?? Buffer.alloc(0)).toString(), readCtlRequest);
-    const given = selectNodes(farm, nodes).map(async ({ name, id }): Promise<CtlReply> => ({ node: name, outcome: await orders.submit(id, words) }));
+    const given = selectNodes(farm, nodes).map(
+      async ({ name, id }): Promise<CtlReply> => ({ node: name, outcome: await orders.submit(id, words) }),
+    );
     return { kind: 'json', value: await Promise.all(given) };
   } catch (error) {
     if (!(error instanceof FarmError || error instanceof WireError)) throw error;
@@ -49,13 +55,22 @@ function readCtlReply(value: unknown): CtlReply {
   const from = fields(value, 'an answer');
   const outcome = fields(from.get('outcome'), 'outcome');
   const isDone = oneOf(outcome, 'kind', ['done', 'silent']) === 'done';
-  return { node: text(from, 'node'), outcome: isDone ? { kind: 'done', ...readResult(from.get('outcome')) } : { kind: 'silent' } };
+  return {
+    node: text(from, 'node'),
+    outcome: isDone ? { kind: 'done', ...readResult(from.get('outcome')) } : { kind: 'silent' },
+  };
 }
 
 /** Throws `FarmError` `serve.absent` or `ctl.refused`. */
 export async function sendCtlRequest(directory: string, request: CtlRequest): Promise<readonly CtlReply[]> {
   const answer = await callServer(directory, ctlPath, 2 * ctlTimeoutMs, JSON.stringify(request));
-  if (answer === undefined) throw new FarmError('serve.absent', 'farm serve is not running, and nodes get their commands from it', 'start it: farm serve');
-  if (answer.status !== 200) throw new FarmError('ctl.refused', `the running server did not take it: ${answer.text.trim()}`);
+  if (answer === undefined)
+    throw new FarmError(
+      'serve.absent',
+      'farm serve is not running, and nodes get their commands from it',
+      'start it: farm serve',
+    );
+  if (answer.status !== 200)
+    throw new FarmError('ctl.refused', `the running server did not take it: ${answer.text.trim()}`);
   return readJson(answer.text, (value) => list(new Map([['answers', value]]), 'answers', nodesMax, readCtlReply));
 }

@@ -3,12 +3,12 @@ import { lstat } from 'node:fs/promises';
 import { ipv4 } from '../base/addresses.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { runInWorker } from '../farm/run-in-worker.ts';
 import { sharedDirectory } from '../farm/config/directory.ts';
 import { type Farm, serverName, tagClient } from '../farm/config/farm.ts';
 import type { Images, ImageVersion } from '../farm/images/images.ts';
-import type { FollowedFarm } from '../farm/published/live.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
+import type { FollowedFarm } from '../farm/published/live.ts';
+import { runInWorker } from '../farm/run-in-worker.ts';
 import { type SharedHome, sharedHomes } from '../farm/users/homes.ts';
 import type { HomesMade, WantedHome } from '../farm/users/make-homes.ts';
 import { canServeAllUsers } from '../tree/disk/open-disk-tree.ts';
@@ -18,7 +18,8 @@ const pollIntervalMs = 2000;
 /** Homes per worker; shutdown waits for the current one. */
 const batchSize = 100;
 
-const permissionHint = 'run farm serve as root, or as the service that farm unit --user NAME makes now that a path is shared';
+const permissionHint =
+  'run farm serve as root, or as the service that farm unit --user NAME makes now that a path is shared';
 const retryHint = 'then save farm.yaml again, or restart farm serve';
 const hints: Readonly<Record<string, string>> = {
   EPERM: permissionHint,
@@ -42,7 +43,9 @@ export class HomeWatch {
     this.live = live;
     this.images = images;
     this.log = log;
-    this.checks = new CoalescingRunner(() => this.check().catch((error: unknown) => log('error', 'homes.unchecked', { error: errorMessage(error) })));
+    this.checks = new CoalescingRunner(() =>
+      this.check().catch((error: unknown) => log('error', 'homes.unchecked', { error: errorMessage(error) })),
+    );
   }
 
   start(): void {
@@ -67,18 +70,30 @@ export class HomeWatch {
       if (image === undefined) waiting.push(home);
       else wanted.push(wantedHome(published.farm, home, image));
     }
-    const failed = canServeAllUsers() ? await this.make(wanted) : wanted.map(({ user }) => ({ user, code: 'EPERM', error: 'this server may not give files to users' }));
+    const failed = canServeAllUsers()
+      ? await this.make(wanted)
+      : wanted.map(({ user }) => ({ user, code: 'EPERM', error: 'this server may not give files to users' }));
     this.logProblems(failed, waiting);
-    if (waiting.length > 0 && !this.isClosed) this.timer = setTimeout(() => this.checks.schedule(), pollIntervalMs).unref();
+    if (waiting.length > 0 && !this.isClosed)
+      this.timer = setTimeout(() => this.checks.schedule(), pollIntervalMs).unref();
   }
 
   private async make(wanted: readonly WantedHome[]): Promise<HomesMade['failed']> {
     const { directory, published } = this.live;
     const all: HomesMade['failed'][number][] = [];
     for (let first = 0; first < wanted.length && !this.isClosed; first += batchSize) {
-      const { made, failed, paths } = await runInWorker('makeHomes', { directory, overlay: published.overlay, homes: wanted.slice(first, first + batchSize) });
+      const { made, failed, paths } = await runInWorker('makeHomes', {
+        directory,
+        overlay: published.overlay,
+        homes: wanted.slice(first, first + batchSize),
+      });
       for (const { path, image, leftOut } of paths) {
-        this.log('info', 'shared.made', { path, directory: sharedDirectory(directory, path), image, ...(leftOut.length > 0 && { leftOut }) });
+        this.log('info', 'shared.made', {
+          path,
+          directory: sharedDirectory(directory, path),
+          image,
+          ...(leftOut.length > 0 && { leftOut }),
+        });
       }
       if (made.length > 0) this.log('info', 'homes.made', { users: made });
       all.push(...failed);
@@ -92,9 +107,15 @@ export class HomeWatch {
     const unbuilt = new Set(waiting.map(({ profile }) => profile.image));
     for (const [code, error] of errors) {
       const users = failed.filter((each) => each.code === code).map(({ user }) => user);
-      if (!this.logged.has(code)) this.log('error', 'homes.unmade', { users, error, hint: hints[code] ?? `look at the disk of shared/, ${retryHint}` });
+      if (!this.logged.has(code))
+        this.log('error', 'homes.unmade', {
+          users,
+          error,
+          hint: hints[code] ?? `look at the disk of shared/, ${retryHint}`,
+        });
     }
-    for (const image of unbuilt) if (!this.logged.has(image)) this.log('warn', 'homes.waiting', { image, remedy: `farm image build ${image}` });
+    for (const image of unbuilt)
+      if (!this.logged.has(image)) this.log('warn', 'homes.waiting', { image, remedy: `farm image build ${image}` });
     this.logged = new Set([...errors.keys(), ...unbuilt]);
   }
 
@@ -106,7 +127,11 @@ export class HomeWatch {
 }
 
 /** All nodes share a home, so tags are resolved for profile and user only. */
-function wantedHome(farm: Farm, { user: { name, uid, gid }, shared, within, profile }: SharedHome, image: ImageVersion): WantedHome {
+function wantedHome(
+  farm: Farm,
+  { user: { name, uid, gid }, shared, within, profile }: SharedHome,
+  image: ImageVersion,
+): WantedHome {
   const server = tagClient(farm, { name: serverName(farm), address: ipv4('0.0.0.0'), profile, tags: profile.tags });
   return { user: name, uid, gid, shared, within, image, client: { ...server, user: { uid, gids: [gid] } } };
 }

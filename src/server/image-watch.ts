@@ -3,13 +3,13 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { runInWorker } from '../farm/run-in-worker.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import type { ImageProblems } from '../farm/images/image-faults.ts';
 import type { Images } from '../farm/images/images.ts';
+import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import { imagesOf } from '../farm/published/file-owners.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
-import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
+import { runInWorker } from '../farm/run-in-worker.ts';
 import { squashfsFile } from '../image/manifest.ts';
 
 const pollIntervalMs = 2000;
@@ -35,7 +35,9 @@ export class ImageWatch {
 
   /** Resolves after the first check. */
   start(): Promise<void> {
-    const checks = new CoalescingRunner(() => this.check().catch((error: unknown) => this.log('error', 'image.unchecked', { error: errorMessage(error) })));
+    const checks = new CoalescingRunner(() =>
+      this.check().catch((error: unknown) => this.log('error', 'image.unchecked', { error: errorMessage(error) })),
+    );
     this.timer = setInterval(() => checks.schedule(), pollIntervalMs).unref();
     checks.schedule();
     return checks.done;
@@ -44,12 +46,18 @@ export class ImageWatch {
   private async check(): Promise<void> {
     const { directory, published } = this.live;
     const names = imagesOf(published.farm.nodes);
-    const paths = names.flatMap((name) => watched.map((file) => join(imagesDirectory(directory), name, 'current', file)));
-    const stamps = (await Promise.all(paths.map((path) => stat(path).then(({ ino, ctimeMs }) => `${ino} ${ctimeMs}`, errorMessage)))).join();
+    const paths = names.flatMap((name) =>
+      watched.map((file) => join(imagesDirectory(directory), name, 'current', file)),
+    );
+    const stamps = (
+      await Promise.all(paths.map((path) => stat(path).then(({ ino, ctimeMs }) => `${ino} ${ctimeMs}`, errorMessage)))
+    ).join();
     if (this.checked?.published === published && this.checked.stamps === stamps) return;
     this.checked = { published, stamps };
     const isAnyBuilt = names.some((name) => this.images.current(name) !== undefined);
-    this.faults = isAnyBuilt ? await runInWorker('imageFaults', { directory, names, overlay: published.overlay }) : noProblems;
+    this.faults = isAnyBuilt
+      ? await runInWorker('imageFaults', { directory, names, overlay: published.overlay })
+      : noProblems;
     this.logProblems(published);
   }
 
@@ -61,8 +69,10 @@ export class ImageWatch {
       found.add(what);
       return !logged.has(what);
     };
-    for (const { image, error, hint } of faults.damaged) if (isUnreported(error)) log('error', 'image.damaged', { image, error, hint });
-    for (const { file, error, hint, kept } of faults.misplaced) if (isUnreported(error)) log('error', 'config.rejected', { file, error, hint, kept });
+    for (const { image, error, hint } of faults.damaged)
+      if (isUnreported(error)) log('error', 'image.damaged', { image, error, hint });
+    for (const { file, error, hint, kept } of faults.misplaced)
+      if (isUnreported(error)) log('error', 'config.rejected', { file, error, hint, kept });
     const inMemory = imagesOf(nodes.filter(({ profile }) => profile.root === 'ram'));
     for (const image of imagesOf(nodes).filter((name) => !faults.damaged.some((each) => each.image === name))) {
       const version = images.current(image);

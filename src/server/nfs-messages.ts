@@ -51,7 +51,12 @@ export type ToProcess =
 export type FromProcess =
   | { readonly kind: 'ready' }
   /** A reply; `error` is set on failure. */
-  | { readonly kind: 'answer'; readonly number: number; readonly answer: LockServerInfo | undefined; readonly error: string | undefined }
+  | {
+      readonly kind: 'answer';
+      readonly number: number;
+      readonly answer: LockServerInfo | undefined;
+      readonly error: string | undefined;
+    }
   | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }
   /** An event of the NFS server. `begins` is true if a mount begins a boot of the client. */
   | { readonly kind: 'observed'; readonly event: NfsEvent; readonly begins: boolean };

@@ -23,7 +23,7 @@ import { Relay, startRelay } from '../rpc/process-relay.ts';
 import type { CallForwarder } from '../rpc/program.ts';
 import { ReplyCache } from '../rpc/reply-cache.ts';
 import { openAcceptor, type RpcAcceptor, rpcErrorLogger } from '../rpc/server.ts';
-import type { LockServerInfo, FromProcess, PackedServed, NfsWorkerRequest, Served, ToProcess } from './nfs-messages.ts';
+import type { FromProcess, LockServerInfo, NfsWorkerRequest, PackedServed, Served, ToProcess } from './nfs-messages.ts';
 
 function sendToParent(message: FromProcess): void {
   if (process.connected) process.send?.(message);
@@ -66,11 +66,18 @@ interface Running {
   readonly close: () => Promise<void>;
 }
 
-async function start({ index, relays, directory, key, served }: Extract<ToProcess, { readonly kind: 'start' }>): Promise<Running> {
+async function start({
+  index,
+  relays,
+  directory,
+  key,
+  served,
+}: Extract<ToProcess, { readonly kind: 'start' }>): Promise<Running> {
   const farm = new ReceivedFarm(directory, served);
   const images = new Images(directory, served.overlay);
   const views = new NodeViews(farm, images, systemClock, log);
-  const observe = (event: NfsEvent) => sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
+  const observe = (event: NfsEvent) =>
+    sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
   const doneCalls = new CompletedCalls(nfsDoneCalls(directory, index), log);
   const programs = nfsPrograms({ exports: views, key: handleKey(Buffer.from(key)), doneCalls, log, observe });
   const others = relays.map((path) => new Relay(path));
@@ -80,7 +87,14 @@ async function start({ index, relays, directory, key, served }: Extract<ToProces
     const owner = path === undefined ? claimedOwner(call, args) : views.sharedOwner(peer.client, path);
     return owner === undefined || owner < firstSharedOwner ? undefined : others[sharedProcess]?.forward(peer, message);
   };
-  const acceptor = openAcceptor({ name: 'nfs', programs, privileged: false, replies: new ReplyCache(systemClock), passOn, log });
+  const acceptor = openAcceptor({
+    name: 'nfs',
+    programs,
+    privileged: false,
+    replies: new ReplyCache(systemClock),
+    passOn,
+    log,
+  });
   const relay = await startRelay(relays[index] ?? '', acceptor.answer, rpcErrorLogger('nfs', log));
   const locks = index === sharedProcess ? openFarmLocks(farm, Buffer.from(key), views, log) : undefined;
   const lockServers: LockServer[] = [];
@@ -95,7 +109,10 @@ async function start({ index, relays, directory, key, served }: Extract<ToProces
   return { farm, images, views, locks, lockServers, acceptor, close };
 }
 
-async function handleRequest(question: NfsWorkerRequest, { views, locks, lockServers }: Running): Promise<LockServerInfo | undefined> {
+async function handleRequest(
+  question: NfsWorkerRequest,
+  { views, locks, lockServers }: Running,
+): Promise<LockServerInfo | undefined> {
   if (question.kind === 'wipe') {
     await views.wipe(question.node);
     return undefined;

@@ -80,7 +80,12 @@ export class NfsProcesses {
       closers.push(() => udp.close());
       const locks = await this.sharedWorker.serveLocks(address);
       sockets.push(...locks.sockets);
-      const mapper = await startPortmap({ address, mappings: [...mappingsOf(nfsVersions, transports, port), ...locks.mappings], log, clock });
+      const mapper = await startPortmap({
+        address,
+        mappings: [...mappingsOf(nfsVersions, transports, port), ...locks.mappings],
+        log,
+        clock,
+      });
       closers.push(() => mapper.close());
       sockets.push(...udp.sockets, ...mapper.sockets);
     } catch (error) {
@@ -110,7 +115,11 @@ export class NfsProcesses {
 
   async hold(): Promise<void> {
     const trees = privateTrees(this.options.live.directory);
-    await Promise.all(this.workers.map((worker) => worker.ask({ kind: 'hold', nodes: trees.filter((node) => this.treeOwner(node) === worker) })));
+    await Promise.all(
+      this.workers.map((worker) =>
+        worker.ask({ kind: 'hold', nodes: trees.filter((node) => this.treeOwner(node) === worker) }),
+      ),
+    );
   }
 
   /** Returns a private tree's process. A removed node's tree is not open, so any will do. */
@@ -148,7 +157,11 @@ async function waitForOrphans(directory: string): Promise<void> {
   for (let index = 0; index < nfsProcessesMax; index += 1) {
     while (await isListening(nfsRelay(directory, index))) {
       if (Date.now() > end)
-        throw new FarmError('serve.running', 'an NFS process of a server that was killed still runs', 'end it; find it with: pgrep -af nfs-process');
+        throw new FarmError(
+          'serve.running',
+          'an NFS process of a server that was killed still runs',
+          'end it; find it with: pgrep -af nfs-process',
+        );
       await delay(50);
     }
   }

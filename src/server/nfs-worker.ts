@@ -4,12 +4,12 @@ import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { Ipv4 } from '../base/addresses.ts';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { LiveFarm, Published } from '../farm/published/live.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { Relay } from '../rpc/process-relay.ts';
-import type { LockServerInfo, FromProcess, PackedServed, NfsWorkerRequest, Served, ToProcess } from './nfs-messages.ts';
+import type { FromProcess, LockServerInfo, NfsWorkerRequest, PackedServed, Served, ToProcess } from './nfs-messages.ts';
 
 /** Keeps a crash loop from saturating a core. */
 const restartDelayMs = 500;
@@ -56,7 +56,14 @@ export class NfsWorker {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
     this.child = child;
-    this.send({ kind: 'start', index, relays, directory: live.directory, key: live.key, served: servedOf(live.published) });
+    this.send({
+      kind: 'start',
+      index,
+      relays,
+      directory: live.directory,
+      key: live.key,
+      served: servedOf(live.published),
+    });
     return new Promise((resolve, reject) => {
       child.on('message', (message) => {
         const received = message as FromProcess;
@@ -69,14 +76,22 @@ export class NfsWorker {
           this.ready = true;
           for (const socket of this.waiting.splice(0)) this.take(socket);
           for (const address of this.lockAddresses)
-            this.ask({ kind: 'locks', address }).catch((error: unknown) => this.log('error', 'nlm.absent', { address, error: errorMessage(error) }));
+            this.ask({ kind: 'locks', address }).catch((error: unknown) =>
+              this.log('error', 'nlm.absent', { address, error: errorMessage(error) }),
+            );
           resolve();
         }
       });
       child.on('error', () => {}); // the process ended before a message reached it; 'exit' follows
       child.on('exit', (code, signal) => {
         this.exited(signal ?? `status ${code}`);
-        reject(new FarmError('nfs.process', `an NFS process ended with ${signal ?? `status ${code}`} before it was ready`, 'the log above says why'));
+        reject(
+          new FarmError(
+            'nfs.process',
+            `an NFS process ended with ${signal ?? `status ${code}`} before it was ready`,
+            'the log above says why',
+          ),
+        );
       });
     });
   }
@@ -86,9 +101,14 @@ export class NfsWorker {
     this.ready = false;
     this.child = undefined;
     this.relay.close();
-    for (const settle of this.pendingRequests.values()) settle({ answer: undefined, error: 'the NFS process that was asked has ended' });
+    for (const settle of this.pendingRequests.values())
+      settle({ answer: undefined, error: 'the NFS process that was asked has ended' });
     if (this.closing || !wasReady) return;
-    this.log('error', 'nfs.process-ended', { process: this.index, how, remedy: 'none is needed: it is started again, and nodes connect again' });
+    this.log('error', 'nfs.process-ended', {
+      process: this.index,
+      how,
+      remedy: 'none is needed: it is started again, and nodes connect again',
+    });
     void this.restart();
   }
 
@@ -135,7 +155,13 @@ export class NfsWorker {
   }
 
   take(socket: Socket): void {
-    if (this.ready) this.child?.send({ kind: 'connection' } satisfies ToProcess, socket, { keepOpen: false }, (error) => error !== null && socket.destroy());
+    if (this.ready)
+      this.child?.send(
+        { kind: 'connection' } satisfies ToProcess,
+        socket,
+        { keepOpen: false },
+        (error) => error !== null && socket.destroy(),
+      );
     else if (this.closing || this.waiting.length >= maxQueuedConnections) socket.destroy();
     else {
       this.waiting.push(socket);

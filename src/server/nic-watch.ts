@@ -10,7 +10,10 @@ export interface NicWatch {
   close(): Promise<void>;
 }
 
-/** Calls `renew` after a NIC is replaced, until it returns true: sockets bound to the old NIC silently receive nothing. `renew` must not throw. */
+/**
+ * Calls `renew` after a NIC is replaced, until it returns true: sockets bound to the old NIC silently receive nothing.
+ * `renew` must not throw.
+ */
 export function watchNics(nics: readonly string[], renew: (nic: string) => Promise<boolean>): NicWatch {
   const known = new Map(nics.map((nic) => [nic, interfaceIndex(nic)]));
   let isClosed = false;

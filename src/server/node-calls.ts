@@ -29,15 +29,26 @@ export const nodeCalls: ReadonlyMap<string, NodeCall> = new Map<string, NodeCall
   [resultsPath, ({ bootTracker }, request, node) => bootTracker.takeResults(request, node)],
 ]);
 
-const ignored: HttpResponse = { kind: 'text', text: 'ignored: this node signs its reports, and this one has no fresh signature\n' };
+const ignored: HttpResponse = {
+  kind: 'text',
+  text: 'ignored: this node signs its reports, and this one has no fresh signature\n',
+};
 
-async function onBootKey({ bootTracker, actions, clock, release }: NodeCallParts, { body }: HttpRequest, node: Node): Promise<HttpResponse> {
+async function onBootKey(
+  { bootTracker, actions, clock, release }: NodeCallParts,
+  { body }: HttpRequest,
+  node: Node,
+): Promise<HttpResponse> {
   const key = body?.toString() ?? '';
   if (!/^[0-9a-f]{64}$/.test(key)) return { kind: 'error', status: 400, message: 'POST a key of 64 hex digits' };
   try {
     await confirmBootKey(node.address, key);
   } catch (error) {
-    return { kind: 'error', status: 403, message: `root of ${node.name} did not confirm the key: ${errorMessage(error)}` };
+    return {
+      kind: 'error',
+      status: 403,
+      message: `root of ${node.name} did not confirm the key: ${errorMessage(error)}`,
+    };
   }
   actions.note(node.name, 'running', clock.now());
   if (bootTracker.registeredKey(node, key).boots) release(node.address);
@@ -56,13 +67,20 @@ function onReport({ bootTracker, actions, clock }: NodeCallParts, request: HttpR
   const { sessions } = bootTracker;
   const { [signatureHeader]: signature, [nonceHeader]: nonce = '' } = request.headers;
   const body = request.body ?? Buffer.alloc(0);
-  const verdict = signature === undefined ? 'invalid' : sessions.verifyReport(node, String(nonce), String(signature), body);
+  const verdict =
+    signature === undefined ? 'invalid' : sessions.verifyReport(node, String(nonce), String(signature), body);
   if (verdict === 'invalid' && sessions.requiresSignature(node)) {
     if (signature === undefined) return ignored;
-    return { kind: 'error', status: 403, message: 'the signature is wrong', hint: "restart the node, so that it gets the cluster's key" };
+    return {
+      kind: 'error',
+      status: 403,
+      message: 'the signature is wrong',
+      hint: "restart the node, so that it gets the cluster's key",
+    };
   }
   const headers = verdict === 'invalid' ? {} : { [nonceHeader]: sessions.nonce(node) };
-  if (verdict === 'stale') return { kind: 'error', status: staleNonceStatus, message: 'sign the nonce of this response', headers };
+  if (verdict === 'stale')
+    return { kind: 'error', status: staleNonceStatus, message: 'sign the nonce of this response', headers };
   const answer = bootTracker.takeReport(request, node);
   const report = verdict === 'valid' && answer.kind !== 'error' ? bootTracker.reportOf(node.name) : undefined;
   if (report !== undefined) actions.restoreIfNotBooted(node.name, report.uptime, clock.now());

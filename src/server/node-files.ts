@@ -16,7 +16,9 @@ import { readImageKey, signBytes } from '../image/sign.ts';
 /** Path of the key that signs images, in PEM. `farm image build --sign` makes it. */
 export const imageKeyFile = 'state/image-key';
 
-/** Path of the program that `farm boot <node> reinstall` runs on a node: a script for busybox sh, or any static program. */
+/**
+ * Path of the program that `farm boot <node> reinstall` runs on a node: a script for busybox sh, or any static program.
+ */
 export const reinstallFile = 'overlays/reinstall';
 
 const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(overlay\.tar|reinstall)(\.sig)?$/i;
@@ -25,7 +27,9 @@ const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(ov
 const initramfsUserAgent = 'Wget';
 
 /** Stands in for the reinstall program outside a boot. An initramfs that gets it proves its boot again, and retries. */
-const withheldProgram = Buffer.from('#!/bin/sh\necho "the server gives the reinstall program only to a booting node" >&2\nexit 1\n');
+const withheldProgram = Buffer.from(
+  '#!/bin/sh\necho "the server gives the reinstall program only to a booting node" >&2\nexit 1\n',
+);
 
 interface NodeFileSources {
   readonly live: LiveFarm;
@@ -34,13 +38,26 @@ interface NodeFileSources {
   readonly sessions: BootSessions;
 }
 
-/** Serves `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and their `.sig`, only to that node's address. Outside a boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`. Returns undefined if not found. Throws `FarmError` `overlay.size`, `image.*`. */
-export function nodeFile({ live, images, access, sessions }: NodeFileSources, request: HttpRequest, client: Ipv4): HttpResponse | undefined {
+/**
+ * Serves `/boot/<node>/overlay.tar`, `/boot/<node>/reinstall` and their `.sig`, only to that node's address. Outside a
+ * boot, the overlay has only world-readable files. Boot media use `medium/<image>/<version>` for `<node>`. Returns
+ * undefined if not found. Throws `FarmError` `overlay.size`, `image.*`.
+ */
+export function nodeFile(
+  { live, images, access, sessions }: NodeFileSources,
+  request: HttpRequest,
+  client: Ipv4,
+): HttpResponse | undefined {
   const node = live.published.byAddress.get(client);
   const [, name, ofMedium, file, suffix] = nodePath.exec(request.path) ?? [];
   if (node === undefined || (ofMedium === undefined && name !== node.name)) return undefined;
   if (ofMedium !== undefined && images.image(ofMedium) === undefined)
-    return { kind: 'error', status: 410, message: `the farm has no image ${ofMedium} any more`, hint: 'make the medium again: farm media iso --all' };
+    return {
+      kind: 'error',
+      status: 410,
+      message: `the farm has no image ${ofMedium} any more`,
+      hint: 'make the medium again: farm media iso --all',
+    };
   const isSignature = suffix !== undefined;
   if (file?.toLowerCase() === 'reinstall') {
     const program = readIfExists(join(live.directory, reinstallFile));
@@ -51,10 +68,17 @@ export function nodeFile({ live, images, access, sessions }: NodeFileSources, re
   const version = ofMedium ?? images.current(node.profile.image);
   const base = version === undefined ? undefined : images.base(version);
   if (base === undefined) return undefined;
-  const withSecrets = isSignature ? access.wasGranted(node.name) : request.method === 'GET' && access.grant(node, sessions.registersKey(node, version));
+  const withSecrets = isSignature
+    ? access.wasGranted(node.name)
+    : request.method === 'GET' && access.grant(node, sessions.registersKey(node, version));
   // After a server restart, an initramfs would get a root without keys. Refuse, so that it repeats DHCP and retries.
   if (!withSecrets && request.headers['user-agent'] === initramfsUserAgent)
-    return { kind: 'error', status: 403, message: `the server has not seen ${node.name} begin a boot`, hint: 'a node that boots tries again by itself' };
+    return {
+      kind: 'error',
+      status: 403,
+      message: `the server has not seen ${node.name} begin a boot`,
+      hint: 'a node that boots tries again by itself',
+    };
   const bytes = overlayArchive(base, tagClient(live.published.farm, node), withSecrets ? 'all' : 'world-readable');
   return bytesOrSignature(live, bytes, isSignature);
 }

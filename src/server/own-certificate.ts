@@ -13,13 +13,25 @@ import { replaceFile } from '../farm/edit/edit-config.ts';
 const validDays = 825;
 const renewBeforeMs = 60 * 86_400_000;
 
-/** Generates key and certificate unless still valid for all server addresses. Throws `program.missing`, `program.failed` or file system errors only if no older certificate exists. */
-export async function ensureSelfSignedCertificate({ directory, name, networks, tls }: Farm, now: number, log: Log): Promise<void> {
+/**
+ * Generates key and certificate unless still valid for all server addresses. Throws `program.missing`, `program.failed`
+ * or file system errors only if no older certificate exists.
+ */
+export async function ensureSelfSignedCertificate(
+  { directory, name, networks, tls }: Farm,
+  now: number,
+  log: Log,
+): Promise<void> {
   const path = ownCertificate(directory);
   if (tls?.certificate !== path) return;
   const addresses = [...new Set(networks.map(({ server }) => server))];
   const old = readCertificate(path);
-  if (old !== undefined && Date.parse(old.validTo) - now > renewBeforeMs && addresses.every((address) => old.checkIP(address) !== undefined)) return;
+  if (
+    old !== undefined &&
+    Date.parse(old.validTo) - now > renewBeforeMs &&
+    addresses.every((address) => old.checkIP(address) !== undefined)
+  )
+    return;
   try {
     replaceFile(path, await newPair(name, addresses), 0o600);
     chownToDirectoryOwner(path, directory);
@@ -41,7 +53,19 @@ function readCertificate(path: string): X509Certificate | undefined {
 
 function newPair(name: string, addresses: readonly string[]): Promise<Buffer> {
   return run('openssl', [
-    ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-keyout', '-', '-days', String(validDays)],
+    ...[
+      'req',
+      '-x509',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:prime256v1',
+      '-nodes',
+      '-keyout',
+      '-',
+      '-days',
+      String(validDays),
+    ],
     ...['-subj', `/CN=${name}`, '-addext', `subjectAltName=${addresses.map((address) => `IP:${address}`).join(',')}`],
     ...['-addext', 'basicConstraints=critical,CA:FALSE', '-addext', 'extendedKeyUsage=serverAuth'],
   ]);

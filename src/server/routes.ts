@@ -3,7 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest, HttpRoutes } from '../boot/http/server.ts';
 import { menuRequest } from '../boot/search-order.ts';
@@ -17,8 +17,8 @@ import type { LiveFarm } from '../farm/published/live.ts';
 import { holdPath } from '../farm/roots/backup-hold.ts';
 import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
-import { ctlPath, onCtl } from './ctl.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
+import { ctlPath, onCtl } from './ctl.ts';
 import { type NodeCallParts, nodeCalls } from './node-calls.ts';
 import { nodeFile } from './node-files.ts';
 
@@ -41,7 +41,20 @@ export function isRoutine(path: string): boolean {
   return nodeCalls.has(path);
 }
 
-export function farmRoutes({ live, images, status, page, actions, bootTracker, handOut, clock, release, wipe, hold, jobs }: RouteParts): HttpRoutes {
+export function farmRoutes({
+  live,
+  images,
+  status,
+  page,
+  actions,
+  bootTracker,
+  handOut,
+  clock,
+  release,
+  wipe,
+  hold,
+  jobs,
+}: RouteParts): HttpRoutes {
   const byName = (request: HttpRequest): HttpResponse | undefined => {
     if (request.path === '/status') return { kind: 'json', value: status() };
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
@@ -55,10 +68,15 @@ export function farmRoutes({ live, images, status, page, actions, bootTracker, h
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {
     const path = request.path.slice(1);
-    const own = nodeFile({ live, images, access: bootTracker.overlayAccess, sessions: bootTracker.sessions }, request, client);
+    const own = nodeFile(
+      { live, images, access: bootTracker.overlayAccess, sessions: bootTracker.sessions },
+      request,
+      client,
+    );
     if (own !== undefined) return own;
     // Menuless ROMs use only TFTP; an HTTP request must not consume a boot action.
-    if (menuRequest(path)?.menu === 'nbi') return { kind: 'error', status: 404, message: 'Net boot images go out by TFTP' };
+    if (menuRequest(path)?.menu === 'nbi')
+      return { kind: 'error', status: 404, message: 'Net boot images go out by TFTP' };
     const body = await handOut(path, client);
     return body?.kind === 'text' ? { ...body, type: 'text/plain; charset=utf-8' } : body;
   };
@@ -111,7 +129,8 @@ async function onHold({ method }: HttpRequest, hold: () => Promise<void>): Promi
 
 async function onWipe({ method, body }: HttpRequest, wipe: (node: string) => Promise<void>): Promise<HttpResponse> {
   const node = (body ?? Buffer.alloc(0)).toString();
-  if (method !== 'POST' || !hostLabelPattern.test(node)) return { kind: 'error', status: 400, message: `${JSON.stringify(node)} is the name of no node` };
+  if (method !== 'POST' || !hostLabelPattern.test(node))
+    return { kind: 'error', status: 400, message: `${JSON.stringify(node)} is the name of no node` };
   await wipe(node);
   return { kind: 'text', text: 'wiped\n' };
 }

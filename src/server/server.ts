@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
@@ -13,7 +13,6 @@ import type { BootPlan } from '../boot/plan.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import { type LeaseStore, leasesFile, openLeases } from '../dhcp/leases/lease-store.ts';
 import { openProber } from '../dhcp/leases/prober.ts';
-import { readFarmInWorker } from '../farm/run-in-worker.ts';
 import { controlSocket, stateDirectory } from '../farm/config/directory.ts';
 import type { Network, Node } from '../farm/config/farm.ts';
 import { networkPool } from '../farm/config/places.ts';
@@ -22,24 +21,32 @@ import { Images } from '../farm/images/images.ts';
 import { callAgent } from '../farm/jobs/agent-call.ts';
 import type { JobsOptions } from '../farm/jobs/jobs.ts';
 import { BootActions } from '../farm/machines/action-store.ts';
-import { Registrar } from '../farm/machines/register.ts';
 import { BootTracker } from '../farm/machines/boot-tracker.ts';
+import { Registrar } from '../farm/machines/register.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
 import { bootPlan, createDhcpCallbacks } from '../farm/planning.ts';
 import { LiveFarm, type Published } from '../farm/published/live.ts';
 import { nodesKey } from '../farm/published/values.ts';
 import { removePrivate } from '../farm/roots/private-directories.ts';
+import { readFarmInWorker } from '../farm/run-in-worker.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Page, PageParts } from '../page/page-parts.ts';
 import type { OverlayFile } from '../tree/graft.ts';
-import { bootFiles } from './boot-files.ts';
-import { type NicWatch, watchNics } from './nic-watch.ts';
 import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
+import { bootFiles } from './boot-files.ts';
 import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
 import { holdTrees, NfsProcesses } from './nfs-processes.ts';
+import { type NicWatch, watchNics } from './nic-watch.ts';
 import { farmRoutes, isRoutine } from './routes.ts';
-import { type ServiceName, type ServiceContext, serviceNames, startBehindProxy, starters, startLocalPage } from './services.ts';
+import {
+  type ServiceContext,
+  type ServiceName,
+  serviceNames,
+  startBehindProxy,
+  starters,
+  startLocalPage,
+} from './services.ts';
 
 export interface FarmServerOptions {
   readonly directory: string;
@@ -56,14 +63,20 @@ export interface FarmServerOptions {
   readonly clock: Clock;
 }
 
-/** Starts all services or none. Throws `FarmError` if a port is in use, farm.yaml is invalid, or another server is running. */
+/**
+ * Starts all services or none. Throws `FarmError` if a port is in use, farm.yaml is invalid, or another server is
+ * running.
+ */
 export async function startFarmServer(options: FarmServerOptions): Promise<Service> {
   const { directory, log, clock } = options;
   let server: FarmServer | undefined;
   // Open the control socket first: it is also the lock that keeps journals single-writer.
-  const control = await startHttpServer({ socketPath: controlSocket(directory), routes: async (request) => server?.routes(request), log, clock }).catch(
-    servedAlready,
-  );
+  const control = await startHttpServer({
+    socketPath: controlSocket(directory),
+    routes: async (request) => server?.routes(request),
+    log,
+    clock,
+  }).catch(servedAlready);
   try {
     server = new FarmServer(options, control);
     await server.start();
@@ -128,9 +141,18 @@ class FarmServer implements Service {
     this.trackDhcpReply = trackDhcpReplies(actions, clock);
     const files = bootFiles(live, (node, action) => this.plan(node, action), options.scriptTemplate);
     const deliver = createBootDelivery({ files, actions, bootTracker, live, clock });
-    const operations = { wipe: (node: string) => this.wipe(node), hold: () => holdTrees(directory, this.nfs), jobs: this.jobs() };
+    const operations = {
+      wipe: (node: string) => this.wipe(node),
+      hold: () => holdTrees(directory, this.nfs),
+      jobs: this.jobs(),
+    };
     const status = () => this.status();
-    const page = options.openPage({ live, status, reportOf: (node) => bootTracker.reportOf(node), ask: operations.jobs.ask });
+    const page = options.openPage({
+      live,
+      status,
+      reportOf: (node) => bootTracker.reportOf(node),
+      ask: operations.jobs.ask,
+    });
     this.page = page;
     this.routes = farmRoutes({
       live,
@@ -166,7 +188,9 @@ class FarmServer implements Service {
   }
 
   get sockets(): readonly string[] {
-    return [...this.services, ...[...this.boundToNic.values()].flatMap(({ service }) => service ?? [])].flatMap(({ sockets }) => sockets);
+    return [...this.services, ...[...this.boundToNic.values()].flatMap(({ service }) => service ?? [])].flatMap(
+      ({ sockets }) => sockets,
+    );
   }
 
   async start(): Promise<void> {
@@ -174,7 +198,9 @@ class FarmServer implements Service {
     const imagesChecked = this.imageWatch.start();
     await this.prepareLeases(live.published);
     const { behindProxy } = this.options;
-    const wanted = ([...serviceNames, 'ndp'] as const).filter((name) => this.options.only.includes(name === 'ndp' ? 'dhcp' : name));
+    const wanted = ([...serviceNames, 'ndp'] as const).filter((name) =>
+      this.options.only.includes(name === 'ndp' ? 'dhcp' : name),
+    );
     const each = behindProxy === undefined ? wanted : wanted.filter((name) => name !== 'http');
     if (wanted.includes('http')) this.services.push(await startLocalPage(this.page, this.shared));
     for (const network of live.published.farm.networks) {
@@ -187,7 +213,8 @@ class FarmServer implements Service {
       }
     }
     this.nicWatch = watchNics([...this.boundToNic.keys()], (nic) => this.renewDhcp(nic));
-    if (behindProxy !== undefined && wanted.includes('http')) this.services.push(await startBehindProxy(behindProxy, this.shared));
+    if (behindProxy !== undefined && wanted.includes('http'))
+      this.services.push(await startBehindProxy(behindProxy, this.shared));
     live.watch();
     this.homeWatch.start();
     live.onPublish((published) => void this.prepareLeases(published));
@@ -216,10 +243,19 @@ class FarmServer implements Service {
   /** Returns the callbacks for `farm job`. */
   private jobs(): JobsOptions {
     const { live, bootTracker } = this;
-    const up = () => new Set(bootTracker.status().nodes.flatMap(({ name, stage }) => (stage === 'agent' || stage === 'up' ? [name] : [])));
+    const up = () =>
+      new Set(
+        bootTracker.status().nodes.flatMap(({ name, stage }) => (stage === 'agent' || stage === 'up' ? [name] : [])),
+      );
     const key = nodesKey(live.key);
-    const memberState: JobsOptions['memberState'] = (id) => bootTracker.status().nodes.find((node) => node.id === id)?.cluster?.state;
-    return { farm: () => live.published.farm, up, memberState, ask: (node, question, timeoutMs) => callAgent(node, key, question, timeoutMs) };
+    const memberState: JobsOptions['memberState'] = (id) =>
+      bootTracker.status().nodes.find((node) => node.id === id)?.cluster?.state;
+    return {
+      farm: () => live.published.farm,
+      up,
+      memberState,
+      ask: (node, question, timeoutMs) => callAgent(node, key, question, timeoutMs),
+    };
   }
 
   private nfsProcesses(): Promise<NfsProcesses> {
@@ -245,7 +281,8 @@ class FarmServer implements Service {
   private async prepareLeases(published: Published): Promise<void> {
     const { farm } = published;
     for (const network of farm.networks) {
-      const pool = network.dhcp === 'full' && network.unknown.kind === 'lease' ? networkPool(farm, published, network) : undefined;
+      const pool =
+        network.dhcp === 'full' && network.unknown.kind === 'lease' ? networkPool(farm, published, network) : undefined;
       if (pool !== undefined) await this.leases.prepare(pool);
     }
   }

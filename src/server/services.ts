@@ -7,21 +7,21 @@ import type { Service } from '../base/service.ts';
 import type { UploadDirectory } from '../base/upload.ts';
 import { proxySecret } from '../boot/http/forwarded.ts';
 import { type HttpRoutes, type HttpShared, startHttpServer } from '../boot/http/server.ts';
+import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import type { LeaseStore } from '../dhcp/leases/lease-store.ts';
-import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
 import { startDhcpServer } from '../dhcp/server.ts';
 import { pageSocket, uploadDirectory } from '../farm/config/directory.ts';
 import type { Network } from '../farm/config/farm.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
-import { listensForDhcp, type LiveFarm } from '../farm/published/live.ts';
+import { type LiveFarm, listensForDhcp } from '../farm/published/live.ts';
 import { ntpServers } from '../farm/published/values.ts';
 import { startRouterAdvertiser } from '../ndp/server.ts';
 import { startNtpServer } from '../ntp/server.ts';
 import type { Page } from '../page/page-parts.ts';
 import { startTftpServer } from '../tftp/server.ts';
-import { tftpBody } from './boot-files.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
+import { tftpBody } from './boot-files.ts';
 import type { NfsProcesses } from './nfs-processes.ts';
 import { ensureSelfSignedCertificate } from './own-certificate.ts';
 
@@ -46,7 +46,10 @@ export interface ServiceContext {
   readonly clock: Clock;
 }
 
-/** Starts one service in one network, on the server's address and interface there only. Throws `FarmError` if a port is taken. */
+/**
+ * Starts one service in one network, on the server's address and interface there only. Throws `FarmError` if a port is
+ * taken.
+ */
 export type Starter = (network: Network, shared: ServiceContext) => Promise<Service | undefined>;
 
 export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
@@ -98,7 +101,10 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
 };
 
 /** Starts HTTP on loopback behind nginx, trusting the forwarded client address. */
-export async function startBehindProxy(port: number, { live, routes, isRoutine, http, log, clock }: ServiceContext): Promise<Service> {
+export async function startBehindProxy(
+  port: number,
+  { live, routes, isRoutine, http, log, clock }: ServiceContext,
+): Promise<Service> {
   return startHttpServer({
     address: '127.0.0.1' as Ipv4,
     port,
@@ -113,7 +119,10 @@ export async function startBehindProxy(port: number, { live, routes, isRoutine, 
   });
 }
 
-/** Creates the HTTPS certificate and serves the web UI on its own local socket, since the control socket is unauthenticated. */
+/**
+ * Creates the HTTPS certificate and serves the web UI on its own local socket, since the control socket is
+ * unauthenticated.
+ */
 export async function startLocalPage(page: Page, { live, log, clock }: ServiceContext): Promise<Service> {
   await ensureSelfSignedCertificate(live.published.farm, clock.now(), log);
   const routes: HttpRoutes = async (request) => (page.has(request.path) ? page.answer(request) : undefined);
@@ -125,5 +134,9 @@ function uploadPlace(live: LiveFarm, client: Ipv4): Required<UploadDirectory> | 
   const { byAddress, farm } = live.published;
   const node = byAddress.get(client);
   if (node === undefined || farm.upload === undefined) return undefined;
-  return { directory: join(uploadDirectory(live.directory), node.name), limit: farm.upload.limitBytes, replace: farm.upload.replace };
+  return {
+    directory: join(uploadDirectory(live.directory), node.name),
+    limit: farm.upload.limitBytes,
+    replace: farm.upload.replace,
+  };
 }

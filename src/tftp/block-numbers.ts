@@ -5,7 +5,10 @@ export type Rollover = 0 | 1;
 
 export const maxWireBlock = 65_535;
 
-/** Block numbers roll over, allowing files over 32 MiB with 512-byte blocks. Most clients expect 0 after 65535; a few expect 1. */
+/**
+ * Block numbers roll over, allowing files over 32 MiB with 512-byte blocks. Most clients expect 0 after 65535; a few
+ * expect 1.
+ */
 export function wireBlock(block: number, rollover: Rollover = 0): number {
   return rollover === 0 ? block & 0xffff : block === 0 ? 0 : ((block - 1) % maxWireBlock) + 1;
 }

@@ -16,12 +16,17 @@ export function maxUnfragmentedBlock(address: Ipv4): number {
   for (const [name, entries] of Object.entries(networkInterfaces())) {
     const entry = entries?.find((each) => each.address === address);
     if (entry === undefined) continue;
-    return entry.internal ? Math.min(interfaceMtu(name) - headerBytes, maxBlockBytes) : Math.min(interfaceMtu(name) - headerBytes, ethernetBlock);
+    return entry.internal
+      ? Math.min(interfaceMtu(name) - headerBytes, maxBlockBytes)
+      : Math.min(interfaceMtu(name) - headerBytes, ethernetBlock);
   }
   return ethernetBlock;
 }
 
-/** Reads sysfs (Documentation/ABI/testing/sysfs-class-net). Assumes Ethernet if the interface is missing, as when /sys belongs to another network namespace (network_namespaces(7)). */
+/**
+ * Reads sysfs (Documentation/ABI/testing/sysfs-class-net). Assumes Ethernet if the interface is missing, as when /sys
+ * belongs to another network namespace (network_namespaces(7)).
+ */
 function interfaceMtu(name: string): number {
   const [device = name] = name.split(':', 1); // eth0:1 is an alias of eth0
   try {

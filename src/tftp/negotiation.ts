@@ -54,8 +54,15 @@ export function negotiateUpload(requested: readonly TftpOption[], max: OptionLim
   return { ...options, announced };
 }
 
-/** Accepts known, valid options, never above the requested value; others keep their defaults (RFC 2347). The first duplicate wins. The `tsize` callback supplies that option's reply. */
-function negotiate(requested: readonly TftpOption[], max: OptionLimits, tsize: (value: number) => number | undefined): NegotiatedOptions {
+/**
+ * Accepts known, valid options, never above the requested value; others keep their defaults (RFC 2347). The first
+ * duplicate wins. The `tsize` callback supplies that option's reply.
+ */
+function negotiate(
+  requested: readonly TftpOption[],
+  max: OptionLimits,
+  tsize: (value: number) => number | undefined,
+): NegotiatedOptions {
   const agreed = new Map<string, TftpOption & { readonly answer: number }>();
   const seen = new Set<string>();
   for (const { name, value } of requested) {
@@ -74,7 +81,12 @@ function negotiate(requested: readonly TftpOption[], max: OptionLimits, tsize: (
 }
 
 /** Returns undefined to omit the option. */
-function negotiateOption(key: string, value: number, max: OptionLimits, tsize: (value: number) => number | undefined): number | undefined {
+function negotiateOption(
+  key: string,
+  value: number,
+  max: OptionLimits,
+  tsize: (value: number) => number | undefined,
+): number | undefined {
   switch (key) {
     case 'blksize':
       return value < blksizeRange[0] ? undefined : Math.min(value, max.blksize, blksizeRange[1]);
@@ -90,8 +102,8 @@ function negotiateOption(key: string, value: number, max: OptionLimits, tsize: (
 }
 
 /**
- * Returns the number of DATA packets in a transfer. The last is shorter than `blksize`, so a file of an exact multiple ends with an empty packet (RFC 1350
- * 6).
+ * Returns the number of DATA packets in a transfer. The last is shorter than `blksize`, so a file of an exact multiple
+ * ends with an empty packet (RFC 1350 6).
  */
 export function blockCount(options: DownloadOptions): number {
   return Math.floor(options.size / options.blksize) + 1;

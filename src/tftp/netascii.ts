@@ -1,4 +1,5 @@
-// Converts to and from netascii (RFC 764, RFC 1350 1): LF becomes CR LF, and CR becomes CR NUL. Few clients use this mode.
+// Converts to and from netascii (RFC 764, RFC 1350 1): LF becomes CR LF, and CR becomes CR NUL. Few clients use this
+// mode.
 import type { OpenTftpFile, TftpFile } from './tftp-files.ts';
 
 const lf = 0x0a;
@@ -25,7 +26,10 @@ function expansion(bytes: Buffer): number {
   return count;
 }
 
-/** Returns a netascii view of the file. Scans it once for the converted size (`tsize`, RFC 2349) and the chunk offsets, which allow rereading a lost window. */
+/**
+ * Returns a netascii view of the file. Scans it once for the converted size (`tsize`, RFC 2349) and the chunk offsets,
+ * which allow rereading a lost window.
+ */
 export async function netasciiFile(file: TftpFile): Promise<TftpFile> {
   /** Converted offset of each chunk, followed by the total size. */
   const starts: number[] = [0];
@@ -35,7 +39,8 @@ export async function netasciiFile(file: TftpFile): Promise<TftpFile> {
   try {
     for (let offset = 0; offset < file.size; offset += chunkBytes) {
       const wanted = chunk.subarray(0, Math.min(chunkBytes, file.size - offset));
-      if ((await source.read(offset, wanted)) < wanted.length) throw new Error('the file became shorter while it was read');
+      if ((await source.read(offset, wanted)) < wanted.length)
+        throw new Error('the file became shorter while it was read');
       size += wanted.length + expansion(wanted);
       starts.push(size);
     }

@@ -15,7 +15,12 @@ export interface TftpOption {
 //  OACK 6         | opcode | name | 0 | value | 0 | ...
 /** Strings are latin1, to preserve whatever bytes the firmware sends. */
 export type TftpPacket =
-  | { readonly op: 'read' | 'write'; readonly file: string; readonly mode: string; readonly options: readonly TftpOption[] }
+  | {
+      readonly op: 'read' | 'write';
+      readonly file: string;
+      readonly mode: string;
+      readonly options: readonly TftpOption[];
+    }
   | { readonly op: 'data'; readonly block: number; readonly bytes: Buffer }
   | { readonly op: 'ack'; readonly block: number }
   | { readonly op: 'error'; readonly code: number; readonly message: string }
@@ -35,14 +40,18 @@ const maxRequestBytes = 1472;
 /** Firmware displays an error message on one line. */
 const maxMessageLength = 78;
 
-/** Reads one datagram. Throws `WireError`: `short`, `tftp.opcode`, `tftp.string` (no final NUL), `tftp.request` (too long). */
+/**
+ * Reads one datagram. Throws `WireError`: `short`, `tftp.opcode`, `tftp.string` (no final NUL), `tftp.request` (too
+ * long).
+ */
 export function decode(datagram: Buffer): TftpPacket {
   const reader = new ByteReader(datagram);
   const opcode = reader.u16();
   switch (opcode) {
     case opcodes.read:
     case opcodes.write:
-      if (datagram.length > maxRequestBytes) throw new WireError('tftp.request', 0, `a request of ${datagram.length} bytes`);
+      if (datagram.length > maxRequestBytes)
+        throw new WireError('tftp.request', 0, `a request of ${datagram.length} bytes`);
       return {
         op: opcode === opcodes.read ? 'read' : 'write',
         file: readString(reader),
@@ -55,7 +64,8 @@ export function decode(datagram: Buffer): TftpPacket {
       return { op: 'ack', block: reader.u16() };
     case opcodes.error: {
       const code = reader.u16();
-      const [message = ''] = reader.rest().toString('latin1').split('\0', 1); // some ROMs send no message, not even its NUL
+      // Some ROMs send no message, not even its NUL.
+      const [message = ''] = reader.rest().toString('latin1').split('\0', 1);
       return { op: 'error', code, message };
     }
     case opcodes.oack:

@@ -1,7 +1,7 @@
 // Buffers a transfer's current DATA packets and reads ahead.
 
-import { dataHeader } from './packet.ts';
 import { blockCount, type DownloadOptions } from './negotiation.ts';
+import { dataHeader } from './packet.ts';
 import type { OpenTftpFile } from './tftp-files.ts';
 
 /** Large enough to hide read latency, small enough for a thousand transfers with three chunks each. */
@@ -11,7 +11,9 @@ const largeChunkBytes = 262_144;
 const largeBlock = 4096;
 
 export interface ReadAhead {
-  /** Returns the DATA packet for 1-based `block`, if buffered. The caller writes its header. Valid until the next call. */
+  /**
+   * Returns the DATA packet for 1-based `block`, if buffered. The caller writes its header. Valid until the next call.
+   */
   ready(block: number): Buffer | undefined;
   /** Resolves once `block` is buffered; rejects on a read error. */
   load(block: number): Promise<void>;
@@ -33,7 +35,8 @@ export function readAhead(file: OpenTftpFile, params: DownloadOptions): ReadAhea
     const whole = Buffer.allocUnsafeSlow(headerSpace + Math.min(count * blksize, size - offset));
     // Read into the end of the buffer, then move each block down to follow its header.
     const content = whole.subarray(headerSpace);
-    if ((await file.read(offset, content)) < content.length) throw new Error('the file became shorter while it was sent');
+    if ((await file.read(offset, content)) < content.length)
+      throw new Error('the file became shorter while it was sent');
     const packets: Buffer[] = [];
     for (let block = 0; block < count; block += 1) {
       const at = block * (dataHeader + blksize);

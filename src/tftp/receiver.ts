@@ -1,12 +1,12 @@
 // Receives a file from a client: drives the upload state machine and writes the accepted blocks.
 import type { Clock } from '../base/clock.ts';
-import { FarmError, errorMessage, systemCode, WireError } from '../base/errors.ts';
+import { errorMessage, FarmError, systemCode, WireError } from '../base/errors.ts';
 import type { UploadFile } from '../base/upload.ts';
-import { decode, encode, errorCodes } from './packet.ts';
-import { newUploadState, type UploadState, type UploadEvent, type UploadOutcome, stepUpload } from './upload-state.ts';
 import type { NegotiatedUploadOptions } from './negotiation.ts';
+import { decode, encode, errorCodes } from './packet.ts';
 import { RetransmitTimer } from './timer.ts';
 import type { TransferSocket } from './transfer-socket.ts';
+import { newUploadState, stepUpload, type UploadEvent, type UploadOutcome, type UploadState } from './upload-state.ts';
 
 export interface ReceiverOptions {
   readonly settings: NegotiatedUploadOptions;
@@ -112,7 +112,9 @@ export class Receiver {
         this.unwrittenBytes -= bytes.length;
       });
     if (isLast) this.written = this.written.then(() => this.options.file.commit());
-    this.written.then(isLast ? () => this.handle({ kind: 'stored' }) : () => {}, (error) => this.handleWriteError(error));
+    this.written.then(isLast ? () => this.handle({ kind: 'stored' }) : () => {}, (error) =>
+      this.handleWriteError(error),
+    );
   }
 
   private handleWriteError(error: unknown): void {
@@ -127,7 +129,10 @@ export class Receiver {
       await this.options.file.discard();
       return { outcome, reception: this.reception };
     } catch (error) {
-      return { outcome: { ...outcome, reason: `${outcome.reason}; ${errorMessage(error)}` }, reception: this.reception };
+      return {
+        outcome: { ...outcome, reason: `${outcome.reason}; ${errorMessage(error)}` },
+        reception: this.reception,
+      };
     }
   }
 
@@ -146,7 +151,11 @@ export function storageError(error: unknown): Extract<UploadEvent, { kind: 'stop
     case 'EDQUOT':
     case 'EFBIG':
     case 'upload.full':
-      return { kind: 'stop', code: errorCodes.full, message: error instanceof FarmError ? error.message : 'The disk is full' };
+      return {
+        kind: 'stop',
+        code: errorCodes.full,
+        message: error instanceof FarmError ? error.message : 'The disk is full',
+      };
     case 'upload.exists':
       return { kind: 'stop', code: errorCodes.exists, message: errorMessage(error) };
     case 'upload.name':

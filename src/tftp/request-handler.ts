@@ -1,16 +1,16 @@
 // Handles one TFTP read or write request.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
-import { FarmError, errorMessage } from '../base/errors.ts';
+import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Fields, Level, Log } from '../base/log.ts';
 import { openUpload, type UploadFile, type UploadTarget } from '../base/upload.ts';
+import { type NegotiatedOptions, negotiateDownload, negotiateUpload, type OptionLimits } from './negotiation.ts';
 import { netasciiFile, netasciiReader } from './netascii.ts';
 import type { Pacer } from './pacer.ts';
 import { errorCodes, type TftpPacket } from './packet.ts';
 import { servedPath } from './path.ts';
 import { Receiver, storageError } from './receiver.ts';
 import { Sender } from './sender.ts';
-import { negotiateDownload, negotiateUpload, type NegotiatedOptions, type OptionLimits } from './negotiation.ts';
 import type { TftpFile } from './tftp-files.ts';
 import type { TftpClient, TransferSocket } from './transfer-socket.ts';
 
@@ -33,7 +33,9 @@ export interface ActiveTransfer {
   /** Time of the client's last packet; undefined before its first reply. */
   heardAt(): number | undefined;
   /** `stop` sends an ERROR packet; `gone` does not. */
-  end(event: { readonly kind: 'gone'; readonly reason: string } | { readonly kind: 'stop'; readonly message: string }): void;
+  end(
+    event: { readonly kind: 'gone'; readonly reason: string } | { readonly kind: 'stop'; readonly message: string },
+  ): void;
 }
 
 export type TftpRequest = Extract<TftpPacket, { op: 'read' | 'write' }>;
@@ -49,7 +51,11 @@ export interface IncomingRequest {
 type Mode = 'octet' | 'netascii';
 
 /** Calls `onStart` if a transfer starts, and resolves when the request is done. Never rejects. */
-export async function handleTftpRequest(context: TftpContext, incoming: IncomingRequest, onStart: (ongoing: ActiveTransfer) => void): Promise<void> {
+export async function handleTftpRequest(
+  context: TftpContext,
+  incoming: IncomingRequest,
+  onStart: (ongoing: ActiveTransfer) => void,
+): Promise<void> {
   const { request, client, peer } = incoming;
   const file = printable(request.file);
   const mode = request.mode.toLowerCase();
@@ -67,7 +73,12 @@ export async function handleTftpRequest(context: TftpContext, incoming: Incoming
   }
 }
 
-async function read(context: TftpContext, incoming: IncomingRequest, mode: Mode, onStart: (ongoing: ActiveTransfer) => void): Promise<void> {
+async function read(
+  context: TftpContext,
+  incoming: IncomingRequest,
+  mode: Mode,
+  onStart: (ongoing: ActiveTransfer) => void,
+): Promise<void> {
   const { request, client, peer } = incoming;
   const { log, clock, pacer } = context;
   const name = printable(request.file);
@@ -93,7 +104,11 @@ async function read(context: TftpContext, incoming: IncomingRequest, mode: Mode,
       log('debug', 'tftp.probe', { client, file: name, bytes: terms.size });
       break;
     case 'failed':
-      log('warn', 'tftp.failed', { ...stats, bytes: Math.min(terms.size, transfer.acked * terms.blksize), reason: outcome.reason });
+      log('warn', 'tftp.failed', {
+        ...stats,
+        bytes: Math.min(terms.size, transfer.acked * terms.blksize),
+        reason: outcome.reason,
+      });
       break;
   }
 }
@@ -106,14 +121,27 @@ async function find(context: TftpContext, name: string, client: Ipv4): Promise<T
   return found === undefined && lowercase !== path ? context.source(lowercase, client) : found;
 }
 
-async function write(context: TftpContext, incoming: IncomingRequest, mode: Mode, onStart: (ongoing: ActiveTransfer) => void): Promise<void> {
+async function write(
+  context: TftpContext,
+  incoming: IncomingRequest,
+  mode: Mode,
+  onStart: (ongoing: ActiveTransfer) => void,
+): Promise<void> {
   const { request, client, peer } = incoming;
   const { log, clock } = context;
   const path = servedPath(request.file);
   const destination = path === undefined ? undefined : await context.upload?.(path, client);
   if (destination === undefined) {
-    context.logRateLimited('warn', 'tftp.refused', { client, file: printable(request.file), reason: 'it wants to write' });
-    context.refuse(peer, errorCodes.access, context.upload === undefined ? 'This server is read-only' : 'You may not write here');
+    context.logRateLimited('warn', 'tftp.refused', {
+      client,
+      file: printable(request.file),
+      reason: 'it wants to write',
+    });
+    context.refuse(
+      peer,
+      errorCodes.access,
+      context.upload === undefined ? 'This server is read-only' : 'You may not write here',
+    );
     return;
   }
   const terms = negotiateUpload(request.options, context.optionLimits());
@@ -131,21 +159,34 @@ async function write(context: TftpContext, incoming: IncomingRequest, mode: Mode
 }
 
 /** Returns undefined after refusing the upload with an ERROR packet. */
-async function tryOpenUpload(context: TftpContext, incoming: IncomingRequest, destination: UploadTarget, announced: number | undefined): Promise<UploadFile | undefined> {
+async function tryOpenUpload(
+  context: TftpContext,
+  incoming: IncomingRequest,
+  destination: UploadTarget,
+  announced: number | undefined,
+): Promise<UploadFile | undefined> {
   const { client, peer, request } = incoming;
   try {
     return await openUpload(destination, announced);
   } catch (error) {
     const { code, message } = storageError(error);
     if (code === undefined) throw error;
-    context.logRateLimited('warn', 'tftp.refused', { client, file: printable(request.file), reason: errorMessage(error) });
+    context.logRateLimited('warn', 'tftp.refused', {
+      client,
+      file: printable(request.file),
+      reason: errorMessage(error),
+    });
     context.refuse(peer, code, message);
     return undefined;
   }
 }
 
 /** Opens the transfer socket, closing the file on failure. */
-async function openEndpoint(context: TftpContext, peer: TftpClient, close: () => Promise<void>): Promise<TransferSocket> {
+async function openEndpoint(
+  context: TftpContext,
+  peer: TftpClient,
+  close: () => Promise<void>,
+): Promise<TransferSocket> {
   try {
     return await context.endpoint(peer);
   } catch (error) {
@@ -154,7 +195,11 @@ async function openEndpoint(context: TftpContext, peer: TftpClient, close: () =>
   }
 }
 
-function transferFields(context: TftpContext, { client, request, at }: IncomingRequest, terms: NegotiatedOptions): Fields {
+function transferFields(
+  context: TftpContext,
+  { client, request, at }: IncomingRequest,
+  terms: NegotiatedOptions,
+): Fields {
   const seconds = (context.clock.now() - at) / 1000;
   return { client, file: printable(request.file), seconds, blksize: terms.blksize, window: terms.windowsize };
 }

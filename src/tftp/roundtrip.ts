@@ -9,7 +9,10 @@ export interface RoundTrip {
   readonly maxWait: number;
 }
 
-/** Above a LAN's round trip and jitter. Slower clients raise the estimate, and a spurious retransmission costs only one packet. */
+/**
+ * Above a LAN's round trip and jitter. Slower clients raise the estimate, and a spurious retransmission costs only one
+ * packet.
+ */
 const minRtoMs = 20;
 /** Below RFC 6298's one second, since this is a LAN and ROMs give up after a few seconds. */
 const initialRtoMs = 500;
@@ -20,7 +23,11 @@ const maxRtoMs = 12_000;
 /** Rounding lets thousands of transfers share a few timer lists. */
 const granularityMs = 10;
 
-/** `timeout` is the negotiated option in seconds (RFC 2349). Early retransmissions come much sooner: curl requests 6 s, which would make lossy transfers take minutes. Late ones exceed it: atftp acknowledges a duplicate once, then waits for its own timer, which every packet resets. */
+/**
+ * `timeout` is the negotiated option in seconds (RFC 2349). Early retransmissions come much sooner: curl requests 6 s,
+ * which would make lossy transfers take minutes. Late ones exceed it: atftp acknowledges a duplicate once, then waits
+ * for its own timer, which every packet resets.
+ */
 export function firstRoundTrip(timeout: number = defaultTimeoutSeconds): RoundTrip {
   return { smoothed: undefined, variation: 0, wait: initialRtoMs, maxWait: Math.min(timeout * 1200, maxRtoMs) };
 }
@@ -29,15 +36,23 @@ export function firstRoundTrip(timeout: number = defaultTimeoutSeconds): RoundTr
 export function withRttSample(before: RoundTrip, elapsedMs: number): RoundTrip {
   if (elapsedMs < 0 || elapsedMs > 60_000) return before; // the clock stepped
   const smoothed = before.smoothed === undefined ? elapsedMs : before.smoothed * (7 / 8) + elapsedMs / 8;
-  const variation = before.smoothed === undefined ? elapsedMs / 2 : before.variation * (3 / 4) + Math.abs(before.smoothed - elapsedMs) / 4;
+  const variation =
+    before.smoothed === undefined
+      ? elapsedMs / 2
+      : before.variation * (3 / 4) + Math.abs(before.smoothed - elapsedMs) / 4;
   return { smoothed, variation, wait: clampRto(smoothed + 4 * variation, before.maxWait), maxWait: before.maxWait };
 }
 
-/** The ACK of a retransmission is not an RTT sample (Karn's rule). But a prompt one shows loss rather than delay, so the backoff is undone. Before the first sample, the RTO is capped at twice its initial value. */
+/**
+ * The ACK of a retransmission is not an RTT sample (Karn's rule). But a prompt one shows loss rather than delay, so the
+ * backoff is undone. Before the first sample, the RTO is capped at twice its initial value.
+ */
 export function afterRetransmitAck(before: RoundTrip, elapsedMs: number): RoundTrip {
   if (before.smoothed === undefined) return { ...before, wait: Math.min(before.wait, 2 * initialRtoMs) };
   const usual = before.smoothed + 4 * before.variation;
-  return elapsedMs < 0 || elapsedMs > usual + granularityMs ? before : { ...before, wait: clampRto(usual, before.maxWait) };
+  return elapsedMs < 0 || elapsedMs > usual + granularityMs
+    ? before
+    : { ...before, wait: clampRto(usual, before.maxWait) };
 }
 
 /** Doubles the RTO (RFC 6298 5.5). */

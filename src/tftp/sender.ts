@@ -2,10 +2,10 @@
 import type { Clock } from '../base/clock.ts';
 import { errorMessage, systemCode, WireError } from '../base/errors.ts';
 import { wireBlock } from './block-numbers.ts';
+import type { DownloadOptions } from './negotiation.ts';
 import type { Pacer } from './pacer.ts';
 import { decode, encode, writeDataHeader } from './packet.ts';
 import { readAhead } from './readahead.ts';
-import type { DownloadOptions } from './negotiation.ts';
 import type { OpenTftpFile } from './tftp-files.ts';
 import { RetransmitTimer } from './timer.ts';
 import { newTransfer, stepTransfer, type Transfer, type TransferEvent, type TransferOutcome } from './transfer.ts';
@@ -130,7 +130,8 @@ export class Sender {
     writeDataHeader(packet, wireBlock(this.nextBlock, this.transfer.rollover));
     this.options.endpoint.send(packet);
     this.nextBlock += 1;
-    if (this.nextBlock > this.burstEnd && this.nextBlock <= this.lastBlock) this.burstTimer = setTimeout(() => this.startBurst(), burstGapMs);
+    if (this.nextBlock > this.burstEnd && this.nextBlock <= this.lastBlock)
+      this.burstTimer = setTimeout(() => this.startBurst(), burstGapMs);
     return packet.length;
   }
 
@@ -151,7 +152,10 @@ export class Sender {
     await this.options.file.close().catch((error: unknown) => {
       this.socketError ??= errorMessage(error);
     });
-    const reported = outcome.kind === 'failed' && this.socketError !== undefined ? { ...outcome, reason: `${outcome.reason}; ${this.socketError}` } : outcome;
+    const reported =
+      outcome.kind === 'failed' && this.socketError !== undefined
+        ? { ...outcome, reason: `${outcome.reason}; ${this.socketError}` }
+        : outcome;
     return { outcome: reported, transfer: this.transfer };
   }
 }

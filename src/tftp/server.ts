@@ -1,17 +1,17 @@
 // TFTP server (RFC 1350 4). Each transfer gets its own socket, or shares the listening one in single-port mode.
 import type { RemoteInfo, Socket } from 'node:dgram';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
-import { fullBudget, spendToken } from '../base/log-budget.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage, WireError } from '../base/errors.ts';
 import type { Fields, Level, Log } from '../base/log.ts';
+import { fullBudget, spendToken } from '../base/log-budget.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 import type { Service } from '../base/service.ts';
 import type { UploadTarget } from '../base/upload.ts';
 import { maxUnfragmentedBlock } from './block-size.ts';
 import { pacer } from './pacer.ts';
 import { decode, encode } from './packet.ts';
-import { type ActiveTransfer, type TftpContext, handleTftpRequest, type TftpRequest } from './request-handler.ts';
+import { type ActiveTransfer, handleTftpRequest, type TftpContext, type TftpRequest } from './request-handler.ts';
 import type { TftpFile } from './tftp-files.ts';
 import { clientKey, openTransferSocket, shareSocket } from './transfer-socket.ts';
 
@@ -39,7 +39,10 @@ export interface TftpServerOptions {
   readonly port?: number;
   /** Interface to bind to. */
   readonly interface?: string;
-  /** Looks up a normalized relative `path`. A miss is retried in lowercase. Errors are logged, and the client gets a generic one. */
+  /**
+   * Looks up a normalized relative `path`. A miss is retried in lowercase. Errors are logged, and the client gets a
+   * generic one.
+   */
   readonly source: (path: string, client: Ipv4) => Promise<TftpFile | undefined>;
   /** Returns the upload destination, or undefined to refuse. If absent, the server is read-only. */
   readonly upload?: (path: string, client: Ipv4) => Promise<UploadTarget | undefined>;
@@ -100,8 +103,12 @@ class TftpServer implements Service {
       logRateLimited: (level, event, fields) => this.logRateLimited(level, event, fields),
       clock: options.clock,
       pacer: pacer(),
-      optionLimits: () => ({ blksize: options.largestBlock ?? maxUnfragmentedBlock(options.address), windowsize: this.limits.windowsize }),
-      endpoint: (peer) => (this.shared === undefined ? openTransferSocket(options.address, peer) : this.shared.open(peer)),
+      optionLimits: () => ({
+        blksize: options.largestBlock ?? maxUnfragmentedBlock(options.address),
+        windowsize: this.limits.windowsize,
+      }),
+      endpoint: (peer) =>
+        this.shared === undefined ? openTransferSocket(options.address, peer) : this.shared.open(peer),
       refuse: (peer, code, message) => {
         if (this.closing === undefined) socket.send(encode({ op: 'error', code, message }), peer.port, peer.address);
       },
@@ -146,17 +153,28 @@ class TftpServer implements Service {
     if (before !== undefined) {
       if (before.ongoing === undefined) return; // the file of that request is still being looked up
       // The existing transfer's timer will retransmit; a second transfer would confuse the client.
-      if (isDuplicateRequest({ request: before.request, heardAt: before.ongoing.heardAt() }, identity, this.options.clock.now())) return;
+      if (
+        isDuplicateRequest(
+          { request: before.request, heardAt: before.ongoing.heardAt() },
+          identity,
+          this.options.clock.now(),
+        )
+      )
+        return;
       before.ongoing.end({ kind: 'gone', reason: 'the client started over' });
       this.sessions.delete(key);
     }
     if (this.isBusy(client)) return;
     const session: Session = { request: identity, client };
     this.sessions.set(key, session);
-    const served = handleTftpRequest(this.context, { request, client, peer, at: this.options.clock.now() }, (ongoing) => {
-      session.ongoing = ongoing;
-      if (this.isGraceOver) ongoing.end(shutdown);
-    }).finally(() => {
+    const served = handleTftpRequest(
+      this.context,
+      { request, client, peer, at: this.options.clock.now() },
+      (ongoing) => {
+        session.ongoing = ongoing;
+        if (this.isGraceOver) ongoing.end(shutdown);
+      },
+    ).finally(() => {
       if (this.sessions.get(key) === session) this.sessions.delete(key);
       this.activeTransfers.delete(served);
     });
@@ -170,7 +188,12 @@ class TftpServer implements Service {
     if (this.sessions.size < this.limits.transfers && ofClient < this.limits.transfersPerClient) return false;
     this.droppedRequests += 1;
     if (this.options.clock.now() - this.busyLoggedAt >= busyLogIntervalMs) {
-      this.options.log('warn', 'tftp.busy', { client, transfers: this.sessions.size, ofClient, turnedAway: this.droppedRequests });
+      this.options.log('warn', 'tftp.busy', {
+        client,
+        transfers: this.sessions.size,
+        ofClient,
+        turnedAway: this.droppedRequests,
+      });
       this.busyLoggedAt = this.options.clock.now();
       this.droppedRequests = 0;
     }
@@ -197,6 +220,10 @@ const shutdown = { kind: 'stop', message: 'The server is shutting down' } as con
 const duplicateWindowMs = 1000;
 
 /** Address and port identify a transfer (RFC 1350 4), but a rebooted client reuses its port, so timing matters too. */
-export function isDuplicateRequest(before: { readonly request: string; readonly heardAt: number | undefined }, request: string, now: number): boolean {
+export function isDuplicateRequest(
+  before: { readonly request: string; readonly heardAt: number | undefined },
+  request: string,
+  now: number,
+): boolean {
   return before.request === request && (before.heardAt === undefined || now - before.heardAt < duplicateWindowMs);
 }

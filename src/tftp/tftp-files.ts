@@ -1,7 +1,7 @@
 // The files that TFTP transfers read: bytes in memory, or a file on the disk below one directory.
 import { opendir } from 'node:fs/promises';
-import { openBelow } from '../base/open-below.ts';
 import { systemCode } from '../base/errors.ts';
+import { openBelow } from '../base/open-below.ts';
 
 /** A file open for one transfer. */
 export interface OpenTftpFile {
@@ -30,7 +30,10 @@ export function tftpBytes(bytes: Buffer): TftpFile {
 /** Limit per directory for case-insensitive lookup. */
 const maxScannedEntries = 10_000;
 
-/** Returns the regular file `path` below `directory`, if any. Falls back to a case-insensitive match, which Windows loaders need (BOOT/BCD for Boot/bcd). Throws like `openBelow`. */
+/**
+ * Returns the regular file `path` below `directory`, if any. Falls back to a case-insensitive match, which Windows
+ * loaders need (BOOT/BCD for Boot/bcd). Throws like `openBelow`.
+ */
 export async function tftpFileBelow(directory: string, path: string): Promise<TftpFile | undefined> {
   const exact = await fileBelow(directory, path);
   if (exact !== undefined) return exact;
@@ -84,7 +87,8 @@ async function findNameIgnoringCase(directory: string, wanted: string): Promise<
     }
   } catch (error) {
     const code = systemCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES' || code === 'ENAMETOOLONG' || code === 'ELOOP') return undefined;
+    if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'EACCES' || code === 'ENAMETOOLONG' || code === 'ELOOP')
+      return undefined;
     throw error;
   }
   return match;

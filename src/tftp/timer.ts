@@ -1,7 +1,10 @@
 // A transfer's retransmission timer. Every ACK restarts it, so restarting must be cheap.
 import type { Clock } from '../base/clock.ts';
 
-/** A timer that lets Node's own timer run on and checks, when that fires, if a later time was set: this spares two list operations a packet. */
+/**
+ * A timer that lets Node's own timer run on and checks, when that fires, if a later time was set: this spares two list
+ * operations a packet.
+ */
 export class RetransmitTimer {
   private readonly clock: Clock;
   private readonly onTimeout: () => void;

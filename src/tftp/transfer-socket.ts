@@ -23,7 +23,10 @@ export interface TftpClient {
   readonly port: number;
 }
 
-/** Opens a connected socket, so the kernel filters other senders and reports a closed client port. It follows the routing table rather than binding to an interface. Throws like `openUdp`. */
+/**
+ * Opens a connected socket, so the kernel filters other senders and reports a closed client port. It follows the
+ * routing table rather than binding to an interface. Throws like `openUdp`.
+ */
 export async function openTransferSocket(address: Ipv4, peer: TftpClient): Promise<TransferSocket> {
   const socket = await openUdp({ address, port: 0 });
   try {

@@ -1,8 +1,9 @@
-// State machine for a read request (RFC 1350), with OACK (RFC 2347) and windows (RFC 7440). Avoids the "Sorcerer's Apprentice" bug (RFC 1123 4.2.3.1).
+// State machine for a read request (RFC 1350), with OACK (RFC 2347) and windows (RFC 7440). Avoids the "Sorcerer's
+// Apprentice" bug (RFC 1123 4.2.3.1).
 import { blocksAhead, maxWireBlock, type Rollover } from './block-numbers.ts';
-import { errorCodes, type TftpPacket } from './packet.ts';
-import { backedOff, firstRoundTrip, withRttSample, type RoundTrip, afterRetransmitAck } from './roundtrip.ts';
 import { blockCount, type DownloadOptions } from './negotiation.ts';
+import { errorCodes, type TftpPacket } from './packet.ts';
+import { afterRetransmitAck, backedOff, firstRoundTrip, type RoundTrip, withRttSample } from './roundtrip.ts';
 
 /** Block indexes start at 1 and do not wrap; see `wireBlock`. */
 export interface Transfer {
@@ -16,14 +17,19 @@ export interface Transfer {
   /** Value of `sent` at the last retransmission, or -1. */
   readonly repairedTo: number;
   readonly roundTrip: RoundTrip;
-  /** What was sent last. `sendWindow`: the window after the client's ACK. `last`: only its final block, resent. `guess`: the whole window, resent on a timeout. */
+  /**
+   * What was sent last. `sendWindow`: the window after the client's ACK. `last`: only its final block, resent. `guess`:
+   * the whole window, resent on a timeout.
+   */
   readonly out: 'flight' | 'last' | 'guess';
   /** Time at which those packets, or the OACK, were sent. */
   readonly sentAt: number;
   /** Time waited since the last progress, in milliseconds. */
   readonly waited: number;
   readonly retransmits: number;
-  /** DATA packets sent back to back (rounded down). Shrinks after a loss, since the client's receive ring may be small. */
+  /**
+   * DATA packets sent back to back (rounded down). Shrinks after a loss, since the client's receive ring may be small.
+   */
   readonly burst: number;
   readonly rollover: Rollover;
   /** Timeouts on the block after 65535. */
@@ -48,7 +54,9 @@ export type TransferOutcome =
 
 export type TransferEffect =
   | { readonly kind: 'send'; readonly packet: TftpPacket }
-  /** Sends blocks `from` to `to` inclusive, using the new state's `burst` and `rollover`. Supersedes any unsent blocks. */
+  /**
+   * Sends blocks `from` to `to` inclusive, using the new state's `burst` and `rollover`. Supersedes any unsent blocks.
+   */
   | { readonly kind: 'blocks'; readonly from: number; readonly to: number }
   /** Resends the window's last block, unless it is still queued. */
   | { readonly kind: 'last' }
@@ -113,17 +121,22 @@ function onAck(before: Transfer, wire: number, now: number): TransferStep {
     // The client accepts an OACK with ACK 0 (RFC 2347).
     return wire === 0 ? sendWindow(before, 0, roundTripAfter(before, 0, now), now) : { state: before, effects: [] };
   }
-  const state = before.turns >= retriesBeforeRolloverSwitch && isAtRollover(before) ? withRollover(before, wire) : before;
+  const state =
+    before.turns >= retriesBeforeRolloverSwitch && isAtRollover(before) ? withRollover(before, wire) : before;
   const ahead = blocksAhead(wire, state.acked, state.rollover);
   const block = state.acked + ahead;
   if (block > state.sent) return { state, effects: [] }; // a stale ACK, which wraps around to look far ahead
   if (ahead === 0) {
-    // In lock step, ignore duplicate ACKs and rely on the timer (RFC 1123 4.2.3.1). In a window, one means that the first block was lost (RFC 7440 4). Act once per window, and not if an earlier retransmission may have caused it.
+    // In lock step, ignore duplicate ACKs and rely on the timer (RFC 1123 4.2.3.1). In a window, one means that the
+    // first block was lost (RFC 7440 4). Act once per window, and not if an earlier retransmission may have caused it.
     const missing = state.settings.windowsize > 1 && (state.out === 'last' || state.acked > state.repairedTo);
-    return missing ? sendWindow(state, state.acked, roundTripAfter(state, state.acked, now), now) : { state, effects: [] };
+    return missing
+      ? sendWindow(state, state.acked, roundTripAfter(state, state.acked, now), now)
+      : { state, effects: [] };
   }
   if (block === blockCount(state.settings)) return end({ ...state, acked: block }, { kind: 'done', confirmed: true });
-  // EDK2 acknowledges every duplicate block while the rest are still in flight. Resending now would double all remaining traffic, so wait for the timer.
+  // EDK2 acknowledges every duplicate block while the rest are still in flight. Resending now would double all
+  // remaining traffic, so wait for the timer.
   if (block < state.sent && state.out === 'guess') {
     const updated = { ...state, acked: block, waited: 0, roundTrip: roundTripAfter(state, block, now) };
     return { state: updated, effects: [timer(updated)] };
@@ -147,7 +160,13 @@ function roundTripAfter(state: Transfer, block: number, now: number): RoundTrip 
 }
 
 /** Sends the window after block `acked`. */
-function sendWindow(state: Transfer, acked: number, roundTrip: RoundTrip, now: number, out: 'flight' | 'guess' = 'flight'): TransferStep {
+function sendWindow(
+  state: Transfer,
+  acked: number,
+  roundTrip: RoundTrip,
+  now: number,
+  out: 'flight' | 'guess' = 'flight',
+): TransferStep {
   const to = Math.min(acked + state.settings.windowsize, blockCount(state.settings));
   const repeated = Math.max(0, state.sent - acked);
   const progress = acked > state.acked || state.phase !== 'sending';
@@ -163,7 +182,10 @@ function sendWindow(state: Transfer, acked: number, roundTrip: RoundTrip, now: n
     sentAt: now,
     waited: progress ? 0 : state.waited,
     retransmits: state.retransmits + repeated,
-    burst: repeated > 0 ? Math.max(minBurstPackets, state.burst / 2) : Math.min(state.settings.windowsize, state.burst + burstGrowth),
+    burst:
+      repeated > 0
+        ? Math.max(minBurstPackets, state.burst / 2)
+        : Math.min(state.settings.windowsize, state.burst + burstGrowth),
     rollover: state.rollover,
     turns: progress ? 0 : state.turns,
   };
@@ -179,12 +201,16 @@ function sendOack(state: Transfer, now: number): TransferStep {
     repairedTo: again ? 0 : state.repairedTo, // a second OACK causes a duplicate ACK 0, which is not a loss
     retransmits: state.retransmits + (again ? 1 : 0),
   };
-  return { state: offered, effects: [{ kind: 'send', packet: { op: 'oack', options: state.settings.reply } }, timer(offered)] };
+  return {
+    state: offered,
+    effects: [{ kind: 'send', packet: { op: 'oack', options: state.settings.reply } }, timer(offered)],
+  };
 }
 
 function onTimeout(before: Transfer, now: number): TransferStep {
   const waited = before.waited + before.roundTrip.wait;
-  if (waited >= idleTimeoutMs) return giveUp(before, outcomeOnDisconnect(before, `no answer for ${Math.round(waited / 1000)} s`));
+  if (waited >= idleTimeoutMs)
+    return giveUp(before, outcomeOnDisconnect(before, `no answer for ${Math.round(waited / 1000)} s`));
   const isWindow = before.phase === 'sending' && before.sent > before.acked + 1;
   // No backoff on a window's first timeout, which resends only one packet.
   const roundTrip = isWindow && before.waited === 0 ? before.roundTrip : backedOff(before.roundTrip);
@@ -194,10 +220,20 @@ function onTimeout(before: Transfer, now: number): TransferStep {
   return sendWindow(isAtRollover(state) ? alternateRollover(state) : state, state.acked, state.roundTrip, now, 'guess');
 }
 
-/** The ACK of the last block reveals what is missing (RFC 7440 4). The whole window is resent only if none comes, since atftp reports a gap only once. */
+/**
+ * The ACK of the last block reveals what is missing (RFC 7440 4). The whole window is resent only if none comes, since
+ * atftp reports a gap only once.
+ */
 function resendLastBlock(state: Transfer, now: number): TransferStep {
   const burst = Math.max(minBurstPackets, state.burst / 2);
-  const asked: Transfer = { ...state, out: 'last', sentAt: now, repairedTo: state.sent, retransmits: state.retransmits + 1, burst };
+  const asked: Transfer = {
+    ...state,
+    out: 'last',
+    sentAt: now,
+    repairedTo: state.sent,
+    retransmits: state.retransmits + 1,
+    burst,
+  };
   return { state: asked, effects: [{ kind: 'last' }, timer(asked)] };
 }
 
@@ -218,7 +254,13 @@ function outcomeOnDisconnect(state: Transfer, reason: string): TransferOutcome {
 function giveUp(state: Transfer, outcome: TransferOutcome): TransferStep {
   const { state: ended, effects } = end(state, outcome);
   if (outcome.kind !== 'failed') return { state: ended, effects };
-  return { state: ended, effects: [{ kind: 'send', packet: { op: 'error', code: errorCodes.undefined, message: outcome.reason } }, ...effects] };
+  return {
+    state: ended,
+    effects: [
+      { kind: 'send', packet: { op: 'error', code: errorCodes.undefined, message: outcome.reason } },
+      ...effects,
+    ],
+  };
 }
 
 function end(state: Transfer, outcome: TransferOutcome): TransferStep {

@@ -1,15 +1,18 @@
 // State machine for a write request (RFC 1350), with OACK (RFC 2347) and windows (RFC 7440).
 import { type Rollover, wireBlock } from './block-numbers.ts';
+import type { NegotiatedUploadOptions } from './negotiation.ts';
 import { errorCodes, type TftpPacket } from './packet.ts';
 import { backedOff, firstRoundTrip, type RoundTrip } from './roundtrip.ts';
-import type { NegotiatedUploadOptions } from './negotiation.ts';
 
 /** Block indexes start at 1 and do not wrap. */
 export interface UploadState {
   readonly settings: NegotiatedUploadOptions;
   /** Number of bytes that may be stored. */
   readonly limit: number;
-  /** `storing`: all blocks are received and being committed. `dallyMs`: dallying after the final ACK, in case it was lost. */
+  /**
+   * `storing`: all blocks are received and being committed. `dallyMs`: dallying after the final ACK, in case it was
+   * lost.
+   */
   readonly phase: 'new' | 'receiving' | 'storing' | 'lingering' | 'ended';
   /** Last block received in sequence. */
   readonly taken: number;
@@ -59,7 +62,19 @@ const dallyMs = 10_000;
 
 export function newUploadState(terms: NegotiatedUploadOptions, limit: number): UploadState {
   const roundTrip = firstRoundTrip(terms.timeout);
-  return { settings: terms, limit, phase: 'new', taken: 0, bytes: 0, inWindow: 0, gapReported: false, rollover: 0, roundTrip, waited: 0, repeats: 0 };
+  return {
+    settings: terms,
+    limit,
+    phase: 'new',
+    taken: 0,
+    bytes: 0,
+    inWindow: 0,
+    gapReported: false,
+    rollover: 0,
+    roundTrip,
+    waited: 0,
+    repeats: 0,
+  };
 }
 
 /** Returns the next state and its effects. */
@@ -81,7 +96,9 @@ export function stepUpload(state: UploadState, event: UploadEvent): UploadStep {
     case 'gone':
       return state.phase === 'lingering' ? close(state) : fail(state, event.reason);
     case 'stop':
-      return state.phase === 'lingering' ? close(state) : refuse(state, event.code ?? errorCodes.undefined, event.message);
+      return state.phase === 'lingering'
+        ? close(state)
+        : refuse(state, event.code ?? errorCodes.undefined, event.message);
   }
 }
 
@@ -89,18 +106,22 @@ function onPacket(state: UploadState, got: TftpPacket): UploadStep {
   if (got.op === 'data') return onData(state, got.block, got.bytes);
   if (got.op !== 'error') return { state, effects: [] }; // other packets are invalid in an upload
   const text = got.message.replace(/[^\x20-\x7e]/g, '?');
-  return state.phase === 'lingering' ? close(state) : fail(state, `client: error ${got.code}${text === '' ? '' : `, ${text}`}`);
+  return state.phase === 'lingering'
+    ? close(state)
+    : fail(state, `client: error ${got.code}${text === '' ? '' : `, ${text}`}`);
 }
 
 function onData(before: UploadState, wire: number, bytes: Buffer): UploadStep {
-  if (before.phase === 'lingering') return wire === number(before, before.taken) ? resendReply(before) : { state: before, effects: [] };
+  if (before.phase === 'lingering')
+    return wire === number(before, before.taken) ? resendReply(before) : { state: before, effects: [] };
   if (before.phase !== 'receiving') return { state: before, effects: [] };
   const state = rolledOver(before, wire);
   if (wire !== number(state, state.taken + 1)) return outOfOrder(state);
   const { blksize, windowsize } = state.settings;
   if (bytes.length > blksize) return refuse(state, errorCodes.illegal, `Blocks of ${blksize} bytes were agreed`);
   const total = state.bytes + bytes.length;
-  if (total > state.limit) return refuse(state, errorCodes.full, `More than the ${state.limit} bytes that may be stored`);
+  if (total > state.limit)
+    return refuse(state, errorCodes.full, `More than the ${state.limit} bytes that may be stored`);
   const isLast = bytes.length < blksize;
   const isFull = state.inWindow + 1 >= windowsize;
   const taken: UploadState = {
@@ -114,7 +135,8 @@ function onData(before: UploadState, wire: number, bytes: Buffer): UploadStep {
     waited: 0,
   };
   const keep: UploadEffect = { kind: 'keep', bytes, isLast };
-  return withTimer(taken, isFull && !isLast ? [keep, ack(taken)] : [keep]); // the final ACK waits until the file is on disk
+  // The final ACK waits until the file is on disk.
+  return withTimer(taken, isFull && !isLast ? [keep, ack(taken)] : [keep]);
 }
 
 /** In lock step, the block after 65535 reveals whether the client rolls over to 0 or 1. */
@@ -122,7 +144,10 @@ function rolledOver(state: UploadState, wire: number): UploadState {
   return state.taken === 65_535 && state.settings.windowsize === 1 && wire === 1 ? { ...state, rollover: 1 } : state;
 }
 
-/** In lock step the last ACK was lost; in a window a block was lost, which is reported once (RFC 7440 4). Duplicate ACKs are safe, since clients must not retransmit on them (RFC 1123 4.2.3.1). */
+/**
+ * In lock step the last ACK was lost; in a window a block was lost, which is reported once (RFC 7440 4). Duplicate ACKs
+ * are safe, since clients must not retransmit on them (RFC 1123 4.2.3.1).
+ */
 function outOfOrder(state: UploadState): UploadStep {
   if (state.settings.windowsize > 1 && state.gapReported) return { state, effects: [] };
   return resendReply({ ...state, gapReported: true, inWindow: 0 });
@@ -136,8 +161,16 @@ function onTimeout(before: UploadState): UploadStep {
   if (before.phase === 'lingering') return close(before);
   const waited = before.waited + before.roundTrip.wait;
   if (before.phase === 'storing') return withTimer(before, []); // a slow disk does not count towards the timeout
-  if (waited >= idleTimeoutMs) return refuse(before, errorCodes.undefined, `Nothing came for ${Math.round(waited / 1000)} s`);
-  const state: UploadState = { ...before, waited, gapReported: false, inWindow: 0, roundTrip: backedOff(before.roundTrip), repeats: before.repeats + 1 };
+  if (waited >= idleTimeoutMs)
+    return refuse(before, errorCodes.undefined, `Nothing came for ${Math.round(waited / 1000)} s`);
+  const state: UploadState = {
+    ...before,
+    waited,
+    gapReported: false,
+    inWindow: 0,
+    roundTrip: backedOff(before.roundTrip),
+    repeats: before.repeats + 1,
+  };
   return withTimer(state, [currentReply(state)]);
 }
 
@@ -147,7 +180,8 @@ function withTimer(state: UploadState, effects: readonly UploadEffect[]): Upload
 
 /** Returns the OACK, or the ACK of the last block. */
 function currentReply(state: UploadState): UploadEffect {
-  if (state.taken === 0 && state.settings.reply.length > 0) return { kind: 'send', packet: { op: 'oack', options: state.settings.reply } };
+  if (state.taken === 0 && state.settings.reply.length > 0)
+    return { kind: 'send', packet: { op: 'oack', options: state.settings.reply } };
   return ack(state);
 }
 
@@ -165,7 +199,10 @@ function refuse(state: UploadState, code: number, message: string): UploadStep {
 }
 
 function fail(state: UploadState, reason: string): UploadStep {
-  return { state: { ...state, phase: 'ended' }, effects: [{ kind: 'outcome', outcome: { kind: 'failed', reason } }, { kind: 'close' }] };
+  return {
+    state: { ...state, phase: 'ended' },
+    effects: [{ kind: 'outcome', outcome: { kind: 'failed', reason } }, { kind: 'close' }],
+  };
 }
 
 function close(state: UploadState): UploadStep {

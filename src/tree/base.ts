@@ -1,10 +1,15 @@
-// The lower layer of a node's root: the image plus rendered overlays, immutable and shared by all nodes. Metadata is in memory; file data is in the image's files or rendered from templates.
+// The lower layer of a node's root: the image plus rendered overlays, immutable and shared by all nodes. Metadata is in
+// memory; file data is in the image's files or rendered from templates.
 import { TagIndex } from './tags/tag-index.ts';
 import type { TagClient } from './tags/tags.ts';
 import type { Attributes, DirectoryEntry, Name, ObjectId } from './tree.ts';
 
-/** File data, in memory or on disk. `stamp` changes when the file is replaced; image files are immutable and have none. */
-export type Content = { readonly kind: 'bytes'; readonly bytes: Buffer } | { readonly kind: 'file'; readonly path: Buffer; readonly stamp?: string };
+/**
+ * File data, in memory or on disk. `stamp` changes when the file is replaced; image files are immutable and have none.
+ */
+export type Content =
+  | { readonly kind: 'bytes'; readonly bytes: Buffer }
+  | { readonly kind: 'file'; readonly path: Buffer; readonly stamp?: string };
 
 export interface BaseObject extends Attributes {
   /** Directory of the first hard link. The root is its own parent. */
@@ -59,7 +64,9 @@ export class BaseDirectory {
     return this.index;
   }
 
-  /** Returns the entry that `client` sees under a plain name. `name$$$$` always means the file without a tag (tags(7)). */
+  /**
+   * Returns the entry that `client` sees under a plain name. `name$$$$` always means the file without a tag (tags(7)).
+   */
   resolve(name: Name, client: TagClient): DirectoryEntry | undefined {
     return this.index.resolve(name, client);
   }

@@ -4,7 +4,10 @@ import { FarmError, WireError } from '../base/errors.ts';
 import { Journal, readJournal } from '../base/journal/journal.ts';
 import type { Steps } from '../base/steps.ts';
 
-/** Like `Journal.open`, but a `WireError` from `read` becomes `FarmError` `journal.damaged`. If `damaged` is given, it receives the error and the line is skipped. */
+/**
+ * Like `Journal.open`, but a `WireError` from `read` becomes `FarmError` `journal.damaged`. If `damaged` is given, it
+ * receives the error and the line is skipped.
+ */
 export function openCheckedJournal<Entry>(
   path: string,
   read: (value: unknown) => Entry,
@@ -16,7 +19,11 @@ export function openCheckedJournal<Entry>(
 }
 
 /** Incremental version of `openCheckedJournal`. */
-export function openingCheckedJournal<Entry>(path: string, read: (value: unknown) => Entry, replay: (entry: Entry) => void): Steps<Journal<Entry>> {
+export function openingCheckedJournal<Entry>(
+  path: string,
+  read: (value: unknown) => Entry,
+  replay: (entry: Entry) => void,
+): Steps<Journal<Entry>> {
   const check = checker(path, read);
   return Journal.opening<unknown>(path, (value) => replay(check(value)));
 }
@@ -36,7 +43,12 @@ function checker<Entry>(path: string, read: (value: unknown) => Entry): (value: 
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const hint = 'the disk or an editor damaged it; restore the file, or delete the line to lose that change only';
-      throw new FarmError('journal.damaged', `${path} line ${line} is not an entry of this journal: ${error.message}`, hint, error);
+      throw new FarmError(
+        'journal.damaged',
+        `${path} line ${line} is not an entry of this journal: ${error.message}`,
+        hint,
+        error,
+      );
     }
   };
 }

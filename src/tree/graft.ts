@@ -42,7 +42,9 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
 
   const newId = (path: string): ObjectId => {
     for (let salt = 0; ; salt++) {
-      const id = firstOverlayId + (createHash('sha256').update(`${path}\0${salt}`).digest().readUInt32BE(0) % (firstPrivateId - firstOverlayId));
+      const id =
+        firstOverlayId +
+        (createHash('sha256').update(`${path}\0${salt}`).digest().readUInt32BE(0) % (firstPrivateId - firstOverlayId));
       if (!changed.has(id)) return id;
     }
   };
@@ -73,8 +75,27 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     if (existing !== undefined) return `/${path} is not a directory`;
     const id = newId(path);
     const time = image.object(image.root)?.mtime ?? { seconds: 0, nanoseconds: 0 };
-    const common = { mode: 0o755, links: 2, uid: 0, gid: 0, size: 4096, device: undefined, atime: time, mtime: time, ctime: time };
-    add(parent, { ...common, id, kind: 'directory', parent, name, target: undefined, content: undefined, directory: new BaseDirectory([]) });
+    const common = {
+      mode: 0o755,
+      links: 2,
+      uid: 0,
+      gid: 0,
+      size: 4096,
+      device: undefined,
+      atime: time,
+      mtime: time,
+      ctime: time,
+    };
+    add(parent, {
+      ...common,
+      id,
+      kind: 'directory',
+      parent,
+      name,
+      target: undefined,
+      content: undefined,
+      directory: new BaseDirectory([]),
+    });
     return id;
   };
 
@@ -104,7 +125,15 @@ export function* grafting(image: Base, files: readonly OverlayFile[]): Steps<Gra
     changed.set(id, { ...directory, links, mtime: time, ctime: time, directory: created });
   }
   const objectCount = image.objectCount + changed.size;
-  return { version: image.version, root: image.root, object, objectCount, totalBytes: image.totalBytes + bytes, byUser, misplaced };
+  return {
+    version: image.version,
+    root: image.root,
+    object,
+    objectCount,
+    totalBytes: image.totalBytes + bytes,
+    byUser,
+    misplaced,
+  };
 }
 
 /** Returns the target as a path from the root. */
@@ -112,7 +141,8 @@ function resolveSymlinkTarget(base: Base, link: BaseObject): string {
   const target = link.target ?? '';
   const from: string[] = [];
   if (!target.startsWith('/')) {
-    for (let at = base.object(link.parent); at !== undefined && at.id !== base.root; at = base.object(at.parent)) from.unshift(at.name);
+    for (let at = base.object(link.parent); at !== undefined && at.id !== base.root; at = base.object(at.parent))
+      from.unshift(at.name);
   }
   for (const part of target.split('/')) {
     if (part === '..') from.pop();
@@ -145,7 +175,10 @@ function objectFromOverlayFile(file: OverlayFile, id: ObjectId, parent: ObjectId
   };
 }
 
-/** The nanoseconds are a content hash, so NFS clients invalidate their caches exactly when the content changes (RFC 1813 4.11). */
+/**
+ * The nanoseconds are a content hash, so NFS clients invalidate their caches exactly when the content changes (RFC 1813
+ * 4.11).
+ */
 function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
   const hash = createHash('sha256');
   if (body.kind === 'bytes') hash.update(body.bytes);
@@ -156,7 +189,10 @@ function contentTime(seconds: number, body: OverlayFile['body']): Timestamp {
 
 /** The nanoseconds are a hash of the entries, so the time changes exactly when they do. */
 function directoryTime(time: Timestamp, entries: readonly DirectoryEntry[]): Timestamp {
-  return hashedTime(time.seconds, createHash('sha256').update(entries.map(({ id, name }) => `${id}\0${name}\0`).join('')));
+  return hashedTime(
+    time.seconds,
+    createHash('sha256').update(entries.map(({ id, name }) => `${id}\0${name}\0`).join('')),
+  );
 }
 
 function hashedTime(seconds: number, hash: Hash): Timestamp {

@@ -29,7 +29,9 @@ interface Draft {
   readonly children: DirectoryEntry[];
 }
 
-/** Builds the base of an image whose files are below `rootDirectory`. Throws if the manifest does not describe a tree. */
+/**
+ * Builds the base of an image whose files are below `rootDirectory`. Throws if the manifest does not describe a tree.
+ */
 export function imageBase(version: string, rootDirectory: string, entries: Iterable<ImageEntry>): Base {
   const directories = new Map<string, Draft>();
   const byInode = new Map<number, Draft>();
@@ -62,10 +64,15 @@ export function imageBase(version: string, rootDirectory: string, entries: Itera
 }
 
 /** `holder` is undefined for the root. */
-function parentAndName(version: string, directories: ReadonlyMap<string, Draft>, entry: ImageEntry): { holder: Draft | undefined; name: string } {
+function parentAndName(
+  version: string,
+  directories: ReadonlyMap<string, Draft>,
+  entry: ImageEntry,
+): { holder: Draft | undefined; name: string } {
   const slash = entry.path.lastIndexOf('/');
   const holder = entry.path === '.' ? undefined : directories.get(slash < 0 ? '.' : entry.path.slice(0, slash));
-  if (entry.path !== '.' && holder === undefined) throw new Error(`${version}: ${entry.path} is listed before its directory`);
+  if (entry.path !== '.' && holder === undefined)
+    throw new Error(`${version}: ${entry.path} is listed before its directory`);
   return { holder, name: entry.path.slice(slash + 1) };
 }
 
@@ -87,7 +94,12 @@ function finish(draft: Draft, rootDirectory: string): BaseObject {
     name: draft.name,
     target: entry.target,
     content:
-      entry.kind === 'file' ? { kind: 'file', path: Buffer.from(`${Buffer.from(rootDirectory).toString('latin1')}/${entry.path}`, 'latin1') } : undefined,
+      entry.kind === 'file'
+        ? {
+            kind: 'file',
+            path: Buffer.from(`${Buffer.from(rootDirectory).toString('latin1')}/${entry.path}`, 'latin1'),
+          }
+        : undefined,
     directory: entry.kind === 'directory' ? new BaseDirectory(draft.children) : undefined,
   };
 }

@@ -2,7 +2,16 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
 import { fromMilliseconds, isLater, nextTime } from './timestamp.ts';
-import { type Attributes, type DirectoryEntry, type Name, type ObjectId, type Space, type Timestamp, type Tree, TreeError } from './tree.ts';
+import {
+  type Attributes,
+  type DirectoryEntry,
+  type Name,
+  type ObjectId,
+  type Space,
+  type Timestamp,
+  type Tree,
+  TreeError,
+} from './tree.ts';
 
 /** A file of text. Without `write`, the file is read-only. */
 export interface LiveFile {
@@ -28,7 +37,10 @@ interface LiveLink {
 
 export type LiveObject = LiveFile | LiveDirectory | LiveLink;
 
-/** Generated text is reused so that a client's GETATTR and READs agree; on a busy machine they can be 0.5 s apart. Each read extends this, up to `maxSnapshotAgeMs`. */
+/**
+ * Generated text is reused so that a client's GETATTR and READs agree; on a busy machine they can be 0.5 s apart. Each
+ * read extends this, up to `maxSnapshotAgeMs`.
+ */
 const snapshotTtlMs = 500;
 /** Cluster values change every second. */
 const maxSnapshotAgeMs = 1000;
@@ -89,12 +101,29 @@ export class LiveTree implements Tree {
     const common = { id, uid: object.kind === 'file' ? (object.owner ?? 0) : 0, gid: 0, device: undefined };
     if (object.kind === 'symlink') {
       const { startedAt } = this;
-      return { ...common, kind: 'symlink', mode: 0o777, links: 1, size: object.target.length, atime: startedAt, mtime: startedAt, ctime: startedAt };
+      return {
+        ...common,
+        kind: 'symlink',
+        mode: 0o777,
+        links: 1,
+        size: object.target.length,
+        atime: startedAt,
+        mtime: startedAt,
+        ctime: startedAt,
+      };
     }
     const { bytes, time } = this.currentSnapshot(id, object);
     const times = { atime: time, mtime: time, ctime: time };
-    if (object.kind === 'directory') return { ...common, ...times, kind: 'directory', mode: 0o555, links: 2, size: 4096 };
-    return { ...common, ...times, kind: 'file', mode: object.write === undefined ? 0o444 : 0o644, links: 1, size: bytes.length };
+    if (object.kind === 'directory')
+      return { ...common, ...times, kind: 'directory', mode: 0o555, links: 2, size: 4096 };
+    return {
+      ...common,
+      ...times,
+      kind: 'file',
+      mode: object.write === undefined ? 0o444 : 0o644,
+      links: 1,
+      size: bytes.length,
+    };
   }
 
   lookup(directory: ObjectId, name: Name): ObjectId {
@@ -136,7 +165,8 @@ export class LiveTree implements Tree {
     // A write can affect any file, so drop all snapshots.
     this.shown.clear();
     write(text.toString('utf8'));
-    // Serve the written text briefly, so that the next chunk can append to it. The regenerated text gets a later mtime, invalidating client caches.
+    // Serve the written text briefly, so that the next chunk can append to it. The regenerated text gets a later mtime,
+    // invalidating client caches.
     this.storeSnapshot(id, text, snapshotTtlMs);
   }
 
@@ -188,7 +218,8 @@ export class LiveTree implements Tree {
     if (named === undefined) throw new TreeError('STALE', `no object ${id}`);
     if (id === rootId) return this.top;
     const parent = this.object(named.parent);
-    const object = parent.kind === 'directory' ? parent.child(named.path.slice(named.path.lastIndexOf('/') + 1)) : undefined;
+    const object =
+      parent.kind === 'directory' ? parent.child(named.path.slice(named.path.lastIndexOf('/') + 1)) : undefined;
     if (object === undefined) throw new TreeError('STALE', named.path);
     return object;
   }

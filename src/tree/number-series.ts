@@ -15,7 +15,10 @@ export function isSeries(value: unknown): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value > 0 && value < seriesLimit;
 }
 
-/** A restored snapshot looks like a restart, so every reopen starts a random series for new ids, which is included in their file handles. The initial series is 0. */
+/**
+ * A restored snapshot looks like a restart, so every reopen starts a random series for new ids, which is included in
+ * their file handles. The initial series is 0.
+ */
 export class NumberSeries {
   private readonly ascending: SeriesStart[] = [];
 

@@ -111,5 +111,9 @@ export function writeFully(fd: number, bytes: Buffer, offset: number | null): vo
 export function ioError(error: unknown): TreeError {
   if (error instanceof TreeError) return error;
   const code = systemCode(error);
-  return new TreeError(code === 'ENOSPC' ? 'NOSPC' : code === 'EDQUOT' ? 'DQUOT' : code === 'EFBIG' ? 'FBIG' : 'IO', errorMessage(error), error);
+  return new TreeError(
+    code === 'ENOSPC' ? 'NOSPC' : code === 'EDQUOT' ? 'DQUOT' : code === 'EFBIG' ? 'FBIG' : 'IO',
+    errorMessage(error),
+    error,
+  );
 }

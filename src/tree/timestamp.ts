@@ -31,5 +31,7 @@ export function isLater(one: Timestamp, other: Timestamp): boolean {
 
 /** Returns the time one nanosecond later. */
 export function nextTime({ seconds, nanoseconds }: Timestamp): Timestamp {
-  return nanoseconds === lastNanosecond ? { seconds: seconds + 1, nanoseconds: 0 } : { seconds, nanoseconds: nanoseconds + 1 };
+  return nanoseconds === lastNanosecond
+    ? { seconds: seconds + 1, nanoseconds: 0 }
+    : { seconds, nanoseconds: nanoseconds + 1 };
 }

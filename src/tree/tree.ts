@@ -1,6 +1,10 @@
-// `Tree` is the NFS server's VFS interface, modelled on RFC 1813. Implementations: private/layered-tree.ts (a node's root), disk/disk-tree.ts (a server directory), live-tree.ts (/hpc and /mfs).
+// `Tree` is the NFS server's VFS interface, modelled on RFC 1813. Implementations: private/layered-tree.ts (a node's
+// root), disk/disk-tree.ts (a server directory), live-tree.ts (/hpc and /mfs).
 
-/** An inode number: 1 to 2^32 - 1, for NFSv2 and 32-bit programs. Stable across renames, copy-up and restarts. Within a generation and series, reused only when all ids are exhausted. */
+/**
+ * An inode number: 1 to 2^32 - 1, for NFSv2 and 32-bit programs. Stable across renames, copy-up and restarts. Within a
+ * generation and series, reused only when all ids are exhausted.
+ */
 export type ObjectId = number;
 
 /** A path component as a byte string (latin1). Never empty, `.` or `..`; contains no `/` or NUL. */
@@ -133,7 +137,10 @@ export interface TreeUser {
   readonly gids: readonly number[];
 }
 
-/** All methods but `ready`, `stable` and `commit` are synchronous, so no locks are needed (docs/decisions/nfs-speed.md). Permissions are checked by nfs/access.ts, not here. Methods throw `TreeError`, with STALE for an unknown id. */
+/**
+ * All methods but `ready`, `stable` and `commit` are synchronous, so no locks are needed (docs/decisions/nfs-speed.md).
+ * Permissions are checked by nfs/access.ts, not here. Methods throw `TreeError`, with STALE for an unknown id.
+ */
 export interface Tree {
   /** Returns a per-user view. Usually absent, since all users see the same files. */
   readonly forUser?: ((user: TreeUser) => Tree) | undefined;
@@ -147,7 +154,10 @@ export interface Tree {
   lookup(directory: ObjectId, name: Name): ObjectId;
   /** The root is its own parent. */
   parent(directory: ObjectId): ObjectId;
-  /** Yields entries after `cookie` in cookie order, without `.` and `..`. Cookies 0 and 2 start from the beginning. The caller may stop early. */
+  /**
+   * Yields entries after `cookie` in cookie order, without `.` and `..`. Cookies 0 and 2 start from the beginning. The
+   * caller may stop early.
+   */
   entries(directory: ObjectId, cookie: number): Iterable<DirectoryEntry>;
   /** Returns the target as a byte string. Throws INVAL for a non-symlink. */
   readlink(id: ObjectId): string;
@@ -155,7 +165,10 @@ export interface Tree {
   read(id: ObjectId, offset: number, target: Buffer): number;
   /** Returns a cached immutable file followed by three zeros, for zero-copy sending. If undefined, use `read`. */
   cached?(id: ObjectId): Buffer | undefined;
-  /** Prepares a file asynchronously (copy-up) for a write or resize; undefined if it is ready. Otherwise `write` does this itself, blocking all other calls. */
+  /**
+   * Prepares a file asynchronously (copy-up) for a write or resize; undefined if it is ready. Otherwise `write` does
+   * this itself, blocking all other calls.
+   */
   ready?(id: ObjectId): Promise<void> | undefined;
   /** Writes all of `bytes` at `offset`; the file grows if needed. The bytes are on disk only after `commit`. */
   write(id: ObjectId, offset: number, bytes: Buffer): void;

@@ -70,7 +70,20 @@ describe('/hpc', () => {
   test('/hpc has the directories of /proc/hpc', async () => {
     expect((await names('')).sort()).toEqual(['admin', 'config', 'info', 'jobs', 'nodes', 'remote']);
     expect((await names('admin')).sort()).toEqual(
-      ['block', 'bring', 'config', 'expel', 'gateways', 'lstay', 'mospe', 'nomfs', 'quiet', 'speed', 'stay', 'version'].sort(),
+      [
+        'block',
+        'bring',
+        'config',
+        'expel',
+        'gateways',
+        'lstay',
+        'mospe',
+        'nomfs',
+        'quiet',
+        'speed',
+        'stay',
+        'version',
+      ].sort(),
     );
     expect(await names('remote')).toEqual([]);
     expect((await names('nodes')).sort()).toEqual(['1', '2', '3', '5']);
@@ -117,7 +130,9 @@ describe('/hpc', () => {
   test('info/refused shows why the last write was refused', async () => {
     expect(await cat('info/refused')).toBe('');
     await echo('1\n', 'admin/bring');
-    expect(await cat('info/refused')).toBe('admin/bring: no process can be brought home: this version does not migrate\n');
+    expect(await cat('info/refused')).toBe(
+      'admin/bring: no process can be brought home: this version does not migrate\n',
+    );
     await echo('9\n', 'admin/stay');
     expect(await cat('info/refused')).toBe('admin/stay: "9" is not what this file takes\n  write 0 or 1\n');
   });
@@ -128,13 +143,16 @@ describe('/hpc', () => {
 });
 
 describe('writing', () => {
-  test.each(['stay', 'lstay', 'block', 'quiet', 'nomfs'])('1 and 0 into admin/%s sets and clears the flag', async (flag) => {
-    expect(await echo('1\n', `admin/${flag}`)).toBe(ok);
-    expect(cluster.self().flags).toMatchObject({ [flag]: true });
-    expect(await cat(`admin/${flag}`)).toBe('1\n');
-    expect(await echo('0', `admin/${flag}`)).toBe(ok);
-    expect(cluster.self().flags).toMatchObject({ [flag]: false });
-  });
+  test.each(['stay', 'lstay', 'block', 'quiet', 'nomfs'])(
+    '1 and 0 into admin/%s sets and clears the flag',
+    async (flag) => {
+      expect(await echo('1\n', `admin/${flag}`)).toBe(ok);
+      expect(cluster.self().flags).toMatchObject({ [flag]: true });
+      expect(await cat(`admin/${flag}`)).toBe('1\n');
+      expect(await echo('0', `admin/${flag}`)).toBe(ok);
+      expect(cluster.self().flags).toMatchObject({ [flag]: false });
+    },
+  );
 
   test('a written flag is visible in nodes/N/status at once', async () => {
     expect(await cat('nodes/1/status')).toBe('3\n');
@@ -160,7 +178,9 @@ describe('writing', () => {
   test('a shell can append a line to admin/config with >>', async () => {
     const file = await handle('admin/config');
     const { attributes } = await environment.client.getattr(file);
-    expect((await environment.client.write(file, attributes!.size, Buffer.from('9 10.11.0.19 1\n'), 2)).status).toBe(ok);
+    expect((await environment.client.write(file, attributes!.size, Buffer.from('9 10.11.0.19 1\n'), 2)).status).toBe(
+      ok,
+    );
     expect(cluster.text).toBe('1 10.11.0.11 3\n5 10.11.0.15 1\n9 10.11.0.19 1\n');
   });
 
@@ -178,7 +198,10 @@ describe('writing', () => {
     const before = JSON.stringify(cluster.list) + cluster.text;
     expect(await echo(text, path)).toBe(code === undefined ? ok : einval);
     expect(JSON.stringify(cluster.list) + cluster.text).toBe(before);
-    if (code !== undefined) expect(logged).toEqual([['warn', 'hpc.refused', expect.objectContaining({ file: path, code, reason: expect.any(String) })]]);
+    if (code !== undefined)
+      expect(logged).toEqual([
+        ['warn', 'hpc.refused', expect.objectContaining({ file: path, code, reason: expect.any(String) })],
+      ]);
     expect(environment.faults).toEqual([]);
   });
 
@@ -243,7 +266,8 @@ describe('a client that caches', () => {
       1,
       { now: () => now },
     );
-    const id = (which: LiveTree, path: string) => path.split('/').reduce((at, name) => which.lookup(at, name), which.root);
+    const id = (which: LiveTree, path: string) =>
+      path.split('/').reduce((at, name) => which.lookup(at, name), which.root);
     for (const path of ['admin/stay', 'nodes/3/load', 'info']) expect(id(again, path)).toBe(id(tree, path));
   });
 

@@ -12,19 +12,31 @@ import { toolEnvironment } from '../support/hpc-tools.ts';
 
 const flags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
 const name = (id: number) => `n${id}`;
-const socket = { code: 'socket', message: 'it has a connection to 10.0.0.9:80', remedy: 'it can move when the connection is closed' };
+const socket = {
+  code: 'socket',
+  message: 'it has a connection to 10.0.0.9:80',
+  remedy: 'it can move when the connection is closed',
+};
 
 describe('why', () => {
   test.each([
     [
       'a job that nothing holds',
       hpcJob(7),
-      ['job 7 (awk) runs at home, where it began', 'nothing holds it', 'the balancer of node 1: no move would make the cluster faster'],
+      [
+        'job 7 (awk) runs at home, where it began',
+        'nothing holds it',
+        'the balancer of node 1: no move would make the cluster faster',
+      ],
     ],
     [
       'a guest elsewhere with a connection',
       hpcJob(7, { node: 2, atHome: false, moves: 3, obstacles: [socket], thinks: '' }),
-      ['job 7 (awk) runs on node 2 (n2), after 3 moves', 'it cannot move: it has a connection to 10.0.0.9:80', '  it can move when the connection is closed'],
+      [
+        'job 7 (awk) runs on node 2 (n2), after 3 moves',
+        'it cannot move: it has a connection to 10.0.0.9:80',
+        '  it can move when the connection is closed',
+      ],
     ],
     [
       'a locked one that is on its way',
@@ -38,7 +50,11 @@ describe('why', () => {
     ],
     [
       'one that has just failed',
-      hpcJob(7, { holds: ['its last move failed (criu: dump); tried again in 4 s'], asked: 'failed: criu: dump', thinks: '' }),
+      hpcJob(7, {
+        holds: ['its last move failed (criu: dump); tried again in 4 s'],
+        asked: 'failed: criu: dump',
+        thinks: '',
+      }),
       [
         'job 7 (awk) runs at home, where it began',
         'it stays for now: its last move failed (criu: dump); tried again in 4 s',
@@ -66,13 +82,26 @@ describe('why', () => {
 
   test('says that a process is no job, and fails if there is no such process', async () => {
     const environment = toolEnvironment();
-    expect(await environment.run(why, String(process.pid))).toMatchObject({ status: 1, out: expect.stringContaining('was not started with mosrun') });
+    expect(await environment.run(why, String(process.pid))).toMatchObject({
+      status: 1,
+      out: expect.stringContaining('was not started with mosrun'),
+    });
     expect((await environment.run(why, '4194304')).status).toBe(2);
   });
 });
 
 describe('a process of a job, as top shows it', () => {
-  const guest = { pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 };
+  const guest = {
+    pid: 812,
+    home: 2,
+    deputy: 99,
+    uid: 1000,
+    gid: 1000,
+    command: 'awk',
+    memory: 8192,
+    used: 1500,
+    moves: 2,
+  };
   const environmentWith = (cgroup: string) => {
     const environment = toolEnvironment();
     environment.cluster.jobList = [hpcJob(7, { asked: 'done' })];
@@ -86,14 +115,20 @@ describe('a process of a job, as top shows it', () => {
     const environment = environmentWith('/farm-jobs/1-7-123');
     expect((await environment.run(migrate, '815', '2')).status).toBe(0);
     expect(environment.cluster.asked).toEqual(['send 7 2']);
-    expect(await environment.run(why, '815')).toMatchObject({ status: 0, out: expect.stringContaining('job 7 (awk) runs at home') });
+    expect(await environment.run(why, '815')).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('job 7 (awk) runs at home'),
+    });
   });
 
   test('of a guest migrates with it, and its home knows the reason', async () => {
     const environment = environmentWith('/farm-jobs/2-99-123');
     expect((await environment.run(migrate, '815', 'home')).status).toBe(0);
     expect(environment.cluster.asked).toEqual(['send guest 812 0']);
-    expect(await environment.run(why, '815')).toMatchObject({ status: 1, out: 'process 815 belongs to job 99 of node 2 (n2)\n  there: why 99\n' });
+    expect(await environment.run(why, '815')).toMatchObject({
+      status: 1,
+      out: 'process 815 belongs to job 99 of node 2 (n2)\n  there: why 99\n',
+    });
   });
 
   test("is no part of a job if its cgroup is another's", async () => {
@@ -133,7 +168,9 @@ describe('migrate', () => {
 
   test('sends a guest of another home by its pid here', async () => {
     const environment = toolEnvironment();
-    environment.cluster.guestList = [{ pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 }];
+    environment.cluster.guestList = [
+      { pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 },
+    ];
     expect((await environment.run(migrate, '812', 'home')).status).toBe(0);
     expect(environment.cluster.asked).toEqual(['send guest 812 0']);
   });
@@ -166,14 +203,19 @@ describe.each([
   });
 
   test('does not wait for ever', async () => {
-    expect(await starting().run(tool, String(pid), ...more)).toMatchObject({ status: 2, complaint: expect.stringContaining('is still being started') });
+    expect(await starting().run(tool, String(pid), ...more)).toMatchObject({
+      status: 2,
+      complaint: expect.stringContaining('is still being started'),
+    });
   });
 });
 
 describe('the files of a job', () => {
   const environment = toolEnvironment();
   environment.cluster.jobList = [hpcJob(7, { node: 3, atHome: false, moves: 2, obstacles: [socket] })];
-  environment.cluster.guestList = [{ pid: 812, home: 2, deputy: 99, uid: 1000, gid: 100, command: 'awk', memory: 8193, used: 1500, moves: 2 }];
+  environment.cluster.guestList = [
+    { pid: 812, home: 2, deputy: 99, uid: 1000, gid: 100, command: 'awk', memory: 8193, used: 1500, moves: 2 },
+  ];
   let now = 0;
   const tree = new LiveTree(
     hpcDirectory(environment.cluster, () => {}, { now: () => now }),
@@ -201,7 +243,8 @@ describe('the files of a job', () => {
   });
 
   test('belong to the owner of the job, so that nobody else but root may write them', () => {
-    for (const file of ['goto', 'migrate', 'lock']) expect(tree.attributes(find(`jobs/7/${file}`))).toMatchObject({ uid: 1000, mode: 0o644 });
+    for (const file of ['goto', 'migrate', 'lock'])
+      expect(tree.attributes(find(`jobs/7/${file}`))).toMatchObject({ uid: 1000, mode: 0o644 });
     expect(tree.attributes(find('jobs/7/where'))).toMatchObject({ uid: 0, mode: 0o444 });
     expect(tree.attributes(find('remote/812/migrate'))).toMatchObject({ uid: 0, mode: 0o644 });
   });
@@ -216,7 +259,9 @@ describe('mps', () => {
   test('shows the node, migration count and blockers of each job', () => {
     const ps = '    PID TTY      STAT     TIME COMMAND\n      7 pts/0    S    00:00:00 mosrun awk\n';
     const job = hpcJob(7, { node: 3, atHome: false, moves: 2, obstacles: [socket], locked: true });
-    expect(formatProcessTable(ps, () => ({ node: 3, job }), '--ominfo').split('\n')[1]).toBe('      7    3     2 1    socket   mosrun awk');
+    expect(formatProcessTable(ps, () => ({ node: 3, job }), '--ominfo').split('\n')[1]).toBe(
+      '      7    3     2 1    socket   mosrun awk',
+    );
   });
 });
 
@@ -231,7 +276,11 @@ describe('the CPU time of a job is its own, not that of its mosrun', () => {
     const place = (pid: string) => (pid === '4711' ? { node: 3, job } : { node: 0, job: undefined });
     const ps = '    PID TTY      STAT     TIME COMMAND\n   4711 pts/0    S    00:00:00 mosrun awk\n';
     expect(formatProcessTable(ps, place, undefined)).toContain(` ${hours} mosrun awk`);
-    const top = ['    PID USER     %CPU  %MEM     TIME+ COMMAND', '      1 root      0.7   0.1   0:26.57 init', '   4711 eva       0.0   0.0   0:00.01 mosrun'];
+    const top = [
+      '    PID USER     %CPU  %MEM     TIME+ COMMAND',
+      '      1 root      0.7   0.1   0:26.57 init',
+      '   4711 eva       0.0   0.0   0:00.01 mosrun',
+    ];
     expect(withNodes(top.join('\n'), place)).toEqual([
       '    PID N# USER     %CPU  %MEM     TIME+ COMMAND',
       `   4711  3 eva     ${percent}   0.0 ${minutes.padStart(9)} mosrun`,
@@ -251,7 +300,10 @@ describe('mosctl bring', () => {
     };
     Object.assign(environment.cluster, { bring, abroad: () => (asked && left > 0 ? --left : left) });
     environment.timeoutMs = 20;
-    expect(await environment.run(mosctl, 'bring')).toMatchObject({ status: 0, out: expect.stringMatching(/^\d+ jobs are abroad\n/) });
+    expect(await environment.run(mosctl, 'bring')).toMatchObject({
+      status: 0,
+      out: expect.stringMatching(/^\d+ jobs are abroad\n/),
+    });
     expect(left).toBe(0);
   });
 });
@@ -269,7 +321,10 @@ describe('a plain process on a node that adopts', () => {
   test('`migrate` requests its migration, except to its current node', async () => {
     const environment = toolEnvironment();
     environment.cluster.plainList = [{ ...plain, asked: 'done' }];
-    expect([(await environment.run(migrate, '70', 'home')).status, (await environment.run(migrate, '70', '2')).status]).toEqual([0, 0]);
+    expect([
+      (await environment.run(migrate, '70', 'home')).status,
+      (await environment.run(migrate, '70', '2')).status,
+    ]).toEqual([0, 0]);
     expect(environment.cluster.asked).toEqual(['send 70 2']);
   });
 });

@@ -29,7 +29,15 @@ export async function createAgentWorkspace(): Promise<AgentWorkspace> {
   const path = mkdtempSync(join(tmpdir(), 'farm-agent-'));
   const bundle = join(path, 'farm-agent.mjs');
   const entry = fileURLToPath(new URL('../../src/agent/main.ts', import.meta.url));
-  await build({ entryPoints: [entry], outfile: bundle, bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' });
+  await build({
+    entryPoints: [entry],
+    outfile: bundle,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    logLevel: 'error',
+  });
   const systemctl = join(path, 'systemctl');
   writeFileSync(
     systemctl,
@@ -62,17 +70,23 @@ export interface Launched {
 
 export function launch(place: AgentWorkspace, name: string, args: readonly string[]): Launched {
   const socket = join(place.path, `${name}.sock`);
-  const child = spawn(process.execPath, [place.bundle, '--socket', socket, '--state-dir', join(place.path, `${name}.state`), '--hpc', 'none', ...args], {
-    stdio: ['ignore', 'ignore', 'pipe'],
-    env: { ...process.env, PATH: `${place.path}:${process.env['PATH']}`, JOURNAL_STREAM: undefined },
-  });
+  const child = spawn(
+    process.execPath,
+    [place.bundle, '--socket', socket, '--state-dir', join(place.path, `${name}.state`), '--hpc', 'none', ...args],
+    {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      env: { ...process.env, PATH: `${place.path}:${process.env['PATH']}`, JOURNAL_STREAM: undefined },
+    },
+  );
   let text = '';
   const heard = new EventEmitter();
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
     text += chunk;
     heard.emit('text');
   });
-  const ended = new Promise<number | string>((resolve) => child.once('close', (code, signal) => resolve(code ?? signal ?? 'nothing')));
+  const ended = new Promise<number | string>((resolve) =>
+    child.once('close', (code, signal) => resolve(code ?? signal ?? 'nothing')),
+  );
   void ended.then(() => heard.emit('text'));
   return {
     child,
@@ -82,7 +96,8 @@ export function launch(place: AgentWorkspace, name: string, args: readonly strin
     async until(pattern, since = 0) {
       const limit = AbortSignal.timeout(eventTimeoutMs);
       while (!pattern.test(text.slice(since))) {
-        if (limit.aborted || child.exitCode !== null) throw new Error(`${name} never said ${pattern}, but:\n${text.slice(since)}`);
+        if (limit.aborted || child.exitCode !== null)
+          throw new Error(`${name} never said ${pattern}, but:\n${text.slice(since)}`);
         await once(heard, 'text', { signal: limit }).catch(() => {});
       }
       return text.length;
@@ -136,7 +151,10 @@ export async function listenForReports(port = 0): Promise<Listener> {
 }
 
 /** Runs the bundle as a command and waits for it to exit. */
-export async function runAgent(place: AgentWorkspace, args: readonly string[]): Promise<{ status: number | string; stdout: string; stderr: string }> {
+export async function runAgent(
+  place: AgentWorkspace,
+  args: readonly string[],
+): Promise<{ status: number | string; stdout: string; stderr: string }> {
   const child = spawn(process.execPath, [place.bundle, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
   const texts = { stdout: '', stderr: '' };
   child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
@@ -145,7 +163,9 @@ export async function runAgent(place: AgentWorkspace, args: readonly string[]): 
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
     texts.stderr += chunk;
   });
-  const status = await new Promise<number | string>((resolve) => child.once('close', (code, signal) => resolve(code ?? signal ?? 'nothing')));
+  const status = await new Promise<number | string>((resolve) =>
+    child.once('close', (code, signal) => resolve(code ?? signal ?? 'nothing')),
+  );
   return { status, ...texts };
 }
 

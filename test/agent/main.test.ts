@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
-import { launch, network, runAgent, type AgentWorkspace, createAgentWorkspace } from './launch.ts';
+import { type AgentWorkspace, createAgentWorkspace, launch, network, runAgent } from './launch.ts';
 
 let place: AgentWorkspace;
 const own = `${network}.61`;
@@ -37,10 +37,22 @@ function options(change: Readonly<Record<string, string>> = {}): string[] {
 
 describe('an agent that cannot start exits with 2, a message and a hint', () => {
   test.each([
-    ['without a key', { '--key-file': 'PLACE/nokey' }, /^farm-agent: there is no .*\/nokey\n {2}the farm server writes it into the root of its nodes/],
-    ['with a word for a key', { '--key-file': 'PLACE/short' }, /^farm-agent: .*\/short holds no farm key\n {2}a key is one word of 32 or more/],
+    [
+      'without a key',
+      { '--key-file': 'PLACE/nokey' },
+      /^farm-agent: there is no .*\/nokey\n {2}the farm server writes it into the root of its nodes/,
+    ],
+    [
+      'with a word for a key',
+      { '--key-file': 'PLACE/short' },
+      /^farm-agent: .*\/short holds no farm key\n {2}a key is one word of 32 or more/,
+    ],
     ['without a map', { '--map': 'PLACE/nomap' }, /^farm-agent: there is no .*\/nomap\n {2}/],
-    ['with a map that is wrong', { '--map': 'PLACE/bad' }, /^farm-agent: .*\/bad line 1: "1 x" has 2 fields, not 3\n {2}write ID ADDRESS COUNT/],
+    [
+      'with a map that is wrong',
+      { '--map': 'PLACE/bad' },
+      /^farm-agent: .*\/bad line 1: "1 x" has 2 fields, not 3\n {2}write ID ADDRESS COUNT/,
+    ],
     [
       'with a name that is 127.0.0.1',
       { '--map': 'PLACE/named' },
@@ -51,13 +63,37 @@ describe('an agent that cannot start exits with 2, a message and a hint', () => 
       { '--address': '10.254.254.254' },
       /is well formed, but this machine is not in it: it has 10\.254\.254\.254\n {2}add a line/,
     ],
-    ['with an address that the machine does not have', { '--map': 'PLACE/far', '--address': '192.0.2.1' }, /does not have the address 192\.0\.2\.1\n {2}/],
-    ['without a server', { '--server': '' }, /^farm-agent: there is no FARM_SERVER in \/nonexistent\n {2}name the server with --server/],
-    ['with a server that is no address', { '--server': 'http://x/' }, /^farm-agent: "http:\/\/x\/" is not a server's address\n/],
-    ['with a word that cannot be a cluster’s name', { '--cluster': 'a b' }, /^farm-agent: "a b" cannot be a cluster's name\n/],
-    ['with an interval of 0', { '--interval': '0' }, /^farm-agent: --interval is "0"\n {2}give a whole number from 1 to 3600000\n$/],
+    [
+      'with an address that the machine does not have',
+      { '--map': 'PLACE/far', '--address': '192.0.2.1' },
+      /does not have the address 192\.0\.2\.1\n {2}/,
+    ],
+    [
+      'without a server',
+      { '--server': '' },
+      /^farm-agent: there is no FARM_SERVER in \/nonexistent\n {2}name the server with --server/,
+    ],
+    [
+      'with a server that is no address',
+      { '--server': 'http://x/' },
+      /^farm-agent: "http:\/\/x\/" is not a server's address\n/,
+    ],
+    [
+      'with a word that cannot be a cluster’s name',
+      { '--cluster': 'a b' },
+      /^farm-agent: "a b" cannot be a cluster's name\n/,
+    ],
+    [
+      'with an interval of 0',
+      { '--interval': '0' },
+      /^farm-agent: --interval is "0"\n {2}give a whole number from 1 to 3600000\n$/,
+    ],
     ['with a port above 65535', { '--port': '65536' }, /^farm-agent: --port is "65536"\n/],
-    ['with an unknown option', { '--colour': 'red' }, /^farm-agent: Unknown option '--colour'.*\n {2}farm-agent --help lists the options\n$/],
+    [
+      'with an unknown option',
+      { '--colour': 'red' },
+      /^farm-agent: Unknown option '--colour'.*\n {2}farm-agent --help lists the options\n$/,
+    ],
     ['with a boot.env that is a directory', { '--boot-env': '/proc' }, /^farm-agent: \/proc cannot be read: EISDIR\n/],
   ])('%s', async (_how, change, message) => {
     writeFileSync(join(place.path, 'far'), '1 192.0.2.1 1\n');
@@ -98,7 +134,9 @@ test('an agent replaces the socket that a dead one left, and survives SIGHUP', a
 describe('status', () => {
   test('status without an agent exits with 2 and a hint', async () => {
     const { status, stderr } = await runAgent(place, ['status', '--socket', join(place.path, 'none.sock')]);
-    expect(stderr).toMatch(/^farm-agent: no agent answers on \S+none.sock \(ENOENT\)\n {2}see why with: systemctl status farm-agent\n$/);
+    expect(stderr).toMatch(
+      /^farm-agent: no agent answers on \S+none.sock \(ENOENT\)\n {2}see why with: systemctl status farm-agent\n$/,
+    );
     expect(status).toBe(2);
   });
 

@@ -24,7 +24,14 @@ beforeAll(async () => {
   mkdirSync(join(scratch, 'top'));
   const contents = "import { serveFilesThread } from './files-thread.ts';\nserveFilesThread();\n";
   const resolveDir = fileURLToPath(new URL('../../src/agent/mfs', import.meta.url));
-  await build({ stdin: { contents, resolveDir }, outfile: join(scratch, 'thread.mjs'), bundle: true, platform: 'node', format: 'esm', target: 'node20' });
+  await build({
+    stdin: { contents, resolveDir },
+    outfile: join(scratch, 'thread.mjs'),
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+  });
 });
 afterEach(async () => {
   await files?.close();
@@ -70,9 +77,14 @@ test('a call that arrives while the thread ends is answered by the next thread',
 });
 
 test('a program that cannot be started is an error for the caller and one line in the log, and no endless loop', async () => {
-  files = new ThreadedFiles(join(scratch, 'absent.mjs'), { node: 1, top: scratch, state: scratch }, (_level, event) => said.push(event));
+  files = new ThreadedFiles(join(scratch, 'absent.mjs'), { node: 1, top: scratch, state: scratch }, (_level, event) =>
+    said.push(event),
+  );
   await expect(files.root(false)).rejects.toMatchObject({ code: 'mfs.fault' });
-  await expect(files.root(false)).rejects.toMatchObject({ code: 'mfs.fault', message: expect.stringContaining('begins anew') });
+  await expect(files.root(false)).rejects.toMatchObject({
+    code: 'mfs.fault',
+    message: expect.stringContaining('begins anew'),
+  });
   expect(said).toEqual(['mfs.thread']);
 });
 
@@ -87,7 +99,10 @@ test('the thread can number more objects than fit in its heap, even after a rest
   await start().root(false);
   await files?.close();
   const first = 1000;
-  const lines = Array.from({ length: 400_000 }, (_, index) => `{"object":[${first + index},"${index}.0","file",1,"file-${index}"]}\n`);
+  const lines = Array.from(
+    { length: 400_000 },
+    (_, index) => `{"object":[${first + index},"${index}.0","file",1,"file-${index}"]}\n`,
+  );
   appendFileSync(join(scratch, 'numbers', '0', 'ids'), lines.join(''));
   expect((await start().root(false)).length).toBe(handleAndAttributes);
   expect(said).toEqual([]);

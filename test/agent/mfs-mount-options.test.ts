@@ -11,12 +11,15 @@ test('/mfs caches nothing by default', () => {
 
 test('with MFSCACHE, names, attributes and listings are cached for that time, but missing names and writes never', () => {
   const options = mfsOptions(3).split(',');
-  for (const option of ['sync', 'lookupcache=positive', 'acregmin=3', 'acregmax=3', 'acdirmin=3', 'acdirmax=3']) expect(options).toContain(option);
+  for (const option of ['sync', 'lookupcache=positive', 'acregmin=3', 'acregmax=3', 'acdirmin=3', 'acdirmax=3'])
+    expect(options).toContain(option);
   for (const option of ['noac', 'nordirplus', 'nocto']) expect(options).not.toContain(option);
 });
 
 test('farm.yaml, openmosix.config and the agent accept the same maximum', () => {
-  const [{ key, value } = { key: '', value: '' }] = openmosixLines(openmosixSchema.parse({ mfs_cache: maxMfsCacheSeconds }));
+  const [{ key, value } = { key: '', value: '' }] = openmosixLines(
+    openmosixSchema.parse({ mfs_cache: maxMfsCacheSeconds }),
+  );
   expect([key, value]).toEqual(['MFSCACHE', '60']);
   expect(readNodeConfig(new Map([[key, value]])).mfsCache).toBe(60);
   expect(readNodeConfig(new Map()).mfsCache).toBe(0);

@@ -21,7 +21,8 @@ const node = [
   '34 23 0:32 / /proc/sys/fs/binfmt_misc rw - autofs systemd-1 rw',
 ].join('\n');
 
-const shown = (mountinfo: string, top = '/') => shownMounts(parseMounts(mountinfo), top).map(({ at, content, parent }) => `${at} ${content} ${parent ?? '-'}`);
+const shown = (mountinfo: string, top = '/') =>
+  shownMounts(parseMounts(mountinfo), top).map(({ at, content, parent }) => `${at} ${content} ${parent ?? '-'}`);
 
 test('a diskless node shows its root, tmpfs, disks and mounts from the same server; other mounts are empty directories', () => {
   expect(shown(node)).toEqual([
@@ -45,7 +46,10 @@ test('mounts below an empty directory are left out', () => {
 });
 
 test('a node with its root on a disk shows no NFS mounts, because their server may use file numbers again', () => {
-  const mountinfo = ['21 1 8:1 / / rw - ext4 /dev/sda1 rw', '28 21 0:26 / /home rw - nfs 10.11.0.1:/home rw,addr=10.11.0.1'].join('\n');
+  const mountinfo = [
+    '21 1 8:1 / / rw - ext4 /dev/sda1 rw',
+    '28 21 0:26 / /home rw - nfs 10.11.0.1:/home rw,addr=10.11.0.1',
+  ].join('\n');
   expect(shown(mountinfo)).toEqual(['/ files -', '/home nothing 0']);
 });
 
@@ -57,9 +61,18 @@ test('a node with its root in memory shows its shared paths, each with the rules
     '30 21 0:29 / /mnt rw - nfs 10.11.0.1:/srv/box/in rw,addr=10.11.0.1',
     '31 21 0:30 / /nas rw - nfs 10.9.0.9:/home rw,addr=10.9.0.9',
   ].join('\n');
-  const shared = parseSharedPaths('# none 1 2\n10.11.0.1:/home root 65534 65534\n10.11.0.1:/srv/box all 500 501\n', () => expect.unreachable());
+  const shared = parseSharedPaths(
+    '# none 1 2\n10.11.0.1:/home root 65534 65534\n10.11.0.1:/srv/box all 500 501\n',
+    () => expect.unreachable(),
+  );
   expect(
-    shownMounts(parseMounts(mountinfo), '/', shared).map(({ at, content, access }) => [at, content, access.squash, access.anonuid, access.anongid]),
+    shownMounts(parseMounts(mountinfo), '/', shared).map(({ at, content, access }) => [
+      at,
+      content,
+      access.squash,
+      access.anonuid,
+      access.anongid,
+    ]),
   ).toEqual([
     ['/', 'files', 'none', 65534, 65534],
     ['/home', 'files', 'root', 65534, 65534],
@@ -71,7 +84,9 @@ test('a node with its root in memory shows its shared paths, each with the rules
 
 test('an invalid shared path line is reported by number, and the others apply', () => {
   const faulty: number[] = [];
-  const shared = parseSharedPaths('# a comment\n\na:/one some 1 2\na:/two\troot 1  2\r\na:/three all 1\n', (line) => faulty.push(line));
+  const shared = parseSharedPaths('# a comment\n\na:/one some 1 2\na:/two\troot 1  2\r\na:/three all 1\n', (line) =>
+    faulty.push(line),
+  );
   expect([[...shared.keys()], faulty]).toEqual([['a:/two'], [3, 5]]);
 });
 
@@ -88,7 +103,12 @@ test.each([
   ],
   [
     'nor what was mounted in that',
-    ['21 1 8:1 / / rw - ext4 a rw', '22 21 0:2 / /a/b rw - tmpfs p rw', '24 22 0:4 / /a/b/c rw - tmpfs p rw', '23 21 0:3 / /a rw - tmpfs t rw'],
+    [
+      '21 1 8:1 / / rw - ext4 a rw',
+      '22 21 0:2 / /a/b rw - tmpfs p rw',
+      '24 22 0:4 / /a/b/c rw - tmpfs p rw',
+      '23 21 0:3 / /a rw - tmpfs t rw',
+    ],
     ['/ files -', '/a files 0'],
   ],
 ])('%s', (_, lines, expected) => {
@@ -111,7 +131,9 @@ test('the stamp changes when another file system is mounted at the same place', 
 
 test('a RAM root mounted by an old image is reported with a hint', () => {
   const why = (options: string) =>
-    whyRootIsHidden(parseMounts(`21 1 0:20 / / rw - overlay overlay rw,${options},uuid=on\n27 21 0:25 / /tmp rw - tmpfs tmpfs rw`));
+    whyRootIsHidden(
+      parseMounts(`21 1 0:20 / / rw - overlay overlay rw,${options},uuid=on\n27 21 0:25 / /tmp rw - tmpfs tmpfs rw`),
+    );
   expect(why('lowerdir=/run/farm/below')).toMatch(/root: ram.*farm image build/);
   expect(why('lowerdir=/run/farm/below,xino=on')).toBeUndefined();
   expect(why('lowerdir=/var/lib/containers/1')).toBeUndefined();

@@ -1,5 +1,15 @@
 // /mfs of two nodes in one process, over real sockets, also when a node refuses, is down or is restarted.
-import { lstatSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -38,7 +48,14 @@ async function openEnvironment(): Promise<Environment> {
   const down = new Set<number>([3]);
   const start = (node: number) =>
     startMfs({
-      ...{ self: node, link: network.link(node), log: silentLog, port: 0, privileged: false, timeoutMs: { mfs: 300, away: 10_000, silence: 50 } },
+      ...{
+        self: node,
+        link: network.link(node),
+        log: silentLog,
+        port: 0,
+        privileged: false,
+        timeoutMs: { mfs: 300, away: 10_000, silence: 50 },
+      },
       // Other nodes learn of `nomfs` later, so only the node itself knows it here.
       members: () => [1, 2, 3].map((id) => ({ id, isUp: !down.has(id), isLost: false, nomfs: false })),
       nomfs: () => nomfs.has(node),
@@ -50,7 +67,17 @@ async function openEnvironment(): Promise<Environment> {
   const wire = await tcpExchange(services[0]?.port ?? 0);
   const client = new Nfs3Client(wire.exchange, me);
   const mounted = await client.mount('/mfs');
-  return { scratch, network, services, wires: [wire], client, top: mounted.handle ?? Buffer.alloc(0), nomfs, down, start };
+  return {
+    scratch,
+    network,
+    services,
+    wires: [wire],
+    client,
+    top: mounted.handle ?? Buffer.alloc(0),
+    nomfs,
+    down,
+    start,
+  };
 }
 
 let environment: Environment;
@@ -71,12 +98,32 @@ async function node(number: number): Promise<Buffer> {
 }
 
 describe('/mfs', () => {
-  const target = async (name: string) => (await environment.client.readlink((await environment.client.lookup(environment.top, name)).handle ?? environment.top)).target;
+  const target = async (name: string) =>
+    (
+      await environment.client.readlink(
+        (await environment.client.lookup(environment.top, name)).handle ?? environment.top,
+      )
+    ).target;
 
   test('/mfs has a directory for each node that is up, and the names of openMosix', async () => {
     const { entries } = await environment.client.readdir(environment.top);
-    expect(entries.map(({ name }) => name).sort()).toEqual(['.', '..', '1', '2', 'here', 'home', 'lastexec', 'magic', 'selected']);
-    expect(await Promise.all(['here', 'home', 'magic', 'selected'].map(target))).toEqual(['1', '/', '1', '/proc/self/fd/511']);
+    expect(entries.map(({ name }) => name).sort()).toEqual([
+      '.',
+      '..',
+      '1',
+      '2',
+      'here',
+      'home',
+      'lastexec',
+      'magic',
+      'selected',
+    ]);
+    expect(await Promise.all(['here', 'home', 'magic', 'selected'].map(target))).toEqual([
+      '1',
+      '/',
+      '1',
+      '/proc/self/fd/511',
+    ]);
   });
 
   test('lastexec is a symlink to nothing, whose target explains why it does not work', async () => {
@@ -95,7 +142,8 @@ describe('/mfs', () => {
   });
 
   test('/mfs has no other names, and nobody can create any', async () => {
-    for (const name of ['4', '02', 'other', '99999']) expect((await environment.client.lookup(environment.top, name)).status).toBe(NOENT);
+    for (const name of ['4', '02', 'other', '99999'])
+      expect((await environment.client.lookup(environment.top, name)).status).toBe(NOENT);
     expect((await environment.client.mkdir(environment.top, 'x', {})).status).toBe(PERM);
     expect((await environment.client.rmdir(environment.top, '2')).status).not.toBe(OK);
   });
@@ -109,11 +157,16 @@ describe('/mfs', () => {
     writeFileSync(there('f'), '');
     writeFileSync(join(environment.scratch, 'node1', 'f'), '');
     const found = [environment.top, await node(1), await node(2)];
-    for (const directory of found.slice(1)) found.push((await environment.client.lookup(directory, 'f')).handle ?? environment.top);
-    const attributes = await Promise.all(found.map(async (handle) => (await environment.client.getattr(handle)).attributes));
+    for (const directory of found.slice(1))
+      found.push((await environment.client.lookup(directory, 'f')).handle ?? environment.top);
+    const attributes = await Promise.all(
+      found.map(async (handle) => (await environment.client.getattr(handle)).attributes),
+    );
     expect(new Set(attributes.map((each) => each?.fsid.join())).size).toBe(1);
     expect(new Set(attributes.map((each) => each?.id)).size).toBe(5);
-    const listed = (await environment.client.readdir(found[2] ?? environment.top)).entries.find(({ name }) => name === 'f');
+    const listed = (await environment.client.readdir(found[2] ?? environment.top)).entries.find(
+      ({ name }) => name === 'f',
+    );
     expect(listed?.id).toBe(attributes[4]?.id);
   });
 });
@@ -259,7 +312,15 @@ describe('a node that does not answer', () => {
 
 describe('mounts of a node', () => {
   const open = async (mountinfo: string) => {
-    const files = openLocalFiles({ node: 5, top: join(environment.scratch, 'node2'), state: join(environment.scratch, 'numbers5'), mountinfo: () => mountinfo }, silentLog);
+    const files = openLocalFiles(
+      {
+        node: 5,
+        top: join(environment.scratch, 'node2'),
+        state: join(environment.scratch, 'numbers5'),
+        mountinfo: () => mountinfo,
+      },
+      silentLog,
+    );
     const client = new Nfs3Client((message) => files.answer(ipv4('127.0.0.1'), message), me);
     return { files, client, root: (await files.root(false)).subarray(0, 24) };
   };
@@ -274,7 +335,8 @@ describe('mounts of a node', () => {
   test('LOOKUP crosses mounts, and a mount without files is an empty directory', async () => {
     for (const name of ['proc', 'tmp']) mkdirSync(there(name));
     mkdirSync(there('tmp', 'sys'));
-    for (const path of [['proc', 'secret'], ['tmp', 'f'], ['tmp', 'sys', 'knob'], ['g']]) writeFileSync(there(...path), 'x');
+    for (const path of [['proc', 'secret'], ['tmp', 'f'], ['tmp', 'sys', 'knob'], ['g']])
+      writeFileSync(there(...path), 'x');
     const { files, client, root } = await open(mountinfo());
     const names = async (of: Buffer) => (await client.readdirplus(of)).entries.map(({ name }) => name).sort();
     expect(await names(root)).toEqual(['.', '..', 'g', 'proc', 'tmp']);
@@ -310,14 +372,21 @@ describe('mounts of a node', () => {
 
 test('the owner field can encode every node and mount', () => {
   fc.assert(
-    fc.property(fc.integer({ min: 0, max: 65_535 }), fc.integer({ min: 0, max: 32_767 }), fc.boolean(), (of, mount, away) => {
-      expect(ownerOf(ownerNumber({ node: of, mount, away }))).toEqual({ node: of, mount, away });
-    }),
+    fc.property(
+      fc.integer({ min: 0, max: 65_535 }),
+      fc.integer({ min: 0, max: 32_767 }),
+      fc.boolean(),
+      (of, mount, away) => {
+        expect(ownerOf(ownerNumber({ node: of, mount, away }))).toEqual({ node: of, mount, away });
+      },
+    ),
   );
 });
 
 describe('random trees', () => {
-  type Change = readonly ['mkdir' | 'write' | 'remove' | 'rmdir' | 'symlink', string, string] | readonly ['rename' | 'link', string, string];
+  type Change =
+    | readonly ['mkdir' | 'write' | 'remove' | 'rmdir' | 'symlink', string, string]
+    | readonly ['rename' | 'link', string, string];
   const names = fc.constantFrom('a', 'b', 'c');
   const change: fc.Arbitrary<Change> = fc.tuple(
     fc.constantFrom(
@@ -370,11 +439,17 @@ describe('random trees', () => {
   async function walk(root: Buffer, path: string): Promise<{ directory: Buffer; name: string }> {
     const parts = path.split('/');
     let directory = root;
-    for (const part of parts.slice(0, -1)) directory = (await environment.client.lookup(directory, part)).handle ?? Buffer.alloc(24);
+    for (const part of parts.slice(0, -1))
+      directory = (await environment.client.lookup(directory, part)).handle ?? Buffer.alloc(24);
     return { directory, name: parts.at(-1) ?? '' };
   }
 
-  async function applyTwo(root: Buffer, how: 'rename' | 'link', from: { directory: Buffer; name: string }, second: string): Promise<void> {
+  async function applyTwo(
+    root: Buffer,
+    how: 'rename' | 'link',
+    from: { directory: Buffer; name: string },
+    second: string,
+  ): Promise<void> {
     const { client } = environment;
     const to = await walk(root, second);
     if (how === 'rename') await client.rename(from.directory, from.name, to.directory, to.name);

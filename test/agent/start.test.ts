@@ -1,6 +1,15 @@
 // Tests what a node starts: the startup snapshot where it works, and the plain programs everywhere else.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,8 +24,13 @@ beforeEach(() => {
   mkdirSync(join(place, 'run'));
   writeFileSync(join(place, 'farm-tools.mjs'), '');
   writeFileSync(join(place, 'node'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-  const moved = script.replaceAll('/usr/lib/farm', place).replaceAll('/run/farm', join(place, 'run')).replaceAll('/usr/bin/node', join(place, 'node'));
-  writeFileSync(join(place, 'start'), moved.replaceAll('/proc/self/autogroup', join(place, 'autogroup')), { mode: 0o755 });
+  const moved = script
+    .replaceAll('/usr/lib/farm', place)
+    .replaceAll('/run/farm', join(place, 'run'))
+    .replaceAll('/usr/bin/node', join(place, 'node'));
+  writeFileSync(join(place, 'start'), moved.replaceAll('/proc/self/autogroup', join(place, 'autogroup')), {
+    mode: 0o755,
+  });
   symlinkSync('start', join(place, 'mps'));
 });
 afterEach(() => rmSync(place, { recursive: true }));

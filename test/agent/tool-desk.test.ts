@@ -5,7 +5,7 @@ import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { startToolServer, quickTools } from '../../src/agent/tools/tool-server.ts';
+import { quickTools, startToolServer } from '../../src/agent/tools/tool-server.ts';
 import { hpcJob } from '../support/hpc-cluster.ts';
 import { type ToolWorld, toolEnvironment } from '../support/hpc-tools.ts';
 
@@ -19,7 +19,11 @@ let events: string[];
 beforeEach(() => {
   place = mkdtempSync(join(tmpdir(), 'farm-desk-'));
   chmodSync(place, 0o755);
-  writeFileSync(join(place, 'start'), script.replaceAll('/run/farm-agent', place).replaceAll('/usr/bin/node', 'echo node'), { mode: 0o755 });
+  writeFileSync(
+    join(place, 'start'),
+    script.replaceAll('/run/farm-agent', place).replaceAll('/usr/bin/node', 'echo node'),
+    { mode: 0o755 },
+  );
   for (const name of [...Object.keys(quickTools), 'mtop']) symlinkSync('start', join(place, name));
   [environment, events] = [toolEnvironment(), []];
   close = startToolServer(environment.tree, (_level, event) => void events.push(event), join(place, 'tools'));
@@ -30,7 +34,12 @@ afterEach(() => {
 });
 
 function start(line: string, uid?: number) {
-  const child = spawn('bash', ['-c', line], { env: { PATH: `${place}:/usr/bin:/bin` }, cwd: place, uid, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn('bash', ['-c', line], {
+    env: { PATH: `${place}:/usr/bin:/bin` },
+    cwd: place,
+    uid,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   const said = { out: '', complaint: '' };
   child.stdout.on('data', (text) => (said.out += text));
   child.stderr.on('data', (text) => (said.complaint += text));
@@ -51,28 +60,41 @@ test.each([
   const { run } = quickTools[name] ?? expect.unreachable();
   const own = await environment.run(run, ...args);
   const errorText = own.complaint === '' ? '' : `${name}: ${own.complaint}`;
-  expect(await start([name, ...args].map((word) => `'${word}'`).join(' ')).ended).toEqual({ ...own, complaint: errorText });
+  expect(await start([name, ...args].map((word) => `'${word}'`).join(' ')).ended).toEqual({
+    ...own,
+    complaint: errorText,
+  });
   expect(readdirSync(join(place, 'tools'))).toEqual(['agent']);
 });
 
 test('mps lists the processes of its user, also to a reader that stops early', async () => {
-  expect((await start('mps -p $$; true').ended).out).toMatch(/^ +PID TTY +NODE STAT +TIME COMMAND\n *\d+ \S+ +0 S.* bash -c mps -p \$\$; true\n$/);
+  expect((await start('mps -p $$; true').ended).out).toMatch(
+    /^ +PID TTY +NODE STAT +TIME COMMAND\n *\d+ \S+ +0 S.* bash -c mps -p \$\$; true\n$/,
+  );
   expect(await start('{ sleep 0.2; mps ax; echo $? >&2; } | true').ended).toMatchObject({ complaint: '0\n' });
 });
 
 test.runIf(isRoot)('a tool has the permissions of its user', async () => {
-  expect(await start('mosctl stay', 1000).ended).toMatchObject({ status: 2, complaint: expect.stringContaining('only root may write /hpc/admin/stay') });
+  expect(await start('mosctl stay', 1000).ended).toMatchObject({
+    status: 2,
+    complaint: expect.stringContaining('only root may write /hpc/admin/stay'),
+  });
   expect((await start('mosctl status; mosctl stay; mosctl status').ended).out).toBe('up\nup stay\n');
 });
 
 test.runIf(isRoot)('a waiting tool exits with 1 on Ctrl-C, and with 2 when the agent stops', async () => {
   Object.assign(environment.cluster, { bring() {}, abroad: () => 1 });
   const [interrupted, left] = [start('exec mosctl bring'), start('exec mosctl bring')];
-  await expect.poll(() => [interrupted, left].map(({ said }) => said.out.split('\n')[0])).toEqual(['1 job is abroad', '1 job is abroad']);
+  await expect
+    .poll(() => [interrupted, left].map(({ said }) => said.out.split('\n')[0]))
+    .toEqual(['1 job is abroad', '1 job is abroad']);
   interrupted.child.kill('SIGINT');
   expect((await interrupted.ended).status).toBe(1);
   close();
-  expect(await left.ended).toMatchObject({ status: 2, complaint: expect.stringContaining('the agent of this node has ended') });
+  expect(await left.ended).toMatchObject({
+    status: 2,
+    complaint: expect.stringContaining('the agent of this node has ended'),
+  });
 });
 
 test('Node.js runs the other tools, those for another /hpc, and all if the agent is unreachable', async () => {
@@ -84,7 +106,10 @@ test('Node.js runs the other tools, those for another /hpc, and all if the agent
 });
 
 test('Node.js takes over from a user who has many tools waiting, and for a very long list of processes', async () => {
-  Object.assign(environment.cluster, { jobs: () => [hpcJob(77, { uid: process.getuid?.() ?? 0, asked: 'moving' })], send() {} });
+  Object.assign(environment.cluster, {
+    jobs: () => [hpcJob(77, { uid: process.getuid?.() ?? 0, asked: 'moving' })],
+    send() {},
+  });
   const waiting = Array.from({ length: 9 }, () => start('exec migrate 77 2'));
   expect((await Promise.race(waiting.map(({ ended }) => ended))).out).toMatch(/^node .*farm-tools.mjs migrate 77 2\n$/);
   for (const { child } of waiting) child.kill();
@@ -94,11 +119,15 @@ test('Node.js takes over from a user who has many tools waiting, and for a very 
 
 test('a directory with directories in it is put aside, and not walked', async () => {
   await start('mkdir -p deep/er; touch deep/er/file; mv deep tools/1').ended;
-  await expect.poll(() => readdirSync(join(place, 'tools'), { recursive: true }).sort().join()).toMatch(/^1\.[^,]+,[^,]+\/er,[^,]+\/er\/file,agent$/);
+  await expect
+    .poll(() => readdirSync(join(place, 'tools'), { recursive: true }).sort().join())
+    .toMatch(/^1\.[^,]+,[^,]+\/er,[^,]+\/er\/file,agent$/);
 });
 
 test('files that no tool has written are removed, and nothing is run', async () => {
-  await start(String.raw`printf 'mosctl\0stay\0\n' > tools/${process.pid}; mkdir tools/1; ln -s /etc/passwd tools/2; : > tools/4194303`).ended;
+  await start(
+    String.raw`printf 'mosctl\0stay\0\n' > tools/${process.pid}; mkdir tools/1; ln -s /etc/passwd tools/2; : > tools/4194303`,
+  ).ended;
   await expect.poll(() => readdirSync(join(place, 'tools'))).toEqual(['agent']);
   expect([events, environment.cluster.self().flags.stay]).toEqual([Array(4).fill('tool.refused'), false]);
 });

@@ -18,7 +18,15 @@ afterAll(() => rmSync(place, { recursive: true }));
 test('mtop -n leaves its frames on the terminal, as wide as the terminal is', async () => {
   const program = join(place, 'farm-tools.mjs');
   const entry = fileURLToPath(new URL('../../src/agent/tools/main.ts', import.meta.url));
-  await build({ entryPoints: [entry], outfile: program, bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' });
+  await build({
+    entryPoints: [entry],
+    outfile: program,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    logLevel: 'error',
+  });
   const command = `stty cols 72; ${process.execPath} ${program} mtop -bqs -d2 -n1`;
   const { stdout } = spawnSync('script', ['-q', '-e', '-c', command, '/dev/null'], {
     encoding: 'utf8',
@@ -41,10 +49,16 @@ describe('mosrun', () => {
 
   test('prints the agent’s reason for refusing jobs', () => {
     writeNoJobsReason(
-      new FarmError('migration.absent', 'criu does not run on this node: criu ended with 1:\n  no such kernel', 'packages: [criu]'),
+      new FarmError(
+        'migration.absent',
+        'criu does not run on this node: criu ended with 1:\n  no such kernel',
+        'packages: [criu]',
+      ),
       join(place, 'no-jobs'),
     );
-    expect(said()).toBe('mosrun: criu does not run on this node: criu ended with 1: no such kernel\n  packages: [criu]\nstatus 2');
+    expect(said()).toBe(
+      'mosrun: criu does not run on this node: criu ended with 1: no such kernel\n  packages: [criu]\nstatus 2',
+    );
   });
 
   test('ignores the file of an agent that has ended', () => {

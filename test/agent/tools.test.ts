@@ -6,7 +6,7 @@ import { allNodes, openHpc } from '../../src/agent/tools/hpc.ts';
 import { migrate } from '../../src/agent/tools/migrate.ts';
 import { mosctl } from '../../src/agent/tools/mosctl.ts';
 import { mosmon, viewOf } from '../../src/agent/tools/mosmon.ts';
-import { mps, formatProcessTable } from '../../src/agent/tools/mps.ts';
+import { formatProcessTable, mps } from '../../src/agent/tools/mps.ts';
 import { withNodes } from '../../src/agent/tools/mtop.ts';
 import { setpe } from '../../src/agent/tools/setpe.ts';
 import { showmap } from '../../src/agent/tools/showmap.ts';
@@ -149,7 +149,11 @@ describe('setpe', () => {
     environment.files.set('/etc/hosts', '127.0.0.1 localhost n1\n');
     environment.files.set('-', goodMap);
     const said = await environment.run(setpe, '-w');
-    expect(said).toEqual({ status: 0, out: '', complaint: 'setpe: note: n1 is 127.0.0.1 in /etc/hosts; took 10.11.0.11 of an interface instead\n' });
+    expect(said).toEqual({
+      status: 0,
+      out: '',
+      complaint: 'setpe: note: n1 is 127.0.0.1 in /etc/hosts; took 10.11.0.11 of an interface instead\n',
+    });
     expect(environment.cluster.text).toBe('1 10.11.0.11 3\n');
   });
 
@@ -165,7 +169,9 @@ describe('setpe', () => {
 
   test('warns of entries that are allowed but probably wrong', async () => {
     environment.files.set('-', `${goodMap}9 127.0.0.1 1\n`);
-    expect((await environment.run(setpe, '-c')).complaint).toBe('setpe: warning: standard input line 4: 127.0.0.1 can be reached from its own machine only\n');
+    expect((await environment.run(setpe, '-c')).complaint).toBe(
+      'setpe: warning: standard input line 4: 127.0.0.1 can be reached from its own machine only\n',
+    );
   });
 });
 
@@ -219,7 +225,19 @@ describe('mosctl', () => {
 
   test('exits with a message for arbitrary arguments', async () => {
     const word = fc.oneof(
-      fc.constantFrom('status', 'getload', 'whois', 'setspeed', 'isup', '1', '0', '10.11.0.12', '__proto__', 'constructor', ''),
+      fc.constantFrom(
+        'status',
+        'getload',
+        'whois',
+        'setspeed',
+        'isup',
+        '1',
+        '0',
+        '10.11.0.12',
+        '__proto__',
+        'constructor',
+        '',
+      ),
       fc.string({ maxLength: 8 }),
     );
     await fc.assert(
@@ -248,7 +266,8 @@ describe('mosmon', () => {
 
 describe('mps', () => {
   const atHome = () => ({ node: 0, job: undefined });
-  const ps = '    PID TTY      STAT     TIME COMMAND\n      1 ?        Ss   00:00:02 /sbin/init splash\n   4711 pts/0    R+   00:10:00 awk BEGIN{for(;;);}\n';
+  const ps =
+    '    PID TTY      STAT     TIME COMMAND\n      1 ?        Ss   00:00:02 /sbin/init splash\n   4711 pts/0    R+   00:10:00 awk BEGIN{for(;;);}\n';
 
   test('adds the node to the columns of ps', () => {
     expect(formatProcessTable(ps, atHome, undefined)).toBe(
@@ -264,7 +283,9 @@ describe('mps', () => {
       '    PID NODE NMIGS LOCK CANTMOVE COMMAND',
       '      1    0     - -    -        /sbin/init splash',
     ]);
-    expect(formatProcessTable(ps, atHome, '--ominfol').split('\n')[1]).toBe('      1    0     - -    -        ?        /sbin/init splash');
+    expect(formatProcessTable(ps, atHome, '--ominfol').split('\n')[1]).toBe(
+      '      1    0     - -    -        ?        /sbin/init splash',
+    );
   });
 
   test('lists this process, and refuses what it does not know', async () => {
@@ -273,18 +294,29 @@ describe('mps', () => {
     expect((await environment.run(mps, '--forest')).status).toBe(2);
   });
 
-  test.each([['aux'], ['-aux'], ['-ef'], ['-A'], ['axl'], ['-eww'], ['u', String(process.pid)], ['-p', String(process.pid)], [`-fp${process.pid}`]])(
-    'chooses as ps does with %s %s',
-    async (...args) => {
-      const { status, out } = await environment.run(mps, ...args);
-      expect(status).toBe(0);
-      expect(out).toMatch(new RegExp(`^ *${process.pid} `, 'm'));
-      expect(/^ *1 /m.test(out)).toBe(!args.join().includes(String(process.pid)));
-    },
-  );
+  test.each([
+    ['aux'],
+    ['-aux'],
+    ['-ef'],
+    ['-A'],
+    ['axl'],
+    ['-eww'],
+    ['u', String(process.pid)],
+    ['-p', String(process.pid)],
+    [`-fp${process.pid}`],
+  ])('chooses as ps does with %s %s', async (...args) => {
+    const { status, out } = await environment.run(mps, ...args);
+    expect(status).toBe(0);
+    expect(out).toMatch(new RegExp(`^ *${process.pid} `, 'm'));
+    expect(/^ *1 /m.test(out)).toBe(!args.join().includes(String(process.pid)));
+  });
 
   test('exits with 1 if no process matches, and explains how to install ps only if it is missing', async () => {
-    expect(await environment.run(mps, '4194304')).toEqual({ status: 1, out: '    PID TTY      NODE STAT     TIME COMMAND\n', complaint: '' });
+    expect(await environment.run(mps, '4194304')).toEqual({
+      status: 1,
+      out: '    PID TTY      NODE STAT     TIME COMMAND\n',
+      complaint: '',
+    });
     vi.stubEnv('PATH', '/nowhere');
     const said = await environment.run(mps).finally(() => vi.unstubAllEnvs());
     expect(said).toMatchObject({ status: 2, complaint: expect.stringContaining('apt-get install procps') });

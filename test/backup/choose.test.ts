@@ -3,10 +3,12 @@ import { expect, it } from 'vitest';
 import { backupMatcher } from '../../src/backup/choose.ts';
 import { locationOf, resolveLocation } from '../../src/backup/repository.ts';
 
-const backups = ['2026-12-19T23:59:59Z', '2026-12-20T09:00:00Z', '2026-12-20T09:00:30Z', '2026-12-21T00:00:00Z'].map((time, index) => ({
-  id: `${index}`.repeat(64),
-  time: Date.parse(time),
-}));
+const backups = ['2026-12-19T23:59:59Z', '2026-12-20T09:00:00Z', '2026-12-20T09:00:30Z', '2026-12-21T00:00:00Z'].map(
+  (time, index) => ({
+    id: `${index}`.repeat(64),
+    time: Date.parse(time),
+  }),
+);
 
 it.each([
   [undefined, 3],
@@ -39,9 +41,12 @@ it.each([
   expect(locationOf(to, '/srv/lab')).toBe(location);
 });
 
-it.each(['ssh://nas/lab', 'smb://nas/lab', 'nas::lab', '//no-such-nas/lab', '\\\\nas\\lab', '[::1]:/lab'])('%s is no local directory', (to) => {
-  expect(() => resolveLocation(to)).toThrow(expect.objectContaining({ code: 'backup.place' }));
-});
+it.each(['ssh://nas/lab', 'smb://nas/lab', 'nas::lab', '//no-such-nas/lab', '\\\\nas\\lab', '[::1]:/lab'])(
+  '%s is no local directory',
+  (to) => {
+    expect(() => resolveLocation(to)).toThrow(expect.objectContaining({ code: 'backup.place' }));
+  },
+);
 
 it('takes local: on the command line for a directory', () => {
   expect(resolveLocation('local:/mnt/disk')).toBe('/mnt/disk');

@@ -2,7 +2,7 @@
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { objectsBelow, readInventory, compareInventories, writeInventory } from '../../src/backup/file-inventory.ts';
+import { compareInventories, objectsBelow, readInventory, writeInventory } from '../../src/backup/file-inventory.ts';
 import { temporaryDirectory } from '../tree/fixtures.ts';
 
 it('reports files that changed during a backup, and identifies unchanged ones', () => {
@@ -21,9 +21,22 @@ it('reports files that changed during a backup, and identifies unchanged ones', 
   put('added');
   put('zz');
   const changed: string[] = [];
-  const same = [...compareInventories(readInventory(list), objectsBelow(top), (path) => changed.push(path))].map(({ path }) => path);
+  const same = [...compareInventories(readInventory(list), objectsBelow(top), (path) => changed.push(path))].map(
+    ({ path }) => path,
+  );
   expect(changed).toEqual(['a/removed', 'a/replaced', 'a/written', 'added', 'zz']);
-  expect(same).toEqual(['', 'a', 'a/same', 'a/written', 'a-b', 'a.c', 'link', 'z', 'z/last', Buffer.from('ä').toString('latin1')]);
+  expect(same).toEqual([
+    '',
+    'a',
+    'a/same',
+    'a/written',
+    'a-b',
+    'a.c',
+    'link',
+    'z',
+    'z/last',
+    Buffer.from('ä').toString('latin1'),
+  ]);
 });
 
 it('reports nothing for a farm without shared paths', () => {

@@ -11,6 +11,10 @@ it.each([
   ['none is complete', 0, 40, [31, 39, 40]],
   ['some are dated in the future', 40, 37, [31, 32, 36, 37, 38, 39, 40]],
 ])('keeps two days, weeks and months if %s', (_, lastComplete, today, kept) => {
-  const backups = Array.from({ length: 40 }, (_, index) => ({ day: index + 1, time: noon(index + 1), isComplete: index < lastComplete }));
+  const backups = Array.from({ length: 40 }, (_, index) => ({
+    day: index + 1,
+    time: noon(index + 1),
+    isComplete: index < lastComplete,
+  }));
   expect(retained(backups, { daily: 2, weekly: 2, monthly: 2 }, noon(today)).map(({ day }) => day)).toEqual(kept);
 });

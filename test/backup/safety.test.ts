@@ -8,7 +8,12 @@ import { noteDisks, surveyDisks } from '../../src/backup/disks.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { parseFarm } from '../../src/farm/config/config.ts';
 import { privateDirectory } from '../../src/farm/config/directory.ts';
-import { finishWiping, removingPrivate, replacementDirectory, wipePrivate } from '../../src/farm/roots/private-directories.ts';
+import {
+  finishWiping,
+  removingPrivate,
+  replacementDirectory,
+  wipePrivate,
+} from '../../src/farm/roots/private-directories.ts';
 
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof import('node:fs')>();
@@ -25,7 +30,10 @@ beforeEach(() => {
 afterEach(() => rmSync(top, { recursive: true }));
 
 function survey(forget = false): readonly string[] {
-  const farm = parseFarm('name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { shared: [/home] } }\n', top);
+  const farm = parseFarm(
+    'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { shared: [/home] } }\n',
+    top,
+  );
   const found = surveyDisks(farm, [], forget, join(top, 'fstab'));
   noteDisks(top, found);
   return found.unmounted;
@@ -33,7 +41,12 @@ function survey(forget = false): readonly string[] {
 
 it('misses a disk of fstab at the first backup', () => {
   const shared = `${top.replaceAll(' ', '\\040')}/shared`;
-  const lines = [`UUID=1\t${shared}/home/ ext4 nofail`, `#UUID=2 ${shared}/old ext4 rw`, `UUID=3 ${shared}/usb vfat noauto`, 'UUID=4 /elsewhere ext4 rw'];
+  const lines = [
+    `UUID=1\t${shared}/home/ ext4 nofail`,
+    `#UUID=2 ${shared}/old ext4 rw`,
+    `UUID=3 ${shared}/usb vfat noauto`,
+    'UUID=4 /elsewhere ext4 rw',
+  ];
   writeFileSync(join(top, 'fstab'), lines.join('\n'));
   expect(survey()).toEqual([`${top}/shared/home: not mounted, but ${top}/fstab lists it`]);
 });
@@ -56,13 +69,19 @@ it('refuses a stage that others can write', () => {
   make(swapped);
   chmodSync(swapped, 0o777);
   vi.mocked(mkdtempSync).mockReturnValueOnce(swapped);
-  expect(() => openStage({ path: top, close: () => {} }, 'stage-')).toThrow(expect.objectContaining({ code: 'restore.unsafe' }));
+  expect(() => openStage({ path: top, close: () => {} }, 'stage-')).toThrow(
+    expect.objectContaining({ code: 'restore.unsafe' }),
+  );
   expect(readdirSync(swapped)).toEqual([]);
 });
 
 it.each([
   ['before the swap', 'old', () => {}],
-  ['between the renames', 'new', () => renameSync(privateDirectory(top, 'pc-1'), privateDirectory(top, '.wiped-pc-1-0a0b0c0d'))],
+  [
+    'between the renames',
+    'new',
+    () => renameSync(privateDirectory(top, 'pc-1'), privateDirectory(top, '.wiped-pc-1-0a0b0c0d')),
+  ],
   ['while the old tree is deleted', 'new', () => removingPrivate(top, 'pc-1').next()],
 ])('a restore that ends %s leaves the %s tree, which can be wiped', async (_, expected, progress) => {
   make(privateDirectory(top, 'pc-1'), 'content', 'old');

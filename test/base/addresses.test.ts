@@ -20,10 +20,17 @@ describe('a MAC address', () => {
     expect(parseMac(text)).toBe('52:54:00:aa:00:01');
   });
 
-  it.each(['', '52:54:00:aa:00', '52:54:00:aa:00:01:02', '52:54:00:aa:00:0g', '5254.00aa.001', '525400-aa001', '10.0.2.1', '525.400.aa0.001', '5254  00aa'])(
-    '%j is invalid',
-    (text) => {
-      expect(parseMac(text)).toBeUndefined();
-    },
-  );
+  it.each([
+    '',
+    '52:54:00:aa:00',
+    '52:54:00:aa:00:01:02',
+    '52:54:00:aa:00:0g',
+    '5254.00aa.001',
+    '525400-aa001',
+    '10.0.2.1',
+    '525.400.aa0.001',
+    '5254  00aa',
+  ])('%j is invalid', (text) => {
+    expect(parseMac(text)).toBeUndefined();
+  });
 });

@@ -4,7 +4,11 @@ import { expect, it } from 'vitest';
 import { Heap, type HeapItem } from '../../src/base/heap.ts';
 
 it('a heap has its smallest item first, whatever was added, removed and moved', () => {
-  const operation = fc.record({ item: fc.nat({ max: 30 }), rank: fc.integer({ min: -50, max: 50 }), isRemoval: fc.boolean() });
+  const operation = fc.record({
+    item: fc.nat({ max: 30 }),
+    rank: fc.integer({ min: -50, max: 50 }),
+    isRemoval: fc.boolean(),
+  });
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 200 }), (operations) => {
       const heap = new Heap<HeapItem>();
@@ -19,7 +23,9 @@ it('a heap has its smallest item first, whatever was added, removed and moved', 
           inside.add(chosen);
         }
         expect(heap.size).toBe(inside.size);
-        expect(heap.first()?.rank).toBe(inside.size === 0 ? undefined : Math.min(...[...inside].map((each) => each.rank)));
+        expect(heap.first()?.rank).toBe(
+          inside.size === 0 ? undefined : Math.min(...[...inside].map((each) => each.rank)),
+        );
       }
       const order: number[] = [];
       for (let first = heap.first(); first !== undefined; first = heap.first()) {

@@ -43,7 +43,8 @@ describeStore('a journal that is rewritten while it goes on', async (directory) 
   const journal = Journal.open<number>(join(directory, 'journal'), (number) => kept.add(number));
   const add = async (number: number) => {
     if (journal.isLost || number % 4 === 0) journal.compact(kept);
-    const rewriting = Promise.allSettled([journal.compactIncrementally([...kept])]); // a failed compaction must lose no data
+    // A failed compaction must lose no data.
+    const rewriting = Promise.allSettled([journal.compactIncrementally([...kept])]);
     try {
       journal.append(number);
       kept.add(number);
@@ -70,13 +71,22 @@ describeStore('the leases', async (directory) => {
   const { openLeases } = await import('../../src/dhcp/leases/lease-store.ts');
   const pool = testPool('10.11.0.10-10.11.0.99');
   let now = 0;
-  const store = openLeases({ path: join(directory, 'leases'), log: silentLog, clock: { now: () => now }, elapsed: () => now });
+  const store = openLeases({
+    path: join(directory, 'leases'),
+    log: silentLog,
+    clock: { now: () => now },
+    elapsed: () => now,
+  });
   const add = (number: number) => {
     now += 10_000;
     expect(store.offer(claimOf(number, pool, { rapid: true })).kind).toBe('address');
     return store.stable();
   };
-  return { add, has: (number) => store.list().some((lease) => lease.mac === claimOf(number, pool).mac), close: () => store.close() };
+  return {
+    add,
+    has: (number) => store.list().some((lease) => lease.mac === claimOf(number, pool).mac),
+    close: () => store.close(),
+  };
 });
 
 describeStore('the boot actions', async (directory) => {
@@ -95,10 +105,16 @@ describeStore('the holders of locks', async (directory) => {
   const { MonitoredClients, MonitoredRecord, readMonitoredEntry } = await import('../../src/nlm/monitored.ts');
   const { openCheckedJournal } = await import('../../src/tree/checked-journal.ts');
   const record = new MonitoredRecord();
-  const journal = openCheckedJournal(join(directory, 'locks-monitored'), readMonitoredEntry, (entry) => record.replay(entry));
+  const journal = openCheckedJournal(join(directory, 'locks-monitored'), readMonitoredEntry, (entry) =>
+    record.replay(entry),
+  );
   const monitored = new MonitoredClients(record, journal);
   const client = (number: number) => ipv4(`10.11.1.${number}`);
-  return { add: (number) => monitored.hold(client(number), ipv4('10.11.0.1')), has: (number) => monitored.holds(client(number)), close: () => journal.close() };
+  return {
+    add: (number) => monitored.hold(client(number), ipv4('10.11.0.1')),
+    has: (number) => monitored.holds(client(number)),
+    close: () => journal.close(),
+  };
 });
 
 describeStore('the numbers of shared files', async (directory) => {
@@ -123,5 +139,9 @@ describeStore('the observed machines', async (directory) => {
     bootStateStore.note({ mac: macOf(number), stage: 'seen', at: 0 });
     return bootStateStore.close();
   };
-  return { add, has: (number) => readObserved(directory).machines.some((machine) => machine.mac === macOf(number)), close: async () => {} };
+  return {
+    add,
+    has: (number) => readObserved(directory).machines.some((machine) => machine.mac === macOf(number)),
+    close: async () => {},
+  };
 });

@@ -1,5 +1,15 @@
 // Tests the journal after crashes, with damaged lines, and while it is compacted.
-import fs, { appendFileSync, chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import fs, {
+  appendFileSync,
+  chownSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -47,7 +57,13 @@ describe('a journal', () => {
 
   it('reads lines longer than a chunk, and reports a corrupt line after them', () => {
     const path = newPath();
-    const lines = ['short', 'x'.repeat(3_000_000), 'y'.repeat(1_048_573), '', ...Array.from({ length: 200_000 }, (_, index) => `line ${index}`)];
+    const lines = [
+      'short',
+      'x'.repeat(3_000_000),
+      'y'.repeat(1_048_573),
+      '',
+      ...Array.from({ length: 200_000 }, (_, index) => `line ${index}`),
+    ];
     const whole = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
     writeFileSync(path, `${whole}"torn`);
     const replayed: string[] = [];
@@ -180,19 +196,22 @@ describe('a journal', () => {
     expect([...readJournal(path)]).toEqual([2, 3]);
   });
 
-  it.runIf(process.geteuid?.() === 0)('written by root belongs to the directory’s owner, whether new or compacted', async () => {
-    const path = newPath();
-    chownSync(dirname(path), 64_123, 64_124);
-    const owner = (): readonly number[] => [statSync(path).uid, statSync(path).gid];
-    const { journal } = open(path);
-    const owners = [owner()];
-    journal.compact([1]);
-    owners.push(owner());
-    await journal.compactIncrementally([2]);
-    owners.push(owner());
-    await journal.close();
-    expect(owners).toEqual(Array.from({ length: 3 }, () => [64_123, 64_124]));
-  });
+  it.runIf(process.geteuid?.() === 0)(
+    'written by root belongs to the directory’s owner, whether new or compacted',
+    async () => {
+      const path = newPath();
+      chownSync(dirname(path), 64_123, 64_124);
+      const owner = (): readonly number[] => [statSync(path).uid, statSync(path).gid];
+      const { journal } = open(path);
+      const owners = [owner()];
+      journal.compact([1]);
+      owners.push(owner());
+      await journal.compactIncrementally([2]);
+      owners.push(owner());
+      await journal.close();
+      expect(owners).toEqual(Array.from({ length: 3 }, () => [64_123, 64_124]));
+    },
+  );
 
   it('syncs once for all callers that wait', async () => {
     const path = newPath();

@@ -1,6 +1,6 @@
 // Tests the rate limit on log lines caused by remote peers.
 import { expect, test } from 'vitest';
-import { servedClientLimits, fullBudget, spendToken } from '../../src/base/log-budget.ts';
+import { fullBudget, servedClientLimits, spendToken } from '../../src/base/log-budget.ts';
 
 test('a burst is written, a flood is not, and the lines that are left out are counted', () => {
   let budget = fullBudget(0);

@@ -1,7 +1,7 @@
 // A text that is read, changed and written keeps all bytes that nobody changed, whatever their encoding.
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { encodeLossless, decodeLossless } from '../../src/base/lossless-text.ts';
+import { decodeLossless, encodeLossless } from '../../src/base/lossless-text.ts';
 
 it('arbitrary bytes round-trip', () => {
   const word = fc.oneof(
@@ -20,5 +20,7 @@ it('arbitrary bytes round-trip', () => {
 it('UTF-8 mixed with Latin-1 is read as text', () => {
   const bytes = Buffer.concat([Buffer.from('Straße 𝄞, '), Buffer.from('Büro', 'latin1')]);
   expect(decodeLossless(bytes)).toMatch(/^Straße 𝄞, B.ro$/);
-  expect(encodeLossless(decodeLossless(bytes).replace('Straße', 'Weg')).toString('latin1')).toBe(`${Buffer.from('Weg 𝄞, ').toString('latin1')}Büro`);
+  expect(encodeLossless(decodeLossless(bytes).replace('Straße', 'Weg')).toString('latin1')).toBe(
+    `${Buffer.from('Weg 𝄞, ').toString('latin1')}Büro`,
+  );
 });

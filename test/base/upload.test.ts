@@ -1,5 +1,15 @@
 // Tests uploads: limits, names and interruptions.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -12,7 +22,13 @@ afterAll(() => rmSync(place, { recursive: true }));
 const limit = 100 * 4096;
 const blocks = (count: number) => Buffer.alloc(count * 4096);
 const inside = (directory: string) => readdirSync(join(place, directory));
-const at = (directory: string, more: object = {}) => ({ directory: join(place, directory), name: 'log', limit, replace: true, ...more });
+const at = (directory: string, more: object = {}) => ({
+  directory: join(place, directory),
+  name: 'log',
+  limit,
+  replace: true,
+  ...more,
+});
 const isFull = { code: 'upload.full' };
 
 /** Bytes that another file may have. */
@@ -31,7 +47,9 @@ describe('an upload', () => {
     await file.commit();
     expect(inside('whole')).toEqual(['log']);
     expect(readFileSync(join(place, 'whole/log'), 'utf8')).toBe('hello');
-    expect([statSync(join(place, 'whole/log')).mode & 0o777, statSync(join(place, 'whole')).mode & 0o777]).toEqual([0o600, 0o700]);
+    expect([statSync(join(place, 'whole/log')).mode & 0o777, statSync(join(place, 'whole')).mode & 0o777]).toEqual([
+      0o600, 0o700,
+    ]);
   });
 
   it('leaves nothing behind if it is discarded', async () => {
@@ -50,7 +68,10 @@ describe('an upload', () => {
   });
 
   it('replaces one of the same name only if that is allowed, even if both came at once', async () => {
-    const [first, second] = [await openUpload(at('same', { replace: false })), await openUpload(at('same', { replace: false }))];
+    const [first, second] = [
+      await openUpload(at('same', { replace: false })),
+      await openUpload(at('same', { replace: false })),
+    ];
     await first.write(Buffer.from('first'));
     await first.commit();
     await expect(second.commit()).rejects.toMatchObject({ code: 'upload.exists' });
@@ -68,7 +89,10 @@ describe('an upload', () => {
     const file = await openUpload(at('linked'));
     await file.write(Buffer.from('new'));
     await file.commit();
-    expect([readFileSync(join(place, 'victim'), 'utf8'), readFileSync(join(place, 'linked/log'), 'utf8')]).toEqual(['untouched', 'new']);
+    expect([readFileSync(join(place, 'victim'), 'utf8'), readFileSync(join(place, 'linked/log'), 'utf8')]).toEqual([
+      'untouched',
+      'new',
+    ]);
   });
 
   it("fails with the system's error if it cannot get its name, and leaves nothing behind", async () => {
@@ -102,7 +126,10 @@ describe('the limit', () => {
   });
 
   it('counts the bytes that a client has announced', async () => {
-    const [first, second] = await Promise.allSettled([openUpload(at('announced'), 60 * 4096), openUpload(at('announced', { name: 'b' }), 60 * 4096)]);
+    const [first, second] = await Promise.allSettled([
+      openUpload(at('announced'), 60 * 4096),
+      openUpload(at('announced', { name: 'b' }), 60 * 4096),
+    ]);
     expect([first.status, second.status]).toEqual(['fulfilled', 'rejected']);
     expect(second).toMatchObject({ reason: isFull });
     if (first.status === 'fulfilled') await first.value.discard();

@@ -24,8 +24,12 @@ describe('the data of a YAML document', () => {
 
   it('is rejected if nested aliases expand excessively', () => {
     const letters = [...'abcdefghij'];
-    const text = letters.map((letter, at) => `${letter}: &${letter} [${`${at === 0 ? 'x' : `*${letters[at - 1]}`}, `.repeat(9)}]\n`).join('');
-    expect(() => read(text)).toThrow(/^\*[f-j] is one too many: the aliases up to here stand for more than 2000000 values$/);
+    const text = letters
+      .map((letter, at) => `${letter}: &${letter} [${`${at === 0 ? 'x' : `*${letters[at - 1]}`}, `.repeat(9)}]\n`)
+      .join('');
+    expect(() => read(text)).toThrow(
+      /^\*[f-j] is one too many: the aliases up to here stand for more than 2000000 values$/,
+    );
     expect(() => read(`a: &a ${'x'.repeat(640_000)}\nb: [${'*a, '.repeat(300)}]`)).toThrow(/one too many/);
   });
 

@@ -16,11 +16,23 @@ const program = '<Executable>/bin/true</Executable>';
 describe('a job description', () => {
   it.each([
     ['<TotalCPUCount><Exact>4.0</Exact></TotalCPUCount>', ['--ntasks=4']],
-    ['<TotalResourceCount><Range><LowerBound exclusiveBound="true">2</LowerBound><UpperBound>8</UpperBound></Range></TotalResourceCount>', ['--nodes=3']],
-    ['<IndividualPhysicalMemory><LowerBoundedRange>2.5E9</LowerBoundedRange></IndividualPhysicalMemory>', ['--mem=2385M']],
-    ['<CandidateHosts><HostName>n1</HostName><HostName>n2</HostName></CandidateHosts>', ['--nodelist=n1,n2', '--nodes=1']],
+    [
+      '<TotalResourceCount><Range><LowerBound exclusiveBound="true">2</LowerBound><UpperBound>8</UpperBound></Range></TotalResourceCount>',
+      ['--nodes=3'],
+    ],
+    [
+      '<IndividualPhysicalMemory><LowerBoundedRange>2.5E9</LowerBoundedRange></IndividualPhysicalMemory>',
+      ['--mem=2385M'],
+    ],
+    [
+      '<CandidateHosts><HostName>n1</HostName><HostName>n2</HostName></CandidateHosts>',
+      ['--nodelist=n1,n2', '--nodes=1'],
+    ],
     ['<ExclusiveExecution>true</ExclusiveExecution>', ['--exclusive']],
-    ['<ExclusiveExecution>false</ExclusiveExecution><CPUArchitecture><CPUArchitectureName>x86_64</CPUArchitectureName></CPUArchitecture>', []],
+    [
+      '<ExclusiveExecution>false</ExclusiveExecution><CPUArchitecture><CPUArchitectureName>x86_64</CPUArchitectureName></CPUArchitecture>',
+      [],
+    ],
   ])('with %s asks for %j', (resources, options) => {
     expect(sbatchArguments(job(program, resources), 'job.xml')).toEqual([...options, '--wrap=exec /bin/true']);
   });
@@ -30,19 +42,30 @@ describe('a job description', () => {
       <Argument>$(id) &amp; it&apos;s &#x3c;&#228;</Argument><Argument> * </Argument><Environment name="A">a;b</Environment><Output>100%j</Output>`;
     const [output, wrap = ''] = sbatchArguments(job(texts), 'job.xml');
     expect(output).toBe('--output=100%%j');
-    expect(execFileSync('sh', ['-c', wrap.replace('--wrap=', '')], { encoding: 'utf8' })).toBe("a;b|$(id) & it's <ä| * |");
+    expect(execFileSync('sh', ['-c', wrap.replace('--wrap=', '')], { encoding: 'utf8' })).toBe(
+      "a;b|$(id) & it's <ä| * |",
+    );
   });
 
   it.each([
     [job(''), 'job.xml:2: <JobDefinition> needs one <Executable>'],
-    [job(`${program}\n<UserName>root</UserName>`), 'job.xml:4: <UserName> is not taken in <POSIXApplication>, which may have: Executable,'],
+    [
+      job(`${program}\n<UserName>root</UserName>`),
+      'job.xml:4: <UserName> is not taken in <POSIXApplication>, which may have: Executable,',
+    ],
     [job(`${program}<constructor/>`), '<constructor> is not taken'],
     [job(`${program}${program}`), '<Executable> is there twice'],
     [job(`${program}<WallTimeLimit>soon</WallTimeLimit>`), '<WallTimeLimit> has "soon": expected a number above 0'],
     [job(`${program}<Environment name="A;B">1</Environment>`), '<Environment> needs name="NAME"'],
     [job(`${program}<Output filesystemName="HOME">x</Output>`), '<Output> names a file system'],
-    [job(program, '<TotalCPUCount><UpperBoundedRange>4</UpperBoundedRange></TotalCPUCount>'), 'job.xml:4: <TotalCPUCount> needs <Exact>'],
-    [job(program, '<TotalCPUCount><LowerBoundedRange exclusiveBound="true">x</LowerBoundedRange></TotalCPUCount>'), 'expected a number'],
+    [
+      job(program, '<TotalCPUCount><UpperBoundedRange>4</UpperBoundedRange></TotalCPUCount>'),
+      'job.xml:4: <TotalCPUCount> needs <Exact>',
+    ],
+    [
+      job(program, '<TotalCPUCount><LowerBoundedRange exclusiveBound="true">x</LowerBoundedRange></TotalCPUCount>'),
+      'expected a number',
+    ],
     [job('<Executable>a & b</Executable>'), 'job.xml:3: & stands for no character'],
     [job('<Executable>'), 'job.xml:3: </posix:POSIXApplication> closes <Executable> of line 3'],
     ['<!DOCTYPE a [<!ENTITY b "c">]><a/>', 'job.xml:1: "<!DOCTYPE a [<!ENTIT" is no tag'],

@@ -7,7 +7,18 @@ import type { AgentSummary, NodeStatus } from '../../src/farm/machines/status.ts
 
 const hardware = { sockets: 1, cores: 4, threads: 1, memoryMiB: 8000, features: [] };
 const counts = { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 };
-const summary = { hostname: 'n1', id: 1, load: 0, cpus: 4, memory: { total: 1, available: 1 }, uptime: 1, system: 'running', version: '1', counts, hardware };
+const summary = {
+  hostname: 'n1',
+  id: 1,
+  load: 0,
+  cpus: 4,
+  memory: { total: 1, available: 1 },
+  uptime: 1,
+  system: 'running',
+  version: '1',
+  counts,
+  hardware,
+};
 
 const at = (stage: NodeStatus['stage']): NodeStatus => ({ name: 'n1', id: 1, address: '10.11.0.11', stage });
 const up = (agent: Partial<AgentSummary> = {}): NodeStatus => ({ ...at('up'), agent: { ...summary, ...agent } });
@@ -28,14 +39,26 @@ it.each([
   ['idle+drain', 'farm: blocked by mosctl', at('up'), plain, undefined],
   ['idle', undefined, up({ hardware: { ...hardware, memoryMiB: 7700 } }), plain, undefined],
   ['idle', undefined, up({ hardware: { ...hardware, cores: 2 } }), plain, 'farm: has 2 processors, and had 4'],
-  ['idle+drain+invalid_reg', 'Low RealMemory', up({ hardware: { ...hardware, memoryMiB: 4000 } }), plain, 'farm: has 4000 MB of memory, and had 8000 MB'],
+  [
+    'idle+drain+invalid_reg',
+    'Low RealMemory',
+    up({ hardware: { ...hardware, memoryMiB: 4000 } }),
+    plain,
+    'farm: has 4000 MB of memory, and had 8000 MB',
+  ],
   ['idle+drain+invalid_reg', 'Low RealMemory', up(), plain, undefined],
   ['idle+drain', 'Low RealMemory', up(), plain, 'resume'],
   ['idle+powering_down', undefined, at('leaving'), both, undefined],
   ['idle+drain+powered_down', 'farm: was shut down', at('leaving'), both, 'resume'],
   ['idle+powered_down', undefined, up(), both, 'farm: is on, but its slurmd has not registered since it slept'],
   ['allocated+powering_up', undefined, at('kernel'), both, undefined],
-  ['down+powered_down', 'ResumeTimeout reached', at('kernel'), both, 'farm: did not boot when it was woken; farm status says kernel'],
+  [
+    'down+powered_down',
+    'ResumeTimeout reached',
+    at('kernel'),
+    both,
+    'farm: did not boot when it was woken; farm status says kernel',
+  ],
   ['down+drain', 'farm: did not boot when it was woken; farm status says kernel', up(), both, 'resume'],
 ] as const)('a node that Slurm has as %s (%s), case %#', (states, reason, status, setting, wanted) => {
   const change = stateChange({ name: 'n1', states: states.split('+'), reason }, status, hardware, setting);
@@ -43,10 +66,16 @@ it.each([
 });
 
 it('more or slightly less memory is passed on to Slurm, but not much less', () => {
-  const told = [7700, 7400, 16_000].map((memoryMiB) => hardwareAfterReport(hardware, { ...hardware, memoryMiB }).memoryMiB);
+  const told = [7700, 7400, 16_000].map(
+    (memoryMiB) => hardwareAfterReport(hardware, { ...hardware, memoryMiB }).memoryMiB,
+  );
   expect(told).toEqual([7700, 8000, 16_000]);
 });
 
 it('a node with a logged-in user is kept awake', () => {
-  expect([up(), up({ loggedIn: 1 }), { ...up({ loggedIn: 1 }), stage: 'leaving' } as const].map(isUsed)).toEqual([false, true, false]);
+  expect([up(), up({ loggedIn: 1 }), { ...up({ loggedIn: 1 }), stage: 'leaving' } as const].map(isUsed)).toEqual([
+    false,
+    true,
+    false,
+  ]);
 });

@@ -52,7 +52,9 @@ describe('slurm.conf', () => {
   });
 
   it('lets the administrator’s file set keys, partitions and the default', () => {
-    const lines = linesOf('batch: slurm', { 'slurm.conf': 'killwait = 5\n# ReturnToService=0\nPartitionName=gpu Nodes=n1 Default=YES\n' });
+    const lines = linesOf('batch: slurm', {
+      'slurm.conf': 'killwait = 5\n# ReturnToService=0\nPartitionName=gpu Nodes=n1 Default=YES\n',
+    });
     expect(lines.filter((line) => /^(KillWait|ReturnToService|PartitionName|Include)/.test(line))).toEqual([
       'ReturnToService=2',
       'PartitionName=all Nodes=n[1-3] DefMemPerCPU=1000',
@@ -63,7 +65,12 @@ describe('slurm.conf', () => {
 
   it("makes slurmd count efficiency cores, also with the administrator's SlurmdParameters", () => {
     expect(linesOf('batch: slurm')).toContain('SlurmdParameters=allow_ecores');
-    const files = slurmFiles(farmWith('batch: slurm'), [], known, new Map([['slurm.conf', 'SlurmdParameters=l3cache_as_socket']]));
+    const files = slurmFiles(
+      farmWith('batch: slurm'),
+      [],
+      known,
+      new Map([['slurm.conf', 'SlurmdParameters=l3cache_as_socket']]),
+    );
     expect(files.get('own-slurm.conf')).toBe('SlurmdParameters=allow_ecores,l3cache_as_socket');
   });
 
@@ -93,7 +100,11 @@ describe('slurm.conf', () => {
       'NodeName=n[2,9] Name=gpu File=/dev/dri/renderD128',
     ];
     const lines = linesOf('batch: slurm', { 'gres.conf': gres.join('\n') }).filter((line) => line.includes('Gres'));
-    expect(lines.map((line) => line.replace(/ .* /, ' '))).toEqual(['GresTypes=gpu', 'NodeName=n1 Gres=gpu:rtx:3', 'NodeName=n2 Gres=gpu:1']);
+    expect(lines.map((line) => line.replace(/ .* /, ' '))).toEqual([
+      'GresTypes=gpu',
+      'NodeName=n1 Gres=gpu:rtx:3',
+      'NodeName=n2 Gres=gpu:1',
+    ]);
   });
 
   it('lets nodes sleep if farm.yaml says so', () => {
@@ -112,15 +123,22 @@ describe('`batch` of farm.yaml', () => {
   });
 
   it('gives nodes the queue’s key and units only when set', () => {
-    const paths = (batch: string) => trialOverlay(farmWith(batch), '/nonexistent', builtinOverlay).files.map(({ path }) => path);
+    const paths = (batch: string) =>
+      trialOverlay(farmWith(batch), '/nonexistent', builtinOverlay).files.map(({ path }) => path);
     const ofQueue = (path: string): boolean => /^etc\/.*(munge|slurm|batch|resumable)/.test(path);
     expect(paths('').filter(ofQueue)).toEqual([]);
-    expect(paths('batch: slurm')).toEqual(expect.arrayContaining(['etc/farm/munge.key', 'etc/systemd/system/slurmd.service.d/farm.conf$$HOST=n3$$']));
+    expect(paths('batch: slurm')).toEqual(
+      expect.arrayContaining(['etc/farm/munge.key', 'etc/systemd/system/slurmd.service.d/farm.conf$$HOST=n3$$']),
+    );
   });
 
   it('leaves the queue to a service of its own', () => {
-    const start = (batch: string) => /^ExecStart=.*/m.exec(unitText(farmWith(batch), { program: ['farm'], user: undefined }))?.[0];
-    expect([start(''), start('batch: slurm')]).toEqual(['ExecStart=farm -C /nonexistent serve', 'ExecStart=farm -C /nonexistent serve --no-batch']);
+    const start = (batch: string) =>
+      /^ExecStart=.*/m.exec(unitText(farmWith(batch), { program: ['farm'], user: undefined }))?.[0];
+    expect([start(''), start('batch: slurm')]).toEqual([
+      'ExecStart=farm -C /nonexistent serve',
+      'ExecStart=farm -C /nonexistent serve --no-batch',
+    ]);
   });
 });
 
@@ -135,11 +153,17 @@ it('a user whose name or id conflicts with a server account is reported', () => 
     { name: 'admin', id: 1000 },
     { name: 'bob', id: 1001 },
   ];
-  expect(accountClashes(farmWith(''), passwd)).toEqual(['ann has uid 1000 on nodes, but the server has admin with uid 1000']);
+  expect(accountClashes(farmWith(''), passwd)).toEqual([
+    'ann has uid 1000 on nodes, but the server has admin with uid 1000',
+  ]);
 });
 
 it.each([
-  ['two sockets of two cores with two threads', ['0 0', '0 1', '1 0', '1 1', '0 0', '0 1', '1 0', '1 1'], { sockets: 2, cores: 2, threads: 2 }],
+  [
+    'two sockets of two cores with two threads',
+    ['0 0', '0 1', '1 0', '1 1', '0 0', '0 1', '1 0', '1 1'],
+    { sockets: 2, cores: 2, threads: 2 },
+  ],
   ['one core with two threads and two with one', ['0 0', '0 0', '0 4', '0 5'], { sockets: 1, cores: 3, threads: 1 }],
 ])('an agent counts %s', (_, places, counts) => {
   const cpuinfo = places.map((place, index) => {
@@ -150,7 +174,9 @@ it.each([
 });
 
 it("the doctor names Slurm's ports if the farm has both a queue and a firewall", () => {
-  expect(batchFirewallFindings(farmWith('batch: slurm'), ['policy drop'])[0]?.remedy).toContain('6817/tcp 60001-63000/tcp, and add SrunPortRange');
+  expect(batchFirewallFindings(farmWith('batch: slurm'), ['policy drop'])[0]?.remedy).toContain(
+    '6817/tcp 60001-63000/tcp, and add SrunPortRange',
+  );
   expect(batchFirewallFindings(farmWith('batch: slurm'), [])).toEqual([]);
   expect(batchFirewallFindings(farmWith(''), ['policy drop'])).toEqual([]);
 });

@@ -43,9 +43,22 @@ const profile: Profile = {
 };
 const network = { name: 'main', server, subnet: { address: ipv4('10.11.0.0'), prefix: 24 } } as unknown as Network;
 function node(id: number, identity: Partial<Node>): Node {
-  return { name: `n${id}`, id, address: ipv4(`10.11.0.${id + 9}`), network, profile, tags: [], vars: [], options: [], ...identity };
+  return {
+    name: `n${id}`,
+    id,
+    address: ipv4(`10.11.0.${id + 9}`),
+    network,
+    profile,
+    tags: [],
+    vars: [],
+    options: [],
+    ...identity,
+  };
 }
-const nodes = [node(1, { mac: mac('52:54:00:12:34:56'), otherMacs: [mac('52:54:00:12:34:57')] }), node(2, { uuid: 'b8945908-d6a6-41a9-611d-74a6ab80b83d' })];
+const nodes = [
+  node(1, { mac: mac('52:54:00:12:34:56'), otherMacs: [mac('52:54:00:12:34:57')] }),
+  node(2, { uuid: 'b8945908-d6a6-41a9-611d-74a6ab80b83d' }),
+];
 const farm = { name: 'lab', networks: [network], nodes } as unknown as Farm;
 const live = { directory, published: { farm, ...indexFarm(farm) } } as unknown as LiveFarm;
 
@@ -67,7 +80,11 @@ function plan({ name, address, mac: nic, uuid }: Node): BootPlan {
   };
 }
 const files = bootFiles(live, plan, scriptTemplate());
-const [n1, n2, unknownMachine] = ['10.11.0.10', '10.11.0.11', '10.11.0.99'].map((text) => text as Ipv4) as [Ipv4, Ipv4, Ipv4];
+const [n1, n2, unknownMachine] = ['10.11.0.10', '10.11.0.11', '10.11.0.99'].map((text) => text as Ipv4) as [
+  Ipv4,
+  Ipv4,
+  Ipv4,
+];
 
 function textOf(found: BootFileFound | undefined): string | undefined {
   return found?.body.kind === 'text' ? found.body.text : undefined;
@@ -76,9 +93,19 @@ function textOf(found: BootFileFound | undefined): string | undefined {
 describe('the path of a menu', () => {
   test.each<[string, string, Ipv4, string | undefined]>([
     ['of the node that the path names, for whoever asks', 'boot/n1.ipxe', unknownMachine, 'n1'],
-    ["of the node that the card says, at another server's address", 'images/debian-13/0123456789ab/loaders/pxelinux.cfg/01-52-54-00-12-34-56', unknownMachine, 'n1'],
+    [
+      "of the node that the card says, at another server's address",
+      'images/debian-13/0123456789ab/loaders/pxelinux.cfg/01-52-54-00-12-34-56',
+      unknownMachine,
+      'n1',
+    ],
     ['of the node that the GUID says', 'pxelinux.cfg/b8945908-d6a6-41a9-611d-74a6ab80b83d', unknownMachine, 'n2'],
-    ['of the node that the GUID says in the other order of its bytes', 'pxelinux.cfg/085994b8-a6d6-a941-611d-74a6ab80b83d', unknownMachine, 'n2'],
+    [
+      'of the node that the GUID says in the other order of its bytes',
+      'pxelinux.cfg/085994b8-a6d6-a941-611d-74a6ab80b83d',
+      unknownMachine,
+      'n2',
+    ],
     ['of the asker, by a GUID that nobody registered', 'pxelinux.cfg/00000000-0000-0000-0000-000000000001', n1, 'n1'],
     ['of the asker, by a card that nobody registered', 'pxelinux.cfg/01-02-02-02-02-02-02', n2, 'n2'],
     ['of the node with the address', 'pxelinux.cfg/0A0B000B', unknownMachine, 'n2'],
@@ -88,12 +115,16 @@ describe('the path of a menu', () => {
     ['of nobody by name', 'boot/n3.ipxe', n1, undefined],
   ])('leads to the menu %s', (_, path, client, expected) => {
     const found = files.find(path, client);
-    expect([found?.menuOf?.name, found?.stage]).toEqual(expected === undefined ? [undefined, undefined] : [expected, 'menu']);
+    expect([found?.menuOf?.name, found?.stage]).toEqual(
+      expected === undefined ? [undefined, undefined] : [expected, 'menu'],
+    );
     if (expected !== undefined) expect(textOf(found)).toContain(`# ${expected}`);
   });
 
   it.each(['56', '57'])('makes the initramfs use the NIC in the path: %s', (last) => {
-    expect(textOf(files.find(`pxelinux.cfg/01-52-54-00-12-34-${last}`, n1))).toContain(` BOOTIF=01-52-54-00-12-34-${last} `);
+    expect(textOf(files.find(`pxelinux.cfg/01-52-54-00-12-34-${last}`, n1))).toContain(
+      ` BOOTIF=01-52-54-00-12-34-${last} `,
+    );
   });
 
   it('leads to a menu with the requested action, which is recorded with the fetch', () => {
@@ -104,37 +135,64 @@ describe('the path of a menu', () => {
   });
 
   it('redirects an unknown GRUB to the name derived from its NIC', () => {
-    expect(textOf(files.find('grub/grub.cfg', unknownMachine))).toBe('configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n');
+    expect(textOf(files.find('grub/grub.cfg', unknownMachine))).toBe(
+      'configfile $prefix/grub.cfg-01-$net_default_mac\nexit\n',
+    );
     expect(files.find('grub/grub.cfg-01-02:02:02:02:02:02', unknownMachine)).toBeUndefined();
     expect(files.find('grub/grub.cfg-01-52:54:00:12:34:56', unknownMachine)?.menuOf?.name).toBe('n1');
   });
 
-  it.each(['autoexec.ipxe', 'images/debian-13/0123456789ab/loaders/autoexec.ipxe'])('does not consume a one-shot action if the menu only chains to the script: %s', (path) => {
-    const found = files.find(path, n1);
-    expect([textOf(found)?.includes('chain --replace --autofree http://10.11.0.1/boot/n1.ipxe'), found?.menuOf]).toEqual([true, undefined]);
-  });
+  it.each(['autoexec.ipxe', 'images/debian-13/0123456789ab/loaders/autoexec.ipxe'])(
+    'does not consume a one-shot action if the menu only chains to the script: %s',
+    (path) => {
+      const found = files.find(path, n1);
+      expect([
+        textOf(found)?.includes('chain --replace --autofree http://10.11.0.1/boot/n1.ipxe'),
+        found?.menuOf,
+      ]).toEqual([true, undefined]);
+    },
+  );
 });
 
 describe('an image', () => {
-  test.each(['kernel', 'kernel.sig', 'initramfs', 'root.squashfs', 'root.squashfs.sig', 'kernel.nbi', 'loaders/ldlinux.c32'])(
-    'serves its %s to any client',
-    (name) => {
-      expect(files.find(`images/debian-13/0123456789ab/${name}`, unknownMachine)?.body).toEqual({
-        kind: 'file',
-        directory: join(directory, 'images'),
-        path: `debian-13/0123456789ab/${name}`,
-      });
-    },
-  );
+  test.each([
+    'kernel',
+    'kernel.sig',
+    'initramfs',
+    'root.squashfs',
+    'root.squashfs.sig',
+    'kernel.nbi',
+    'loaders/ldlinux.c32',
+  ])('serves its %s to any client', (name) => {
+    expect(files.find(`images/debian-13/0123456789ab/${name}`, unknownMachine)?.body).toEqual({
+      kind: 'file',
+      directory: join(directory, 'images'),
+      path: `debian-13/0123456789ab/${name}`,
+    });
+  });
 
-  test.each(['root/etc/shadow', 'root.mtree', 'manifest.json', 'loaders/../kernel', 'loaders/a/b', 'kernel.nbi.sig', ''])('does not serve its %s', (name) => {
+  test.each([
+    'root/etc/shadow',
+    'root.mtree',
+    'manifest.json',
+    'loaders/../kernel',
+    'loaders/a/b',
+    'kernel.nbi.sig',
+    '',
+  ])('does not serve its %s', (name) => {
     expect(files.find(`images/debian-13/0123456789ab/${name}`, n1)).toBeUndefined();
   });
 
-  test.each(['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0', 'ldlinux.c32', 'grubx64.efi', 'memtest.nbi'])("gives a node's loader %s by its bare name", (name) => {
-    expect(files.find(name, n1)?.body).toMatchObject({ kind: 'file', path: `debian-13/0123456789ab/loaders/${name}` });
-    expect(files.find(name, unknownMachine)).toBeUndefined();
-  });
+  test.each(['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0', 'ldlinux.c32', 'grubx64.efi', 'memtest.nbi'])(
+    "gives a node's loader %s by its bare name",
+    (name) => {
+      expect(files.find(name, n1)?.body).toMatchObject({
+        kind: 'file',
+        path: `debian-13/0123456789ab/loaders/${name}`,
+      });
+      expect(files.find(name, unknownMachine)).toBeUndefined();
+    },
+  );
 });
 
 describe('a net boot image', () => {
@@ -153,12 +211,15 @@ describe('a net boot image', () => {
     return whole;
   }
 
-  test.each([1, 511, 512, 1468, 8000, 65_464])("is the image's with the node's command line in it, read by %i bytes", async (piece) => {
-    const expected = Buffer.from(generic);
-    const [first] = nodes;
-    if (first !== undefined) nbiCommandLine(kernelCommandLine(plan(first))).copy(expected, nbiCommandLineOffset);
-    expect((await fetched(piece)).equals(expected)).toBe(true);
-  });
+  test.each([1, 511, 512, 1468, 8000, 65_464])(
+    "is the image's with the node's command line in it, read by %i bytes",
+    async (piece) => {
+      const expected = Buffer.from(generic);
+      const [first] = nodes;
+      if (first !== undefined) nbiCommandLine(kernelCommandLine(plan(first))).copy(expected, nbiCommandLineOffset);
+      expect((await fetched(piece)).equals(expected)).toBe(true);
+    },
+  );
 
   test.each<[BootAction, string | undefined]>([
     ['default', 'debian-13/0123456789ab/kernel.nbi'],
@@ -174,7 +235,14 @@ describe('a net boot image', () => {
   });
 
   it('is not found if the image has none', async () => {
-    expect(await tftpBody({ kind: 'file', directory, path: 'images/none/kernel.nbi', patch: { offset: 0, bytes: Buffer.alloc(1) } })).toBeUndefined();
+    expect(
+      await tftpBody({
+        kind: 'file',
+        directory,
+        path: 'images/none/kernel.nbi',
+        patch: { offset: 0, bytes: Buffer.alloc(1) },
+      }),
+    ).toBeUndefined();
   });
 });
 

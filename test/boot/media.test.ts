@@ -1,7 +1,7 @@
 // Tests the texts on a boot medium; test/machines/media.test.ts starts machines from one.
 import { expect, it } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { mediaFiles, mediaMenu, mediaScript, fullImageMediumMenus } from '../../src/boot/media.ts';
+import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../../src/boot/media.ts';
 import { menuRequest } from '../../src/boot/search-order.ts';
 
 it('the script chains to the NIC’s menu on the given server and port', () => {
@@ -19,8 +19,15 @@ it('the menu starts iPXE with the script, both under names that every disc can h
 });
 
 it('a medium takes no typed kernel arguments, unless it has a whole image of a profile with console_login', () => {
-  const medium = { server: ipv4('10.11.0.1'), httpPort: 80, kernelArgs: [], version: 'debian-13/0123456789ab', root: { sha256: 'ab', bytes: 1 } };
-  for (const menu of [mediaMenu(), fullImageMediumMenus(medium).syslinux]) expect(menu).toMatch(/^NOESCAPE 1\nALLOWOPTIONS 0\n/);
+  const medium = {
+    server: ipv4('10.11.0.1'),
+    httpPort: 80,
+    kernelArgs: [],
+    version: 'debian-13/0123456789ab',
+    root: { sha256: 'ab', bytes: 1 },
+  };
+  for (const menu of [mediaMenu(), fullImageMediumMenus(medium).syslinux])
+    expect(menu).toMatch(/^NOESCAPE 1\nALLOWOPTIONS 0\n/);
   expect(fullImageMediumMenus(medium).grub).toMatch(/^set superusers=""\n/);
   expect(fullImageMediumMenus({ ...medium, consoleLogin: true }).grub).not.toContain('superusers');
   expect(fullImageMediumMenus({ ...medium, consoleLogin: true }).syslinux).toMatch(/^DEFAULT .* farm\.console_login /s);

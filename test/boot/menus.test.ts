@@ -2,14 +2,25 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, test } from 'vitest';
 import { type Ipv4, mac } from '../../src/base/addresses.ts';
-import { type MenuTemplate, type MenuTemplates, menuTemplateNames, renderMenu, type TextMenu } from '../../src/boot/menus.ts';
-import { type BootAction, type BootPlan, maxCommandLineBytes, kernelCommandLine } from '../../src/boot/plan.ts';
+import {
+  type MenuTemplate,
+  type MenuTemplates,
+  menuTemplateNames,
+  renderMenu,
+  type TextMenu,
+} from '../../src/boot/menus.ts';
+import { type BootAction, type BootPlan, kernelCommandLine, maxCommandLineBytes } from '../../src/boot/plan.ts';
 
 function template(menu: TextMenu): MenuTemplate {
   const origin = new URL(`../../templates/boot/${menuTemplateNames[menu]}`, import.meta.url).pathname;
   return { origin, text: readFileSync(origin, 'utf8') };
 }
-const templates: MenuTemplates = { ipxe: template('ipxe'), autoexec: template('autoexec'), pxelinux: template('pxelinux'), grub: template('grub') };
+const templates: MenuTemplates = {
+  ipxe: template('ipxe'),
+  autoexec: template('autoexec'),
+  pxelinux: template('pxelinux'),
+  grub: template('grub'),
+};
 
 const plan: BootPlan = {
   node: 'n1',
@@ -29,8 +40,12 @@ describe('the menu of each loader for each action', () => {
   const menus: readonly TextMenu[] = ['ipxe', 'pxelinux', 'grub'];
   const actions: readonly BootAction[] = ['default', 'local', 'memtest', 'shell', 'reinstall'];
   it('matches the text verified in QEMU', async () => {
-    const all = menus.flatMap((menu) => actions.map((action) => `==== ${menu}, ${action}\n${renderMenu(menu, templates, 'lab', { ...plan, action })}`));
-    await expect([...all, `==== autoexec\n${renderMenu('autoexec', templates, 'lab', plan)}`].join('\n')).toMatchFileSnapshot('../golden/boot-menus.txt');
+    const all = menus.flatMap((menu) =>
+      actions.map((action) => `==== ${menu}, ${action}\n${renderMenu(menu, templates, 'lab', { ...plan, action })}`),
+    );
+    await expect(
+      [...all, `==== autoexec\n${renderMenu('autoexec', templates, 'lab', plan)}`].join('\n'),
+    ).toMatchFileSnapshot('../golden/boot-menus.txt');
   });
 
   it('has no delay before the first attempt', () => {
@@ -63,17 +78,24 @@ describe('the menu of each loader for each action', () => {
 });
 
 it('a command line that Linux would cut off is refused', () => {
-  const menu = (length: number): string => renderMenu('ipxe', templates, 'lab', { ...plan, kernelArgs: ['x'.repeat(length)] });
+  const menu = (length: number): string =>
+    renderMenu('ipxe', templates, 'lab', { ...plan, kernelArgs: ['x'.repeat(length)] });
   const room = maxCommandLineBytes - kernelCommandLine({ ...plan, kernelArgs: [''] }).length;
   expect(menu(room)).toContain(` ${'x'.repeat(room)} ||`);
   expect(() => menu(room + 1)).toThrow('a kernel command line of 2048 bytes: Linux takes 2047');
-  expect(renderMenu('ipxe', templates, 'lab', { ...plan, action: 'local', kernelArgs: ['x'.repeat(3000)] })).toContain('sanboot');
+  expect(renderMenu('ipxe', templates, 'lab', { ...plan, action: 'local', kernelArgs: ['x'.repeat(3000)] })).toContain(
+    'sanboot',
+  );
 });
 
 it("a word that GRUB's shell would change is quoted", () => {
   const kernelArgs = ['plain=1,a:b', 'a;b', 'x=$y', "it's", '"q"'];
-  expect(renderMenu('grub', templates, 'lab', { ...plan, kernelArgs })).toContain(` plain=1,a:b 'a;b' 'x=$y' 'it'\\''s' '"q"';`);
-  expect(renderMenu('pxelinux', templates, 'lab', { ...plan, kernelArgs })).toContain(` plain=1,a:b a;b x=$y it's "q"\n`);
+  expect(renderMenu('grub', templates, 'lab', { ...plan, kernelArgs })).toContain(
+    ` plain=1,a:b 'a;b' 'x=$y' 'it'\\''s' '"q"';`,
+  );
+  expect(renderMenu('pxelinux', templates, 'lab', { ...plan, kernelArgs })).toContain(
+    ` plain=1,a:b a;b x=$y it's "q"\n`,
+  );
 });
 
 it('PXELINUX takes typed arguments, and the initramfs offers a shell, only with console_login', () => {

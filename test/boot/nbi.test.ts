@@ -7,16 +7,19 @@ import { readLinuxImage } from '../../src/boot/linux-image.ts';
 import { nbiCommandLine, nbiCommandLineOffset, nbiImage, readNbiHeader, writeNbiHeader } from '../../src/boot/nbi.ts';
 
 /**
- * Start of an image that wraplinux 1.7 of Debian 13 made (`wraplinux -N -p "console=ttyS0 hello" -i initrd vmlinuz`): header, boot sector and the first 0x68
- * bytes of the setup.
+ * Start of an image that wraplinux 1.7 of Debian 13 made (`wraplinux -N -p "console=ttyS0 hello" -i initrd vmlinuz`):
+ * header, boot sector and the first 0x68 bytes of the setup.
  */
-const wraplinux = Buffer.from(readFileSync(new URL('wraplinux.hex', import.meta.url), 'latin1').replace(/\s+/g, ''), 'hex');
+const wraplinux = Buffer.from(
+  readFileSync(new URL('wraplinux.hex', import.meta.url), 'latin1').replace(/\s+/g, ''),
+  'hex',
+);
 const kernelBytes = 12_142_528;
 const initramfsBytes = 3_000_000;
 
 /**
- * The kernel that this image was made of, up to the end of its setup. Fields that wraplinux filled in are zero, or Debian's again; the rest of the kernel is
- * left out.
+ * The kernel that this image was made of, up to the end of its setup. Fields that wraplinux filled in are zero, or
+ * Debian's again; the rest of the kernel is left out.
  */
 function kernelHead(): Buffer {
   const setup = Buffer.alloc(20_480);
@@ -29,8 +32,19 @@ function kernelHead(): Buffer {
 
 /** Returns the whole image of a kernel and an initramfs with these bytes. */
 function image(kernel: Buffer, initramfs: Buffer, commandLine: string): Buffer {
-  const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(kernel, kernel.length, initramfs.length, commandLine);
-  return Buffer.concat([head, kernel.subarray(kernelFrom), Buffer.alloc(kernelPadding), initramfs, Buffer.alloc(initramfsPadding)]);
+  const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(
+    kernel,
+    kernel.length,
+    initramfs.length,
+    commandLine,
+  );
+  return Buffer.concat([
+    head,
+    kernel.subarray(kernelFrom),
+    Buffer.alloc(kernelPadding),
+    initramfs,
+    Buffer.alloc(initramfsPadding),
+  ]);
 }
 
 describe('the header of a net boot image', () => {
@@ -78,7 +92,9 @@ describe('the header of a net boot image', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), (bytes, withMagic) => {
         try {
-          expect(readNbiHeader(withMagic ? Buffer.concat([magic, bytes]) : Buffer.from(bytes)).segments.length).toBeLessThan(32);
+          expect(
+            readNbiHeader(withMagic ? Buffer.concat([magic, bytes]) : Buffer.from(bytes)).segments.length,
+          ).toBeLessThan(32);
         } catch (error) {
           expect(error).toBeInstanceOf(WireError);
         }
@@ -88,7 +104,12 @@ describe('the header of a net boot image', () => {
 });
 
 describe('the net boot image of a kernel', () => {
-  const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(kernelHead(), kernelBytes, initramfsBytes, 'console=ttyS0 hello');
+  const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(
+    kernelHead(),
+    kernelBytes,
+    initramfsBytes,
+    'console=ttyS0 hello',
+  );
   const header = readNbiHeader(head);
 
   it('starts in real mode, as the oldest ROMs want it', () => {
@@ -103,8 +124,14 @@ describe('the net boot image of a kernel', () => {
       [0x100000, 12_122_112],
       [0x47ef000, 3_000_320],
     ]);
-    expect([head.length, kernelFrom, kernelPadding, initramfsPadding]).toEqual([512 + 512 + 2048 + 20_480, 20_480, 64, 320]);
-    for (const { from, fileBytes, memoryBytes } of header.segments) expect([from, memoryBytes]).toEqual(['zero', fileBytes]);
+    expect([head.length, kernelFrom, kernelPadding, initramfsPadding]).toEqual([
+      512 + 512 + 2048 + 20_480,
+      20_480,
+      64,
+      320,
+    ]);
+    for (const { from, fileBytes, memoryBytes } of header.segments)
+      expect([from, memoryBytes]).toEqual(['zero', fileBytes]);
   });
 
   it('has no segments overlapping each other, the BIOS, PXE or Etherboot', () => {
@@ -126,9 +153,12 @@ describe('the net boot image of a kernel', () => {
   it('passes the same parameters as wraplinux, except for addresses', () => {
     const ours = Buffer.from(head.subarray(512 + 512 + 2048, 512 + 512 + 2048 + 0x268));
     const theirs = Buffer.from(wraplinux.subarray(512, 512 + 0x268));
-    expect([ours.readUInt32LE(0x218), ours.readUInt32LE(0x21c), ours.readUInt16LE(0x224), ours.readUInt32LE(0x228)]).toEqual([
-      0x47ef000, 3_000_000, 0xde00, 0x1e000,
-    ]);
+    expect([
+      ours.readUInt32LE(0x218),
+      ours.readUInt32LE(0x21c),
+      ours.readUInt16LE(0x224),
+      ours.readUInt32LE(0x228),
+    ]).toEqual([0x47ef000, 3_000_000, 0xde00, 0x1e000]);
     expect([theirs.readUInt32LE(0x21c), theirs.readUInt32LE(0x228)]).toEqual([3_000_000, 0x1ffe0]);
     for (const bytes of [ours, theirs]) {
       bytes.fill(0, 0x218, 0x21c); // wraplinux moves the initramfs when its code runs, so its address differs
@@ -143,7 +173,9 @@ describe('the net boot image of a kernel', () => {
   });
 
   it('stores its command line where a server can replace it', () => {
-    expect(head.subarray(nbiCommandLineOffset, nbiCommandLineOffset + 2048)).toEqual(nbiCommandLine('console=ttyS0 hello'));
+    expect(head.subarray(nbiCommandLineOffset, nbiCommandLineOffset + 2048)).toEqual(
+      nbiCommandLine('console=ttyS0 hello'),
+    );
     const other = nbiImage(kernelHead(), kernelBytes, initramfsBytes, 'quiet').head;
     nbiCommandLine('quiet').copy(head, nbiCommandLineOffset);
     expect(head.equals(other)).toBe(true);
@@ -155,7 +187,9 @@ describe('the net boot image of a kernel', () => {
     const [, , setup, code, initramfs] = readNbiHeader(whole).segments;
     const at = 512 + 512 + 2048 + (setup?.fileBytes ?? 0);
     expect(whole.toString('latin1', at, at + 10)).toBe('the kernel');
-    expect(whole.toString('latin1', at + (code?.fileBytes ?? 0), at + (code?.fileBytes ?? 0) + 13)).toBe('the initramfs');
+    expect(whole.toString('latin1', at + (code?.fileBytes ?? 0), at + (code?.fileBytes ?? 0) + 13)).toBe(
+      'the initramfs',
+    );
     expect(whole.length).toBe(at + (code?.fileBytes ?? 0) + (initramfs?.fileBytes ?? 0));
   });
 
@@ -170,10 +204,17 @@ describe('the net boot image of a kernel', () => {
     ['a file that ends in the setup', (kernel) => kernel.subarray(0, 4096), 0, 'linux.short'],
     ['a file without the magic', (kernel) => kernel.fill('X', 0x202, 0x206), 0, 'linux.magic'],
     ['a kernel from before 2.6.31', (kernel) => kernel.fill(9, 0x206, 0x207), 0, 'linux.old'],
-    ['a setup that leaves no room for its stack', (kernel) => Buffer.concat([kernel.fill(120, 0x1f1, 0x1f2), Buffer.alloc(65_536)]), 0, 'nbi.setup'],
+    [
+      'a setup that leaves no room for its stack',
+      (kernel) => Buffer.concat([kernel.fill(120, 0x1f1, 0x1f2), Buffer.alloc(65_536)]),
+      0,
+      'nbi.setup',
+    ],
     ['an initramfs that the kernel could not reach', (kernel) => kernel, 0x7fffffff, 'nbi.initramfs'],
   ])('cannot be built from %s', (_, change, initramfs, code) => {
-    expect(() => nbiImage(change(kernelHead()), kernelBytes, initramfs, '')).toThrow(expect.objectContaining({ name: 'WireError', code }));
+    expect(() => nbiImage(change(kernelHead()), kernelBytes, initramfs, '')).toThrow(
+      expect.objectContaining({ name: 'WireError', code }),
+    );
   });
 
   it('cannot be built with a command line that Linux would truncate', () => {

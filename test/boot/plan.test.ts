@@ -18,7 +18,16 @@ const plan: BootPlan = {
 };
 
 function client(values: Partial<BootClient>): BootClient {
-  return { firmware: 'bios', loader: 'rom', http: false, pxe: true, bootp: false, architectures: [0], features: new Set(), ...values };
+  return {
+    firmware: 'bios',
+    loader: 'rom',
+    http: false,
+    pxe: true,
+    bootp: false,
+    architectures: [0],
+    features: new Set(),
+    ...values,
+  };
 }
 
 const efi: Partial<BootClient> = { firmware: 'efi-x64', architectures: [7] };
@@ -29,20 +38,37 @@ const gpxe: Partial<BootClient> = { ...ipxe, gpxe: true };
 const etherboot: Partial<BootClient> = { loader: 'etherboot', pxe: false };
 const bootpRom: Partial<BootClient> = { loader: 'none', pxe: false, bootp: true, architectures: [] };
 
-/** Returns `tftp loaders/x` or `http loaders/x` for a loader, the path or URL of any other file, or `- reason` if there is none. */
+/**
+ * Returns `tftp loaders/x` or `http loaders/x` for a loader, the path or URL of any other file, or `- reason` if there
+ * is none.
+ */
 function next(values: Partial<BootClient>, change: Partial<BootPlan> = {}): string {
   const file = nextBoot(client(values), { ...plan, ...change });
   if (file.kind === 'nothing') return `- ${file.reason}`;
   const place = 'images/debian-13/0123456789ab/';
-  return file.kind === 'tftp' ? `tftp ${file.file.replace(place, '')}` : file.url.replace('http://10.11.0.1/', 'http ').replace(place, '');
+  return file.kind === 'tftp'
+    ? `tftp ${file.file.replace(place, '')}`
+    : file.url.replace('http://10.11.0.1/', 'http ').replace(place, '');
 }
 
 describe('the loader that a ROM gets', () => {
   const choices: readonly LoaderChoice[] = ['auto', 'ipxe', 'ipxe-snp', 'pxelinux', 'grub', 'shim', 'nbi'];
   test.each<[string, Partial<BootClient>, readonly string[]]>([
-    ['BIOS', {}, ['undionly.kpxe', 'ipxe.pxe', 'undionly.kpxe', 'pxelinux.0', 'undionly.kpxe', 'undionly.kpxe', 'undionly.kpxe']],
-    ['UEFI', efi, ['snponly.efi', 'ipxe.efi', 'snponly.efi', 'snponly.efi', 'grubx64.efi', 'shimx64.efi', 'snponly.efi']],
-    ['UEFI by HTTP', uefiHttp, ['snponly.efi', 'ipxe.efi', 'snponly.efi', 'snponly.efi', 'grubx64.efi', 'shimx64.efi', 'snponly.efi']],
+    [
+      'BIOS',
+      {},
+      ['undionly.kpxe', 'ipxe.pxe', 'undionly.kpxe', 'pxelinux.0', 'undionly.kpxe', 'undionly.kpxe', 'undionly.kpxe'],
+    ],
+    [
+      'UEFI',
+      efi,
+      ['snponly.efi', 'ipxe.efi', 'snponly.efi', 'snponly.efi', 'grubx64.efi', 'shimx64.efi', 'snponly.efi'],
+    ],
+    [
+      'UEFI by HTTP',
+      uefiHttp,
+      ['snponly.efi', 'ipxe.efi', 'snponly.efi', 'snponly.efi', 'grubx64.efi', 'shimx64.efi', 'snponly.efi'],
+    ],
   ])('of %s follows the setting, or is automatic if the firmware does not support it', (_, values, expected) => {
     const by = values.http === true ? 'http' : 'tftp';
     expect(choices.map((loader) => next(values, { loader }))).toEqual(expected.map((name) => `${by} loaders/${name}`));
@@ -52,33 +78,56 @@ describe('the loader that a ROM gets', () => {
     ['BIOS', {}, ['undionly.kpxe', 'ipxe.pxe', 'pxelinux.0', 'undionly.kpxe']],
     ['UEFI', efi, ['snponly.efi', 'shimx64.efi', 'ipxe.efi', 'snponly.efi']],
   ])('of %s changes after each boot that stalled in a loader', (_, values, expected) => {
-    expect([0, 1, 2, 3].map((failedBoots) => next(values, { failedBoots }))).toEqual(expected.map((name) => `tftp loaders/${name}`));
+    expect([0, 1, 2, 3].map((failedBoots) => next(values, { failedBoots }))).toEqual(
+      expected.map((name) => `tftp loaders/${name}`),
+    );
   });
 
   it('stays if explicitly chosen, however often it fails', () => {
     expect(next(efi, { loader: 'ipxe', failedBoots: 5 })).toBe('tftp loaders/ipxe.efi');
   });
 
-  test.each<BootAction>(['local', 'memtest', 'shell', 'reinstall'])('is the same for the action %s, which is in its menu', (action) => {
-    expect([next({}, { action }), next(efi, { action })]).toEqual(['tftp loaders/undionly.kpxe', 'tftp loaders/snponly.efi']);
-  });
+  test.each<BootAction>(['local', 'memtest', 'shell', 'reinstall'])(
+    'is the same for the action %s, which is in its menu',
+    (action) => {
+      expect([next({}, { action }), next(efi, { action })]).toEqual([
+        'tftp loaders/undionly.kpxe',
+        'tftp loaders/snponly.efi',
+      ]);
+    },
+  );
 });
 
 describe('what a loader gets', () => {
   test.each<[string, Partial<BootClient>, Partial<BootPlan>, string]>([
     ['an iPXE its script by HTTP', ipxe, {}, 'http boot/n1.ipxe'],
     ['an iPXE its script from another port', ipxe, { httpPort: 8080 }, 'http://10.11.0.1:8080/boot/n1.ipxe'],
-    ['an iPXE without HTTP its script by TFTP', { loader: 'ipxe', features: new Set(['tftp', 'bzimage']) }, {}, 'tftp boot/n1.ipxe'],
+    [
+      'an iPXE without HTTP its script by TFTP',
+      { loader: 'ipxe', features: new Set(['tftp', 'bzimage']) },
+      {},
+      'tftp boot/n1.ipxe',
+    ],
     ['an iPXE that says nothing of itself its script', { loader: 'ipxe' }, {}, 'tftp boot/n1.ipxe'],
     ["VirtualBox's iPXE, which starts no kernel, one that does", virtualBox, {}, 'tftp loaders/ipxe.pxe'],
     ['a gPXE, which runs no script of ours, an iPXE', gpxe, {}, 'tftp loaders/ipxe.pxe'],
     ["VirtualBox's iPXE the PXELINUX that was chosen", virtualBox, { loader: 'pxelinux' }, 'tftp loaders/pxelinux.0'],
     ['an iPXE on UEFI its script, where none says `bzimage`', { ...virtualBox, ...efi }, {}, 'http boot/n1.ipxe'],
-    ['an iPXE that says PXEClient too its script, never its own binary again', { ...ipxe, pxe: true }, { loader: 'ipxe' }, 'http boot/n1.ipxe'],
+    [
+      'an iPXE that says PXEClient too its script, never its own binary again',
+      { ...ipxe, pxe: true },
+      { loader: 'ipxe' },
+      'http boot/n1.ipxe',
+    ],
     ['an iPXE the GRUB that was chosen', { ...ipxe, ...efi }, { loader: 'grub' }, 'tftp loaders/grubx64.efi'],
     ['an iPXE the PXELINUX that was chosen', ipxe, { loader: 'pxelinux' }, 'tftp loaders/pxelinux.0'],
     ['an iPXE its script where the chosen loader is of other firmware', ipxe, { loader: 'grub' }, 'http boot/n1.ipxe'],
-    ['an iPXE that knows net boot images one if that is chosen', { loader: 'ipxe', features: new Set(['http', 'nbi']) }, { loader: 'nbi' }, 'tftp boot/n1.nbi'],
+    [
+      'an iPXE that knows net boot images one if that is chosen',
+      { loader: 'ipxe', features: new Set(['http', 'nbi']) },
+      { loader: 'nbi' },
+      'tftp boot/n1.nbi',
+    ],
     [
       'an iPXE its script for what no net boot image does',
       { loader: 'ipxe', features: new Set(['http', 'nbi', 'bzimage']) },
@@ -89,7 +138,12 @@ describe('what a loader gets', () => {
     ['an Etherboot a net boot image', etherboot, {}, 'tftp boot/n1.nbi'],
     ['an Etherboot a net boot image, whatever the loader', etherboot, { loader: 'grub' }, 'tftp boot/n1.nbi'],
     ['an Etherboot memtest as one', etherboot, { action: 'memtest' }, 'tftp boot/n1.nbi'],
-    ['an Etherboot nothing if it is to boot from its disk', etherboot, { action: 'local' }, '- it is to boot from its own disk'],
+    [
+      'an Etherboot nothing if it is to boot from its disk',
+      etherboot,
+      { action: 'local' },
+      '- it is to boot from its own disk',
+    ],
     ['a BOOTP ROM a net boot image', bootpRom, {}, 'tftp boot/n1.nbi'],
     ['a BOOTP ROM a net boot image that was chosen', bootpRom, { loader: 'nbi' }, 'tftp boot/n1.nbi'],
   ])('%s', (_, values, change, expected) => {
@@ -121,7 +175,9 @@ describe('the kernel command line', () => {
   const root = 'farm.root=10.11.0.1:/debian-13/0123456789ab,nocto';
   const consoles = 'console=ttyS0,115200 console=tty0 quiet console=ttyS1';
   it('has NIC, server and root, and the profile takes precedence', () => {
-    expect(kernelCommandLine({ ...plan, httpPort: 8080 })).toBe(`BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1:8080 ${root} ${consoles}`);
+    expect(kernelCommandLine({ ...plan, httpPort: 8080 })).toBe(
+      `BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1:8080 ${root} ${consoles}`,
+    );
   });
 
   it('omits an unknown NIC', () => {
@@ -134,7 +190,9 @@ describe('the kernel command line', () => {
     ['reinstall', 'farm.action=reinstall farm.script=/boot/n1/reinstall '],
     ['default', ''],
   ])('passes the action %s to the initramfs', (action, words) => {
-    expect(kernelCommandLine({ ...plan, action })).toBe(`BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1 ${root} ${words}${consoles}`);
+    expect(kernelCommandLine({ ...plan, action })).toBe(
+      `BOOTIF=01-52-54-00-12-34-56 farm.server=10.11.0.1 ${root} ${words}${consoles}`,
+    );
   });
 
   it('names the root in one file with its checksum and size', () => {

@@ -10,7 +10,12 @@ const address = { by: 'address', address: '10.11.0.10' };
 
 // File names that PXELINUX 6.04, Debian's GRUB 2.12 and iPXE of 2025 asked for in QEMU.
 test.each<[string, string, MenuRequest['menu'], unknown]>([
-  ['PXELINUX by GUID', 'images/debian-13/0123456789ab/loaders/pxelinux.cfg/b8945908-d6a6-41a9-611d-74a6ab80b83d', 'pxelinux', guid],
+  [
+    'PXELINUX by GUID',
+    'images/debian-13/0123456789ab/loaders/pxelinux.cfg/b8945908-d6a6-41a9-611d-74a6ab80b83d',
+    'pxelinux',
+    guid,
+  ],
   ['PXELINUX by GUID in capitals', 'pxelinux.cfg/B8945908-D6A6-41A9-611D-74A6AB80B83D', 'pxelinux', guid],
   ['PXELINUX by card', 'images/debian-13/0123456789ab/loaders/pxelinux.cfg/01-52-54-00-12-34-56', 'pxelinux', nic],
   ['PXELINUX by address', 'pxelinux.cfg/0A0B000A', 'pxelinux', address],
@@ -55,7 +60,19 @@ test.each([
 });
 
 it('arbitrary paths are classified quickly', () => {
-  const part = fc.constantFrom('boot/', 'pxelinux.cfg/', 'grub.cfg', '-', '01-', '/', '0A0B', '.ipxe', 'n1', '..', '52:54:00:12:34:56');
+  const part = fc.constantFrom(
+    'boot/',
+    'pxelinux.cfg/',
+    'grub.cfg',
+    '-',
+    '01-',
+    '/',
+    '0A0B',
+    '.ipxe',
+    'n1',
+    '..',
+    '52:54:00:12:34:56',
+  );
   fc.assert(
     fc.property(
       fc.oneof(

@@ -19,7 +19,9 @@ function thrownBy(action: () => unknown): unknown {
 
 describe('a failed command', () => {
   it('prints what is wrong and what to do', () => {
-    expect(failureText(new FarmError('node.full', 'no address is free', 'widen `range`'))).toBe('farm: no address is free\n  widen `range`\n');
+    expect(failureText(new FarmError('node.full', 'no address is free', 'widen `range`'))).toBe(
+      'farm: no address is free\n  widen `range`\n',
+    );
     expect(failureText(new FarmError('node.full', 'no address is free'))).toBe('farm: no address is free\n');
   });
 
@@ -44,10 +46,23 @@ describe('a failed command', () => {
   });
 
   it.each([
-    [new FarmError('node.full', 'no address is free', 'widen `range`'), { code: 'node.full', message: 'no address is free', hint: 'widen `range`' }],
+    [
+      new FarmError('node.full', 'no address is free', 'widen `range`'),
+      { code: 'node.full', message: 'no address is free', hint: 'widen `range`' },
+    ],
     [new FarmError('node.full', 'no address is free'), { code: 'node.full', message: 'no address is free' }],
-    [systemError('EROFS'), { code: 'EROFS', message: expect.stringContaining('/farm/state/key'), hint: 'the file system is mounted read-only' }],
-    [new TypeError('x is not a function'), { code: 'internal', message: expect.stringContaining('failure-text.test.ts'), hint: 'please report it' }],
+    [
+      systemError('EROFS'),
+      {
+        code: 'EROFS',
+        message: expect.stringContaining('/farm/state/key'),
+        hint: 'the file system is mounted read-only',
+      },
+    ],
+    [
+      new TypeError('x is not a function'),
+      { code: 'internal', message: expect.stringContaining('failure-text.test.ts'), hint: 'please report it' },
+    ],
     [systemError('EMFILE'), { code: 'internal', message: expect.stringContaining('EMFILE'), hint: 'please report it' }],
   ])('is one line of JSON for a program: %s', (error, told) => {
     const text = failureJson(error);

@@ -1,4 +1,5 @@
-// Limits what latency-sensitive commands load (docs/decisions/startup.md): one import can pull in the farm.yaml schema and a parser.
+// Limits what latency-sensitive commands load (docs/decisions/startup.md): one import can pull in the farm.yaml schema
+// and a parser.
 import { build } from 'esbuild';
 import { expect, it } from 'vitest';
 import { top } from '../reference/logged.ts';
@@ -19,7 +20,8 @@ const { metafile } = await build({
 function loadedBy(entries: readonly string[]): readonly string[] {
   const found = new Set(entries);
   for (const file of found) {
-    for (const { path, kind, external } of metafile.inputs[file]?.imports ?? []) if (kind !== 'dynamic-import' && external !== true) found.add(path);
+    for (const { path, kind, external } of metafile.inputs[file]?.imports ?? [])
+      if (kind !== 'dynamic-import' && external !== true) found.add(path);
   }
   return [...found];
 }

@@ -4,7 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { sessionInstructions } from '../../src/agent/settings/session-instructions.ts';
-import { featuresAllowedBy, parseCommonFeatures, formatCommonFeatures, portableTunables, tunablesFor } from '../../src/cluster/cpu-features.ts';
+import {
+  featuresAllowedBy,
+  formatCommonFeatures,
+  parseCommonFeatures,
+  portableTunables,
+  tunablesFor,
+} from '../../src/cluster/cpu-features.ts';
 import { CommonInstructions } from '../../src/farm/machines/common-instructions.ts';
 
 describe('the tunable', () => {

@@ -4,15 +4,15 @@ import { describe, expect, test } from 'vitest';
 import { type Ipv4, ipv4, ipv4FromNumber } from '../../src/base/addresses.ts';
 import { WireError } from '../../src/base/errors.ts';
 import {
-  discoveryTick,
   composeHello,
   type Discovery,
-  discoveredNodes,
   type DiscoveryResult,
-  receiveHello,
+  discoveredNodes,
+  discoveryTick,
   helloIntervalMs,
   idOfAddress,
   newDiscovery,
+  receiveHello,
 } from '../../src/cluster/discovery.ts';
 import { decodeHello, encodeHello, type Hello } from '../../src/cluster/hello.ts';
 import { helloKey } from '../../src/cluster/key.ts';
@@ -45,7 +45,9 @@ describe('a hello', () => {
       return bytes;
     });
     const noise = fc.uint8Array({ maxLength: 1500 }).map((bytes) => Buffer.from(bytes));
-    const cut = fc.tuple(hellos, fc.nat()).map(([hello, at]) => encodeHello(hello, key).subarray(0, at % encodeHello(hello, key).length));
+    const cut = fc
+      .tuple(hellos, fc.nat())
+      .map(([hello, at]) => encodeHello(hello, key).subarray(0, at % encodeHello(hello, key).length));
     const foreign = hellos.map((hello) => encodeHello(hello, otherKey));
     untilFuzzed(fc.oneof(changed, noise, cut, foreign), (bytes) => {
       expect(() => decodeHello(bytes, [key])).toThrow(WireError);
@@ -82,7 +84,11 @@ class Wire {
   start(text: string, id?: number): Machine {
     const own = ipv4(text);
     this.starts += 1;
-    const machine = { discovery: newDiscovery('farm', id ?? idOfAddress(own), [own], this.starts), reports: [], up: true };
+    const machine = {
+      discovery: newDiscovery('farm', id ?? idOfAddress(own), [own], this.starts),
+      reports: [],
+      up: true,
+    };
     this.machines.set(own, machine);
     this.call(machine);
     return machine;
@@ -143,7 +149,12 @@ describe('nodes without a map', () => {
   test('forget a node that leaves at once, and a silent one after six calls', () => {
     const wire = new Wire();
     const [first, second, third] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((text) => wire.start(text));
-    wire.take(third!, { send: [{ kind: 'leave', to: undefined, echo: 0 }], changed: false, collision: undefined, renumber: undefined });
+    wire.take(third!, {
+      send: [{ kind: 'leave', to: undefined, echo: 0 }],
+      changed: false,
+      collision: undefined,
+      renumber: undefined,
+    });
     third!.up = false;
     expect(wire.ids(first!)).toEqual([1, 2]);
     second!.up = false;
@@ -165,7 +176,10 @@ describe('nodes without a map', () => {
     ]);
     const lost = late.reports.find(({ renumber }) => renumber !== undefined);
     // The node has not heard of node 8 yet, and would lose that id as well.
-    expect(lost).toMatchObject({ renumber: 8, collision: { id: 7, winner: '10.0.5.7', loser: '10.1.0.7', ours: true } });
+    expect(lost).toMatchObject({
+      renumber: 8,
+      collision: { id: 7, winner: '10.0.5.7', loser: '10.1.0.7', ours: true },
+    });
     const again = wire.start('10.1.0.7', 8);
     wire.pass(1);
     const last = again.reports.findLast(({ renumber }) => renumber !== undefined);

@@ -1,6 +1,6 @@
 // Makes facts about nodes for tests.
 import fc from 'fast-check';
-import { type Entry, type NodeFacts, type Measures, noFlags } from '../../src/cluster/entry.ts';
+import { type Entry, type Measures, type NodeFacts, noFlags } from '../../src/cluster/entry.ts';
 
 export const measures: Measures = {
   load: 125,
@@ -17,20 +17,32 @@ const u32 = fc.nat(0xffffffff);
 const pages = u32.map((count) => count * 4096);
 const percent = u16.map((hundredths) => hundredths / 100);
 const rate = u32.map((count) => count * 16);
-const part = (whole: fc.Arbitrary<number>) => fc.tuple(whole, whole).map(([a, b]) => [Math.max(a, b), Math.min(a, b)] as const);
+const part = (whole: fc.Arbitrary<number>) =>
+  fc.tuple(whole, whole).map(([a, b]) => [Math.max(a, b), Math.min(a, b)] as const);
 
 const someMeasures: fc.Arbitrary<Measures> = fc.record({
   load: u32,
   utilization: fc.nat(10_000).map((parts) => parts / 10_000),
-  memory: fc
-    .tuple(part(pages), part(pages))
-    .map(([[total, free], [swapTotal, swapFree]]) => ({ total, free, usable: Math.min(free, total), swapTotal, swapFree })),
+  memory: fc.tuple(part(pages), part(pages)).map(([[total, free], [swapTotal, swapFree]]) => ({
+    total,
+    free,
+    usable: Math.min(free, total),
+    swapTotal,
+    swapFree,
+  })),
   rates: fc.record({ networkIn: rate, networkOut: rate, diskRead: rate, diskWrite: rate }),
   pressure: fc.record({ cpu: percent, memory: percent, io: percent }),
 });
 
 const someFacts: fc.Arbitrary<NodeFacts> = fc.record({
-  flags: fc.record({ stay: fc.boolean(), lstay: fc.boolean(), block: fc.boolean(), quiet: fc.boolean(), nomfs: fc.boolean(), expel: fc.boolean() }),
+  flags: fc.record({
+    stay: fc.boolean(),
+    lstay: fc.boolean(),
+    block: fc.boolean(),
+    quiet: fc.boolean(),
+    nomfs: fc.boolean(),
+    expel: fc.boolean(),
+  }),
   guests: u16,
   version: fc.tuple(fc.nat(255), fc.nat(255), fc.nat(255)).map((parts) => parts.join('.')),
   speed: fc.integer({ min: 1, max: 0xffffffff }),
@@ -41,4 +53,11 @@ const someFacts: fc.Arbitrary<NodeFacts> = fc.record({
 export const someId = fc.integer({ min: 1, max: 65535 });
 export const safe = fc.nat(Number.MAX_SAFE_INTEGER);
 
-export const someEntry: fc.Arbitrary<Entry> = fc.record({ id: someId, incarnation: safe, refutation: u16, beat: u32, age: u32, facts: someFacts });
+export const someEntry: fc.Arbitrary<Entry> = fc.record({
+  id: someId,
+  incarnation: safe,
+  refutation: u16,
+  beat: u32,
+  age: u32,
+  facts: someFacts,
+});

@@ -2,7 +2,16 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
-import { computeHmac, decodeGossip, encodeGossip, type Gossip, gossipBytes, maxGossipBytes, isClusterName, macBytes } from '../../src/cluster/gossip.ts';
+import {
+  computeHmac,
+  decodeGossip,
+  encodeGossip,
+  type Gossip,
+  gossipBytes,
+  isClusterName,
+  macBytes,
+  maxGossipBytes,
+} from '../../src/cluster/gossip.ts';
 import { gossipKey, parseFarmKeys } from '../../src/cluster/key.ts';
 import { untilFuzzed } from '../support/fuzz.ts';
 import { facts, measures, safe, someEntry, someId } from './facts.ts';
@@ -13,7 +22,16 @@ const key = gossipKey(first);
 const otherKey = gossipKey(second!);
 
 const sample: Gossip = {
-  ...{ kind: 'push', cluster: 'farm', sender: 2, recipient: 3, incarnation: 1_700_000_000_000, echo: 1_600_000_000_000, sequence: 7, subject: 2 },
+  ...{
+    kind: 'push',
+    cluster: 'farm',
+    sender: 2,
+    recipient: 3,
+    incarnation: 1_700_000_000_000,
+    echo: 1_600_000_000_000,
+    sequence: 7,
+    subject: 2,
+  },
   claims: [{ id: 4, state: 'suspect', incarnation: 500, refutation: 1 }],
   entries: [{ id: 2, incarnation: 1_700_000_000_000, refutation: 0, beat: 9, age: 40, facts }],
 };
@@ -22,7 +40,14 @@ const gossips: fc.Arbitrary<Gossip> = fc
   .record({
     kind: fc.constantFrom('push' as const, 'ack' as const, 'ask' as const, 'relay' as const, 'leave' as const),
     cluster: fc.stringMatching(/^[a-zA-Z0-9][a-zA-Z0-9.-]{0,31}$/),
-    ...{ sender: someId, recipient: someId, incarnation: safe, echo: safe, sequence: fc.nat(0xffffffff), subject: someId },
+    ...{
+      sender: someId,
+      recipient: someId,
+      incarnation: safe,
+      echo: safe,
+      sequence: fc.nat(0xffffffff),
+      subject: someId,
+    },
     claims: fc.array(
       fc.record({
         id: someId,
@@ -34,7 +59,12 @@ const gossips: fc.Arbitrary<Gossip> = fc
     ),
     entries: fc.array(someEntry, { maxLength: 14 }),
   })
-  .map((gossip) => ({ ...gossip, entries: gossip.entries.map((one, i) => (i === 0 ? { ...one, id: gossip.sender, incarnation: gossip.incarnation } : one)) }));
+  .map((gossip) => ({
+    ...gossip,
+    entries: gossip.entries.map((one, i) =>
+      i === 0 ? { ...one, id: gossip.sender, incarnation: gossip.incarnation } : one,
+    ),
+  }));
 
 function codeOf(bytes: Buffer, keys = [key]): string {
   try {
@@ -75,9 +105,16 @@ describe('a datagram', () => {
   });
 
   test('holds the largest numbers that its fields take', () => {
-    const big = { ...sample.entries[0]!, age: 2 ** 40, facts: { ...facts, guests: 1e9, measures: { ...measures, load: 1e12, utilization: 7 } } };
+    const big = {
+      ...sample.entries[0]!,
+      age: 2 ** 40,
+      facts: { ...facts, guests: 1e9, measures: { ...measures, load: 1e12, utilization: 7 } },
+    };
     const [read] = decodeGossip(encodeGossip({ ...sample, entries: [big] }, key), [key]).entries;
-    expect(read).toMatchObject({ age: 0xffffffff, facts: { guests: 0xffff, measures: { load: 0xffffffff, utilization: 6.5535 } } });
+    expect(read).toMatchObject({
+      age: 0xffffffff,
+      facts: { guests: 0xffff, measures: { load: 0xffffffff, utilization: 6.5535 } },
+    });
   });
 
   test('is refused after any single bit was changed', () => {
@@ -91,12 +128,15 @@ describe('a datagram', () => {
 
   test('is rejected when truncated or extended', () => {
     const bytes = encodeGossip(sample, key);
-    for (let length = 0; length < bytes.length; length += 1) expect(codeOf(bytes.subarray(0, length))).not.toBe('accepted');
+    for (let length = 0; length < bytes.length; length += 1)
+      expect(codeOf(bytes.subarray(0, length))).not.toBe('accepted');
     expect(codeOf(Buffer.concat([bytes, Buffer.alloc(1)]))).toBe('gossip.key');
   });
 
   test('made with another key is refused, and the error names the cluster it claims', () => {
-    expect(() => decodeGossip(encodeGossip(sample, otherKey), [key])).toThrow('made with another key than ours, for cluster farm');
+    expect(() => decodeGossip(encodeGossip(sample, otherKey), [key])).toThrow(
+      'made with another key than ours, for cluster farm',
+    );
   });
 
   test('made with either of two keys is accepted while a key is replaced', () => {
@@ -134,7 +174,9 @@ describe('a datagram', () => {
       fc.uint8Array({ maxLength: 1300 }).map((bytes) => forged((body) => Buffer.concat([body.subarray(0, 15), bytes]))),
       fc
         .tuple(gossips, fc.nat(), fc.nat(255))
-        .map(([gossip, at, value]) => forged((body) => body.fill(value, at % body.length, (at % body.length) + 1), gossip)),
+        .map(([gossip, at, value]) =>
+          forged((body) => body.fill(value, at % body.length, (at % body.length) + 1), gossip),
+        ),
     );
     untilFuzzed(noise, (bytes) => {
       expect(codeOf(bytes)).toMatch(/^(accepted|short|(gossip|entry)\.[a-z]+)$/);

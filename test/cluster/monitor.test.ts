@@ -3,7 +3,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { splitKeys } from '../../src/base/full-screen.ts';
-import { defaultMonitorView, type MonitorNode, type MonitorView, handleMonitorKey, renderMonitor } from '../../src/cluster/monitor.ts';
+import {
+  defaultMonitorView,
+  handleMonitorKey,
+  type MonitorNode,
+  type MonitorView,
+  renderMonitor,
+} from '../../src/cluster/monitor.ts';
 import { fourNodes, hpcNode } from '../support/hpc-cluster.ts';
 
 const goldenPath = new URL('../golden/mosmon.txt', import.meta.url);
@@ -11,10 +17,17 @@ const paper = { columns: 80, rows: 24 };
 
 /** `count` nodes with loads that differ, every seventh of them down. */
 function many(count: number): MonitorNode[] {
-  return Array.from({ length: count }, (_, index) => hpcNode(index + 1, { load: (index * 37) % 400, status: index % 7 === 6 ? 'down' : 'up' }));
+  return Array.from({ length: count }, (_, index) =>
+    hpcNode(index + 1, { load: (index * 37) % 400, status: index % 7 === 6 ? 'down' : 'up' }),
+  );
 }
 
-const screens: readonly (readonly [string, readonly MonitorNode[], Partial<MonitorView>, { columns: number; rows: number }])[] = [
+const screens: readonly (readonly [
+  string,
+  readonly MonitorNode[],
+  Partial<MonitorView>,
+  { columns: number; rows: number },
+])[] = [
   ['load of four nodes, one of them down', fourNodes(), {}, paper],
   ['with the dead and the totals', fourNodes(), { dead: true, totals: true }, paper],
   ['logarithmic', fourNodes(), { metric: 'log' }, paper],
@@ -59,7 +72,14 @@ describe('the screen', () => {
   });
 
   test('has exactly its rows, none too long, and printable characters only, for every cluster, view and size', () => {
-    const view = fc.record({ metric, layout, dead: fc.boolean(), totals: fc.boolean(), help: fc.boolean(), from: fc.nat(70_000) });
+    const view = fc.record({
+      metric,
+      layout,
+      dead: fc.boolean(),
+      totals: fc.boolean(),
+      help: fc.boolean(),
+      from: fc.nat(70_000),
+    });
     const size = fc.record({ columns: fc.integer({ min: 1, max: 300 }), rows: fc.integer({ min: 1, max: 100 }) });
     fc.assert(
       fc.property(fc.array(node, { maxLength: 300 }), view, size, (nodes, wanted, { columns, rows }) => {
@@ -85,7 +105,11 @@ describe('the screen', () => {
 });
 
 describe('keys', () => {
-  const typing = (keys: string, view: MonitorView = defaultMonitorView, nodes: readonly MonitorNode[] = many(30)): MonitorView | 'quit' => {
+  const typing = (
+    keys: string,
+    view: MonitorView = defaultMonitorView,
+    nodes: readonly MonitorNode[] = many(30),
+  ): MonitorView | 'quit' => {
     let now = view;
     let typed: string | undefined;
     for (const key of splitKeys(keys)) {

@@ -1,6 +1,6 @@
 // Tests the membership rules event by event: trust, suspicion and refutation.
 import { describe, expect, test } from 'vitest';
-import { maxClaims, composeGossip } from '../../src/cluster/compose.ts';
+import { composeGossip, maxClaims } from '../../src/cluster/compose.ts';
 import { type Claim, type Gossip, gossipBytes, maxGossipBytes } from '../../src/cluster/gossip.ts';
 import { type MemberTable, newMemberTable, type Outgoing } from '../../src/cluster/members.ts';
 import { failureTimeouts, step } from '../../src/cluster/rounds.ts';
@@ -16,7 +16,19 @@ function table(ids = [1, 2, 3]): MemberTable {
 function from(sender: number, sequence: number, more: Partial<Gossip> = {}): Gossip {
   const incarnation = more.incarnation ?? 500;
   const own = { id: sender, incarnation, refutation: 0, beat: sequence, age: 0, facts };
-  return { kind: 'ack', cluster: 'farm', sender, recipient: 1, incarnation, echo: 1000, sequence, subject: sender, claims: [], entries: [own], ...more };
+  return {
+    kind: 'ack',
+    cluster: 'farm',
+    sender,
+    recipient: 1,
+    incarnation,
+    echo: 1000,
+    sequence,
+    subject: sender,
+    claims: [],
+    entries: [own],
+    ...more,
+  };
 }
 
 function hear(to: MemberTable, gossip: Gossip, now = 0) {
@@ -27,7 +39,12 @@ function tick(to: MemberTable, now: number) {
   return step(to, { kind: 'tick' }, now, random);
 }
 
-const claim = (id: number, state: Claim['state'], incarnation = 500, refutation = 0): Claim => ({ id, state, incarnation, refutation });
+const claim = (id: number, state: Claim['state'], incarnation = 500, refutation = 0): Claim => ({
+  id,
+  state,
+  incarnation,
+  refutation,
+});
 const state = (of: MemberTable, id: number) => of.members.get(id)?.state;
 
 describe('a datagram is refused', () => {
@@ -51,7 +68,8 @@ describe('a datagram is refused', () => {
   test('as stale if it comes twice, comes late, or is of an earlier start', () => {
     const before = table();
     hear(before, from(2, 5));
-    for (const old of [from(2, 5), from(2, 4), from(2, 9, { incarnation: 499 })]) expect(hear(before, old).refusal).toBe('stale');
+    for (const old of [from(2, 5), from(2, 4), from(2, 9, { incarnation: 499 })])
+      expect(hear(before, old).refusal).toBe('stale');
     expect(hear(before, from(2, 6)).refusal).toBeUndefined();
     expect(hear(before, from(2, 1, { incarnation: 501 })).refusal).toBeUndefined();
   });
@@ -181,7 +199,10 @@ describe('this node itself', () => {
     const ours = table();
     hear(ours, from(2, 1, { claims: [rumour] }));
     expect([ours.incarnation, ours.refutation]).toEqual([incarnation, refutation]);
-    if (refutation > 0) expect(composeGossip(ours, { kind: 'push', recipient: 2 }, 0).claims).toContainEqual(claim(1, 'alive', incarnation, refutation));
+    if (refutation > 0)
+      expect(composeGossip(ours, { kind: 'push', recipient: 2 }, 0).claims).toContainEqual(
+        claim(1, 'alive', incarnation, refutation),
+      );
   });
 
   test('suspects nobody after it has slept', () => {
@@ -200,7 +221,9 @@ describe('a datagram of this node', () => {
     const ours = table(ids);
     for (const id of ids.slice(1)) hear(ours, from(id, 1), id);
     const gossip = composeGossip(ours, { kind: 'push', recipient: 190 }, 300);
-    expect(gossip.entries.map(({ id }) => id)).toEqual([1, 200, 199, 198, 197, 196, 195, 194, 193, 192, 191, 189, 188, 187, 186]);
+    expect(gossip.entries.map(({ id }) => id)).toEqual([
+      1, 200, 199, 198, 197, 196, 195, 194, 193, 192, 191, 189, 188, 187, 186,
+    ]);
     expect(gossip.entries[1]?.age).toBe(100);
     expect(gossip.claims).toHaveLength(maxClaims);
     expect(gossipBytes(gossip)).toBeLessThanOrEqual(maxGossipBytes);

@@ -8,7 +8,9 @@ const interval = 1000;
 
 /** Returns the times at which each of the others took `id` for `state`, in milliseconds after `since`. */
 function noticed(simulation: Simulation, id: number, state: string, since: number): number[] {
-  return simulation.events.filter((event) => event.id === id && event.to === state && event.at >= since).map(({ at }) => at - since);
+  return simulation.events
+    .filter((event) => event.id === id && event.to === state && event.at >= since)
+    .map(({ at }) => at - since);
 }
 
 describe('the formulas', () => {

@@ -46,18 +46,24 @@ test.each([
 test.skipIf(process.getuid?.() !== 0).each([
   ['may', portableTunables, undefined],
   ['may not', tunablesFor(penryn), expect.stringContaining('XSAVE')],
-])('a real process with arbitrary code %s move to a larger area, depending on its tunable', async (_, tunables, expected) => {
-  const child = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'], { env: { GLIBC_TUNABLES: tunables } });
-  onTestFinished(() => void child.kill());
-  await once(child.stdout, 'data');
-  const features = (await instructionsOf([Number(child.pid)], penryn)) ?? penryn;
-  expect(versionMismatch(node(haswell), node(features))).toEqual(expected);
-  expect(versionMismatch(node(core2), node(features))).toContain('lacks xsave');
-});
+])(
+  'a real process with arbitrary code %s move to a larger area, depending on its tunable',
+  async (_, tunables, expected) => {
+    const child = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'], {
+      env: { GLIBC_TUNABLES: tunables },
+    });
+    onTestFinished(() => void child.kill());
+    await once(child.stdout, 'data');
+    const features = (await instructionsOf([Number(child.pid)], penryn)) ?? penryn;
+    expect(versionMismatch(node(haswell), node(features))).toEqual(expected);
+    expect(versionMismatch(node(core2), node(features))).toContain('lacks xsave');
+  },
+);
 
 test('a job that starts a program with XSAVE between offer and freeze stays', async () => {
   const offeredFeatures = featuresOfFxsaveJob(penryn);
-  const frozenWith = (now: readonly string[]) => ({ isOfferNarrow: true, offeredFeatures, job: { instructions: async () => now } }) as HostedJob;
+  const frozenWith = (now: readonly string[]) =>
+    ({ isOfferNarrow: true, offeredFeatures, job: { instructions: async () => now } }) as HostedJob;
   expect(await hasOutgrownOffer(frozenWith(offeredFeatures))).toBe(false);
   expect(await hasOutgrownOffer(frozenWith(penryn))).toBe(true);
 });

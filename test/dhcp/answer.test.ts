@@ -2,10 +2,21 @@
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpDecision } from '../../src/dhcp/answer.ts';
+import type { DhcpCallbacks, DhcpClientIdentity, Placement } from '../../src/dhcp/callbacks.ts';
 import { option, readAddress, readText } from '../../src/dhcp/options.ts';
 import type { DhcpPacket } from '../../src/dhcp/packet.ts';
-import type { DhcpClientIdentity, DhcpCallbacks, Placement } from '../../src/dhcp/callbacks.ts';
-import { farmOf, kernelFile, message, node, noLeases, pxeRom, request, requestedAddress, server, serverIdentifier } from './packets.ts';
+import {
+  farmOf,
+  kernelFile,
+  message,
+  node,
+  noLeases,
+  pxeRom,
+  request,
+  requestedAddress,
+  server,
+  serverIdentifier,
+} from './packets.ts';
 import { verdict } from './verdict.ts';
 
 function replied(said: DhcpDecision): DhcpPacket {
@@ -25,14 +36,26 @@ describe('who is answered', () => {
   test.each([
     ['a node', message('discover'), 'OFFER 10.11.0.7'],
     ['a node on an IEEE 802 network', message('discover', [], { htype: 6 }), 'OFFER 10.11.0.7'],
-    ['a MAC address that nobody registered', message('discover', [], { chaddr: Buffer.from('525400999999', 'hex') }), 'silence unknown-machine'],
+    [
+      'a MAC address that nobody registered',
+      message('discover', [], { chaddr: Buffer.from('525400999999', 'hex') }),
+      'silence unknown-machine',
+    ],
     ['another server', message('discover', [], { op: 'reply' }), 'silence not-a-request'],
-    ['InfiniBand, which has no MAC address', message('discover', [], { htype: 32, chaddr: Buffer.alloc(0) }), 'silence no-mac'],
+    [
+      'InfiniBand, which has no MAC address',
+      message('discover', [], { htype: 32, chaddr: Buffer.alloc(0) }),
+      'silence no-mac',
+    ],
     ['eight bytes of hardware address', message('discover', [], { chaddr: Buffer.alloc(8, 2) }), 'silence no-mac'],
     ['a zero MAC address', message('discover', [], { chaddr: Buffer.alloc(6) }), 'silence no-mac'],
     ['a group address', message('discover', [], { chaddr: Buffer.alloc(6, 0xff) }), 'silence no-mac'],
     ['a node behind the relay of its network', message('discover', [], { giaddr: relay }), 'OFFER 10.11.0.7'],
-    ['a node behind the relay of another network', message('discover', [], { giaddr: elsewhere }), 'silence wrong-network'],
+    [
+      'a node behind the relay of another network',
+      message('discover', [], { giaddr: elsewhere }),
+      'silence wrong-network',
+    ],
     ['a server message', message('offer'), 'silence not-a-request'],
     ['a message type from the future', request([[option.messageType, Buffer.from([77])]]), 'silence not-a-request'],
     ['a message type of two bytes', request([[option.messageType, Buffer.from([1, 1])]]), 'silence malformed'],
@@ -82,16 +105,29 @@ describe('REQUEST', () => {
 describe('a second DHCP server', () => {
   test('is reported when a client takes its offer, and the address counts as used', () => {
     const heard: string[] = [];
-    const leases = { ...noLeases, overheard: (address: string, from: string, now: number) => heard.push(`${address} ${from} ${now}`) };
+    const leases = {
+      ...noLeases,
+      overheard: (address: string, from: string, now: number) => heard.push(`${address} ${from} ${now}`),
+    };
     const { exchange } = answerDhcp(message('request', [theirs, other]), { ...farmOf(), leases, now: 5 });
-    expect(exchange).toMatchObject({ event: 'dhcp.other-server', otherServer: '10.11.0.99', address: '10.11.0.8', mac: '52:54:00:12:34:56' });
+    expect(exchange).toMatchObject({
+      event: 'dhcp.other-server',
+      otherServer: '10.11.0.99',
+      address: '10.11.0.8',
+      mac: '52:54:00:12:34:56',
+    });
     expect(heard).toEqual(['10.11.0.8 10.11.0.99 5']);
   });
 
   test('is not reported when an unknown machine takes its offer, but the address counts as used', () => {
     const heard: string[] = [];
     const leases = { ...noLeases, overheard: (address: string) => heard.push(address) };
-    expect(verdict(message('request', [theirs, other], { chaddr: Buffer.from('525400999999', 'hex') }), { ...farmOf(), leases })).toBe('silence other-server');
+    expect(
+      verdict(message('request', [theirs, other], { chaddr: Buffer.from('525400999999', 'hex') }), {
+        ...farmOf(),
+        leases,
+      }),
+    ).toBe('silence other-server');
     expect(heard).toEqual(['10.11.0.8']);
   });
 
@@ -99,8 +135,12 @@ describe('a second DHCP server', () => {
     const leases = { ...noLeases, overheard: () => expect.unreachable('the address is ours to give') };
     const context = { ...farmOf(), leases };
     const questions: DhcpCallbacks = { ...context.callbacks, isServer: (address) => address === '10.11.0.99' };
-    expect(verdict(message('request', [theirs, other]), { ...context, callbacks: questions })).toBe('silence other-server');
-    expect(verdict(message('offer', [theirs], { op: 'reply' }), { ...context, callbacks: questions })).toBe('silence not-a-request');
+    expect(verdict(message('request', [theirs, other]), { ...context, callbacks: questions })).toBe(
+      'silence other-server',
+    );
+    expect(verdict(message('offer', [theirs], { op: 'reply' }), { ...context, callbacks: questions })).toBe(
+      'silence not-a-request',
+    );
   });
 
   test('is reported when its own replies arrive here', () => {
@@ -140,8 +180,13 @@ describe('networks', () => {
       links.push(client.link);
       return { kind: 'host', host: node };
     };
-    const questions: DhcpCallbacks = { ...context.callbacks, place, mode: (link) => (link.startsWith('10.') ? 'full' : 'off') };
-    for (const ciaddr of ['10.12.0.5', '192.0.2.7']) answerDhcp(message('request', [], { ciaddr: ipv4(ciaddr) }), { ...context, callbacks: questions });
+    const questions: DhcpCallbacks = {
+      ...context.callbacks,
+      place,
+      mode: (link) => (link.startsWith('10.') ? 'full' : 'off'),
+    };
+    for (const ciaddr of ['10.12.0.5', '192.0.2.7'])
+      answerDhcp(message('request', [], { ciaddr: ipv4(ciaddr) }), { ...context, callbacks: questions });
     answerDhcp(message('discover', [], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks: questions });
     answerDhcp(request([], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks: questions });
     expect(links).toEqual(['10.12.0.5', server, server, server]);
@@ -153,7 +198,11 @@ describe('the other messages', () => {
     ['INFORM at its address', message('inform', [], bound), 'ACK 0.0.0.0'],
     ['INFORM at another address of its network', message('inform', [], { ciaddr: ipv4('10.11.0.200') }), 'ACK 0.0.0.0'],
     ['INFORM without an address', message('inform'), 'silence no-address'],
-    ['INFORM that would send us to a stranger', message('inform', [], { ciaddr: ipv4('192.0.2.1') }), 'silence no-address'],
+    [
+      'INFORM that would send us to a stranger',
+      message('inform', [], { ciaddr: ipv4('192.0.2.1') }),
+      'silence no-address',
+    ],
     ['DECLINE', message('decline', [ours, own]), 'heard dhcp.decline'],
     ['DECLINE to another server', message('decline', [theirs, own]), 'silence other-server'],
     ['RELEASE', message('release', [ours], bound), 'heard dhcp.release'],
@@ -169,15 +218,34 @@ describe('the other messages', () => {
   });
 
   test('a declined address is reported, so that the conflicting machine can be found', () => {
-    expect(answerDhcp(message('decline', [ours, own]), farmOf()).exchange).toMatchObject({ host: node, address: node.address });
+    expect(answerDhcp(message('decline', [ours, own]), farmOf()).exchange).toMatchObject({
+      host: node,
+      address: node.address,
+    });
   });
 });
 
 describe('NAK', () => {
   test('has no address, but a reason and the server that sent it', () => {
-    const packet = replied(answerDhcp(message('request', [other, [option.clientIdentifier, Buffer.from('01aa', 'hex')]], { flags: 1 }), farmOf()));
-    expect([packet.yiaddr, packet.ciaddr, packet.siaddr, packet.file, packet.flags]).toEqual(['0.0.0.0', '0.0.0.0', '0.0.0.0', '', 1]);
-    expect([...packet.options.keys()]).toEqual([option.messageType, option.serverIdentifier, option.message, option.clientIdentifier]);
+    const packet = replied(
+      answerDhcp(
+        message('request', [other, [option.clientIdentifier, Buffer.from('01aa', 'hex')]], { flags: 1 }),
+        farmOf(),
+      ),
+    );
+    expect([packet.yiaddr, packet.ciaddr, packet.siaddr, packet.file, packet.flags]).toEqual([
+      '0.0.0.0',
+      '0.0.0.0',
+      '0.0.0.0',
+      '',
+      1,
+    ]);
+    expect([...packet.options.keys()]).toEqual([
+      option.messageType,
+      option.serverIdentifier,
+      option.message,
+      option.clientIdentifier,
+    ]);
     expect(readText(packet.options, option.message)).toBe('n1 has 10.11.0.7, not 10.11.0.8');
     expect(readAddress(packet.options, option.serverIdentifier)).toBe(server);
   });
@@ -202,7 +270,9 @@ describe('the farm is asked about', () => {
     };
     answerDhcp(message('discover', pxeRom, { giaddr: relay }), { ...context, callbacks: questions });
     const client = expect.objectContaining({ firmware: 'bios', loader: 'rom' });
-    expect(clients).toEqual([{ mac: '52:54:00:12:34:56', link: relay, relay, uuid: '00112233-4455-6677-8899-aabbccddeeff', client }]);
+    expect(clients).toEqual([
+      { mac: '52:54:00:12:34:56', link: relay, relay, uuid: '00112233-4455-6677-8899-aabbccddeeff', client },
+    ]);
   });
 
   test('the exchange names the client, its node and its address', () => {
@@ -218,7 +288,15 @@ describe('the farm is asked about', () => {
   });
 
   test('the exchange of an unregistered machine has all its identifiers', () => {
-    const { exchange } = answerDhcp(message('discover', pxeRom, { chaddr: Buffer.from('525400999999', 'hex') }), farmOf());
-    expect(exchange).toMatchObject({ event: 'dhcp.ignore', reason: 'unknown-machine', mac: '52:54:00:99:99:99', client: { firmware: 'bios', loader: 'rom' } });
+    const { exchange } = answerDhcp(
+      message('discover', pxeRom, { chaddr: Buffer.from('525400999999', 'hex') }),
+      farmOf(),
+    );
+    expect(exchange).toMatchObject({
+      event: 'dhcp.ignore',
+      reason: 'unknown-machine',
+      mac: '52:54:00:99:99:99',
+      client: { firmware: 'bios', loader: 'rom' },
+    });
   });
 });

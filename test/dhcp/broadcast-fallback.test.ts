@@ -1,8 +1,8 @@
 // Tests the broadcast fallback for clients that miss unicast replies.
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import type { Route } from '../../src/dhcp/route.ts';
 import { BroadcastFallback } from '../../src/dhcp/broadcast-fallback.ts';
+import type { Route } from '../../src/dhcp/route.ts';
 
 const address = ipv4('10.11.0.7');
 const alone: Route = { kind: 'unconfigured', address };

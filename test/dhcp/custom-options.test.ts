@@ -1,11 +1,12 @@
-// Tests names, types, encoding and validation of farm.yaml's DHCP options. docs/reference/dhcp-options.md must list the same ones.
+// Tests names, types, encoding and validation of farm.yaml's DHCP options. docs/reference/dhcp-options.md must list the
+// same ones.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
-import { optionNames, reservedOptions, parseCustomOption } from '../../src/dhcp/custom-options.ts';
+import { optionNames, parseCustomOption, reservedOptions } from '../../src/dhcp/custom-options.ts';
 import { knownOptions } from '../../src/dhcp/known-options.ts';
 import { optionTypes } from '../../src/dhcp/option-values.ts';
 import { option } from '../../src/dhcp/options.ts';
@@ -44,7 +45,10 @@ test.each([
 });
 
 test('an option with `always` is marked as such', () => {
-  expect(parseCustomOption('ntp-servers', { value: '10.11.0.1', always: true })).toMatchObject({ code: 42, always: true });
+  expect(parseCustomOption('ntp-servers', { value: '10.11.0.1', always: true })).toMatchObject({
+    code: 42,
+    always: true,
+  });
 });
 
 test.each([
@@ -83,7 +87,11 @@ test.each([
     error = thrown;
   }
   expect(error).toBeInstanceOf(FarmError);
-  expect(error).toMatchObject({ code: 'dhcp.option', message: expect.stringContaining(errorText), hint: expect.any(String) });
+  expect(error).toMatchObject({
+    code: 'dhcp.option',
+    message: expect.stringContaining(errorText),
+    hint: expect.any(String),
+  });
 });
 
 test('any name and value is read as an option or refused with a FarmError', () => {
@@ -117,7 +125,8 @@ describe('the options of farm.yaml in replies', () => {
     if (said.kind !== 'reply') throw new Error('silence');
     return [...said.packet.options].slice(1).map(([code, value]) => [code, value.toString('hex')]);
   };
-  const value = (asked: Parameters<typeof answerDhcp>[0], context: ReturnType<typeof farmOf>, code: number) => new Map(sent(asked, context)).get(code);
+  const value = (asked: Parameters<typeof answerDhcp>[0], context: ReturnType<typeof farmOf>, code: number) =>
+    new Map(sent(asked, context)).get(code);
   const ntp: [string, unknown] = ['ntp-servers', '10.11.0.1'];
 
   test('go to clients that ask for them', () => {
@@ -125,7 +134,9 @@ describe('the options of farm.yaml in replies', () => {
     expect(value(message('discover', [wants(1)]), farm(ntp), 42)).toBeUndefined();
   });
   test('go to all clients with `always`, and to clients that do not say what they want', () => {
-    expect(value(message('discover', [wants(1)]), farm(['ntp-servers', { value: '10.11.0.1', always: true }]), 42)).toBe('0a0b0001');
+    expect(
+      value(message('discover', [wants(1)]), farm(['ntp-servers', { value: '10.11.0.1', always: true }]), 42),
+    ).toBe('0a0b0001');
     expect(value(message('discover'), farm(ntp), 42)).toBe('0a0b0001');
     expect(value(request([]), farm(['time-servers', { value: '10.11.0.1', always: true }]), 4)).toBe('0a0b0001');
   });
@@ -141,7 +152,8 @@ describe('the options of farm.yaml in replies', () => {
     const booting = farm(...written);
     const others = { ...booting, callbacks: { ...booting.callbacks, bootFile: () => undefined } };
     const asked = message('discover', [...pxeRom, wants(66, 67)]);
-    const text = (code: number, context: typeof booting) => Buffer.from(value(asked, context, code) ?? '', 'hex').toString();
+    const text = (code: number, context: typeof booting) =>
+      Buffer.from(value(asked, context, code) ?? '', 'hex').toString();
     expect([text(66, others), text(67, others)]).toEqual(['phones.lan', 'phone.cfg\0']);
     expect([text(66, booting), text(67, booting)]).toEqual(['10.11.0.1', 'undionly.kpxe\0']);
   });
@@ -159,7 +171,10 @@ describe('docs/reference/dhcp-options.md', () => {
   test('has every option that can be set, with its type and its other names', () => {
     const expected = knownOptions
       .filter(({ code }) => !reservedOptions.has(code))
-      .map(({ code, name, type, aliases }) => `| ${code} | \`${name}\` | ${type} | ${aliases.map((alias) => `\`${alias}\``).join(', ')} |`);
+      .map(
+        ({ code, name, type, aliases }) =>
+          `| ${code} | \`${name}\` | ${type} | ${aliases.map((alias) => `\`${alias}\``).join(', ')} |`,
+      );
     expect(rows.filter((row) => /^\| \d+ \| `[^`]+` \| [a-z]/.test(row))).toEqual(expected);
   });
   test('has every option that cannot, with the reason', () => {

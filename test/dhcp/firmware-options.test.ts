@@ -56,7 +56,14 @@ test('UEFI firmware gets its reply without such an option, and everybody else wi
     if (said.kind !== 'reply') throw new Error('no reply');
     return [decodePacket(encodePacket(said.packet)).options.has(26), said.exchange.omitted];
   };
-  expect([[efiRom, kernelFile] as const, [httpRom, scriptUrl] as const, [pxeRom, kernelFile] as const, [[], kernelFile] as const].map(told)).toEqual([
+  expect(
+    [
+      [efiRom, kernelFile] as const,
+      [httpRom, scriptUrl] as const,
+      [pxeRom, kernelFile] as const,
+      [[], kernelFile] as const,
+    ].map(told),
+  ).toEqual([
     [false, [26]],
     [false, [26]],
     [true, undefined],

@@ -78,6 +78,10 @@ test('an odd length is summed as if a zero followed', () => {
 
 test('an oversized payload and an invalid hardware address are rejected', () => {
   expect(encodeUdpFrame({ ...template, payload: Buffer.alloc(maxFramePayloadBytes) })).toHaveLength(1514);
-  expect(() => encodeUdpFrame({ ...template, payload: Buffer.alloc(maxFramePayloadBytes + 1) })).toThrow(expect.objectContaining({ code: 'frame.field' }));
-  expect(() => encodeUdpFrame({ ...template, toHardware: Buffer.alloc(8) })).toThrow(expect.objectContaining({ code: 'frame.field' }));
+  expect(() => encodeUdpFrame({ ...template, payload: Buffer.alloc(maxFramePayloadBytes + 1) })).toThrow(
+    expect.objectContaining({ code: 'frame.field' }),
+  );
+  expect(() => encodeUdpFrame({ ...template, toHardware: Buffer.alloc(8) })).toThrow(
+    expect.objectContaining({ code: 'frame.field' }),
+  );
 });

@@ -20,7 +20,9 @@ function random(below: number): number {
 
 const seeds = goldenPayloads();
 /** Option codes and lengths with a meaning. */
-const meaningful = [0, 1, 4, 12, 43, 50, 51, 52, 53, 54, 55, 57, 60, 61, 66, 67, 77, 80, 82, 93, 97, 118, 128, 150, 175, 254, 255];
+const meaningful = [
+  0, 1, 4, 12, 43, 50, 51, 52, 53, 54, 55, 57, 60, 61, 66, 67, 77, 80, 82, 93, 97, 118, 128, 150, 175, 254, 255,
+];
 /** Offsets of header bytes: op, htype, hlen, flags, addresses. */
 const headerAt = [0, 1, 2, 3, 10, 12, 15, 24, 27, 28, 33, 44, 108, 236, 239, 242];
 
@@ -61,4 +63,6 @@ for (let index = 0; index < total; index++) {
   }
 }
 const seconds = Number(process.hrtime.bigint() - started) / 1e9;
-console.log(`${total} datagrams in ${seconds.toFixed(1)} s, ${Math.round(total / seconds)} a second: ${JSON.stringify(counts)}`);
+console.log(
+  `${total} datagrams in ${seconds.toFixed(1)} s, ${Math.round(total / seconds)} a second: ${JSON.stringify(counts)}`,
+);

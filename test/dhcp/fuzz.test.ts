@@ -23,7 +23,13 @@ const seeds: readonly Buffer[] = [
 const mutated = fc
   .tuple(
     fc.constantFrom(...seeds),
-    fc.array(fc.tuple(fc.nat(600), fc.oneof(fc.nat(255), fc.constantFrom(0, 52, 53, 54, 55, 57, 60, 61, 77, 82, 93, 97, 175, 255))), { maxLength: 12 }),
+    fc.array(
+      fc.tuple(
+        fc.nat(600),
+        fc.oneof(fc.nat(255), fc.constantFrom(0, 52, 53, 54, 55, 57, 60, 61, 77, 82, 93, 97, 175, 255)),
+      ),
+      { maxLength: 12 },
+    ),
     fc.option(fc.nat(600), { nil: undefined, freq: 3 }),
     fc.option(fc.tuple(fc.nat(600), fc.nat(200)), { nil: undefined }),
   )
@@ -31,7 +37,11 @@ const mutated = fc
     let bytes: Buffer = Buffer.from(seed);
     for (const [at, value] of edits) if (at < bytes.length) bytes[at] = value;
     if (repeat !== undefined)
-      bytes = Buffer.concat([bytes.subarray(0, repeat[0]), bytes.subarray(repeat[0], repeat[0] + repeat[1]), bytes.subarray(repeat[0])]);
+      bytes = Buffer.concat([
+        bytes.subarray(0, repeat[0]),
+        bytes.subarray(repeat[0], repeat[0] + repeat[1]),
+        bytes.subarray(repeat[0]),
+      ]);
     return cut === undefined ? bytes : bytes.subarray(0, cut);
   });
 
@@ -43,7 +53,9 @@ function wireErrorOrNothing(act: () => void): void {
   }
 }
 
-test('a mutated datagram is read or refused, and what is read is answered within the size that the client takes', { timeout }, () => {
+test('a mutated datagram is read or refused, and what is read is answered within the size that the client takes', {
+  timeout,
+}, () => {
   let answered = 0;
   fc.assert(
     fc.property(mutated, fc.constantFrom(...fuzzFarms), (datagram, context) => {
@@ -56,7 +68,9 @@ test('a mutated datagram is read or refused, and what is read is answered within
 
 test('noise is read or refused', { timeout }, () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 1500, size: 'max' }), (bytes) => wireErrorOrNothing(() => decodePacket(Buffer.from(bytes)))),
+    fc.property(fc.uint8Array({ maxLength: 1500, size: 'max' }), (bytes) =>
+      wireErrorOrNothing(() => decodePacket(Buffer.from(bytes))),
+    ),
     untilTimeIsUp,
   );
 });

@@ -1,4 +1,5 @@
-// Compares replies to real clients' datagrams, captured (*.pcap) or transcribed from source (*.hex), with test/golden/dhcp. UPDATE_GOLDEN=1 regenerates the expected texts.
+// Compares replies to real clients' datagrams, captured (*.pcap) or transcribed from source (*.hex), with
+// test/golden/dhcp. UPDATE_GOLDEN=1 regenerates the expected texts.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { ipv4Any } from '../../src/base/addresses.ts';
@@ -8,10 +9,14 @@ import { describePacket } from '../support/describe-dhcp.ts';
 import { goldenFolder, goldenNames, readGolden } from '../support/dhcp-goldens.ts';
 import { farmOf, hostAt, node, server as usualServer } from './packets.ts';
 
-/** Returns a farm in the place of the server in the capture, with the address that the machine was given there; a proxy if that server gave none. */
+/**
+ * Returns a farm in the place of the server in the capture, with the address that the machine was given there; a proxy
+ * if that server gave none.
+ */
 function farmOfCapture(name: string): DhcpContext {
   const replies = readGolden(name).filter(({ payload }) => payload[0] === 2);
-  const given = replies.map(({ payload }) => decodePacket(payload).yiaddr).find((address) => address !== ipv4Any) ?? node.address;
+  const given =
+    replies.map(({ payload }) => decodePacket(payload).yiaddr).find((address) => address !== ipv4Any) ?? node.address;
   const proxy = replies.find(({ payload }) => decodePacket(payload).yiaddr === ipv4Any);
   const server = (proxy ?? replies[0])?.from ?? usualServer;
   const host = { ...hostAt(given), server, routers: [server], nameServers: [server], rootPath: `${server}:/srv/root` };
@@ -26,7 +31,11 @@ function farmOfCapture(name: string): DhcpContext {
         if (client.http) return { kind: 'url', url: `http://${server}/boot/ipxe.efi` };
         if (client.loader === 'ipxe') return { kind: 'url', url: `http://${server}/boot/n1.ipxe` };
         if (client.loader === 'none' && !client.bootp) return undefined;
-        return { kind: 'tftp', server, file: client.loader === 'rom' && client.firmware.startsWith('efi') ? 'ipxe.efi' : 'undionly.kpxe' };
+        return {
+          kind: 'tftp',
+          server,
+          file: client.loader === 'rom' && client.firmware.startsWith('efi') ? 'ipxe.efi' : 'undionly.kpxe',
+        };
       },
     },
   };
@@ -37,7 +46,9 @@ function story(name: string): string {
   const blocks: string[] = [];
   for (const { frame, payload, toPort } of readGolden(name)) {
     const packet = decodePacket(payload);
-    blocks.push(`== frame ${frame}, ${payload.length} bytes${toPort === 4011 ? ', to port 4011' : ''}\n${describePacket(packet)}`);
+    blocks.push(
+      `== frame ${frame}, ${payload.length} bytes${toPort === 4011 ? ', to port 4011' : ''}\n${describePacket(packet)}`,
+    );
     if (packet.op === 'reply') continue;
     const said = answerDhcp(packet, { ...context, port: toPort === 4011 ? 4011 : 67 });
     const { client, event, reason } = said.exchange;

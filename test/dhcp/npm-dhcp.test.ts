@@ -4,7 +4,17 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpDecision } from '../../src/dhcp/answer.ts';
 import { option } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
-import { farmOf, kernelFile, message, node, pxeRom, request, requestedAddress, serverIdentifier, wants } from './packets.ts';
+import {
+  farmOf,
+  kernelFile,
+  message,
+  node,
+  pxeRom,
+  request,
+  requestedAddress,
+  serverIdentifier,
+  wants,
+} from './packets.ts';
 
 /** Encodes and decodes a message, as if it had come over the wire. */
 function answerOverWire(asked: DhcpPacket): DhcpDecision {
@@ -16,7 +26,10 @@ function raw(...area: number[]): DhcpPacket {
 }
 
 test('a PXE ROM requests unconfigured options 50, 53, 55, 60, 61 and 80 (npm dhcp throws)', () => {
-  expect(answerOverWire(message('discover', [...pxeRom, wants(1, 3, 50, 53, 55, 60, 61, 80, 128, 129, 175, 203)])).exchange.event).toBe('dhcp.offer');
+  expect(
+    answerOverWire(message('discover', [...pxeRom, wants(1, 3, 50, 53, 55, 60, 61, 80, 128, 129, 175, 203)])).exchange
+      .event,
+  ).toBe('dhcp.offer');
 });
 
 test('BOOTP without option 53 (npm dhcp ignores it)', () => {
@@ -26,11 +39,15 @@ test('BOOTP without option 53 (npm dhcp ignores it)', () => {
 
 test('a relayed request (npm dhcp broadcasts the reply)', () => {
   const giaddr = ipv4('10.11.0.254');
-  expect(answerOverWire(message('discover', [], { giaddr }))).toMatchObject({ route: { kind: 'relay', address: giaddr } });
+  expect(answerOverWire(message('discover', [], { giaddr }))).toMatchObject({
+    route: { kind: 'relay', address: giaddr },
+  });
 });
 
 test('a renewal (npm dhcp broadcasts the reply)', () => {
-  expect(answerOverWire(message('request', [], { ciaddr: node.address }))).toMatchObject({ route: { kind: 'unicast', address: node.address } });
+  expect(answerOverWire(message('request', [], { ciaddr: node.address }))).toMatchObject({
+    route: { kind: 'unicast', address: node.address },
+  });
 });
 
 test('unknown options and 77, 82, 93, 94, 97, 175 (npm dhcp loses them)', () => {
@@ -59,7 +76,9 @@ test('a client identifier with a zero byte (npm dhcp truncates it)', () => {
 });
 
 test('InfiniBand hardware (npm dhcp throws)', () => {
-  expect(answerOverWire(message('discover', [], { htype: 32, chaddr: Buffer.alloc(0) })).exchange.reason).toBe('no-mac');
+  expect(answerOverWire(message('discover', [], { htype: 32, chaddr: Buffer.alloc(0) })).exchange.reason).toBe(
+    'no-mac',
+  );
 });
 
 test('the boot file in the header, where ROMs read it (npm dhcp omits it)', () => {
@@ -82,9 +101,11 @@ test('NAK (npm dhcp never sends one)', () => {
 });
 
 test('DECLINE, RELEASE and INFORM (npm dhcp lacks them)', () => {
-  const events = [message('decline', [requestedAddress(node.address)]), message('release'), message('inform', [], { ciaddr: node.address })].map(
-    (asked) => answerOverWire(asked).exchange.event,
-  );
+  const events = [
+    message('decline', [requestedAddress(node.address)]),
+    message('release'),
+    message('inform', [], { ciaddr: node.address }),
+  ].map((asked) => answerOverWire(asked).exchange.event);
   expect(events).toEqual(['dhcp.decline', 'dhcp.release', 'dhcp.inform']);
 });
 

@@ -49,7 +49,10 @@ test.each([
 
 test('writers are the inverse of readers', () => {
   expect(readU32(new Map([[51, u32Value(86400)]]), 51)).toBe(86400);
-  expect(readAddresses(new Map([[6, addressesValue([ipv4('1.2.3.4'), ipv4('255.0.0.1')])]]), 6)).toEqual(['1.2.3.4', '255.0.0.1']);
+  expect(readAddresses(new Map([[6, addressesValue([ipv4('1.2.3.4'), ipv4('255.0.0.1')])]]), 6)).toEqual([
+    '1.2.3.4',
+    '255.0.0.1',
+  ]);
   expect(readText(new Map([[12, textValue('n1')]]), 12)).toBe('n1');
 });
 

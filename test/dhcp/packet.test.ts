@@ -32,7 +32,13 @@ function codeOf(bytes: Buffer): string {
 
 describe('decoding', () => {
   test('reads every header field', () => {
-    const bytes = Buffer.from(`01010603deadbeef00108000 0a000001 0a000002 0a000003 0a000004 525400123456${'00'.repeat(10 + 192)}`.replaceAll(' ', ''), 'hex');
+    const bytes = Buffer.from(
+      `01010603deadbeef00108000 0a000001 0a000002 0a000003 0a000004 525400123456${'00'.repeat(10 + 192)}`.replaceAll(
+        ' ',
+        '',
+      ),
+      'hex',
+    );
     bytes.write('head', 44);
     bytes.write('vmlinuz', 108);
     expect(decodePacket(Buffer.concat([bytes, cookie, Buffer.from([53, 1, 1, 255])]))).toEqual({
@@ -116,7 +122,11 @@ describe('decoding', () => {
   test.each([
     ['an empty datagram', Buffer.alloc(0), 'short'],
     ['one byte less than a header', datagram([]).subarray(0, 235), 'short'],
-    ['one option a thousand times, which takes long to read', withOptions(...Array.from({ length: 1300 }, () => [200, 1, 0]).flat()), 'dhcp.long'],
+    [
+      'one option a thousand times, which takes long to read',
+      withOptions(...Array.from({ length: 1300 }, () => [200, 1, 0]).flat()),
+      'dhcp.long',
+    ],
     ['op 0', datagram([], (header) => header.set([0])), 'dhcp.op'],
     ['op 3', datagram([], (header) => header.set([3])), 'dhcp.op'],
     ['17 bytes of hardware address', datagram([], (header) => header.set([1, 1, 17])), 'dhcp.hlen'],
@@ -125,13 +135,19 @@ describe('decoding', () => {
     ['overload of nothing', withOptions(52, 1, 0), 'dhcp.overload'],
     ['overload of unknown fields', withOptions(52, 1, 4), 'dhcp.overload'],
     ['overload of two bytes', withOptions(52, 2, 1, 2), 'dhcp.overload'],
-    ['an option that runs out of an overloaded field', datagram([...cookie, 52, 1, 1, 255], (header) => header.fill(200, 108, 236)), 'dhcp.option'],
+    [
+      'an option that runs out of an overloaded field',
+      datagram([...cookie, 52, 1, 1, 255], (header) => header.fill(200, 108, 236)),
+      'dhcp.option',
+    ],
   ])('%s is refused', (_, bytes, code) => {
     expect(codeOf(bytes)).toBe(code);
   });
 
   test('the error says where', () => {
-    expect(() => decodePacket(withOptions(53, 1, 1, 60, 9, 1))).toThrow('option 60 at offset 243 claims 9 bytes, 1 left');
+    expect(() => decodePacket(withOptions(53, 1, 1, 60, 9, 1))).toThrow(
+      'option 60 at offset 243 claims 9 bytes, 1 left',
+    );
   });
 });
 
@@ -176,7 +192,10 @@ describe('encoding', () => {
 
 describe('round trip', () => {
   const address = fc.nat(0xffffffff).map((value): Ipv4 => ipv4FromNumber(value));
-  const name = (most: number) => fc.uint8Array({ maxLength: most }).map((bytes) => Buffer.from(bytes.filter((byte) => byte !== 0)).toString('latin1'));
+  const name = (most: number) =>
+    fc
+      .uint8Array({ maxLength: most })
+      .map((bytes) => Buffer.from(bytes.filter((byte) => byte !== 0)).toString('latin1'));
   const bytes = (most: number) => fc.uint8Array({ maxLength: most }).map((value) => Buffer.from(value));
   const options = fc
     .array(fc.tuple(fc.integer({ min: 1, max: 254 }), bytes(700)), { maxLength: 20 })
@@ -210,7 +229,9 @@ describe('round trip', () => {
   });
 
   test('every packet without the cookie comes back as it was', () => {
-    const vendor = bytes(64).filter((area) => area.length === 0 || (area[area.length - 1] !== 0 && !area.subarray(0, 4).equals(cookie)));
+    const vendor = bytes(64).filter(
+      (area) => area.length === 0 || (area[area.length - 1] !== 0 && !area.subarray(0, 4).equals(cookie)),
+    );
     fc.assert(
       fc.property(packets, vendor, (packet, area) => {
         const bare = { ...packet, cookie: false, vendor: area, options: new Map() };

@@ -1,9 +1,9 @@
 // DHCP requests and a farm of one node, for the tests of this folder.
 import { type Ipv4, ipv4, ipv4Any, macBytes, parseMac } from '../../src/base/addresses.ts';
 import type { DhcpContext } from '../../src/dhcp/answer.ts';
+import type { BootFile, DhcpHost, Leases, Placement } from '../../src/dhcp/callbacks.ts';
 import { addressesValue, option, textValue, u8Value } from '../../src/dhcp/options.ts';
 import type { DhcpPacket } from '../../src/dhcp/packet.ts';
-import type { BootFile, DhcpHost, Leases, Placement } from '../../src/dhcp/callbacks.ts';
 
 export const nodeMac = parseMac('52:54:00:12:34:56')!;
 export const server = ipv4('10.11.0.1');
@@ -34,8 +34,15 @@ export const noLeases: Leases = {
   recordForeignLease: () => {},
 };
 
-/** Returns a farm that knows one machine and boots every client from `bootFile`; other machines are placed by `unknownMachines`. */
-export function farmOf(host: DhcpHost = node, bootFile: BootFile | undefined = undefined, unknownMachines: Placement = unknownMachine): DhcpContext {
+/**
+ * Returns a farm that knows one machine and boots every client from `bootFile`; other machines are placed by
+ * `unknownMachines`.
+ */
+export function farmOf(
+  host: DhcpHost = node,
+  bootFile: BootFile | undefined = undefined,
+  unknownMachines: Placement = unknownMachine,
+): DhcpContext {
   return {
     server,
     names: ['head'],
@@ -77,7 +84,11 @@ export function request(options: readonly (readonly [number, Buffer])[], fields:
 
 export const types = { discover: 1, offer: 2, request: 3, decline: 4, ack: 5, nak: 6, release: 7, inform: 8 } as const;
 
-export function message(type: keyof typeof types, options: readonly (readonly [number, Buffer])[] = [], fields: Partial<DhcpPacket> = {}): DhcpPacket {
+export function message(
+  type: keyof typeof types,
+  options: readonly (readonly [number, Buffer])[] = [],
+  fields: Partial<DhcpPacket> = {},
+): DhcpPacket {
   return request([[option.messageType, u8Value(types[type])], ...options], fields);
 }
 

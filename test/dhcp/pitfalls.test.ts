@@ -3,10 +3,10 @@
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
+import type { BootFile, LeaseClaim } from '../../src/dhcp/callbacks.ts';
 import { option, readText, subOptions, textValue } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
 import { bootClient } from '../../src/dhcp/pxe.ts';
-import type { BootFile, LeaseClaim } from '../../src/dhcp/callbacks.ts';
 import {
   efiRom,
   farmOf,
@@ -26,7 +26,10 @@ import {
 import { verdict } from './verdict.ts';
 
 type Pair = readonly [number, Buffer];
-const architecture = (...codes: number[]): Pair => [option.clientArchitecture, Buffer.from(codes.flatMap((code) => [code >> 8, code & 255]))];
+const architecture = (...codes: number[]): Pair => [
+  option.clientArchitecture,
+  Buffer.from(codes.flatMap((code) => [code >> 8, code & 255])),
+];
 const vendor = (text: string): Pair => [option.vendorClass, textValue(text)];
 const relay = ipv4('10.11.0.254');
 const url = 'http://10.11.0.1/boot/n1.ipxe';
@@ -46,10 +49,15 @@ function farmByClient(file: (client: ReturnType<typeof bootClient>) => BootFile 
   const context = farmOf();
   return { ...context, callbacks: { ...context.callbacks, bootFile: file } };
 }
-const proxy = (context: DhcpContext): DhcpContext => ({ ...context, callbacks: { ...context.callbacks, mode: () => 'proxy' } });
+const proxy = (context: DhcpContext): DhcpContext => ({
+  ...context,
+  callbacks: { ...context.callbacks, mode: () => 'proxy' },
+});
 
 test('option 93 decides, not the numbers in option 60; a client without it is a BIOS', () => {
-  expect(bootClient(message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(7)])).firmware).toBe('efi-x64');
+  expect(bootClient(message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(7)])).firmware).toBe(
+    'efi-x64',
+  );
   expect(bootClient(message('discover', [vendor('PXEClient:Arch:00007:UNDI:003000')])).firmware).toBe('bios');
 });
 
@@ -67,7 +75,8 @@ test('option 93 may list several architectures', () => {
 });
 
 test('option 60 comes back as HTTPClient or PXEClient, to firmware only', () => {
-  const classOf = (options: readonly Pair[], context = farmOf(node, scriptUrl)) => readText(replyTo(message('discover', options), context).options, 60);
+  const classOf = (options: readonly Pair[], context = farmOf(node, scriptUrl)) =>
+    readText(replyTo(message('discover', options), context).options, 60);
   expect(classOf(httpRom)).toBe('HTTPClient');
   expect(classOf(pxeRom)).toBe('PXEClient');
   expect(classOf([vendor('udhcp 1.35.0')])).toBeUndefined();
@@ -91,13 +100,19 @@ test('a proxy’s answer to UEFI has no option 43, and port 4011 answers', () =>
 });
 
 test('option 43 has neither boot servers (8) nor menus (9, 10), which would override siaddr or prompt', () => {
-  for (const rom of [pxeRom, efiRom]) expect([...subOptions(replyTo(message('discover', rom)).options.get(43) ?? Buffer.alloc(0)).keys()]).toEqual([6]);
+  for (const rom of [pxeRom, efiRom])
+    expect([...subOptions(replyTo(message('discover', rom)).options.get(43) ?? Buffer.alloc(0)).keys()]).toEqual([6]);
 });
 
 test('option 43 has a menu for the Raspberry Pi, which boots with nothing else', () => {
-  const asked = message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(0)], { chaddr: Buffer.from('b827ebe8271e', 'hex') });
+  const asked = message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(0)], {
+    chaddr: Buffer.from('b827ebe8271e', 'hex'),
+  });
   const context = farmByClient(() => kernelFile);
-  const { options } = replyTo(asked, { ...context, callbacks: { ...context.callbacks, place: () => ({ kind: 'host', host: node }) } });
+  const { options } = replyTo(asked, {
+    ...context,
+    callbacks: { ...context.callbacks, place: () => ({ kind: 'host', host: node }) },
+  });
   const parts = subOptions(options.get(43) ?? Buffer.alloc(0));
   expect([...parts.keys()]).toEqual([6, 10, 9]);
   expect(parts.get(9)?.toString('latin1')).toBe('\0\0\x11Raspberry Pi Boot');
@@ -121,7 +136,9 @@ test('option 77 is read with the lengths of RFC 3004 or without', () => {
 test('option 175 says what this iPXE can do; Etherboot’s container is 150', () => {
   const client = bootClient(message('discover', [[option.ipxe, Buffer.from('150101190101240101130100', 'hex')]]));
   expect([...client.features]).toEqual(['tftp', 'multiboot', 'efi']);
-  expect(bootClient(message('discover', [vendor('Etherboot-5.4'), [150, Buffer.from('af05018086100e', 'hex')]])).loader).toBe('etherboot');
+  expect(
+    bootClient(message('discover', [vendor('Etherboot-5.4'), [150, Buffer.from('af05018086100e', 'hex')]])).loader,
+  ).toBe('etherboot');
 });
 
 test('iPXE is never chainloaded into itself, however it identifies', () => {
@@ -147,14 +164,27 @@ test('a node keeps one address through all boot stages, however they identify', 
 test('a machine that leases its address keeps it, though its iPXE sends option 61 and its ROM does not', () => {
   const keys = new Set<string>();
   const { address: _, leaseSeconds: __, name: ___, ...host } = node;
-  const pool = { name: 'p', first: server, last: server, subnet: node.subnet, leaseSeconds: 60, isReserved: () => false, host };
+  const pool = {
+    name: 'p',
+    first: server,
+    last: server,
+    subnet: node.subnet,
+    leaseSeconds: 60,
+    isReserved: () => false,
+    host,
+  };
   const offer = (claim: LeaseClaim) => {
     keys.add(claim.key);
     return { kind: 'full', why: '' } as const;
   };
   const context = farmOf();
-  const leasing: DhcpContext = { ...context, leases: { ...noLeases, offer }, callbacks: { ...context.callbacks, place: () => ({ kind: 'pool', pool }) } };
-  for (const options of [pxeRom, [[61, Buffer.from('01525400123456', 'hex')] as const]]) answerDhcp(message('discover', options), leasing);
+  const leasing: DhcpContext = {
+    ...context,
+    leases: { ...noLeases, offer },
+    callbacks: { ...context.callbacks, place: () => ({ kind: 'pool', pool }) },
+  };
+  for (const options of [pxeRom, [[61, Buffer.from('01525400123456', 'hex')] as const]])
+    answerDhcp(message('discover', options), leasing);
   expect([...keys]).toEqual(['01525400123456']);
 });
 
@@ -163,7 +193,10 @@ test('a client over InfiniBand has no hardware address: it is known by its ident
   const context = farmOf();
   const questions: DhcpContext['callbacks'] = {
     ...context.callbacks,
-    place: (client) => (client.clientId?.equals(identifier[1]) ? { kind: 'host', host: node } : { kind: 'nobody', reason: 'unknown-machine', detail: '' }),
+    place: (client) =>
+      client.clientId?.equals(identifier[1])
+        ? { kind: 'host', host: node }
+        : { kind: 'nobody', reason: 'unknown-machine', detail: '' },
   };
   const fields = { htype: 32, chaddr: Buffer.alloc(0) };
   const asked = message('discover', [identifier], fields);
@@ -174,11 +207,15 @@ test('a client over InfiniBand has no hardware address: it is known by its ident
       .subarray(0, 3)
       .toString('hex'),
   ).toBe('022000');
-  expect(verdict(message('discover', [[97, Buffer.alloc(17, 1)]], fields), { ...context, callbacks: questions })).toBe('silence no-mac');
+  expect(verdict(message('discover', [[97, Buffer.alloc(17, 1)]], fields), { ...context, callbacks: questions })).toBe(
+    'silence no-mac',
+  );
 });
 
 test('the boot file of a registered machine fits the client that asks, HTTP boot too', () => {
-  const context = farmByClient((client) => (client.http ? { kind: 'url', url: 'http://10.11.0.1/ipxe.efi' } : kernelFile));
+  const context = farmByClient((client) =>
+    client.http ? { kind: 'url', url: 'http://10.11.0.1/ipxe.efi' } : kernelFile,
+  );
   expect(readText(replyTo(message('discover', httpRom), context).options, 67)).toBe('http://10.11.0.1/ipxe.efi');
   expect(replyTo(message('discover', pxeRom), context).file).toBe('undionly.kpxe');
 });
@@ -219,12 +256,18 @@ test('a NAK is broadcast, by the relay if there is one', () => {
 const ipv4Zero = ipv4('0.0.0.0');
 
 test('the name of the boot file ends with a NUL, in the header and in option 67', () => {
-  const bytes = bytesTo(message('discover', [...pxeRom, wants(67)]), farmOf(node, { kind: 'tftp', server, file: 'f'.repeat(127) }));
+  const bytes = bytesTo(
+    message('discover', [...pxeRom, wants(67)]),
+    farmOf(node, { kind: 'tftp', server, file: 'f'.repeat(127) }),
+  );
   expect([bytes[108 + 126], bytes[108 + 127]]).toEqual([0x66, 0]);
   expect(decodePacket(bytes).options.get(67)?.toString('latin1')).toBe(`${'f'.repeat(127)}\0`);
 });
 
-/** Does what EDK2 does to a reply before it reads it again: writes a NUL behind the value of option 67, unless the value ends with one. */
+/**
+ * Does what EDK2 does to a reply before it reads it again: writes a NUL behind the value of option 67, unless the value
+ * ends with one.
+ */
 function afterEdk2(reply: Buffer): Buffer {
   const bytes = Buffer.from(reply);
   for (let at = 240; bytes[at] !== 255; at += 2 + (bytes[at + 1] ?? 0)) {
@@ -242,7 +285,10 @@ test('EDK2 reads the same options before and after it has ended the name of the 
     bytesTo(message('discover', [...httpRom, asked]), farmOf(node, scriptUrl)),
     bytesTo(message('discover', [...efiRom, asked])),
     bytesTo(message('discover', [...httpRom, wants(67)]), proxy(farmOf(node, scriptUrl))),
-    bytesTo(message('request', [...efiRom, wants(67)], { ciaddr: node.address }), { ...farmOf(node, kernelFile), port: 4011 }),
+    bytesTo(message('request', [...efiRom, wants(67)], { ciaddr: node.address }), {
+      ...farmOf(node, kernelFile),
+      port: 4011,
+    }),
     bytesTo(message('discover', [asked]), farmOf(telephones)),
   ];
   for (const reply of replies) {
@@ -253,7 +299,12 @@ test('EDK2 reads the same options before and after it has ended the name of the 
 
 test('the boot file is in siaddr and file, and in options 66 and 67 if asked for; overload is read and never written', () => {
   const packet = replyTo(message('discover', [...pxeRom, wants(66, 67)]));
-  expect([packet.siaddr, packet.file, readText(packet.options, 66), readText(packet.options, 67)]).toEqual([server, 'undionly.kpxe', server, 'undionly.kpxe']);
+  expect([packet.siaddr, packet.file, readText(packet.options, 66), readText(packet.options, 67)]).toEqual([
+    server,
+    'undionly.kpxe',
+    server,
+    'undionly.kpxe',
+  ]);
   const overloaded = encodePacket(message('discover'));
   overloaded.set([12, 2, 0x6e, 0x31, 255], 108);
   overloaded.set([52, 1, 1, 255], overloaded.indexOf(255, 240));
@@ -266,8 +317,16 @@ test('no reply is longer than option 57 allows, 576 without it', () => {
   const wordy = { ...node, domain: 'd'.repeat(250), rootPath: 'r'.repeat(250) };
   const size = (bytes: number): Pair => [57, Buffer.from([bytes >> 8, bytes & 255])];
   const length = (...options: Pair[]) =>
-    bytesTo(message('discover', [...httpRom, ...options]), farmOf(wordy, { kind: 'url', url: `http://h/${'u'.repeat(200)}` })).length;
-  expect([length() <= 548, length(size(700)) <= 672, length(size(100)) <= 548, length(size(65000)) <= 1472]).toEqual([true, true, true, true]);
+    bytesTo(
+      message('discover', [...httpRom, ...options]),
+      farmOf(wordy, { kind: 'url', url: `http://h/${'u'.repeat(200)}` }),
+    ).length;
+  expect([length() <= 548, length(size(700)) <= 672, length(size(100)) <= 548, length(size(65000)) <= 1472]).toEqual([
+    true,
+    true,
+    true,
+    true,
+  ]);
 });
 
 test('an answer that came too soon for a ROM is the same when it asks again', () => {
@@ -290,7 +349,10 @@ test('a ROM delayed by a switch is answered however long it has been retrying', 
 });
 
 test('a second server is noticed by the clients that take its offers', () => {
-  const { exchange } = answerDhcp(message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.50')]), farmOf());
+  const { exchange } = answerDhcp(
+    message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.50')]),
+    farmOf(),
+  );
   expect(exchange).toMatchObject({ event: 'dhcp.other-server', otherServer: '10.11.0.99', address: '10.11.0.50' });
 });
 
@@ -310,11 +372,19 @@ test('the URL of a boot file has an address and no name, and no slash too many',
 
 test('a client of HTTP boot is never sent to TFTP', () => {
   const packet = replyTo(message('discover', [...httpRom, wants(66, 67)]));
-  expect([packet.file, packet.options.has(66), packet.options.has(67), packet.options.has(60)]).toEqual(['', false, false, false]);
+  expect([packet.file, packet.options.has(66), packet.options.has(67), packet.options.has(60)]).toEqual([
+    '',
+    false,
+    false,
+    false,
+  ]);
 });
 
 test('GRUB after shim reads its server from the DHCP answer: siaddr and 66 name it in ACKs too', () => {
   const elsewhere: BootFile = { kind: 'tftp', server: ipv4('10.11.0.3'), file: 'shimx64.efi' };
-  const packet = replyTo(message('request', [...efiRom, requestedAddress(node.address), wants(66)]), farmOf(node, elsewhere));
+  const packet = replyTo(
+    message('request', [...efiRom, requestedAddress(node.address), wants(66)]),
+    farmOf(node, elsewhere),
+  );
   expect([packet.siaddr, readText(packet.options, 66)]).toEqual(['10.11.0.3', '10.11.0.3']);
 });

@@ -2,10 +2,20 @@
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
+import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../../src/dhcp/callbacks.ts';
 import { LeaseTable } from '../../src/dhcp/leases/lease-table.ts';
 import { option, readU32, textValue } from '../../src/dhcp/options.ts';
-import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../../src/dhcp/callbacks.ts';
-import { farmOf, message, node, noLeases, request, requestedAddress, server, serverIdentifier, wants } from './packets.ts';
+import {
+  farmOf,
+  message,
+  node,
+  noLeases,
+  request,
+  requestedAddress,
+  server,
+  serverIdentifier,
+  wants,
+} from './packets.ts';
 import { verdict } from './verdict.ts';
 
 const { address: _, leaseSeconds: __, name: ___, ...network } = node;
@@ -36,33 +46,118 @@ const ours = serverIdentifier(server);
 
 test.each([
   ['DISCOVER', message('discover', [], unknownMachine), offered, 'OFFER 10.11.0.120'],
-  ['DISCOVER while the address is probed', message('discover', [], unknownMachine), offers({ kind: 'wait', why: 'w' }), 'silence probing'],
-  ['DISCOVER when all are taken', message('discover', [], unknownMachine), offers({ kind: 'full', why: 'f' }), 'silence pool-full'],
+  [
+    'DISCOVER while the address is probed',
+    message('discover', [], unknownMachine),
+    offers({ kind: 'wait', why: 'w' }),
+    'silence probing',
+  ],
+  [
+    'DISCOVER when all are taken',
+    message('discover', [], unknownMachine),
+    offers({ kind: 'full', why: 'f' }),
+    'silence pool-full',
+  ],
   ['DISCOVER with rapid commit', message('discover', [rapid], unknownMachine), offered, 'ACK 10.11.0.120'],
-  ['DISCOVER from a network that is not the pool’s', message('discover', [], { ...unknownMachine, giaddr: ipv4('10.99.0.1') }), offered, 'silence wrong-network'],
+  [
+    'DISCOVER from a network that is not the pool’s',
+    message('discover', [], { ...unknownMachine, giaddr: ipv4('10.99.0.1') }),
+    offered,
+    'silence wrong-network',
+  ],
   ['SELECTING', message('request', [ours, own], unknownMachine), granted, 'ACK 10.11.0.120'],
-  ['SELECTING us without an address', message('request', [ours], unknownMachine), { ...granted, offered: () => leased }, 'ACK 10.11.0.120'],
-  ['SELECTING us without an address or an offer', message('request', [ours], unknownMachine), granted, 'silence no-address'],
-  ['SELECTING what was never offered', message('request', [ours, own], unknownMachine), grants({ kind: 'unknown' }), 'NAK no-lease'],
+  [
+    'SELECTING us without an address',
+    message('request', [ours], unknownMachine),
+    { ...granted, offered: () => leased },
+    'ACK 10.11.0.120',
+  ],
+  [
+    'SELECTING us without an address or an offer',
+    message('request', [ours], unknownMachine),
+    granted,
+    'silence no-address',
+  ],
+  [
+    'SELECTING what was never offered',
+    message('request', [ours, own], unknownMachine),
+    grants({ kind: 'unknown' }),
+    'NAK no-lease',
+  ],
   ['INIT-REBOOT', message('request', [own], unknownMachine), granted, 'ACK 10.11.0.120'],
-  ['INIT-REBOOT of another’s address', message('request', [own], unknownMachine), grants({ kind: 'refused', why: 'n1 has it' }), 'NAK wrong-address'],
-  ['INIT-REBOOT without a record', message('request', [own], unknownMachine), grants({ kind: 'unknown' }), 'silence no-lease'],
-  ['INIT-REBOOT on the wrong network', message('request', [requestedAddress('192.168.1.5')], unknownMachine), granted, 'NAK wrong-network'],
-  ['INIT-REBOOT with a node’s address', message('request', [requestedAddress(node.address)], unknownMachine), granted, 'NAK wrong-address'],
+  [
+    'INIT-REBOOT of another’s address',
+    message('request', [own], unknownMachine),
+    grants({ kind: 'refused', why: 'n1 has it' }),
+    'NAK wrong-address',
+  ],
+  [
+    'INIT-REBOOT without a record',
+    message('request', [own], unknownMachine),
+    grants({ kind: 'unknown' }),
+    'silence no-lease',
+  ],
+  [
+    'INIT-REBOOT on the wrong network',
+    message('request', [requestedAddress('192.168.1.5')], unknownMachine),
+    granted,
+    'NAK wrong-network',
+  ],
+  [
+    'INIT-REBOOT with a node’s address',
+    message('request', [requestedAddress(node.address)], unknownMachine),
+    granted,
+    'NAK wrong-address',
+  ],
   ['RENEWING', message('request', [], { ...unknownMachine, ciaddr: leased }), granted, 'ACK 10.11.0.120'],
-  ['RENEWING without a record', message('request', [], { ...unknownMachine, ciaddr: leased }), grants({ kind: 'unknown' }), 'silence no-lease'],
-  ['RENEWING what has gone to another', message('request', [], { ...unknownMachine, ciaddr: leased }), grants({ kind: 'refused', why: 'x' }), 'NAK wrong-address'],
+  [
+    'RENEWING without a record',
+    message('request', [], { ...unknownMachine, ciaddr: leased }),
+    grants({ kind: 'unknown' }),
+    'silence no-lease',
+  ],
+  [
+    'RENEWING what has gone to another',
+    message('request', [], { ...unknownMachine, ciaddr: leased }),
+    grants({ kind: 'refused', why: 'x' }),
+    'NAK wrong-address',
+  ],
   ['a REQUEST of nothing', message('request', [], unknownMachine), granted, 'silence no-address'],
   ['INFORM', message('inform', [], { ...unknownMachine, ciaddr: ipv4('10.11.0.44') }), {}, 'ACK 0.0.0.0'],
-  ['DECLINE of its own', message('decline', [ours, own], unknownMachine), { decline: () => true }, 'heard dhcp.decline'],
+  [
+    'DECLINE of its own',
+    message('decline', [ours, own], unknownMachine),
+    { decline: () => true },
+    'heard dhcp.decline',
+  ],
   ['DECLINE of what it never had', message('decline', [ours, own], unknownMachine), {}, 'silence no-lease'],
   ['DECLINE of nothing', message('decline', [ours], unknownMachine), { decline: () => true }, 'silence no-address'],
-  ['RELEASE', message('release', [ours], { ...unknownMachine, ciaddr: leased }), { release: () => true }, 'heard dhcp.release'],
-  ['RELEASE of what it never had', message('release', [ours], { ...unknownMachine, ciaddr: leased }), {}, 'silence no-lease'],
+  [
+    'RELEASE',
+    message('release', [ours], { ...unknownMachine, ciaddr: leased }),
+    { release: () => true },
+    'heard dhcp.release',
+  ],
+  [
+    'RELEASE of what it never had',
+    message('release', [ours], { ...unknownMachine, ciaddr: leased }),
+    {},
+    'silence no-lease',
+  ],
   ['BOOTP', request([], unknownMachine), offered, 'BOOTP 10.11.0.120'],
   ['BOOTP when all are taken', request([], unknownMachine), offers({ kind: 'full', why: 'f' }), 'silence pool-full'],
-  ['BOOTP that calls another server', request([], { ...unknownMachine, sname: 'otherhost' }), offered, 'silence other-server'],
-  ['BOOTP from a network that is not the pool’s', request([], { ...unknownMachine, giaddr: ipv4('10.99.0.1') }), offered, 'silence wrong-network'],
+  [
+    'BOOTP that calls another server',
+    request([], { ...unknownMachine, sname: 'otherhost' }),
+    offered,
+    'silence other-server',
+  ],
+  [
+    'BOOTP from a network that is not the pool’s',
+    request([], { ...unknownMachine, giaddr: ipv4('10.99.0.1') }),
+    offered,
+    'silence wrong-network',
+  ],
 ] as const)('%s', (_, asked, leases, expected) => {
   expect(verdict(asked, farm(leases))).toBe(expected);
 });
@@ -109,9 +204,13 @@ test('a BOOTP client has its address at once and for good, and no later client g
     exchange: { event: 'bootp.reply', host: { leaseSeconds: Number.POSITIVE_INFINITY } },
   });
   if (first.kind === 'reply') expect([51, 53, 54, 58, 80].filter((code) => first.packet.options.has(code))).toEqual([]);
-  expect(table.book.list(1000)).toMatchObject([{ address: pool.first, state: 'leased', until: Number.POSITIVE_INFINITY }]);
+  expect(table.book.list(1000)).toMatchObject([
+    { address: pool.first, state: 'leased', until: Number.POSITIVE_INFINITY },
+  ]);
   expect(answerDhcp(asked, { ...context, now: 10 ** 12 })).toMatchObject({ packet: { yiaddr: pool.first } });
-  expect(answerDhcp(message('discover', [], { chaddr: Buffer.from('525400888888', 'hex') }), context)).toMatchObject({ packet: { yiaddr: '10.11.0.101' } });
+  expect(answerDhcp(message('discover', [], { chaddr: Buffer.from('525400888888', 'hex') }), context)).toMatchObject({
+    packet: { yiaddr: '10.11.0.101' },
+  });
 });
 
 test('a lease without end has no T1', () => {
@@ -144,14 +243,34 @@ describe('a client is known', () => {
       {},
       { key: '01525400999999', mac: '52:54:00:99:99:99' },
     ],
-    ['by its address if the identifier is a single byte', [[61, Buffer.from([1])]], {}, { key: '01525400999999', mac: '52:54:00:99:99:99' }],
+    [
+      'by its address if the identifier is a single byte',
+      [[61, Buffer.from([1])]],
+      {},
+      { key: '01525400999999', mac: '52:54:00:99:99:99' },
+    ],
     ['over InfiniBand by its identifier', [identifier], { htype: 32, chaddr: Buffer.alloc(0) }, { key: 'ff0001' }],
     ['with the address it would like', [own], {}, { key: '01525400999999', mac: '52:54:00:99:99:99', wanted: leased }],
-    ['with its name', [[12, textValue('PC-7.example.org')]], {}, { key: '01525400999999', mac: '52:54:00:99:99:99', hostName: 'pc-7' }],
-    ['without a name that is none', [[12, textValue('<script>')]], {}, { key: '01525400999999', mac: '52:54:00:99:99:99' }],
+    [
+      'with its name',
+      [[12, textValue('PC-7.example.org')]],
+      {},
+      { key: '01525400999999', mac: '52:54:00:99:99:99', hostName: 'pc-7' },
+    ],
+    [
+      'without a name that is none',
+      [[12, textValue('<script>')]],
+      {},
+      { key: '01525400999999', mac: '52:54:00:99:99:99' },
+    ],
     ['in a hurry', [rapid], {}, { key: '01525400999999', mac: '52:54:00:99:99:99', rapid: true }],
     ['not over InfiniBand without one', [], { htype: 32, chaddr: Buffer.alloc(0) }, undefined],
-    ['not by a UUID alone', [[97, Buffer.from('0000112233445566778899aabbccddeeff', 'hex')]], { chaddr: Buffer.alloc(6) }, undefined],
+    [
+      'not by a UUID alone',
+      [[97, Buffer.from('0000112233445566778899aabbccddeeff', 'hex')]],
+      { chaddr: Buffer.alloc(6) },
+      undefined,
+    ],
     ['not by an identifier of 300 bytes', [[61, Buffer.alloc(300, 1)]], {}, undefined],
   ] as const)('%s', (_, options, fields, expected) => {
     expect(claimed(options, fields)).toEqual(expected);

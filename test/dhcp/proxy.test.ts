@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
+import type { BootFile } from '../../src/dhcp/callbacks.ts';
 import { option, readAddress, readText, textValue } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
-import type { BootFile } from '../../src/dhcp/callbacks.ts';
 import {
   efiRom,
   farmOf,
@@ -32,7 +32,10 @@ function proxy(bootFile: BootFile | undefined = kernelFile, port: 67 | 4011 = 67
   return { ...context, port, callbacks: { ...context.callbacks, mode: () => 'proxy' } };
 }
 
-function reply(asked: DhcpPacket, context: DhcpContext): { readonly packet: DhcpPacket; readonly route: string; readonly event: string } {
+function reply(
+  asked: DhcpPacket,
+  context: DhcpContext,
+): { readonly packet: DhcpPacket; readonly route: string; readonly event: string } {
   const said = answerDhcp(asked, context);
   if (said.kind !== 'reply') throw new Error(`no reply: ${said.exchange.reason} ${said.exchange.detail}`);
   return { packet: decodePacket(encodePacket(said.packet)), route: said.route.kind, event: said.exchange.event };
@@ -46,11 +49,27 @@ describe('port 67', () => {
     ['UEFI', message('discover', efiRom), 'OFFER 0.0.0.0'],
     ['iPXE', message('discover', [...pxeRom, ipxeClass]), 'OFFER 0.0.0.0'],
     ['an operating system', message('discover'), 'silence proxy'],
-    ['U-Boot, which says neither PXEClient nor HTTPClient', message('discover', [[60, textValue('U-Boot.armv8')]]), 'silence proxy'],
-    ['a machine that nobody registered', message('discover', pxeRom, { chaddr: Buffer.from('525400999999', 'hex') }), 'silence unknown-machine'],
+    [
+      'U-Boot, which says neither PXEClient nor HTTPClient',
+      message('discover', [[60, textValue('U-Boot.armv8')]]),
+      'silence proxy',
+    ],
+    [
+      'a machine that nobody registered',
+      message('discover', pxeRom, { chaddr: Buffer.from('525400999999', 'hex') }),
+      'silence unknown-machine',
+    ],
     ['BOOTP', request([]), 'silence proxy'],
-    ['a REQUEST to the other server', message('request', [...pxeRom, serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.77')]), 'silence proxy'],
-    ['a REQUEST to us, who offered no address', message('request', [...pxeRom, serverIdentifier(server)]), 'silence proxy'],
+    [
+      'a REQUEST to the other server',
+      message('request', [...pxeRom, serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.77')]),
+      'silence proxy',
+    ],
+    [
+      'a REQUEST to us, who offered no address',
+      message('request', [...pxeRom, serverIdentifier(server)]),
+      'silence proxy',
+    ],
     ['a RELEASE', message('release', pxeRom, told), 'silence proxy'],
     ['an INFORM', message('inform', pxeRom, told), 'silence proxy'],
   ] as const)('%s', (_, asked, expected) => {
@@ -67,7 +86,10 @@ describe('port 67', () => {
       throw new Error('the other server is meant to be there');
     };
     expect(
-      verdict(message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.77')]), { ...proxy(), leases: { ...noLeases, recordForeignLease: overheard } }),
+      verdict(message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.77')]), {
+        ...proxy(),
+        leases: { ...noLeases, recordForeignLease: overheard },
+      }),
     ).toBe('silence proxy');
   });
 
@@ -89,23 +111,35 @@ describe('port 67', () => {
   test('iPXE is not told that there is no proxy (175), since this is one', () => {
     const { packet } = reply(message('discover', [...pxeRom, ipxeClass]), proxy(scriptUrl));
     expect(codes(packet)).toEqual([53, 54, 60, 67, 97]);
-    expect([readText(packet.options, 60), packet.file]).toEqual(['PXEClient', scriptUrl.kind === 'url' && scriptUrl.url]);
+    expect([readText(packet.options, 60), packet.file]).toEqual([
+      'PXEClient',
+      scriptUrl.kind === 'url' && scriptUrl.url,
+    ]);
   });
 
   test('UEFI HTTP boot takes the URL with HTTPClient', () => {
     const { packet } = reply(message('discover', httpRom), proxy(scriptUrl));
-    expect([60, 67].map((code) => readText(packet.options, code))).toEqual(['HTTPClient', scriptUrl.kind === 'url' && scriptUrl.url]);
+    expect([60, 67].map((code) => readText(packet.options, code))).toEqual([
+      'HTTPClient',
+      scriptUrl.kind === 'url' && scriptUrl.url,
+    ]);
   });
 
   test('an offer through a relay is broadcast by the relay', () => {
-    const { packet, route } = reply(message('discover', [...pxeRom, [82, Buffer.from('0101aa', 'hex')]], { giaddr: ipv4('10.11.0.254') }), proxy());
+    const { packet, route } = reply(
+      message('discover', [...pxeRom, [82, Buffer.from('0101aa', 'hex')]], { giaddr: ipv4('10.11.0.254') }),
+      proxy(),
+    );
     expect([route, packet.flags, codes(packet).at(-1)]).toEqual(['relay', 0x8000, 82]);
   });
 
   test('an offer through a relay with an identifier of its own (RFC 5107) names this server, whose port 4011 is asked', () => {
     const signed: readonly [number, Buffer] = [82, Buffer.from('0b040a0b00fe', 'hex')];
     const offer = reply(message('discover', [...efiRom, signed], { giaddr: ipv4('10.11.0.254') }), proxy()).packet;
-    const ack = reply(message('request', [...efiRom, signed], { ...told, giaddr: ipv4('10.11.0.254') }), proxy(scriptUrl, 4011)).packet;
+    const ack = reply(
+      message('request', [...efiRom, signed], { ...told, giaddr: ipv4('10.11.0.254') }),
+      proxy(scriptUrl, 4011),
+    ).packet;
     expect([offer, ack].map(({ siaddr, options }) => [siaddr, readAddress(options, 54)])).toEqual([
       [server, server],
       [server, server],
@@ -123,7 +157,11 @@ describe('port 4011', () => {
   test.each([
     ['a boot server request', message('request', efiRom, told), 'ACK 0.0.0.0'],
     ['one that names us', message('request', [...efiRom, serverIdentifier(server)], told), 'ACK 0.0.0.0'],
-    ['one that names another', message('request', [...efiRom, serverIdentifier('10.11.0.99')], told), 'silence other-server'],
+    [
+      'one that names another',
+      message('request', [...efiRom, serverIdentifier('10.11.0.99')], told),
+      'silence other-server',
+    ],
     ['an INFORM, as some ROMs send', message('inform', pxeRom, told), 'ACK 0.0.0.0'],
     ['one without ciaddr', message('request', efiRom), 'ACK 0.0.0.0'],
     ['a DISCOVER', message('discover', efiRom, told), 'silence not-a-request'],
@@ -142,21 +180,37 @@ describe('port 4011', () => {
   });
 
   test('the menu item that is asked for comes back (43.71), and only that', () => {
-    const { packet } = reply(message('request', [...pxeRom, [43, Buffer.from('470400000000ff', 'hex')]], told), at4011());
+    const { packet } = reply(
+      message('request', [...pxeRom, [43, Buffer.from('470400000000ff', 'hex')]], told),
+      at4011(),
+    );
     expect(packet.options.get(43)?.toString('hex')).toBe('470400000000ff');
     const damaged = reply(message('request', [...pxeRom, [43, Buffer.from('4702', 'hex')]], told), at4011());
     expect(damaged.packet.options.get(43)?.toString('hex')).toBe('060108ff');
   });
 
   test('is served too where farm gives the addresses, for firmware that asks', () => {
-    expect(verdict(message('request', efiRom, { ciaddr: node.address }), { ...farmOf(node, kernelFile), port: 4011 })).toBe('ACK 0.0.0.0');
+    expect(
+      verdict(message('request', efiRom, { ciaddr: node.address }), { ...farmOf(node, kernelFile), port: 4011 }),
+    ).toBe('ACK 0.0.0.0');
   });
 
   test('an unregistered machine gets the boot file of its dynamic range', () => {
     const { address: _, leaseSeconds: __, name: ___, ...network } = node;
-    const pool = { name: 'main', first: node.address, last: node.address, subnet: node.subnet, leaseSeconds: 60, isReserved: () => false, host: network };
+    const pool = {
+      name: 'main',
+      first: node.address,
+      last: node.address,
+      subnet: node.subnet,
+      leaseSeconds: 60,
+      isReserved: () => false,
+      host: network,
+    };
     const context = farmOf(node, kernelFile, { kind: 'pool', pool });
-    const said = answerDhcp(message('request', pxeRom, { ...told, chaddr: Buffer.from('525400999999', 'hex') }), { ...context, port: 4011 });
+    const said = answerDhcp(message('request', pxeRom, { ...told, chaddr: Buffer.from('525400999999', 'hex') }), {
+      ...context,
+      port: 4011,
+    });
     expect(said).toMatchObject({ kind: 'reply', commits: false, packet: { file: 'undionly.kpxe' } });
   });
 });

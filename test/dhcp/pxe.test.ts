@@ -40,16 +40,28 @@ test.each([
 test.each([
   ['a PXE ROM', [vendor('PXEClient:Arch:00000:UNDI:002001')], 'rom'],
   ['UEFI HTTP boot', [vendor('HTTPClient:Arch:00016:UNDI:003000')], 'rom'],
-  ['iPXE by a raw user class, though it says PXEClient', [vendor('PXEClient:Arch:00000:UNDI:002001'), userClass(ipxe)], 'ipxe'],
+  [
+    'iPXE by a raw user class, though it says PXEClient',
+    [vendor('PXEClient:Arch:00000:UNDI:002001'), userClass(ipxe)],
+    'ipxe',
+  ],
   ['iPXE by RFC 3004', [userClass(`04${ipxe}`)], 'ipxe'],
   ['iPXE as the second class', [userClass(`03666f6f04${ipxe}`)], 'ipxe'],
   ['iPXE with a final NUL', [userClass(`${ipxe}00`)], 'ipxe'],
   ['iPXE by option 175 alone', [vendor('PXEClient'), [option.ipxe, Buffer.from('130101', 'hex')]], 'ipxe'],
   ['gPXE', [userClass(Buffer.from('gPXE').toString('hex'))], 'ipxe'],
-  ['Etherboot by vendor class, which has an option 175 too', [vendor('Etherboot-5.4'), [option.ipxe, Buffer.from([1])]], 'etherboot'],
+  [
+    'Etherboot by vendor class, which has an option 175 too',
+    [vendor('Etherboot-5.4'), [option.ipxe, Buffer.from([1])]],
+    'etherboot',
+  ],
   ['Etherboot by its magic number', [[option.etherbootMagic, Buffer.from('e44574680000', 'hex')]], 'etherboot'],
   ['udhcpc', [vendor('udhcp 1.35.0')], 'none'],
-  ['an Etherboot that says PXEClient, by its card in option 150', [vendor('PXEClient:Arch:00000'), [150, Buffer.from('af05018086100e', 'hex')]], 'etherboot'],
+  [
+    'an Etherboot that says PXEClient, by its card in option 150',
+    [vendor('PXEClient:Arch:00000'), [150, Buffer.from('af05018086100e', 'hex')]],
+    'etherboot',
+  ],
   ['a ROM that asks with addresses in option 150', [vendor('PXEClient'), [150, Buffer.from('0a0b0001', 'hex')]], 'rom'],
   ['U-Boot on 64 bits', [vendor('U-Boot.armv8')], 'uboot'],
   ['an older U-Boot', [vendor('U-boot.armv7')], 'uboot'],
@@ -68,8 +80,15 @@ test('gPXE is distinguished from iPXE, whose scripts it cannot run', () => {
 });
 
 test('http and pxe repeat option 60, bootp the lack of option 53', () => {
-  expect(bootClient(message('discover', [vendor('HTTPClient:Arch:00016')]))).toMatchObject({ http: true, pxe: false, bootp: false });
-  expect(bootClient(message('discover', [vendor('PXEClient:Arch:00007'), userClass(ipxe)]))).toMatchObject({ http: false, pxe: true });
+  expect(bootClient(message('discover', [vendor('HTTPClient:Arch:00016')]))).toMatchObject({
+    http: true,
+    pxe: false,
+    bootp: false,
+  });
+  expect(bootClient(message('discover', [vendor('PXEClient:Arch:00007'), userClass(ipxe)]))).toMatchObject({
+    http: false,
+    pxe: true,
+  });
   expect(bootClient(request([]))).toMatchObject({ bootp: true, loader: 'none', http: false, pxe: false });
 });
 
@@ -98,9 +117,13 @@ describe('option 97', () => {
 });
 
 describe('option 175', () => {
-  const featuresOf = (hex: string) => [...bootClient(message('discover', [[option.ipxe, Buffer.from(hex, 'hex')]])).features];
+  const featuresOf = (hex: string) => [
+    ...bootClient(message('discover', [[option.ipxe, Buffer.from(hex, 'hex')]])).features,
+  ];
   test('says what iPXE was built with', () => {
-    const client = bootClient(message('discover', [[option.ipxe, Buffer.from('b105018086100eeb03010f11170101130101', 'hex')]]));
+    const client = bootClient(
+      message('discover', [[option.ipxe, Buffer.from('b105018086100eeb03010f11170101130101', 'hex')]]),
+    );
     expect([client.ipxeVersion, ...client.features]).toEqual(['1.15.17', 'dns', 'http']);
   });
   test.each([

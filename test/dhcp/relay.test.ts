@@ -2,16 +2,19 @@
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
+import type { DhcpClientIdentity } from '../../src/dhcp/callbacks.ts';
 import { addressesValue, option, readAddress } from '../../src/dhcp/options.ts';
 import { encodePacket } from '../../src/dhcp/packet.ts';
-import type { DhcpClientIdentity } from '../../src/dhcp/callbacks.ts';
 import { farmOf, hostAt, message, node, requestedAddress, server, serverIdentifier } from './packets.ts';
 import { verdict } from './verdict.ts';
 
 const relay = ipv4('10.12.0.1');
 const giaddr = { giaddr: relay };
 const part = (code: number, value: Buffer) => Buffer.concat([Buffer.from([code, value.length]), value]);
-const option82 = (...parts: Buffer[]): readonly [number, Buffer] => [option.relayAgentInformation, Buffer.concat(parts)];
+const option82 = (...parts: Buffer[]): readonly [number, Buffer] => [
+  option.relayAgentInformation,
+  Buffer.concat(parts),
+];
 const address = (text: string) => addressesValue([ipv4(text)]);
 const subnet = (text: string): readonly [number, Buffer] => [option.subnetSelection, address(text)];
 const link = part(5, address('10.13.0.0'));
@@ -42,7 +45,11 @@ test.each([
 
 test('the port of a client is read as the relay wrote it', () => {
   const client = clientOf([option82(part(1, Buffer.from('Gi1/0/7')), part(2, Buffer.from('0006aabb', 'hex')))], giaddr);
-  expect([client?.circuitId?.toString(), client?.remoteId?.toString('hex'), client?.relay]).toEqual(['Gi1/0/7', '0006aabb', relay]);
+  expect([client?.circuitId?.toString(), client?.remoteId?.toString('hex'), client?.relay]).toEqual([
+    'Gi1/0/7',
+    '0006aabb',
+    relay,
+  ]);
   expect(clientOf([])).not.toHaveProperty('circuitId');
 });
 
@@ -56,7 +63,8 @@ test.each([
 
 describe('replies', () => {
   const behind = hostAt(ipv4('10.13.0.7'), 24);
-  const inNetwork = (options: readonly (readonly [number, Buffer])[]) => answerDhcp(message('discover', options, giaddr), farmOf(behind));
+  const inNetwork = (options: readonly (readonly [number, Buffer])[]) =>
+    answerDhcp(message('discover', options, giaddr), farmOf(behind));
 
   test('to a client are for the network that the relay selects', () => {
     expect(inNetwork([option82(link)])).toMatchObject({ kind: 'reply', route: { kind: 'relay', address: relay } });
@@ -77,7 +85,10 @@ describe('replies', () => {
     const said = answerDhcp(asked, farmOf(hostAt(ipv4('10.12.0.7'))));
     expect(said.kind === 'reply' && readAddress(said.packet.options, option.serverIdentifier)).toBe(relay);
     const request = (...options: (readonly [number, Buffer])[]) =>
-      verdict(message('request', [requestedAddress('10.12.0.7'), ...options], giaddr), farmOf(hostAt(ipv4('10.12.0.7'))));
+      verdict(
+        message('request', [requestedAddress('10.12.0.7'), ...options], giaddr),
+        farmOf(hostAt(ipv4('10.12.0.7'))),
+      );
     expect(request(serverIdentifier(relay), option82(override))).toBe('ACK 10.12.0.7');
     expect(request(serverIdentifier(server), option82(override))).toBe('ACK 10.12.0.7');
     expect(request(serverIdentifier(relay))).toBe('heard dhcp.other-server');

@@ -2,10 +2,22 @@
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
+import type { BootFile, DhcpHost } from '../../src/dhcp/callbacks.ts';
 import { option, readAddress, readAddresses, readText, readU32, textValue } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
-import type { BootFile, DhcpHost } from '../../src/dhcp/callbacks.ts';
-import { farmOf, httpRom, kernelFile, message, node, pxeRom, request, requestedAddress, scriptUrl, server, wants } from './packets.ts';
+import {
+  farmOf,
+  httpRom,
+  kernelFile,
+  message,
+  node,
+  pxeRom,
+  request,
+  requestedAddress,
+  scriptUrl,
+  server,
+  wants,
+} from './packets.ts';
 
 function reply(asked: DhcpPacket, host: DhcpHost = node, bootFile?: BootFile): DhcpPacket {
   const said = answerDhcp(asked, farmOf(host, bootFile));
@@ -17,7 +29,14 @@ const codes = (packet: DhcpPacket) => [...packet.options.keys()];
 const ipxeClass: readonly [number, Buffer] = [option.userClass, Buffer.from('iPXE')];
 
 describe('header (RFC 2131 table 3)', () => {
-  const asked = message('discover', [], { hops: 2, secs: 9, flags: 0x8000, giaddr: ipv4('10.11.0.254'), sname: 'x', file: 'y' });
+  const asked = message('discover', [], {
+    hops: 2,
+    secs: 9,
+    flags: 0x8000,
+    giaddr: ipv4('10.11.0.254'),
+    sname: 'x',
+    file: 'y',
+  });
 
   test('echoes the fields that identify the exchange', () => {
     const { op, htype, xid, hops, secs, flags, giaddr, chaddr } = reply(asked);
@@ -38,7 +57,10 @@ describe('header (RFC 2131 table 3)', () => {
   });
 
   test('keeps ciaddr in an ACK', () => {
-    expect(reply(message('request', [], { ciaddr: node.address }))).toMatchObject({ ciaddr: '10.11.0.7', yiaddr: '10.11.0.7' });
+    expect(reply(message('request', [], { ciaddr: node.address }))).toMatchObject({
+      ciaddr: '10.11.0.7',
+      yiaddr: '10.11.0.7',
+    });
   });
 });
 
@@ -74,7 +96,10 @@ describe('options', () => {
   });
 
   test('an ACK to INFORM has no lease in it (RFC 2131 4.3.5)', () => {
-    const packet = reply(message('inform', [wants(3, 51, 58, 59)], { ciaddr: node.address }), { ...node, leaseSeconds: 60 });
+    const packet = reply(message('inform', [wants(3, 51, 58, 59)], { ciaddr: node.address }), {
+      ...node,
+      leaseSeconds: 60,
+    });
     expect(codes(packet)).toEqual([53, 54, 1, 3]);
   });
 
@@ -113,7 +138,10 @@ describe('the boot file', () => {
 
   test('of UEFI HTTP boot is a URL in option 67, asked for or not, and option 60 says HTTPClient', () => {
     const packet = reply(message('discover', [...httpRom, wants(1)]), node, scriptUrl);
-    expect([60, 67].map((code) => readText(packet.options, code))).toEqual(['HTTPClient', scriptUrl.kind === 'url' && scriptUrl.url]);
+    expect([60, 67].map((code) => readText(packet.options, code))).toEqual([
+      'HTTPClient',
+      scriptUrl.kind === 'url' && scriptUrl.url,
+    ]);
     expect(packet.options.has(43)).toBe(false);
   });
 
@@ -139,7 +167,9 @@ describe('the boot file', () => {
   });
 
   test('siaddr is the server of the file, which may be another', () => {
-    expect(reply(message('discover'), node, { kind: 'tftp', server: ipv4('10.11.0.3'), file: 'x' }).siaddr).toBe('10.11.0.3');
+    expect(reply(message('discover'), node, { kind: 'tftp', server: ipv4('10.11.0.3'), file: 'x' }).siaddr).toBe(
+      '10.11.0.3',
+    );
   });
 });
 
@@ -170,7 +200,10 @@ describe('option space', () => {
     if (said.kind !== 'reply') throw new Error('no reply');
     return { bytes: encodePacket(said.packet).length, omitted: said.exchange.omitted ?? [] };
   };
-  const size = (bytes: number): readonly [number, Buffer] => [option.maximumMessageSize, Buffer.from([bytes >> 8, bytes & 255])];
+  const size = (bytes: number): readonly [number, Buffer] => [
+    option.maximumMessageSize,
+    Buffer.from([bytes >> 8, bytes & 255]),
+  ];
   const wordy = { ...node, rootPath: 'r'.repeat(240), domain: 'd'.repeat(160) };
 
   test.each([
@@ -199,7 +232,11 @@ describe('option space', () => {
 
 test('REQUEST and DISCOVER of one client are given the same options', () => {
   const offer = reply(message('discover', [...pxeRom, wants(1, 3, 66, 67)]), node, kernelFile);
-  const ack = reply(message('request', [...pxeRom, requestedAddress(node.address), wants(1, 3, 66, 67)]), node, kernelFile);
+  const ack = reply(
+    message('request', [...pxeRom, requestedAddress(node.address), wants(1, 3, 66, 67)]),
+    node,
+    kernelFile,
+  );
   expect([...ack.options].slice(1)).toEqual([...offer.options].slice(1));
 });
 
@@ -209,7 +246,10 @@ test.each([
   ['an operating system', message('discover'), undefined],
 ] as const)('the exchange says why there is nothing to boot, if that matters: %s', (_, asked, detail) => {
   const context = farmOf(node);
-  const said = answerDhcp(asked, { ...context, callbacks: { ...context.callbacks, bootFile: () => ({ kind: 'nothing', reason: 'it is broken' }) } });
+  const said = answerDhcp(asked, {
+    ...context,
+    callbacks: { ...context.callbacks, bootFile: () => ({ kind: 'nothing', reason: 'it is broken' }) },
+  });
   expect(said).toMatchObject({ kind: 'reply', packet: { file: '', siaddr: node.server } });
   expect(said.exchange.detail).toBe(detail);
 });

@@ -2,12 +2,13 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
-import { overloadQueueLength, RequestQueue, maxQueueLength, maxQueueDelayMs } from '../../src/dhcp/request-queue.ts';
 import { encodePacket } from '../../src/dhcp/packet.ts';
+import { maxQueueDelayMs, maxQueueLength, overloadQueueLength, RequestQueue } from '../../src/dhcp/request-queue.ts';
 import { message, request, type types } from './packets.ts';
 
 const chaddr = (client: number) => Buffer.from([2, 0, 0, 0, client >> 8, client & 255]);
-const from = (type: keyof typeof types, client: number, fields: object = {}) => encodePacket(message(type, [], { chaddr: chaddr(client), ...fields }));
+const from = (type: keyof typeof types, client: number, fields: object = {}) =>
+  encodePacket(message(type, [], { chaddr: chaddr(client), ...fields }));
 
 /** Returns all waiting requests in the order in which they are answered. */
 function drain(intake: RequestQueue<string>): string[] {
@@ -19,12 +20,13 @@ function drain(intake: RequestQueue<string>): string[] {
 type Message = { readonly client: number; readonly type: 'discover' | 'request' };
 
 /**
- * Simulates `offered` new machines a millisecond on a server that answers `able` messages a millisecond. Returns the number of exchanges that are finished in
- * the second second.
+ * Simulates `offered` new machines a millisecond on a server that answers `able` messages a millisecond. Returns the
+ * number of exchanges that are finished in the second second.
  */
 function finished(offered: number, able: number): number {
   const intake = new RequestQueue<Message>();
-  const admit = (type: Message['type'], client: number, now: number) => intake.admit(from(type, client & 0xffff, { xid: client }), { client, type }, now);
+  const admit = (type: Message['type'], client: number, now: number) =>
+    intake.admit(from(type, client & 0xffff, { xid: client }), { client, type }, now);
   let done = 0;
   for (let now = 0; now < 2_000; now++) {
     for (let index = 0; index < offered; index++) admit('discover', now * offered + index, now);
@@ -112,21 +114,28 @@ describe('overload', () => {
 
   test('the number of waiting requests is bounded, however fast they come', () => {
     const intake = new RequestQueue<string>();
-    const admissions = Array.from({ length: maxQueueLength + 10 }, (_, client) => intake.admit(from('discover', client), '', 0));
+    const admissions = Array.from({ length: maxQueueLength + 10 }, (_, client) =>
+      intake.admit(from('discover', client), '', 0),
+    );
     expect(admissions.filter((admission) => admission === 'overload')).toHaveLength(10);
     expect(intake.size).toBe(maxQueueLength);
   });
 
-  test.each([2, 4, 8])('a server that is offered %i times its capacity still finishes exchanges at full capacity', (times) => {
-    expect(finished(2 * times, 4)).toBeGreaterThan(1_950); // four answers a millisecond make two exchanges
-  });
+  test.each([2, 4, 8])(
+    'a server that is offered %i times its capacity still finishes exchanges at full capacity',
+    (times) => {
+      expect(finished(2 * times, 4)).toBeGreaterThan(1_950); // four answers a millisecond make two exchanges
+    },
+  );
 });
 
 test('any bytes are queued or dropped, and come out of the queue unchanged', () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 320 }), { maxLength: 30 }), (datagrams) => {
       const intake = new RequestQueue<number>();
-      const admitted = datagrams.flatMap((bytes, index) => (intake.admit(Buffer.from(bytes), index, 0) === 'waiting' ? [index] : []));
+      const admitted = datagrams.flatMap((bytes, index) =>
+        intake.admit(Buffer.from(bytes), index, 0) === 'waiting' ? [index] : [],
+      );
       const out: number[] = [];
       for (let arrived = intake.next(); arrived !== undefined; arrived = intake.next()) {
         expect(arrived.datagram.equals(datagrams[arrived.from] ?? Buffer.alloc(0))).toBe(true);

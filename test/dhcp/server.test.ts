@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import type { Log } from '../../src/base/log.ts';
 import type { DhcpExchange } from '../../src/dhcp/answer.ts';
-import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
 import type { BootFile, DhcpCallbacks, Leases } from '../../src/dhcp/callbacks.ts';
+import { type DhcpPacket, decodePacket, encodePacket } from '../../src/dhcp/packet.ts';
 import { type DhcpServerOptions, type DhcpService, startDhcpServer } from '../../src/dhcp/server.ts';
 import { farmOf, message, node, noLeases, request } from './packets.ts';
 
@@ -88,7 +88,11 @@ test('a renewal is acknowledged at the address that the client has', async () =>
   const packet = await ask(renewal);
   expect(packet).toMatchObject({ op: 'reply', yiaddr: address, xid: renewal.xid });
   expect(logged).toEqual([
-    ['info', 'dhcp.ack', expect.objectContaining({ mac: '52:54:00:12:34:56', node: 'n1', address, asked: 'REQUEST', route: 'unicast' })],
+    [
+      'info',
+      'dhcp.ack',
+      expect.objectContaining({ mac: '52:54:00:12:34:56', node: 'n1', address, asked: 'REQUEST', route: 'unicast' }),
+    ],
   ]);
   expect(exchanges).toHaveLength(1);
   expect(Object.fromEntries(service.counters())).toEqual({ received: 1, 'dhcp.ack': 1 });
@@ -103,12 +107,19 @@ describe('the service keeps running:', () => {
   test.each([
     ['an empty datagram', Buffer.alloc(0)],
     ['ten bytes', Buffer.alloc(10, 1)],
-    ['an option that runs over the end', Buffer.concat([encodePacket(renewal).subarray(0, 240), Buffer.from([60, 255, 1])])],
+    [
+      'an option that runs over the end',
+      Buffer.concat([encodePacket(renewal).subarray(0, 240), Buffer.from([60, 255, 1])]),
+    ],
   ])('%s is counted', async (_, garbage) => {
     send(garbage);
     await until(() => service.counters().get('garbage') === 1);
     expect(await ask(renewal)).toMatchObject({ yiaddr: address });
-    expect(logged[0]).toEqual(['warn', 'dhcp.garbage', expect.objectContaining({ bytes: garbage.length, code: expect.any(String) })]);
+    expect(logged[0]).toEqual([
+      'warn',
+      'dhcp.garbage',
+      expect.objectContaining({ bytes: garbage.length, code: expect.any(String) }),
+    ]);
   });
 
   test('a failing callback affects only one client', async () => {
@@ -140,7 +151,11 @@ describe('the service keeps running:', () => {
     }
     await ask(renewal);
     await until(() => exchanges.length === 151);
-    expect(exchanges.find(({ event }) => event === 'dhcp.ignore')).toMatchObject({ event: 'dhcp.ignore', reason: 'unknown-machine', mac: '02:00:00:00:00:00' });
+    expect(exchanges.find(({ event }) => event === 'dhcp.ignore')).toMatchObject({
+      event: 'dhcp.ignore',
+      reason: 'unknown-machine',
+      mac: '02:00:00:00:00:00',
+    });
     expect(logged.filter(([, event]) => event === 'dhcp.ignore')).toHaveLength(100);
   });
 });
@@ -155,7 +170,15 @@ describe('a dynamic lease', () => {
   beforeEach(async () => {
     onDisk = undefined;
     const { name: _, address: __, leaseSeconds: ___, ...rest } = host;
-    const pool = { name: 'main', first: dynamic, last: dynamic, subnet: host.subnet, leaseSeconds: 600, isReserved: () => false, host: rest };
+    const pool = {
+      name: 'main',
+      first: dynamic,
+      last: dynamic,
+      subnet: host.subnet,
+      leaseSeconds: 600,
+      isReserved: () => false,
+      host: rest,
+    };
     questions = { ...questions, place: () => ({ kind: 'pool', pool }) };
     leases = {
       ...noLeases,
@@ -219,7 +242,11 @@ test('a ROM is answered on the boot server port, at the port it asked from', asy
   ] as const;
   questions = { ...questions, bootFile: () => ({ kind: 'tftp', server: ipv4('127.0.0.1'), file: 'ipxe.efi' }) };
   const replied = once(asking, 'message');
-  asking.send(encodePacket(message('request', rom, { ciaddr: address })), Number(service.sockets[1]?.split(':')[1]), '127.0.0.1');
+  asking.send(
+    encodePacket(message('request', rom, { ciaddr: address })),
+    Number(service.sockets[1]?.split(':')[1]),
+    '127.0.0.1',
+  );
   const [bytes, peer] = (await replied) as [Buffer, { port: number }];
   expect(decodePacket(bytes)).toMatchObject({ op: 'reply', file: 'ipxe.efi' });
   expect(peer.port).toBe(Number(service.sockets[1]?.split(':')[1]));
@@ -229,7 +256,10 @@ test('a ROM is answered on the boot server port, at the port it asked from', asy
 
 test('the service can be closed twice, and its port is free then', async () => {
   const port = Number(service.sockets[0]?.split(':')[1]);
-  await expect(startDhcpServer(options({ address, port }))).rejects.toMatchObject({ code: 'port.taken', hint: expect.stringContaining(`sport = :${port}`) });
+  await expect(startDhcpServer(options({ address, port }))).rejects.toMatchObject({
+    code: 'port.taken',
+    hint: expect.stringContaining(`sport = :${port}`),
+  });
   await Promise.all([service.close(), service.close()]);
   const again = await startDhcpServer(options({ address, port }));
   await again.close();

@@ -10,7 +10,8 @@ function disk() {
   const held = new UnsavedReplies<string>({
     stable: () => new Promise<void>((resolve, reject) => syncs.push({ done: resolve, failed: reject })),
     release: (reply) => released.push(reply),
-    lost: (replies, error) => lost.push(...replies.map((reply) => `${reply}: ${error instanceof Error ? error.message : ''}`)),
+    lost: (replies, error) =>
+      lost.push(...replies.map((reply) => `${reply}: ${error instanceof Error ? error.message : ''}`)),
   });
   const turn = async () => {
     for (let tick = 0; tick < 5; tick++) await Promise.resolve();

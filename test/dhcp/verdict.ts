@@ -4,7 +4,9 @@ import { dhcpMessageTypes, option, readU8 } from '../../src/dhcp/options.ts';
 import type { DhcpPacket } from '../../src/dhcp/packet.ts';
 import { farmOf } from './packets.ts';
 
-/** Returns `OFFER 10.11.0.7`, `NAK wrong-address`, `silence unknown-machine`, `BOOTP 10.11.0.7` or `heard dhcp.decline`. */
+/**
+ * Returns `OFFER 10.11.0.7`, `NAK wrong-address`, `silence unknown-machine`, `BOOTP 10.11.0.7` or `heard dhcp.decline`.
+ */
 export function verdict(asked: DhcpPacket, context: DhcpContext = farmOf()): string {
   const said = answerDhcp(asked, context);
   const { event, reason } = said.exchange;

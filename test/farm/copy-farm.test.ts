@@ -1,4 +1,5 @@
-// Tests the copy of a farm from which a saved lab goes on: file handles of nodes lead to the same files, and images take no space.
+// Tests the copy of a farm from which a saved lab goes on: file handles of nodes lead to the same files, and images
+// take no space.
 import { existsSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +23,12 @@ beforeEach(() => {
 afterEach(() => rmSync(top, { recursive: true, force: true }));
 
 function openHome(of: string) {
-  return openDiskTree({ directory: sharedDirectory(of, '/home'), state: sharedStateDirectory(of, '/home'), clock: systemClock, unprivileged: !isRoot });
+  return openDiskTree({
+    directory: sharedDirectory(of, '/home'),
+    state: sharedStateDirectory(of, '/home'),
+    clock: systemClock,
+    unprivileged: !isRoot,
+  });
 }
 
 test('objects of shared paths keep their numbers, also in a copy of the copy', async () => {
@@ -48,7 +54,9 @@ test('images are linked, with the version that nodes boot', async () => {
   const version = await makeImage(imagesDirectory(farm), { name: 'tiny', files: { 'etc/motd': 'hello' } });
   const to = join(top, 'copy');
   await linkImages(farm, to);
-  const [original, copied] = [farm, to].map((each) => statSync(join(imagesDirectory(each), 'tiny', version, 'root', 'etc', 'motd')));
+  const [original, copied] = [farm, to].map((each) =>
+    statSync(join(imagesDirectory(each), 'tiny', version, 'root', 'etc', 'motd')),
+  );
   expect(copied?.ino).toBe(original?.ino);
   expect(readlinkSync(join(imagesDirectory(to), 'tiny', 'current'))).toBe(version);
 });
@@ -60,5 +68,7 @@ test('other farms, saved labs and the running lab are left out', async () => {
   }
   const to = join(top, 'copy');
   await copyFarm(farm, to, others);
-  expect(['farm.yaml', 'certificate.pem', '.lab', 'other', 'morning'].filter((name) => existsSync(join(to, name)))).toEqual(['farm.yaml', 'certificate.pem']);
+  expect(
+    ['farm.yaml', 'certificate.pem', '.lab', 'other', 'morning'].filter((name) => existsSync(join(to, name))),
+  ).toEqual(['farm.yaml', 'certificate.pem']);
 });

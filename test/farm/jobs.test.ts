@@ -11,8 +11,8 @@ import type { HttpRequest } from '../../src/boot/http/server.ts';
 import { openCheckpointStore } from '../../src/cluster/formats/checkpoint-store.ts';
 import { type RunningLink, startLink } from '../../src/cluster/link/tls-link.ts';
 import type { MemberState } from '../../src/cluster/members.ts';
-import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import { defaultJobOptions } from '../../src/cluster/messages/job-metadata.ts';
+import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import { checkpointsPath, type JobListed } from '../../src/cluster/messages/server/jobs.ts';
 import { sharedDirectory } from '../../src/farm/config/directory.ts';
 import type { Farm, Node } from '../../src/farm/config/farm.ts';
@@ -34,7 +34,20 @@ let refused: string[];
 
 const made = { number: 4, at: 5, bytes: 6, node: 2 };
 const running: JobListed = {
-  ...{ id: '1-100-77', home: 1, node: 2, pid: 100, uid: 0, command: 'awk', args: ['awk'], directory: '/', state: 'running', cpu: 1, memory: 5, used: 7 },
+  ...{
+    id: '1-100-77',
+    home: 1,
+    node: 2,
+    pid: 100,
+    uid: 0,
+    command: 'awk',
+    args: ['awk'],
+    directory: '/',
+    state: 'running',
+    cpu: 1,
+    memory: 5,
+    used: 7,
+  },
   ...{ moves: 0, locked: false, began: 1, since: 1, cannotMove: [] },
 };
 
@@ -42,7 +55,15 @@ beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'farm-jobs-'));
   [asked, refused] = [[], []];
   const self = { id: 1, address: ipv4('127.0.78.1') };
-  link = await startLink({ self, port, map: () => map, keys: () => [key], refuse: (reason) => void refused.push(reason), log: () => {}, server: () => server });
+  link = await startLink({
+    self,
+    port,
+    map: () => map,
+    keys: () => [key],
+    refuse: (reason) => void refused.push(reason),
+    log: () => {},
+    server: () => server,
+  });
   serveJobRequests({
     link,
     list: () => [running],
@@ -64,15 +85,24 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-const node = (id: number): Node => ({ id, name: `n${id}`, address: ipv4(`127.0.78.${id}`), network: { server } }) as unknown as Node;
+const node = (id: number): Node =>
+  ({ id, name: `n${id}`, address: ipv4(`127.0.78.${id}`), network: { server } }) as unknown as Node;
 
 function options(up: readonly string[] = ['n1'], word: MemberState = 'dead'): JobsOptions {
   const farm = { directory, nodes: [node(1), node(2)] } as unknown as Farm;
-  return { farm: () => farm, up: () => new Set(up), memberState: () => word, ask: (to, question, timeout) => callAgent(to, key, question, timeout, port) };
+  return {
+    farm: () => farm,
+    up: () => new Set(up),
+    memberState: () => word,
+    ask: (to, question, timeout) => callAgent(to, key, question, timeout, port),
+  };
 }
 
 async function order(question: object, up?: readonly string[], word?: MemberState): Promise<unknown> {
-  const answer = await onJobs({ method: 'POST', body: Buffer.from(JSON.stringify(question)) } as unknown as HttpRequest, options(up, word));
+  const answer = await onJobs(
+    { method: 'POST', body: Buffer.from(JSON.stringify(question)) } as unknown as HttpRequest,
+    options(up, word),
+  );
   return answer.kind === 'json' ? answer.value : answer;
 }
 
@@ -81,39 +111,76 @@ async function checkpointed(spec: JobSpec): Promise<void> {
   mkdirSync(place, { recursive: true });
   const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: defaultJobOptions, recalled: false };
   const draft = await openCheckpointStore(() => Promise.resolve(place)).begin(spec.id, 1);
-  await draft.publish({ spec, luggage: jobMetadata, positions: { input: 0, inputEnded: false, output: 0, errors: 0 }, node: 1, versions, at: 5 });
+  await draft.publish({
+    spec,
+    luggage: jobMetadata,
+    positions: { input: 0, inputEnded: false, output: 0, errors: 0 },
+    node: 1,
+    versions,
+    at: 5,
+  });
 }
 
 describe('farm job', () => {
   test('lists the jobs that homes report, and the homes that do not respond', async () => {
     expect(await order({ ask: 'list' }, ['n1', 'n2'])).toEqual({
-      ok: { jobs: [running], left: [], silent: [{ node: 'n2', reason: expect.stringMatching(/^the agent of n2 cannot be reached/) }] },
+      ok: {
+        jobs: [running],
+        left: [],
+        silent: [{ node: 'n2', reason: expect.stringMatching(/^the agent of n2 cannot be reached/) }],
+      },
     });
   });
 
   test('lists an orphaned job with a checkpoint, and restores it on a live node', async () => {
     const spec = jobSpec(2, 300);
     await checkpointed(spec);
-    expect(await order({ ask: 'list' })).toMatchObject({ ok: { left: [{ id: spec.id, home: 2, state: 'lost', checkpoint: { number: 1, node: 1, at: 5 } }] } });
+    expect(await order({ ask: 'list' })).toMatchObject({
+      ok: { left: [{ id: spec.id, home: 2, state: 'lost', checkpoint: { number: 1, node: 1, at: 5 } }] },
+    });
     expect(await order({ ask: 'restart', job: '2-300' })).toEqual({ ok: { job: spec.id, node: 'n1' } });
     expect(asked).toEqual([['adopt', spec.id]]);
-    expect(await order({ ask: 'kill', job: '2-300', signal: 'SIGTERM' })).toEqual({ ok: { job: spec.id, done: 'removed' } });
+    expect(await order({ ask: 'kill', job: '2-300', signal: 'SIGTERM' })).toEqual({
+      ok: { job: spec.id, done: 'removed' },
+    });
     expect(await order({ ask: 'list' })).toMatchObject({ ok: { left: [] } });
   });
 
   test.each([
-    ['checkpoint', { ask: 'checkpoint', job: '1-100' }, ['checkpoint', running.id], { ok: { job: running.id, ...made } }],
-    ['kill', { ask: 'kill', job: '1-100', signal: 'SIGUSR1' }, ['signal', running.id, 'SIGUSR1'], { ok: { job: running.id, done: 'told' } }],
-    ['restart', { ask: 'restart', job: '1-100', node: 'n2' }, ['back', running.id, 2], { error: { code: 'checkpoint.none', message: 'there is none' } }],
-  ])('farm job %s goes to the home of the job, and the answer of the home comes back', async (_name, question, did, said) => {
-    expect(await order(question)).toEqual(said);
-    expect(asked).toEqual([did]);
-  });
+    [
+      'checkpoint',
+      { ask: 'checkpoint', job: '1-100' },
+      ['checkpoint', running.id],
+      { ok: { job: running.id, ...made } },
+    ],
+    [
+      'kill',
+      { ask: 'kill', job: '1-100', signal: 'SIGUSR1' },
+      ['signal', running.id, 'SIGUSR1'],
+      { ok: { job: running.id, done: 'told' } },
+    ],
+    [
+      'restart',
+      { ask: 'restart', job: '1-100', node: 'n2' },
+      ['back', running.id, 2],
+      { error: { code: 'checkpoint.none', message: 'there is none' } },
+    ],
+  ])(
+    'farm job %s goes to the home of the job, and the answer of the home comes back',
+    async (_name, question, did, said) => {
+      expect(await order(question)).toEqual(said);
+      expect(asked).toEqual([did]);
+    },
+  );
 
   test('farm job kill reaches a job whose home runs and does not report, and leaves the checkpoints to that home', async () => {
     await checkpointed({ ...jobSpec(1, 100), id: running.id });
-    expect(await order({ ask: 'list' }, [])).toMatchObject({ ok: { jobs: [], left: [{ id: running.id, state: 'lost' }] } });
-    expect(await order({ ask: 'kill', job: '1-100', signal: 'SIGTERM' }, [])).toEqual({ ok: { job: running.id, done: 'told' } });
+    expect(await order({ ask: 'list' }, [])).toMatchObject({
+      ok: { jobs: [], left: [{ id: running.id, state: 'lost' }] },
+    });
+    expect(await order({ ask: 'kill', job: '1-100', signal: 'SIGTERM' }, [])).toEqual({
+      ok: { job: running.id, done: 'told' },
+    });
     expect(asked).toEqual([['signal', running.id, 'SIGTERM']]);
     expect(await order({ ask: 'list' }, [])).toMatchObject({ ok: { left: [{ id: running.id }] } });
   });
@@ -133,15 +200,21 @@ describe('farm job', () => {
 
   test('requires a full id if a prefix is ambiguous', () => {
     expect(findJob({ jobs: [{ id: '1-2-3' }, { id: '3-5-6', origin: '2-8-9' }], left: [] }, '2-8-9').id).toBe('3-5-6');
-    expect(() => findJob({ jobs: [{ id: '1-2-3' }, { id: '1-2-4' }], left: [] }, '1-2')).toThrow('several jobs begin with 1-2: 1-2-3, 1-2-4');
+    expect(() => findJob({ jobs: [{ id: '1-2-3' }, { id: '1-2-4' }], left: [] }, '1-2')).toThrow(
+      'several jobs begin with 1-2: 1-2-3, 1-2-4',
+    );
   });
 });
 
 describe('the link', () => {
   test('accepts server requests only with the server’s address and key', async () => {
     const elsewhere = { ...node(1), network: { server: ipv4('127.0.78.101') } } as unknown as Node;
-    await expect(callAgent(elsewhere, key, { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({ code: 'link.down' });
-    await expect(callAgent(node(1), Buffer.from('x'.repeat(64)), { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({ code: 'link.down' });
+    await expect(callAgent(elsewhere, key, { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({
+      code: 'link.down',
+    });
+    await expect(
+      callAgent(node(1), Buffer.from('x'.repeat(64)), { ask: 'list', from: 0 }, 1000, port),
+    ).rejects.toMatchObject({ code: 'link.down' });
     expect(refused).toContain('link.stranger');
     expect(refused).toContain('link.identity');
   });

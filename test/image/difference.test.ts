@@ -20,7 +20,9 @@ describe('the packages of two images', () => {
 describe('the paths of two images', () => {
   const file = 'type=file mode=0644 uid=0 gid=0 time=1.0 size=3 sha256digest=aa';
   const changes = (a: string, b: string): readonly string[] =>
-    pathChanges(parseMtree(Buffer.from(a)), parseMtree(Buffer.from(b))).map(({ path, change, what }) => [change, path, ...what].join(' '));
+    pathChanges(parseMtree(Buffer.from(a)), parseMtree(Buffer.from(b))).map(({ path, change, what }) =>
+      [change, path, ...what].join(' '),
+    );
 
   it.each([
     ['nothing', file, file, []],
@@ -29,8 +31,18 @@ describe('the paths of two images', () => {
     ['mode and owner', file, file.replace('0644', '0755').replace('gid=0', 'gid=5'), ['changed x mode owner']],
     ['the time only', file, file.replace('time=1.0', 'time=2.0'), []],
     ['kind', file, 'type=link mode=0777 uid=0 gid=0 time=1.0 link=y', ['changed x kind']],
-    ['target', 'type=link mode=0777 uid=0 gid=0 time=1.0 link=y', 'type=link mode=0777 uid=0 gid=0 time=1.0 link=z', ['changed x target']],
-    ['device', 'type=char mode=0600 uid=0 gid=0 time=1.0 device=linux,1,3', 'type=char mode=0600 uid=0 gid=0 time=1.0 device=linux,1,5', ['changed x device']],
+    [
+      'target',
+      'type=link mode=0777 uid=0 gid=0 time=1.0 link=y',
+      'type=link mode=0777 uid=0 gid=0 time=1.0 link=z',
+      ['changed x target'],
+    ],
+    [
+      'device',
+      'type=char mode=0600 uid=0 gid=0 time=1.0 device=linux,1,3',
+      'type=char mode=0600 uid=0 gid=0 time=1.0 device=linux,1,5',
+      ['changed x device'],
+    ],
   ])('differ in %s', (_what, a, b, expected) => {
     expect(changes(`./x ${a}\n`, `./x ${b}\n`)).toEqual(expected);
   });

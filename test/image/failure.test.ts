@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { FarmError } from '../../src/base/errors.ts';
-import { translateImageError, isSystemError } from '../../src/image/failure.ts';
+import { isSystemError, translateImageError } from '../../src/image/failure.ts';
 
 function system(code: string): Error {
   return Object.assign(new Error(`${code}: it was refused, open '/a'`), { code });
@@ -17,7 +17,11 @@ describe('a system error during an image build becomes', () => {
       new FarmError('program.failed', 'mksquashfs ended with 1:\n  Write failed because No space left on device'),
       'image.full',
     ],
-    ['apt, which looks before', new FarmError('program.failed', "E: You don't have enough free space in /var/cache/apt/archives/."), 'image.full'],
+    [
+      'apt, which looks before',
+      new FarmError('program.failed', "E: You don't have enough free space in /var/cache/apt/archives/."),
+      'image.full',
+    ],
     ['a mount that does', new FarmError('image.enter', 'cp: error writing: No space left on device'), 'image.full'],
     ['a read-only file system', system('EROFS'), 'image.read-only'],
     ["another's directory", system('EACCES'), 'image.owner'],
@@ -25,11 +29,19 @@ describe('a system error during an image build becomes', () => {
   ])('%s', (_what, error, code) => {
     const told = translateImageError(error, tmpdir());
     expect(told).toBeInstanceOf(FarmError);
-    expect(told).toMatchObject({ code, cause: error, hint: expect.stringMatching(/^\w/), message: expect.stringContaining(tmpdir()) });
+    expect(told).toMatchObject({
+      code,
+      cause: error,
+      hint: expect.stringMatching(/^\w/),
+      message: expect.stringContaining(tmpdir()),
+    });
   });
 
   test.each<[string, unknown]>([
-    ['a recipe that names a file No space left on device', new FarmError('recipe.missing', 'there is no No space left on device')],
+    [
+      'a recipe that names a file No space left on device',
+      new FarmError('recipe.missing', 'there is no No space left on device'),
+    ],
     ['a program that fails otherwise', new FarmError('program.failed', 'tar ended with 2')],
     ['a file that is missing', system('ENOENT')],
     ['what is no error', 'interrupted'],
@@ -38,6 +50,10 @@ describe('a system error during an image build becomes', () => {
   });
 
   test('a Node.js stream error is not a system error', () => {
-    expect([system('ENOSPC'), system('ERR_STREAM_PREMATURE_CLOSE'), new Error('x')].map(isSystemError)).toEqual([true, false, false]);
+    expect([system('ENOSPC'), system('ERR_STREAM_PREMATURE_CLOSE'), new Error('x')].map(isSystemError)).toEqual([
+      true,
+      false,
+      false,
+    ]);
   });
 });

@@ -79,7 +79,11 @@ function boot({ commandLine = '', leases = [], card: nic, kernelLog = '', device
   for (const path of ['proc', 'dev', 'etc', 'run', 'sys/class/net']) mkdirSync(join(top, path), { recursive: true });
   if (nic !== 'none') {
     mkdirSync(join(device, 'device'), { recursive: true });
-    for (const [name, content] of Object.entries({ type: '1', address: '52:54:00:fa:00:01', carrier: nic === undefined ? '1' : '0' }))
+    for (const [name, content] of Object.entries({
+      type: '1',
+      address: '52:54:00:fa:00:01',
+      carrier: nic === undefined ? '1' : '0',
+    }))
       writeFileSync(join(device, name), `${content}\n`);
   }
   if (nic === 'cannot be switched on') writeFileSync(join(top, 'broken'), '');
@@ -102,13 +106,18 @@ function boot({ commandLine = '', leases = [], card: nic, kernelLog = '', device
   };
   for (const [name, content] of Object.entries(files)) writeFileSync(join(top, name), content);
   const here = (name: string): string =>
-    readFileSync(join(imagesSource, 'initramfs', name), 'utf8').replace(/(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc)\b)/g, `${top}/`);
+    readFileSync(join(imagesSource, 'initramfs', name), 'utf8').replace(
+      /(?<![\w.*}-])\/(?!dev\/null)(?=(proc|sys|dev|run|newroot|etc)\b)/g,
+      `${top}/`,
+    );
   writeFileSync(join(top, 'udhcpc.script'), here('udhcpc.script'));
   const init = here('init')
     .replace(/^trap '.*$/m, '')
     .replace(/^open_consoles$/m, 'say() { echo "$*"; }')
     .replace(/^trap - EXIT$[\s\S]*/m, 'exit\n');
-  const said = execFileSync(busybox ?? '', ['sh', '-c', programs.replaceAll('TOP', top) + init], { stdio: ['ignore', 'pipe', 'ignore'] }).toString();
+  const said = execFileSync(busybox ?? '', ['sh', '-c', programs.replaceAll('TOP', top) + init], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+  }).toString();
   const left = join(top, 'run/farm/boot.env');
   const read = (name: string): string => readFileSync(join(top, name), 'utf8');
   return {
@@ -128,7 +137,10 @@ describe.skipIf(busybox === undefined)('a node', () => {
     ['by its command line', 'farm.root=10.11.0.2:/own farm.server=10.11.0.2:8080', '10.11.0.2:8080', '10.11.0.2:/own'],
     ['by DHCP alone', '', '10.11.0.1', '10.11.0.1:/debian-13/1'],
   ])('asks DHCP again if the root of the first server is refused, and boots %s', (_how, commandLine, server, root) => {
-    const { environment, addresses } = boot({ commandLine, leases: [`${office} rootpath=192.168.7.1:/pc`, office, farm] });
+    const { environment, addresses } = boot({
+      commandLine,
+      leases: [`${office} rootpath=192.168.7.1:/pc`, office, farm],
+    });
     expect(addresses).toBe(`${right}\n`);
     expect(environment).toContain(`FARM_SERVER=${server}\nFARM_ROOT=${root}\nFARM_INTERFACE=eth0\n`);
     expect(environment).toContain('FARM_ADDRESS=10.11.0.10\nFARM_PREFIX=24\nFARM_ROUTER=\n');
@@ -151,7 +163,8 @@ describe.skipIf(busybox === undefined)('a node', () => {
   });
 
   const root = { leases: [farm], commandLine: 'farm.root=10.11.0.2:/own farm.server=10.11.0.2' };
-  const deviceNodes = '# Device nodes to trigger on-demand module loading.\nautofs4 autofs c10:235\ntun net/tun c10:200\nloop loop b7:0\n';
+  const deviceNodes =
+    '# Device nodes to trigger on-demand module loading.\nautofs4 autofs c10:235\ntun net/tun c10:200\nloop loop b7:0\n';
 
   test('makes the device nodes that load a module when they are opened', () => {
     expect(boot({ ...root, deviceNodes }).nodes).toBe('-m 0600 /dev/autofs c 10 235\n-m 0666 /dev/net/tun c 10 200\n');

@@ -4,8 +4,16 @@ import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
 
 test.each<[string, string[], string]>([
   ['no sources at all', [], 'http://deb.debian.org/debian'],
-  ['a site mirror in one line', ['# deb http://old/debian x main\ndeb [arch=amd64] http://mirror.site/debian bookworm main\n'], 'http://mirror.site/debian'],
-  ['a site mirror as deb822', ['Types: deb\nURIs: https://mirror.site/pub/debian/\nSuites: bookworm\n'], 'https://mirror.site/pub/debian'],
+  [
+    'a site mirror in one line',
+    ['# deb http://old/debian x main\ndeb [arch=amd64] http://mirror.site/debian bookworm main\n'],
+    'http://mirror.site/debian',
+  ],
+  [
+    'a site mirror as deb822',
+    ['Types: deb\nURIs: https://mirror.site/pub/debian/\nSuites: bookworm\n'],
+    'https://mirror.site/pub/debian',
+  ],
   [
     'security before the mirror',
     ['deb http://security.debian.org/debian-security bookworm-security main', 'URIs: http://mirror.site/debian'],
@@ -17,7 +25,11 @@ test.each<[string, string[], string]>([
     'http://deb.debian.org/debian',
   ],
   ['another distribution', ['deb http://archive.ubuntu.com/ubuntu noble main'], 'http://deb.debian.org/debian'],
-  ['sources of source packages only', ['deb-src http://mirror.site/debian bookworm main'], 'http://deb.debian.org/debian'],
+  [
+    'sources of source packages only',
+    ['deb-src http://mirror.site/debian bookworm main'],
+    'http://deb.debian.org/debian',
+  ],
 ])('with %s an image is built from %s', (_what, sources, mirror) => {
   expect(hostMirror('debian', sources)).toBe(mirror);
 });

@@ -1,5 +1,16 @@
 // Tests atomic publishing of image versions, and cleanup after killed builds.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -49,7 +60,14 @@ describe('a new version of an image', () => {
       const version = await makeImage(join(image, '..'), made);
       damage(join(image, version));
       expect(await makeImage(join(image, '..'), made)).toBe(version);
-      expect(verifyVersion(join(image, version), version, JSON.parse(readFileSync(join(image, version, 'manifest.json'), 'utf8')), () => {})).toEqual([]);
+      expect(
+        verifyVersion(
+          join(image, version),
+          version,
+          JSON.parse(readFileSync(join(image, version, 'manifest.json'), 'utf8')),
+          () => {},
+        ),
+      ).toEqual([]);
       expect(readdirSync(image).sort()).toEqual([version, 'current'].sort());
     });
   });
@@ -57,7 +75,8 @@ describe('a new version of an image', () => {
   test('begins by removing what a killed build left, and leaves the current version alone', () => {
     mkdirSync(join(image, 'aaaaaaaaaaaa'), { recursive: true });
     symlinkSync('aaaaaaaaaaaa', join(image, 'current'));
-    // These names are all leftovers: this process's number with an old start time, a number that no process can have, and names of no build.
+    // These names are all leftovers: this process's number with an old start time, a number that no process can have,
+    // and names of no build.
     for (const name of [`.build-${process.pid}-1`, '.build-4194305-77', '.build-', '.build-x', '.build-current'])
       mkdirSync(join(image, name, 'root'), { recursive: true });
     const building = openBuildDirectory(image);

@@ -20,15 +20,30 @@ function write(name: string, text: string): string {
 }
 
 function fileOf({ files }: Recipe, path: string): readonly string[] {
-  return files.flatMap((file) => (file.path === path ? [file.kind === 'file' ? file.content.toString() : file.target] : []));
+  return files.flatMap((file) =>
+    file.path === path ? [file.kind === 'file' ? file.content.toString() : file.target] : [],
+  );
 }
 
 describe('a recipe with from', () => {
   it('extends the parent’s lists and files, overrides other keys, and resolves sources relative to each recipe', () => {
     write('site/motd', 'of the site\n');
-    write('site/base.yaml', 'from: debian-13\npackages: [vim]\nfiles: { /etc/motd: { source: motd }, /etc/issue: { content: below } }\n');
-    const recipe = loadRecipe(write('own.yaml', 'from: site/base.yaml\npackages: [vim, gimp]\nmodules: all\nfiles: { /etc/issue: { content: above } }\n'));
-    expect(recipe).toMatchObject({ name: 'own', suite: 'trixie', modules: 'all', packages: [...loadRecipe('debian-13').packages, 'vim', 'gimp'] });
+    write(
+      'site/base.yaml',
+      'from: debian-13\npackages: [vim]\nfiles: { /etc/motd: { source: motd }, /etc/issue: { content: below } }\n',
+    );
+    const recipe = loadRecipe(
+      write(
+        'own.yaml',
+        'from: site/base.yaml\npackages: [vim, gimp]\nmodules: all\nfiles: { /etc/issue: { content: above } }\n',
+      ),
+    );
+    expect(recipe).toMatchObject({
+      name: 'own',
+      suite: 'trixie',
+      modules: 'all',
+      packages: [...loadRecipe('debian-13').packages, 'vim', 'gimp'],
+    });
     expect(['etc/motd', 'etc/issue'].map((path) => fileOf(recipe, path))).toEqual([['of the site\n'], ['above']]);
     expect(fileOf(recipe, 'etc/systemd/system/farm-later.timer')).toHaveLength(1);
   });
@@ -39,8 +54,12 @@ describe('a recipe with from', () => {
   });
 
   it('sets language, keyboard and time zone in place of the files of the other', () => {
-    const recipe = loadRecipe(write('own.yaml', 'from: classroom\nlanguage: sr_RS@latin\nkeyboard: rs(latin),us\ntimezone: Europe/Belgrade\n'));
-    expect(['etc/default/locale', 'etc/localtime', 'etc/default/keyboard'].flatMap((path) => fileOf(recipe, path))).toEqual([
+    const recipe = loadRecipe(
+      write('own.yaml', 'from: classroom\nlanguage: sr_RS@latin\nkeyboard: rs(latin),us\ntimezone: Europe/Belgrade\n'),
+    );
+    expect(
+      ['etc/default/locale', 'etc/localtime', 'etc/default/keyboard'].flatMap((path) => fileOf(recipe, path)),
+    ).toEqual([
       'LANG=sr_RS.UTF-8@latin\n',
       '/usr/share/zoneinfo/Europe/Belgrade',
       'XKBMODEL="pc105"\nXKBLAYOUT="rs,us"\nXKBVARIANT="latin,"\nXKBOPTIONS="grp:alt_shift_toggle"\n',
@@ -94,7 +113,13 @@ describe('farm image recipe', () => {
     writeFileSync(path, `${readFileSync(path, 'utf8')}# for 7a\nlanguage: fr_FR\n`);
     writeOwnRecipe(top, 'art', undefined, ['gimp', 'inkscape', '2048']);
     writeOwnRecipe(top, 'more', 'art', ['krita']);
-    expect(loadRecipe(recipeIn(top, 'more')).packages).toEqual([...loadRecipe('classroom').packages, 'gimp', 'inkscape', '2048', 'krita']);
+    expect(loadRecipe(recipeIn(top, 'more')).packages).toEqual([
+      ...loadRecipe('classroom').packages,
+      'gimp',
+      'inkscape',
+      '2048',
+      'krita',
+    ]);
     expect(readFileSync(path, 'utf8')).toContain('# for 7a\n');
     expect(() => writeOwnRecipe(top, 'art', 'minimal', [])).toThrow('exists already');
   });

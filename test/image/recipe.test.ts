@@ -21,7 +21,10 @@ describe('a recipe', () => {
   test.each([
     ['debian-12', { base: 'packages', distribution: 'debian', suite: 'bookworm', kernel: 'linux-image-amd64' }],
     ['debian-13', { base: 'packages', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64' }],
-    ['minimal', { base: 'busybox', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64', packages: [] }],
+    [
+      'minimal',
+      { base: 'busybox', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64', packages: [] },
+    ],
     ['ubuntu-24.04', { base: 'packages', distribution: 'ubuntu', suite: 'noble', kernel: 'linux-image-generic' }],
   ])('shipped with farm, %s, is valid and leaves the network configuration alone', (name, told) => {
     expect(recipeNames()).toContain(name);
@@ -63,14 +66,17 @@ files:
 
   test('may start only what a node needs; its own files come before those that this takes', () => {
     const masked = 'etc/systemd/system/sysinit.target.wants/systemd-udev-trigger.service';
-    const paths = (text: string) => new Map(parseRecipe(`${head}${text}`, 'r.yaml').files.map((file) => [file.path, file]));
+    const paths = (text: string) =>
+      new Map(parseRecipe(`${head}${text}`, 'r.yaml').files.map((file) => [file.path, file]));
     expect(paths('start: everything\n').size).toBe(0);
     const needed = paths('start: needed\n');
     expect(needed.get(masked)).toEqual({ path: masked, kind: 'symlink', target: '/dev/null' });
     expect(needed.get('etc/systemd/system/farm-later.target.wants/systemd-udev-trigger.service')).toMatchObject({
       target: '/usr/lib/systemd/system/systemd-udev-trigger.service',
     });
-    const own = paths(`start: needed\nfiles:\n  /${masked}: { link: /usr/lib/systemd/system/systemd-udev-trigger.service }\n`);
+    const own = paths(
+      `start: needed\nfiles:\n  /${masked}: { link: /usr/lib/systemd/system/systemd-udev-trigger.service }\n`,
+    );
     expect(own.get(masked)).toMatchObject({ target: '/usr/lib/systemd/system/systemd-udev-trigger.service' });
     expect(own.size).toBe(needed.size);
   });
@@ -93,32 +99,72 @@ files:
   });
 
   test.each([
-    ['a key that is not known', `${head}packges: []\n`, 'r.yaml:5:10: packges: there is no such key (did you mean packages?)'],
-    ['security fixes from nowhere', `${head}security: no\n`, 'r.yaml:5:11: security: expected none, or the address of security fixes, such as http://'],
-    ['two of them, each at its line', `${head}packges: []\nkernal: x\n`, 'r.yaml:6:9: kernal: there is no such key (did you mean kernel?)'],
+    [
+      'a key that is not known',
+      `${head}packges: []\n`,
+      'r.yaml:5:10: packges: there is no such key (did you mean packages?)',
+    ],
+    [
+      'security fixes from nowhere',
+      `${head}security: no\n`,
+      'r.yaml:5:11: security: expected none, or the address of security fixes, such as http://',
+    ],
+    [
+      'two of them, each at its line',
+      `${head}packges: []\nkernal: x\n`,
+      'r.yaml:6:9: kernal: there is no such key (did you mean kernel?)',
+    ],
     ['no suite', head.replace('suite: trixie\n', ''), 'r.yaml:1:1: suite: it is missing: expected'],
     [
       'a distribution that is not known',
       `${head}distribution: ubunto\n`,
       'r.yaml:5:15: distribution: expected debian or ubuntu, not "ubunto" (did you mean ubuntu?)',
     ],
-    ['a base that is not known', `${head}base: busibox\n`, 'r.yaml:5:7: base: expected packages or busybox, not "busibox" (did you mean busybox?)'],
+    [
+      'a base that is not known',
+      `${head}base: busibox\n`,
+      'r.yaml:5:7: base: expected packages or busybox, not "busibox" (did you mean busybox?)',
+    ],
     [
       'something to exclude from what is unpacked whole',
       `${head}base: busybox\nexclude: [/usr]\n`,
       'r.yaml:6:10: exclude: packages on base: busybox are unpacked whole',
     ],
-    ['a package that cannot be one', head.replace('systemd-sysv', 'systemd-sysv, "; rm"'), 'r.yaml:3:26: packages.1: expected the name of a Debian package'],
-    ['packages that are no list', head.replace('[systemd-sysv]', 'systemd-sysv'), 'r.yaml:3:11: packages: expected a list such as [a, b], not "systemd-sysv"'],
+    [
+      'a package that cannot be one',
+      head.replace('systemd-sysv', 'systemd-sysv, "; rm"'),
+      'r.yaml:3:26: packages.1: expected the name of a Debian package',
+    ],
+    [
+      'packages that are no list',
+      head.replace('[systemd-sysv]', 'systemd-sysv'),
+      'r.yaml:3:11: packages: expected a list such as [a, b], not "systemd-sysv"',
+    ],
     [
       'a module class that is not known',
       head.replace('nfs', 'ethernat'),
       'r.yaml:4:10: modules: there is no module class ethernat (did you mean ethernet?); expected all, or a list of: ethernet,',
     ],
-    ['modules that are one word', head.replace('[ethernet, nfs]', 'al'), 'r.yaml:4:10: modules: there is no module class al (did you mean all?)'],
-    ['an epoch that is no time', head.replace('2026-01-01T00:00:00Z', 'yesterday'), 'r.yaml:2:8: epoch: expected a time such as 2026'],
-    ['a component that cannot be one', `${head}components: [Non Free]\n`, 'r.yaml:5:14: components.0: expected a component of the archive'],
-    ['a mirror that is no address', `${head}mirror: ftp.de.debian.org\n`, 'r.yaml:5:9: mirror: expected the address of a mirror'],
+    [
+      'modules that are one word',
+      head.replace('[ethernet, nfs]', 'al'),
+      'r.yaml:4:10: modules: there is no module class al (did you mean all?)',
+    ],
+    [
+      'an epoch that is no time',
+      head.replace('2026-01-01T00:00:00Z', 'yesterday'),
+      'r.yaml:2:8: epoch: expected a time such as 2026',
+    ],
+    [
+      'a component that cannot be one',
+      `${head}components: [Non Free]\n`,
+      'r.yaml:5:14: components.0: expected a component of the archive',
+    ],
+    [
+      'a mirror that is no address',
+      `${head}mirror: ftp.de.debian.org\n`,
+      'r.yaml:5:9: mirror: expected the address of a mirror',
+    ],
     [
       'a mode without quotes, which YAML reads as decimal',
       `${head}files:\n  /etc/a: { content: "", mode: 0644 }\n`,

@@ -59,9 +59,14 @@ describe('the image key', () => {
   });
 });
 
-const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path) && execFileSync(path, ['--list']).toString().split('\n').includes('dc'));
+const busybox = ['/bin/busybox', '/usr/bin/busybox'].find(
+  (path) => existsSync(path) && execFileSync(path, ['--list']).toString().split('\n').includes('dc'),
+);
 
-/** Runs check_signature of images/initramfs/init in busybox and returns its message, or `accepted`. A fake `wget` copies the signature. */
+/**
+ * Runs check_signature of images/initramfs/init in busybox and returns its message, or `accepted`. A fake `wget` copies
+ * the signature.
+ */
 function verifyOnNode(content: Buffer, signature: Buffer | undefined, modulus: string): string {
   const script = readFileSync(join(imagesSource, 'initramfs/init'), 'utf8');
   const [body = ''] = /^check_signature\(\) \{\n.*?^\}\n/ms.exec(script) ?? [];
@@ -69,11 +74,16 @@ function verifyOnNode(content: Buffer, signature: Buffer | undefined, modulus: s
   writeFileSync(join(directory, 'modulus'), `${modulus}\n`);
   rmSync(join(directory, 'served'), { force: true });
   if (signature !== undefined) writeFileSync(join(directory, 'served'), signature);
-  const here = body.replaceAll('/etc/farm/image.modulus', join(directory, 'modulus')).replaceAll('/run/farm', directory);
+  const here = body
+    .replaceAll('/etc/farm/image.modulus', join(directory, 'modulus'))
+    .replaceAll('/run/farm', directory);
   const digest = createHash('sha256').update(content).digest('hex');
   const wget = `wget() { cp ${join(directory, 'served')} ${join(directory, 'signature')}; }\n`;
   const program = `${wget}${here}\ndigest=${digest}\nif check_signature http://x/y; then echo accepted; else echo "$failure"; fi\n`;
-  return execFileSync(busybox ?? '', ['sh', '-c', program], { env: { PATH: process.env['PATH'] }, stdio: ['ignore', 'pipe', 'ignore'] })
+  return execFileSync(busybox ?? '', ['sh', '-c', program], {
+    env: { PATH: process.env['PATH'] },
+    stdio: ['ignore', 'pipe', 'ignore'],
+  })
     .toString()
     .trim();
 }

@@ -40,14 +40,26 @@ describe('an image as it was built', () => {
 describe('verify reports', () => {
   const inRoot = (path: string): string => join(directory, 'root', path);
   it.each<[string, () => void, readonly string[]]>([
-    ['another byte', () => writeFileSync(inRoot('etc/issue'), 'two\n'), ['root/etc/issue has the right size of 4 bytes, but other content']],
+    [
+      'another byte',
+      () => writeFileSync(inRoot('etc/issue'), 'two\n'),
+      ['root/etc/issue has the right size of 4 bytes, but other content'],
+    ],
     ['a longer file', () => appendFileSync(inRoot('etc/issue'), '!'), ['root/etc/issue has 5 bytes, not 4']],
     ['a missing file', () => rmSync(inRoot('etc/issue')), ['root/etc/issue is missing']],
     ['a file too many', () => writeFileSync(inRoot('etc/passwd'), ''), ['root/etc/passwd does not belong there']],
     ['a directory too many', () => mkdirSync(join(directory, 'aside')), ['aside does not belong there']],
-    ['a kernel that changed', () => writeFileSync(join(directory, 'kernel'), 'kernal'), ['kernel has the right size of 6 bytes, but other content']],
+    [
+      'a kernel that changed',
+      () => writeFileSync(join(directory, 'kernel'), 'kernal'),
+      ['kernel has the right size of 6 bytes, but other content'],
+    ],
     ['a missing loader', () => rmSync(join(directory, 'loaders/ipxe.efi')), ['loaders/ipxe.efi is missing']],
-    ['a device that is on disk', () => writeFileSync(inRoot('dev/null'), ''), ['root/dev/null is on disk, but belongs into root.mtree only']],
+    [
+      'a device that is on disk',
+      () => writeFileSync(inRoot('dev/null'), ''),
+      ['root/dev/null is on disk, but belongs into root.mtree only'],
+    ],
     [
       'a symlink to something else',
       () => {
@@ -85,6 +97,9 @@ describe('verify reports', () => {
   it('a manifest that was changed to fit changed files', () => {
     const path = join(directory, 'manifest.json');
     writeFileSync(path, readFileSync(path, 'utf8').replace(/("kernel":\{"sha256":")./, '$1x'));
-    expect(faults()).toEqual(['kernel has the right size of 6 bytes, but other content', expect.stringMatching(/^manifest\.json is of version [0-9a-f]{12}$/)]);
+    expect(faults()).toEqual([
+      'kernel has the right size of 6 bytes, but other content',
+      expect.stringMatching(/^manifest\.json is of version [0-9a-f]{12}$/),
+    ]);
   });
 });

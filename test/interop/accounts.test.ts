@@ -1,4 +1,5 @@
-// The users of farm.yaml as glibc sees them on a node: the rendered overlay laid over /etc in a mount namespace of its own, asked through nss-systemd.
+// The users of farm.yaml as glibc sees them on a node: the rendered overlay laid over /etc in a mount namespace of its
+// own, asked through nss-systemd.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +12,9 @@ const command = join(top, 'bin', 'farm');
 const directory = mkdtempSync(join(tmpdir(), 'farm-accounts-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-const hash = execFileSync('openssl', ['passwd', '-6', '-salt', 'farmfarm', 'correct horse'], { encoding: 'utf8' }).trim();
+const hash = execFileSync('openssl', ['passwd', '-6', '-salt', 'farmfarm', 'correct horse'], {
+  encoding: 'utf8',
+}).trim();
 
 const key = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILCojYQ1Q7Q/NsHpIgSQdie6qdYoC34T0AWi2AHODrWM';
 
@@ -27,7 +30,13 @@ beforeAll(() => {
   zlater: { uid: 31006, expires: 2100-01-01 }
 groups: { zstudents: { gid: 32000 } }
 `;
-  writeFileSync(file, readFileSync(file, 'utf8').replace(/^nodes:.*$/m, `${accounts}nodes:\n  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }`));
+  writeFileSync(
+    file,
+    readFileSync(file, 'utf8').replace(
+      /^nodes:.*$/m,
+      `${accounts}nodes:\n  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }`,
+    ),
+  );
   execFileSync(command, ['-C', directory, 'render', '--out', join(directory, 'out')]);
 });
 
@@ -45,13 +54,19 @@ printf 'passwd: files systemd\\ngroup: files systemd\\nshadow: files systemd\\n'
 mount -t overlay none -o lowerdir=/etc,upperdir=/mnt/up,workdir=/mnt/work /etc
 mount -t tmpfs none /run
 `;
-  const { stdout, stderr } = spawnSync('unshare', ['-m', 'sh', '-c', `${setup}${script}`, 'sh', join(directory, 'out')], { encoding: 'utf8', timeout: 30_000 });
+  const { stdout, stderr } = spawnSync(
+    'unshare',
+    ['-m', 'sh', '-c', `${setup}${script}`, 'sh', join(directory, 'out')],
+    { encoding: 'utf8', timeout: 30_000 },
+  );
   expect(stderr).toBe('');
   return stdout;
 }
 
 it('knows users and groups by name and number', () => {
-  expect(runWithUserdb('getent passwd zannx 31002; getent group zannx 32000')).toBe(`zannx:x:31001:31001:Ann Example:/home/zannx:/bin/bash
+  expect(
+    runWithUserdb('getent passwd zannx 31002; getent group zannx 32000'),
+  ).toBe(`zannx:x:31001:31001:Ann Example:/home/zannx:/bin/bash
 zbobx:x:31002:32000:zbobx:/home/zbobx:/bin/sh
 zannx:x:31001:
 zstudents:x:32000:zannx
@@ -73,10 +88,14 @@ it('knows a login with a dot, and gives nodes no key of a locked account', () =>
 });
 
 it('tells PAM the day on which an account is closed, and none for an account without a password', () => {
-  expect(runWithUserdb('getent shadow zlocked zpast zlater zida.hbs | cut -d: -f1,8')).toBe('zlocked:1\nzpast:18262\nzlater:47482\nzida.hbs:\n');
+  expect(runWithUserdb('getent shadow zlocked zpast zlater zida.hbs | cut -d: -f1,8')).toBe(
+    'zlocked:1\nzpast:18262\nzlater:47482\nzida.hbs:\n',
+  );
   expect(runWithUserdb('getent shadow zlocked')).not.toContain(hash);
 });
 
 it('shows the password only to root', () => {
-  expect(runWithUserdb('setpriv --reuid 65534 --clear-groups getent shadow zannx || echo no').includes(hash)).toBe(false);
+  expect(runWithUserdb('setpriv --reuid 65534 --clear-groups getent shadow zannx || echo no').includes(hash)).toBe(
+    false,
+  );
 });

@@ -13,7 +13,12 @@ import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { nfsEnvironment } from '../support/nfs-fixture.ts';
 
 const ann = { uid: 1001, gid: 2001, gids: [] };
-const users = [ann, { uid: 1002, gid: 2002, gids: [2001, 2003] }, { uid: 1003, gid: 2003, gids: [2002] }, { uid: 1004, gid: 2004, gids: [] }];
+const users = [
+  ann,
+  { uid: 1002, gid: 2002, gids: [2001, 2003] },
+  { uid: 1003, gid: 2003, gids: [2002] },
+  { uid: 1004, gid: 2004, gids: [] },
+];
 
 function serve(acls: AclSource = 'local') {
   const top = mkdtempSync(join(tmpdir(), 'farm-acl-'));
@@ -21,7 +26,13 @@ function serve(acls: AclSource = 'local') {
   mkdirSync(directory);
   chmodSync(directory, 0o755);
   const events: string[] = [];
-  const tree = openDiskTree({ directory, state: join(top, 'state'), clock: systemClock, acls, log: (_level, event) => void events.push(event) });
+  const tree = openDiskTree({
+    directory,
+    state: join(top, 'state'),
+    clock: systemClock,
+    acls,
+    log: (_level, event) => void events.push(event),
+  });
   const { client, root, faults } = nfsEnvironment(tree);
   onTestFinished(async () => {
     vi.unstubAllEnvs();
@@ -29,7 +40,8 @@ function serve(acls: AclSource = 'local') {
     rmSync(top, { recursive: true });
     expect(faults).toEqual([]);
   });
-  const run = (program: string, ...args: string[]): string => execFileSync(program, args, { cwd: directory, encoding: 'utf8' });
+  const run = (program: string, ...args: string[]): string =>
+    execFileSync(program, args, { cwd: directory, encoding: 'utf8' });
   const handle = async (name: string): Promise<Buffer> => (await client.lookup(root, name)).handle!;
   return { directory, tree, client, root, events, run, handle };
 }
@@ -59,7 +71,9 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
       if (name.startsWith('file')) writeFileSync(join(directory, name), 'text');
       else mkdirSync(join(directory, name));
       const named = ['u:1001', 'u:1002', 'g:2001', 'g:2002', 'g:2003'].filter(() => below(5) < 2);
-      const entries = ['g:', 'o:', ...named, ...(named.length > 0 ? ['m:'] : [])].map((entry) => `${entry}:${below(8)}\n`);
+      const entries = ['g:', 'o:', ...named, ...(named.length > 0 ? ['m:'] : [])].map(
+        (entry) => `${entry}:${below(8)}\n`,
+      );
       return `# file: ${name}\n# owner: ${1000 + below(2)}\n# group: ${2001 + below(3)}\nu::7\n${entries.join('')}\n`;
     });
     execFileSync('setfacl', ['--restore=-'], { cwd: directory, input: table.join('') });
@@ -71,14 +85,19 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
         const [read, write, execute, changeNames] = [...kernel[index]!].map((digit) => digit === '1');
         const object = await handle(name);
         const { granted: access = 0 } = await nfs.access(object, 63);
-        const granted = [accessBits.read, accessBits.modify, accessBits.execute | accessBits.lookup].map((bits) => (access & bits) !== 0);
+        const granted = [accessBits.read, accessBits.modify, accessBits.execute | accessBits.lookup].map(
+          (bits) => (access & bits) !== 0,
+        );
         const isFile = name.startsWith('file');
         const calls = isFile
           ? [nfs.read(object, 0, 1), nfs.write(object, 0, Buffer.from('x'))]
           : [nfs.readdir(object), nfs.create(object, `of${user.uid}`), nfs.lookup(object, '.')];
         const done = (await Promise.all(calls)).map(({ status }) => status === 0);
         const expected = [read, isFile ? write : changeNames, execute];
-        expect({ granted, done }, `user ${user.uid}\n${table[index]}`).toEqual({ granted: expected, done: isFile ? [read || execute, write] : expected });
+        expect({ granted, done }, `user ${user.uid}\n${table[index]}`).toEqual({
+          granted: expected,
+          done: isFile ? [read || execute, write] : expected,
+        });
       }
     }
   });
@@ -104,26 +123,30 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     expect([permits(attributes, agent, 'read'), permits(attributes, agent, 'write')]).toEqual([true, false]);
   });
 
-  it.each(['u::7,u:1002:7,g::5,m::7,o::0', 'u::7,g:2002:7,g::0,m::4,o::1', 'u::5,g::1,o::0'])('are inherited from the default ACL %s', async (acl) => {
-    const { directory, client, root, run } = serve();
-    run('setfacl', '-d', '--set', acl, '.');
-    const aclOf = (name: string): string => run('getfacl', '-cn', name);
-    for (const mode of [0o666, 0o644, 0o600, 0o777]) {
-      writeFileSync(join(directory, `file${mode}`), '', { mode });
-      mkdirSync(join(directory, `directory${mode}`), mode);
-      await client.create(root, `created${mode}`, { mode });
-      await client.mknod(root, `fifo${mode}`, 7, undefined, { mode });
-      await client.mkdir(root, `made${mode}`, { mode });
-      const exclusive = await client.createExclusive(root, `exclusive${mode}`, Buffer.from('verifier'));
-      await client.setattr(exclusive.handle!, { mode, atime: 'now', mtime: 'now' });
-      const relayed = await client.createExclusive(root, `relayed${mode}`, Buffer.from('verifier'));
-      await client.as({ uid: 0, gid: 0, gids: [agentGroup] }).setattr(relayed.handle!, { mode });
-      for (const name of ['created', 'fifo', 'exclusive', 'relayed']) expect(aclOf(name + mode), name).toBe(aclOf(`file${mode}`));
-      expect(aclOf(`made${mode}`)).toBe(aclOf(`directory${mode}`));
-      await client.setattr(exclusive.handle!, { mode: 0o777 });
-      expect(statSync(join(directory, `exclusive${mode}`)).mode & 0o777).toBe(0o777);
-    }
-  });
+  it.each(['u::7,u:1002:7,g::5,m::7,o::0', 'u::7,g:2002:7,g::0,m::4,o::1', 'u::5,g::1,o::0'])(
+    'are inherited from the default ACL %s',
+    async (acl) => {
+      const { directory, client, root, run } = serve();
+      run('setfacl', '-d', '--set', acl, '.');
+      const aclOf = (name: string): string => run('getfacl', '-cn', name);
+      for (const mode of [0o666, 0o644, 0o600, 0o777]) {
+        writeFileSync(join(directory, `file${mode}`), '', { mode });
+        mkdirSync(join(directory, `directory${mode}`), mode);
+        await client.create(root, `created${mode}`, { mode });
+        await client.mknod(root, `fifo${mode}`, 7, undefined, { mode });
+        await client.mkdir(root, `made${mode}`, { mode });
+        const exclusive = await client.createExclusive(root, `exclusive${mode}`, Buffer.from('verifier'));
+        await client.setattr(exclusive.handle!, { mode, atime: 'now', mtime: 'now' });
+        const relayed = await client.createExclusive(root, `relayed${mode}`, Buffer.from('verifier'));
+        await client.as({ uid: 0, gid: 0, gids: [agentGroup] }).setattr(relayed.handle!, { mode });
+        for (const name of ['created', 'fifo', 'exclusive', 'relayed'])
+          expect(aclOf(name + mode), name).toBe(aclOf(`file${mode}`));
+        expect(aclOf(`made${mode}`)).toBe(aclOf(`directory${mode}`));
+        await client.setattr(exclusive.handle!, { mode: 0o777 });
+        expect(statSync(join(directory, `exclusive${mode}`)).mode & 0o777).toBe(0o777);
+      }
+    },
+  );
 
   it('outlast a killed perl, and refuse access if none can be started', async () => {
     const { client, file, events, read } = await serveFile();
@@ -139,7 +162,11 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     expect(await read()).toBe(0);
     await killPerl();
     vi.stubEnv('PATH', '/nonexistent');
-    expect([await read(), await read(), (await client.read(file, 0, 4)).status]).toEqual([statusNumbers.IO, statusNumbers.IO, 0]);
+    expect([await read(), await read(), (await client.read(file, 0, 4)).status]).toEqual([
+      statusNumbers.IO,
+      statusNumbers.IO,
+      0,
+    ]);
     expect(events).toEqual(['tree.acl']);
     vi.unstubAllEnvs();
     await expect.poll(read, { timeout: 30_000 }).toBe(0);

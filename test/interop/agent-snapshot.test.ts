@@ -1,6 +1,16 @@
-// Makes the startup snapshot of agent and tools with real Node.js: that of the tests, and that of a Debian image if one is built.
+// Makes the startup snapshot of agent and tools with real Node.js: that of the tests, and that of a Debian image if one
+// is built.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -19,7 +29,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(place, { recursive: true }));
 
-const node = (...args: readonly string[]): string => execFileSync(process.execPath, args, { encoding: 'utf8', env: { PATH: process.env['PATH'] } });
+const node = (...args: readonly string[]): string =>
+  execFileSync(process.execPath, args, { encoding: 'utf8', env: { PATH: process.env['PATH'] } });
 
 test('agent and tools start from one snapshot, by the name of the plain program', () => {
   const snapshot = join(place, 'snapshot');
@@ -51,12 +62,15 @@ test('the program reads nothing of the machine on which its snapshot is made', (
   expect(JSON.parse(node('--eval', watch, script))).toEqual([]);
 });
 
-test.skipIf(!existsSync(join(imageRoot, 'usr/bin/node')))('an image’s own Node.js builds a snapshot and leaves no other files', async () => {
-  symlinkSync(imageRoot, join(place, 'root'));
-  expect(await buildAgentSnapshot(place, { script, name }, new AbortController().signal)).toBeUndefined();
-  expect(readdirSync(place).sort()).toEqual([name, 'root']);
-  expect(readFileSync(join(place, name)).length).toBeGreaterThan(1_000_000);
-});
+test.skipIf(!existsSync(join(imageRoot, 'usr/bin/node')))(
+  'an image’s own Node.js builds a snapshot and leaves no other files',
+  async () => {
+    symlinkSync(imageRoot, join(place, 'root'));
+    expect(await buildAgentSnapshot(place, { script, name }, new AbortController().signal)).toBeUndefined();
+    expect(readdirSync(place).sort()).toEqual([name, 'root']);
+    expect(readFileSync(join(place, name)).length).toBeGreaterThan(1_000_000);
+  },
+);
 
 test('a failed snapshot build reports why, and an image without Node.js needs none', async () => {
   const { signal } = new AbortController();

@@ -9,7 +9,17 @@ import { noFlags } from '../../src/cluster/entry.ts';
 import { encodeGossip, type Gossip } from '../../src/cluster/gossip.ts';
 import { gossipKey } from '../../src/cluster/key.ts';
 import { maxReportedMembers } from '../../src/cluster/messages/server/report.ts';
-import { type Launched, type Listener, launch, listenForReports, network, residentMemory, runAgent, type AgentWorkspace, createAgentWorkspace } from '../agent/launch.ts';
+import {
+  type AgentWorkspace,
+  createAgentWorkspace,
+  type Launched,
+  type Listener,
+  launch,
+  listenForReports,
+  network,
+  residentMemory,
+  runAgent,
+} from '../agent/launch.ts';
 
 /** An idle V8 takes about 50 MiB, mostly the node binary. A Debian node can spare this much. */
 const residentMax = 80;
@@ -26,7 +36,16 @@ function map(): string {
 
 function start(id: number): Launched {
   const agent = launch(place, `agent${id}`, [
-    ...['--map', map(), '--key-file', join(place.path, 'key'), '--server', `127.0.0.1:${serverPort}`, '--address', `${network}.${id}`],
+    ...[
+      '--map',
+      map(),
+      '--key-file',
+      join(place.path, 'key'),
+      '--server',
+      `127.0.0.1:${serverPort}`,
+      '--address',
+      `${network}.${id}`,
+    ],
     ...['--cluster-port', String(port), '--interval', '100', '--report-interval', '500', '--boot-env', '/nonexistent'],
   ]);
   agents.set(id, agent);
@@ -57,9 +76,18 @@ describe.sequential('three agents', () => {
   test('see each other alive and tell the server', async () => {
     for (const id of [1, 2, 3]) start(id);
     for (const id of [1, 2, 3]) {
-      for (const other of [1, 2, 3].filter((one) => one !== id)) await agent(id).until(new RegExp(`^member.alive id=${other} `, 'm'));
-      const report = await server.until(`of node ${id} with two live members`, (one) => one.id === id && one.counts.alive === 2);
-      expect(report).toMatchObject({ stage: 'agent', system: 'starting', version: manifest.version, members: [{ state: 'alive' }, { state: 'alive' }] });
+      for (const other of [1, 2, 3].filter((one) => one !== id))
+        await agent(id).until(new RegExp(`^member.alive id=${other} `, 'm'));
+      const report = await server.until(
+        `of node ${id} with two live members`,
+        (one) => one.id === id && one.counts.alive === 2,
+      );
+      expect(report).toMatchObject({
+        stage: 'agent',
+        system: 'starting',
+        version: manifest.version,
+        members: [{ state: 'alive' }, { state: 'alive' }],
+      });
       expect(report.memory.total).toBeGreaterThan(report.memory.available);
     }
   });
@@ -68,7 +96,9 @@ describe.sequential('three agents', () => {
     expect(server.reports.some(({ stage }) => stage === 'up')).toBe(false);
     place.finishBoot();
     for (const id of [1, 2, 3]) {
-      expect(await server.until(`that node ${id} is up`, (one) => one.id === id && one.stage === 'up')).toMatchObject({ system: 'running' });
+      expect(await server.until(`that node ${id} is up`, (one) => one.id === id && one.stage === 'up')).toMatchObject({
+        system: 'running',
+      });
     }
   });
 
@@ -78,7 +108,9 @@ describe.sequential('three agents', () => {
     expect(stdout).toMatch(/ is node 1 of cluster farm \(.*openmosix\.map\), stage up, system running\n/);
     expect(stdout).toMatch(/^ID +ADDRESS +STATE +HEARD +LOAD +SPEED +CPUS +FREE MEMORY +FLAGS$/m);
     expect(stdout).toMatch(new RegExp(`^1 +${network}\\.1 +self +- +\\d+ +\\d+ +\\d+ +\\d+/\\d+ MiB +-$`, 'm'));
-    expect(stdout).toMatch(new RegExp(`^3 +${network}\\.3 +alive +\\d\\.\\d s +\\d+ +\\d+ +\\d+ +\\d+/\\d+ MiB +-$`, 'm'));
+    expect(stdout).toMatch(
+      new RegExp(`^3 +${network}\\.3 +alive +\\d\\.\\d s +\\d+ +\\d+ +\\d+ +\\d+/\\d+ MiB +-$`, 'm'),
+    );
     const json: unknown = JSON.parse((await runAgent(place, ['status', '--json', '--socket', agent(1).socket])).stdout);
     expect(json).toMatchObject({
       id: 1,
@@ -98,7 +130,12 @@ describe.sequential('three agents', () => {
     const unknownMachine = createSocket('udp4');
     unknownMachine.bind(0, `${network}.77`);
     await once(unknownMachine, 'listening');
-    for (const bytes of [Buffer.alloc(0), Buffer.from('FARM'), Buffer.alloc(1400, 0xff), Buffer.from('GET / HTTP/1.0\r\n\r\n'.repeat(4))]) {
+    for (const bytes of [
+      Buffer.alloc(0),
+      Buffer.from('FARM'),
+      Buffer.alloc(1400, 0xff),
+      Buffer.from('GET / HTTP/1.0\r\n\r\n'.repeat(4)),
+    ]) {
       unknownMachine.send(bytes, port, `${network}.1`);
     }
     await agent(1).until(/^cluster.refused reason=short from=127\S+\.77 /m);
@@ -124,7 +161,16 @@ describe.sequential('three agents', () => {
     const incarnation = server.reports.findLast(({ id }) => id === 1)?.incarnation ?? 0;
     const theirs = server.reports.findLast(({ id }) => id === 2)?.incarnation ?? 0;
     const lie: Gossip = {
-      ...{ kind: 'leave', cluster: 'farm', sender: 2, recipient: 1, incarnation: theirs, echo: incarnation, sequence: 1, subject: 2 },
+      ...{
+        kind: 'leave',
+        cluster: 'farm',
+        sender: 2,
+        recipient: 1,
+        incarnation: theirs,
+        echo: incarnation,
+        sequence: 1,
+        subject: 2,
+      },
       claims: [{ id: 3, state: 'dead', incarnation: Number.MAX_SAFE_INTEGER - 1, refutation: 9 }],
       entries: [
         {
@@ -133,7 +179,14 @@ describe.sequential('three agents', () => {
           refutation: 0,
           beat: 4e9,
           age: 0,
-          facts: { flags: { ...noFlags, stay: true }, guests: 0, version: '9.9.9', speed: 1, cpus: 1, measures: undefined },
+          facts: {
+            flags: { ...noFlags, stay: true },
+            guests: 0,
+            version: '9.9.9',
+            speed: 1,
+            cpus: 1,
+            measures: undefined,
+          },
         },
       ],
     };
@@ -201,9 +254,14 @@ describe.sequential('three agents', () => {
     const old = Math.max(...server.reports.filter(({ id }) => id === 3).map(({ incarnation }) => incarnation));
     start(3);
     await agent(1).until(/^member.alive id=3 /m, before);
-    const back = await server.until('of the new incarnation', (one) => one.id === 3 && one.incarnation > old && one.counts.alive === 2);
+    const back = await server.until(
+      'of the new incarnation',
+      (one) => one.id === 3 && one.incarnation > old && one.counts.alive === 2,
+    );
     // The speed is persisted, so concurrent load cannot lower it.
-    expect(back.seen[0]?.facts.speed).toBeGreaterThanOrEqual(server.reports.find(({ id }) => id === 3)?.seen[0]?.facts.speed ?? 0);
+    expect(back.seen[0]?.facts.speed).toBeGreaterThanOrEqual(
+      server.reports.find(({ id }) => id === 3)?.seen[0]?.facts.speed ?? 0,
+    );
     expect(agent(3).said()).not.toMatch(/^speed\.measured[\s\S]*^agent\.started/m);
   });
 
@@ -220,7 +278,10 @@ describe.sequential('three agents', () => {
   test('follow the map on disk, and keep the old one while the new one is wrong', async () => {
     const before = agent(1).said().length;
     writeFileSync(map(), `1 ${network}.1\n`);
-    const refused = await agent(1).until(/^map.refused code=map.invalid reason=".*line 1: .* has 2 fields, not 3/m, before);
+    const refused = await agent(1).until(
+      /^map.refused code=map.invalid reason=".*line 1: .* has 2 fields, not 3/m,
+      before,
+    );
     writeFileSync(map(), `1 ${network}.1 3\n200 ${network}.200 55\n300 127.9.0.1 40\n`);
     await agent(1).until(/^map.read .*nodes=98/m, refused);
     const report = await server.until('about the new nodes', (one) => one.id === 1 && one.counts.unknown === 95);

@@ -1,4 +1,5 @@
-// A node that keeps the file handles it once got, as Linux does. Commands on stdin, a line of JSON each; each answer is a line of JSON.
+// A node that keeps the file handles it once got, as Linux does. Commands on stdin, a line of JSON each; each answer is
+// a line of JSON.
 import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Nfs3Client } from '../support/nfs3-client.ts';
@@ -22,7 +23,8 @@ async function handleOf(path: string): Promise<Buffer> {
   const directory = await handleOf(path.slice(0, at));
   const nfs = await client();
   const found = await nfs.lookup(directory, path.slice(at + 1));
-  const handle = found.status === 0 ? found.handle : (await nfs.create(directory, path.slice(at + 1), { mode: 0o644 })).handle;
+  const handle =
+    found.status === 0 ? found.handle : (await nfs.create(directory, path.slice(at + 1), { mode: 0o644 })).handle;
   if (handle === undefined) throw new Error(`${path} cannot be made`);
   handles.set(path, handle);
   return handle;

@@ -10,10 +10,19 @@ it('bash completes commands, options and nodes', () => {
   const top = fileURLToPath(new URL('../..', import.meta.url));
   const directory = mkdtempSync(join(tmpdir(), 'farm-completion-'));
   const ask = (...words: readonly string[]): string =>
-    execFileSync('bash', ['-c', `eval "$(farm completion bash)"; COMP_WORDS=(farm "$@"); COMP_CWORD=$#; _farm; echo "\${COMPREPLY[*]}"`, 'bash', ...words], {
-      encoding: 'utf8',
-      env: { ...process.env, PATH: `${join(top, 'bin')}:${process.env['PATH']}`, FARM_DIR: directory },
-    }).trim();
+    execFileSync(
+      'bash',
+      [
+        '-c',
+        `eval "$(farm completion bash)"; COMP_WORDS=(farm "$@"); COMP_CWORD=$#; _farm; echo "\${COMPREPLY[*]}"`,
+        'bash',
+        ...words,
+      ],
+      {
+        encoding: 'utf8',
+        env: { ...process.env, PATH: `${join(top, 'bin')}:${process.env['PATH']}`, FARM_DIR: directory },
+      },
+    ).trim();
   try {
     execFileSync(join(top, 'bin', 'farm'), ['init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24']);
     execFileSync(join(top, 'bin', 'farm'), ['-C', directory, 'add-node', '52:54:00:00:00:01', '52:54:00:00:00:02']);

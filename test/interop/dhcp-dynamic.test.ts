@@ -1,20 +1,45 @@
-// Tests dynamic leases with third-party clients: acquire, renew, release, reassign, survive kill -9. Topology as in dhcp.test.ts.
+// Tests dynamic leases with third-party clients: acquire, renew, release, reassign, survive kill -9. Topology as in
+// dhcp.test.ts.
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
 import { killDhclient, releaseDhclient, startDhclient } from './dhclient.ts';
-import { closeServices, folder, inside, ip, isRoot, layWires, pool, removeWires, serve, space, testRequiring, udhcpc } from './dhcp-wires.ts';
+import {
+  closeServices,
+  folder,
+  inside,
+  ip,
+  isRoot,
+  layWires,
+  pool,
+  removeWires,
+  serve,
+  space,
+  testRequiring,
+  udhcpc,
+} from './dhcp-wires.ts';
 
-const servePool = (first: number, last: number, more: object = {}) => serve('sa', '10.77.1.1', {}, { pools: [pool('1', first, last)], ...more });
+const servePool = (first: number, last: number, more: object = {}) =>
+  serve('sa', '10.77.1.1', {}, { pools: [pool('1', first, last)], ...more });
 
 const pidOf = (who: string) => join(folder, `${who}.pid`);
 
 /** dhclient has a lease file and an identifier of its own for each name: two of them are two machines. */
 function optionsOf(who: string, configuration = who): string[] {
-  return ['-v', '-sf', join(folder, 'dhclient-print'), '-lf', join(folder, `${who}.leases`), '-cf', join(folder, `${configuration}.conf`), 'a0'];
+  return [
+    '-v',
+    '-sf',
+    join(folder, 'dhclient-print'),
+    '-lf',
+    join(folder, `${who}.leases`),
+    '-cf',
+    join(folder, `${configuration}.conf`),
+    'a0',
+  ];
 }
 
-const dhclient = (who: string, configuration = who) => startDhclient(space.a, pidOf(who), optionsOf(who, configuration));
+const dhclient = (who: string, configuration = who) =>
+  startDhclient(space.a, pidOf(who), optionsOf(who, configuration));
 
 const addressIn = (said: string) => /new_ip_address=(\S+)/.exec(said)?.[1];
 
@@ -23,7 +48,8 @@ beforeAll(async () => {
   await layWires();
   // Retry after one second instead of ten. `hasty` is `two` with a short timeout.
   const asks = 'initial-interval 1;\nbackoff-cutoff 2;\n';
-  for (const who of ['one', 'two']) writeFileSync(join(folder, `${who}.conf`), `send dhcp-client-identifier "${who}";\ntimeout 12;\n${asks}`);
+  for (const who of ['one', 'two'])
+    writeFileSync(join(folder, `${who}.conf`), `send dhcp-client-identifier "${who}";\ntimeout 12;\n${asks}`);
   writeFileSync(join(folder, 'hasty.conf'), `send dhcp-client-identifier "two";\ntimeout 2;\n${asks}`);
 });
 
@@ -47,7 +73,9 @@ describe('a range of one address', () => {
     const service = await servePool(50, 50);
     expect(addressIn(await dhclient('one'))).toBe('10.77.1.50');
     expect(addressIn(await dhclient('two', 'hasty'))).toBeUndefined();
-    expect(await service.heard('dhcp.ignore', ({ reason }) => reason === 'pool-full')).toMatchObject({ asked: 'DISCOVER' });
+    expect(await service.heard('dhcp.ignore', ({ reason }) => reason === 'pool-full')).toMatchObject({
+      asked: 'DISCOVER',
+    });
 
     ip('-n', space.a, 'addr', 'add', '10.77.1.50/24', 'dev', 'a0');
     await releaseDhclient(space.a, pidOf('one'), optionsOf('one'));
@@ -87,7 +115,11 @@ describe('a range of several', () => {
     const service = await servePool(50, 59, { pools: [pool('1', 50, 59, { leaseSeconds: 4 })] });
     // Runs in the foreground with a minimal script that sets the address, which renewal needs.
     const script = join(folder, 'configure');
-    writeFileSync(script, '#!/bin/sh\n[ "$1" = bound ] && ip addr replace $ip/24 dev $interface\n[ "$1" = renew ] && kill $PPID\nexit 0\n', { mode: 0o755 });
+    writeFileSync(
+      script,
+      '#!/bin/sh\n[ "$1" = bound ] && ip addr replace $ip/24 dev $interface\n[ "$1" = renew ] && kill $PPID\nexit 0\n',
+      { mode: 0o755 },
+    );
     await inside(space.a, 'udhcpc', ['-i', 'a0', '-f', '-n', '-s', script]);
     const renewed = await service.heard('dhcp.ack', ({ route }) => route === 'unicast');
     expect(renewed).toMatchObject({ asked: 'REQUEST', address: expect.stringMatching(/^10\.77\.1\.5/) });

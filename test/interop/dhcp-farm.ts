@@ -1,11 +1,11 @@
-// A DHCP service in a process of its own, for a network namespace: `node dhcp-farm.mjs <interface> <server> <farm as JSON>`.
-// Tells each log event as a line of JSON; ends when its stdin does.
+// A DHCP service in a process of its own, for a network namespace: `node dhcp-farm.mjs <interface> <server> <farm as
+// JSON>`. Tells each log event as a line of JSON; ends when its stdin does.
 import { type Cidr, inNetwork, ipv4, type Mac } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log.ts';
+import type { DhcpHost, DhcpMode, Pool } from '../../src/dhcp/callbacks.ts';
 import { openLeases } from '../../src/dhcp/leases/lease-store.ts';
 import { openProber } from '../../src/dhcp/leases/prober.ts';
-import type { DhcpHost, DhcpMode, Pool } from '../../src/dhcp/callbacks.ts';
 import { startDhcpServer } from '../../src/dhcp/server.ts';
 
 export interface InteropFarm {
@@ -23,11 +23,16 @@ const say = (event: string, fields: object = {}) => process.stdout.write(`${JSON
 const log: Log = (_level, event, fields) => say(event, fields);
 
 const pools = (farm.pools ?? []).map(
-  (pool): Pool => ({ ...pool, isReserved: (address) => Object.values(farm.hosts).some((host) => host.address === address) }),
+  (pool): Pool => ({
+    ...pool,
+    isReserved: (address) => Object.values(farm.hosts).some((host) => host.address === address),
+  }),
 );
 const prober = openProber({
   interfaceOf: (pool) =>
-    inNetwork(pools.find((known) => known.name === pool)?.subnet ?? { address: ipv4(server), prefix: 32 }, ipv4(server)) ? name : undefined,
+    inNetwork(pools.find((known) => known.name === pool)?.subnet ?? { address: ipv4(server), prefix: 32 }, ipv4(server))
+      ? name
+      : undefined,
   log,
 });
 const leases = openLeases({ path: farm.leases, log, clock: systemClock, elapsed: () => performance.now(), prober });
@@ -43,7 +48,9 @@ const service = await startDhcpServer({
       const host = mac === undefined ? undefined : farm.hosts[mac];
       if (host !== undefined) return { kind: 'host', host };
       const pool = pools.find(({ subnet }) => inNetwork(subnet, link));
-      return pool === undefined ? { kind: 'nobody', reason: 'unknown-machine', detail: `no node has the MAC address ${mac}` } : { kind: 'pool', pool };
+      return pool === undefined
+        ? { kind: 'nobody', reason: 'unknown-machine', detail: `no node has the MAC address ${mac}` }
+        : { kind: 'pool', pool };
     },
     bootFile: (client) => {
       if (client.http) return { kind: 'url', url: `http://${server}/boot/${client.firmware}.efi` };

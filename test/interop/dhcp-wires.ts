@@ -51,14 +51,41 @@ export function host(network: string, name: string, more: object = {}): object {
 
 /** A dynamic range, .`first` to .`last` of its network. */
 export function pool(network: string, first: number, last: number, more: object = {}): object {
-  const { name: _, address: __, leaseSeconds: ___, rootPath: ____, ...rest } = host(network, '') as Record<string, unknown>;
+  const {
+    name: _,
+    address: __,
+    leaseSeconds: ___,
+    rootPath: ____,
+    ...rest
+  } = host(network, '') as Record<string, unknown>;
   const at = (number: number) => `10.77.${network}.${number}`;
-  return { name: `pool${network}`, first: at(first), last: at(last), subnet: rest['subnet'], leaseSeconds: 600, host: rest, ...more };
+  return {
+    name: `pool${network}`,
+    first: at(first),
+    last: at(last),
+    subnet: rest['subnet'],
+    leaseSeconds: 600,
+    host: rest,
+    ...more,
+  };
 }
 
 /** One exchange with busybox's client; its script prints what it was told. */
 export function udhcpc(where: string, name: string, ...args: string[]): Promise<string> {
-  return inside(where, 'udhcpc', ['-i', name, '-f', '-q', '-n', '-t', '3', '-T', '1', '-s', join(folder, 'print'), ...args]);
+  return inside(where, 'udhcpc', [
+    '-i',
+    name,
+    '-f',
+    '-q',
+    '-n',
+    '-t',
+    '3',
+    '-T',
+    '1',
+    '-s',
+    join(folder, 'print'),
+    ...args,
+  ]);
 }
 
 class Server extends ServiceProcess {
@@ -79,7 +106,12 @@ class Server extends ServiceProcess {
 const running: Server[] = [];
 
 /** Starts our service on an interface of the server's namespace; `closeServices` ends it. */
-export async function serve(name: string, address: string, hosts: Record<string, object>, more: object = {}): Promise<Server> {
+export async function serve(
+  name: string,
+  address: string,
+  hosts: Record<string, object>,
+  more: object = {},
+): Promise<Server> {
   const farm = JSON.stringify({ hosts, leases: join(folder, 'journal'), ...more });
   const told = new Server(space.server, service, [name, address, farm]);
   running.push(told);
@@ -89,7 +121,12 @@ export async function serve(name: string, address: string, hosts: Record<string,
 
 /** Starts the service where it must fail, and returns its output. */
 export function serveExpectingFailure(name: string): Promise<string> {
-  return inside(space.server, process.execPath, [service, name, '10.77.1.1', JSON.stringify({ hosts: {}, leases: join(folder, 'vain') })]);
+  return inside(space.server, process.execPath, [
+    service,
+    name,
+    '10.77.1.1',
+    JSON.stringify({ hosts: {}, leases: join(folder, 'vain') }),
+  ]);
 }
 
 export async function closeServices(): Promise<void> {

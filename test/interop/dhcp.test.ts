@@ -9,7 +9,22 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect } from 'vitest';
 import { killDhclient, releaseDhclient, startDhclient } from './dhclient.ts';
-import { closeServices, folder, host, inside, ip, isRoot, layWires, macs, removeWires, serve, serveExpectingFailure, space, testRequiring, udhcpc } from './dhcp-wires.ts';
+import {
+  closeServices,
+  folder,
+  host,
+  inside,
+  ip,
+  isRoot,
+  layWires,
+  macs,
+  removeWires,
+  serve,
+  serveExpectingFailure,
+  space,
+  testRequiring,
+  udhcpc,
+} from './dhcp-wires.ts';
 
 const serveA = (more: object = {}) => serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1', more) });
 
@@ -54,10 +69,14 @@ describe('an operating system’s client', () => {
     expect(await udhcpc(space.a, 'a0')).toContain('bound lease=4294967295');
   });
 
-  testRequiring(['udhcpc'], 'a broadcast is answered too, and an address that is not its own is not given to it', async () => {
-    await serveA();
-    expect(await udhcpc(space.a, 'a0', '-B', '-r', '10.77.1.99')).toContain('bound ip=10.77.1.7');
-  });
+  testRequiring(
+    ['udhcpc'],
+    'a broadcast is answered too, and an address that is not its own is not given to it',
+    async () => {
+      await serveA();
+      expect(await udhcpc(space.a, 'a0', '-B', '-r', '10.77.1.99')).toContain('bound ip=10.77.1.7');
+    },
+  );
 
   testRequiring(['busybox'], 'busybox, whose client an initramfs has', async () => {
     await serveA();
@@ -100,31 +119,53 @@ describe('an operating system’s client', () => {
     expect(await service.heard('dhcp.release')).toMatchObject({ address: '10.77.1.7', node: 'n1' });
   });
 
-  testRequiring(['dhclient'], 'dhclient that remembers an address of another life is refused and gets the right one', async () => {
-    const service = await serveA();
-    const leases = join(folder, 'old-leases');
-    const lease = ['interface "a0";', 'fixed-address 10.77.1.99;', 'option subnet-mask 255.255.255.0;', 'option dhcp-server-identifier 10.77.1.1;'];
-    const times = ['renew', 'rebind', 'expire'].map((word) => `${word} 5 2035/01/05 00:00:00;`);
-    writeFileSync(leases, `lease {\n${[...lease, ...times].join('\n')}\n}\n`);
-    const pid = join(folder, 'old.pid');
-    const said = await startDhclient(space.a, pid, ['-sf', join(folder, 'dhclient-print'), '-lf', leases, '-cf', '/dev/null', 'a0']);
-    expect(await service.events(3)).toEqual(['dhcp.nak', 'dhcp.offer', 'dhcp.ack']);
-    expect(said).toContain('new_ip_address=10.77.1.7');
-    killDhclient(pid);
-  });
+  testRequiring(
+    ['dhclient'],
+    'dhclient that remembers an address of another life is refused and gets the right one',
+    async () => {
+      const service = await serveA();
+      const leases = join(folder, 'old-leases');
+      const lease = [
+        'interface "a0";',
+        'fixed-address 10.77.1.99;',
+        'option subnet-mask 255.255.255.0;',
+        'option dhcp-server-identifier 10.77.1.1;',
+      ];
+      const times = ['renew', 'rebind', 'expire'].map((word) => `${word} 5 2035/01/05 00:00:00;`);
+      writeFileSync(leases, `lease {\n${[...lease, ...times].join('\n')}\n}\n`);
+      const pid = join(folder, 'old.pid');
+      const said = await startDhclient(space.a, pid, [
+        '-sf',
+        join(folder, 'dhclient-print'),
+        '-lf',
+        leases,
+        '-cf',
+        '/dev/null',
+        'a0',
+      ]);
+      expect(await service.events(3)).toEqual(['dhcp.nak', 'dhcp.offer', 'dhcp.ack']);
+      expect(said).toContain('new_ip_address=10.77.1.7');
+      killDhclient(pid);
+    },
+  );
 
   testRequiring(['dhcping'], 'dhcping finds it alive by INFORM and by REQUEST', async () => {
     const service = await serveA();
     ip('-n', space.a, 'addr', 'add', '10.77.1.7/24', 'dev', 'a0');
-    expect(await inside(space.a, 'dhcping', ['-i', '-s', '10.77.1.1', '-c', '10.77.1.7', '-h', macs.a])).toContain('Got answer from: 10.77.1.1');
-    expect(await inside(space.a, 'dhcping', ['-s', '10.77.1.1', '-c', '10.77.1.7', '-h', macs.a])).toContain('Got answer from: 10.77.1.1');
+    expect(await inside(space.a, 'dhcping', ['-i', '-s', '10.77.1.1', '-c', '10.77.1.7', '-h', macs.a])).toContain(
+      'Got answer from: 10.77.1.1',
+    );
+    expect(await inside(space.a, 'dhcping', ['-s', '10.77.1.1', '-c', '10.77.1.7', '-h', macs.a])).toContain(
+      'Got answer from: 10.77.1.1',
+    );
     expect(await service.events(2)).toEqual(['dhcp.inform', 'dhcp.ack']);
   });
 
   testRequiring([], 'the npm package dhcp, as a client, binds', async () => {
     const service = await serveA();
     const client = fileURLToPath(new URL('dhcp-npm-client.cjs', import.meta.url));
-    // The client clears the broadcast flag but cannot receive unicast to an unconfigured address, contrary to RFC 2131 4.1.
+    // The client clears the broadcast flag but cannot receive unicast to an unconfigured address, contrary to RFC 2131
+    // 4.1.
     ip('-n', space.a, 'addr', 'add', '10.77.1.7/24', 'dev', 'a0');
     ip('-n', space.a, 'route', 'add', '255.255.255.255/32', 'dev', 'a0');
     expect(await inside(space.a, process.execPath, [client, macs.a])).toContain('BOUND 10.77.1.7');
@@ -137,19 +178,59 @@ describe('a boot ROM', () => {
   testRequiring(['bootpc'], 'bootpc, which speaks BOOTP only, gets its address and boot file', async () => {
     const service = await serveA();
     ip('-n', space.a, 'route', 'replace', '255.255.255.255/32', 'dev', 'a0');
-    const said = await inside(space.a, 'bootpc', ['--dev', 'a0', '--serverbcast', '--returniffail', '--timeoutwait', '5']);
-    for (const line of ["IPADDR='10.77.1.7'", "NETMASK='255.255.255.0'", "GATEWAYS='10.77.1.1'", "BOOTFILE='undionly.kpxe'", "HOSTNAME='n1'"]) {
+    const said = await inside(space.a, 'bootpc', [
+      '--dev',
+      'a0',
+      '--serverbcast',
+      '--returniffail',
+      '--timeoutwait',
+      '5',
+    ]);
+    for (const line of [
+      "IPADDR='10.77.1.7'",
+      "NETMASK='255.255.255.0'",
+      "GATEWAYS='10.77.1.1'",
+      "BOOTFILE='undionly.kpxe'",
+      "HOSTNAME='n1'",
+    ]) {
       expect(said).toContain(line);
     }
     expect(await service.events(1)).toEqual(['bootp.reply']);
   });
 
-  const pxe = ['-V', 'PXEClient:Arch:00000:UNDI:002001', '-x', '0x5d:0000', '-x', '0x61:0000112233445566778899aabbccddeeff'];
+  const pxe = [
+    '-V',
+    'PXEClient:Arch:00000:UNDI:002001',
+    '-x',
+    '0x5d:0000',
+    '-x',
+    '0x61:0000112233445566778899aabbccddeeff',
+  ];
 
   testRequiring(['udhcpc'], 'a BIOS PXE ROM, played by udhcpc', async () => {
     const service = await serveA();
-    const said = await udhcpc(space.a, 'a0', ...pxe, '-O', '43', '-O', '60', '-O', '97', '-O', 'tftp', '-O', 'bootfile');
-    for (const line of ['boot_file=undionly.kpxe', 'bootfile=undionly.kpxe', 'siaddr=10.77.1.1', 'tftp=10.77.1.1', 'opt43=060108ff']) {
+    const said = await udhcpc(
+      space.a,
+      'a0',
+      ...pxe,
+      '-O',
+      '43',
+      '-O',
+      '60',
+      '-O',
+      '97',
+      '-O',
+      'tftp',
+      '-O',
+      'bootfile',
+    );
+    for (const line of [
+      'boot_file=undionly.kpxe',
+      'bootfile=undionly.kpxe',
+      'siaddr=10.77.1.1',
+      'tftp=10.77.1.1',
+      'opt43=060108ff',
+    ]) {
       expect(said).toContain(`bound ${line}\n`);
     }
     expect(said).toContain(`bound vendor=PXEClient\n`);
@@ -159,12 +240,25 @@ describe('a boot ROM', () => {
 
   testRequiring(['udhcpc'], 'a UEFI PXE ROM', async () => {
     await serveA();
-    expect(await udhcpc(space.a, 'a0', '-V', 'PXEClient:Arch:00007:UNDI:003000', '-x', '0x5d:0007')).toContain('bound boot_file=ipxe.efi\n');
+    expect(await udhcpc(space.a, 'a0', '-V', 'PXEClient:Arch:00007:UNDI:003000', '-x', '0x5d:0007')).toContain(
+      'bound boot_file=ipxe.efi\n',
+    );
   });
 
   testRequiring(['udhcpc'], 'UEFI HTTP boot', async () => {
     await serveA();
-    const said = await udhcpc(space.a, 'a0', '-V', 'HTTPClient:Arch:00016:UNDI:003000', '-x', '0x5d:0010', '-O', '60', '-O', 'bootfile');
+    const said = await udhcpc(
+      space.a,
+      'a0',
+      '-V',
+      'HTTPClient:Arch:00016:UNDI:003000',
+      '-x',
+      '0x5d:0010',
+      '-O',
+      '60',
+      '-O',
+      'bootfile',
+    );
     expect(said).toContain('bound bootfile=http://10.77.1.1/boot/efi-x64.efi\n');
     expect(said).toContain(`bound vendor=HTTPClient\n`);
   });
@@ -215,14 +309,38 @@ describe('interfaces', () => {
     const service = await serve('sr', '10.77.3.1', { [macs.c]: host('4', 'n4') });
     const relay = spawn(
       'ip',
-      ['netns', 'exec', space.relay, 'dnsmasq', '-k', '-p', '0', '-C', '/dev/null', '--dhcp-relay=10.77.4.1,10.77.3.1', '--user=root'],
+      [
+        'netns',
+        'exec',
+        space.relay,
+        'dnsmasq',
+        '-k',
+        '-p',
+        '0',
+        '-C',
+        '/dev/null',
+        '--dhcp-relay=10.77.4.1,10.77.3.1',
+        '--user=root',
+      ],
       {
         stdio: 'ignore',
       },
     );
     try {
       // The relay does not signal readiness, so the client retries.
-      const said = await inside(space.c, 'udhcpc', ['-i', 'c0', '-f', '-q', '-n', '-t', '20', '-T', '1', '-s', join(folder, 'print')]);
+      const said = await inside(space.c, 'udhcpc', [
+        '-i',
+        'c0',
+        '-f',
+        '-q',
+        '-n',
+        '-t',
+        '20',
+        '-T',
+        '1',
+        '-s',
+        join(folder, 'print'),
+      ]);
       expect(said).toContain('bound ip=10.77.4.7');
       expect(await service.heard('dhcp.ack')).toMatchObject({ relay: '10.77.4.1', route: 'relay' });
     } finally {

@@ -15,11 +15,34 @@ const agents = new Map<number, ChildProcess>();
 const said = new Map<number, string>();
 
 function start(id: number): void {
-  const files = ['--key-file', join(folder, 'key'), '--socket', join(folder, `${id}.sock`), '--state-dir', join(folder, `state${id}`)];
-  const options = ['--discover', '--interfaces', 'c0', '--server', '127.0.0.1:9', '--hpc', 'none', '--boot-env', '/nonexistent', '--config', '/nonexistent'];
-  const child = spawn('ip', ['netns', 'exec', `${tag}n${id}`, process.execPath, join(folder, 'agent.mjs'), ...options, ...files], {
-    stdio: ['ignore', 'ignore', 'pipe'],
-  });
+  const files = [
+    '--key-file',
+    join(folder, 'key'),
+    '--socket',
+    join(folder, `${id}.sock`),
+    '--state-dir',
+    join(folder, `state${id}`),
+  ];
+  const options = [
+    '--discover',
+    '--interfaces',
+    'c0',
+    '--server',
+    '127.0.0.1:9',
+    '--hpc',
+    'none',
+    '--boot-env',
+    '/nonexistent',
+    '--config',
+    '/nonexistent',
+  ];
+  const child = spawn(
+    'ip',
+    ['netns', 'exec', `${tag}n${id}`, process.execPath, join(folder, 'agent.mjs'), ...options, ...files],
+    {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    },
+  );
   agents.set(id, child);
   child.stderr?.setEncoding('utf8').on('data', (text: string) => said.set(id, (said.get(id) ?? '') + text));
 }
@@ -63,8 +86,14 @@ describe.sequential('agents without a map', () => {
 
   test('forget an agent that announces its departure', async () => {
     agents.get(3)?.kill('SIGTERM');
-    for (const id of [1, 2]) await hear(id, /^map.read file=discovery nodes=3\n(?:.*\n)*?map.read file=discovery nodes=2$/m);
-    const status = await inside(spaces[0]!, process.execPath, [join(folder, 'agent.mjs'), 'status', '--socket', join(folder, '1.sock')]);
+    for (const id of [1, 2])
+      await hear(id, /^map.read file=discovery nodes=3\n(?:.*\n)*?map.read file=discovery nodes=2$/m);
+    const status = await inside(spaces[0]!, process.execPath, [
+      join(folder, 'agent.mjs'),
+      'status',
+      '--socket',
+      join(folder, '1.sock'),
+    ]);
     expect(status).toMatch(/^2 +10\.99\.0\.2 +alive /m);
     expect(status).not.toContain('10.99.0.3');
   });

@@ -1,7 +1,17 @@
-// A disk tree behind the NFS server, with libnfs' programs; and on file systems of its own: full, read-only, mounted in, an overlay.
+// A disk tree behind the NFS server, with libnfs' programs; and on file systems of its own: full, read-only, mounted
+// in, an overlay.
 import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -11,7 +21,7 @@ import type { DiskTree } from '../../src/tree/disk/disk-tree.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { loopback, singleExport, testKey } from '../support/nfs-farm.ts';
 import { startTestNfs } from '../support/nfs-server.ts';
-import { at, treeErrorCode, text } from '../tree/disk/fixture.ts';
+import { at, text, treeErrorCode } from '../tree/disk/fixture.ts';
 
 const execute = promisify(execFile);
 const clock = { now: () => Date.now() };
@@ -79,7 +89,8 @@ describe('with libnfs', () => {
 
   test('a directory of 1000 names is listed whole, with what has changed a moment ago', async () => {
     mkdirSync(join(directory, 'many'));
-    for (let index = 0; index < 1000; index += 1) writeFileSync(join(directory, 'many', `file-${index}-${'x'.repeat(index % 60)}`), '');
+    for (let index = 0; index < 1000; index += 1)
+      writeFileSync(join(directory, 'many', `file-${index}-${'x'.repeat(index % 60)}`), '');
     const list = async () => {
       const { stdout } = await execute('nfs-ls', [url('/many')], { maxBuffer: 2 ** 24 });
       const lines = stdout.trim().split('\n');
@@ -168,9 +179,19 @@ describe('on a file system', () => {
     mkdirSync(join(base, 'image/d'), { recursive: true });
     for (const name of ['f', 'g']) writeFileSync(join(base, 'image/d', name), 'lower');
     execFileSync('mksquashfs', [join(base, 'image'), join(base, 'squashfs'), '-quiet', '-no-progress']);
-    const [lower, writes] = [mount('lower', '-o', 'ro,loop', join(base, 'squashfs')), mount('writes', '-t', 'tmpfs', 'writes')];
+    const [lower, writes] = [
+      mount('lower', '-o', 'ro,loop', join(base, 'squashfs')),
+      mount('writes', '-t', 'tmpfs', 'writes'),
+    ];
     for (const name of ['upper', 'work']) mkdirSync(join(writes, name));
-    const directory = mount('merged', '-t', 'overlay', '-o', `lowerdir=${lower},upperdir=${writes}/upper,workdir=${writes}/work,xino=on`, 'overlay');
+    const directory = mount(
+      'merged',
+      '-t',
+      'overlay',
+      '-o',
+      `lowerdir=${lower},upperdir=${writes}/upper,workdir=${writes}/work,xino=on`,
+      'overlay',
+    );
     const tree = openDiskTree({ directory, state: join(base, 'state'), clock, unborn: true });
     const [folder = 0, changed = 0, replaced = 0] = ['d', 'd/f', 'd/g'].map((path) => at(tree, path));
     writeFileSync(join(directory, 'd/f'), 'upper');
@@ -194,7 +215,11 @@ describe('on a file system', () => {
     ] as const;
     for (const object of objects) {
       const id = tree.create(tree.root, object.kind, object, owned);
-      expect(tree.attributes(id)).toMatchObject({ kind: object.kind, ...owned, device: 'device' in object ? object.device : undefined });
+      expect(tree.attributes(id)).toMatchObject({
+        kind: object.kind,
+        ...owned,
+        device: 'device' in object ? object.device : undefined,
+      });
       tree.change(id, { uid: 5, mode: 0o4711 });
       expect(tree.attributes(id)).toMatchObject({ uid: 5, gid: owned.gid, mode: 0o4711 });
     }

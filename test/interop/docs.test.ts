@@ -1,5 +1,5 @@
-// Every command in README and docs/*.md is run, one page after the other as a reader would, and prints what the page shows. What cannot be run here is
-// listed with the reason and the place where it is.
+// Every command in README and docs/*.md is run, one page after the other as a reader would, and prints what the page
+// shows. What cannot be run here is listed with the reason and the place where it is.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,9 +22,15 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm serve/, 'needs the card eth1: test/interop/serve.test.ts, http-nginx.test.ts'],
   [/^farm user add/, 'asks for a password: test/interop/user-password.test.ts'],
   [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
-  [/^farm (ssh|cp|power|log|ctl)\b/, 'needs nodes or a journal: test/interop/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts'],
+  [
+    /^farm (ssh|cp|power|log|ctl)\b/,
+    'needs nodes or a journal: test/interop/ssh.test.ts, test/interop/power.test.ts, test/cli/server/log.test.ts',
+  ],
   [/^farm init \/srv\//, 'writes into /srv: as the other pages do in a directory of their own'],
-  [/^farm unit .*--install/, 'writes into /etc: test/cli/server/unit-install.test.ts, test/interop/unit.test.ts, socket-activation.test.ts'],
+  [
+    /^farm unit .*--install/,
+    'writes into /etc: test/cli/server/unit-install.test.ts, test/interop/unit.test.ts, socket-activation.test.ts',
+  ],
   [/^farm nginx --out/, 'writes into /etc: test/interop/http-nginx.test.ts'],
   [/^farm (-C \S+ )?(backup|restore|verify|unit --backup|serve)\b/, 'needs another disk: test/interop/backup.test.ts'],
   [/^farm private (diff|wipe) n1/, 'needs what a node has written: test/interop/private-sync.test.ts'],
@@ -46,20 +52,32 @@ beforeAll(() => {
 });
 
 async function preparedFarm(directory: string): Promise<void> {
-  execFileSync('farm', ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'], { env, stdio: 'ignore' });
+  execFileSync('farm', ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24'], {
+    env,
+    stdio: 'ignore',
+  });
   const macs = Array.from({ length: 8 }, (_, index) => `52:54:00:12:34:0${index + 1}`);
   execFileSync('farm', ['-C', directory, 'add-node', ...macs, '--tag', 'gpu'], { env, stdio: 'ignore' });
   await makeDebian(directory);
 }
 
 /** Returns undefined if the command was emulated here or is tested elsewhere. */
-function run(cwd: string, { command, output }: Documented): { readonly printed: string; readonly status: number | null } | undefined {
+function run(
+  cwd: string,
+  { command, output }: Documented,
+): { readonly printed: string; readonly status: number | null } | undefined {
   const [, file] = /^cat (\S+)$/.exec(command) ?? [];
   if (file !== undefined && output !== undefined) {
     writeFileSync(join(cwd, file), `${output}\n`);
     return undefined;
   }
-  const { stdout, stderr, status } = spawnSync('sh', ['-c', command], { cwd, env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 30_000 });
+  const { stdout, stderr, status } = spawnSync('sh', ['-c', command], {
+    cwd,
+    env,
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 30_000,
+  });
   return { printed: `${stderr}${stdout}`, status };
 }
 
@@ -84,7 +102,9 @@ async function wrongOf(page: string, directory: string, commands: readonly Docum
     else if (/^farm image build *$/.test(command) && !prepared.test(page)) await makeDebian(cwd);
     if (below !== undefined || elsewhere.some(([pattern]) => pattern.test(command))) continue;
     const ran = run(cwd, documented);
-    const isRight = ran === undefined || (ran.status === 0 && (output === undefined || prepared.test(page) || isShown(output, ran.printed)));
+    const isRight =
+      ran === undefined ||
+      (ran.status === 0 && (output === undefined || prepared.test(page) || isShown(output, ran.printed)));
     if (!isRight) wrong.push(`${page}:${line}: ${command}\n${ran.printed}(status ${ran.status})`);
   }
   return wrong;
@@ -95,7 +115,9 @@ async function makeDebian(directory: string): Promise<void> {
 }
 
 it('every command listed as tested elsewhere appears in the docs', () => {
-  const all = pages.flatMap((page) => documentedCommands(readFileSync(path(page), 'utf8')).map(({ command }) => command));
+  const all = pages.flatMap((page) =>
+    documentedCommands(readFileSync(path(page), 'utf8')).map(({ command }) => command),
+  );
   expect(all.length).toBeGreaterThan(50);
   const unused = elsewhere.filter(([pattern]) => !all.some((command) => pattern.test(command)));
   expect(unused.map(([pattern]) => String(pattern))).toEqual([]);

@@ -37,10 +37,14 @@ interface Found {
 
 /** The namespace has its own /sys only with a mount of its own: `ip netns exec` makes it. */
 function doctor(): { readonly findings: readonly Found[]; readonly status: number | null } {
-  const { stdout, status } = spawnSync('ip', ['netns', 'exec', here, command, '-C', directory, 'doctor', '--json'], { encoding: 'utf8', timeout: 30_000 });
+  const { stdout, status } = spawnSync('ip', ['netns', 'exec', here, command, '-C', directory, 'doctor', '--json'], {
+    encoding: 'utf8',
+    timeout: 30_000,
+  });
   return { findings: JSON.parse(stdout), status };
 }
-const stateOf = (findings: readonly Found[], check: string): string | undefined => findings.find((finding) => finding.check === check)?.state;
+const stateOf = (findings: readonly Found[], check: string): string | undefined =>
+  findings.find((finding) => finding.check === check)?.state;
 
 /** Starts dnsmasq on an interface as libvirt does, and waits until it responds. */
 async function dnsmasq(space: string, nic: string, range: string): Promise<ChildProcess> {
@@ -53,10 +57,16 @@ async function dnsmasq(space: string, nic: string, range: string): Promise<Child
     '--log-facility=-',
     '--bind-dynamic',
   ];
-  const started = spawn('ip', ['netns', 'exec', space, 'dnsmasq', ...options, `--interface=${nic}`, `--dhcp-range=${range}`], {
-    stdio: ['ignore', 'ignore', 'pipe'],
-  });
-  await new Promise((resolve) => started.stderr.on('data', (text) => String(text).includes('DHCP, IP range') && resolve(undefined)));
+  const started = spawn(
+    'ip',
+    ['netns', 'exec', space, 'dnsmasq', ...options, `--interface=${nic}`, `--dhcp-range=${range}`],
+    {
+      stdio: ['ignore', 'ignore', 'pipe'],
+    },
+  );
+  await new Promise((resolve) =>
+    started.stderr.on('data', (text) => String(text).includes('DHCP, IP range') && resolve(undefined)),
+  );
   return started;
 }
 
@@ -75,7 +85,9 @@ it('reports a web server on ::, but not dnsmasq on another interface', async () 
   ip('-n', here, 'link', 'set', 'virbr0', 'up');
   const other = await dnsmasq(here, 'virbr0', '192.168.122.2,192.168.122.254');
   const listening = "require('node:http').createServer().listen(80, '::', () => console.log('listening'))";
-  const web = spawn('ip', ['netns', 'exec', here, process.execPath, '-e', listening], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const web = spawn('ip', ['netns', 'exec', here, process.execPath, '-e', listening], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   try {
     await once(web.stdout, 'data');
     const said = doctor().findings.flatMap(({ check, says }) => (check === 'ports' ? [says] : []));
@@ -90,7 +102,10 @@ it('detects a competing dnsmasq', async () => {
   const other = await dnsmasq(there, 'eth0', '10.11.0.100,10.11.0.150');
   try {
     const found = doctor().findings.find(({ check }) => check === 'other DHCP, main');
-    expect(found).toMatchObject({ state: 'bad', says: expect.stringContaining('10.11.0.254 gives addresses here too') });
+    expect(found).toMatchObject({
+      state: 'bad',
+      says: expect.stringContaining('10.11.0.254 gives addresses here too'),
+    });
   } finally {
     other.kill('SIGKILL');
   }
@@ -99,7 +114,9 @@ it('detects a competing dnsmasq', async () => {
 it('distinguishes a missing cable from a missing address', () => {
   ip('-n', there, 'link', 'set', 'eth0', 'down');
   try {
-    expect(doctor().findings.find(({ check }) => check === 'network main')?.says).toBe('nothing is plugged into eth1, or what is there is off');
+    expect(doctor().findings.find(({ check }) => check === 'network main')?.says).toBe(
+      'nothing is plugged into eth1, or what is there is off',
+    );
   } finally {
     ip('-n', there, 'link', 'set', 'eth0', 'up');
   }

@@ -52,6 +52,10 @@ it('a directory without a farm is reported by error code', () => {
   const { status, stdout, stderr } = farm('-C', top, 'status', '--json');
   expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
   expect(JSON.parse(stderr)).toEqual({
-    error: { code: 'farm.missing', message: `there is no farm.yaml in ${top}`, hint: `make a farm there with: farm init ${top}` },
+    error: {
+      code: 'farm.missing',
+      message: `there is no farm.yaml in ${top}`,
+      hint: `make a farm there with: farm init ${top}`,
+    },
   });
 });

@@ -66,7 +66,20 @@ const build = (): Promise<string> =>
   });
 
 async function serve(...before: readonly string[]): Promise<void> {
-  const words = ['netns', 'exec', space, ...before, command, '-C', directory, 'serve', '--only', 'http', '--log-format', 'json'];
+  const words = [
+    'netns',
+    'exec',
+    space,
+    ...before,
+    command,
+    '-C',
+    directory,
+    'serve',
+    '--only',
+    'http',
+    '--log-format',
+    'json',
+  ];
   const child = spawn('ip', words, { stdio: ['ignore', 'pipe', 'inherit'] });
   server = child;
   events = [];
@@ -107,7 +120,9 @@ describe('farm serve', () => {
       ...['1001:1001 700', '1001:1001 644', '1001:1001 755', '1001:1001 777'],
       ...['0:0 755', '1002:1002 700'],
     ]);
-    expect(['ann/.profile', 'ann/.bashrc', '7a/bob/Desktop/note'].map((path) => readFileSync(home(path), 'utf8'))).toEqual(['image', 'overlay', 'for bob']);
+    expect(
+      ['ann/.profile', 'ann/.bashrc', '7a/bob/Desktop/note'].map((path) => readFileSync(home(path), 'utf8')),
+    ).toEqual(['image', 'overlay', 'for bob']);
     expect(readdirSync(home('ann/Desktop'))).toEqual([]);
     expect(readlinkSync(home('ann/data'))).toBe('/srv/data');
   });
@@ -159,13 +174,16 @@ describe('farm serve', () => {
       .replace('users: {', 'users: { bob: { uid: 1002, home: /srv/bob },');
     writeFileSync(join(directory, 'farm.yaml'), more);
     await heard('homes.waiting');
-    expect(logged('homes.unmade')).toMatchObject([{ users: ['ann'], hint: expect.stringContaining('run farm serve as root') }]);
+    expect(logged('homes.unmade')).toMatchObject([
+      { users: ['ann'], hint: expect.stringContaining('run farm serve as root') },
+    ]);
     expect(readdirSync(home(''))).toEqual([]);
   });
 });
 
 describe('farm doctor', () => {
-  const findings = (): readonly string[] => homeFindings(loadFarm(directory)).map(({ state, says }) => `${state} ${says}`);
+  const findings = (): readonly string[] =>
+    homeFindings(loadFarm(directory)).map(({ state, says }) => `${state} ${says}`);
   function made(name: string, uid: number): void {
     mkdirSync(home(name), { recursive: true });
     chownSync(home(name), uid, uid);
@@ -177,7 +195,9 @@ describe('farm doctor', () => {
 
   it('names a farm with users whose /home is not shared', () => {
     configure('ann: { uid: 1001 }', '[]');
-    const { stdout } = spawnSync('ip', ['netns', 'exec', space, command, '-C', directory, 'doctor'], { encoding: 'utf8' });
+    const { stdout } = spawnSync('ip', ['netns', 'exec', space, command, '-C', directory, 'doctor'], {
+      encoding: 'utf8',
+    });
     expect(stdout).toMatch(/^warn +homes +\/home is not shared in profile default/m);
     expect(stdout).toContain('homes: write `shared: [/home]` in profile default');
   });

@@ -33,7 +33,8 @@ describe('libnfs on /hpc', () => {
 
   test('lists the directories', async () => {
     const { stdout } = await execute('nfs-ls', ['-R', url('/')]);
-    for (const name of ['admin', 'nodes', 'remote', 'stay', 'load']) expect(stdout).toMatch(new RegExp(`[ /]${name}$`, 'm'));
+    for (const name of ['admin', 'nodes', 'remote', 'stay', 'load'])
+      expect(stdout).toMatch(new RegExp(`[ /]${name}$`, 'm'));
     expect(stdout).toMatch(/^-rw-r--r-- .* 2 .*stay$/m);
     expect(stdout).toMatch(/^-r--r--r-- .* 4 .*load$/m);
   });

@@ -1,5 +1,5 @@
-// An HTTP service in a process of its own, behind nginx in a network namespace: `node http-farm.mjs <directory> <secret>`.
-// Appends each log event to <directory>/farm.log; ends when its stdin does.
+// An HTTP service in a process of its own, behind nginx in a network namespace: `node http-farm.mjs <directory>
+// <secret>`. Appends each log event to <directory>/farm.log; ends when its stdin does.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ipv4 } from '../../src/base/addresses.ts';
@@ -14,10 +14,12 @@ const service = await startHttpServer({
   proxySecret: secret,
   upload: (client) => ({ directory: join(directory, 'uploads', client), limit: 10_000_000 }),
   routes: async ({ client, path, body }) => {
-    if (path.startsWith('/images/')) return { kind: 'file', directory: join(directory, 'images'), path: path.slice('/images/'.length) };
+    if (path.startsWith('/images/'))
+      return { kind: 'file', directory: join(directory, 'images'), path: path.slice('/images/'.length) };
     return { kind: 'json', value: { client, path, body: body?.toString() } };
   },
-  log: (level, event, fields) => appendFileSync(join(directory, 'farm.log'), `${JSON.stringify({ level, event, ...fields })}\n`),
+  log: (level, event, fields) =>
+    appendFileSync(join(directory, 'farm.log'), `${JSON.stringify({ level, event, ...fields })}\n`),
   clock: systemClock,
 });
 process.stdout.write('ready\n');

@@ -11,7 +11,8 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { nginxConfiguration } from '../../src/boot/http/nginx.ts';
 import { serverCertificate, serverKey } from '../boot/http/certificates.ts';
 
-const isMissing = spawnSync('sh', ['-c', 'command -v nginx && command -v ip && command -v curl && test "$(id -u)" = 0']).status !== 0;
+const isMissing =
+  spawnSync('sh', ['-c', 'command -v nginx && command -v ip && command -v curl && test "$(id -u)" = 0']).status !== 0;
 if (isMissing && process.env['CI'] !== undefined) throw new Error('needs nginx, ip, curl and root');
 
 const id = `fn${process.pid}`;
@@ -26,7 +27,11 @@ const ip = (...args: string[]) => execFileSync('ip', args, { stdio: ['ignore', '
 
 /** What curl prints as the node with address 10.99.0.`host`. */
 function curl(host: number, ...args: string[]): string {
-  return execFileSync('ip', ['netns', 'exec', nodeSide, 'curl', '-sS', '--max-time', '10', '--interface', `10.99.0.${host}`, ...args], { encoding: 'utf8' });
+  return execFileSync(
+    'ip',
+    ['netns', 'exec', nodeSide, 'curl', '-sS', '--max-time', '10', '--interface', `10.99.0.${host}`, ...args],
+    { encoding: 'utf8' },
+  );
 }
 
 function log(): readonly { readonly [field: string]: unknown }[] {
@@ -56,9 +61,19 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     writeFileSync(join(place, 'server.pem'), serverCertificate);
     writeFileSync(join(place, 'server.key'), serverKey);
     const tls = { certificate: join(place, 'server.pem'), key: join(place, 'server.key'), port: 443 };
-    const text = nginxConfiguration({ name: 'lab', addresses: [ipv4('10.99.0.1')], port: 80, backend: 8080, secret, directory: place, tls });
+    const text = nginxConfiguration({
+      name: 'lab',
+      addresses: [ipv4('10.99.0.1')],
+      port: 80,
+      backend: 8080,
+      secret,
+      directory: place,
+      tls,
+    });
     writeFileSync(join(place, 'farm.conf'), text);
-    const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${place}/tmp-${name};`).join(' ');
+    const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+      .map((name) => `${name}_temp_path ${place}/tmp-${name};`)
+      .join(' ');
     writeFileSync(
       join(place, 'nginx.conf'),
       `daemon off; user www-data; pid ${place}/pid; error_log ${place}/nginx.err; events {}\nhttp { access_log off; ${paths} include ${place}/farm.conf; }\n`,
@@ -83,9 +98,16 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     const farm = start(process.execPath, [program, place, secret]);
     farm.stderr?.on('data', (text) => process.stderr.write(text));
     if (farm.stdout !== null) await once(farm.stdout, 'data');
-    execFileSync('ip', ['netns', 'exec', serverSide, 'nginx', '-t', '-e', `${place}/nginx.err`, '-c', join(place, 'nginx.conf')], { stdio: 'pipe' });
+    execFileSync(
+      'ip',
+      ['netns', 'exec', serverSide, 'nginx', '-t', '-e', `${place}/nginx.err`, '-c', join(place, 'nginx.conf')],
+      { stdio: 'pipe' },
+    );
     start('nginx', ['-e', `${place}/nginx.err`, '-c', join(place, 'nginx.conf')]);
-    await vi.waitUntil(() => spawnSync('ip', ['netns', 'exec', nodeSide, 'curl', '-s', 'http://10.99.0.1/up']).status === 0, { timeout: 10_000 });
+    await vi.waitUntil(
+      () => spawnSync('ip', ['netns', 'exec', nodeSide, 'curl', '-s', 'http://10.99.0.1/up']).status === 0,
+      { timeout: 10_000 },
+    );
     // farm logs a request after its answer, and the tests count lines from here on.
     await vi.waitUntil(() => log().some((line) => line['path'] === '/up'), { timeout: 10_000 });
   });
@@ -107,14 +129,21 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     expect(readFileSync(join(place, 'got')).equals(kernel)).toBe(true);
     await expect
       .poll(() => log().slice(before))
-      .toMatchObject([{ event: 'http.done', client: '10.99.0.7', method: 'HEAD', path: `/${version}/kernel`, status: 200, bytes: 0 }]);
+      .toMatchObject([
+        { event: 'http.done', client: '10.99.0.7', method: 'HEAD', path: `/${version}/kernel`, status: 200, bytes: 0 },
+      ]);
     expect(curl(7, '-r', '10-19', `http://10.99.0.1/${version}/kernel`)).toBe(kernel.subarray(10, 20).toString());
-    expect(curl(7, '-I', `http://10.99.0.1/${version}/loaders/snponly.efi`)).toMatch(/Content-Type: application\/efi[\s\S]*ETag: "/);
+    expect(curl(7, '-I', `http://10.99.0.1/${version}/loaders/snponly.efi`)).toMatch(
+      /Content-Type: application\/efi[\s\S]*ETag: "/,
+    );
   });
 
   test('nothing else of an image comes from nginx, and no link leads out', () => {
-    expect(curl(7, '-D', '-', '-o', '/dev/null', `http://10.99.0.1/${version}/root.mtree`)).toContain('200'); // farm's own decision, here to serve it
-    expect(curl(7, '-o', '/dev/null', '-w', '%{http_code}', `http://10.99.0.1/${version}/root.squashfs`)).toMatch(/40[34]/);
+    // farm's own decision, here to serve it.
+    expect(curl(7, '-D', '-', '-o', '/dev/null', `http://10.99.0.1/${version}/root.mtree`)).toContain('200');
+    expect(curl(7, '-o', '/dev/null', '-w', '%{http_code}', `http://10.99.0.1/${version}/root.squashfs`)).toMatch(
+      /40[34]/,
+    );
     for (const path of ['/secret', '/images/../secret', `/${version}/loaders/../../../../secret`, '/farm-hears']) {
       expect(curl(7, '--path-as-is', `http://10.99.0.1${path}`)).not.toContain('not for anybody');
     }
@@ -122,8 +151,14 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
   });
 
   test('proxied requests carry the node’s address', () => {
-    expect(JSON.parse(curl(7, 'http://10.99.0.1//boot//n7.ipxe'))).toEqual({ client: '10.99.0.7', path: '/boot/n7.ipxe' });
-    expect(JSON.parse(curl(66, '-d', 'report', 'http://10.99.0.1/agent/report'))).toMatchObject({ client: '10.99.0.66', body: 'report' });
+    expect(JSON.parse(curl(7, 'http://10.99.0.1//boot//n7.ipxe'))).toEqual({
+      client: '10.99.0.7',
+      path: '/boot/n7.ipxe',
+    });
+    expect(JSON.parse(curl(66, '-d', 'report', 'http://10.99.0.1/agent/report'))).toMatchObject({
+      client: '10.99.0.66',
+      body: 'report',
+    });
   });
 
   test('an unknown machine cannot impersonate a node', () => {
@@ -138,9 +173,13 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     const headers = lies.flatMap((lie) => ['-H', lie]);
     expect(JSON.parse(curl(66, ...headers, 'http://10.99.0.1/x'))).toMatchObject({ client: '10.99.0.66' });
     // A local program without the secret is not treated as a node.
-    const local = execFileSync('ip', ['netns', 'exec', serverSide, 'curl', '-sS', '-H', 'X-Forwarded-For: 10.99.0.7', 'http://127.0.0.1:8080/x'], {
-      encoding: 'utf8',
-    });
+    const local = execFileSync(
+      'ip',
+      ['netns', 'exec', serverSide, 'curl', '-sS', '-H', 'X-Forwarded-For: 10.99.0.7', 'http://127.0.0.1:8080/x'],
+      {
+        encoding: 'utf8',
+      },
+    );
     expect(JSON.parse(local)).toMatchObject({ client: '127.0.0.1' });
   });
 

@@ -95,34 +95,67 @@ testRequiring('curl', 'curl goes on with half a download', async () => {
 testRequiring('curl', 'curl does not get again what it has', async () => {
   const tag = join(place, 'tag');
   await curl('-f', '--etag-save', tag, '-o', into, `${base}/vmlinuz`);
-  expect(await curl('-f', '--etag-compare', tag, '-w', '%{http_code} %{size_download}', `${base}/vmlinuz`)).toBe('304 0');
-  expect(await curl('-f', '-o', into, '-z', join(root, 'vmlinuz'), '-w', '%{http_code}', `${base}/vmlinuz`)).toBe('304');
+  expect(await curl('-f', '--etag-compare', tag, '-w', '%{http_code} %{size_download}', `${base}/vmlinuz`)).toBe(
+    '304 0',
+  );
+  expect(await curl('-f', '-o', into, '-z', join(root, 'vmlinuz'), '-w', '%{http_code}', `${base}/vmlinuz`)).toBe(
+    '304',
+  );
 });
 
 testRequiring('curl', 'curl asks for the head, and keeps the connection', async () => {
-  const text = await curl('-I', `${base}/vmlinuz`, '--next', '-sS', '-o', into, '-w', '%{num_connects}', `${base}/vmlinuz`);
+  const text = await curl(
+    '-I',
+    `${base}/vmlinuz`,
+    '--next',
+    '-sS',
+    '-o',
+    into,
+    '-w',
+    '%{num_connects}',
+    `${base}/vmlinuz`,
+  );
   expect(text).toContain(`Content-Length: ${statSync(join(root, 'vmlinuz')).size}\r\n`);
   expect(text).toMatch(/\r\n\r\n0$/);
 });
 
-testRequiring('curl', 'curl finds names with blanks, percent signs and doubled slashes, without a redirect', async () => {
-  for (const path of ['/a%20b/100%25%20gr%C3%B6%C3%9Fe', '//a%20b///100%25%20größe', '/x/..//a%20b/100%%20gr%c3%b6%c3%9fe']) {
-    expect(await curl('--path-as-is', '-w', '%{http_code}', `${base}${path}`)).toBe('found\n200');
-  }
-});
+testRequiring(
+  'curl',
+  'curl finds names with blanks, percent signs and doubled slashes, without a redirect',
+  async () => {
+    for (const path of [
+      '/a%20b/100%25%20gr%C3%B6%C3%9Fe',
+      '//a%20b///100%25%20größe',
+      '/x/..//a%20b/100%%20gr%c3%b6%c3%9fe',
+    ]) {
+      expect(await curl('--path-as-is', '-w', '%{http_code}', `${base}${path}`)).toBe('found\n200');
+    }
+  },
+);
 
 testRequiring('curl', 'curl cannot leave the directory', async () => {
-  for (const path of ['/../../etc/passwd', '/%2e%2e/%2e%2e/etc/passwd', '/..%2f..%2fetc/passwd', '/a b/../../../etc/passwd'.replace(' ', '%20')]) {
+  for (const path of [
+    '/../../etc/passwd',
+    '/%2e%2e/%2e%2e/etc/passwd',
+    '/..%2f..%2fetc/passwd',
+    '/a b/../../../etc/passwd'.replace(' ', '%20'),
+  ]) {
     expect(await curl('--path-as-is', '-o', into, '-w', '%{http_code}', `${base}${path}`)).toBe('400');
   }
 });
 
 testRequiring('curl', 'curl posts, with and without waiting to be told to continue', async () => {
   writeFileSync(join(place, 'report'), Buffer.alloc(1_048_576));
-  expect(await curl('--data-binary', `@${join(place, 'report')}`, `${base}/report`)).toBe('{"path":"/report","length":1048576}\n');
-  expect(await curl('-H', 'Expect:', '-H', 'Transfer-Encoding: chunked', '-d', 'abc', `${base}/report`)).toBe('{"path":"/report","length":3}\n');
+  expect(await curl('--data-binary', `@${join(place, 'report')}`, `${base}/report`)).toBe(
+    '{"path":"/report","length":1048576}\n',
+  );
+  expect(await curl('-H', 'Expect:', '-H', 'Transfer-Encoding: chunked', '-d', 'abc', `${base}/report`)).toBe(
+    '{"path":"/report","length":3}\n',
+  );
   writeFileSync(join(place, 'report'), Buffer.alloc(1_048_577));
-  expect(await curl('-o', into, '-w', '%{http_code}', '--data-binary', `@${join(place, 'report')}`, `${base}/report`)).toBe('413');
+  expect(
+    await curl('-o', into, '-w', '%{http_code}', '--data-binary', `@${join(place, 'report')}`, `${base}/report`),
+  ).toBe('413');
 });
 
 testRequiring('curl', 'curl of HTTP/1.0 gets a kernel', async () => {
@@ -135,7 +168,9 @@ testRequiring('curl', 'curl asks over the control socket', async () => {
 });
 
 testRequiring('curl', 'curl that stops in the middle is no failure', async () => {
-  await expect(curl('--limit-rate', '100k', '--max-time', '1', '-o', into, `${base}/vmlinuz`)).rejects.toThrow('timed out');
+  await expect(curl('--limit-rate', '100k', '--max-time', '1', '-o', into, `${base}/vmlinuz`)).rejects.toThrow(
+    'timed out',
+  );
   if (events.length === 0) await new Promise<void>((resolve) => waiting.push(resolve));
   expect(events).toMatchObject([{ event: 'http.done', fields: { status: 200, aborted: true } }]);
 });

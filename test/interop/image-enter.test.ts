@@ -1,7 +1,19 @@
-// Tests farm image shell and exec with real mounts. Images must survive full or read-only disks, wrong owners and kills.
+// Tests farm image shell and exec with real mounts. Images must survive full or read-only disks, wrong owners and
+// kills.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,11 +38,19 @@ interface Outcome {
   readonly stderr: string;
 }
 
-function run(args: readonly string[], options: { readonly input?: string; readonly as?: number; readonly path?: string } = {}): Outcome {
+function run(
+  args: readonly string[],
+  options: { readonly input?: string; readonly as?: number; readonly path?: string } = {},
+): Outcome {
   const as = options.as === undefined ? {} : { uid: options.as, gid: options.as };
   const { path = systemPath, input = '' } = options;
   const env = { ...process.env, PATH: path };
-  const { status, stdout, stderr } = spawnSync(process.execPath, [command, '-C', farm, ...args], { encoding: 'utf8', input, env, ...as });
+  const { status, stdout, stderr } = spawnSync(process.execPath, [command, '-C', farm, ...args], {
+    encoding: 'utf8',
+    input,
+    env,
+    ...as,
+  });
   return { status, stdout, stderr };
 }
 
@@ -50,7 +70,9 @@ function left(): readonly string[] {
 function expectWhole(): void {
   for (const version of readdirSync(join(images, 'tiny')).filter((name) => /^[0-9a-f]{12}$/.test(name))) {
     const directory = join(images, 'tiny', version);
-    expect(verifyVersion(directory, version, JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')), () => {})).toEqual([]);
+    expect(
+      verifyVersion(directory, version, JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')), () => {}),
+    ).toEqual([]);
   }
   expect(readFileSync('/proc/mounts', 'latin1')).not.toContain(`${images}/tiny`);
 }
@@ -62,7 +84,17 @@ beforeAll(async () => {
   // A disk of its own, small enough to be filled.
   mkdirSync(farm);
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=96m,mode=0755', 'tmpfs', farm]);
-  execFileSync(process.execPath, [command, 'init', farm, '--name', 'tiny', '--interface', 'lo', '--address', '10.11.0.1/24']);
+  execFileSync(process.execPath, [
+    command,
+    'init',
+    farm,
+    '--name',
+    'tiny',
+    '--interface',
+    'lo',
+    '--address',
+    '10.11.0.1/24',
+  ]);
   images = join(farm, 'images');
   await makeImage(images, { name: 'donor', files: {} });
   makeTinyRoot(join(top, 'root'));
@@ -99,9 +131,17 @@ describe('a command in an image', () => {
       { path: 'etc/new', change: 'added', what: [] },
       { path: 'etc/os-release', change: 'removed', what: [] },
     ]);
-    expect(paths(version)).toEqual(paths(first).flatMap((path) => (path === 'etc/os-release' ? [] : path === 'etc/one' ? ['etc/new', path] : [path])));
-    const [before, after] = [first, version].map((each) => parseMtree(readFileSync(join(images, 'tiny', each, 'root.mtree'))));
-    expect(after?.find(({ path }) => path === 'bin/busybox')).toEqual(before?.find(({ path }) => path === 'bin/busybox'));
+    expect(paths(version)).toEqual(
+      paths(first).flatMap((path) =>
+        path === 'etc/os-release' ? [] : path === 'etc/one' ? ['etc/new', path] : [path],
+      ),
+    );
+    const [before, after] = [first, version].map((each) =>
+      parseMtree(readFileSync(join(images, 'tiny', each, 'root.mtree'))),
+    );
+    expect(after?.find(({ path }) => path === 'bin/busybox')).toEqual(
+      before?.find(({ path }) => path === 'bin/busybox'),
+    );
     expect(after?.find(({ path }) => path === 'bin/busybox')?.mode).toBe(0o4755);
     const manifest = JSON.parse(readFileSync(join(images, 'tiny/current/manifest.json'), 'utf8'));
     expect(manifest).toMatchObject({ from: first, kernel: { release: '6.1.0-1' } });
@@ -117,23 +157,35 @@ describe('a command in an image', () => {
     expect(run(same).stderr).toContain(version);
     run(['image', 'use', `tiny/${first}`]);
     expect(run(['image', 'exec', 'tiny', '--', 'cat', '/etc/one']).stderr).toBe('image tiny: nothing was changed\n');
-    expect(run(['image', 'exec', 'tiny', '--', 'touch', '/etc/os-release']).stderr).toContain('image tiny: nothing was changed\n');
+    expect(run(['image', 'exec', 'tiny', '--', 'touch', '/etc/os-release']).stderr).toContain(
+      'image tiny: nothing was changed\n',
+    );
     expect(current()).toBe(first);
   });
 
   it('gives a new initramfs when it changes modules', () => {
     const before = readFileSync(join(images, 'tiny', first, 'initramfs'));
-    expect(run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo another >/lib/modules/6.1.0-1/kernel/fs/nfs.ko'])).toMatchObject({ status: 0 });
+    expect(
+      run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo another >/lib/modules/6.1.0-1/kernel/fs/nfs.ko']),
+    ).toMatchObject({ status: 0 });
     expect(readFileSync(join(images, 'tiny/current/initramfs')).equals(before)).toBe(false);
     expectWhole();
   });
 
   it('passes on its exit status, and saves nothing on failure or discard', () => {
     const failed = run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo x >/etc/x; exit 7']);
-    expect(failed).toEqual({ status: 7, stdout: '', stderr: 'image tiny: it ended with 7, so nothing is kept of what it changed\n' });
+    expect(failed).toEqual({
+      status: 7,
+      stdout: '',
+      stderr: 'image tiny: it ended with 7, so nothing is kept of what it changed\n',
+    });
     expect(run(['image', 'exec', 'tiny', '--', 'no-such-program'])).toMatchObject({ status: 127 });
     expect(run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'kill -9 $$']).status).toBe(137);
-    expect(run(['image', 'exec', '--discard', 'tiny', '--', 'touch', '/etc/x'])).toEqual({ status: 0, stdout: '', stderr: '' });
+    expect(run(['image', 'exec', '--discard', 'tiny', '--', 'touch', '/etc/x'])).toEqual({
+      status: 0,
+      stdout: '',
+      stderr: '',
+    });
     expect(current()).toBe(first);
     expect(left()).toEqual([]);
   });
@@ -141,13 +193,24 @@ describe('a command in an image', () => {
   it('sees the image and nothing of the server but its network and name servers, which it does not keep', () => {
     const script =
       'hostname; id -u; ls /; cat /etc/resolv.conf; ls /proc | grep -c "^[0-9]"; ls /dev; echo "$HOME $FARM_IMAGE"; /usr/sbin/policy-rc.d; echo $?';
-    const { stdout } = run(['image', 'exec', 'tiny', '--discard', '--', 'sh', '-c', script.replace('grep', 'busybox grep')]);
+    const { stdout } = run([
+      'image',
+      'exec',
+      'tiny',
+      '--discard',
+      '--',
+      'sh',
+      '-c',
+      script.replace('grep', 'busybox grep'),
+    ]);
     const lines = stdout.split('\n');
     expect(lines.slice(0, 2)).toEqual(['tiny', '0']);
     expect(stdout).toContain(readFileSync('/etc/resolv.conf', 'utf8').trim());
     expect(lines).toEqual(expect.arrayContaining(['null', 'pts', 'urandom', '/root tiny', '101']));
     expect(lines).not.toContain('vda');
-    const processes = lines.slice(lines.indexOf(readFileSync('/etc/resolv.conf', 'utf8').trim().split('\n').at(-1) ?? '') + 1)[0];
+    const processes = lines.slice(
+      lines.indexOf(readFileSync('/etc/resolv.conf', 'utf8').trim().split('\n').at(-1) ?? '') + 1,
+    )[0];
     expect(Number(processes)).toBeLessThan(6);
     run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo x >/etc/x; echo x >/usr/sbin/x']);
     expect(paths(current())).not.toContain('etc/resolv.conf');
@@ -162,15 +225,22 @@ describe('a command in an image', () => {
 
   it('requires root', () => {
     const { status, stderr } = run(['image', 'exec', 'tiny', '--', 'true'], { as: nobody });
-    expect({ status, stderr }).toEqual({ status: 2, stderr: 'farm: only root can mount an image and run commands in it\n  run it with sudo\n' });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: 'farm: only root can mount an image and run commands in it\n  run it with sudo\n',
+    });
   });
 });
 
 describe('while a command runs in an image', () => {
   async function sleeper() {
-    const child = spawn(process.execPath, [command, '-C', farm, 'image', 'exec', 'tiny', '--', 'sh', '-c', 'echo x >/etc/x; echo in; sleep 1000'], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
+    const child = spawn(
+      process.execPath,
+      [command, '-C', farm, 'image', 'exec', 'tiny', '--', 'sh', '-c', 'echo x >/etc/x; echo in; sleep 1000'],
+      {
+        stdio: ['ignore', 'pipe', 'pipe'],
+      },
+    );
     let stderr = '';
     child.stderr.on('data', (chunk: Buffer) => {
       stderr += chunk.toString();
@@ -181,7 +251,9 @@ describe('while a command runs in an image', () => {
 
   it('other changes are refused', async () => {
     const { child, ended } = await sleeper();
-    expect(run(['image', 'exec', 'tiny', '--', 'true']).stderr).toContain(`process ${child.pid} is building or changing this image`);
+    expect(run(['image', 'exec', 'tiny', '--', 'true']).stderr).toContain(
+      `process ${child.pid} is building or changing this image`,
+    );
     child.kill('SIGTERM');
     await ended;
   });
@@ -205,7 +277,10 @@ describe('while a command runs in an image', () => {
     expect(left()).toHaveLength(1);
     expect(current()).toBe(first);
     const { stdout, status } = run(['image', 'gc', '--keep', '9']);
-    expect({ status, line: stdout.includes('tiny: removed what an interrupted build left') }).toEqual({ status: 0, line: true });
+    expect({ status, line: stdout.includes('tiny: removed what an interrupted build left') }).toEqual({
+      status: 0,
+      line: true,
+    });
     expect(left()).toEqual([]);
     expectWhole();
   });
@@ -213,7 +288,9 @@ describe('while a command runs in an image', () => {
 
 describe('a build', () => {
   it.each(['SIGINT', 'SIGTERM'] as const)('that gets %s says so, and leaves nothing', async (signal) => {
-    const child = spawn(process.execPath, [command, '-C', farm, 'image', 'build', 'minimal'], { stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(process.execPath, [command, '-C', farm, 'image', 'build', 'minimal'], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     let stderr = '';
     child.stderr.on('data', (chunk: Buffer) => {
       stderr += chunk.toString();
@@ -243,7 +320,10 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     execFileSync('mount', ['-o', 'remount,ro', farm]);
     const { status, stderr } = run(args());
     execFileSync('mount', ['-o', 'remount,rw', farm]);
-    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringMatching(/^farm: .*cannot be changed: EROFS.*\n {2}mount its file system writable/) });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: expect.stringMatching(/^farm: .*cannot be changed: EROFS.*\n {2}mount its file system writable/),
+    });
     expect(left()).toEqual([]);
     expectWhole();
   });
@@ -252,7 +332,9 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     const { status, stderr } = run(args(), { as: nobody });
     expect({ status, stderr }).toEqual({
       status: 2,
-      stderr: expect.stringMatching(/^farm: .*(cannot be changed by this user: EACCES|EACCES: |this user may not ask farm serve).*\n {2}/),
+      stderr: expect.stringMatching(
+        /^farm: .*(cannot be changed by this user: EACCES|EACCES: |this user may not ask farm serve).*\n {2}/,
+      ),
     });
     expect(stderr).not.toContain('internal error');
     expect(left()).toEqual([]);
@@ -275,7 +357,10 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     fill(free);
     const { status, stderr } = run(args());
     rmSync(join(farm, 'filling'));
-    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringMatching(/farm: (there is no room for the image|ENOSPC).*\n {2}/) });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: expect.stringMatching(/farm: (there is no room for the image|ENOSPC).*\n {2}/),
+    });
     expect(left()).toEqual([]);
     expect(current()).toBe(first);
     expectWhole();
@@ -284,17 +369,32 @@ describe('a failure to create a version leaves the old ones intact:', () => {
   it('a full disk, when apt-get hangs', () => {
     const programs = join(top, 'programs');
     mkdirSync(programs);
-    writeFileSync(join(programs, 'mmdebstrap'), '#!/bin/sh\n[ "$1" = --version ] || exec sleep 1000\n', { mode: 0o755 });
+    writeFileSync(join(programs, 'mmdebstrap'), '#!/bin/sh\n[ "$1" = --version ] || exec sleep 1000\n', {
+      mode: 0o755,
+    });
     fill(500_000);
     const { status, stderr } = run(['image', 'build', 'minimal'], { path: `${programs}:${systemPath}` });
     rmSync(join(farm, 'filling'));
-    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringMatching(/farm: there is no room for the image.*\n {2}/) });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: expect.stringMatching(/farm: there is no room for the image.*\n {2}/),
+    });
     expectWhole();
   });
 
   it('a full disk, when a command writes and reports the error itself', () => {
     fill(1_000_000);
-    const { status, stderr } = run(['image', 'exec', 'tiny', '--', 'dd', 'if=/dev/zero', 'of=/home/large', 'bs=1M', 'count=4']);
+    const { status, stderr } = run([
+      'image',
+      'exec',
+      'tiny',
+      '--',
+      'dd',
+      'if=/dev/zero',
+      'of=/home/large',
+      'bs=1M',
+      'count=4',
+    ]);
     rmSync(join(farm, 'filling'));
     expect({ status, stderr }).toEqual({ status: 1, stderr: expect.stringContaining('No space left on device') });
     expect(left()).toEqual([]);
@@ -306,13 +406,20 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     const own = [images, join(images, 'tiny'), join(farm, 'state')];
     for (const path of own) chownSync(path, nobody, nobody);
     const { status, stderr } = run(
-      ['image', 'remove', `tiny/${readdirSync(join(images, 'tiny')).find((name) => /^[0-9a-f]{12}$/.test(name) && name !== first)}`],
+      [
+        'image',
+        'remove',
+        `tiny/${readdirSync(join(images, 'tiny')).find((name) => /^[0-9a-f]{12}$/.test(name) && name !== first)}`,
+      ],
       {
         as: nobody,
       },
     );
     for (const path of own) chownSync(path, 0, 0);
-    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringMatching(/^farm: .*EACCES.*\n {2}it belongs to another user/) });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: expect.stringMatching(/^farm: .*EACCES.*\n {2}it belongs to another user/),
+    });
     expect(existsSync(join(images, 'tiny', first))).toBe(true);
     expect(left()).toEqual([]);
     expectWhole();

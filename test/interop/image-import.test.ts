@@ -1,6 +1,18 @@
-// farm image import with the real tar, mksquashfs, zstd and busybox: of a directory, of a tar, with the newest kernel or the one that is asked for.
+// farm image import with the real tar, mksquashfs, zstd and busybox: of a directory, of a tar, with the newest kernel
+// or the one that is asked for.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -46,7 +58,14 @@ describe('a root directory', () => {
       bootPackages: { ipxe: '1.21' },
       initramfs: { modules: 1 },
     });
-    expect(Object.keys(manifest.contents)).toEqual(['initramfs', 'kernel', 'kernel.nbi', 'loaders/ipxe.efi', 'root.mtree', 'root.squashfs']);
+    expect(Object.keys(manifest.contents)).toEqual([
+      'initramfs',
+      'kernel',
+      'kernel.nbi',
+      'loaders/ipxe.efi',
+      'root.mtree',
+      'root.squashfs',
+    ]);
     expect(readFileSync(join(directory, 'kernel')).equals(kernel('6.1.0-10'))).toBe(true);
     expect(verifyVersion(directory, version, manifest, () => {})).toEqual([]);
     const paths = parseMtree(readFileSync(join(directory, 'root.mtree'))).map(({ path }) => path);
@@ -82,7 +101,12 @@ describe('a root directory', () => {
       const { directory, manifest } = await imported(join(top, 'root'));
       const paths = parseMtree(readFileSync(join(directory, 'root.mtree'))).map(({ path }) => path);
       expect(manifest.kernel.release).toBe('6.1.0-10');
-      expect(['boot/here', 'var/here', 'home', 'home/here'].map((path) => paths.includes(path))).toEqual([true, true, true, false]);
+      expect(['boot/here', 'var/here', 'home', 'home/here'].map((path) => paths.includes(path))).toEqual([
+        true,
+        true,
+        true,
+        false,
+      ]);
     } finally {
       for (const path of mounted) execFileSync('umount', ['--lazy', path]);
     }
@@ -95,12 +119,36 @@ describe('a root directory', () => {
 
 describe('an invalid root leaves nothing behind', () => {
   it.each<[string, () => void, string, string, string | undefined]>([
-    ['a root without kernels', () => rmSync(join(top, 'root/boot'), { recursive: true }), 'root', 'image.kernel', undefined],
+    [
+      'a root without kernels',
+      () => rmSync(join(top, 'root/boot'), { recursive: true }),
+      'root',
+      'image.kernel',
+      undefined,
+    ],
     ['a kernel that it has not', () => {}, 'root', 'image.kernel', '6.1.0-8'],
     ['a kernel without modules', () => {}, 'root', 'image.kernel', '6.1.0-11'],
-    ['a kernel that is none', () => copyFileSync('/etc/passwd', join(top, 'root/boot/vmlinuz-6.1.0-10')), 'root', 'image.kernel', undefined],
-    ['a file that is no tar', () => writeFileSync(join(top, 'x'), Buffer.alloc(4096, 'x')), 'x', 'image.source', undefined],
-    ['half a gzip file', () => writeFileSync(join(top, 'x'), Buffer.from('1f8b0800', 'hex')), 'x', 'program.failed', undefined],
+    [
+      'a kernel that is none',
+      () => copyFileSync('/etc/passwd', join(top, 'root/boot/vmlinuz-6.1.0-10')),
+      'root',
+      'image.kernel',
+      undefined,
+    ],
+    [
+      'a file that is no tar',
+      () => writeFileSync(join(top, 'x'), Buffer.alloc(4096, 'x')),
+      'x',
+      'image.source',
+      undefined,
+    ],
+    [
+      'half a gzip file',
+      () => writeFileSync(join(top, 'x'), Buffer.from('1f8b0800', 'hex')),
+      'x',
+      'program.failed',
+      undefined,
+    ],
     ['nothing', () => {}, 'nothing', 'image.source', undefined],
   ])('%s', async (_what, prepare, source, code, wanted) => {
     prepare();

@@ -1,5 +1,5 @@
-// farm image import of container images that umoci made and skopeo copied: in layouts, in archives and through docker-registry. The same image by
-// umoci's own hand must be the same tree, to the last attribute.
+// farm image import of container images that umoci made and skopeo copied: in layouts, in archives and through
+// docker-registry. The same image by umoci's own hand must be the same tree, to the last attribute.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -41,7 +41,8 @@ let images: string;
 let wanted: readonly string[];
 const servers: ChildProcess[] = [];
 const signal = AbortSignal.timeout(600_000);
-const run = (program: string, ...args: readonly string[]): string => execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', timeout: 60_000 });
+const run = (program: string, ...args: readonly string[]): string =>
+  execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', timeout: 60_000 });
 const skopeo = (...args: readonly string[]): string => run('skopeo', '--insecure-policy', ...args);
 const at = (...parts: readonly string[]): string => join(top, ...parts);
 
@@ -68,10 +69,18 @@ function makeContainer(): void {
   run('umoci', 'init', '--layout', at('layout'));
   run('umoci', 'new', '--image', at('layout:v0'));
   layer('v0', 'v1', (root) => {
-    for (const path of ['usr/bin', 'usr/lib', 'etc/old/deep', 'var/empty', 'srv/é', 'x'.repeat(120)]) mkdirSync(join(root, path), { recursive: true });
+    for (const path of ['usr/bin', 'usr/lib', 'etc/old/deep', 'var/empty', 'srv/é', 'x'.repeat(120)])
+      mkdirSync(join(root, path), { recursive: true });
     symlinkSync('usr/lib', join(root, 'lib'));
     writeFileSync(join(root, 'usr/bin/ping'), 'ping', { mode: 0o755 });
-    run('setfattr', '-n', 'security.capability', '-v', '0x0100000200200000000000000000000000000000', join(root, 'usr/bin/ping'));
+    run(
+      'setfattr',
+      '-n',
+      'security.capability',
+      '-v',
+      '0x0100000200200000000000000000000000000000',
+      join(root, 'usr/bin/ping'),
+    );
     writeFileSync(join(root, 'usr/bin/su'), 'su');
     chownSync(join(root, 'usr/bin/su'), 1000, 2000);
     chmodSync(join(root, 'usr/bin/su'), 0o6755);
@@ -115,25 +124,63 @@ function layer(from: string, to: string, change: (root: string) => void): void {
 
 /** A line for each name: what tar(1) finds there, without the modules that came from another image. */
 async function listed(directory: string): Promise<readonly string[]> {
-  const tar = execFileSync('tar', ['--create', '--format=pax', '--sort=name', '--numeric-owner', '--xattrs', '--xattrs-include=*', '-C', directory, '.'], {
-    maxBuffer: 1 << 26,
-  });
+  const tar = execFileSync(
+    'tar',
+    [
+      '--create',
+      '--format=pax',
+      '--sort=name',
+      '--numeric-owner',
+      '--xattrs',
+      '--xattrs-include=*',
+      '-C',
+      directory,
+      '.',
+    ],
+    {
+      maxBuffer: 1 << 26,
+    },
+  );
   const lines: string[] = [];
-  for await (const { path, kind, mode, uid, gid, size, mtime, target, device, attributes, content } of readTar(Readable.from([tar]))) {
+  for await (const { path, kind, mode, uid, gid, size, mtime, target, device, attributes, content } of readTar(
+    Readable.from([tar]),
+  )) {
     if (/^\.\/(usr\/lib\/modules|dev|proc|run|sys|tmp)\//.test(path)) continue;
     const hash = createHash('sha256');
     for await (const chunk of content) hash.update(chunk);
     const shared = /^\.\/(usr\/lib\/)?$/.test(path); // the import adds to these
     const time = shared ? '' : mtime.seconds;
     const extended = [...attributes].map(([name, value]) => `${name}=${value.toString('hex')}`).sort();
-    lines.push([path, kind, mode.toString(8), uid, gid, size, time, target, device.major, device.minor, ...extended, hash.digest('hex').slice(0, 8)].join(' '));
+    lines.push(
+      [
+        path,
+        kind,
+        mode.toString(8),
+        uid,
+        gid,
+        size,
+        time,
+        target,
+        device.major,
+        device.minor,
+        ...extended,
+        hash.digest('hex').slice(0, 8),
+      ].join(' '),
+    );
   }
   return lines;
 }
 
-async function imported(name: string, source: Parameters<typeof importImage>[0]['source'], kernelFrom: string | undefined) {
+async function imported(
+  name: string,
+  source: Parameters<typeof importImage>[0]['source'],
+  kernelFrom: string | undefined,
+) {
   const version = (image: string): string => join(images, image, readlinkSync(join(images, image, 'current')));
-  const donor = (image: string) => ({ directory: version(image), manifest: JSON.parse(readFileSync(join(version(image), 'manifest.json'), 'utf8')) });
+  const donor = (image: string) => ({
+    directory: version(image),
+    manifest: JSON.parse(readFileSync(join(version(image), 'manifest.json'), 'utf8')),
+  });
   return importImage({
     imageDirectory: join(images, name),
     name,
@@ -155,7 +202,11 @@ const about: { readonly platform: Platform; readonly tag: string | undefined; re
 
 /** Returns the tree a RAM-booted node would see: the packed root, unpacked by an independent tool. */
 async function treeOf(text: string, more: Partial<typeof about> = {}): Promise<readonly string[]> {
-  const { directory, version, manifest } = await imported('own', await resolveImportSource(text, false, { ...about, ...more }, signal), 'donor');
+  const { directory, version, manifest } = await imported(
+    'own',
+    await resolveImportSource(text, false, { ...about, ...more }, signal),
+    'donor',
+  );
   expect(manifest.kernel.release).toBe('6.1.0-10');
   expect(verifyVersion(directory, version, manifest, () => {})).toEqual([]);
   const out = at('squash');
@@ -197,10 +248,18 @@ describe('a container image', () => {
     expect(wanted.length).toBeGreaterThan(15);
     expect(wanted.some((line) => line.includes('security.capability='))).toBe(true);
     expect(await treeOf(at('layout'), { tag: 'v3' })).toEqual(wanted);
-    const paths = parseMtree(readFileSync(join(images, 'own', readlinkSync(join(images, 'own/current')), 'root.mtree')));
-    expect(paths.find(({ path }) => path === 'usr/lib/modules/6.1.0-10/kernel/fs/nfs.ko')).toMatchObject({ kind: 'file', size: 8 });
+    const paths = parseMtree(
+      readFileSync(join(images, 'own', readlinkSync(join(images, 'own/current')), 'root.mtree')),
+    );
+    expect(paths.find(({ path }) => path === 'usr/lib/modules/6.1.0-10/kernel/fs/nfs.ko')).toMatchObject({
+      kind: 'file',
+      size: 8,
+    });
     expect(paths.find(({ path }) => path === 'usr/bin/su2')).toMatchObject({ mode: 0o6755, uid: 1000, gid: 2000 });
-    expect(paths.find(({ path }) => path === 'var/null')).toMatchObject({ kind: 'character', device: { major: 1, minor: 3 } });
+    expect(paths.find(({ path }) => path === 'var/null')).toMatchObject({
+      kind: 'character',
+      device: { major: 1, minor: 3 },
+    });
   });
 
   it('in an archive of skopeo, for podman or for docker, packed or not, becomes the same', async () => {
@@ -225,18 +284,36 @@ describe('a container image', () => {
     const host = await registry('');
     skopeo('copy', '--dest-tls-verify=false', `oci:${at('layout')}:v3`, `docker://${host}/lab/render:v3`);
     expect(await treeOf(`http://${host}/lab/render:v3`)).toEqual(wanted);
-    const digest = skopeo('inspect', '--tls-verify=false', '--format', '{{.Digest}}', `docker://${host}/lab/render:v3`).trim();
-    const { manifest } = await imported('own', await resolveImportSource(`${host}/lab/render@${digest}`, true, about, signal), 'donor');
+    const digest = skopeo(
+      'inspect',
+      '--tls-verify=false',
+      '--format',
+      '{{.Digest}}',
+      `docker://${host}/lab/render:v3`,
+    ).trim();
+    const { manifest } = await imported(
+      'own',
+      await resolveImportSource(`${host}/lab/render@${digest}`, true, about, signal),
+      'donor',
+    );
     expect(manifest.origin).toBe(`${host}/lab/render@${digest}`);
-    await expect(imported('own', await resolveImportSource(`${host}/lab/render:v4`, true, about, signal), 'donor')).rejects.toMatchObject({ code: 'registry.unknown' });
-    await expect(imported('own', await resolveImportSource(`${host}/lab/render:v3`, false, about, signal), 'donor')).rejects.toMatchObject({
+    await expect(
+      imported('own', await resolveImportSource(`${host}/lab/render:v4`, true, about, signal), 'donor'),
+    ).rejects.toMatchObject({ code: 'registry.unknown' });
+    await expect(
+      imported('own', await resolveImportSource(`${host}/lab/render:v3`, false, about, signal), 'donor'),
+    ).rejects.toMatchObject({
       code: 'registry.unreachable',
     });
     const arm = { ...about, platform: { os: 'linux', architecture: 'arm64' } };
-    await expect(imported('own', await resolveImportSource(`http://${host}/lab/render:v3`, false, arm, signal), 'donor')).rejects.toMatchObject({
+    await expect(
+      imported('own', await resolveImportSource(`http://${host}/lab/render:v3`, false, arm, signal), 'donor'),
+    ).rejects.toMatchObject({
       code: 'image.platform',
     });
-    await expect(imported('own', await resolveImportSource(`http://${host}/lab/render:v3`, false, about, signal), undefined)).rejects.toMatchObject({
+    await expect(
+      imported('own', await resolveImportSource(`http://${host}/lab/render:v3`, false, about, signal), undefined),
+    ).rejects.toMatchObject({
       code: 'image.kernel',
     });
     expect(readdirSync(join(images, 'own')).filter((name) => name.startsWith('.build'))).toEqual([]);
@@ -248,20 +325,41 @@ describe('a container image', () => {
     const host = await registry(`auth: {htpasswd: {realm: lab, path: ${at('htpasswd')}}}\n`);
     const env = { ...process.env, REGISTRY_AUTH_FILE: at('auth.json') };
     const farm = (...args: readonly string[]): string =>
-      execFileSync(fileURLToPath(new URL('../../bin/farm', import.meta.url)), ['-C', top, 'image', ...args], { env, encoding: 'utf8', stdio: 'pipe' });
+      execFileSync(fileURLToPath(new URL('../../bin/farm', import.meta.url)), ['-C', top, 'image', ...args], {
+        env,
+        encoding: 'utf8',
+        stdio: 'pipe',
+      });
     writeFileSync(at('farm.yaml'), '');
-    execFileSync('skopeo', ['login', '--tls-verify=false', '-u', 'teacher', '-p', 'secret', host], { env, stdio: 'pipe' });
-    execFileSync('skopeo', ['--insecure-policy', 'copy', '--dest-tls-verify=false', `oci:${at('layout')}:v3`, `docker://${host}/lab/render:v3`], {
+    execFileSync('skopeo', ['login', '--tls-verify=false', '-u', 'teacher', '-p', 'secret', host], {
       env,
       stdio: 'pipe',
     });
-    expect(farm('import', 'render', `${host}/lab/render:v3`, '--insecure', '--kernel-from', 'donor', '--loaders', 'loaders')).toMatch(
+    execFileSync(
+      'skopeo',
+      [
+        '--insecure-policy',
+        'copy',
+        '--dest-tls-verify=false',
+        `oci:${at('layout')}:v3`,
+        `docker://${host}/lab/render:v3`,
+      ],
+      {
+        env,
+        stdio: 'pipe',
+      },
+    );
+    expect(
+      farm('import', 'render', `${host}/lab/render:v3`, '--insecure', '--kernel-from', 'donor', '--loaders', 'loaders'),
+    ).toMatch(
       /note: the root has no \/sbin\/init.*\n(?:note: .*\n)*to add it, install what Debian has in: systemd-sysv .*\nnote: with `root: nfs` these lose their capabilities.* \/usr\/bin\/ping .*\n.*\nimage render [0-9a-f]{12}, kernel 6\.1\.0-10\n$/,
     );
     expect(existsSync(join(images, 'render/current'))).toBe(true);
     rmSync(at('auth.json'));
     writeFileSync(at('auth.json'), '{}');
-    expect(() => farm('import', 'render', `${host}/lab/render:v3`, '--insecure', '--kernel-from', 'donor')).toThrow(/does not let everybody read lab\/render/);
+    expect(() => farm('import', 'render', `${host}/lab/render:v3`, '--insecure', '--kernel-from', 'donor')).toThrow(
+      /does not let everybody read lab\/render/,
+    );
   });
 });
 

@@ -1,4 +1,5 @@
-// farm init as root at a terminal, on servers made of namespaces, with the real ifupdown. A script stands in for systemctl.
+// farm init as root at a terminal, on servers made of namespaces, with the real ifupdown. A script stands in for
+// systemctl.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +13,10 @@ const top = mkdtempSync(join(tmpdir(), 'farm-init-'));
 afterAll(() => rmSync(top, { recursive: true }));
 writeFileSync(join(top, 'systemctl'), '#!/bin/sh\n[ "$*" = "is-active --quiet $RUNNING" ]\n', { mode: 0o755 });
 
-/** Makes a server whose eth0 leads to the internet, changes it by $1, runs farm init with $2, and shows the settings afterwards. */
+/**
+ * Makes a server whose eth0 leads to the internet, changes it by $1, runs farm init with $2, and shows the settings
+ * afterwards.
+ */
 const server = /* sh */ `
 mount -t sysfs sysfs /sys
 for place in /run /srv /etc/network; do mount -t tmpfs -o mode=755 none $place; done
@@ -28,10 +32,17 @@ echo "status $?; farms: $(ls /srv); files: $(ls /etc/network/interfaces.d); addr
 `;
 
 /** Returns the screen, and the last line apart. `answers` are typed one for each question. */
-async function init(change: string, options: string, ...answers: readonly string[]): Promise<{ readonly screen: string; readonly after: string }> {
+async function init(
+  change: string,
+  options: string,
+  ...answers: readonly string[]
+): Promise<{ readonly screen: string; readonly after: string }> {
   const FARM = fileURLToPath(new URL('../../bin/farm', import.meta.url));
   const env = { PATH: `${top}:${process.env['PATH']}`, SHELL: '/bin/sh', FARM };
-  const child = spawn('unshare', ['--net', '--mount', 'sh', '-c', server, 'sh', change, options], { env, stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn('unshare', ['--net', '--mount', 'sh', '-c', server, 'sh', change, options], {
+    env,
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   let screen = '';
   let typed = 0;
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -61,12 +72,54 @@ it('avoids the network of another interface', async () => {
 
 it.each([
   ['the answer is no', '', '', ['\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
-  ['the card leads to the internet', '', '--interface eth0 --yes', [], 0, 'farm doctor   # finds the other DHCP server'],
-  ['the card has another address', '', '--interface eth0 --address 10.11.0.1/24 --yes', [], 0, 'ip addr add 10.11.0.1/24 dev eth0'],
-  ['no known program manages the network', 'RUNNING=', '--yes', [], 2, 'none of NetworkManager, systemd-networkd, ifupdown runs here'],
-  ['ifupdown has settings for the card', 'echo iface eth1 inet dhcp >>/etc/network/interfaces', '--yes', [], 2, 'has settings for eth1 already'],
-  ['ifupdown would not read the file', ': >/etc/network/interfaces', '--yes', [], 2, 'has no line "source /etc/network/interfaces.d/*"'],
-  ['ifup fails', 'echo nonsense >>/etc/network/interfaces', '--yes', [], 2, 'eth1 did not get its address: ifup ended with 1'],
+  [
+    'the card leads to the internet',
+    '',
+    '--interface eth0 --yes',
+    [],
+    0,
+    'farm doctor   # finds the other DHCP server',
+  ],
+  [
+    'the card has another address',
+    '',
+    '--interface eth0 --address 10.11.0.1/24 --yes',
+    [],
+    0,
+    'ip addr add 10.11.0.1/24 dev eth0',
+  ],
+  [
+    'no known program manages the network',
+    'RUNNING=',
+    '--yes',
+    [],
+    2,
+    'none of NetworkManager, systemd-networkd, ifupdown runs here',
+  ],
+  [
+    'ifupdown has settings for the card',
+    'echo iface eth1 inet dhcp >>/etc/network/interfaces',
+    '--yes',
+    [],
+    2,
+    'has settings for eth1 already',
+  ],
+  [
+    'ifupdown would not read the file',
+    ': >/etc/network/interfaces',
+    '--yes',
+    [],
+    2,
+    'has no line "source /etc/network/interfaces.d/*"',
+  ],
+  [
+    'ifup fails',
+    'echo nonsense >>/etc/network/interfaces',
+    '--yes',
+    [],
+    2,
+    'eth1 did not get its address: ifup ended with 1',
+  ],
 ])('makes the farm and leaves the machine alone if %s', async (_, change, options, answers, status, words) => {
   const { screen, after } = await init(change, options, ...answers);
   expect(screen).toContain(words);
@@ -77,7 +130,14 @@ it.each([
   ['a card is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is none of eth1, eth2'],
   ['Ctrl-C is pressed', third, '', ['\x03'], 130, 'Which card'],
   ['--yes would have to guess the card', third, '--yes', [], 2, 'any of eth1, eth2 could lead to the PCs'],
-  ['--yes names no card of this machine', '', '--interface eht1 --yes', [], 2, 'this machine has no card eht1; it has eth0, eth1'],
+  [
+    '--yes names no card of this machine',
+    '',
+    '--interface eht1 --yes',
+    [],
+    2,
+    'this machine has no card eht1; it has eth0, eth1',
+  ],
   ['the image is typed wrongly', '', '--image clasroom', [], 2, 'did you mean classroom?'],
 ])('makes nothing if %s', async (_, change, options, answers, status, words) => {
   const { screen, after } = await init(change, options, ...answers);

@@ -21,7 +21,10 @@ case "$1 $2" in
 esac
 `;
 
-/** The simulator enforces the privilege of a session, but grants any at login: test/power/ipmi.test.ts has the logins that are refused. */
+/**
+ * The simulator enforces the privilege of a session, but grants any at login: test/power/ipmi.test.ts has the logins
+ * that are refused.
+ */
 const settings = `name "bmc"
 set_working_mc 0x20
 startlan 1
@@ -42,8 +45,13 @@ beforeAll(async () => {
   write('chassis', chassis, 0o700);
   write('board', 'mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 1 1 0 0x9f 1 1\nmc_enable 0x20\n');
   write('lan.conf', settings);
-  spawn('ip', ['netns', 'exec', space, 'ipmi_sim', '-n', '-c', 'lan.conf', '-f', 'board', '-s', '.'], { cwd: directory, stdio: 'ignore' });
-  await vi.waitFor(() => expect(String(ip('netns', 'exec', space, 'ss', '-uln'))).toContain(':6230'), { timeout: 30_000 });
+  spawn('ip', ['netns', 'exec', space, 'ipmi_sim', '-n', '-c', 'lan.conf', '-f', 'board', '-s', '.'], {
+    cwd: directory,
+    stdio: 'ignore',
+  });
+  await vi.waitFor(() => expect(String(ip('netns', 'exec', space, 'ss', '-uln'))).toContain(':6230'), {
+    timeout: 30_000,
+  });
 });
 beforeEach(() => write('power', '0'));
 afterAll(() => {
@@ -57,7 +65,8 @@ function useController(more: object): void {
   execFileSync(command, ['-C', directory, 'node', 'set', 'n1', `power=${JSON.stringify({ ipmi })}`]);
 }
 
-const power = (...words: readonly string[]): Promise<string> => inside(space, process.execPath, [command, '-C', directory, 'power', ...words, 'n1']);
+const power = (...words: readonly string[]): Promise<string> =>
+  inside(space, process.execPath, [command, '-C', directory, 'power', ...words, 'n1']);
 
 it.each([{}, { privilege: 'operator' }])('a machine is switched on and off with %j', async (more) => {
   useController(more);

@@ -1,4 +1,5 @@
-// Tests the real job engine without CRIU: namespaces, cgroup, pipes and terminal. For migration see test/machines/nodes/engine.ts.
+// Tests the real job engine without CRIU: namespaces, cgroup, pipes and terminal. For migration see
+// test/machines/nodes/engine.ts.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,12 +11,15 @@ import { Cgroup } from '../../src/agent/jobs/criu/cgroup.ts';
 import { type JobEngineService, startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { parseProcessStat } from '../../src/agent/jobs/criu/processes.ts';
 import type { RunningJob } from '../../src/agent/jobs/job/types.ts';
-import { normalNice, boostedNice, setSessionNice } from '../../src/agent/machine/cpu-priority.ts';
+import { boostedNice, normalNice, setSessionNice } from '../../src/agent/machine/cpu-priority.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import { plainSpec } from '../support/job-fixtures.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-jobs-'));
-const cgroups = join(/^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8'))?.[1] ?? '/sys/fs/cgroup', `farm-jobs-test-${process.pid}`);
+const cgroups = join(
+  /^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8'))?.[1] ?? '/sys/fs/cgroup',
+  `farm-jobs-test-${process.pid}`,
+);
 let engine: JobEngineService;
 let number = 40;
 const rootOf = vi.fn(async () => '/');
@@ -27,7 +31,8 @@ beforeAll(async () => {
 afterAll(async () => {
   execFileSync('umount', [join(directory, 'dev'), directory]);
   rmSync(directory, { recursive: true });
-  for (const path of [join(cgroups, 'holders'), cgroups]) await vi.waitUntil(() => isRemoved(path), { timeout: 10_000 });
+  for (const path of [join(cgroups, 'holders'), cgroups])
+    await vi.waitUntil(() => isRemoved(path), { timeout: 10_000 });
 });
 
 function isRemoved(path: string): boolean {
@@ -51,7 +56,11 @@ async function start(more: Partial<JobSpec>): Promise<{
     said = (said + chunk).slice(-10_000);
   });
   job.errors?.resume();
-  return { job, said: () => said, shows: (text) => vi.waitUntil(() => said.includes(text), { timeout: 10_000 }).then(() => {}) };
+  return {
+    job,
+    said: () => said,
+    shows: (text) => vi.waitUntil(() => said.includes(text), { timeout: 10_000 }).then(() => {}),
+  };
 }
 
 /** The process of that name in the job. */
@@ -63,15 +72,19 @@ function processOf(job: RunningJob, name: string) {
   return stats.filter((text) => text.includes(`(${name})`)).map(parseProcessStat)[0];
 }
 
-test.each(['merged', 'separate'] as const)('a job whose output nobody reads any more has SIGPIPE (%s)', async (streams) => {
-  const { job, shows } = await start({ args: ['yes'], streams });
-  await shows('y\n');
-  job.output.destroy();
-  expect(await job.ended).toMatchObject({ status: 141 });
-});
+test.each(['merged', 'separate'] as const)(
+  'a job whose output nobody reads any more has SIGPIPE (%s)',
+  async (streams) => {
+    const { job, shows } = await start({ args: ['yes'], streams });
+    await shows('y\n');
+    job.output.destroy();
+    expect(await job.ended).toMatchObject({ status: 141 });
+  },
+);
 
 test('a signal goes only to the program’s process group', async () => {
-  const script = 'trap "echo told; exit 9" USR1; setsid sh -c "trap \'echo disturbed\' USR1; echo up; sleep 2; echo rested" & while :; do sleep 0.1; done';
+  const script =
+    'trap "echo told; exit 9" USR1; setsid sh -c "trap \'echo disturbed\' USR1; echo up; sleep 2; echo rested" & while :; do sleep 0.1; done';
   const { job, shows, said } = await start({ args: ['sh', '-c', script] });
   await shows('up\n');
   await job.signal('SIGUSR1');
@@ -106,7 +119,8 @@ test('a frozen shell is not in vfork, where criu could not stop it', async () =>
 test('processes that work are not taken for ones that hang', async () => {
   const busy = 'for i in 1 2 3 4 5 6 7 8 9 10 11 12; do for j in 1 2 3 4 5 6 7 8; do /bin/true; done; sleep 0.2; done';
   const [works, hangs] = await Promise.all([start({ args: ['sh', '-c', busy] }), start({ args: ['sleep', '1000'] })]);
-  const emptyOrIdle = ({ job }: typeof works): Promise<boolean> => new Cgroup(join(cgroups, job.spec.id)).whenEmptyOrIdle(1000);
+  const emptyOrIdle = ({ job }: typeof works): Promise<boolean> =>
+    new Cgroup(join(cgroups, job.spec.id)).whenEmptyOrIdle(1000);
   expect(await Promise.all([emptyOrIdle(works), emptyOrIdle(hangs)])).toEqual([true, false]);
   await hangs.job.signal('SIGKILL');
   await Promise.all([works.job.ended, hangs.job.ended]);
@@ -114,26 +128,32 @@ test('processes that work are not taken for ones that hang', async () => {
 
 /** sched(7). A kernel without autogroups has no sessions to prefer; that of CI has them. */
 const isSkipped = !existsSync('/proc/self/autogroup') && process.env['CI'] === undefined;
-test.skipIf(isSkipped)('all sessions of a job can be prioritised (needs autogroups) without affecting the caller', async () => {
-  const { job } = await start({ args: ['sh', '-c', 'setsid sleep 1000 & sleep 1000'] });
-  const cgroup = new Cgroup(join(cgroups, job.spec.id));
-  const session = (pid: number | 'self'): string => readFileSync(`/proc/${pid}/autogroup`, 'utf8').trim();
-  const sessions = async (): Promise<ReadonlySet<string>> => new Set(cgroup.pids().map(session));
-  await vi.waitUntil(async () => (await sessions()).size === 2, { timeout: 10_000 });
-  for (const nice of [boostedNice, normalNice]) {
-    cgroup.setPriority(nice);
-    expect([...(await sessions())].map((text) => text.split(' ').slice(1).join(' '))).toEqual([`nice ${nice}`, `nice ${nice}`]);
-  }
-  cgroup.setPriority(boostedNice);
-  await cgroup.freeze();
-  await cgroup.thaw();
-  expect([...(await sessions())].filter((text) => !text.endsWith(`nice ${normalNice}`))).toEqual([]);
-  const own = session('self');
-  setSessionNice([process.pid], 5);
-  expect(session('self')).toBe(own);
-  await job.signal('SIGKILL');
-  await job.ended;
-});
+test.skipIf(isSkipped)(
+  'all sessions of a job can be prioritised (needs autogroups) without affecting the caller',
+  async () => {
+    const { job } = await start({ args: ['sh', '-c', 'setsid sleep 1000 & sleep 1000'] });
+    const cgroup = new Cgroup(join(cgroups, job.spec.id));
+    const session = (pid: number | 'self'): string => readFileSync(`/proc/${pid}/autogroup`, 'utf8').trim();
+    const sessions = async (): Promise<ReadonlySet<string>> => new Set(cgroup.pids().map(session));
+    await vi.waitUntil(async () => (await sessions()).size === 2, { timeout: 10_000 });
+    for (const nice of [boostedNice, normalNice]) {
+      cgroup.setPriority(nice);
+      expect([...(await sessions())].map((text) => text.split(' ').slice(1).join(' '))).toEqual([
+        `nice ${nice}`,
+        `nice ${nice}`,
+      ]);
+    }
+    cgroup.setPriority(boostedNice);
+    await cgroup.freeze();
+    await cgroup.thaw();
+    expect([...(await sessions())].filter((text) => !text.endsWith(`nice ${normalNice}`))).toEqual([]);
+    const own = session('self');
+    setSessionNice([process.pid], 5);
+    expect(session('self')).toBe(own);
+    await job.signal('SIGKILL');
+    await job.ended;
+  },
+);
 
 test('Ctrl-Z in a terminal stops the program, which can be resumed', async () => {
   const { job, shows } = await start({ args: ['cat'], streams: 'terminal' });
@@ -154,10 +174,16 @@ const mosrun = fileURLToPath(new URL('../../src/agent/tools/mosrun', import.meta
 
 test('mosrun within a job starts a part of it, with the environment as it is', async () => {
   const environment = ['name=mine', 'place=here', 'PATH=/usr/bin:/bin'];
-  const { job, shows } = await start({ args: [mosrun, '-h', '-j', '1,2', 'sh', '-c', 'echo "$name $place"'], environment });
+  const { job, shows } = await start({
+    args: [mosrun, '-h', '-j', '1,2', 'sh', '-c', 'echo "$name $place"'],
+    environment,
+  });
   await shows('mine here\n');
   expect(await job.ended).toMatchObject({ status: 0 });
-  const named = await start({ args: [mosrun, '-z', 'sh', 'other', '-c', 'tr "\\0" " " < /proc/$$/cmdline'], environment });
+  const named = await start({
+    args: [mosrun, '-z', 'sh', 'other', '-c', 'tr "\\0" " " < /proc/$$/cmdline'],
+    environment,
+  });
   await named.shows('other -c');
   expect(await named.job.ended).toMatchObject({ status: 0 });
 });

@@ -1,13 +1,27 @@
 // The locks that a home keeps for its jobs, on real files, as flock(1) and fcntl(2) of other programs see them.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type NodeLockRequest, wholeFile } from '../../src/agent/jobs/locks/holders.ts';
 import { HomeLocks } from '../../src/agent/jobs/locks/home-locks.ts';
-import { hasNetwork, openSockets, randomRootAddress, rootAddressIn } from '../../src/agent/jobs/locks/private-network.ts';
+import {
+  hasNetwork,
+  openSockets,
+  randomRootAddress,
+  rootAddressIn,
+} from '../../src/agent/jobs/locks/private-network.ts';
 import { serveLocks } from '../../src/agent/jobs/locks/service.ts';
 import { run } from '../../src/base/processes.ts';
 import { FileHandles, handleFileId } from '../../src/nfs/handles.ts';
@@ -34,7 +48,11 @@ const act = async (changes: Partial<NodeLockRequest> = {}) => (await locks.act(a
 /** Lines of Perl by which another program locks the file, without waiting. */
 const flocks = (how: 1 | 2 = 2) => `flock L, ${how} | 4`;
 const ranges = (byte: number) => `fcntl L, 6, $lock = pack "s x6 q q x8", 1, ${byte}, 1`;
-const perl = (line: string) => ['-e', `open L, "+<", shift or die; ${line} or exit 75; syswrite STDOUT, "\\n"; <STDIN>`, file];
+const perl = (line: string) => [
+  '-e',
+  `open L, "+<", shift or die; ${line} or exit 75; syswrite STDOUT, "\\n"; <STDIN>`,
+  file,
+];
 const isFree = (line: string): boolean => spawnSync('perl', perl(line)).status === 0;
 
 async function holder(line: string): Promise<{ readonly pid: number; readonly end: () => Promise<unknown> }> {
@@ -43,7 +61,10 @@ async function holder(line: string): Promise<{ readonly pid: number; readonly en
   return { pid: child.pid ?? 0, end: () => child.stdin.end() && once(child, 'exit') };
 }
 
-const keeperPid = (): number => Number(execFileSync('ss', ['-xlpH', 'src', join(directory, 'keeper')], { encoding: 'utf8' }).match(/pid=(\d+)/)?.[1] ?? 0);
+const keeperPid = (): number =>
+  Number(
+    execFileSync('ss', ['-xlpH', 'src', join(directory, 'keeper')], { encoding: 'utf8' }).match(/pid=(\d+)/)?.[1] ?? 0,
+  );
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-locks-'));
@@ -62,7 +83,11 @@ afterEach(async () => {
 });
 
 test('a lock of the whole file keeps out both flock and fcntl, until the last holder has let go', async () => {
-  expect([await act({ exclusive: false }), await act({ exclusive: false, node: 3 }), await act()]).toEqual(['granted', 'granted', 'denied']);
+  expect([await act({ exclusive: false }), await act({ exclusive: false, node: 3 }), await act()]).toEqual([
+    'granted',
+    'granted',
+    'denied',
+  ]);
   await act({ act: 'unlock' });
   expect([isFree(flocks(1)), isFree(flocks()), isFree(ranges(5))]).toEqual([true, false, false]);
   expect([await act({ node: 3 }), isFree(flocks(1))]).toEqual(['granted', false]);
@@ -84,8 +109,14 @@ test.each([
 test('a test names the lock that is in the way, of a program at home or of a job', async () => {
   const program = await holder(ranges(5));
   await act({ node: 3, start: 8n, end: 9n, exclusive: false });
-  expect(await locks.act(asked({ act: 'test', end: 6n }))).toEqual({ outcome: 'denied', conflict: { start: 5n, end: 5n, exclusive: true } });
-  expect(await locks.act(asked({ act: 'test', start: 6n }))).toEqual({ outcome: 'denied', conflict: { start: 8n, end: 9n, exclusive: false } });
+  expect(await locks.act(asked({ act: 'test', end: 6n }))).toEqual({
+    outcome: 'denied',
+    conflict: { start: 5n, end: 5n, exclusive: true },
+  });
+  expect(await locks.act(asked({ act: 'test', start: 6n }))).toEqual({
+    outcome: 'denied',
+    conflict: { start: 8n, end: 9n, exclusive: false },
+  });
   expect([await act({ act: 'test', start: 6n, exclusive: false }), isFree(ranges(6))]).toEqual(['granted', true]);
   await program.end();
 });
@@ -113,18 +144,31 @@ test('the successor of a job at home gets only the flock that the job holds', as
   expect([await act(), await act({ root: successor })]).toEqual(['denied', 'granted']);
   await Promise.all([job.end(), idle.end()]);
   expect(isFree(flocks(1))).toBe(false);
-  expect([await act({ root: successor, exclusive: false }), isFree(flocks(1)), isFree(flocks())]).toEqual(['granted', true, false]);
+  expect([await act({ root: successor, exclusive: false }), isFree(flocks(1)), isFree(flocks())]).toEqual([
+    'granted',
+    true,
+    false,
+  ]);
 });
 
 test('a script that is locked can still be run', async () => {
   chmodSync(file, 0o755);
-  expect([await act(), spawnSync(file).status, isFree(flocks(1)), isFree(ranges(0))]).toEqual(['granted', 0, false, false]);
+  expect([await act(), spawnSync(file).status, isFree(flocks(1)), isFree(ranges(0))]).toEqual([
+    'granted',
+    0,
+    false,
+    false,
+  ]);
 });
 
 test('a file of data is locked against readers, even if its mode lets it be run', async () => {
   writeFileSync(file, 'data');
   chmodSync(file, 0o755);
-  expect([await act(), isFree('fcntl L, 6, $lock = pack "x32"'), await act({ end: 9n })]).toEqual(['granted', false, 'granted']);
+  expect([await act(), isFree('fcntl L, 6, $lock = pack "x32"'), await act({ end: 9n })]).toEqual([
+    'granted',
+    false,
+    'granted',
+  ]);
 });
 
 test('a link or another file in the place of the file is not opened', async () => {
@@ -159,10 +203,20 @@ test('the loss of the keeper is logged, and locks can be taken again', async () 
 
 test('locks are freed when their node reboots or is declared lost, not while it is merely silent', async () => {
   const timers: (() => void)[] = [];
-  const call = async (node: number) => (node >= 4 ? Promise.reject(new Error('the link is down')) : { boot: node === 2 ? 'first' : 'second' });
-  const link = { self: 1, call, answer: () => {}, serve: () => {}, open: () => Promise.reject(new Error('no streams')) };
+  const call = async (node: number) =>
+    node >= 4 ? Promise.reject(new Error('the link is down')) : { boot: node === 2 ? 'first' : 'second' };
+  const link = {
+    self: 1,
+    call,
+    answer: () => {},
+    serve: () => {},
+    open: () => Promise.reject(new Error('no streams')),
+  };
   for (const node of [2, 3, 4, 5]) await act({ node, exclusive: false });
-  serveLocks({ self: 1, link, now: () => 0, after: (_, run) => timers.push(run), log: () => {} }, { locks, boot: 'home', isGone: (node) => node === 5 });
+  serveLocks(
+    { self: 1, link, now: () => 0, after: (_, run) => timers.push(run), log: () => {} },
+    { locks, boot: 'home', isGone: (node) => node === 5 },
+  );
   timers.shift()?.();
   await expect.poll(() => locks.holders().map(({ node }) => node)).toEqual([2, 4]);
 });
@@ -172,14 +226,18 @@ test('the network of the roots leads each address to the agent, as the address o
   for (const wasMade of [false, true]) {
     expect(hasNetwork(network)).toBe(wasMade);
     const [address, callers] = [randomRootAddress(), new Set<string | undefined>()];
-    const { listener, datagrams } = await openSockets(network, (socket) => callers.add(socket.remoteAddress) && socket.destroy());
+    const { listener, datagrams } = await openSockets(
+      network,
+      (socket) => callers.add(socket.remoteAddress) && socket.destroy(),
+    );
     execFileSync('nsenter', [`--net=${network}`, 'bash', '-c', `: > /dev/tcp/${address}/111`]);
     await expect.poll(() => [...callers]).toEqual([address]);
     expect(rootAddressIn(`vers=3,mountaddr=127.0.0.1,addr=${address}`)).toBe(address);
     for (const each of [listener, datagrams]) each.close();
   }
   // A caller that tries all the time, as the kernel does while no agent runs, is served from the first moment on.
-  const eager = 'use Socket; do { socket S, 2, 1, 0 } until connect S, pack_sockaddr_in(111, inet_aton "127.128.0.1"); print <S>';
+  const eager =
+    'use Socket; do { socket S, 2, 1, 0 } until connect S, pack_sockaddr_in(111, inet_aton "127.128.0.1"); print <S>';
   const heard = run('nsenter', [`--net=${network}`, 'perl', '-e', eager], { signal: AbortSignal.timeout(30_000) });
   const { listener, datagrams } = await openSockets(network, (socket) => socket.end('served'));
   expect(String(await heard)).toBe('served');

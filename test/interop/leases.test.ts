@@ -1,4 +1,5 @@
-// Probes on real wires, answered by the kernels of other namespaces, and a lease journal on a disk that is full. Needs root.
+// Probes on real wires, answered by the kernels of other namespaces, and a lease journal on a disk that is full. Needs
+// root.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +23,17 @@ let runs = 0;
 
 /** What the program of test/support/lease-prober.ts says in the server's namespace. */
 function probing(before: readonly string[], name: string, ...probes: string[]): readonly Record<string, unknown>[] {
-  const args = ['netns', 'exec', space.server, ...before, process.execPath, program, name, join(folder, 'out', `leases-${runs++}`), ...probes];
+  const args = [
+    'netns',
+    'exec',
+    space.server,
+    ...before,
+    process.execPath,
+    program,
+    name,
+    join(folder, 'out', `leases-${runs++}`),
+    ...probes,
+  ];
   const { stdout, stderr, status } = spawnSync('ip', args, { encoding: 'utf8', timeout: 30_000 });
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 });
   return stdout
@@ -33,7 +44,15 @@ function probing(before: readonly string[], name: string, ...probes: string[]): 
 
 beforeAll(async () => {
   const entry = fileURLToPath(new URL('../support/lease-prober.ts', import.meta.url));
-  await build({ entryPoints: [entry], outfile: program, bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' });
+  await build({
+    entryPoints: [entry],
+    outfile: program,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    logLevel: 'error',
+  });
   mkdirSync(join(folder, 'out'), { mode: 0o777 });
   execFileSync('chmod', ['-R', 'a+rwX', folder]);
   for (const each of Object.values(space)) {
@@ -63,14 +82,24 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-const leases = [{ lease: { kind: 'address', address: '10.11.0.3', seconds: 3600 } }, { lease: { kind: 'address', address: '10.11.0.4', seconds: 3600 } }];
+const leases = [
+  { lease: { kind: 'address', address: '10.11.0.3', seconds: 3600 } },
+  { lease: { kind: 'address', address: '10.11.0.4', seconds: 3600 } },
+];
 
 describe('probing', () => {
   it('finds a host on the Ethernet that answers no ping, and does not give its address', () => {
     expect(probing([], 's0', 'main:10.11.0.2', 'main:10.11.0.77')).toEqual([
       { probe: '10.11.0.2', can: true, kind: 'answered', by: routerMac },
       { probe: '10.11.0.77', can: true, kind: 'silent' },
-      { event: 'lease.conflict', address: '10.11.0.2', network: 'main', reason: 'answers', by: routerMac, seconds: 600 },
+      {
+        event: 'lease.conflict',
+        address: '10.11.0.2',
+        network: 'main',
+        reason: 'answers',
+        by: routerMac,
+        seconds: 600,
+      },
       ...leases,
     ]);
   });
@@ -85,7 +114,12 @@ describe('probing', () => {
 
   it.each([
     ['an interface that is not there', [], 'nosuch0', 'there is no network interface nosuch0'],
-    ['a user without rights', ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'], 's0', 'this user may not open a packet socket on s0'],
+    [
+      'a user without rights',
+      ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'],
+      's0',
+      'this user may not open a packet socket on s0',
+    ],
   ])('that is impossible is logged once, and addresses are given without: %s', (_what, before, name, reason) => {
     const said = probing(before, name, 'main:10.11.0.2');
     expect(said).toMatchObject([

@@ -14,7 +14,11 @@ it('every command has a page that groff understands', () => {
   execFileSync(command, ['man', '--out', directory]);
   const pages = readdirSync(directory);
   expect(pages).toEqual(expect.arrayContaining(['farm.1', 'farm-node-list.1', 'farm-power.1']));
-  const { stderr, status } = spawnSync('groff', ['-man', '-Tutf8', '-ww', '-z', ...pages.map((page) => join(directory, page))], { encoding: 'utf8' });
+  const { stderr, status } = spawnSync(
+    'groff',
+    ['-man', '-Tutf8', '-ww', '-z', ...pages.map((page) => join(directory, page))],
+    { encoding: 'utf8' },
+  );
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 });
 });
 

@@ -1,4 +1,5 @@
-// An agent of mosrun.test.ts in a network namespace: link, deputies and plain processes. Tells events as lines of JSON and ends with its stdin.
+// An agent of mosrun.test.ts in a network namespace: link, deputies and plain processes. Tells events as lines of JSON
+// and ends with its stdin.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +31,10 @@ const link = await startLink({
   refuse: (reason, from) => void tell('refused', { reason, from }),
   log,
 });
-/** The nodes that a test has declared dead. The clock is a hundred times as fast as a real one, so a minute of silence is soon over. */
+/**
+ * The nodes that a test has declared dead. The clock is a hundred times as fast as a real one, so a minute of silence
+ * is soon over.
+ */
 const dead = new Set<number>();
 const node = fakeNode(self, {
   ...{ link, log, now: () => 100 * performance.now() },
@@ -53,7 +57,13 @@ const deputies = new Deputies(node, home, {
     return 2;
   },
 });
-const findLost = createLostJobDetector(node, { home, hosting, members: { members: new Map(), checks: new Set() }, returns: () => false, nodeLost() {} });
+const findLost = createLostJobDetector(node, {
+  home,
+  hosting,
+  members: { members: new Map(), checks: new Set() },
+  returns: () => false,
+  nodeLost() {},
+});
 const looks = setInterval(() => {
   findLost();
   // A node is dead until its jobs are given up: later tests need it again.

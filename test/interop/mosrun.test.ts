@@ -28,7 +28,13 @@ const mosrun = fileURLToPath(new URL('../../src/agent/tools/mosrun', import.meta
 const spaces = ['hy1', 'hy2'];
 const top = mkdtempSync(join(tmpdir(), 'farm-mosrun-'));
 const place = (node: number) => join(top, String(node), 'deputies');
-const env = { PATH: `${top}:/usr/bin:/bin:/usr/sbin:/sbin`, FARM_DEPUTIES: place(1), HOME: top, TERM: 'dumb', PS1: '$ ' };
+const env = {
+  PATH: `${top}:/usr/bin:/bin:/usr/sbin:/sbin`,
+  FARM_DEPUTIES: place(1),
+  HOME: top,
+  TERM: 'dumb',
+  PS1: '$ ',
+};
 
 /** An agent in its network namespace; the files are the same for all. */
 class Agent {
@@ -59,14 +65,22 @@ const untilNobodyListens = (file: string) => `sh -c "echo up > ${file}; while ec
 
 /** Returns a shell's output and exit status. */
 async function sh(text: string, shell = 'bash'): Promise<string> {
-  const child = spawn(shell, ['-c', text], { env, cwd: top, stdio: ['ignore', 'pipe', 'pipe'], timeout: 30_000, killSignal: 'SIGKILL' });
+  const child = spawn(shell, ['-c', text], {
+    env,
+    cwd: top,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 30_000,
+    killSignal: 'SIGKILL',
+  });
   let said = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (said += chunk));
   const [code, signal] = await once(child, 'close');
   return `${said}[${code ?? signal}]`;
 }
 
-/** Waits for the number that a shell writes into a file. The shell makes the file first, so it is empty for a moment. */
+/**
+ * Waits for the number that a shell writes into a file. The shell makes the file first, so it is empty for a moment.
+ */
 async function pidIn(name: string): Promise<number> {
   const path = join(top, name);
   await expect.poll(() => existsSync(path) && readFileSync(path, 'utf8').endsWith('\n')).toBe(true);
@@ -80,7 +94,11 @@ class Terminal {
   private at = 0;
 
   constructor(command: string) {
-    this.child = spawn('script', ['-q', '-f', '-E', 'always', '-c', command, '/dev/null'], { env: { ...env, SHELL: '/bin/sh' }, cwd: top, stdio: 'pipe' });
+    this.child = spawn('script', ['-q', '-f', '-E', 'always', '-c', command, '/dev/null'], {
+      env: { ...env, SHELL: '/bin/sh' },
+      cwd: top,
+      stdio: 'pipe',
+    });
     this.child.stdout.on('data', (chunk) => (this.said += chunk));
   }
 
@@ -131,15 +149,35 @@ describe('in a shell', () => {
     ['takes its place between others in a file', '(echo a; mosrun echo b; echo c) > f; cat f', 'a\nb\nc\n[0]'],
     ['appends', 'echo a > g; mosrun echo b >> g; cat g', 'a\nb\n[0]'],
     ['keeps errors apart', 'mosrun sh -c "echo o; echo e >&2" 2>/dev/null', 'o\n[0]'],
-    ['keeps the order of both in one file', 'mosrun sh -c "echo o; echo e >&2; echo p" > h 2>&1; cat h', 'o\ne\np\n[0]'],
+    [
+      'keeps the order of both in one file',
+      'mosrun sh -c "echo o; echo e >&2; echo p" > h 2>&1; cat h',
+      'o\ne\np\n[0]',
+    ],
     ['reads a here-document', 'mosrun cat <<X\nhere\nX', 'here\n[0]'],
     ['stands in a pipeline', 'printf "x\\ny\\n" | mosrun cat | tail -1', 'y\n[0]'],
     ['ends when nobody reads it', 'mosrun yes 2>/dev/null | head -1', 'y\n[0]'],
-    ['carries bytes as they are', 'head -c 3000000 /dev/urandom > r; mosrun cat < r | cmp - r && echo same', 'same\n[0]'],
-    ['is where its caller is, with its variables and its umask', 'cd /; umask 027; X="a  b" mosrun sh -c "pwd; umask; echo \\"\\$X\\""', '/\n0027\na  b\n[0]'],
+    [
+      'carries bytes as they are',
+      'head -c 3000000 /dev/urandom > r; mosrun cat < r | cmp - r && echo same',
+      'same\n[0]',
+    ],
+    [
+      'is where its caller is, with its variables and its umask',
+      'cd /; umask 027; X="a  b" mosrun sh -c "pwd; umask; echo \\"\\$X\\""',
+      '/\n0027\na  b\n[0]',
+    ],
     ['keeps odd words', 'mosrun printf "<%s>" "a b" "" "*"', '<a b><><*>[0]'],
-    ['begins without any of its streams', 'mosrun sh -c "cat; echo unheard; echo $? > k" <&- >&- 2>&-; cat k', '0\n[0]'],
-    ['is no part of a job that only its variable is from', 'FARM_JOB=leaked mosrun sh -c "echo $FARM_JOB" | grep -c leaked', '0\n[1]'],
+    [
+      'begins without any of its streams',
+      'mosrun sh -c "cat; echo unheard; echo $? > k" <&- >&- 2>&-; cat k',
+      '0\n[0]',
+    ],
+    [
+      'is no part of a job that only its variable is from',
+      'FARM_JOB=leaked mosrun sh -c "echo $FARM_JOB" | grep -c leaked',
+      '0\n[1]',
+    ],
     ['waits for a job in the background', 'mosrun sh -c "sleep 0.2; exit 4" & wait $!; echo $?', '4\n[0]'],
     ['goes to another node', 'mosrun -2 echo there', 'there\n[0]'],
     ['does so by its other name', 'runon 2 echo there', 'there\n[0]'],
@@ -154,12 +192,15 @@ describe('in a shell', () => {
     expect(await sh('mosrun')).toMatch(/^mosrun: name a program\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('mosrun -q x')).toMatch(/^mosrun: -q is no option\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('runon n9 x')).toMatch(/^runon: no node of the map is "n9".*\n {2}usage: runon .*\n\[2\]$/);
-    expect(await sh('mosrun -9 x')).toBe('mosrun: node 9 cannot be reached: the map does not have it\n  mosrun -F goes on anywhere\n[2]');
+    expect(await sh('mosrun -9 x')).toBe(
+      'mosrun: node 9 cannot be reached: the map does not have it\n  mosrun -F goes on anywhere\n[2]',
+    );
   });
 
   test('signals reach the program, and its death by one is passed on', async () => {
     expect(await sh('mosrun sleep 60 & sleep 1; kill $!; wait $!; echo $?', 'dash')).toMatch(/143\n\[0\]$/);
-    const trap = 'mosrun sh -c \'trap "echo usr; exit 7" USR1; echo up; while :; do sleep 0.1; done\' 2>/dev/null & sleep 1; kill -USR1 $!; wait $!; echo $?';
+    const trap =
+      'mosrun sh -c \'trap "echo usr; exit 7" USR1; echo up; while :; do sleep 0.1; done\' 2>/dev/null & sleep 1; kill -USR1 $!; wait $!; echo $?';
     // The sleep is in the program's group and has the signal too, of which its shell complains.
     expect(await sh(trap, 'dash')).toBe('up\nusr\n7\n[0]');
   });
@@ -209,19 +250,22 @@ describe('at a terminal', () => {
     await terminal.end();
   });
 
-  test.each(['out', '/dev/null 2> out'])('Ctrl-D ends what is typed for a program whose output goes elsewhere (%s)', async (file) => {
-    const terminal = new Terminal('bash --norc -i');
-    rmSync(join(top, 'up'), { force: true });
-    terminal.type(`mosrun sh -c "touch up; cat; echo over >&2" > ${file}\n`);
-    await expect.poll(() => existsSync(join(top, 'up')), { timeout: 15_000 }).toBe(true);
-    terminal.type('one\n');
-    await terminal.shows('one');
-    terminal.type('\x04');
-    terminal.type('echo ended $?; grep -c . out\n');
-    await terminal.shows('ended 0');
-    await terminal.shows('1\r\n');
-    await terminal.end();
-  });
+  test.each(['out', '/dev/null 2> out'])(
+    'Ctrl-D ends what is typed for a program whose output goes elsewhere (%s)',
+    async (file) => {
+      const terminal = new Terminal('bash --norc -i');
+      rmSync(join(top, 'up'), { force: true });
+      terminal.type(`mosrun sh -c "touch up; cat; echo over >&2" > ${file}\n`);
+      await expect.poll(() => existsSync(join(top, 'up')), { timeout: 15_000 }).toBe(true);
+      terminal.type('one\n');
+      await terminal.shows('one');
+      terminal.type('\x04');
+      terminal.type('echo ended $?; grep -c . out\n');
+      await terminal.shows('ended 0');
+      await terminal.shows('1\r\n');
+      await terminal.end();
+    },
+  );
 
   test('a background job consumes no typed input', async () => {
     const terminal = new Terminal('bash --norc -i');
@@ -248,7 +292,9 @@ describe('when an agent stops', () => {
     await one.heard('"ready"');
     writeFileSync(join(top, 'again'), '');
     // Its deputy has come back to the new agent.
-    await expect.poll(() => readdirSync(join(top, '1', 'homes')).some((name) => name.endsWith('.streams')), { timeout: 20_000 }).toBe(false);
+    await expect
+      .poll(() => readdirSync(join(top, '1', 'homes')).some((name) => name.endsWith('.streams')), { timeout: 20_000 })
+      .toBe(false);
     writeFileSync(join(top, 'more'), '');
     expect(await job).toBe(await sh('(seq 1 90000; echo typed; (seq 1 90000; seq 1 90000) | cksum) | cksum'));
   });
@@ -264,14 +310,20 @@ describe('when an agent stops', () => {
   }
 
   /** Starts a job on node 2 and waits for its marker file. Returns mosrun's result and pid. */
-  async function elsewhere(file: string, program: string, before = ':'): Promise<{ readonly said: Promise<string>; readonly pid: number }> {
+  async function elsewhere(
+    file: string,
+    program: string,
+    before = ':',
+  ): Promise<{ readonly said: Promise<string>; readonly pid: number }> {
     const said = sh(`${before}; echo $$ > ${file}.pid; exec mosrun -2 sh -c '${program}'`);
     await expect.poll(() => existsSync(join(top, file)), { timeout: 10_000 }).toBe(true);
     return { said, pid: Number(readFileSync(join(top, `${file}.pid`), 'utf8')) };
   }
 
   test('a program that has ended is not lost, though its output is still being read', async () => {
-    const said = sh(`(mosrun sh -c 'seq 1 30000; touch wrote; exit 3'; echo $? > ended) | (until [ -e read ]; do sleep 0.1; done; cksum)`);
+    const said = sh(
+      `(mosrun sh -c 'seq 1 30000; touch wrote; exit 3'; echo $? > ended) | (until [ -e read ]; do sleep 0.1; done; cksum)`,
+    );
     await expect.poll(() => existsSync(join(top, 'wrote')), { timeout: 10_000 }).toBe(true);
     await one.heard('job.started');
     await new Promise((resolve) => setTimeout(resolve, 500)); // let the exit report arrive
@@ -282,7 +334,10 @@ describe('when an agent stops', () => {
   });
 
   test('a signal sent before the restart still reaches the program', async () => {
-    const { said, pid } = await elsewhere('listens', 'trap "echo heard; exit 5" USR1; touch listens; while :; do sleep 0.1; done 2>/dev/null');
+    const { said, pid } = await elsewhere(
+      'listens',
+      'trap "echo heard; exit 5" USR1; touch listens; while :; do sleep 0.1; done 2>/dev/null',
+    );
     await withoutAgent(() => void process.kill(pid, 'SIGUSR1'));
     expect(await said).toBe('heard\n[5]');
   });
@@ -312,13 +367,18 @@ describe('when an agent stops', () => {
   /** Until the agent has that mosrun's files. */
   async function taken(pid: number): Promise<void> {
     const files = `/proc/${one.child.pid}/fd`;
-    const opened = () => readdirSync(files).flatMap((fd) => (existsSync(join(files, fd)) ? [readlinkSync(join(files, fd))] : []));
+    const opened = () =>
+      readdirSync(files).flatMap((fd) => (existsSync(join(files, fd)) ? [readlinkSync(join(files, fd))] : []));
     await expect.poll(opened, { timeout: 10_000 }).toContain(join(place(1), String(pid), 'in'));
   }
 
   test('a program sees EOF even if the writer exited before the restart', async () => {
     const input = 'seq 1 45000';
-    const { said, pid } = await elsewhere('waits', 'touch waits; until [ -e reads ]; do sleep 0.1; done; cksum', `${input} > long; exec < long`);
+    const { said, pid } = await elsewhere(
+      'waits',
+      'touch waits; until [ -e reads ]; do sleep 0.1; done; cksum',
+      `${input} > long; exec < long`,
+    );
     // The writer can end only while an agent takes its bytes. The two that stay carry the output.
     await expect.poll(() => sh(`pgrep -c -r R,S,D -P ${pid} -x cat`), { timeout: 10_000 }).toBe('2\n[0]');
     await withoutAgent(() => expect.poll(() => sh(`pgrep -P ${pid} -x cat`), { timeout: 10_000 }).toBe('[1]'));
@@ -327,7 +387,11 @@ describe('when an agent stops', () => {
   });
 
   test('data written by a starved deputy survives the restart', async () => {
-    const { said, pid } = await elsewhere('starts', 'touch starts; until [ -e turns ]; do sleep 0.1; done; cksum', 'seq 1 300000 > longer; exec < longer');
+    const { said, pid } = await elsewhere(
+      'starts',
+      'touch starts; until [ -e turns ]; do sleep 0.1; done; cksum',
+      'seq 1 300000 > longer; exec < longer',
+    );
     process.kill(pid, 'SIGSTOP');
     await withoutAgent(() => {});
     await taken(pid);
@@ -364,7 +428,11 @@ describe('when an agent stops', () => {
 
   test('and cannot save the state of one job, it saves the others', async () => {
     const first = await elsewhere('unkept', 'touch unkept; exec sleep 577');
-    const second = await elsewhere('kept', 'touch kept; until [ -e goeson ]; do sleep 0.1; done; cksum', 'seq 1 300000 > kept.in; exec < kept.in');
+    const second = await elsewhere(
+      'kept',
+      'touch kept; until [ -e goeson ]; do sleep 0.1; done; cksum',
+      'seq 1 300000 > kept.in; exec < kept.in',
+    );
     const homes = join(top, '1/homes');
     const inTheWay = readdirSync(homes).filter((name) => name.startsWith(`1-${first.pid}-`));
     for (const name of inTheWay) mkdirSync(join(homes, `${name}.streams.new`));
@@ -377,21 +445,24 @@ describe('when an agent stops', () => {
     expect(await first.said).toMatch(/SIGTERM/);
   });
 
-  test.each(['before', 'after'])('a job whose node is lost %s that runs once, though its output is still being read', async (when) => {
-    const said = sh(
-      `(mosrun -2 sh -c 'echo run >> ${when}; seq 1 300000; exec sleep 987'; echo $? > ${when}.status) | (until [ -e ${when}.read ]; do sleep 0.1; done; wc -l)`,
-    );
-    await expect.poll(() => existsSync(join(top, when)), { timeout: 10_000 }).toBe(true);
-    await new Promise((resolve) => setTimeout(resolve, 500)); // its pipes are full
-    if (when === 'before') one.child.stdin.write('gone 2\n');
-    if (when === 'before') await one.heard('job.lost');
-    await withoutAgent(() => {});
-    if (when === 'after') one.child.stdin.write('gone 2\n');
-    writeFileSync(join(top, `${when}.read`), '');
-    expect(await said).toMatch(/^mosrun: the job is lost: node 2, where it ran, is down\n/);
-    expect(readFileSync(join(top, `${when}.status`), 'utf8')).toBe('137\n');
-    expect(readFileSync(join(top, when), 'utf8')).toBe('run\n');
-  });
+  test.each(['before', 'after'])(
+    'a job whose node is lost %s that runs once, though its output is still being read',
+    async (when) => {
+      const said = sh(
+        `(mosrun -2 sh -c 'echo run >> ${when}; seq 1 300000; exec sleep 987'; echo $? > ${when}.status) | (until [ -e ${when}.read ]; do sleep 0.1; done; wc -l)`,
+      );
+      await expect.poll(() => existsSync(join(top, when)), { timeout: 10_000 }).toBe(true);
+      await new Promise((resolve) => setTimeout(resolve, 500)); // its pipes are full
+      if (when === 'before') one.child.stdin.write('gone 2\n');
+      if (when === 'before') await one.heard('job.lost');
+      await withoutAgent(() => {});
+      if (when === 'after') one.child.stdin.write('gone 2\n');
+      writeFileSync(join(top, `${when}.read`), '');
+      expect(await said).toMatch(/^mosrun: the job is lost: node 2, where it ran, is down\n/);
+      expect(readFileSync(join(top, `${when}.status`), 'utf8')).toBe('137\n');
+      expect(readFileSync(join(top, when), 'utf8')).toBe('run\n');
+    },
+  );
 
   test('a node that is lost ends its jobs like a crash', async () => {
     const job = sh(`exec mosrun -2 ${untilNobodyListens('there')} > heard`);
@@ -407,14 +478,18 @@ describe('when an agent stops', () => {
     await expect.poll(() => existsSync(join(top, 'here')), { timeout: 10_000 }).toBe(true);
     await one.end('SIGKILL');
     one = new Agent(1);
-    expect(await job).toMatch(/^mosrun: the job is lost: node 1, where it ran, does not have it any more\n\[SIGKILL\]$/);
+    expect(await job).toMatch(
+      /^mosrun: the job is lost: node 1, where it ran, does not have it any more\n\[SIGKILL\]$/,
+    );
     await one.heard('"ready"');
     expect(await sh('mosrun echo again')).toBe('again\n[0]');
   });
 
   test('mosrun reports the missing agent with a hint', async () => {
     await one.end('SIGKILL');
-    expect(await sh('mosrun echo x')).toMatch(/^mosrun: no agent of farm runs on this node.*\n {2}systemctl status farm-agent.*\n\[2\]$/);
+    expect(await sh('mosrun echo x')).toMatch(
+      /^mosrun: no agent of farm runs on this node.*\n {2}systemctl status farm-agent.*\n\[2\]$/,
+    );
   });
 });
 
@@ -427,8 +502,12 @@ describe('a program', () => {
 
   test('stops and resumes with its mosrun on SIGSTOP', async () => {
     // Not dash: stopped amid a vfork(2), it would wait for its stopped child in state D.
-    const said = sh('echo $$ > stops.pid; exec mosrun -2 bash -c "echo \\$\\$ > stands; until [ -e over ]; do sleep 0.1; done; echo went on"');
-    await expect.poll(() => existsSync(join(top, 'stands')) && readFileSync(join(top, 'stands'), 'utf8'), { timeout: 10_000 }).toMatch(/\n/);
+    const said = sh(
+      'echo $$ > stops.pid; exec mosrun -2 bash -c "echo \\$\\$ > stands; until [ -e over ]; do sleep 0.1; done; echo went on"',
+    );
+    await expect
+      .poll(() => existsSync(join(top, 'stands')) && readFileSync(join(top, 'stands'), 'utf8'), { timeout: 10_000 })
+      .toMatch(/\n/);
     const [pid, program] = ['stops.pid', 'stands'].map((name) => Number(readFileSync(join(top, name), 'utf8')));
     process.kill(Number(pid), 'SIGSTOP');
     await expect.poll(() => statOf(Number(program))?.state, { timeout: 10_000 }).toBe('T');
@@ -452,7 +531,8 @@ describe('a program', () => {
     terminal.type('fg\n');
     await terminal.shows('fg');
     await terminal.shows('mosrun sh');
-    await expect.poll(() => sh(`stty -a -F /dev/$(ps -o tty= ${pid})`), { timeout: 10_000 }).toContain('-opost'); // mosrun has made it raw again
+    // mosrun has made it raw again.
+    await expect.poll(() => sh(`stty -a -F /dev/$(ps -o tty= ${pid})`), { timeout: 10_000 }).toContain('-opost');
     terminal.type('two\n');
     await terminal.shows('two\r\ntwo');
     terminal.type('\x04');

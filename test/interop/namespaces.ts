@@ -40,7 +40,11 @@ const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 
 /** Runs a program in a namespace and returns its output plus `status <n>`. */
 export async function inside(where: string, command: string, args: readonly string[]): Promise<string> {
-  const child = spawn('ip', ['netns', 'exec', where, command, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'], timeout: 40_000 });
+  const child = spawn('ip', ['netns', 'exec', where, command, ...args], {
+    env,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 40_000,
+  });
   let said = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
@@ -60,7 +64,9 @@ export class ServiceProcess {
   private wake: () => void = () => {};
 
   constructor(where: string, program: string, args: readonly string[]) {
-    this.child = spawn('ip', ['netns', 'exec', where, process.execPath, program, ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.child = spawn('ip', ['netns', 'exec', where, process.execPath, program, ...args], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
     createInterface({ input: this.child.stdout! }).on('line', (line) => {
       this.lines.push(JSON.parse(line));
       this.wake();

@@ -1,4 +1,5 @@
-// The wire of ndp.test.ts: two network namespaces joined by veth, our service in one, programs that solicit routers in the other.
+// The wire of ndp.test.ts: two network namespaces joined by veth, our service in one, programs that solicit routers in
+// the other.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +18,10 @@ const service = join(folder, 'ndp-farm.mjs');
 
 export const sysctl = (where: string, setting: string) => ip('netns', 'exec', where, 'sysctl', '-qw', setting);
 
-/** Sends a frame from the client's interface and gives the first router advertisement that comes within `seconds`, in hex; else ''. */
+/**
+ * Sends a frame from the client's interface and gives the first router advertisement that comes within `seconds`, in
+ * hex; else ''.
+ */
 export async function exchange(frame: Buffer, seconds: number): Promise<string> {
   const program = /* perl */ `
     my ($name, $hex, $seconds) = @ARGV;
@@ -67,9 +71,29 @@ export async function endAll(): Promise<void> {
   for (const advertiser of running.splice(0)) await advertiser.end();
 }
 
-/** Brings up both ends. Link-local addresses are set explicitly, because the kernel takes up to two seconds and does not signal completion. */
+/**
+ * Brings up both ends. Link-local addresses are set explicitly, because the kernel takes up to two seconds and does not
+ * signal completion.
+ */
 export function createVethLink(): void {
-  ip('-n', space.server, 'link', 'add', 'sa', 'address', macs.server, 'type', 'veth', 'peer', 'name', 'a0', 'address', macs.client, 'netns', space.client);
+  ip(
+    '-n',
+    space.server,
+    'link',
+    'add',
+    'sa',
+    'address',
+    macs.server,
+    'type',
+    'veth',
+    'peer',
+    'name',
+    'a0',
+    'address',
+    macs.client,
+    'netns',
+    space.client,
+  );
   for (const [where, name] of [
     [space.server, 'sa'],
     [space.client, 'a0'],
@@ -92,7 +116,8 @@ export function removeWire(): void {
 export async function makeSpaces(): Promise<void> {
   await bundle(new URL('ndp-farm.ts', import.meta.url), service);
   namespaces.makeSpaces(Object.values(space));
-  for (const name of Object.values(space)) sysctl(name, 'net.ipv6.conf.default.router_solicitations=0'); // the tests count those they send
+  // The tests count those they send.
+  for (const name of Object.values(space)) sysctl(name, 'net.ipv6.conf.default.router_solicitations=0');
 }
 
 export function removeSpaces(): void {

@@ -12,13 +12,13 @@ import { client, clientLinkLocal, ipxeSolicitation, solicitation } from '../ndp/
 import { command } from '../support/farm-under-test.ts';
 import {
   advertise,
+  createVethLink,
   endAll,
   exchange,
   folder,
   giveAddress,
   inside,
   ip,
-  createVethLink,
   macs,
   makeSpaces,
   removeSpaces,
@@ -29,7 +29,9 @@ import {
 
 function missing(...programs: string[]): string | undefined {
   if (process.getuid?.() !== 0) return 'needs root for network namespaces';
-  const absent = ['ip', 'perl', 'pgrep', 'sysctl', ...programs].filter((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
+  const absent = ['ip', 'perl', 'pgrep', 'sysctl', ...programs].filter(
+    (name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0,
+  );
   return absent.length === 0 ? undefined : `needs ${absent.join(', ')}`;
 }
 
@@ -84,9 +86,15 @@ describe('a machine in its boot loader', () => {
   testRequiring(['rdisc6'], 'whose Linux hears the answer gets neither a router nor an address by it', async () => {
     sysctl(space.client, 'net.ipv6.conf.a0.accept_ra=2');
     await advertise('sa', macs.client);
-    const before = [ip('-n', space.client, '-6', 'route').toString(), ip('-n', space.client, '-6', 'address').toString()];
+    const before = [
+      ip('-n', space.client, '-6', 'route').toString(),
+      ip('-n', space.client, '-6', 'address').toString(),
+    ];
     expect(await inside(space.client, 'rdisc6', ['-1', 'a0'])).toContain('status 0');
-    expect([ip('-n', space.client, '-6', 'route').toString(), ip('-n', space.client, '-6', 'address').toString()]).toEqual(before);
+    expect([
+      ip('-n', space.client, '-6', 'route').toString(),
+      ip('-n', space.client, '-6', 'address').toString(),
+    ]).toEqual(before);
   });
 });
 
@@ -112,7 +120,11 @@ describe('others', () => {
     expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
     const counters = await service.close();
     expect(counters).toMatchObject({ received: 7, garbage: 5, 'hop-limit': 1, sent: 1 });
-    expect(service.lines.filter(({ event }) => event === 'ra.garbage').map(({ code }) => code)).toEqual(['ndp.option', 'short', 'ipv6.checksum']);
+    expect(service.lines.filter(({ event }) => event === 'ra.garbage').map(({ code }) => code)).toEqual([
+      'ndp.option',
+      'short',
+      'ipv6.checksum',
+    ]);
   });
 
   testRequiring(['ndisc6'], 'no other traffic of the interface reaches us', async () => {
@@ -124,17 +136,24 @@ describe('others', () => {
 });
 
 describe('failure cases', () => {
-  testRequiring([], 'an interface without IPv6 is told once, and answered from as soon as it has an address', async () => {
-    sysctl(space.server, 'net.ipv6.conf.sa.disable_ipv6=1');
-    const service = await advertise('sa', macs.client);
-    expect(await exchange(ipxeSolicitation, 0)).toBe('');
-    expect(await service.heard('ra.no-address')).toMatchObject({ interface: 'sa', hint: expect.stringContaining('disable_ipv6=0') });
-    expect(await exchange(ipxeSolicitation, 0)).toBe('');
-    sysctl(space.server, 'net.ipv6.conf.sa.disable_ipv6=0');
-    giveAddress(space.server, 'sa');
-    expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
-    expect(service.count('ra.no-address')).toBe(1);
-  });
+  testRequiring(
+    [],
+    'an interface without IPv6 is told once, and answered from as soon as it has an address',
+    async () => {
+      sysctl(space.server, 'net.ipv6.conf.sa.disable_ipv6=1');
+      const service = await advertise('sa', macs.client);
+      expect(await exchange(ipxeSolicitation, 0)).toBe('');
+      expect(await service.heard('ra.no-address')).toMatchObject({
+        interface: 'sa',
+        hint: expect.stringContaining('disable_ipv6=0'),
+      });
+      expect(await exchange(ipxeSolicitation, 0)).toBe('');
+      sysctl(space.server, 'net.ipv6.conf.sa.disable_ipv6=0');
+      giveAddress(space.server, 'sa');
+      expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
+      expect(service.count('ra.no-address')).toBe(1);
+    },
+  );
 
   testRequiring([], 'an interface that goes and comes back is listened on again', async () => {
     const service = await advertise('sa', macs.client);
@@ -148,7 +167,10 @@ describe('failure cases', () => {
   testRequiring([], 'an interface that is down is listened on once it is up, and is told of once', async () => {
     ip('-n', space.server, 'link', 'set', 'sa', 'down');
     const service = await advertise('sa', macs.client);
-    expect(await service.heard('ra.lost')).toMatchObject({ reason: 'the network interface sa is down', hint: expect.stringContaining('ip link set sa up') });
+    expect(await service.heard('ra.lost')).toMatchObject({
+      reason: 'the network interface sa is down',
+      hint: expect.stringContaining('ip link set sa up'),
+    });
     ip('-n', space.server, 'link', 'set', 'sa', 'up');
     giveAddress(space.server, 'sa');
     await service.heard('ra.ready');
@@ -173,7 +195,10 @@ describe('failure cases', () => {
 
   testRequiring([], 'the helper does not outlive a service that is killed', async () => {
     const service = await advertise('sa', macs.client);
-    const gone = once(spawn('tail', [`--pid=${service.socketHolder()}`, '-s', '0.1', '-f', '/dev/null'], { stdio: 'ignore' }), 'exit');
+    const gone = once(
+      spawn('tail', [`--pid=${service.socketHolder()}`, '-s', '0.1', '-f', '/dev/null'], { stdio: 'ignore' }),
+      'exit',
+    );
     service.child.kill('SIGKILL');
     await gone;
   });
@@ -183,11 +208,25 @@ describe('farm serve', () => {
   /** Runs farm serve with one node during `act` and returns the log. It must exit with 0. */
   async function served(act: () => Promise<void>): Promise<readonly string[]> {
     const directory = mkdtempSync(join(folder, 'farm-'));
-    const farm = (...args: string[]) => execFileSync(process.execPath, [command, '-C', directory, ...args], { stdio: 'pipe' });
+    const farm = (...args: string[]) =>
+      execFileSync(process.execPath, [command, '-C', directory, ...args], { stdio: 'pipe' });
     ip('-n', space.server, 'address', 'add', '10.11.0.1/24', 'dev', 'sa');
     farm('init', directory, '--interface', 'sa', '--address', '10.11.0.1/24', '--range', '10.11.0.11-10.11.0.99');
     farm('add-node', macs.client);
-    const args = ['netns', 'exec', space.server, process.execPath, command, '-C', directory, 'serve', '--only', 'dhcp', '--log-format', 'json'];
+    const args = [
+      'netns',
+      'exec',
+      space.server,
+      process.execPath,
+      command,
+      '-C',
+      directory,
+      'serve',
+      '--only',
+      'dhcp',
+      '--log-format',
+      'json',
+    ];
     const serve = spawn('ip', args, { stdio: ['ignore', 'pipe', 'inherit'] });
     const ended = once(serve, 'close');
     const lines: string[] = [];
@@ -210,7 +249,9 @@ describe('farm serve', () => {
   testRequiring(['udhcpc'], 'answers a node once its ROM has asked for an address', async () => {
     const lines = await served(async () => {
       expect(await exchange(ipxeSolicitation, 1)).toBe('');
-      expect(await inside(space.client, 'udhcpc', ['-i', 'a0', '-f', '-q', '-n', '-V', 'PXEClient', '-s', '/bin/true'])).toContain('status 0');
+      expect(
+        await inside(space.client, 'udhcpc', ['-i', 'a0', '-f', '-q', '-n', '-V', 'PXEClient', '-s', '/bin/true']),
+      ).toContain('status 0');
       expect(await exchange(ipxeSolicitation, 20)).toBe(answerToIpxe);
     });
     expect(lines.find((line) => line.includes('"serve.ready"'))).toContain('"icmp6 on sa"');
@@ -220,7 +261,9 @@ describe('farm serve', () => {
     sysctl(space.server, 'net.ipv6.conf.all.disable_ipv6=1');
     try {
       const lines = await served(async () => {
-        expect(await inside(space.client, 'udhcpc', ['-i', 'a0', '-f', '-q', '-n', '-V', 'PXEClient', '-s', '/bin/true'])).toContain('status 0');
+        expect(
+          await inside(space.client, 'udhcpc', ['-i', 'a0', '-f', '-q', '-n', '-V', 'PXEClient', '-s', '/bin/true']),
+        ).toContain('status 0');
         expect(await exchange(ipxeSolicitation, 1)).toBe('');
       });
       expect(lines.filter((line) => line.includes('"ra.no-address"'))).toHaveLength(1);

@@ -1,4 +1,5 @@
-// An NFS service in a process of its own, in a network namespace: `node nfs-portmap-farm.mjs <address> <log file> [<client>]`. Ends when its stdin does.
+// An NFS service in a process of its own, in a network namespace: `node nfs-portmap-farm.mjs <address> <log file>
+// [<client>]`. Ends when its stdin does.
 import { appendFileSync } from 'node:fs';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';

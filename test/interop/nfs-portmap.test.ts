@@ -1,4 +1,5 @@
-// rpcinfo and showmount, and the system's rpcbind on port 111, against our port mapper: in network namespaces. http://git.linux-nfs.org (rpcbind, nfs-utils)
+// rpcinfo and showmount, and the system's rpcbind on port 111, against our port mapper: in network namespaces.
+// http://git.linux-nfs.org (rpcbind, nfs-utils)
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -20,12 +21,16 @@ function missingPrograms(): readonly string[] {
       return true;
     }
   });
-  if (missing.length > 0 && process.env['CI'] !== undefined) throw new Error(`${missing.join(', ')} missing: apt-get install rpcbind nfs-common iproute2`);
+  if (missing.length > 0 && process.env['CI'] !== undefined)
+    throw new Error(`${missing.join(', ')} missing: apt-get install rpcbind nfs-common iproute2`);
   return missing;
 }
 
 const missing = missingPrograms();
-const title = missing.length === 0 ? 'port 111' : `port 111 (skipped: ${missing.join(', ')} missing, apt-get install rpcbind nfs-common)`;
+const title =
+  missing.length === 0
+    ? 'port 111'
+    : `port 111 (skipped: ${missing.join(', ')} missing, apt-get install rpcbind nfs-common)`;
 
 describe.skipIf(missing.length > 0)(title, () => {
   let folder: string;
@@ -36,7 +41,15 @@ describe.skipIf(missing.length > 0)(title, () => {
     folder = mkdtempSync(join(tmpdir(), 'farm-rpc-'));
     program = join(folder, 'farm.mjs');
     const entry = fileURLToPath(new URL('nfs-portmap-farm.ts', import.meta.url));
-    await build({ entryPoints: [entry], outfile: program, bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' });
+    await build({
+      entryPoints: [entry],
+      outfile: program,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      target: 'node20',
+      logLevel: 'error',
+    });
   });
 
   beforeEach(() => {
@@ -63,9 +76,13 @@ describe.skipIf(missing.length > 0)(title, () => {
 
   /** Our server; resolves with the sockets that it says it has. */
   async function farm(): Promise<{ readonly child: ChildProcess; readonly sockets: string }> {
-    const child = spawn('ip', ['netns', 'exec', namespace, process.execPath, program, server, join(folder, 'farm.log')], {
-      stdio: ['pipe', 'pipe', 'inherit'],
-    });
+    const child = spawn(
+      'ip',
+      ['netns', 'exec', namespace, process.execPath, program, server, join(folder, 'farm.log')],
+      {
+        stdio: ['pipe', 'pipe', 'inherit'],
+      },
+    );
     children.push(child);
     const [line] = await once(child.stdout, 'data');
     return { child, sockets: String(line).trim() };
@@ -74,9 +91,13 @@ describe.skipIf(missing.length > 0)(title, () => {
   /** The distribution's rpcbind, with a /run of its own. */
   async function rpcbind(): Promise<void> {
     const script = 'mount -t tmpfs tmpfs /run && exec rpcbind -f';
-    const child = spawn('unshare', ['--mount', '--propagation', 'private', 'ip', 'netns', 'exec', namespace, 'sh', '-c', script], {
-      stdio: ['ignore', 'inherit', 'inherit'],
-    });
+    const child = spawn(
+      'unshare',
+      ['--mount', '--propagation', 'private', 'ip', 'netns', 'exec', namespace, 'sh', '-c', script],
+      {
+        stdio: ['ignore', 'inherit', 'inherit'],
+      },
+    );
     children.push(child);
     for (let tries = 0; listed().length === 0; tries += 1) {
       if (tries > 50) throw new Error('rpcbind does not answer');
@@ -84,7 +105,8 @@ describe.skipIf(missing.length > 0)(title, () => {
     }
   }
 
-  const run = (command: string, ...args: string[]) => execFileSync('ip', ['netns', 'exec', namespace, command, ...args], { encoding: 'utf8', timeout: 20_000 });
+  const run = (command: string, ...args: string[]) =>
+    execFileSync('ip', ['netns', 'exec', namespace, command, ...args], { encoding: 'utf8', timeout: 20_000 });
 
   /** Program, version, protocol and port of `rpcinfo -p`; empty if nobody answers. */
   function listed(): readonly string[] {
@@ -99,14 +121,19 @@ describe.skipIf(missing.length > 0)(title, () => {
     }
   }
 
-  const ours = ['100003 2', '100003 3', '100005 1', '100005 2', '100005 3'].flatMap((version) => [`${version} tcp 2049`, `${version} udp 2049`]);
+  const ours = ['100003 2', '100003 3', '100005 1', '100005 2', '100005 3'].flatMap((version) => [
+    `${version} tcp 2049`,
+    `${version} udp 2049`,
+  ]);
 
   test('is answered by our own port mapper where it is free', async () => {
     const { sockets } = await farm();
     expect(sockets).toBe(`tcp ${server}:2049, udp ${server}:2049, tcp ${server}:111, udp ${server}:111`);
     expect(listed()).toEqual(expect.arrayContaining([...ours, '100000 2 udp 111', '100000 4 tcp 111']));
     for (const transport of ['udp', 'tcp']) {
-      expect(run('rpcinfo', '-T', transport, server, '100003')).toMatch(/version 2 ready and waiting\n.*version 3 ready and waiting/);
+      expect(run('rpcinfo', '-T', transport, server, '100003')).toMatch(
+        /version 2 ready and waiting\n.*version 3 ready and waiting/,
+      );
       expect(run('rpcinfo', '-T', transport, server, '100005', '3')).toMatch(/version 3 ready/);
     }
     expect(run('rpcinfo', server)).toMatch(/100003 +3 +udp +10\.98\.0\.1\.8\.1 /); // rpcbind 4 DUMP

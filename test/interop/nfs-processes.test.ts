@@ -1,4 +1,5 @@
-// The NFS processes of `farm serve`: killed one by one and with their server, in a network namespace whose loopback has an address for each node.
+// The NFS processes of `farm serve`: killed one by one and with their server, in a network namespace whose loopback has
+// an address for each node.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -13,7 +14,8 @@ import { formatMtree } from '../../src/image/formats/mtree.ts';
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
 const lacking = process.getuid?.() === 0 ? undefined : 'root is needed';
-if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the tests of the NFS processes cannot run: ${lacking}`);
+if (lacking !== undefined && process.env['CI'] !== undefined)
+  throw new Error(`the tests of the NFS processes cannot run: ${lacking}`);
 const space = `fp${process.pid % 10_000}`;
 const version = '0123456789ab';
 
@@ -22,11 +24,28 @@ let server: ChildProcess | undefined;
 let events: { readonly event: string }[] = [];
 
 function inside(...args: readonly string[]): string {
-  return execFileSync('ip', ['netns', 'exec', space, ...args], { encoding: 'utf8', timeout: 30_000, stdio: ['ignore', 'pipe', 'pipe'] });
+  return execFileSync('ip', ['netns', 'exec', space, ...args], {
+    encoding: 'utf8',
+    timeout: 30_000,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
 }
 
 async function serve(): Promise<ChildProcess> {
-  const args = ['netns', 'exec', space, process.execPath, command, '-C', directory, 'serve', '--only', 'nfs', '--log-format', 'json'];
+  const args = [
+    'netns',
+    'exec',
+    space,
+    process.execPath,
+    command,
+    '-C',
+    directory,
+    'serve',
+    '--only',
+    'nfs',
+    '--log-format',
+    'json',
+  ];
   const child = spawn('ip', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   events = [];
   await new Promise<void>((resolve, reject) => {
@@ -72,7 +91,17 @@ function nodesRead(): { readonly operations: number; readonly failed: number; re
     recording,
     'NFS recording 1\npath /\npath /etc/issue\npath /etc/hostname\nlookup 0 etc\nread 1 0 4096\nread 2 0 4096\ngetattr 1\nreaddirplus 0\n',
   );
-  const args = ['--server', '10.11.0.1', '--path', `/debian-13/${version}`, '--recording', recording, '--clients', '10.11.0.11,10.11.0.12', '--privileged'];
+  const args = [
+    '--server',
+    '10.11.0.1',
+    '--path',
+    `/debian-13/${version}`,
+    '--recording',
+    recording,
+    '--clients',
+    '10.11.0.11,10.11.0.12',
+    '--privileged',
+  ];
   const load = ['--connections', '4', '--depth', '2', '--boots', '20', '--warmup', '0', '--json'];
   return JSON.parse(inside(process.execPath, join(top, 'bench', 'nfs', 'load.mjs'), ...args, ...load));
 }
@@ -83,17 +112,42 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'farm-processes-'));
     const image = join(directory, 'images', 'debian-13', version);
-    const common = { mode: 0o755, uid: 0, gid: 0, size: 0, mtime: { seconds: 1_750_000_000, nanoseconds: 0 }, target: undefined, device: undefined };
+    const common = {
+      mode: 0o755,
+      uid: 0,
+      gid: 0,
+      size: 0,
+      mtime: { seconds: 1_750_000_000, nanoseconds: 0 },
+      target: undefined,
+      device: undefined,
+    };
     const rest = { ...common, inode: undefined, sha256: undefined };
-    const directories = ['.', 'etc', 'usr', 'usr/lib', 'usr/bin'].map((path) => ({ ...rest, path, kind: 'directory' as const }));
+    const directories = ['.', 'etc', 'usr', 'usr/lib', 'usr/bin'].map((path) => ({
+      ...rest,
+      path,
+      kind: 'directory' as const,
+    }));
     mkdirSync(join(image, 'root', 'etc'), { recursive: true });
     writeFileSync(join(image, 'root', 'etc', 'issue'), 'image\n');
-    writeFileSync(join(image, 'root.mtree'), formatMtree([...directories, { ...rest, path: 'etc/issue', kind: 'file', size: 6, sha256: 'ab'.repeat(32) }]));
+    writeFileSync(
+      join(image, 'root.mtree'),
+      formatMtree([...directories, { ...rest, path: 'etc/issue', kind: 'file', size: 6, sha256: 'ab'.repeat(32) }]),
+    );
     symlinkSync(version, join(directory, 'images', 'debian-13', 'current'));
     mkdirSync(join(directory, 'state'), { mode: 0o700 });
     writeFileSync(join(directory, 'state', 'key'), `${'5a'.repeat(32)}\n`);
-    const nodes = ['  n1: { id: 1, mac: "52:54:00:00:01:01", ip: 10.11.0.11 }', '  n2: { id: 2, mac: "52:54:00:00:01:02", ip: 10.11.0.12 }'];
-    const lines = ['name: lab', 'nfs: { processes: 2 }', 'networks:', '  main: { interface: lo, address: 10.11.0.1/24 }', 'nodes:', ...nodes];
+    const nodes = [
+      '  n1: { id: 1, mac: "52:54:00:00:01:01", ip: 10.11.0.11 }',
+      '  n2: { id: 2, mac: "52:54:00:00:01:02", ip: 10.11.0.12 }',
+    ];
+    const lines = [
+      'name: lab',
+      'nfs: { processes: 2 }',
+      'networks:',
+      '  main: { interface: lo, address: 10.11.0.1/24 }',
+      'nodes:',
+      ...nodes,
+    ];
     writeFileSync(join(directory, 'farm.yaml'), `${lines.join('\n')}\n`);
     execFileSync('ip', ['netns', 'add', space]);
     inside('ip', 'link', 'set', 'lo', 'up');
@@ -140,8 +194,11 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
 
   it('end with a server that ends although a node is connected, and leave none behind', async () => {
     const before = nfsProcesses();
-    const program = "require('net').connect({ host: '10.11.0.1', port: 2049, localAddress: '10.11.0.11' }, () => console.log('connected'))";
-    const node = spawn('ip', ['netns', 'exec', space, process.execPath, '-e', program], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const program =
+      "require('net').connect({ host: '10.11.0.1', port: 2049, localAddress: '10.11.0.11' }, () => console.log('connected'))";
+    const node = spawn('ip', ['netns', 'exec', space, process.execPath, '-e', program], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     await once(node.stdout, 'data');
     const ended = new Promise((resolve) => server?.on('exit', resolve));
     server?.kill('SIGTERM');

@@ -18,13 +18,15 @@ function installed(program: string): boolean {
     execFileSync('sh', ['-c', `command -v ${program}`]);
     return true;
   } catch (error) {
-    if (process.env['CI'] !== undefined) throw new Error(`${program} is missing: apt-get install libnfs-utils`, { cause: error });
+    if (process.env['CI'] !== undefined)
+      throw new Error(`${program} is missing: apt-get install libnfs-utils`, { cause: error });
     return false;
   }
 }
 
 const missing = ['nfs-ls', 'nfs-cp', 'nfs-cat'].filter((program) => !installed(program));
-const title = missing.length === 0 ? 'libnfs' : `libnfs (skipped: ${missing.join(', ')} missing, apt-get install libnfs-utils)`;
+const title =
+  missing.length === 0 ? 'libnfs' : `libnfs (skipped: ${missing.join(', ')} missing, apt-get install libnfs-utils)`;
 
 describe.skipIf(missing.length > 0)(title, () => {
   const tree = new MemoryTree({ totalBytes: 2 ** 28 });
@@ -38,7 +40,8 @@ describe.skipIf(missing.length > 0)(title, () => {
     const export_ = tree.create(tree.root, 'export', { kind: 'directory' }, { mode: 0o755 });
     tree.create(export_, 'deep', { kind: 'directory' }, { mode: 0o750, uid: 12, gid: 34 });
     const many = tree.create(tree.root, 'many', { kind: 'directory' }, { mode: 0o755 });
-    for (let index = 0; index < 3000; index += 1) tree.create(many, `file-${index}-${'x'.repeat(index % 60)}`, { kind: 'file' }, { mode: 0o644, size: index });
+    for (let index = 0; index < 3000; index += 1)
+      tree.create(many, `file-${index}-${'x'.repeat(index % 60)}`, { kind: 'file' }, { mode: 0o644, size: index });
     tree.create(tree.root, 'closed', { kind: 'directory' }, { mode: 0o700, uid: 1, gid: 1 });
     const log = (_level: string, event: string) => void events.push(event);
     service = await startTestNfs({
@@ -65,7 +68,10 @@ describe.skipIf(missing.length > 0)(title, () => {
     await execute('nfs-cp', [local, url(`/export/file-${size}`)]);
     await execute('nfs-cp', [url(`/export/file-${size}`), copy]);
     expect(sha(readFileSync(copy))).toBe(sha(content));
-    const { stdout } = await execute('nfs-cat', [url(`/export/file-${size}`)], { encoding: 'buffer', maxBuffer: 2 ** 24 });
+    const { stdout } = await execute('nfs-cat', [url(`/export/file-${size}`)], {
+      encoding: 'buffer',
+      maxBuffer: 2 ** 24,
+    });
     expect(sha(stdout)).toBe(sha(content));
     tree.check();
   });
@@ -94,7 +100,8 @@ describe.skipIf(missing.length > 0)(title, () => {
   /** Returns a failed program's output; some libnfs tools print errors to stdout. */
   async function failureOutput(program: string, args: readonly string[]): Promise<string> {
     const failed: unknown = await execute(program, args).catch((error: unknown) => error);
-    if (!(failed instanceof Error) || !('stdout' in failed && 'stderr' in failed)) throw new Error(`${program} ${args.join(' ')} did not fail`);
+    if (!(failed instanceof Error) || !('stdout' in failed && 'stderr' in failed))
+      throw new Error(`${program} ${args.join(' ')} did not fail`);
     return `${failed.stdout}${failed.stderr}`;
   }
 
@@ -113,7 +120,9 @@ describe.skipIf(missing.length > 0)(title, () => {
     const content = randomBytes(2_000_000);
     const local = join(folder, 'shared');
     writeFileSync(local, content);
-    await Promise.all(Array.from({ length: 12 }, (_, index) => execute('nfs-cp', [local, url(`/export/copy-${index}`)])));
+    await Promise.all(
+      Array.from({ length: 12 }, (_, index) => execute('nfs-cp', [local, url(`/export/copy-${index}`)])),
+    );
     for (let index = 0; index < 12; index += 1) {
       const id = tree.lookup(tree.lookup(tree.root, 'export'), `copy-${index}`);
       const stored = Buffer.alloc(content.length);

@@ -1,5 +1,6 @@
-// What a node's kernel does about locks, beside the real rpcbind and rpc.statd of its namespace: monitors the server, locks, takes callbacks.
-// Argument is statd's state directory. Commands on stdin: lock, wait, unlock, restart (sm-notify(8), as at boot); tells events as lines of JSON.
+// What a node's kernel does about locks, beside the real rpcbind and rpc.statd of its namespace: monitors the server,
+// locks, takes callbacks. Argument is statd's state directory. Commands on stdin: lock, wait, unlock, restart
+// (sm-notify(8), as at boot); tells events as lines of JSON.
 import { spawn } from 'node:child_process';
 import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -52,7 +53,14 @@ table[notifyProcedure] = {
 };
 const program: Program = { number: nlmProgram, versions: new Map([[4, table]]) };
 // statd calls back at 127.0.0.1, the server at our address.
-const lockd = await startRpcServer({ name: 'lockd', address: ipv4('0.0.0.0'), port: 0, transports: ['tcp', 'udp'], programs: [program], log });
+const lockd = await startRpcServer({
+  name: 'lockd',
+  address: ipv4('0.0.0.0'),
+  port: 0,
+  transports: ['tcp', 'udp'],
+  programs: [program],
+  log,
+});
 const mappings = mappingsOf([program], ['tcp', 'udp'], lockd.port);
 const mapper = await startPortmap({ address, mappings, log, clock: systemTimers });
 const caller = openRpcClient();
@@ -60,20 +68,46 @@ const caller = openRpcClient();
 async function monitor(): Promise<number> {
   const informed = { name: own, program: nlmProgram, version: 4, procedure: notifyProcedure };
   const args = { name: server, informed, secret };
-  const call = { program: nsmProgram, version: 1, procedure: nsmProcedures.MON, transports: ['udp'], repeatable: false } as const;
-  const answer = await caller.call({ ...call, from: loopback, to: loopback, args: (writer) => writeMonitorRequest(writer, args) });
+  const call = {
+    program: nsmProgram,
+    version: 1,
+    procedure: nsmProcedures.MON,
+    transports: ['udp'],
+    repeatable: false,
+  } as const;
+  const answer = await caller.call({
+    ...call,
+    from: loopback,
+    to: loopback,
+    args: (writer) => writeMonitorRequest(writer, args),
+  });
   if (answer.kind !== 'answered') throw new Error(answer.reason);
   const { accepted, state } = readMonitorResult(answer.results);
   say('monitored', { accepted, state });
   return state;
 }
 
-const wanted = { caller: own, handle: Buffer.from('a handle'), ownerHandle: Buffer.from('1@node'), svid: 1, offset: 0n, length: 0n };
+const wanted = {
+  caller: own,
+  handle: Buffer.from('a handle'),
+  ownerHandle: Buffer.from('1@node'),
+  svid: 1,
+  offset: 0n,
+  length: 0n,
+};
 const cookie = Buffer.from([1, 2, 3, 4]);
 const state = await monitor();
 
 async function ask(procedure: number, args: Parameters<typeof caller.call>[0]['args']): Promise<ByteReader> {
-  const call = { from: address, to: server, transports: ['tcp'], repeatable: false, program: nlmProgram, version: 4, procedure } as const;
+  const call = {
+    from: address,
+    to: server,
+    transports: ['tcp'],
+    repeatable: false,
+    program: nlmProgram,
+    version: 4,
+    procedure,
+  } as const;
   const answer = await caller.call({ ...call, args });
   if (answer.kind !== 'answered') throw new Error(answer.reason);
   return answer.results;
@@ -90,12 +124,16 @@ const commands: Readonly<Record<string, () => Promise<void>>> = {
   lock: async () => say('lock', { status: await lock() }),
   wait: async () => say('wait', { status: await lock({ block: true }) }),
   unlock: async () => {
-    const results = await ask(nlmProcedures.UNLOCK, (writer) => writeUnlockArguments(writer, 4, { cookie, lock: wanted }));
+    const results = await ask(nlmProcedures.UNLOCK, (writer) =>
+      writeUnlockArguments(writer, 4, { cookie, lock: wanted }),
+    );
     holds = false;
     say('unlock', { status: readStatusResult(results).status });
   },
   restart: async () => {
-    const child = spawn('sm-notify', ['-f', '-d', '-m', '1', '-P', stateDirectory, '-v', 'node'], { stdio: ['ignore', 'inherit', 'inherit'] });
+    const child = spawn('sm-notify', ['-f', '-d', '-m', '1', '-P', stateDirectory, '-v', 'node'], {
+      stdio: ['ignore', 'inherit', 'inherit'],
+    });
     child.once('exit', (status) => say('sm-notify', { status }));
   },
 };

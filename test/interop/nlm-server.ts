@@ -1,4 +1,5 @@
-// The lock server in a namespace, with a port mapper of ours: argument is the journal. Tells its log as lines of JSON; ends with its stdin.
+// The lock server in a namespace, with a port mapper of ours: argument is the journal. Tells its log as lines of JSON;
+// ends with its stdin.
 import { writeSync } from 'node:fs';
 import { ipv4 } from '../../src/base/addresses.ts';
 import type { LockAccessChecks } from '../../src/nlm/dependencies.ts';
@@ -6,8 +7,13 @@ import { openLocks, startLockServer, systemTimers } from '../../src/nlm/server.t
 import { startPortmap } from '../../src/rpc/portmap/server.ts';
 
 const address = ipv4('10.11.0.1');
-const log = (_level: string, event: string, fields = {}) => void writeSync(1, `${JSON.stringify({ event, ...fields })}\n`);
-const questions: LockAccessChecks = { admits: () => true, identify: (handle) => handle.toString('hex'), permit: () => 'yes' };
+const log = (_level: string, event: string, fields = {}) =>
+  void writeSync(1, `${JSON.stringify({ event, ...fields })}\n`);
+const questions: LockAccessChecks = {
+  admits: () => true,
+  identify: (handle) => handle.toString('hex'),
+  permit: () => 'yes',
+};
 
 const locks = openLocks({ path: process.argv[2] ?? '', callbacks: questions, log, graceTime: 3000 });
 const server = await startLockServer({ locks, address, privileged: false, log });

@@ -1,4 +1,5 @@
-// Locks with the rpcbind, rpc.statd and sm-notify of nfs-utils on two nodes in network namespaces. Needs root, nfs-common and rpcbind.
+// Locks with the rpcbind, rpc.statd and sm-notify of nfs-utils on two nodes in network namespaces. Needs root,
+// nfs-common and rpcbind.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,13 +16,15 @@ function installed(program: string): boolean {
     execFileSync('sh', ['-c', `command -v ${program}`]);
     return true;
   } catch (error) {
-    if (process.env['CI'] !== undefined) throw new Error(`${program} is missing: apt-get install nfs-common rpcbind`, { cause: error });
+    if (process.env['CI'] !== undefined)
+      throw new Error(`${program} is missing: apt-get install nfs-common rpcbind`, { cause: error });
     return false;
   }
 }
 
 const missing = ['rpcbind', 'rpc.statd', 'sm-notify', 'rpcinfo'].filter((program) => !installed(program));
-const title = missing.length === 0 ? 'locks' : `locks (skipped: ${missing.join(', ')} missing, apt-get install nfs-common rpcbind)`;
+const title =
+  missing.length === 0 ? 'locks' : `locks (skipped: ${missing.join(', ')} missing, apt-get install nfs-common rpcbind)`;
 
 /** rpcbind and statd in a /run of their own, then the node. */
 const nodeScript = /* sh */ `
@@ -59,7 +62,11 @@ class Node extends ServiceProcess {
 
 describe.skipIf(missing.length > 0)(title, () => {
   const folder = mkdtempSync(join(tmpdir(), 'farm-nlm-'));
-  const programs = { server: join(folder, 'server.mjs'), node: join(folder, 'node.mjs'), starter: join(folder, 'starter.mjs') };
+  const programs = {
+    server: join(folder, 'server.mjs'),
+    node: join(folder, 'node.mjs'),
+    starter: join(folder, 'starter.mjs'),
+  };
   let server: ServiceProcess;
   let nodes: { readonly one: Node; readonly two: Node };
 
@@ -104,7 +111,9 @@ describe.skipIf(missing.length > 0)(title, () => {
 
   test('rpcinfo finds every version on both transports, and each answers', async () => {
     const said = await inside(space.one, 'rpcinfo', ['-p', '10.11.0.1']);
-    for (const version of [1, 3, 4]) for (const transport of ['tcp', 'udp']) expect(said).toMatch(new RegExp(`100021 +${version} +${transport} +4045`));
+    for (const version of [1, 3, 4])
+      for (const transport of ['tcp', 'udp'])
+        expect(said).toMatch(new RegExp(`100021 +${version} +${transport} +4045`));
     expect(said).toMatch(/100024 +1 +udp +4046/);
     for (const [flag, program, version] of [
       ['-u', '100021', '4'],

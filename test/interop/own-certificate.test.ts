@@ -16,7 +16,10 @@ it('is renewed near expiry, for a new address or when corrupt, and kept if renew
   mkdirSync(join(directory, 'state'));
   const [path, events] = [join(directory, 'state/tls.pem'), [] as string[]];
   const made = async (address: string, days = 0): Promise<string> => {
-    const farm = parseFarm(`name: lab\ntls: {}\nnetworks: { main: { interface: eth1, address: ${address}/24 } }\n`, directory);
+    const farm = parseFarm(
+      `name: lab\ntls: {}\nnetworks: { main: { interface: eth1, address: ${address}/24 } }\n`,
+      directory,
+    );
     await ensureSelfSignedCertificate(farm, Date.now() + days * day, (_level, event) => events.push(event));
     return readFileSync(path, 'utf8');
   };

@@ -20,7 +20,13 @@ beforeAll(async () => {
   chownSync(directory, 1234, 5678);
   chmodSync(directory, 0o777);
   const contents = `import { giveToOwner } from './owner.ts'; giveToOwner(process.argv[2], ${JSON.stringify(directory)});`;
-  await build({ stdin: { contents, resolveDir: base, loader: 'ts' }, outfile: join(top, 'give.mjs'), bundle: true, platform: 'node', format: 'esm' });
+  await build({
+    stdin: { contents, resolveDir: base, loader: 'ts' },
+    outfile: join(top, 'give.mjs'),
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+  });
 });
 afterAll(() => rmSync(top, { recursive: true }));
 

@@ -1,4 +1,5 @@
-// The Debian package: the same bytes each time, what Debian expects where it expects it, and a program that runs from there. On a clean Debian 13: npm run test:deb.
+// The Debian package: the same bytes each time, what Debian expects where it expects it, and a program that runs from
+// there. On a clean Debian 13: npm run test:deb.
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +21,10 @@ const { version } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
 async function build(out: string, umask: string): Promise<string> {
   const env = { ...process.env, SOURCE_DATE_EPOCH: '1763740800', TZ: umask === '077' ? 'Asia/Tokyo' : 'UTC' };
   const line = `umask ${umask}; exec "$0" scripts/package-deb.mjs --out "$1"`;
-  const { stdout } = await promisify(execFile)('sh', ['-c', line, process.execPath, join(work, out)], { cwd: top, env });
+  const { stdout } = await promisify(execFile)('sh', ['-c', line, process.execPath, join(work, out)], {
+    cwd: top,
+    env,
+  });
   return stdout.trim();
 }
 
@@ -42,28 +46,41 @@ describe('the Debian package', () => {
     const field = (name: string): string => dpkg('-f', deb, name).trim();
     expect([field('Version'), field('Architecture')]).toEqual([version, 'all']);
     expect(field('Depends')).toBe('nodejs (>= 20.19), iproute2');
-    expect(field('Recommends').split(', ')).toEqual(expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'qemu-system-x86', 'openssh-client']));
+    expect(field('Recommends').split(', ')).toEqual(
+      expect.arrayContaining(['mmdebstrap', 'squashfs-tools', 'qemu-system-x86', 'openssh-client']),
+    );
   });
 
   it('has only root-owned, architecture-independent files with the given timestamp', () => {
     const lines = dpkg('-c', deb).trim().split('\n');
     expect(lines.length).toBeGreaterThan(500);
-    expect(lines.filter((line) => !/^[-dl]rwxr[-w]xr-x root\/root |^[-l]rw-r--r-- root\/root |^lrwxrwxrwx root\/root /.test(line))).toEqual([]);
+    expect(
+      lines.filter(
+        (line) => !/^[-dl]rwxr[-w]xr-x root\/root |^[-l]rw-r--r-- root\/root |^lrwxrwxrwx root\/root /.test(line),
+      ),
+    ).toEqual([]);
     expect(lines.filter((line) => !/ 2025-11-21 \d\d:\d\d /.test(line))).toEqual([]);
     expect(lines.filter((line) => /\.(?:node|bare|so|map|ts)$/.test(line))).toEqual([]);
   });
 
   it('puts each kind of file where Debian looks for it', () => {
     expect(readlinkSync(join(root, 'usr/bin/farm'))).toBe('../share/farm/bin/farm');
-    const page = execFileSync('gzip', ['-dc', join(root, 'usr/share/man/man1/farm-node-list.1.gz')], { encoding: 'utf8' });
+    const page = execFileSync('gzip', ['-dc', join(root, 'usr/share/man/man1/farm-node-list.1.gz')], {
+      encoding: 'utf8',
+    });
     expect(page).toMatch(/^\.TH /);
-    expect(readFileSync(join(root, 'usr/share/bash-completion/completions/farm'), 'utf8')).toContain('complete -o default -F _farm farm');
+    expect(readFileSync(join(root, 'usr/share/bash-completion/completions/farm'), 'utf8')).toContain(
+      'complete -o default -F _farm farm',
+    );
     expect(readFileSync(join(root, 'usr/share/zsh/vendor-completions/_farm'), 'utf8')).toMatch(/^#compdef farm\n/);
-    expect(readFileSync(join(root, 'usr/share/fish/vendor_completions.d/farm.fish'), 'utf8')).toContain('complete -c farm');
+    expect(readFileSync(join(root, 'usr/share/fish/vendor_completions.d/farm.fish'), 'utf8')).toContain(
+      'complete -c farm',
+    );
     expect(readFileSync(join(root, 'usr/share/doc/farm/reference/errors.md'), 'utf8')).toContain('`port.taken`');
     expect(readFileSync(join(root, 'usr/share/doc/farm/CHANGELOG.md'), 'utf8')).toContain(`\n## ${version}\n`);
     const copyright = readFileSync(join(root, 'usr/share/doc/farm/copyright'), 'utf8');
-    const told = (text: string): readonly string[] => [...text.matchAll(/^([\w@/-]+) \d[\w.-]*, [\w.-]+(?:, in .*)?:$/gm)].map(([, name = '']) => name);
+    const told = (text: string): readonly string[] =>
+      [...text.matchAll(/^([\w@/-]+) \d[\w.-]*, [\w.-]+(?:, in .*)?:$/gm)].map(([, name = '']) => name);
     const copied = told(readFileSync(join(top, 'dist/licences.txt'), 'utf8'));
     expect(copied).toEqual(expect.arrayContaining(['zod', 'yaml', 'pino', 'handlebars', 'commander', 'diff']));
     expect(told(copyright)).toEqual(expect.arrayContaining([...copied]));
@@ -78,7 +95,8 @@ describe('the Debian package', () => {
   });
 
   it('runs from where it is', () => {
-    const farm = (...words: readonly string[]): string => execFileSync(join(root, 'usr/bin/farm'), words, { encoding: 'utf8', cwd: '/' });
+    const farm = (...words: readonly string[]): string =>
+      execFileSync(join(root, 'usr/bin/farm'), words, { encoding: 'utf8', cwd: '/' });
     expect(farm('--version')).toBe(`${version}\n`);
     const directory = join(work, 'lab');
     farm('init', directory, '--interface', 'eth1', '--address', '10.11.0.1/24');

@@ -22,9 +22,23 @@ function farm(...words: readonly string[]): string {
 beforeAll(() => {
   mkdirSync(home);
   // Built already, by `npm test`; npm would build it again.
-  const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', top], { cwd: source, encoding: 'utf8' }).trim();
-  // The packages it needs come from npm's cache, where `npm install` of this repository has put them, or from the registry.
-  const arguments_ = ['install', '--global', '--prefix', prefix, '--prefer-offline', '--no-audit', '--no-fund', '--omit=dev', join(top, packed)];
+  const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', top], {
+    cwd: source,
+    encoding: 'utf8',
+  }).trim();
+  // The packages it needs come from npm's cache, where `npm install` of this repository has put them, or from the
+  // registry.
+  const arguments_ = [
+    'install',
+    '--global',
+    '--prefix',
+    prefix,
+    '--prefer-offline',
+    '--no-audit',
+    '--no-fund',
+    '--omit=dev',
+    join(top, packed),
+  ];
   execFileSync('npm', arguments_, { cwd: top, stdio: 'pipe' });
 });
 
@@ -44,7 +58,11 @@ describe('installed by npm', () => {
       'package.json',
       'templates',
     ]);
-    expect(readdirSync(join(installed, 'dist'), { recursive: true, encoding: 'utf8' }).filter((path) => !/\.m?js$|\/?[a-z0-9]+$/.test(path))).toEqual([]);
+    expect(
+      readdirSync(join(installed, 'dist'), { recursive: true, encoding: 'utf8' }).filter(
+        (path) => !/\.m?js$|\/?[a-z0-9]+$/.test(path),
+      ),
+    ).toEqual([]);
     expect(readdirSync(join(installed, 'node_modules'))).not.toEqual(expect.arrayContaining(['typescript']));
   });
 
@@ -53,9 +71,13 @@ describe('installed by npm', () => {
   });
 
   it('makes a farm, adds a node and renders its files', () => {
-    expect(farm('init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24')).toContain('next: farm image build');
+    expect(farm('init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24')).toContain(
+      'next: farm image build',
+    );
     farm('-C', directory, 'add-node', '52:54:00:12:34:56');
-    expect(JSON.parse(farm('-C', directory, 'node', 'list', '--json'))).toMatchObject([{ name: 'n1', mac: '52:54:00:12:34:56' }]);
+    expect(JSON.parse(farm('-C', directory, 'node', 'list', '--json'))).toMatchObject([
+      { name: 'n1', mac: '52:54:00:12:34:56' },
+    ]);
     farm('-C', directory, 'render', '--out', join(top, 'rendered'));
     expect(readFileSync(join(top, 'rendered/etc/openmosix.map$$CLIENT$$'), 'utf8')).toMatch(/^1 +10\.11\.0\.10 +1$/m);
     // The node's agent is a file of the package.
@@ -64,7 +86,9 @@ describe('installed by npm', () => {
 
   it('has its recipes, manual pages, completion and service', () => {
     farm('man', '--out', join(top, 'man'));
-    expect(execFileSync('man', ['-P', 'cat', '-l', join(top, 'man/farm.1')], { encoding: 'utf8', env })).toContain('add-node');
+    expect(execFileSync('man', ['-P', 'cat', '-l', join(top, 'man/farm.1')], { encoding: 'utf8', env })).toContain(
+      'add-node',
+    );
     const { status } = spawnSync('bash', ['-n'], { input: farm('completion', 'bash') });
     expect(status).toBe(0);
     expect(farm('-C', directory, 'completion', 'words', '--', 'node', 'show', 'n')).toContain('n1\n');
@@ -74,7 +98,15 @@ describe('installed by npm', () => {
 
   it('starts the processes that it consists of', () => {
     // Startup proceeds until it finds the interface missing.
-    const { status, stderr } = spawnSync('farm', ['-C', directory, 'serve'], { encoding: 'utf8', cwd: home, env, timeout: 30_000 });
-    expect({ status, stderr }).toEqual({ status: 2, stderr: expect.stringContaining('there is no network interface eth1') });
+    const { status, stderr } = spawnSync('farm', ['-C', directory, 'serve'], {
+      encoding: 'utf8',
+      cwd: home,
+      env,
+      timeout: 30_000,
+    });
+    expect({ status, stderr }).toEqual({
+      status: 2,
+      stderr: expect.stringContaining('there is no network interface eth1'),
+    });
   });
 });

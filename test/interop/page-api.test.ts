@@ -30,8 +30,13 @@ const curlWords = (url: string) => [
   url,
 ];
 
-function curl(url: string, ...args: readonly string[]): { readonly status: number; readonly head: string; readonly body: string } {
-  const [head = '', body = ''] = execFileSync('ip', [...curlWords(url), '-i', ...args], { encoding: 'utf8' }).split('\r\n\r\n');
+function curl(
+  url: string,
+  ...args: readonly string[]
+): { readonly status: number; readonly head: string; readonly body: string } {
+  const [head = '', body = ''] = execFileSync('ip', [...curlWords(url), '-i', ...args], { encoding: 'utf8' }).split(
+    '\r\n\r\n',
+  );
   return { status: Number(head.split(' ')[1]), head, body };
 }
 
@@ -42,7 +47,9 @@ function refusal(url: string, ...args: readonly string[]): string {
 
 function cookieOf(credentials: object): readonly string[] {
   const { head } = curl(`${https}/api/v1/session`, ...json(credentials));
-  const [, cookie = ''] = /^Set-Cookie: (farm-lab=[\w-]{43}); Path=\/api\/; Max-Age=\d+; HttpOnly; SameSite=Strict; Secure\r?$/m.exec(head) ?? [];
+  const [, cookie = ''] =
+    /^Set-Cookie: (farm-lab=[\w-]{43}); Path=\/api\/; Max-Age=\d+; HttpOnly; SameSite=Strict; Secure\r?$/m.exec(head) ??
+    [];
   expect(cookie, head).not.toBe('');
   return ['-H', `Cookie: other=1; ${cookie}`];
 }
@@ -75,7 +82,10 @@ describe('without a login', () => {
     const open = operations.filter(({ isOpen }) => isOpen).map(({ method, path }) => `${method} ${path}`);
     expect(open).toEqual(['GET /session', 'POST /session', 'GET /room', 'GET /events', 'GET /openapi.json']);
     for (const { method, path } of operations.filter(({ isOpen }) => !isOpen)) {
-      expect(refusal(`${https}/api/v1${path.replace('{name}', 'n1')}`, ...(method === 'POST' ? localBoot : [])), path).toBe('401 page.login');
+      expect(
+        refusal(`${https}/api/v1${path.replace('{name}', 'n1')}`, ...(method === 'POST' ? localBoot : [])),
+        path,
+      ).toBe('401 page.login');
     }
     expect(bootOfFirst()).toBe('default');
   });
@@ -101,7 +111,9 @@ describe('a login', () => {
     ['Sec-Fetch-Site: same-site', '403 page.origin'],
     ['Content-Type: text/plain', '400 page.invalid'],
   ])('changes nothing in a request with "%s"', (header, refused) => {
-    expect(refusal(`${https}/api/v1/boot`, ...cookieOf({ token: newToken() }), '-H', header, ...localBoot)).toBe(refused);
+    expect(refusal(`${https}/api/v1/boot`, ...cookieOf({ token: newToken() }), '-H', header, ...localBoot)).toBe(
+      refused,
+    );
     expect(bootOfFirst()).toBe('default');
   });
 
@@ -111,7 +123,8 @@ describe('a login', () => {
     expect(refusal(`${https}/api/v1/session`, ...json({ token }))).toBe('401 page.login');
     expect(curl(`${https}/api/v1/logout`, ...cookie, ...json({})).head).toContain('Max-Age=0');
     const ended = new Tokens(room.directory).create({ user: 'ann', until: Date.now() - 1 }, 0);
-    for (const old of [cookie, ['-H', `Cookie: farm-lab=${ended}`]]) expect(refusal(`${https}/api/v1/boot`, ...old, ...localBoot)).toBe('401 page.login');
+    for (const old of [cookie, ['-H', `Cookie: farm-lab=${ended}`]])
+      expect(refusal(`${https}/api/v1/boot`, ...old, ...localBoot)).toBe('401 page.login');
     expect(bootOfFirst()).toBe('default');
   });
 
@@ -134,11 +147,21 @@ describe('a login', () => {
   it('can send commands by HTTPS, or by HTTP from the server itself, and they are logged', async () => {
     expect(curl(`${https}/api/v1/boot`, ...bearer, ...localBoot).status).toBe(200);
     expect(bootOfFirst()).toBe('local');
-    expect(await room.server.heard('page.order', ({ path, refused }) => path === '/api/v1/boot' && refused === undefined)).toMatchObject({
+    expect(
+      await room.server.heard('page.order', ({ path, refused }) => path === '/api/v1/boot' && refused === undefined),
+    ).toMatchObject({
       client: elsewhere,
       question: '{"action":"local","nodes":"n1"}',
     });
-    expect(curl(`${http}/api/v1/boot`, '--interface', serverAddress, ...bearer, ...json({ nodes: ['n1'], action: 'default' })).status).toBe(200);
+    expect(
+      curl(
+        `${http}/api/v1/boot`,
+        '--interface',
+        serverAddress,
+        ...bearer,
+        ...json({ nodes: ['n1'], action: 'default' }),
+      ).status,
+    ).toBe(200);
     expect(bootOfFirst()).toBe('default');
   });
 
@@ -151,9 +174,13 @@ describe('a login', () => {
     events.stdout.on('data', (chunk) => {
       heard += chunk;
     });
-    await expect.poll(() => heard, { timeout: 30_000 }).toMatch(/^event: room\ndata: .*"1-100-7":\{"home":"n1","node":"n1"/);
+    await expect
+      .poll(() => heard, { timeout: 30_000 })
+      .toMatch(/^event: room\ndata: .*"1-100-7":\{"home":"n1","node":"n1"/);
     expect(curl(`${https}/api/v1/jobs/1-100-7/move`, ...bearer, ...json({ node: 'n2' })).body).toBe('{"node":"n2"}\n');
-    await expect.poll(() => heard, { timeout: 30_000 }).toMatch(/event: change\ndata: .*"1-100-7":\{"home":"n1","node":"n2"/);
+    await expect
+      .poll(() => heard, { timeout: 30_000 })
+      .toMatch(/event: change\ndata: .*"1-100-7":\{"home":"n1","node":"n2"/);
     const closed = once(events, 'close');
     new Tokens(room.directory).remove(token);
     expect(await closed).toEqual([0, null]);
@@ -172,18 +199,26 @@ describe('a password', () => {
       shadow: people.map((name) => `${name}:${hash}:20000:0:99999:7::${name === 'old' ? 1 : ''}:`),
       group: ['root:x:0:', 'users:x:100:', 'teachers:x:500:ann,old'],
     };
-    for (const [name, lines] of Object.entries(files)) writeFileSync(join(room.directory, name), `${lines.join('\n')}\n`);
+    for (const [name, lines] of Object.entries(files))
+      writeFileSync(join(room.directory, name), `${lines.join('\n')}\n`);
     // `ip netns exec` gives the server mounts of its own.
-    const mounts = Object.keys(files).map((name) => `execFileSync('mount', ['--bind', ${JSON.stringify(join(room.directory, name))}, '/etc/${name}']);`);
+    const mounts = Object.keys(files).map(
+      (name) => `execFileSync('mount', ['--bind', ${JSON.stringify(join(room.directory, name))}, '/etc/${name}']);`,
+    );
     const program = join(room.directory, 'with-accounts.mjs');
-    writeFileSync(program, `import { execFileSync } from 'node:child_process';\n${mounts.join('\n')}\nawait import(${JSON.stringify(command)});\n`);
+    writeFileSync(
+      program,
+      `import { execFileSync } from 'node:child_process';\n${mounts.join('\n')}\nawait import(${JSON.stringify(command)});\n`,
+    );
     certificate = readFileSync(join(room.directory, 'state/tls.pem'), 'utf8');
     await room.stopServer();
     await room.startServer(program);
   });
 
   it('logs a member of the group in; tokens and certificate have outlived the restart', () => {
-    expect(JSON.parse(curl(`${https}/api/v1/session`, ...cookieOf({ user: 'ann', password: 'grün 7' })).body).user).toBe('ann');
+    expect(
+      JSON.parse(curl(`${https}/api/v1/session`, ...cookieOf({ user: 'ann', password: 'grün 7' })).body).user,
+    ).toBe('ann');
     expect(curl(`${https}/api/v1/history`, ...bearer).status).toBe(200);
     expect(readFileSync(join(room.directory, 'state/tls.pem'), 'utf8')).toBe(certificate);
   });
@@ -202,19 +237,32 @@ describe('behind nginx', () => {
     const place = room.directory;
     await room.stopServer();
     await room.startServer(command, '--behind-nginx', '8080');
-    const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${place}/tmp-${name};`).join(' ');
-    writeFileSync(join(place, 'nginx.conf'), `user root; pid ${place}/pid; events {}\nhttp { access_log off; ${paths}\n${farm(place, 'nginx')}}\n`);
+    const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+      .map((name) => `${name}_temp_path ${place}/tmp-${name};`)
+      .join(' ');
+    writeFileSync(
+      join(place, 'nginx.conf'),
+      `user root; pid ${place}/pid; events {}\nhttp { access_log off; ${paths}\n${farm(place, 'nginx')}}\n`,
+    );
     // nginx has its ports when it goes to the background, and ends with the namespace.
-    execFileSync('ip', ['netns', 'exec', room.space, 'nginx', '-e', join(place, 'nginx.err'), '-c', join(place, 'nginx.conf')], { stdio: 'ignore' });
+    execFileSync(
+      'ip',
+      ['netns', 'exec', room.space, 'nginx', '-e', join(place, 'nginx.err'), '-c', join(place, 'nginx.conf')],
+      { stdio: 'ignore' },
+    );
   });
 
   it('a login counts by HTTPS and not by HTTP, although both reach farm from 127.0.0.1', () => {
-    expect(curl(`${https}/api/v1/history`, ...cookieOf({ token: newToken() }), '-H', `Origin: ${https}`).status).toBe(200);
+    expect(curl(`${https}/api/v1/history`, ...cookieOf({ token: newToken() }), '-H', `Origin: ${https}`).status).toBe(
+      200,
+    );
     expect(refusal(`${http}/api/v1/history`, ...bearer, '-H', 'X-Forwarded-Proto: https')).toBe('403 page.exposed');
   });
 
   it('events are not held back', async () => {
-    const events = spawn('ip', [...curlWords(`${https}/api/v1/events`), '-N'], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const events = spawn('ip', [...curlWords(`${https}/api/v1/events`), '-N'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     const [first] = await once(events.stdout, 'data');
     events.kill();
     expect(String(first)).toMatch(/^event: room\n/);

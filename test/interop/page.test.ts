@@ -37,7 +37,9 @@ afterAll(async () => {
 
 describe('the web UI', { timeout: 180_000 }, () => {
   it('is below 100 KB packed', () => {
-    const packed = ['index.html', 'page.js', 'page.css', 'icon.svg'].map((name) => gzipSync(readFileSync(join(top, 'dist/page/files', name))).length);
+    const packed = ['index.html', 'page.js', 'page.css', 'icon.svg'].map(
+      (name) => gzipSync(readFileSync(join(top, 'dist/page/files', name))).length,
+    );
     expect(packed.reduce((sum, bytes) => sum + bytes)).toBeLessThan(100_000);
   });
 
@@ -91,7 +93,9 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n6'));
     await expectNotice(page, 'kept in room.txt');
     expect(rows()).toBe('n6 n2 n3 n4 n5\nn1\n');
-    await expect.poll(async () => (await tile(page, 'n1').boundingBox())?.y, soon).toBe(((await tile(page, 'n2').boundingBox())?.y ?? 0) + 132);
+    await expect
+      .poll(async () => (await tile(page, 'n1').boundingBox())?.y, soon)
+      .toBe(((await tile(page, 'n2').boundingBox())?.y ?? 0) + 132);
     await tile(page, 'n1').press('Shift+ArrowRight');
     await expectNotice(page, 'kept in room.txt');
     await expect.poll(rows, soon).toBe('n6 n2 n3 n4 n5\n. n1\n');
@@ -141,7 +145,8 @@ describe('the web UI', { timeout: 180_000 }, () => {
     ip('-n', room.wire, 'link', 'set', 'eth0', 'address', '52:54:00:99:00:01');
     await inside(room.wire, 'udhcpc', ['-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true']);
     const form = page.getByRole('form', { name: 'Let 52:54:00:99:00:01 in' });
-    for (const [label, text] of Object.entries({ Name: 'n1', Row: '3', Column: '2' })) await form.getByLabel(label).fill(text);
+    for (const [label, text] of Object.entries({ Name: 'n1', Row: '3', Column: '2' }))
+      await form.getByLabel(label).fill(text);
     await form.getByRole('button').click();
     await page.locator('.notice.refused', { hasText: 'n1' }).waitFor();
     await form.getByLabel('Name').fill('constructor');
@@ -160,7 +165,17 @@ describe('the web UI', { timeout: 180_000 }, () => {
       .and(page.locator(`[aria-label^="${markup}"]`))
       .hover();
     await page.getByRole('tooltip').getByText(markup).waitFor();
-    const failed = ['-s', '--interface', '10.11.0.14', '-G', '-d', 'stage=failed', '--data-urlencode', `detail=${markup}`, `http://${serverAddress}/stage`];
+    const failed = [
+      '-s',
+      '--interface',
+      '10.11.0.14',
+      '-G',
+      '-d',
+      'stage=failed',
+      '--data-urlencode',
+      `detail=${markup}`,
+      `http://${serverAddress}/stage`,
+    ];
     expect(await inside(room.space, 'curl', failed)).toContain('noted');
     await page.getByText(`n5: the boot has failed: ${markup}`).waitFor();
     await page.getByText('<img/src=x> is no node').waitFor();

@@ -24,7 +24,10 @@ beforeAll(() => {
   execFileSync(command, ['-C', directory, 'add-node', '52:54:00:12:34:56', '52:54:00:12:34:57']);
   writeFileSync(join(directory, 'bmc'), 'geheim\n', { mode: 0o600 });
   const config = join(directory, 'farm.yaml');
-  const text = readFileSync(config, 'utf8').replace(/^( +n2: \{.*?) \}/m, '$1, power: { ipmi: { address: 10.9.0.2, user: admin, password_file: bmc } } }');
+  const text = readFileSync(config, 'utf8').replace(
+    /^( +n2: \{.*?) \}/m,
+    '$1, power: { ipmi: { address: 10.9.0.2, user: admin, password_file: bmc } } }',
+  );
   writeFileSync(config, text);
 });
 afterAll(() => {
@@ -33,32 +36,51 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-function power(...args: readonly string[]): { readonly stdout: string; readonly stderr: string; readonly status: number | null } {
-  return spawnSync('ip', ['netns', 'exec', here, command, '-C', directory, 'power', ...args], { encoding: 'utf8', timeout: 30_000 });
+function power(...args: readonly string[]): {
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly status: number | null;
+} {
+  return spawnSync('ip', ['netns', 'exec', here, command, '-C', directory, 'power', ...args], {
+    encoding: 'utf8',
+    timeout: 30_000,
+  });
 }
 
 it('wakes a node by a broadcast to UDP port 9', async () => {
-  const dump = spawn('ip', ['netns', 'exec', there, 'tcpdump', '-lxnei', 'eth0', '-c', '1', 'udp', 'port', '9'], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const dump = spawn('ip', ['netns', 'exec', there, 'tcpdump', '-lxnei', 'eth0', '-c', '1', 'udp', 'port', '9'], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let seen = '';
   dump.stdout.setEncoding('utf8').on('data', (text: string) => {
     seen += text;
   });
   try {
-    await new Promise((resolve) => dump.stderr.on('data', (text) => String(text).includes('listening') && resolve(undefined)));
-    expect(power('on', 'n1')).toMatchObject({ stdout: 'n1  wol  told  magic packet to 52:54:00:12:34:56 on eth1\n', stderr: '', status: 0 });
+    await new Promise((resolve) =>
+      dump.stderr.on('data', (text) => String(text).includes('listening') && resolve(undefined)),
+    );
+    expect(power('on', 'n1')).toMatchObject({
+      stdout: 'n1  wol  told  magic packet to 52:54:00:12:34:56 on eth1\n',
+      stderr: '',
+      status: 0,
+    });
     await once(dump, 'close');
   } finally {
     dump.kill('SIGKILL');
   }
   expect(seen).toContain('> ff:ff:ff:ff:ff:ff');
   expect(seen).toMatch(/10\.11\.0\.1\.\d+ > 255\.255\.255\.255\.9: UDP, length 102/);
-  const bytes = [...seen.matchAll(/0x[0-9a-f]+: +([0-9a-f ]+)/g)].map(([, hex = '']) => hex.replaceAll(' ', '')).join('');
+  const bytes = [...seen.matchAll(/0x[0-9a-f]+: +([0-9a-f ]+)/g)]
+    .map(([, hex = '']) => hex.replaceAll(' ', ''))
+    .join('');
   expect(bytes).toContain(`ffffffffffff${'525400123456'.repeat(16)}`);
 });
 
 it('wakes every NIC of a node', () => {
   execFileSync(command, ['-C', directory, 'add-node', '52:54:00:12:34:58,52:54:00:12:34:59']);
-  expect(power('on', 'n3').stdout).toBe('n3  wol  told  magic packet to 52:54:00:12:34:58, 52:54:00:12:34:59 on eth1\n');
+  expect(power('on', 'n3').stdout).toBe(
+    'n3  wol  told  magic packet to 52:54:00:12:34:58, 52:54:00:12:34:59 on eth1\n',
+  );
   execFileSync(command, ['-C', directory, 'node', 'remove', 'n3']);
 });
 
@@ -72,5 +94,7 @@ it('says what Wake-on-LAN cannot do, and does the rest', () => {
 
 it('shows which are on, for programs too', () => {
   expect(power('status', 'all').stdout).toBe('n1  wol   unknown  its agent does not report\nn2  ipmi  off\n');
-  expect(JSON.parse(power('status', 'n2', '--json').stdout)).toEqual([{ node: 'n2', by: 'ipmi', outcome: { kind: 'state', state: 'off' } }]);
+  expect(JSON.parse(power('status', 'n2', '--json').stdout)).toEqual([
+    { node: 'n2', by: 'ipmi', outcome: { kind: 'state', state: 'off' } },
+  ]);
 });

@@ -1,4 +1,5 @@
-// Tests a private tree on a full disk: writes fail at once, existing data survives, and the tree recovers when space is freed.
+// Tests a private tree on a full disk: writes fail at once, existing data survives, and the tree recovers when space is
+// freed.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -28,7 +29,16 @@ describe.skipIf(!isRoot)('on a full disk', () => {
 
   function open() {
     const store = runToCompletion(PrivateStore.opening(directory, base, client));
-    return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() }) };
+    return {
+      store,
+      tree: new LayeredTree({
+        store,
+        client,
+        imageFiles: new OpenFiles(),
+        clock: { now: () => Date.now() },
+        disk: testDisk(),
+      }),
+    };
   }
 
   function refused(act: () => unknown): string | undefined {
@@ -62,7 +72,9 @@ describe.skipIf(!isRoot)('on a full disk', () => {
       if (failure === undefined) made.push(`file${number}`);
     }
     expect(failure).toBe('NOSPC');
-    expect(refused(() => tree.write(tree.lookup(tree.lookup(tree.root, 'etc'), 'hosts'), 0, Buffer.from('x')))).toBe('NOSPC');
+    expect(refused(() => tree.write(tree.lookup(tree.lookup(tree.root, 'etc'), 'hosts'), 0, Buffer.from('x')))).toBe(
+      'NOSPC',
+    );
     await store.stable();
     const names = () => [...open().tree.entries(tree.root, 0)].map(({ name }) => name).sort();
     expect(names()).toEqual(['etc', 'f', ...made].sort());

@@ -24,9 +24,20 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
   afterAll(() => rmSync(scratch, { recursive: true }));
 
   let runs = 0;
-  function traced(steps: readonly string[], inject: readonly string[] = []): { readonly answers: readonly Answer[]; readonly calls: readonly string[] } {
+  function traced(
+    steps: readonly string[],
+    inject: readonly string[] = [],
+  ): { readonly answers: readonly Answer[]; readonly calls: readonly string[] } {
     const trace = join(scratch, `trace${++runs}`);
-    const args = ['-f', '-y', '-o', trace, '-e', 'trace=fsync,fdatasync,chdir', ...inject.flatMap((what) => ['-e', `inject=${what}`])];
+    const args = [
+      '-f',
+      '-y',
+      '-o',
+      trace,
+      '-e',
+      'trace=fsync,fdatasync,chdir',
+      ...inject.flatMap((what) => ['-e', `inject=${what}`]),
+    ];
     const out = execFileSync('strace', [...args, process.execPath, program, join(scratch, `state${runs}`), ...steps], {
       encoding: 'utf8',
       timeout: 50_000,
@@ -45,15 +56,24 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     const to = calls.findIndex((call) => call.includes(`/mark/${step}-answered`));
     expect([from, to]).not.toContain(-1);
     const began = calls.slice(from, to).filter((call) => /f(?:data)?sync\(/.test(call));
-    return [...new Set(began.map((call) => (/\/content\/[0-9a-f]+>/.test(call) ? 'content' : /\/content>/.test(call) ? 'names' : 'journal')))].sort();
+    return [
+      ...new Set(
+        began.map((call) =>
+          /\/content\/[0-9a-f]+>/.test(call) ? 'content' : /\/content>/.test(call) ? 'names' : 'journal',
+        ),
+      ),
+    ].sort();
   }
 
-  it.each(['data', 'file'])('answers WRITE with stable_how %s when bytes and name are on disk, after CREATE had the journal there', (step) => {
-    const { answers, calls } = traced(['create', step]);
-    expect(answers.map(({ status }) => status)).toEqual([nfs.OK, nfs.OK]);
-    expect(synced(calls, 'create')).toEqual(['journal']);
-    expect(synced(calls, step)).toEqual(['content', 'names']);
-  });
+  it.each(['data', 'file'])(
+    'answers WRITE with stable_how %s when bytes and name are on disk, after CREATE had the journal there',
+    (step) => {
+      const { answers, calls } = traced(['create', step]);
+      expect(answers.map(({ status }) => status)).toEqual([nfs.OK, nfs.OK]);
+      expect(synced(calls, 'create')).toEqual(['journal']);
+      expect(synced(calls, step)).toEqual(['content', 'names']);
+    },
+  );
 
   it('waits for nothing with UNSTABLE, and for all of it with COMMIT', () => {
     const { calls } = traced(['create', 'unstable', 'commit']);
@@ -63,7 +83,10 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
 
   it('reports a failed fsync to every waiting COMMIT, and makes clients resend', () => {
     // The first fsync is that of the journal's directory, in which its name is new.
-    const { answers } = traced(['create', 'unstable', 'commit+commit', 'unstable', 'commit'], ['fsync:error=EIO:when=2']);
+    const { answers } = traced(
+      ['create', 'unstable', 'commit+commit', 'unstable', 'commit'],
+      ['fsync:error=EIO:when=2'],
+    );
     const [, before, failed, again, after] = answers;
     expect(failed?.status).toBe(nfs.IO);
     expect(again?.verifier).not.toBe(before?.verifier);

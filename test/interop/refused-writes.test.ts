@@ -1,4 +1,5 @@
-// Registry commands where nothing can be written: a clear error, status 2, and farm.yaml as it was, to the letter, with nothing left beside it.
+// Registry commands where nothing can be written: a clear error, status 2, and farm.yaml as it was, to the letter, with
+// nothing left beside it.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -40,7 +41,18 @@ function farmSnapshot(): readonly string[] {
 /** `words` of farm where `setup` has been done in a mount namespace of its own, through `as`. */
 function refused(setup: string, as: readonly string[], words: readonly string[]): string {
   const before = farmSnapshot();
-  const given = ['-m', 'sh', '-c', `mount --make-rprivate / && ${setup} && exec "$@"`, 'sh', ...as, command, '-C', directory, ...words];
+  const given = [
+    '-m',
+    'sh',
+    '-c',
+    `mount --make-rprivate / && ${setup} && exec "$@"`,
+    'sh',
+    ...as,
+    command,
+    '-C',
+    directory,
+    ...words,
+  ];
   const { stderr, stdout, status } = spawnSync('unshare', given, { encoding: 'utf8', timeout: 30_000 });
   expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
   expect(farmSnapshot()).toEqual(before);
@@ -49,19 +61,27 @@ function refused(setup: string, as: readonly string[], words: readonly string[])
   return stderr.trim();
 }
 
-describe.each(orders.map((words) => [words.join(' ').replaceAll(directory, 'LAB'), words] as const))('farm %s', (_text, words) => {
-  it('is refused in a read-only farm directory', () => {
-    expect(refused(`mount --bind ${directory} ${directory} && mount -o remount,bind,ro ${directory}`, [], words)).toMatch(/^farm: .*read-only/is);
-  });
+describe.each(orders.map((words) => [words.join(' ').replaceAll(directory, 'LAB'), words] as const))(
+  'farm %s',
+  (_text, words) => {
+    it('is refused in a read-only farm directory', () => {
+      expect(
+        refused(`mount --bind ${directory} ${directory} && mount -o remount,bind,ro ${directory}`, [], words),
+      ).toMatch(/^farm: .*read-only/is);
+    });
 
-  it('is refused to a user who does not own the farm', () => {
-    expect(refused('true', ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'], words)).toMatch(
-      /^farm: .*(permission|not allowed|may not|EACCES)/is,
-    );
-  });
-});
+    it('is refused to a user who does not own the farm', () => {
+      expect(refused('true', ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'], words)).toMatch(
+        /^farm: .*(permission|not allowed|may not|EACCES)/is,
+      );
+    });
+  },
+);
 
-const hundred = ['add-node', ...Array.from({ length: 100 }, (_, index) => `52:54:00:00:01:${index.toString(16).padStart(2, '0')}`)];
+const hundred = [
+  'add-node',
+  ...Array.from({ length: 100 }, (_, index) => `52:54:00:00:01:${index.toString(16).padStart(2, '0')}`),
+];
 
 it.each([
   ['full', 0, hundred],
@@ -76,10 +96,14 @@ cat /dev/zero > /mnt/fill 2> /dev/null; truncate -s -${left} /mnt/fill
 echo "status $?"
 rm /mnt/fill; ls -A /mnt | cmp - /dev/shm/$$.before && cmp /mnt/farm.yaml /dev/shm/$$.yaml && echo same
 rm /dev/shm/$$.*`;
-  const { stdout, stderr } = spawnSync('unshare', ['-m', 'sh', '-c', script, 'sh', directory, command, '-C', '/mnt', ...words], {
-    encoding: 'utf8',
-    timeout: 30_000,
-  });
+  const { stdout, stderr } = spawnSync(
+    'unshare',
+    ['-m', 'sh', '-c', script, 'sh', directory, command, '-C', '/mnt', ...words],
+    {
+      encoding: 'utf8',
+      timeout: 30_000,
+    },
+  );
   expect(stdout).toBe('status 2\nsame\n');
   expect(stderr).toMatch(/^farm: .*no space left on device[\s\S]*the disk is full: df -h\n$/i);
 });

@@ -13,7 +13,10 @@ const directory = mkdtempSync(join(tmpdir(), 'farm-registry-'));
 const config = join(directory, 'farm.yaml');
 afterAll(() => rmSync(directory, { recursive: true }));
 beforeEach(() =>
-  writeFileSync(config, 'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.11.0.1/16, range: 10.11.0.10-10.11.63.250 }\nnodes: {}\n'),
+  writeFileSync(
+    config,
+    'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.11.0.1/16, range: 10.11.0.10-10.11.63.250 }\nnodes: {}\n',
+  ),
 );
 
 const macs = (first: number, count: number): string[] =>
@@ -88,7 +91,9 @@ describe('the lock of farm.yaml', () => {
       }`;
     const left = `${hostname()} ${await endedProcess()} 1 00000000-0000-4000-8000-000000000000`;
     const children = Array.from({ length: 4 }, () =>
-      spawn(process.execPath, ['--input-type=module', '-e', program, `${config}.lock`, counter, left], { stdio: ['ignore', 'ignore', 'inherit'] }),
+      spawn(process.execPath, ['--input-type=module', '-e', program, `${config}.lock`, counter, left], {
+        stdio: ['ignore', 'ignore', 'inherit'],
+      }),
     );
     expect(await Promise.all(children.map(async (child) => (await once(child, 'exit'))[0]))).toEqual([0, 0, 0, 0]);
     expect(readFileSync(counter, 'utf8')).toBe('400');

@@ -1,4 +1,5 @@
-// End-to-end DHCP tests of farm serve: hand-edited farm.yaml, third-party clients, relay and server, and network failures.
+// End-to-end DHCP tests of farm serve: hand-edited farm.yaml, third-party clients, relay and server, and network
+// failures.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,8 +13,12 @@ import { killDhclient, startDhclient } from './dhclient.ts';
 import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 const programs = ['ip', 'udhcpc', 'dhclient', 'dhcrelay', 'dnsmasq'];
-const lacking = process.getuid?.() !== 0 ? 'root is needed' : programs.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
-if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the DHCP tests of farm serve cannot run: ${lacking}`);
+const lacking =
+  process.getuid?.() !== 0
+    ? 'root is needed'
+    : programs.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
+if (lacking !== undefined && process.env['CI'] !== undefined)
+  throw new Error(`the DHCP tests of farm serve cannot run: ${lacking}`);
 
 /** Namespace names include the pid so that concurrent runs do not collide. */
 const tag = `fd${process.pid % 10_000}`;
@@ -40,9 +45,13 @@ class Served {
 
   constructor(directory: string) {
     this.directory = directory;
-    this.child = spawn('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve', '--log-format', 'json'], {
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
+    this.child = spawn(
+      'ip',
+      ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve', '--log-format', 'json'],
+      {
+        stdio: ['ignore', 'pipe', 'pipe'],
+      },
+    );
     createInterface({ input: this.child.stdout! }).on('line', (line) => {
       this.lines.push(JSON.parse(line));
       this.wake();
@@ -58,10 +67,14 @@ class Served {
     const end = AbortSignal.timeout(20_000);
     end.addEventListener('abort', () => this.wake());
     for (;;) {
-      const found = this.lines.slice(from).find((line) => line.event === event && Object.entries(matching).every(([key, value]) => line[key] === value));
+      const found = this.lines
+        .slice(from)
+        .find((line) => line.event === event && Object.entries(matching).every(([key, value]) => line[key] === value));
       if (found !== undefined) return found;
       if (end.aborted || this.child.exitCode !== null)
-        throw new Error(`no ${event} ${JSON.stringify(matching)}: ${JSON.stringify(this.lines.slice(from))} ${this.errors}`);
+        throw new Error(
+          `no ${event} ${JSON.stringify(matching)}: ${JSON.stringify(this.lines.slice(from))} ${this.errors}`,
+        );
       await new Promise<void>((resolve) => {
         this.wake = resolve;
       });
@@ -96,10 +109,23 @@ async function serve(directory: string): Promise<Served> {
 /** `farm init`, and what its user then writes under the network `main` and in place of `nodes`. */
 function newFarm(main: readonly string[], rest = 'nodes: {}'): string {
   const directory = join(folder, `farm${farms++}`);
-  const args = ['init', directory, '--name', 'lab', '--interface', 'farm0', '--address', '10.11.0.1/24', '--range', '10.11.0.10-10.11.0.199'];
+  const args = [
+    'init',
+    directory,
+    '--name',
+    'lab',
+    '--interface',
+    'farm0',
+    '--address',
+    '10.11.0.1/24',
+    '--range',
+    '10.11.0.10-10.11.0.199',
+  ];
   execFileSync(process.execPath, [command, ...args]);
   const path = join(directory, 'farm.yaml');
-  const written = readFileSync(path, 'utf8').replace(/^( {4})range: .*$/m, (line) => [line, ...main.map((each) => `    ${each}`)].join('\n'));
+  const written = readFileSync(path, 'utf8').replace(/^( {4})range: .*$/m, (line) =>
+    [line, ...main.map((each) => `    ${each}`)].join('\n'),
+  );
   writeFileSync(path, written.replace('nodes: {}', rest));
   return directory;
 }
@@ -109,14 +135,35 @@ const leased = ['unknown: lease', 'dynamic: 10.11.0.200-10.11.0.202'];
 /** Returns the output of a program in a namespace, even if it fails. */
 function inside(space: Space, program: string, ...args: readonly string[]): string {
   const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
-  const { stdout, stderr } = spawnSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', timeout: 20_000, env });
+  const { stdout, stderr } = spawnSync('ip', ['netns', 'exec', spaces[space], program, ...args], {
+    encoding: 'utf8',
+    timeout: 20_000,
+    env,
+  });
   return `${stdout}${stderr}`;
 }
 
 /** Returns udhcpc's script variables; empty without a lease. */
 function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<string, string>> {
-  const said = inside(space, 'udhcpc', '-i', 'eth0', '-f', '-q', '-n', '-t', '4', '-T', '1', '-s', join(folder, 'print'), ...args);
-  return Object.fromEntries([...said.matchAll(/^bound (\w+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]));
+  const said = inside(
+    space,
+    'udhcpc',
+    '-i',
+    'eth0',
+    '-f',
+    '-q',
+    '-n',
+    '-t',
+    '4',
+    '-T',
+    '1',
+    '-s',
+    join(folder, 'print'),
+    ...args,
+  );
+  return Object.fromEntries(
+    [...said.matchAll(/^bound (\w+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]),
+  );
 }
 
 /** The lease that dhclient writes down, with these options asked for. */
@@ -124,16 +171,34 @@ async function dhclient(space: Space, definitions: string, asked: string): Promi
   const path = (name: string): string => join(folder, `dhclient-${space}-${name}`);
   rmSync(path('leases'), { force: true });
   writeFileSync(path('conf'), `${definitions}\nrequest ${asked};\n`);
-  const said = await startDhclient(spaces[space], path('pid'), ['-4', '-v', '-cf', path('conf'), '-lf', path('leases'), '-sf', '/bin/true', 'eth0']);
+  const said = await startDhclient(spaces[space], path('pid'), [
+    '-4',
+    '-v',
+    '-cf',
+    path('conf'),
+    '-lf',
+    path('leases'),
+    '-sf',
+    '/bin/true',
+    'eth0',
+  ]);
   killDhclient(path('pid'));
   expect(said).toContain('bound to');
   return readFileSync(path('leases'), 'utf8');
 }
 
 /** Sends a captured ROM datagram with another MAC address, and returns the replies within a second. */
-function rom(space: Space, capture: string, mac: string, port = 67, to = '255.255.255.255'): readonly { from: string; address: string; file: string }[] {
+function rom(
+  space: Space,
+  capture: string,
+  mac: string,
+  port = 67,
+  to = '255.255.255.255',
+): readonly { from: string; address: string; file: string }[] {
   const datagram = readGolden(capture).find(({ toPort, payload }) => toPort === port && payload[0] === 1);
-  return JSON.parse(inside(space, process.execPath, sender, datagram?.payload.toString('hex') ?? '', mac, String(port), to));
+  return JSON.parse(
+    inside(space, process.execPath, sender, datagram?.payload.toString('hex') ?? '', mac, String(port), to),
+  );
 }
 
 const senderProgram = `
@@ -158,7 +223,9 @@ setTimeout(() => { console.log(JSON.stringify(replies)); process.exit(0); }, 100
 
 /** Starts a program in a namespace, and waits for the line that says it is ready. */
 async function other(space: Space, ready: string, program: string, ...args: readonly string[]): Promise<void> {
-  const child = spawn('ip', ['netns', 'exec', spaces[space], program, ...args], { stdio: ['ignore', 'ignore', 'pipe'] });
+  const child = spawn('ip', ['netns', 'exec', spaces[space], program, ...args], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   others.push(child);
   for await (const line of createInterface({ input: child.stderr! })) if (line.includes(ready)) break;
   child.stderr?.resume();
@@ -178,7 +245,11 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
   beforeAll(() => {
     writeFileSync(sender, senderProgram);
     const names = 'ip router ntpsrv hostname lease mtu opt224 wpad';
-    writeFileSync(join(folder, 'print'), `#!/bin/sh\nfor name in ${names}; do eval value=\\$$name; echo "$1 $name=$value"; done\n`, { mode: 0o755 });
+    writeFileSync(
+      join(folder, 'print'),
+      `#!/bin/sh\nfor name in ${names}; do eval value=\\$$name; echo "$1 $name=$value"; done\n`,
+      { mode: 0o755 },
+    );
     makeSpaces(Object.values(spaces));
     layBridge();
     for (const [space, peer] of [
@@ -186,7 +257,20 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
       ['b', 'eth0'],
       ['router', 'r0'],
     ] as const) {
-      ip('-n', spaces.server, 'link', 'add', `v-${space}`, 'type', 'veth', 'peer', 'name', peer, 'netns', spaces[space]);
+      ip(
+        '-n',
+        spaces.server,
+        'link',
+        'add',
+        `v-${space}`,
+        'type',
+        'veth',
+        'peer',
+        'name',
+        peer,
+        'netns',
+        spaces[space],
+      );
       ip('-n', spaces.server, 'link', 'set', `v-${space}`, 'master', 'farm0', 'up');
       ip('-n', spaces[space], 'link', 'set', peer, 'up');
     }
@@ -197,7 +281,8 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     inside('router', 'sysctl', '-qw', 'net.ipv4.ip_forward=1');
     for (const space of ['a', 'b', 'far'] as const) {
       ip('-n', spaces[space], 'link', 'set', 'eth0', 'address', macs[space], 'up');
-      ip('-n', spaces[space], 'route', 'add', 'default', 'dev', 'eth0'); // for broadcasts of a program without an address
+      // For broadcasts of a program without an address.
+      ip('-n', spaces[space], 'route', 'add', 'default', 'dev', 'eth0');
     }
     ip('-n', spaces.server, 'route', 'add', '10.12.0.0/24', 'via', '10.11.0.2');
   });
@@ -230,8 +315,13 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
       await serve(directory);
       expect([udhcpc('a')['ip'], udhcpc('b')['ip']]).toEqual([a, b]);
       expect(why(directory, macs.a)).toMatch(new RegExp(`address +${a}, leased to it \\(farm leases\\)`));
-      const leases: readonly { address: string; mac: string; start: number; state: string }[] = JSON.parse(farm(directory, 'leases', '--json'));
-      expect(Object.fromEntries(leases.map(({ mac, address }) => [mac, address]))).toEqual({ [macs.a]: a, [macs.b]: b });
+      const leases: readonly { address: string; mac: string; start: number; state: string }[] = JSON.parse(
+        farm(directory, 'leases', '--json'),
+      );
+      expect(Object.fromEntries(leases.map(({ mac, address }) => [mac, address]))).toEqual({
+        [macs.a]: a,
+        [macs.b]: b,
+      });
       expect(leases.every(({ start, state }) => Number.isInteger(start) && state === 'leased')).toBe(true);
     } finally {
       ip('-n', spaces.router, 'addr', 'del', '10.11.0.200/24', 'dev', 'r0');
@@ -249,12 +339,19 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     await server.heard('register.node', { mac: macs.b, node: 'n2' });
     await server.heard('config.loaded', { nodes: 2 });
     expect(await server.heard('register.closed')).toMatchObject({ why: 'limit', machines: 2, network: 'main' });
-    expect(rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a)).toMatchObject([{ from: '10.11.0.1', address: '10.11.0.10' }]);
+    expect(rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a)).toMatchObject([
+      { from: '10.11.0.1', address: '10.11.0.10' },
+    ]);
     expect(rom('b', 'etherboot-5.4.hex', '52:54:00:33:00:03')).toEqual([]);
     expect(udhcpc('b')['hostname']).toBe('n2');
-    expect(readFileSync(join(directory, 'farm.yaml'), 'utf8')).toContain('unknown: { policy: register, limit: 2 } # my lab');
+    expect(readFileSync(join(directory, 'farm.yaml'), 'utf8')).toContain(
+      'unknown: { policy: register, limit: 2 } # my lab',
+    );
     const status = JSON.parse(farm(directory, 'status', '--json'));
-    expect(status.nodes).toMatchObject([{ name: 'n1', mac: macs.a, stage: 'dhcp', detail: 'efi-x64 rom' }, { name: 'n2' }]);
+    expect(status.nodes).toMatchObject([
+      { name: 'n1', mac: macs.a, stage: 'dhcp', detail: 'efi-x64 rom' },
+      { name: 'n2' },
+    ]);
     expect(status.unknown).toMatchObject([{ mac: '52:54:00:33:00:03', detail: 'bios etherboot' }]);
     await server.heard('image.missing');
     expect(server.lines.filter(({ event }) => event === 'image.missing')).toHaveLength(1);
@@ -264,17 +361,38 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     const directory = newFarm(['dhcp: proxy'], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
     mkdirSync(join(directory, 'images', 'debian-13', '0123456789ab'), { recursive: true });
     symlinkSync('0123456789ab', join(directory, 'images', 'debian-13', 'current'));
-    const pool = ['-F', '10.11.0.150,10.11.0.160,1h', `--dhcp-host=${macs.a},10.11.0.150`, `--dhcp-leasefile=${join(folder, 'dnsmasq')}`];
-    await other('router', 'sockets bound', 'dnsmasq', '-d', '-p', '0', '-i', 'r0', '--bind-interfaces', '--conf-file=/dev/null', ...pool);
+    const pool = [
+      '-F',
+      '10.11.0.150,10.11.0.160,1h',
+      `--dhcp-host=${macs.a},10.11.0.150`,
+      `--dhcp-leasefile=${join(folder, 'dnsmasq')}`,
+    ];
+    await other(
+      'router',
+      'sockets bound',
+      'dnsmasq',
+      '-d',
+      '-p',
+      '0',
+      '-i',
+      'r0',
+      '--bind-interfaces',
+      '--conf-file=/dev/null',
+      ...pool,
+    );
     await serve(directory);
-    const offers = rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a).toSorted((one, two) => one.from.localeCompare(two.from));
+    const offers = rom('a', 'edk2-pxe-and-http-unanswered.pcap', macs.a).toSorted((one, two) =>
+      one.from.localeCompare(two.from),
+    );
     const file = 'images/debian-13/0123456789ab/loaders/snponly.efi';
     expect(offers).toEqual([
       { from: '10.11.0.1', address: '0.0.0.0', file },
       { from: '10.11.0.2', address: '10.11.0.150', file: '' },
     ]);
     ip('-n', spaces.a, 'addr', 'add', '10.11.0.150/24', 'dev', 'eth0');
-    expect(rom('a', 'edk2-beside-a-proxy.pcap', macs.a, 4011, '10.11.0.1')).toEqual([{ from: '10.11.0.1', address: '0.0.0.0', file }]);
+    expect(rom('a', 'edk2-beside-a-proxy.pcap', macs.a, 4011, '10.11.0.1')).toEqual([
+      { from: '10.11.0.1', address: '0.0.0.0', file },
+    ]);
     ip('-n', spaces.a, 'addr', 'del', '10.11.0.150/24', 'dev', 'eth0');
     expect(why(directory, macs.a, '--arch', 'efi-x64')).toMatch(
       /^It is n1\.\n[\s\S]*address +none from farm: the other server has to give it 10.11.0.150[\s\S]*snponly/,
@@ -285,24 +403,66 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
   it('says that another server gives addresses too', async () => {
     const directory = newFarm([], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
     const pool = ['-F', '10.11.0.160,10.11.0.160,1h', `--dhcp-leasefile=${join(folder, 'dnsmasq2')}`];
-    await other('router', 'sockets bound', 'dnsmasq', '-d', '-p', '0', '-i', 'r0', '--bind-interfaces', '--no-ping', '--conf-file=/dev/null', ...pool);
+    await other(
+      'router',
+      'sockets bound',
+      'dnsmasq',
+      '-d',
+      '-p',
+      '0',
+      '-i',
+      'r0',
+      '--bind-interfaces',
+      '--no-ping',
+      '--conf-file=/dev/null',
+      ...pool,
+    );
     const server = await serve(directory);
     // The client rejects our offers, whichever server is faster.
     expect(await dhclient('a', 'reject 10.11.0.1;', 'subnet-mask')).toContain('fixed-address 10.11.0.160;');
-    expect(await server.heard('dhcp.other-server', { mac: macs.a })).toMatchObject({ otherServer: '10.11.0.2', address: '10.11.0.160' });
+    expect(await server.heard('dhcp.other-server', { mac: macs.a })).toMatchObject({
+      otherServer: '10.11.0.2',
+      address: '10.11.0.160',
+    });
   });
 
   it('serves a relayed network: nodes by MAC address and by port, and the dynamic range', async () => {
-    const far = ['  far:', '    via: main', '    address: 10.12.0.0/24', '    dynamic: 10.12.0.100-10.12.0.110', '    router: 10.12.0.1', '    unknown: lease'];
+    const far = [
+      '  far:',
+      '    via: main',
+      '    address: 10.12.0.0/24',
+      '    dynamic: 10.12.0.100-10.12.0.110',
+      '    router: 10.12.0.1',
+      '    unknown: lease',
+    ];
     const directory = newFarm([]);
     const server = await serve(directory);
     await server.edit((text) => text.replace('\nprofiles:', `\n${far.join('\n')}\n\nprofiles:`));
-    await other('router', 'Sending on   Socket/', 'dhcrelay', '-4', '-d', '--no-pid', '-a', '-id', 'r1', '-iu', 'r0', '10.11.0.1');
+    await other(
+      'router',
+      'Sending on   Socket/',
+      'dhcrelay',
+      '-4',
+      '-d',
+      '--no-pid',
+      '-a',
+      '-id',
+      'r1',
+      '-iu',
+      'r0',
+      '10.11.0.1',
+    );
     expect(udhcpc('far')).toMatchObject({ ip: '10.12.0.100', router: '10.12.0.1' });
-    await server.edit((text) => text.replace('nodes: {}', 'nodes:\n  n4: { id: 4, relay_port: { circuit: r1 }, ip: 10.12.0.10 }'));
+    await server.edit((text) =>
+      text.replace('nodes: {}', 'nodes:\n  n4: { id: 4, relay_port: { circuit: r1 }, ip: 10.12.0.10 }'),
+    );
     expect(udhcpc('far')).toMatchObject({ ip: '10.12.0.10', hostname: 'n4' });
-    expect(why(directory, macs.far, '--relay', '10.12.0.1', '--circuit', 'r1')).toMatch(/^It is n4\.\n[\s\S]*address +10\.12\.0\.10/);
-    await server.edit((text) => text.replace('relay_port: { circuit: r1 }', `mac: "${macs.far}"`).replace('10.12.0.10 ', '10.12.0.33 '));
+    expect(why(directory, macs.far, '--relay', '10.12.0.1', '--circuit', 'r1')).toMatch(
+      /^It is n4\.\n[\s\S]*address +10\.12\.0\.10/,
+    );
+    await server.edit((text) =>
+      text.replace('relay_port: { circuit: r1 }', `mac: "${macs.far}"`).replace('10.12.0.10 ', '10.12.0.33 '),
+    );
     expect(udhcpc('far')['ip']).toBe('10.12.0.33');
   });
 
@@ -331,21 +491,37 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     );
     const known = 'option wpad code 252 = text;\noption vendor-x code 224 = unsigned integer 16;';
     const lease = await dhclient('a', known, 'subnet-mask, ntp-servers, wpad, interface-mtu, host-name');
-    for (const line of ['ntp-servers 10.11.0.8,10.11.0.7', 'wpad "http://wpad/"', 'vendor-x 5', 'interface-mtu 1400', 'host-name "n1"'])
+    for (const line of [
+      'ntp-servers 10.11.0.8,10.11.0.7',
+      'wpad "http://wpad/"',
+      'vendor-x 5',
+      'interface-mtu 1400',
+      'host-name "n1"',
+    ])
       expect(lease).toContain(`option ${line};`);
     expect(udhcpc('b', '-O', 'ntpsrv', '-O', 'mtu')).toMatchObject({ ntpsrv: '10.11.0.8 10.11.0.7', mtu: '' });
-    await server.edit((text) => text.replace('ip: 10.11.0.20, options: {', 'ip: 10.11.0.30, options: { ntp-servers: 10.11.0.6,'));
+    await server.edit((text) =>
+      text.replace('ip: 10.11.0.20, options: {', 'ip: 10.11.0.30, options: { ntp-servers: 10.11.0.6,'),
+    );
     expect(udhcpc('a', '-O', 'ntpsrv')).toMatchObject({ ip: '10.11.0.30', ntpsrv: '10.11.0.6', opt224: '0005' });
-    expect(why(directory, macs.a)).toMatch(/ntp-servers\(42\) 10\.11\.0\.6, nodes\.n1\.options\.ntp-servers\n[\s\S]*vendor-x\(224\)/);
-    expect(await server.edit((text) => text.replace('ntp-servers: 10.11.0.6', 'ntp-servr: 10.11.0.6'), 'config.rejected')).toMatchObject({
-      error: expect.stringMatching(/farm\.yaml:\d+:\d+: nodes\.n1\.options\.ntp-servr: there is no option .*\(did you mean ntp-servers?\?\)/),
+    expect(why(directory, macs.a)).toMatch(
+      /ntp-servers\(42\) 10\.11\.0\.6, nodes\.n1\.options\.ntp-servers\n[\s\S]*vendor-x\(224\)/,
+    );
+    expect(
+      await server.edit((text) => text.replace('ntp-servers: 10.11.0.6', 'ntp-servr: 10.11.0.6'), 'config.rejected'),
+    ).toMatchObject({
+      error: expect.stringMatching(
+        /farm\.yaml:\d+:\d+: nodes\.n1\.options\.ntp-servr: there is no option .*\(did you mean ntp-servers?\?\)/,
+      ),
     });
     expect(udhcpc('a', '-O', 'ntpsrv')).toMatchObject({ ip: '10.11.0.30', ntpsrv: '10.11.0.6' });
   });
 
   it('reports that enabling DHCP needs a restart', async () => {
     const server = await serve(newFarm(['dhcp: off']));
-    expect(await server.edit((text) => text.replace('dhcp: off', 'dhcp: full'), 'config.restart')).toMatchObject({ remedy: 'restart farm serve' });
+    expect(await server.edit((text) => text.replace('dhcp: off', 'dhcp: full'), 'config.restart')).toMatchObject({
+      remedy: 'restart farm serve',
+    });
   });
 
   it('recovers after its interface goes down or is recreated', async () => {
@@ -368,12 +544,20 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     const directory = newFarm([]);
     const path = join(directory, 'farm.yaml');
     const run = (env: NodeJS.ProcessEnv) =>
-      spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve'], { encoding: 'utf8', timeout: 20_000, env });
+      spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve'], {
+        encoding: 'utf8',
+        timeout: 20_000,
+        env,
+      });
     mkdirSync(join(folder, 'bin'), { recursive: true });
     const ipPath = execFileSync('sh', ['-c', 'command -v ip'], { encoding: 'utf8' }).trim();
     symlinkSync(ipPath, join(folder, 'bin', 'ip'));
-    expect(run({ PATH: join(folder, 'bin') }).stderr).toMatch(/^farm: .*perl did not start.*\n {2}apt-get install perl-base/);
+    expect(run({ PATH: join(folder, 'bin') }).stderr).toMatch(
+      /^farm: .*perl did not start.*\n {2}apt-get install perl-base/,
+    );
     writeFileSync(path, readFileSync(path, 'utf8').replace('interface: farm0', 'interface: nosuch0'));
-    expect(run(process.env).stderr).toMatch(/^farm: there is no network interface nosuch0\n {2}list them with: ip -br link/);
+    expect(run(process.env).stderr).toMatch(
+      /^farm: there is no network interface nosuch0\n {2}list them with: ip -br link/,
+    );
   });
 });

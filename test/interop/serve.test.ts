@@ -14,7 +14,9 @@ import { makeImage } from '../support/made-image.ts';
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
 const lacking =
-  process.getuid?.() !== 0 ? 'root is needed' : ['nfs-cat', 'udhcpc', 'ip'].find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
+  process.getuid?.() !== 0
+    ? 'root is needed'
+    : ['nfs-cat', 'udhcpc', 'ip'].find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
 if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the serve tests cannot run: ${lacking}`);
 
 /** Namespace and link names include the pid so that concurrent runs do not collide. */
@@ -31,7 +33,11 @@ function ip(...args: readonly string[]): void {
 }
 
 function inside(space: keyof typeof spaces, program: string, ...args: readonly string[]): string {
-  return execFileSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 20_000 });
+  return execFileSync('ip', ['netns', 'exec', spaces[space], program, ...args], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 20_000,
+  });
 }
 
 function url(path: string): string {
@@ -43,9 +49,13 @@ function macOf(client: Client): string {
 }
 
 async function serve(): Promise<ChildProcess> {
-  const child = spawn('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve', '--log-format', 'json'], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
+  const child = spawn(
+    'ip',
+    ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve', '--log-format', 'json'],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    },
+  );
   let errors = '';
   child.stderr.on('data', (chunk: Buffer) => {
     errors += chunk.toString();
@@ -72,7 +82,9 @@ function doctor(): string {
 
 /** The next event of that name in the server's log. */
 async function eventOf(child: ChildProcess, name: string): Promise<object> {
-  for await (const [line] of on(createInterface({ input: child.stdout! }), 'line', { signal: AbortSignal.timeout(10_000) })) {
+  for await (const [line] of on(createInterface({ input: child.stdout! }), 'line', {
+    signal: AbortSignal.timeout(10_000),
+  })) {
     const event = JSON.parse(line);
     if (event.event === name) return event;
   }
@@ -93,7 +105,11 @@ function smallImage(images: string): void {
     inode: undefined,
     sha256: undefined,
   };
-  const entries: ManifestEntry[] = ['.', 'etc', 'root', 'usr', 'usr/lib', 'usr/bin'].map((path) => ({ ...common, path, kind: 'directory' }));
+  const entries: ManifestEntry[] = ['.', 'etc', 'root', 'usr', 'usr/lib', 'usr/bin'].map((path) => ({
+    ...common,
+    path,
+    kind: 'directory',
+  }));
   entries.push(
     { ...common, path: 'etc/issue', kind: 'file', mode: 0o644, size: 6, sha256: 'ab'.repeat(32) },
     { ...common, path: 'lib', kind: 'symlink', target: 'usr/lib' },
@@ -130,7 +146,20 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     ip('-n', spaces.server, 'addr', 'add', '10.11.0.1/24', 'dev', 'farm0');
     ip('-n', spaces.server, 'link', 'set', 'farm0', 'up');
     for (const client of Object.keys(addresses) as Client[]) {
-      ip('-n', spaces.server, 'link', 'add', `v-${client}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', spaces[client]);
+      ip(
+        '-n',
+        spaces.server,
+        'link',
+        'add',
+        `v-${client}`,
+        'type',
+        'veth',
+        'peer',
+        'name',
+        'eth0',
+        'netns',
+        spaces[client],
+      );
       ip('-n', spaces.server, 'link', 'set', `v-${client}`, 'master', 'farm0', 'up');
       ip('-n', spaces[client], 'link', 'set', 'eth0', 'address', macOf(client), 'up');
       ip('-n', spaces[client], 'addr', 'add', `${addresses[client]}/24`, 'dev', 'eth0');
@@ -145,8 +174,12 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   });
 
   it('gives a DHCP address to a node, but not to an unknown machine', () => {
-    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(`lease of ${addresses.n1} obtained`);
-    expect(() => inside('stranger', 'udhcpc', '-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true')).toThrow();
+    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(
+      `lease of ${addresses.n1} obtained`,
+    );
+    expect(() =>
+      inside('stranger', 'udhcpc', '-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true'),
+    ).toThrow();
     const status = JSON.parse(farm(directory, 'status', '--json'));
     expect(status.unknown.map(({ mac }: { mac: string }) => mac)).toEqual([macOf('stranger')]);
   });
@@ -185,12 +218,16 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   });
 
   it('explains which file a node gets while the server runs, also by exit status', () => {
-    const explain = (...args: readonly string[]) => spawnSync(process.execPath, [command, '-C', directory, 'explain', ...args], { encoding: 'utf8' });
+    const explain = (...args: readonly string[]) =>
+      spawnSync(process.execPath, [command, '-C', directory, 'explain', ...args], { encoding: 'utf8' });
     const hostname = explain('n2', '/etc/hostname');
     expect(hostname.stdout).toMatch(/^n2 gets \/etc\/hostname from the overlays: etc\/hostname\$\$HOST=n2\$\$/);
     expect(hostname.status).toBe(0);
     const absent = explain('n1', '/etc/nothing', '--json');
-    expect(JSON.parse(absent.stdout)).toMatchObject({ verdict: 'absent', missing: '/etc/nothing: no layer has that name' });
+    expect(JSON.parse(absent.stdout)).toMatchObject({
+      verdict: 'absent',
+      missing: '/etc/nothing: no layer has that name',
+    });
     expect(absent.status).toBe(1);
     expect(explain('n99', '/').status).toBe(2);
   });
@@ -198,7 +235,8 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   it("shows a node that is added, and its line in everybody's files, without a restart", async () => {
     farm(directory, 'add-node', '--name', 'late', macOf('stranger'), '--ip', addresses.stranger);
     const deadline = Date.now() + 10_000;
-    while (!inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late')) if (Date.now() > deadline) throw new Error('the change was not published');
+    while (!inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late'))
+      if (Date.now() > deadline) throw new Error('the change was not published');
     expect(inside('stranger', 'nfs-cat', url('/etc/hostname'))).toBe('late\n');
     expect(inside('n1', 'nfs-cat', url('/etc/openmosix.map'))).toBe(farm(directory, 'map'));
   });
@@ -206,17 +244,38 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   it('adds the next machine that boots from the network, and no operating system', async () => {
     farm(directory, 'node', 'remove', 'late');
     const deadline = Date.now() + 10_000;
-    while (inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late')) if (Date.now() > deadline) throw new Error('the change was not published');
-    const finder = spawn(command, ['-C', directory, 'add-node', '--discover', '1', '--tag', 'found'], { stdio: ['ignore', 'pipe', 'pipe'] });
+    while (inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late'))
+      if (Date.now() > deadline) throw new Error('the change was not published');
+    const finder = spawn(command, ['-C', directory, 'add-node', '--discover', '1', '--tag', 'found'], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     const ended = once(finder, 'exit');
     await once(finder.stderr, 'data'); // it waits now
     const ask = (...options: readonly string[]): unknown =>
-      spawnSync('ip', ['netns', 'exec', spaces.stranger, 'udhcpc', '-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true', ...options]);
+      spawnSync('ip', [
+        'netns',
+        'exec',
+        spaces.stranger,
+        'udhcpc',
+        '-i',
+        'eth0',
+        '-n',
+        '-q',
+        '-t',
+        '2',
+        '-T',
+        '1',
+        '-s',
+        '/bin/true',
+        ...options,
+      ]);
     ask();
     expect(finder.exitCode).toBeNull();
     ask('-V', 'PXEClient:Arch:00000:UNDI:002001');
     expect((await ended)[0]).toBe(0);
-    expect(JSON.parse(farm(directory, 'node', 'list', '@found', '--json'))).toMatchObject([{ name: 'n3', mac: macOf('stranger') }]);
+    expect(JSON.parse(farm(directory, 'node', 'list', '@found', '--json'))).toMatchObject([
+      { name: 'n3', mac: macOf('stranger') },
+    ]);
     farm(directory, 'node', 'remove', '@found');
   });
 
@@ -240,7 +299,9 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     writeFileSync(join(etc, 'motd.hbs'), '{{farm.nothing}}');
     execFileSync('mkfifo', [join(etc, 'pipe')]);
     await restart();
-    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(`lease of ${addresses.n1} obtained`);
+    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(
+      `lease of ${addresses.n1} obtained`,
+    );
     expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
     expect(farm(directory, 'status')).toMatch(/motd\.hbs:1:1: .*farm\.nothing[\s\S]*pipe is a FIFO/);
     expect(doctor()).toMatch(/overlays .*motd\.hbs[\s\S]*overlays .*pipe/);
@@ -257,7 +318,10 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     const errorText = 'etc/issue/line has no place in image debian-13: /etc/issue is no directory';
     expect(farm(directory, 'status')).toContain(errorText);
     expect(doctor()).toContain(errorText);
-    expect(['issue', 'motd'].map((name) => inside('n1', 'nfs-cat', url(`/etc/${name}`)))).toEqual(['image\n', 'hello\n']);
+    expect(['issue', 'motd'].map((name) => inside('n1', 'nfs-cat', url(`/etc/${name}`)))).toEqual([
+      'image\n',
+      'hello\n',
+    ]);
     rmSync(etc, { recursive: true });
   });
 
@@ -272,7 +336,9 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     await expect.poll(() => farm(directory, 'status'), { timeout: 30_000, interval: 500 }).toContain(says);
     await restart();
     expect(doctor()).toMatch(new RegExp(`BAD +image other .*${says}[\\s\\S]*farm image build other`));
-    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(`lease of ${addresses.n1} obtained`);
+    expect(inside('n1', 'sh', '-c', 'udhcpc -i eth0 -n -q -t 3 -T 1 -s /bin/true 2>&1')).toContain(
+      `lease of ${addresses.n1} obtained`,
+    );
     expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
   });
 
@@ -282,18 +348,37 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   });
 
   it('refuses a second server for the same farm', () => {
-    const second = spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve'], {
-      encoding: 'utf8',
-      timeout: 20_000,
-    });
+    const second = spawnSync(
+      'ip',
+      ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve'],
+      {
+        encoding: 'utf8',
+        timeout: 20_000,
+      },
+    );
     expect(second.status).toBe(2);
-    expect(second.stderr).toMatch(/^farm: this farm is served already: another server listens at .*control\.sock\n {2}\S/);
+    expect(second.stderr).toMatch(
+      /^farm: this farm is served already: another server listens at .*control\.sock\n {2}\S/,
+    );
   });
 
   it('reports a port in use, and how to find its owner', () => {
     const other = mkdtempSync(join(tmpdir(), 'farm-other-'));
-    execFileSync(process.execPath, [command, 'init', other, '--name', 'other', '--interface', 'farm0', '--address', '10.11.0.1/24']);
-    const second = spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', other, 'serve'], { encoding: 'utf8', timeout: 20_000 });
+    execFileSync(process.execPath, [
+      command,
+      'init',
+      other,
+      '--name',
+      'other',
+      '--interface',
+      'farm0',
+      '--address',
+      '10.11.0.1/24',
+    ]);
+    const second = spawnSync('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', other, 'serve'], {
+      encoding: 'utf8',
+      timeout: 20_000,
+    });
     expect(second.status).toBe(2);
     expect(second.stderr).toMatch(/^farm: UDP port 67 .*\n {2}.*ss -l/);
     rmSync(other, { recursive: true });
@@ -301,7 +386,17 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
 
   it('says what to do when it may not open the ports', () => {
     const other = mkdtempSync(join(tmpdir(), 'farm-other-'));
-    execFileSync(process.execPath, [command, 'init', other, '--name', 'other', '--interface', 'eth0', '--address', '10.11.0.12/24']);
+    execFileSync(process.execPath, [
+      command,
+      'init',
+      other,
+      '--name',
+      'other',
+      '--interface',
+      'eth0',
+      '--address',
+      '10.11.0.12/24',
+    ]);
     const args = [
       'netns',
       'exec',

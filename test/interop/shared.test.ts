@@ -1,8 +1,19 @@
-// Shared paths of a farm as a user runs it: two nodes and a third of another profile, each libnfs in a network namespace, asking farm serve.
+// Shared paths of a farm as a user runs it: two nodes and a third of another profile, each libnfs in a network
+// namespace, asking farm serve.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -26,8 +37,12 @@ import { makeSpaces, removeNamespaces } from './namespaces.ts';
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const command = join(top, 'bin', 'farm');
 const needed = ['nfs-cat', 'nfs-cp', 'nfs-ls', 'showmount', 'ip'];
-const lacking = process.getuid?.() !== 0 ? 'root is needed' : needed.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
-if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`the tests of shared paths cannot run: ${lacking}`);
+const lacking =
+  process.getuid?.() !== 0
+    ? 'root is needed'
+    : needed.find((name) => spawnSync('sh', ['-c', `command -v ${name}`]).status !== 0);
+if (lacking !== undefined && process.env['CI'] !== undefined)
+  throw new Error(`the tests of shared paths cannot run: ${lacking}`);
 
 const unique = String(process.pid % 10_000);
 const spaces = { server: `hs${unique}`, n1: `ha${unique}`, n2: `hb${unique}`, n3: `hc${unique}` };
@@ -43,12 +58,19 @@ function ip(...args: readonly string[]): void {
 }
 
 function inside(space: Client, program: string, ...args: readonly string[]): string {
-  return execFileSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 20_000 });
+  return execFileSync('ip', ['netns', 'exec', spaces[space], program, ...args], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 20_000,
+  });
 }
 
 /** Returns a failed program's output; some libnfs tools print errors to stdout. */
 function failureOutput(space: Client, program: string, ...args: readonly string[]): string {
-  const { status, stdout, stderr } = spawnSync('ip', ['netns', 'exec', spaces[space], program, ...args], { encoding: 'utf8', timeout: 20_000 });
+  const { status, stdout, stderr } = spawnSync('ip', ['netns', 'exec', spaces[space], program, ...args], {
+    encoding: 'utf8',
+    timeout: 20_000,
+  });
   if (status === 0) throw new Error(`${program} ${args.join(' ')} did not fail`);
   return stdout + stderr;
 }
@@ -64,9 +86,26 @@ function put(space: Client, path: string, text: string, options = ''): void {
 }
 
 async function serve(): Promise<ChildProcess> {
-  const child = spawn('ip', ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, 'serve', '--only', 'nfs', '--log-format', 'json'], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+  const child = spawn(
+    'ip',
+    [
+      'netns',
+      'exec',
+      spaces.server,
+      process.execPath,
+      command,
+      '-C',
+      directory,
+      'serve',
+      '--only',
+      'nfs',
+      '--log-format',
+      'json',
+    ],
+    {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  );
   for await (const line of createInterface({ input: child.stdout })) {
     if (JSON.parse(line).event !== 'serve.ready') continue;
     child.stdout.resume();
@@ -79,12 +118,31 @@ async function serve(): Promise<ChildProcess> {
 function smallImage(images: string): void {
   const version = join(images, 'debian-13', '0123456789ab');
   const mtime = { seconds: 1_750_000_000, nanoseconds: 0 };
-  const common = { mode: 0o755, uid: 0, gid: 0, size: 0, mtime, target: undefined, device: undefined, inode: undefined, sha256: undefined };
+  const common = {
+    mode: 0o755,
+    uid: 0,
+    gid: 0,
+    size: 0,
+    mtime,
+    target: undefined,
+    device: undefined,
+    inode: undefined,
+    sha256: undefined,
+  };
   const entries: ManifestEntry[] = ['.', 'etc', 'opt', 'root'].map((path) => ({ ...common, path, kind: 'directory' }));
   entries.push(
     { ...common, path: 'home', kind: 'directory', mode: 0o1775, gid: 50 },
     { ...common, path: 'home/guest', kind: 'directory', mode: 0o700, uid: 1000, gid: 1000 },
-    { ...common, path: 'home/guest/readme', kind: 'file', mode: 0o640, uid: 1000, gid: 1000, size: 6, sha256: 'ab'.repeat(32) },
+    {
+      ...common,
+      path: 'home/guest/readme',
+      kind: 'file',
+      mode: 0o640,
+      uid: 1000,
+      gid: 1000,
+      size: 6,
+      sha256: 'ab'.repeat(32),
+    },
     { ...common, path: 'home/guest/link', kind: 'symlink', target: 'readme' },
   );
   mkdirSync(join(version, 'root', 'home', 'guest'), { recursive: true });
@@ -96,13 +154,21 @@ function smallImage(images: string): void {
 function configure(profiles: Readonly<Record<Client, string>>): void {
   const config = join(directory, 'farm.yaml');
   const text = parseDocument(readFileSync(config, 'utf8'));
-  const shared = [{ path: '/home', squash: 'none' }, '/srv/data', { path: '/opt', access: 'ro' }, { path: '/srv/old', tags: true }];
+  const shared = [
+    { path: '/home', squash: 'none' },
+    '/srv/data',
+    { path: '/opt', access: 'ro' },
+    { path: '/srv/old', tags: true },
+  ];
   text.setIn(['profiles'], {
     default: { shared },
     alone: {},
     reader: { shared: [{ path: '/home', access: 'ro', squash: 'all', anonuid: 1000, anongid: 1000 }] },
   });
-  const nodes = clients.map((name, index) => [name, { id: index + 1, mac: `52:54:00:12:00:0${index + 1}`, ip: addresses[name], profile: profiles[name] }]);
+  const nodes = clients.map((name, index) => [
+    name,
+    { id: index + 1, mac: `52:54:00:12:00:0${index + 1}`, ip: addresses[name], profile: profiles[name] },
+  ]);
   text.setIn(['nodes'], Object.fromEntries(nodes));
   writeFileSync(config, String(text));
 }
@@ -110,7 +176,16 @@ function configure(profiles: Readonly<Record<Client, string>>): void {
 describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? '' : ` (${lacking})`}`, () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'farm-shared-'));
-    const how = ['--name', 'lab', '--interface', 'farm0', '--address', '10.11.0.1/24', '--range', '10.11.0.11-10.11.0.50'];
+    const how = [
+      '--name',
+      'lab',
+      '--interface',
+      'farm0',
+      '--address',
+      '10.11.0.1/24',
+      '--range',
+      '10.11.0.11-10.11.0.50',
+    ];
     execFileSync(process.execPath, [command, 'init', directory, ...how]);
     smallImage(join(directory, 'images'));
     configure({ n1: 'default', n2: 'default', n3: 'reader' });
@@ -119,7 +194,20 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     ip('-n', spaces.server, 'addr', 'add', '10.11.0.1/24', 'dev', 'farm0');
     ip('-n', spaces.server, 'link', 'set', 'farm0', 'up');
     for (const client of clients) {
-      ip('-n', spaces.server, 'link', 'add', `v-${client}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', spaces[client]);
+      ip(
+        '-n',
+        spaces.server,
+        'link',
+        'add',
+        `v-${client}`,
+        'type',
+        'veth',
+        'peer',
+        'name',
+        'eth0',
+        'netns',
+        spaces[client],
+      );
       ip('-n', spaces.server, 'link', 'set', `v-${client}`, 'master', 'farm0', 'up');
       ip('-n', spaces[client], 'link', 'set', 'eth0', 'up');
       ip('-n', spaces[client], 'addr', 'add', `${addresses[client]}/24`, 'dev', 'eth0');
@@ -149,7 +237,10 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     const { mode, gid } = statSync(join(directory, 'shared', 'home'));
     expect([mode & 0o7777, gid]).toEqual([0o1775, 50]);
     expect(
-      execFileSync('find', ['home', '-printf', '%p %M %u:%g %T@\\n'], { cwd: join(directory, 'shared'), encoding: 'utf8' })
+      execFileSync('find', ['home', '-printf', '%p %M %u:%g %T@\\n'], {
+        cwd: join(directory, 'shared'),
+        encoding: 'utf8',
+      })
         .split('\n')
         .toSorted(),
     ).toEqual([
@@ -182,7 +273,10 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     chmodSync(join(directory, 'shared', 'srv', 'data'), 0o1777);
     put('n1', '/srv/data/note', 'as root\n');
     put('n1', '/srv/data/own', 'as 1000\n', '&uid=1000&gid=1000');
-    const owners = execFileSync('stat', ['-c', '%u:%g', 'note', 'own'], { cwd: join(directory, 'shared', 'srv', 'data'), encoding: 'utf8' });
+    const owners = execFileSync('stat', ['-c', '%u:%g', 'note', 'own'], {
+      cwd: join(directory, 'shared', 'srv', 'data'),
+      encoding: 'utf8',
+    });
     expect(owners).toBe('65534:65534\n1000:1000\n');
     expect(statSync(join(directory, 'shared', 'home', 'letter')).uid).toBe(0);
   });
@@ -205,8 +299,10 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
 
   it('resolve tagged names per node if the profile enables tags', () => {
     expect(inside('n1', 'nfs-ls', url('/srv/old'))).not.toContain('motd');
-    for (const name of ['motd$$HOST=n1$$', 'motd$$CLIENT$$']) writeFileSync(join(directory, 'shared', 'srv', 'old', name), `${name}\n`);
-    for (const name of ['motd$$HOST=n1$$', 'motd$$CLIENT$$']) writeFileSync(join(directory, 'shared', 'home', name), 'plain\n');
+    for (const name of ['motd$$HOST=n1$$', 'motd$$CLIENT$$'])
+      writeFileSync(join(directory, 'shared', 'srv', 'old', name), `${name}\n`);
+    for (const name of ['motd$$HOST=n1$$', 'motd$$CLIENT$$'])
+      writeFileSync(join(directory, 'shared', 'home', name), 'plain\n');
     expect(inside('n1', 'nfs-cat', url('/srv/old/motd'))).toBe('motd$$HOST=n1$$\n');
     expect(inside('n2', 'nfs-cat', url('/srv/old/motd'))).toBe('motd$$CLIENT$$\n');
     expect(inside('n2', 'nfs-ls', url('/srv/old'))).not.toContain('$$');
@@ -218,10 +314,16 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     // Stop the server, since the journals allow only one writer.
     server.kill('SIGKILL');
     await once(server, 'exit');
-    const live = new LiveFarm({ directory, builtinOverlay: join(top, 'templates', 'root'), programFiles: [], log: () => {} });
+    const live = new LiveFarm({
+      directory,
+      builtinOverlay: join(top, 'templates', 'root'),
+      programFiles: [],
+      log: () => {},
+    });
     const views = new NodeViews(live, new Images(directory, []), systemClock, () => {});
     const { tree } = (await whenReady(() => views.mount(ipv4(addresses.n1), '/opt', 700))) ?? {};
-    const seenBy = (client: Client) => views.view(sharedOwner('/opt'), tree?.generation ?? 0, ipv4(addresses[client]))?.tree === tree;
+    const seenBy = (client: Client) =>
+      views.view(sharedOwner('/opt'), tree?.generation ?? 0, ipv4(addresses[client]))?.tree === tree;
     expect([tree !== undefined, ...clients.map(seenBy)]).toEqual([true, true, true, false]);
     expect(views.view(sharedOwner('/opt'), tree?.generation ?? 0, ipv4('10.11.0.99'))).toBeUndefined();
     configure({ n1: 'default', n2: 'alone', n3: 'reader' });
@@ -235,16 +337,35 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     configure({ n1: 'default', n2: 'default', n3: 'reader' });
     rmSync(locksJournal(directory), { force: true });
     const events: string[] = [];
-    const live = new LiveFarm({ directory, builtinOverlay: join(top, 'templates', 'root'), programFiles: [], log: () => {} });
+    const live = new LiveFarm({
+      directory,
+      builtinOverlay: join(top, 'templates', 'root'),
+      programFiles: [],
+      log: () => {},
+    });
     const views = new NodeViews(live, new Images(directory, []), systemClock, () => {});
-    const locks = openFarmLocks(live, live.key, views, (_level, event, fields) => void events.push(`${event} ${fields?.['client']} ${fields?.['why']}`));
+    const locks = openFarmLocks(
+      live,
+      live.key,
+      views,
+      (_level, event, fields) => void events.push(`${event} ${fields?.['client']} ${fields?.['why']}`),
+    );
     const { tree } = (await whenReady(() => views.mount(ipv4(addresses.n1), '/home', 700))) ?? {};
     if (tree === undefined) throw new Error('/home is not shared');
-    const handle = new FileHandles(handleKey(live.key)).encode(handleFieldsOf(sharedOwner('/home'), tree, tree.lookup(tree.root, 'letter')));
+    const handle = new FileHandles(handleKey(live.key)).encode(
+      handleFieldsOf(sharedOwner('/home'), tree, tree.lookup(tree.root, 'letter')),
+    );
     const lock = { caller: '', handle, ownerHandle: Buffer.alloc(0), svid: 1, offset: 0n, length: 0n };
     const credential = { flavor: 'unix', machine: '', uid: 0, gid: 0, gids: [] } as const;
     const tries = (client: Client) => {
-      const asker = { client: ipv4(addresses[client]), port: 700, transport: 'tcp', credential, server: ipv4('10.11.0.1'), version: 4 } as const;
+      const asker = {
+        client: ipv4(addresses[client]),
+        port: 700,
+        transport: 'tcp',
+        credential,
+        server: ipv4('10.11.0.1'),
+        version: 4,
+      } as const;
       const args = { cookie: Buffer.alloc(4), block: false, exclusive: true, lock, reclaim: false, state: 1 };
       return locks.service.lock(asker, args, { monitored: true, asynchronous: false });
     };

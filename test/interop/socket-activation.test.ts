@@ -1,7 +1,17 @@
 // Tests farm unit --sockets: an unprivileged server serves a node with sockets passed by systemd.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -26,7 +36,8 @@ function isOpenToAll(path: string): boolean {
   return path === '/' || ((statSync(path).mode & 0o005) === 0o005 && isOpenToAll(dirname(path)));
 }
 
-// What systemd does with socket units (systemd.socket(5), sd_listen_fds(3)): NAME|KIND|ADDRESS|PORT|CARD of each socket, then -- and the server's command line.
+// What systemd does with socket units (systemd.socket(5), sd_listen_fds(3)): NAME|KIND|ADDRESS|PORT|CARD of each
+// socket, then -- and the server's command line.
 const asSystemd = /* perl */ `
 use POSIX;
 my (@open, @names);
@@ -75,14 +86,23 @@ function limited(): readonly string[] {
     .split(' ')
     .map((name) => `+${name.replace('CAP_', '').toLowerCase()}`)
     .join(',');
-  const rights = [`--reuid=${user}`, `--regid=${user}`, '--clear-groups', `--bounding-set=-all,${list}`, `--inh-caps=-all,${list}`, `--ambient-caps=${list}`];
+  const rights = [
+    `--reuid=${user}`,
+    `--regid=${user}`,
+    '--clear-groups',
+    `--bounding-set=-all,${list}`,
+    `--inh-caps=-all,${list}`,
+    `--ambient-caps=${list}`,
+  ];
   return ['setpriv', ...rights, '--no-new-privs', process.execPath, command, '-C', directory, 'serve'];
 }
 
 /** Runs `farm serve` with the unit's capabilities until it is ready or exits. */
 async function serve(sockets: readonly string[], ...options: readonly string[]): Promise<Served> {
   const server = [...limited(), '--log-format', 'json', ...options];
-  const child = spawn('ip', ['netns', 'exec', host, 'perl', '-e', asSystemd, '--', ...sockets, '--', ...server], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn('ip', ['netns', 'exec', host, 'perl', '-e', asSystemd, '--', ...sockets, '--', ...server], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let errors = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     errors += text;
@@ -105,19 +125,30 @@ async function end({ child }: Served): Promise<void> {
 }
 
 function makeUnits(): void {
-  execFileSync(command, ['-C', directory, 'unit', '--sockets', '--user', user === 0 ? 'root' : 'daemon', '--out', units]);
+  execFileSync(command, [
+    '-C',
+    directory,
+    'unit',
+    '--sockets',
+    '--user',
+    user === 0 ? 'root' : 'daemon',
+    '--out',
+    units,
+  ]);
 }
 
 beforeAll(async () => {
   execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
   const config = join(directory, 'farm.yaml');
-  writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, '')); // shared paths need more rights, and have a test of their own
+  // Shared paths need more rights, and have a test of their own.
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, ''));
   execFileSync(command, ['-C', directory, 'add-node', mac]);
   const [, image = ''] = /^\s+image: (\S+)/m.exec(readFileSync(join(directory, 'farm.yaml'), 'utf8')) ?? [];
   await makeImage(join(directory, 'images'), { name: image, files: { 'etc/issue': 'image\n' } });
   makeUnits();
   for (const path of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
-    if (!statSync(join(directory, path), { throwIfNoEntry: false })?.isCharacterDevice()) spawnSync('chown', ['-h', `${user}:${user}`, join(directory, path)]);
+    if (!statSync(join(directory, path), { throwIfNoEntry: false })?.isCharacterDevice())
+      spawnSync('chown', ['-h', `${user}:${user}`, join(directory, path)]);
   }
   chownSync(directory, user, user);
   makeSpaces([host, node]);
@@ -173,7 +204,9 @@ describe('farm unit --sockets', () => {
       // CAP_NET_RAW, 13, and nothing else: capability.h
       expect(status).toMatch(/^CapEff:\t0{12}2000$/m);
 
-      expect(await inside(node, 'udhcpc', ['-i', 'eth0', '-n', '-q', '-t', '5', '-T', '1', '-s', '/bin/true'])).toContain('lease of 10.11.0.10 obtained');
+      expect(
+        await inside(node, 'udhcpc', ['-i', 'eth0', '-n', '-q', '-t', '5', '-T', '1', '-s', '/bin/true']),
+      ).toContain('lease of 10.11.0.10 obtained');
       expect(await inside(node, 'curl', ['-s', 'tftp://10.11.0.1/ipxe.efi'])).toBe('a loader\nstatus 0\n');
       expect(await inside(node, 'curl', ['-s', 'http://10.11.0.1/boot/n1.ipxe'])).toContain('#!ipxe');
       // The port mapper says where MOUNT and NFS are.
@@ -216,10 +249,19 @@ describe('farm unit --sockets', () => {
   });
 
   it("systemd's own program passes a socket, and the first client starts the server", async () => {
-    const activate = ['systemd-socket-activate', '-l', '10.11.0.1:80', '--fdname=farm.socket', ...limited(), '--only', 'http'];
+    const activate = [
+      'systemd-socket-activate',
+      '-l',
+      '10.11.0.1:80',
+      '--fdname=farm.socket',
+      ...limited(),
+      '--only',
+      'http',
+    ];
     const child = spawn('ip', ['netns', 'exec', host, ...activate], { stdio: ['ignore', 'ignore', 'pipe'] });
     try {
-      for await (const line of createInterface({ input: child.stderr })) if (line.startsWith('Listening on 10.11.0.1:80')) break;
+      for await (const line of createInterface({ input: child.stderr }))
+        if (line.startsWith('Listening on 10.11.0.1:80')) break;
       expect(await inside(node, 'curl', ['-s', '-m', '20', 'http://10.11.0.1/boot/n1.ipxe'])).toContain('#!ipxe');
       expect(readFileSync(`/proc/${child.pid}/status`, 'utf8')).toMatch(/^CapEff:\t0{12}2000$/m);
     } finally {

@@ -16,22 +16,43 @@ const space = `sshd${process.pid % 10_000}`;
 const servers: ChildProcess[] = [];
 const at = (...parts: readonly string[]): string => join(top, ...parts);
 
-function farm(...words: readonly string[]): { readonly stdout: string; readonly stderr: string; readonly status: number | null } {
+function farm(...words: readonly string[]): {
+  readonly stdout: string;
+  readonly stderr: string;
+  readonly status: number | null;
+} {
   const env = { PATH: `${at('bin')}:${process.env['PATH']}`, TMPDIR: at('scratch') };
-  const { stdout, stderr, status } = spawnSync('ip', ['netns', 'exec', space, command, '-C', directory, ...words], { cwd: top, env, encoding: 'utf8' });
+  const { stdout, stderr, status } = spawnSync('ip', ['netns', 'exec', space, command, '-C', directory, ...words], {
+    cwd: top,
+    env,
+    encoding: 'utf8',
+  });
   return { stdout, stderr, status };
 }
 
-/** Starts an sshd with the host key of `keyOf`. It has a /run and accounts of its own, and root's home is the directory with the node's name. */
+/**
+ * Starts an sshd with the host key of `keyOf`. It has a /run and accounts of its own, and root's home is the directory
+ * with the node's name.
+ */
 async function startNode(name: string, address: string, keyOf: string): Promise<void> {
   mkdirSync(at(name));
-  writeFileSync(at(`${name}.key`), farm('overlay', 'show', '/etc/ssh/ssh_host_ed25519_key', '--node', keyOf).stdout, { mode: 0o600 });
+  writeFileSync(at(`${name}.key`), farm('overlay', 'show', '/etc/ssh/ssh_host_ed25519_key', '--node', keyOf).stdout, {
+    mode: 0o600,
+  });
   writeFileSync(at(`${name}.passwd`), `root:*:0:0::${at(name)}:/bin/sh\nsshd:*:100:65534::/run/sshd:/bin/false\n`);
-  const settings = [`ListenAddress ${address}`, `HostKey ${at(`${name}.key`)}`, `AuthorizedKeysFile ${at('id.pub')}`, 'StrictModes no', 'PidFile none'];
+  const settings = [
+    `ListenAddress ${address}`,
+    `HostKey ${at(`${name}.key`)}`,
+    `AuthorizedKeysFile ${at('id.pub')}`,
+    'StrictModes no',
+    'PidFile none',
+  ];
   writeFileSync(at(`${name}.conf`), `${[...settings, 'Subsystem sftp internal-sftp'].join('\n')}\n`);
   const script =
     /* sh */ 'mount -t tmpfs -o mode=755 none /run && mkdir -m 755 /run/sshd && mount --bind "$1.passwd" /etc/passwd && exec /usr/sbin/sshd -D -e -f "$1.conf"';
-  const server = spawn('ip', ['netns', 'exec', space, 'unshare', '--mount', 'sh', '-c', script, 'sh', at(name)], { stdio: ['ignore', 'ignore', 'pipe'] });
+  const server = spawn('ip', ['netns', 'exec', space, 'unshare', '--mount', 'sh', '-c', script, 'sh', at(name)], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
   servers.push(server);
   let said = '';
   await new Promise<void>((resolve, reject) => {
@@ -53,10 +74,18 @@ beforeAll(async () => {
   await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/hostname': 'x' } });
   execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at('id')]);
   // The real programs, but without the settings, keys and known hosts of whoever runs the test.
-  writeFileSync(at('config'), `IdentityFile ${at('id')}\nIdentitiesOnly yes\nUserKnownHostsFile ${at('known_hosts')}\n`);
-  for (const name of ['ssh', 'scp']) writeFileSync(at('bin', name), `#!/bin/sh\nexec /usr/bin/${name} -F '${at('config')}' "$@"\n`, { mode: 0o755 });
+  writeFileSync(
+    at('config'),
+    `IdentityFile ${at('id')}\nIdentitiesOnly yes\nUserKnownHostsFile ${at('known_hosts')}\n`,
+  );
+  for (const name of ['ssh', 'scp'])
+    writeFileSync(at('bin', name), `#!/bin/sh\nexec /usr/bin/${name} -F '${at('config')}' "$@"\n`, { mode: 0o755 });
   // n3 has the key of another node, and n4 is off.
-  await Promise.all([startNode('n1', '10.11.0.10', 'n1'), startNode('n2', '10.11.0.11', 'n2'), startNode('n3', '10.11.0.12', 'n1')]);
+  await Promise.all([
+    startNode('n1', '10.11.0.10', 'n1'),
+    startNode('n2', '10.11.0.11', 'n2'),
+    startNode('n3', '10.11.0.12', 'n1'),
+  ]);
 });
 afterAll(async () => {
   const running = servers.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
@@ -67,12 +96,18 @@ afterAll(async () => {
 
 describe('farm ssh', () => {
   it("knows the nodes' host keys, and leaves no file behind", () => {
-    expect(farm('ssh', '--fold', 'n[1-2]', '--', 'echo', 'here')).toMatchObject({ stdout: 'n[1-2]: here\n', status: 0 });
+    expect(farm('ssh', '--fold', 'n[1-2]', '--', 'echo', 'here')).toMatchObject({
+      stdout: 'n[1-2]: here\n',
+      status: 0,
+    });
     expect(readdirSync(at('scratch'))).toEqual([]);
   });
 
   it('refuses a machine with another key, unless the user knows that key', () => {
-    expect(farm('ssh', 'n3', '--', 'true')).toMatchObject({ status: 255, stderr: expect.stringContaining('Host key verification failed') });
+    expect(farm('ssh', 'n3', '--', 'true')).toMatchObject({
+      status: 255,
+      stderr: expect.stringContaining('Host key verification failed'),
+    });
     writeFileSync(at('known_hosts'), `10.11.0.12 ${execFileSync('ssh-keygen', ['-y', '-f', at('n3.key')])}`);
     const { status } = farm('ssh', 'n3', '--', 'true');
     rmSync(at('known_hosts'));
@@ -86,7 +121,11 @@ describe('farm cp', () => {
     writeFileSync(at('tasks/one'), 'one');
     writeFileSync(at('-a: $b'), 'two');
     chmodSync(at('-a: $b'), 0o750);
-    expect(farm('cp', '-r', 'tasks', './-a: $b', 'n[1-2]:')).toEqual({ stdout: 'n[1-2]: copied\n', stderr: '', status: 0 });
+    expect(farm('cp', '-r', 'tasks', './-a: $b', 'n[1-2]:')).toEqual({
+      stdout: 'n[1-2]: copied\n',
+      stderr: '',
+      status: 0,
+    });
     expect(['n1/tasks/one', 'n2/-a: $b'].map((path) => readFileSync(at(path), 'utf8'))).toEqual(['one', 'two']);
     expect(statSync(at('n1/-a: $b')).mode & 0o777).toBe(0o750);
   });
@@ -106,7 +145,10 @@ describe('farm cp', () => {
 
   it('tells programs what scp said', () => {
     const { stdout, status } = farm('cp', '--json', '-x', 'n[2-4]', 'all:absent', 'results');
-    expect([status, JSON.parse(stdout)]).toMatchObject([1, [{ node: 'n1', status: 1, lines: [{ text: expect.stringContaining('No such file') }] }]]);
+    expect([status, JSON.parse(stdout)]).toMatchObject([
+      1,
+      [{ node: 'n1', status: 1, lines: [{ text: expect.stringContaining('No such file') }] }],
+    ]);
   });
 
   it.each([

@@ -28,7 +28,11 @@ it('prints changes until stopped', async () => {
   const ended = once(watch, 'exit');
   try {
     const [lines, troubles] = [createInterface({ input: watch.stdout }), createInterface({ input: watch.stderr })];
-    expect(JSON.parse(await next(lines))).toEqual({ time: expect.stringMatching(/^\d{4}-.*Z$/), node: 'n1', stage: 'off' });
+    expect(JSON.parse(await next(lines))).toEqual({
+      time: expect.stringMatching(/^\d{4}-.*Z$/),
+      node: 'n1',
+      stage: 'off',
+    });
     const config = join(directory, 'farm.yaml');
     const right = readFileSync(config, 'utf8');
     appendFileSync(config, 'nonsense: [\n');

@@ -1,7 +1,19 @@
-// Compares tagged names under unfs3 (`unfsd -c`) and farm, where tags(7) and docs/reference/tags.md agree and where they differ. Debian lacks unfs3, so its results are in a golden file; build it with scripts/unfsd.sh and record with UPDATE_GOLDEN=1.
+// Compares tagged names under unfs3 (`unfsd -c`) and farm, where tags(7) and docs/reference/tags.md agree and where
+// they differ. Debian lacks unfs3, so its results are in a golden file; build it with scripts/unfsd.sh and record with
+// UPDATE_GOLDEN=1.
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -74,9 +86,13 @@ let top: string;
 let served: readonly ChildProcess[] = [];
 
 async function inside(space: string, program: string, ...args: readonly string[]): Promise<string> {
-  const child = spawn('ip', ['netns', 'exec', space, program, ...args], { stdio: ['ignore', 'pipe', 'pipe'], timeout: 20_000 });
+  const child = spawn('ip', ['netns', 'exec', space, program, ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: 20_000,
+  });
   const heard: string[] = [];
-  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('latin1').on('data', (text: string) => heard.push(text));
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('latin1').on('data', (text: string) => heard.push(text));
   const [code] = await once(child, 'close');
   const said = heard.join('');
   if (code === 0) return said;
@@ -102,7 +118,13 @@ function fill(directory: string): void {
     writeFileSync(join(directory, stored), stored);
   }
   mkdirSync(join(directory, 'made'));
-  for (const rule of ['own$$CREATE=IP$$', 'all$$CREATE=CLIENT$$', 'there$$CREATE=IP$$', 'there$$HOST=n1$$', 'forced$$ALWAYS=IP$$']) {
+  for (const rule of [
+    'own$$CREATE=IP$$',
+    'all$$CREATE=CLIENT$$',
+    'there$$CREATE=IP$$',
+    'there$$HOST=n1$$',
+    'forced$$ALWAYS=IP$$',
+  ]) {
     writeFileSync(join(directory, 'made', rule), rule);
   }
   mkdirSync(join(directory, 'made_here'));
@@ -124,7 +146,9 @@ async function startUnfs3(): Promise<ChildProcess> {
   writeFileSync(lists, `"${join(top, 'unfs3')}" (rw,no_root_squash,insecure)\n`);
   const port = String(ports.unfs3);
   const args = ['-d', '-c', '-p', '-u', '-n', port, '-m', port, '-e', lists];
-  const child = spawn('ip', ['netns', 'exec', server, 'stdbuf', '-oL', unfsd, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn('ip', ['netns', 'exec', server, 'stdbuf', '-oL', unfsd, ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   child.stderr?.resume();
   await ready(child, /Copyright|UNFS3/);
   return child;
@@ -135,7 +159,9 @@ async function startOurs(): Promise<ChildProcess> {
   await bundle(new URL('./tagged-farm.ts', import.meta.url), program);
   const clients = names.map((host) => ({ address: nodes[host].address, host, fqdn: `${host}.farm.lan`, groups: [] }));
   const args = [program, '10.77.0.1', join(top, 'ours'), join(top, 'state'), JSON.stringify(clients)];
-  const child = spawn('ip', ['netns', 'exec', server, process.execPath, ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn('ip', ['netns', 'exec', server, process.execPath, ...args], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   await ready(child, /2049/);
   return child;
 }
@@ -148,7 +174,10 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
     makeSpaces([server, ...names.map((name) => nodes[name].space)]);
     // unfs3 asks the name service for the client's name; `ip netns exec` puts this file over /etc/hosts.
     mkdirSync(hostsOfServer, { recursive: true });
-    writeFileSync(join(hostsOfServer, 'hosts'), names.map((name) => `${nodes[name].address} ${name}.farm.lan ${name}\n`).join(''));
+    writeFileSync(
+      join(hostsOfServer, 'hosts'),
+      names.map((name) => `${nodes[name].address} ${name}.farm.lan ${name}\n`).join(''),
+    );
     ip('-n', server, 'link', 'add', 'tags0', 'type', 'bridge');
     ip('-n', server, 'addr', 'add', '10.77.0.1/8', 'dev', 'tags0');
     ip('-n', server, 'link', 'set', 'tags0', 'up');
@@ -163,7 +192,8 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
   });
 
   afterAll(() => {
-    if (isThere && process.env['UPDATE_GOLDEN'] !== undefined) writeFileSync(golden, `${JSON.stringify(recorded, undefined, 2)}\n`);
+    if (isThere && process.env['UPDATE_GOLDEN'] !== undefined)
+      writeFileSync(golden, `${JSON.stringify(recorded, undefined, 2)}\n`);
     for (const child of served) child.kill();
     removeNamespaces([server, ...names.map((name) => nodes[name].space)]);
     rmSync(hostsOfServer, { recursive: true, force: true });
@@ -172,8 +202,10 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
 
   test.each(names)('%s gets the same contents from both', async (client) => {
     const got: Record<string, Record<Server, string>> = {};
-    for (const path of [...Object.keys(tree), 'link']) got[path] = { unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) };
-    for (const [path, { unfs3, ours: we }] of Object.entries(got)) expect({ path, content: we }).toEqual({ path, content: unfs3 });
+    for (const path of [...Object.keys(tree), 'link'])
+      got[path] = { unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) };
+    for (const [path, { unfs3, ours: we }] of Object.entries(got))
+      expect({ path, content: we }).toEqual({ path, content: unfs3 });
     expect(Object.values(got).filter(({ unfs3 }) => !unfs3.startsWith('failed')).length).toBeGreaterThan(8);
   });
 
@@ -192,7 +224,10 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
     ['n1', 'odd', 'odd', 'odd$$IP=10.77.1.8_29$$'],
     ['other', 'sub/inside', 'sub/inside', 'sub$$IP=10.77.2.13$$/inside'],
   ] as const)('%s asks for %s and they differ as documented', async (client, path, theirs, we) => {
-    expect({ unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) }).toEqual({ unfs3: theirs, ours: we });
+    expect({ unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) }).toEqual({
+      unfs3: theirs,
+      ours: we,
+    });
   });
 
   it('creating by CREATE and ALWAYS leaves the same files in the directory', async () => {

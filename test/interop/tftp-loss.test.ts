@@ -17,7 +17,8 @@ const root = join(place, 'root');
 beforeAll(() => {
   mkdirSync(root);
   const dice = random(5);
-  for (const size of [10_001, 30_001, 100_001, 300_001]) writeFileSync(join(root, `${size}`), Buffer.from(Array.from({ length: size }, () => dice() * 256)));
+  for (const size of [10_001, 30_001, 100_001, 300_001])
+    writeFileSync(join(root, `${size}`), Buffer.from(Array.from({ length: size }, () => dice() * 256)));
 });
 
 afterAll(() => rmSync(place, { recursive: true }));
@@ -25,7 +26,12 @@ afterAll(() => rmSync(place, { recursive: true }));
 /** Runs `use` with a server behind a lossy network. `area` is the upload directory; `logged` waits for an event. */
 async function onBadNetwork(
   { loss, seed, singlePort }: { readonly loss: number; readonly seed: number; readonly singlePort: boolean },
-  use: (at: { readonly port: number; readonly area: string; readonly logged: (event: string) => Promise<void>; readonly lost: () => number }) => Promise<void>,
+  use: (at: {
+    readonly port: number;
+    readonly area: string;
+    readonly logged: (event: string) => Promise<void>;
+    readonly lost: () => number;
+  }) => Promise<void>,
 ): Promise<void> {
   const area = mkdtempSync(join(place, 'area-'));
   const events = new Set<string>();
@@ -65,17 +71,21 @@ describe.concurrent.each([
   ['a single port', true],
 ])('with %s', { timeout: 240_000 }, (_, singlePort) => {
   for (const [name, client] of clients) {
-    // atftp repeats an ACK once and then waits 5 s for silence, so every second loss in a row costs it ten seconds, whatever a server does.
+    // atftp repeats an ACK once and then waits 5 s for silence, so every second loss in a row costs it ten seconds,
+    // whatever a server does.
     for (const percent of client.program === 'atftp' ? [0, 1] : [0, 1, 5]) {
-      testRequiring(client.program, `${name} gets its file although ${percent} % of all packets are lost and 5 % are late each way`, () =>
-        onBadNetwork({ loss: percent / 100, seed: 11, singlePort }, async ({ port, area, logged, lost }) => {
-          const file = percent === 5 ? '100001' : '300001';
-          const { status, text } = await runClient(client.program, client.args(file, join(area, 'got'), port));
-          expect(status, text).toBe(0);
-          expect(digest(join(area, 'got'))).toBe(digest(join(root, file)));
-          await logged('tftp.done');
-          if (percent === 5) expect(lost()).toBeGreaterThan(0);
-        }),
+      testRequiring(
+        client.program,
+        `${name} gets its file although ${percent} % of all packets are lost and 5 % are late each way`,
+        () =>
+          onBadNetwork({ loss: percent / 100, seed: 11, singlePort }, async ({ port, area, logged, lost }) => {
+            const file = percent === 5 ? '100001' : '300001';
+            const { status, text } = await runClient(client.program, client.args(file, join(area, 'got'), port));
+            expect(status, text).toBe(0);
+            expect(digest(join(area, 'got'))).toBe(digest(join(root, file)));
+            await logged('tftp.done');
+            if (percent === 5) expect(lost()).toBeGreaterThan(0);
+          }),
       );
     }
   }
@@ -83,16 +93,19 @@ describe.concurrent.each([
 
 describe.concurrent('a client that writes', { timeout: 240_000 }, () => {
   for (const [name, client] of uploaders.filter(([, { program }]) => program !== 'atftp')) {
-    testRequiring(client.program, `${name} does so although 1 % of all packets are lost and 5 % are late each way`, () =>
-      onBadNetwork({ loss: 0.01, seed: 12, singlePort: false }, async ({ port, area, logged, lost }) => {
-        // Each lost block costs tftp-hpa twelve seconds, because every repeated ACK restarts its timer.
-        const file = join(root, client.program === 'tftp' ? '10001' : '30001');
-        const { status, text } = await runClient(client.program, client.args(file, 'log', port));
-        expect(status, text).toBe(0);
-        await logged('tftp.stored');
-        expect(digest(join(area, 'log'))).toBe(digest(file));
-        expect(lost()).toBeGreaterThan(0);
-      }),
+    testRequiring(
+      client.program,
+      `${name} does so although 1 % of all packets are lost and 5 % are late each way`,
+      () =>
+        onBadNetwork({ loss: 0.01, seed: 12, singlePort: false }, async ({ port, area, logged, lost }) => {
+          // Each lost block costs tftp-hpa twelve seconds, because every repeated ACK restarts its timer.
+          const file = join(root, client.program === 'tftp' ? '10001' : '30001');
+          const { status, text } = await runClient(client.program, client.args(file, 'log', port));
+          expect(status, text).toBe(0);
+          await logged('tftp.stored');
+          expect(digest(join(area, 'log'))).toBe(digest(file));
+          expect(lost()).toBeGreaterThan(0);
+        }),
     );
   }
 });

@@ -1,5 +1,17 @@
 // Tests third-party TFTP clients on loopback: atftp (with RFC 7440), tftp-hpa, curl and busybox.
-import { closeSync, ftruncateSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  ftruncateSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
@@ -80,7 +92,12 @@ describe.each(clients)('%s', (_, client) => {
   for (const file of ['0', '1', '511', '512', '513', '1468', '2936', '700001']) {
     testRequiring(client.program, `fetches ${file} bytes`, async () => {
       await fetched(client, file);
-      expect(await logged('tftp.done')).toMatchObject({ file, bytes: Number(file), blksize: client.blksize, window: client.window ?? 1 });
+      expect(await logged('tftp.done')).toMatchObject({
+        file,
+        bytes: Number(file),
+        blksize: client.blksize,
+        window: client.window ?? 1,
+      });
       expect(events.length).toBe(1);
     });
   }
@@ -142,7 +159,9 @@ testRequiring('curl', 'sixteen clients at once get their files', async () => {
   const [, curl] = clients[5]!;
   const all = await Promise.all(
     Array.from({ length: 16 }, (_, index) =>
-      runClient('curl', curl.args('700001', join(place, `got${index}`), port)).then(() => digest(join(place, `got${index}`))),
+      runClient('curl', curl.args('700001', join(place, `got${index}`), port)).then(() =>
+        digest(join(place, `got${index}`)),
+      ),
     ),
   );
   expect(new Set(all)).toEqual(new Set([digest(join(root, '700001'))]));

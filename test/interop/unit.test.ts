@@ -34,7 +34,10 @@ afterAll(() => {
   rmSync(top, { recursive: true });
 });
 
-/** Takes messages as systemd would, until it is ended: systemd-notify waits until a second one, its barrier, was taken. sd_notify(3). */
+/**
+ * Takes messages as systemd would, until it is ended: systemd-notify waits until a second one, its barrier, was taken.
+ * sd_notify(3).
+ */
 const asManager = `
 socket(my $socket, AF_UNIX, SOCK_DGRAM, 0) or die "socket: $!";
 bind($socket, pack_sockaddr_un($ARGV[0])) or die "bind: $!";
@@ -90,7 +93,10 @@ describe('farm unit', () => {
     expect(bound).toBe('bound\n');
     const told = once(manager.stdout, 'data');
     const env = { ...process.env, NOTIFY_SOCKET: socket };
-    const server = spawn('ip', ['netns', 'exec', space, 'setpriv', ...rights, ...serve], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const server = spawn('ip', ['netns', 'exec', space, 'setpriv', ...rights, ...serve], {
+      env,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     const closed = once(server, 'close');
     const lines: string[] = [];
     server.stderr.setEncoding('utf8').on('data', (text: string) => lines.push(text));
@@ -99,7 +105,9 @@ describe('farm unit', () => {
         lines.push(line);
         if (line.includes('"serve.ready"')) break;
       }
-      expect(lines.filter((line) => !/"level":"(info|debug)"/.test(line) && !line.includes('"image.missing"'))).toEqual([]);
+      expect(lines.filter((line) => !/"level":"(info|debug)"/.test(line) && !line.includes('"image.missing"'))).toEqual(
+        [],
+      );
       expect(lines.at(-1)).toContain('"serve.ready"');
       const status = readFileSync(`/proc/${server.pid}/status`, 'utf8');
       expect(status).toMatch(new RegExp(`^Uid:\\t${user}\\t`, 'm'));
@@ -113,6 +121,7 @@ describe('farm unit', () => {
 });
 
 function giveAway(path: string): void {
-  for (const entry of readdirSync(path, { recursive: true, encoding: 'utf8' })) chownSync(join(path, entry), user, user);
+  for (const entry of readdirSync(path, { recursive: true, encoding: 'utf8' }))
+    chownSync(join(path, entry), user, user);
   chownSync(path, user, user);
 }

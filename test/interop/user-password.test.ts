@@ -11,15 +11,34 @@ import { crypt } from '../support/crypt.ts';
 
 const command = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'farm-password-'));
-beforeAll(() => void execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']));
+beforeAll(
+  () =>
+    void execFileSync(command, [
+      'init',
+      directory,
+      '--name',
+      'lab',
+      '--interface',
+      'eth1',
+      '--address',
+      '10.11.0.1/24',
+    ]),
+);
 afterAll(() => rmSync(directory, { recursive: true }));
 
-const hashOf = (login: string): string | undefined => loadFarm(directory).users.find(({ name }) => name === login)?.password;
+const hashOf = (login: string): string | undefined =>
+  loadFarm(directory).users.find(({ name }) => name === login)?.password;
 
 /** Types each of `answers` when its question is on the screen. */
-async function atTerminal(words: string, answers: readonly string[]): Promise<{ readonly screen: string; readonly status: number }> {
+async function atTerminal(
+  words: string,
+  answers: readonly string[],
+): Promise<{ readonly screen: string; readonly status: number }> {
   const env = { ...process.env, SHELL: '/bin/sh', FARM: command, FARM_DIR: directory };
-  const child = spawn('script', ['-q', '-e', '-f', '-E', 'always', '-c', `"$FARM" user ${words}`, '/dev/null'], { env, timeout: 50_000 });
+  const child = spawn('script', ['-q', '-e', '-f', '-E', 'always', '-c', `"$FARM" user ${words}`, '/dev/null'], {
+    env,
+    timeout: 50_000,
+  });
   let screen = '';
   let typed = 0;
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -46,7 +65,8 @@ it.each([
 });
 
 it('reads one line of a pipe, and refuses an empty input', () => {
-  const piped = (input: string, ...words: readonly string[]) => spawnSync(command, ['-C', directory, 'user', ...words], { input, encoding: 'utf8' });
+  const piped = (input: string, ...words: readonly string[]) =>
+    spawnSync(command, ['-C', directory, 'user', ...words], { input, encoding: 'utf8' });
   expect(piped('', 'add', 'eve')).toMatchObject({ status: 2, stderr: expect.stringContaining('--make-password') });
   expect(piped('first\n', 'add', 'eve').status).toBe(0);
   expect(piped(' two words ', 'passwd', 'eve')).toMatchObject({ status: 0, stdout: 'eve: new password\n' });

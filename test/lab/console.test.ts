@@ -41,7 +41,9 @@ test('keys go to the machine, its text comes back, and Ctrl-] leaves with the te
   stdin.write('root\r');
   expect(String(await new Promise((resolve) => serial.once('data', resolve)))).toBe('root\r');
   serial.write('Password: ');
-  await new Promise((resolve) => stdout.on('data', (chunk: Buffer) => chunk.includes('Password') && resolve(undefined)));
+  await new Promise((resolve) =>
+    stdout.on('data', (chunk: Buffer) => chunk.includes('Password') && resolve(undefined)),
+  );
   expect(raw).toEqual([true]);
   const rest = new Promise<string>((resolve) => {
     let text = '';
@@ -93,8 +95,12 @@ test('piped input is passed unchanged, and EOF detaches', async () => {
 test('a machine that is off, or unknown, has no console', async () => {
   void machine.then((socket) => socket.destroy());
   const off = { ...lab, consoleSocket: () => join(top, 'absent') };
-  await expect(attachConsole(off, 'n1', terminal(true), new PassThrough())).rejects.toMatchObject({ code: 'lab.console' });
-  await expect(attachConsole(lab, 'n9', terminal(true), new PassThrough())).rejects.toMatchObject({ code: 'lab.machine-unknown' });
+  await expect(attachConsole(off, 'n1', terminal(true), new PassThrough())).rejects.toMatchObject({
+    code: 'lab.console',
+  });
+  await expect(attachConsole(lab, 'n9', terminal(true), new PassThrough())).rejects.toMatchObject({
+    code: 'lab.machine-unknown',
+  });
   expect(raw).toEqual([]);
   machine = Promise.resolve((await import('node:net')).connect(join(top, 'serial')));
 });

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { sendLabRequest, requestSchema } from '../../src/lab/control.ts';
+import { requestSchema, sendLabRequest } from '../../src/lab/control.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'lab-control-'));
 const path = join(top, 'control');
@@ -19,7 +19,13 @@ function listen(answer: (connection: Socket) => void): Promise<void> {
   });
 }
 
-const status = { phase: 'up', interface: 'eth1', address: '10.11.0.1/24', serve: { state: 'ready', since: 1, log: '/l' }, machines: [] };
+const status = {
+  phase: 'up',
+  interface: 'eth1',
+  address: '10.11.0.1/24',
+  serve: { state: 'ready', since: 1, log: '/l' },
+  machines: [],
+};
 
 test('a lab’s answer is its state', async () => {
   await listen((connection) => connection.write(`${JSON.stringify({ ok: true, status })}\n`));
@@ -27,14 +33,22 @@ test('a lab’s answer is its state', async () => {
 });
 
 test('a refusal comes with its code and hint', async () => {
-  await listen((connection) => connection.write('{"ok":false,"code":"lab.machine-off","message":"n1 is off","hint":"switch it on"}\n'));
-  await expect(sendLabRequest(path, { do: 'power', machine: 'n1', action: 'reset' })).rejects.toMatchObject({ code: 'lab.machine-off', hint: 'switch it on' });
+  await listen((connection) =>
+    connection.write('{"ok":false,"code":"lab.machine-off","message":"n1 is off","hint":"switch it on"}\n'),
+  );
+  await expect(sendLabRequest(path, { do: 'power', machine: 'n1', action: 'reset' })).rejects.toMatchObject({
+    code: 'lab.machine-off',
+    hint: 'switch it on',
+  });
 });
 
-test.each(['nonsense', '{}', '[]', '{"ok":true}', 'null'])('an answer like %s is not taken for a state', async (line) => {
-  await listen((connection) => connection.write(`${line}\n`));
-  await expect(sendLabRequest(path, { do: 'status' })).rejects.toMatchObject({ code: 'lab.control' });
-});
+test.each(['nonsense', '{}', '[]', '{"ok":true}', 'null'])(
+  'an answer like %s is not taken for a state',
+  async (line) => {
+    await listen((connection) => connection.write(`${line}\n`));
+    await expect(sendLabRequest(path, { do: 'status' })).rejects.toMatchObject({ code: 'lab.control' });
+  },
+);
 
 test('a lab that ends instead of answering is reported as gone', async () => {
   await listen((connection) => connection.destroy());
@@ -47,9 +61,13 @@ test('where nothing listens there is no lab', async () => {
   await expect(sendLabRequest(join(top, 'file'), { do: 'status' })).rejects.toMatchObject({ code: 'lab.gone' });
 });
 
-test.each([{}, { do: 'power', machine: 'n1', action: 'explode' }, { do: 'kill-serve', signal: 'SIGSEGV' }, { do: 'rm' }, 7, undefined])(
-  'the request %j is invalid',
-  (request) => {
-    expect(requestSchema.safeParse(request).success).toBe(false);
-  },
-);
+test.each([
+  {},
+  { do: 'power', machine: 'n1', action: 'explode' },
+  { do: 'kill-serve', signal: 'SIGSEGV' },
+  { do: 'rm' },
+  7,
+  undefined,
+])('the request %j is invalid', (request) => {
+  expect(requestSchema.safeParse(request).success).toBe(false);
+});

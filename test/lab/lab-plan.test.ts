@@ -6,7 +6,13 @@ import { networkCommands } from '../../src/lab/network.ts';
 import { qemuArguments } from '../../src/lab/qemu.ts';
 
 const n1 = { name: 'n1', mac: mac('52:54:00:12:34:56'), firmware: 'bios' } as const;
-const paths = { serial: '/l/n1.serial', log: '/l/n1.console.log', screen: '/s/n1.vnc', monitor: '/l/n1.qmp', variables: '/l/n1.vars.fd' };
+const paths = {
+  serial: '/l/n1.serial',
+  log: '/l/n1.console.log',
+  screen: '/s/n1.vnc',
+  monitor: '/l/n1.qmp',
+  variables: '/l/n1.vars.fd',
+};
 const valuesIn = (args: readonly string[]) => (option: string) => args.filter((_, index) => args[index - 1] === option);
 const network = (name: string) => ({ interface: name, address: { address: ipv4('10.11.0.1'), prefix: 24 } });
 
@@ -23,7 +29,10 @@ describe('a machine of the lab', () => {
     ['bios', 'virtio-net-pci', undefined, 'virtio-net-pci', 'card'],
     ['bios', undefined, '/tmp/gpxe.rom', 'e1000', '/tmp/gpxe.rom'],
   ] as const)('of %s, given NIC %s and ROM %s, has %s and %s', (firmware, askedNic, askedRom, nic, rom) => {
-    const asked = { ...(askedNic === undefined ? {} : { card: askedNic }), ...(askedRom === undefined ? {} : { rom: askedRom }) };
+    const asked = {
+      ...(askedNic === undefined ? {} : { card: askedNic }),
+      ...(askedRom === undefined ? {} : { rom: askedRom }),
+    };
     expect(planMachines([{ ...n1, firmware, ...asked }])).toMatchObject([{ card: nic, rom }]);
   });
 
@@ -66,7 +75,10 @@ describe('a machine of the lab', () => {
   test('has PXE switched off if it boots by HTTP', () => {
     const [plan] = planMachines([{ ...n1, firmware: 'uefi-http' }]);
     const valuesOf = valuesIn(qemuArguments(plan!, 'labtap0', paths));
-    expect(valuesOf('-fw_cfg')).toEqual(['name=opt/org.tianocore/IPv4PXESupport,string=n', 'name=opt/org.tianocore/IPv6PXESupport,string=n']);
+    expect(valuesOf('-fw_cfg')).toEqual([
+      'name=opt/org.tianocore/IPv4PXESupport,string=n',
+      'name=opt/org.tianocore/IPv6PXESupport,string=n',
+    ]);
   });
 
   test('can have another ROM on its NIC', () => {
@@ -77,7 +89,13 @@ describe('a machine of the lab', () => {
 
   test('escapes a comma in the farm’s path, which QEMU would take for its own', () => {
     const [plan] = planMachines([n1]);
-    const args = qemuArguments(plan!, 'labtap0', { serial: '/a,b/s', log: '/a,b/l', screen: '', monitor: '/a,b/m', variables: '/a,b/v' });
+    const args = qemuArguments(plan!, 'labtap0', {
+      serial: '/a,b/s',
+      log: '/a,b/l',
+      screen: '',
+      monitor: '/a,b/m',
+      variables: '/a,b/v',
+    });
     expect(args).toContain('socket,id=console,path=/a,,b/s,server=on,wait=off,logfile=/a,,b/l,logappend=on');
     expect(args).toContain('unix:/a,,b/m,server=on,wait=off');
   });
@@ -97,15 +115,21 @@ describe('the lab’s network', () => {
     ]);
   });
 
-  test.each(['', 'lo', 'a b', 'eth0\nlink del eth0', 'sixteen-letters-', 'eth0:1', '../eth0', '-6', 'labtap0'])('refuses the interface name %j', (name) => {
-    expect(() => networkCommands(network(name), 1)).toThrow('cannot name its bridge');
-  });
+  test.each(['', 'lo', 'a b', 'eth0\nlink del eth0', 'sixteen-letters-', 'eth0:1', '../eth0', '-6', 'labtap0'])(
+    'refuses the interface name %j',
+    (name) => {
+      expect(() => networkCommands(network(name), 1)).toThrow('cannot name its bridge');
+    },
+  );
 });
 
 describe('the plan of a lab', () => {
   const plan: LabPlan = {
     ...{ farmDirectory: '/farm', directory: '/farm/lab', sockets: '/farm/lab/sockets', network: network('eth1') },
-    machines: planMachines([n1, { name: 'n2', mac: mac('52:54:00:12:34:57'), firmware: 'uefi', rom: '/roms/ipxe.rom' }]),
+    machines: planMachines([
+      n1,
+      { name: 'n2', mac: mac('52:54:00:12:34:57'), firmware: 'uefi', rom: '/roms/ipxe.rom' },
+    ]),
     ...{ serve: { command: 'node', args: ['farm', 'serve'] }, powerOn: true, keep: false },
   };
 
@@ -117,7 +141,10 @@ describe('the plan of a lab', () => {
     ['no JSON', '{'],
     ['no machines', JSON.stringify({ ...plan, machines: undefined })],
     ['a MAC address that is none', JSON.stringify({ ...plan, machines: [{ ...plan.machines[0], mac: 'x' }] })],
-    ['an address that is none', JSON.stringify({ ...plan, network: { interface: 'eth1', address: { address: 'x', prefix: 24 } } })],
+    [
+      'an address that is none',
+      JSON.stringify({ ...plan, network: { interface: 'eth1', address: { address: 'x', prefix: 24 } } }),
+    ],
   ])('is refused with %s', (_what, text) => {
     expect(() => parsePlan(text)).toThrow();
   });

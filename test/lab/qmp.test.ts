@@ -42,7 +42,10 @@ describe('the QMP client', () => {
   test('reports an error with QEMU’s message', async () => {
     const { input, output } = peer(() => ({ error: { class: 'GenericError', desc: 'not now' } }));
     const qmp = await openQmp(input, output, () => {});
-    await expect(qmp.execute('system_powerdown')).rejects.toMatchObject({ code: 'qmp.refused', message: expect.stringContaining('not now') });
+    await expect(qmp.execute('system_powerdown')).rejects.toMatchObject({
+      code: 'qmp.refused',
+      message: expect.stringContaining('not now'),
+    });
   });
 
   test('ends every wait when the machine ends, and refuses later commands', async () => {
@@ -79,12 +82,16 @@ describe('the QMP client', () => {
 
 test('lines come out the same however the bytes were cut', () => {
   fc.assert(
-    fc.property(fc.array(fc.string({ unit: 'grapheme' }).map((text) => text.replace(/[\r\n]/g, ''))), fc.integer({ min: 1, max: 7 }), (lines, size) => {
-      const got: string[] = [];
-      const feed = lineSplitter((line) => got.push(line));
-      const bytes = Buffer.from(lines.map((line) => `${line}\r\n`).join(''));
-      for (let at = 0; at < bytes.length; at += size) feed(bytes.subarray(at, at + size));
-      expect(got).toEqual(lines);
-    }),
+    fc.property(
+      fc.array(fc.string({ unit: 'grapheme' }).map((text) => text.replace(/[\r\n]/g, ''))),
+      fc.integer({ min: 1, max: 7 }),
+      (lines, size) => {
+        const got: string[] = [];
+        const feed = lineSplitter((line) => got.push(line));
+        const bytes = Buffer.from(lines.map((line) => `${line}\r\n`).join(''));
+        for (let at = 0; at < bytes.length; at += size) feed(bytes.subarray(at, at + size));
+        expect(got).toEqual(lines);
+      },
+    ),
   );
 });

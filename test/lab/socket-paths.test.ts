@@ -30,7 +30,9 @@ test('a long directory links to a short one, where a socket can be bound', async
   expect(sockets.startsWith(join(top, 'run'))).toBe(true);
   expect(lstatSync(join(lab, 'sockets')).isSymbolicLink()).toBe(true);
   const server = createServer();
-  await new Promise<void>((resolve, reject) => server.on('error', reject).listen(machineSockets(sockets, 'n1').serial, resolve));
+  await new Promise<void>((resolve, reject) =>
+    server.on('error', reject).listen(machineSockets(sockets, 'n1').serial, resolve),
+  );
   await new Promise((resolve) => server.close(resolve));
   removeSocketDirectory(lab);
   expect(existsSync(sockets)).toBe(false);

@@ -25,7 +25,10 @@ describe('a machine’s line', () => {
   });
 
   test('if there are more machines than rows, those that are up are left out and counted', () => {
-    const farm = Array.from({ length: 9 }, (_, index): MachineStage => ({ ...n1, name: `n${index + 1}`, stage: index < 4 ? 'up' : 'root' }));
+    const farm = Array.from(
+      { length: 9 },
+      (_, index): MachineStage => ({ ...n1, name: `n${index + 1}`, stage: index < 4 ? 'up' : 'root' }),
+    );
     const lines = renderStages(farm, 1000, 80, 4);
     expect(lines.map((line) => line.slice(0, 2))).toEqual(['n5', 'n6', 'n7', '4 ']);
     expect(lines[3]).toBe('4 of 9 up, 2 more on their way');
@@ -40,14 +43,19 @@ describe('a machine’s line', () => {
       progress: fc.option(fc.double(), { nil: undefined }),
     });
     fc.assert(
-      fc.property(fc.array(machine, { maxLength: 8 }), fc.integer({ min: 1, max: 200 }), fc.integer({ min: 1, max: 9 }), (farm, width, rows) => {
-        const lines = renderStages(farm, 0, width, rows);
-        expect(lines.length).toBeLessThanOrEqual(rows);
-        for (const line of lines) {
-          expect(Array.from(line).length).toBeLessThanOrEqual(width);
-          expect(line).not.toMatch(/\p{Cc}/u);
-        }
-      }),
+      fc.property(
+        fc.array(machine, { maxLength: 8 }),
+        fc.integer({ min: 1, max: 200 }),
+        fc.integer({ min: 1, max: 9 }),
+        (farm, width, rows) => {
+          const lines = renderStages(farm, 0, width, rows);
+          expect(lines.length).toBeLessThanOrEqual(rows);
+          for (const line of lines) {
+            expect(Array.from(line).length).toBeLessThanOrEqual(width);
+            expect(line).not.toMatch(/\p{Cc}/u);
+          }
+        },
+      ),
     );
   });
 });

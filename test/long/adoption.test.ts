@@ -1,5 +1,5 @@
-// Two hundred moves of adopted programs that check themselves, natively, while the faults of docs/jobs/migration.md strike at seeded moments.
-// It needs nft(8), of the package nftables.
+// Two hundred moves of adopted programs that check themselves, natively, while the faults of docs/jobs/migration.md
+// strike at seeded moments. It needs nft(8), of the package nftables.
 import { setTimeout as delay } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -22,7 +22,10 @@ afterEach(({ task }) => {
     );
 });
 
-/** Counts in its memory and in a file, so that a step that is lost or made twice shows, whatever becomes of its streams. Too small for pre-copy, which not every kernel has. */
+/**
+ * Counts in its memory and in a file, so that a step that is lost or made twice shows, whatever becomes of its streams.
+ * Too small for pre-copy, which not every kernel has.
+ */
 const program = `perl -e '$| = 1; @memory = (0) x 50000; open P, ">pid"; print P $$; close P; open F, ">steps";
   until (-e "go") { $memory[$n++ * 977 % @memory]++; syswrite F, "$n\\n"; print "$n\\n"; select undef, undef, undef, 0.01 }
   $sum += $_ for @memory; exit($sum == $n ? 5 : 6)'`;
@@ -32,7 +35,9 @@ const during = (seconds: number, undo: () => unknown): Promise<unknown> => delay
 const jobs = '/run/farm-agent/jobs';
 
 /** Each fault hits a node or the migration target. */
-const faultInjectors: Readonly<Record<string, (strike: { node: number; target: number; seconds: number }) => Promise<unknown>>> = {
+const faultInjectors: Readonly<
+  Record<string, (strike: { node: number; target: number; seconds: number }) => Promise<unknown>>
+> = {
   none: async () => {},
   stopped: ({ node }) => nodes.restart(node, 'SIGTERM'),
   killed: ({ node }) => nodes.restart(node, 'SIGKILL'),
@@ -48,7 +53,10 @@ const faultInjectors: Readonly<Record<string, (strike: { node: number; target: n
   // The criu that holds the job at the source is spared: killing that one may end the job, as the manual says.
   criu({ target }) {
     const ofTarget = 'grep -Fx "$(find /sys/fs/cgroup -name cgroup.procs -exec cat {} +)"';
-    return nodes.run(`for i in $(seq 30); do pgrep -f '^criu (page-server|restore .*--cpu-cap)' | ${ofTarget} | xargs -r kill -KILL; sleep 0.01; done`, target);
+    return nodes.run(
+      `for i in $(seq 30); do pgrep -f '^criu (page-server|restore .*--cpu-cap)' | ${ofTarget} | xargs -r kill -KILL; sleep 0.01; done`,
+      target,
+    );
   },
   async full({ target, seconds }) {
     await nodes.run(`mount -o remount,size=32m ${jobs} && head -c 32m /dev/zero > ${jobs}/filler`, target);
@@ -65,30 +73,40 @@ const faults = fc.record({
 });
 const lives = fc.sample(fc.array(faults, { minLength: 5, maxLength: 5 }), { seed: 22, numRuns: 40, unbiased: true });
 
-test.each(lives.map((life, index) => [index + 1, life] as const))('program %i', { timeout: 120_000 }, async (_, life) => {
-  const directory = (await nodes.run('mktemp -d')).trim();
-  const run = (script: string) => nodes.run(`cd ${directory}; ${script}`);
-  const ended = run(`${program} | cat > said; echo \${PIPESTATUS[0]}`);
-  await run('until [ -s pid ]; do sleep 0.02; done');
-  for (const [index, { node, kind, after, seconds }] of life.entries()) {
-    const to = 2 - (index % 2);
-    await run(`ask $(cat pid) ${to}`);
-    await delay(after);
-    await faultInjectors[kind]?.({ node, target: to, seconds });
-    await expect.poll(() => run(`ask $(cat pid) ${to} > /dev/null; show $(cat pid)`), { timeout: 60_000, interval: 300 }).toContain(`"node":${to},`);
-  }
-  await run('touch go');
-  expect(await ended).toBe('5\n');
-  expect(await run('seq $(wc -l < steps) | cmp - steps && echo each step once')).toBe('each step once\n');
-  // A killed agent may lose output (docs/jobs/migration.md), but no line comes twice or out of order.
-  const isWhole = life.every(({ kind }) => kind !== 'killed');
-  expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
-  await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);
-});
+test.each(lives.map((life, index) => [index + 1, life] as const))(
+  'program %i',
+  { timeout: 120_000 },
+  async (_, life) => {
+    const directory = (await nodes.run('mktemp -d')).trim();
+    const run = (script: string) => nodes.run(`cd ${directory}; ${script}`);
+    const ended = run(`${program} | cat > said; echo \${PIPESTATUS[0]}`);
+    await run('until [ -s pid ]; do sleep 0.02; done');
+    for (const [index, { node, kind, after, seconds }] of life.entries()) {
+      const to = 2 - (index % 2);
+      await run(`ask $(cat pid) ${to}`);
+      await delay(after);
+      await faultInjectors[kind]?.({ node, target: to, seconds });
+      await expect
+        .poll(() => run(`ask $(cat pid) ${to} > /dev/null; show $(cat pid)`), { timeout: 60_000, interval: 300 })
+        .toContain(`"node":${to},`);
+    }
+    await run('touch go');
+    expect(await ended).toBe('5\n');
+    expect(await run('seq $(wc -l < steps) | cmp - steps && echo each step once')).toBe('each step once\n');
+    // A killed agent may lose output (docs/jobs/migration.md), but no line comes twice or out of order.
+    const isWhole = life.every(({ kind }) => kind !== 'killed');
+    expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
+    await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);
+  },
+);
 
-test('a node is lost: its guest ends as if it were killed, and a program on its way there runs on at home', { timeout: 240_000 }, async () => {
+test('a node is lost: its guest ends as if it were killed, and a program on its way there runs on at home', {
+  timeout: 240_000,
+}, async () => {
   const [guest = '', staying = ''] = (await nodes.run('mktemp -d; mktemp -d')).split('\n');
-  const ended = [guest, staying].map((directory) => nodes.run(`cd ${directory}; { ${program} > said; } 2> /dev/null; echo $?`));
+  const ended = [guest, staying].map((directory) =>
+    nodes.run(`cd ${directory}; { ${program} > said; } 2> /dev/null; echo $?`),
+  );
   await nodes.run(`until [ -s ${guest}/pid -a -s ${staying}/pid ]; do sleep 0.02; done`);
   expect(await nodes.run(`move $(cat ${guest}/pid) 2`)).toBe('done\n');
   nodes.signalAgent(2, 'SIGSTOP');
@@ -97,5 +115,7 @@ test('a node is lost: its guest ends as if it were killed, and a program on its 
   expect(await ended[0]).toBe('137\n');
   await nodes.run(`touch ${staying}/go`);
   expect(await ended[1]).toBe('5\n');
-  expect(await nodes.run(`cd ${staying}; seq $(wc -l < steps) | cmp - steps && cmp said steps && echo each step once`)).toBe('each step once\n');
+  expect(
+    await nodes.run(`cd ${staying}; seq $(wc -l < steps) | cmp - steps && cmp said steps && echo each step once`),
+  ).toBe('each step once\n');
 });

@@ -1,4 +1,5 @@
-// The recipes of docs/jobs/slurm.md for MPI and for accounting, with an image that has their packages, and without an emulator.
+// The recipes of docs/jobs/slurm.md for MPI and for accounting, with an image that has their packages, and without an
+// emulator.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -9,7 +10,14 @@ let queue: NativeQueue;
 let database: ChildProcess | undefined;
 
 beforeAll(async () => {
-  queue = new NativeQueue('batch-recipes', ['openmpi-bin', 'libopenmpi-dev', 'gcc', 'libc6-dev', 'slurmdbd', 'mariadb-server']);
+  queue = new NativeQueue('batch-recipes', [
+    'openmpi-bin',
+    'libopenmpi-dev',
+    'gcc',
+    'libc6-dev',
+    'slurmdbd',
+    'mariadb-server',
+  ]);
   await queue.start();
 });
 
@@ -55,9 +63,18 @@ exec chroot root sh -ec "service mariadb start; $1
 slurmdbd -D"`;
 
 it('sacct has a job that has ended', async () => {
-  const words = ['sh', '-c', server, queue.directory, documented('server# mariadb').replace('server# ', ''), documented('DbdHost')];
+  const words = [
+    'sh',
+    '-c',
+    server,
+    queue.directory,
+    documented('server# mariadb').replace('server# ', ''),
+    documented('DbdHost'),
+  ];
   const unshare = ['unshare', '--mount', '--pid', '--fork', '--kill-child'];
-  database = spawn('nsenter', [`--net=/run/netns/${queue.space('server')}`, ...unshare, ...words], { stdio: ['ignore', 'inherit', 'inherit'] });
+  database = spawn('nsenter', [`--net=/run/netns/${queue.space('server')}`, ...unshare, ...words], {
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
   await expect.poll(() => queue.root('ss -Hltn sport = 6819'), timeout).not.toBe('');
   await queue.root('rm state/batch/slurmctld/clustername');
   queue.addToSlurmConf(documented('AccountingStorageType'));

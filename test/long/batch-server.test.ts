@@ -21,15 +21,23 @@ it('farm unit --install serves the queue on a fresh Debian 13, and systemd start
   await run('farm -C room unit --install');
   const nodes = () => run("room/batch/bin/sinfo -h -N -p all -o '%N %E' 2>&1 || journalctl -u farm-batch -n 9");
   await expect.poll(nodes, { ...timeout, timeout: 90_000 }).toBe('n1 farm: has never booted');
-  await run('systemctl kill -s KILL farm-batch; until [ "$(systemctl show farm-batch -p NRestarts --value)" = 1 ]; do sleep 1; done');
+  await run(
+    'systemctl kill -s KILL farm-batch; until [ "$(systemctl show farm-batch -p NRestarts --value)" = 1 ]; do sleep 1; done',
+  );
   await expect.poll(nodes, { ...timeout, timeout: 90_000 }).toBe('n1 farm: has never booted');
-  expect(await run('systemctl stop farm-batch; systemctl show farm-batch -p Result --value; grep -ls slurmctld /proc/*/comm || true')).toBe('success');
+  expect(
+    await run(
+      'systemctl stop farm-batch; systemctl show farm-batch -p Result --value; grep -ls slurmctld /proc/*/comm || true',
+    ),
+  ).toBe('success');
 });
 
 it('an idle PC switches itself off, and a job wakes it and runs there', async () => {
   const directory = makeBatchFarm('batch-sleep');
   setInFarm(directory, ['batch'], { queue: 'slurm', sleep_after: '30s' });
-  const lab = await labOf(directory, { machines: [{ name: 'n1', mac: mac('52:54:00:ba:00:01'), memoryMiB: 512, firmware: 'bios' }] });
+  const lab = await labOf(directory, {
+    machines: [{ name: 'n1', mac: mac('52:54:00:ba:00:01'), memoryMiB: 512, firmware: 'bios' }],
+  });
   onTestFinished(() => lab.down());
   const ann = async (line: string): Promise<string> => (await lab.exec('sh', asAnn(directory, line))).toString().trim();
   await expect.poll(() => ann('sinfo -h -n n1 -p all -o %T'), timeout).toBe('idle');
@@ -37,7 +45,16 @@ it('an idle PC switches itself off, and a job wakes it and runs there', async ()
   // A bridge whose only machine is off has no carrier, unlike a NIC on a switch.
   await lab.exec('sh', ['-c', 'ip link add port up master farm0 type veth peer name other && ip link set other up']);
   // QEMU NICs lack Wake-on-LAN, so the test powers on when it sees the packet.
-  const woken = lab.exec('timeout', ['200', 'tcpdump', '-c', '1', '-n', '-i', 'farm0', 'udp port 9 and udp[14:4] = 0x525400ba and udp[18:2] = 1']);
+  const woken = lab.exec('timeout', [
+    '200',
+    'tcpdump',
+    '-c',
+    '1',
+    '-n',
+    '-i',
+    'farm0',
+    'udp port 9 and udp[14:4] = 0x525400ba and udp[18:2] = 1',
+  ]);
   const job = ann('srun -Q -w n1 hostname');
   const [ran] = await Promise.all([job, woken.then(() => lab.power('n1', 'on'))]);
   expect(ran).toBe('n1');

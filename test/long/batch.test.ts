@@ -1,11 +1,12 @@
-// Tests the batch queue with console users, urgent jobs and sleeping nodes, using real Slurm and CRIU without an emulator.
+// Tests the batch queue with console users, urgent jobs and sleeping nodes, using real Slurm and CRIU without an
+// emulator.
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
 import { asUser, countedOutput, countingJob, documented } from '../support/batch-jobs.ts';
-import { bothIdle, NativeQueue, timeout, setInFarm } from '../support/native-queue.ts';
+import { bothIdle, NativeQueue, setInFarm, timeout } from '../support/native-queue.ts';
 
 /** Skips Slurm's two-minute requeue delay. The update fails harmlessly if the job has just started. */
 const hurry = `squeue -h -r -t pending -o '%i %r' | awk '/BeginTime/ { print $1 }' | xargs -I JOB scontrol update JobId=JOB StartTime=now+2; true`;
@@ -42,8 +43,14 @@ describe('a resumable job', () => {
     }
     writeFileSync(queue.home('enough'), '');
     await poll(() => queue.root(`scontrol show job ${job}`)).toMatch(/Restarts=2 .*ExitCode=7:0/);
-    const twice = [1, 2].flatMap(() => ['resumable: a checkpoint is written', 'resumable: the program goes on from its checkpoint']);
-    expect(countedOutput(read('counted'))).toEqual({ said: ['begun on n1', ...twice, 'from n1 to n1', ...asUser], isInOrder: true });
+    const twice = [1, 2].flatMap(() => [
+      'resumable: a checkpoint is written',
+      'resumable: the program goes on from its checkpoint',
+    ]);
+    expect(countedOutput(read('counted'))).toEqual({
+      said: ['begun on n1', ...twice, 'from n1 to n1', ...asUser],
+      isInOrder: true,
+    });
     rmSync(queue.home('enough'));
   });
 
@@ -51,7 +58,9 @@ describe('a resumable job', () => {
     const job = await queue.ann(`sed '$s/$/ > cut/' count | sbatch --parsable --output=told`);
     await poll(() => read('cut')).toContain('2\n');
     await queue.root(`scontrol requeue ${job}`);
-    await poll(() => read('told')).toContain('begins anew, because its checkpoint cannot be used: /home/ann/cut is shorter than it was');
+    await poll(() => read('told')).toContain(
+      'begins anew, because its checkpoint cannot be used: /home/ann/cut is shorter than it was',
+    );
     await poll(() => read('cut')).toContain('2\n');
     await queue.root(`scancel ${job}`);
     await poll(() => readFileSync(queue.log, 'utf8')).toContain('batch.swept');
@@ -87,7 +96,9 @@ describe('forty jobs, while users log in at the nodes in turn', () => {
     expect(outputs.filter((output) => new RegExp(`^${steps}$`, 'm').test(output))).toHaveLength(jobs);
     const all = outputs.join('');
     const [done = 0, requeues = 0] = [/^\d+$/gm, /DUE TO JOB REQUEUE/g].map((form) => all.match(form)?.length);
-    console.log(`${name}: ${requeues} requeues, ${done} steps for ${jobs * steps}: ${((100 * jobs * steps) / done).toFixed(1)} % useful`);
+    console.log(
+      `${name}: ${requeues} requeues, ${done} steps for ${jobs * steps}: ${((100 * jobs * steps) / done).toFixed(1)} % useful`,
+    );
     expect(requeues).toBeGreaterThan(0);
     return (jobs * steps) / done;
   }
@@ -100,7 +111,9 @@ describe('forty jobs, while users log in at the nodes in turn', () => {
 
 describe('with `sleep_after`', () => {
   const logged = (order: string): readonly string[] =>
-    [...readFileSync(queue.log, 'utf8').matchAll(new RegExp(`"order":"${order}","nodes":"(.*?)"`, 'g'))].map(([, nodes = '']) => nodes);
+    [...readFileSync(queue.log, 'utf8').matchAll(new RegExp(`"order":"${order}","nodes":"(.*?)"`, 'g'))].map(
+      ([, nodes = '']) => nodes,
+    );
 
   it('an idle node is told to shut down, but not one that somebody uses', async () => {
     await poll(() => queue.states()).toBe(bothIdle);
@@ -124,7 +137,9 @@ describe('with `sleep_after`', () => {
     await poll(() => logged('off')).toEqual(['n2', 'n2']);
     await queue.shutDown('n2');
     await queue.ann('sbatch --nodelist=n2 --output=late --wrap hostname');
-    await poll(() => queue.doctor()).toContain('n2: takes no jobs: farm: did not boot when it was woken; farm status says leaving');
+    await poll(() => queue.doctor()).toContain(
+      'n2: takes no jobs: farm: did not boot when it was woken; farm status says leaving',
+    );
     queue.told.n2 = { hardware, people: [21_001] };
     queue.boot('n2');
     await poll(() => queue.states()).toMatch(/^n2 (idle|allocated) none$/m);

@@ -1,5 +1,5 @@
-// docs/getting-started/classroom.md as it stands, with the desktop: somebody logs in at a PC of 1 GB and opens the home. Prints the figures of docs/benchmarks.md.
-// With UPDATE_GOLDEN=1 it takes the screenshot of the README anew.
+// docs/getting-started/classroom.md as it stands, with the desktop: somebody logs in at a PC of 1 GB and opens the
+// home. Prints the figures of docs/benchmarks.md. With UPDATE_GOLDEN=1 it takes the screenshot of the README anew.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -34,7 +34,9 @@ afterAll(async () => {
 
 /** Waits until something white or light grey is drawn at a place: the wallpapers are dark. */
 async function appears(place: keyof typeof places): Promise<void> {
-  await expect.poll(() => screen.brightness(places[place]), { timeout: 400_000, interval: 2000, message: place }).toBeGreaterThan(200);
+  await expect
+    .poll(() => screen.brightness(places[place]), { timeout: 400_000, interval: 2000, message: place })
+    .toBeGreaterThan(200);
 }
 
 /** Returns the megabytes that the server has sent to n1. */
@@ -58,7 +60,13 @@ it('lets a user log in to a desktop with the home from the server', async () => 
   const [loggedIn, seconds] = [await sent(), Math.round((Date.now() - began) / 1000)];
   expect(statSync(join(home, '.config')).uid).toBe(statSync(home).uid);
 
-  const said = farm(room.directory, 'ssh', 'n1', '--', 'cat /proc/meminfo; systemctl is-system-running || true; ps -u ann -o comm=');
+  const said = farm(
+    room.directory,
+    'ssh',
+    'n1',
+    '--',
+    'cat /proc/meminfo; systemctl is-system-running || true; ps -u ann -o comm=',
+  );
   const mebibytes = (name: string): number => Math.round(Number(new RegExp(`${name}: +(\\d+)`).exec(said)?.[1]) / 1024);
   expect(said).toMatch(/^n1: running$/m);
   expect(said).toMatch(/^n1: xfwm4$/m);
@@ -66,9 +74,15 @@ it('lets a user log in to a desktop with the home from the server', async () => 
   expect(mebibytes('MemAvailable')).toBeGreaterThan(500);
   const image = join(room.directory, 'images/classroom/current');
   const { root } = JSON.parse(readFileSync(join(image, 'manifest.json'), 'utf8'));
-  console.log(`image: ${Math.round(root.bytes / 1e6)} MB, packed ${Math.round(statSync(join(image, 'root.squashfs')).size / 1e6)} MB`);
-  console.log(`sent to a PC: ${booted} MB until the login dialog, ${loggedIn - booted} MB for a first login, which took ${seconds} s`);
-  console.log(`memory after the login: ${mebibytes('MemTotal') - mebibytes('MemAvailable')} of ${mebibytes('MemTotal')} MiB in use`);
+  console.log(
+    `image: ${Math.round(root.bytes / 1e6)} MB, packed ${Math.round(statSync(join(image, 'root.squashfs')).size / 1e6)} MB`,
+  );
+  console.log(
+    `sent to a PC: ${booted} MB until the login dialog, ${loggedIn - booted} MB for a first login, which took ${seconds} s`,
+  );
+  console.log(
+    `memory after the login: ${mebibytes('MemTotal') - mebibytes('MemAvailable')} of ${mebibytes('MemTotal')} MiB in use`,
+  );
 });
 
 it('opens the home at a click', async () => {

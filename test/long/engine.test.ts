@@ -7,7 +7,10 @@ import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 let three: ThreeNodes;
 
 beforeAll(async () => {
-  three = await startThreeNodes('engine-test', { programs: [new URL('../support/job-node.ts', import.meta.url)], ...ciNodeOptions });
+  three = await startThreeNodes('engine-test', {
+    programs: [new URL('../support/job-node.ts', import.meta.url)],
+    ...ciNodeOptions,
+  });
 }, 1_500_000);
 afterAll(() => three?.end());
 

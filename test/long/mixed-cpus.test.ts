@@ -18,17 +18,28 @@ beforeAll(async () => {
   config.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users' });
   writeFileSync(join(directory, 'farm.yaml'), String(config));
   const machines = loadFarm(directory).nodes.flatMap(({ name, mac }) =>
-    mac === undefined ? [] : [{ name, mac, firmware: 'bios' as const, processor: name === 'n1' ? olderCpu : 'SandyBridge' }],
+    mac === undefined
+      ? []
+      : [{ name, mac, firmware: 'bios' as const, processor: name === 'n1' ? olderCpu : 'SandyBridge' }],
   );
   lab = await labOf(directory, { machines });
-  await waitForNodes(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 600);
+  await waitForNodes(
+    directory,
+    ['n1', 'n2'],
+    ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1,
+    600,
+  );
   await Promise.all(['n1', 'n2'].map((node) => on(node, 'until [ -e /hpc/info/self ]; do sleep 1; done; mosctl stay')));
 });
 afterAll(() => lab?.down());
 
-/** A program that keeps glibc's copying, searching and mathematics busy, and checks them. When told, it starts another program in its own place. */
+/**
+ * A program that keeps glibc's copying, searching and mathematics busy, and checks them. When told, it starts another
+ * program in its own place.
+ */
 const work = `perl -e 'until (-e "/run/enough") { $s = "ab" x 5000 . "c"; index($s, "c") == 10000 && abs(exp(log(7)) - 7) < 1e-9 or die; exec "sleep", 1000 if -e "/run/next" } print "right\\n"'`;
-const begin = (mosrun: string): string => `unset GLIBC_TUNABLES; rm -f /run/enough /run/next; ${mosrun} -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
+const begin = (mosrun: string): string =>
+  `unset GLIBC_TUNABLES; rm -f /run/enough /run/next; ${mosrun} -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
 const finish = 'sleep 3; touch /run/enough; wait $P; echo $?; cat /run/said';
 const on = (node: string, line: string) => onConsole(lab, node, line, 300);
 
@@ -46,22 +57,37 @@ test('a job that uses XSAVE stays on the older PC, and why has the reason', asyn
 });
 
 test('timesyncd sets the time, but the kernel does not write it to the RTC', async () => {
-  await on('n2', 'systemctl start systemd-timesyncd; until [ -e /run/systemd/timesync/synchronized ]; do sleep 1; done');
+  await on(
+    'n2',
+    'systemctl start systemd-timesyncd; until [ -e /run/systemd/timesync/synchronized ]; do sleep 1; done',
+  );
   // adjtimex(2) returns TIME_ERROR while STA_UNSYNC is set, which disables the 11-minute mode.
-  expect(await on('n2', `perl -le '$timex = chr(0) x 208; print syscall(159, $timex)'; grep -c LOCAL /etc/adjtime || true`)).toBe('5\n0');
+  expect(
+    await on('n2', `perl -le '$timex = chr(0) x 208; print syscall(159, $timex)'; grep -c LOCAL /etc/adjtime || true`),
+  ).toBe('5\n0');
 });
 
 test('a job of the newer PC stays there, and is told what the older one lacks', async () => {
-  expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(/^migrate: .*the processor here lacks .*\n0\nright$/s);
+  expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(
+    /^migrate: .*the processor here lacks .*\n0\nright$/s,
+  );
 });
 
 test('with --portable it runs on the older PC, and comes back', async () => {
-  const said = await on('n2', `${begin('mosrun --portable')}; migrate $P n1; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; migrate $P n1; ${finish}`);
+  const said = await on(
+    'n2',
+    `${begin('mosrun --portable')}; migrate $P n1; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; migrate $P n1; ${finish}`,
+  );
   expect(said).toBe('1\n0\nright');
 });
 
 test('a job of the older PC without XSAVE comes home from the newer one', async () => {
-  expect(await on('n1', `${begin(withoutXsave)}; migrate $P n2; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`)).toBe('2\n0\nright');
+  expect(
+    await on(
+      'n1',
+      `${begin(withoutXsave)}; migrate $P n2; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`,
+    ),
+  ).toBe('2\n0\nright');
 });
 
 test('a job that has started a program on the newer PC stays there', async () => {
@@ -77,7 +103,9 @@ describe('a program in a session started after the server learned both CPUs', ()
     unset GLIBC_TUNABLES; export GLIBC_TUNABLES="$(su root -c 'printenv GLIBC_TUNABLES')"; ${program} > /run/said 2>&1 & P=$!; sleep 3`;
 
   test('migrates from the newer PC to the older one without any option', async () => {
-    expect(await on('n2', `${inSession(work)}; migrate $P n1; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`)).toBe('1\n0\nright');
+    expect(
+      await on('n2', `${inSession(work)}; migrate $P n1; sleep 3; cat /hpc/jobs/$P/where; migrate $P home; ${finish}`),
+    ).toBe('1\n0\nright');
   });
 
   test('comes home to the older PC with a program that it has started on the newer one', async () => {
@@ -90,6 +118,8 @@ describe('a program in a session started after the server learned both CPUs', ()
     ['asks the processor itself', `LD_PRELOAD=libzstd.so.1 ${work}`],
     ["is not the distribution's", `cp /usr/bin/perl /root; /root/${work}`],
   ])('stays on the newer PC if it %s', async (_, program) => {
-    expect(await on('n2', `${inSession(program)}; migrate $P n1 2>&1; ${finish}`)).toMatch(/^migrate: .*the processor here lacks .*\n0\nright$/s);
+    expect(await on('n2', `${inSession(program)}; migrate $P n1 2>&1; ${finish}`)).toMatch(
+      /^migrate: .*the processor here lacks .*\n0\nright$/s,
+    );
   });
 });

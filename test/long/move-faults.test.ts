@@ -1,4 +1,6 @@
-// Injects faults at every migration step, at either end, on real kernels: failing CRIU (test/support/breaking-criu.ts), killed agents, cut networks, full memory. Each job must survive as one copy and migrate again. A subset runs by default, all with FARM_TORTURE.
+// Injects faults at every migration step, at either end, on real kernels: failing CRIU (test/support/breaking-criu.ts),
+// killed agents, cut networks, full memory. Each job must survive as one copy and migrate again. A subset runs by
+// default, all with FARM_TORTURE.
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitForText } from '../../src/lab/follow.ts';
@@ -21,12 +23,18 @@ cat /run/migrate.out; exit 1
 `;
 
 const agentKill = 'systemctl kill -s KILL --kill-whom=main farm-agent';
-/** Returns a line of shell that waits in the background until a job's record on this node reaches a stage, and then kills the agent. */
+/**
+ * Returns a line of shell that waits in the background until a job's record on this node reaches a stage, and then
+ * kills the agent.
+ */
 const killAt = (stage: string): string =>
   `(for n in $(seq 600); do grep -qs '"stage":"${stage}"' /run/farm-agent/jobs/*/job.json && exec ${agentKill}; sleep 0.05; done) > /dev/null 2>&1 &`;
 
 let three: ThreeNodes;
-/** Kinds of jobs. Agents are killed for `tough` only: streams that such an agent has in memory may be lost, or written twice (docs/decisions/deputy.md). */
+/**
+ * Kinds of jobs. Agents are killed for `tough` only: streams that such an agent has in memory may be lost, or written
+ * twice (docs/decisions/deputy.md).
+ */
 type Job = 'small' | 'large' | 'tough';
 const megabytes: Readonly<Record<Job, number>> = { small: 0, large: 12, tough: 12 };
 const pids = new Map<Job, string>();
@@ -64,7 +72,9 @@ async function copies(job: Job): Promise<readonly string[]> {
   const said = await three.onAll(
     `for c in /sys/fs/cgroup/farm-jobs/1-${pidOf(job)}-*/cgroup.events; do [ ! -e $c ] || echo "copy $(tr '\\n' ' ' < $c)"; done; true`,
   );
-  return said.flatMap((text, index) => text.split('\n').flatMap((line) => (line.startsWith('copy') ? [`${names[index]} ${line}`] : [])));
+  return said.flatMap((text, index) =>
+    text.split('\n').flatMap((line) => (line.startsWith('copy') ? [`${names[index]} ${line}`] : [])),
+  );
 }
 
 const lastOf = (job: Job): Promise<string> => three.on('n1', `tail -n 1 /run/count.${job}`);
@@ -79,7 +89,9 @@ async function expectSingleRunningCopy(job: Job): Promise<void> {
   }
   expect(seen).toEqual([expect.stringMatching(/^n[123] copy populated 1 frozen 0/)]);
   const before = Number(await lastOf(job));
-  await expect.poll(async () => Number(await lastOf(job)), { timeout: 60_000, interval: 1000 }).toBeGreaterThan(before + 1);
+  await expect
+    .poll(async () => Number(await lastOf(job)), { timeout: 60_000, interval: 1000 })
+    .toBeGreaterThan(before + 1);
 }
 
 async function whereIs(job: Job): Promise<Name> {
@@ -90,7 +102,8 @@ async function whereIs(job: Job): Promise<Name> {
 const idOf = (name: Name): number => names.indexOf(name) + 1;
 
 /** Lines that do not follow the one before. */
-const countSequenceBreaks = (lines: readonly string[]): number => lines.filter((line, index) => Number(line) !== (index === 0 ? 1 : Number(lines[index - 1]) + 1)).length;
+const countSequenceBreaks = (lines: readonly string[]): number =>
+  lines.filter((line, index) => Number(line) !== (index === 0 ? 1 : Number(lines[index - 1]) + 1)).length;
 /** Most lines of a `tough` job that may be lost or written twice: one for each agent that is killed. */
 const killsMax = 7;
 
@@ -122,25 +135,52 @@ const cut = (name: Name, kind: string, milliseconds: number) => async (): Promis
 
 const faults: readonly (readonly [string, Fault])[] = [
   ['criu fails as it dumps', { source: 'echo dump fail > /run/fault', says: /it breaks here/ }],
-  ['criu fails as it copies memory of a job that runs', { job: 'large', source: 'echo pre-dump fail > /run/fault', says: /it breaks here/ }],
+  [
+    'criu fails as it copies memory of a job that runs',
+    { job: 'large', source: 'echo pre-dump fail > /run/fault', says: /it breaks here/ },
+  ],
   ['criu cannot take pages', { target: 'echo page-server fail > /run/fault', says: /./ }],
   ['criu cannot restore it', { isFirst: true, target: 'echo restore fail > /run/fault', says: /it breaks here/ }],
   [
     'the target is full',
-    { isFirst: true, target: 'mount -o remount,size=64k /run/farm-agent/jobs', says: /./, after: { target: 'mount -o remount,size=80% /run/farm-agent/jobs' } },
+    {
+      isFirst: true,
+      target: 'mount -o remount,size=64k /run/farm-agent/jobs',
+      says: /./,
+      after: { target: 'mount -o remount,size=80% /run/farm-agent/jobs' },
+    },
   ],
   [
     'the network of the target is cut before it stands there',
-    { isFirst: true, target: 'echo restore wait > /run/fault', meanwhile: (_source, target) => cut(target, 'restore', 12_000)() },
+    {
+      isFirst: true,
+      target: 'echo restore wait > /run/fault',
+      meanwhile: (_source, target) => cut(target, 'restore', 12_000)(),
+    },
   ],
-  ['the network of the source is cut while it dumps', { source: 'echo dump wait > /run/fault', meanwhile: (source) => cut(source, 'dump', 12_000)() }],
+  [
+    'the network of the source is cut while it dumps',
+    { source: 'echo dump wait > /run/fault', meanwhile: (source) => cut(source, 'dump', 12_000)() },
+  ],
 ];
 
 const kills: readonly (readonly [string, Fault])[] = [
-  ['the agent that it leaves is killed while criu dumps', { isFirst: true, job: 'tough', source: 'echo dump late > /run/fault' }],
-  ['the agent that it leaves is killed while criu dumps, which takes long', { job: 'tough', source: 'echo dump slow > /run/fault' }],
-  ['the agent that it leaves is killed while criu copies its memory', { job: 'tough', source: 'echo pre-dump late > /run/fault' }],
-  ['the agent that it goes to is killed while criu restores it', { isFirst: true, job: 'tough', target: 'echo restore late > /run/fault' }],
+  [
+    'the agent that it leaves is killed while criu dumps',
+    { isFirst: true, job: 'tough', source: 'echo dump late > /run/fault' },
+  ],
+  [
+    'the agent that it leaves is killed while criu dumps, which takes long',
+    { job: 'tough', source: 'echo dump slow > /run/fault' },
+  ],
+  [
+    'the agent that it leaves is killed while criu copies its memory',
+    { job: 'tough', source: 'echo pre-dump late > /run/fault' },
+  ],
+  [
+    'the agent that it goes to is killed while criu restores it',
+    { isFirst: true, job: 'tough', target: 'echo restore late > /run/fault' },
+  ],
   ['the agent that it goes to is killed when it stands there', { job: 'tough', target: killAt('arrived') }],
   ['the agent that it leaves is killed when it was given away', { job: 'tough', source: killAt('given') }],
 ];
@@ -220,7 +260,10 @@ if (isAll) {
     it('ends the mosruns whose jobs it had, and the jobs whose home it was', async () => {
       const far = 'mosrun -L -3 perl /root/count.pl 0 /home/stop.far > /run/far 2>&1; echo "status $?" >> /run/far';
       await three.on('n1', `(${far}) & until grep -q 3 /run/far; do sleep 1; done`);
-      await three.on('n3', '(mosrun -L -2 perl /root/count.pl 0 /home/stop.near > /run/near 2>&1) & until grep -q 3 /run/near; do sleep 1; done');
+      await three.on(
+        'n3',
+        '(mosrun -L -2 perl /root/count.pl 0 /home/stop.near > /run/near 2>&1) & until grep -q 3 /run/near; do sleep 1; done',
+      );
       expect(await three.on('n2', 'ls -d /sys/fs/cgroup/farm-jobs/3-* | wc -l')).toBe('1');
       await three.lab.power('n3', 'off');
       await three.on('n1', 'until grep -q status /run/far; do sleep 1; done', 180);

@@ -1,4 +1,5 @@
-// A root that OpenRC starts, as it starts Alpine's, is imported and boots to a node of the cluster. The root is made of Debian's packages.
+// A root that OpenRC starts, as it starts Alpine's, is imported and boots to a node of the cluster. The root is made of
+// Debian's packages.
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,12 +12,18 @@ it('a root with OpenRC boots to a node whose agent says that it is up', async ()
   const directory = makeFarm('openrc-test');
   const root = join(directory, 'root.tar');
   const packages = 'sysvinit-core,openrc,nodejs,kmod,iproute2';
-  execFileSync('mmdebstrap', ['--quiet', '--variant=apt', `--include=${packages}`, 'trixie', root, hostMirror('debian', hostSources())], {
-    stdio: 'inherit',
-    timeout: 500_000,
-  });
+  execFileSync(
+    'mmdebstrap',
+    ['--quiet', '--variant=apt', `--include=${packages}`, 'trixie', root, hostMirror('debian', hostSources())],
+    {
+      stdio: 'inherit',
+      timeout: 500_000,
+    },
+  );
   onTestFinished(() => rmSync(join(directory, 'images/openrc'), { recursive: true, force: true }));
-  expect(farm(directory, 'image', 'import', 'openrc', root, '--kernel-from', 'debian-13')).toContain('OpenRC starts the agent');
+  expect(farm(directory, 'image', 'import', 'openrc', root, '--kernel-from', 'debian-13')).toContain(
+    'OpenRC starts the agent',
+  );
   farm(directory, 'add-node', '52:54:00:aa:00:01');
   farm(directory, 'node', 'set', 'n1', 'image=openrc');
   const lab = await labOf(directory);

@@ -1,6 +1,6 @@
 // Moves programs among three nodes every few seconds, and compares everything that they print.
-// The programs compute, grow, write and read files, fork, have threads and read pipes. Nothing of them may be left behind. By default the number of moves is
-// small; FARM_TORTURE=moves:200 makes more.
+// The programs compute, grow, write and read files, fork, have threads and read pipes. Nothing of them may be left
+// behind. By default the number of moves is small; FARM_TORTURE=moves:200 makes more.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -26,7 +26,9 @@ let before: readonly Traces[];
 interface Traces {
   readonly left: string;
   readonly mounts: string;
-  /** Open descriptors of the agent, without those that its file server keeps open: up to 256 to read and 256 to write. */
+  /**
+   * Open descriptors of the agent, without those that its file server keeps open: up to 256 to read and 256 to write.
+   */
   readonly descriptors: number;
   /** Kinds of these descriptors, to find the place that does not close one. */
   readonly kinds: string;
@@ -48,9 +50,16 @@ for to in 2 3 home; do migrate $P $to; for t in $(seq 60); do [ "$(cat /hpc/jobs
 
 async function traces(): Promise<readonly Traces[]> {
   return (await Promise.all(names.map((name) => three.printed(name, look)))).map((said) => {
-    const words = (name: string): string => new RegExp(`^${name} ?(.*)$`, 'm').exec(said)?.[1]?.trim() ?? `no ${name}: ${said}`;
+    const words = (name: string): string =>
+      new RegExp(`^${name} ?(.*)$`, 'm').exec(said)?.[1]?.trim() ?? `no ${name}: ${said}`;
     const count = (name: string): number => Number(/^[1-9]\d*$/.exec(words(name))?.[0]); // NaN fails every comparison
-    return { left: words('left'), mounts: words('mounts'), descriptors: count('descriptors'), kinds: words('kinds'), memory: count('memory') };
+    return {
+      left: words('left'),
+      mounts: words('mounts'),
+      descriptors: count('descriptors'),
+      kinds: words('kinds'),
+      memory: count('memory'),
+    };
   });
 }
 
@@ -64,7 +73,9 @@ function plan(count: number): string {
   const lines: string[] = [];
   while (lines.length < count) {
     // Each once in a random order, then each again: no program is spared.
-    const order = torturePrograms.map(({ name }) => ({ name, by: random(1_000_000) })).sort((one, other) => one.by - other.by);
+    const order = torturePrograms
+      .map(({ name }) => ({ name, by: random(1_000_000) }))
+      .sort((one, other) => one.by - other.by);
     for (const { name } of order) lines.push(`${name} ${1 + random(2)}`);
   }
   return `${lines.slice(0, count).join('\n')}\n`;
@@ -95,7 +106,10 @@ describe(`${moves} migrations of ${torturePrograms.length} programs`, () => {
   it('all succeed', { timeout: (300 + moves * slowest) * 1000 }, async () => {
     await three.on('n1', 'sh /root/torture/begin.sh', 240);
     writeFileSync(join(place, 'plan'), plan(moves));
-    await three.on('n1', 'until [ -s /home/torture/plan ]; do sleep 1; done; (setsid sh /root/torture/move.sh > /dev/null 2>&1 < /dev/null &)');
+    await three.on(
+      'n1',
+      'until [ -s /home/torture/plan ]; do sleep 1; done; (setsid sh /root/torture/move.sh > /dev/null 2>&1 < /dev/null &)',
+    );
     let said: readonly string[] = [];
     for (const end = Date.now() + moves * slowest * 1000; Date.now() < end && said.at(-1) !== 'over'; ) {
       await delay(5000);
@@ -127,11 +141,14 @@ describe(`${moves} migrations of ${torturePrograms.length} programs`, () => {
       await delay(2000);
     }
     const figures = await three.onAll('journalctl -u farm-agent -o cat | grep move.done; true');
-    if (existsSync(place)) writeFileSync(join(place, '..', 'torture.json'), JSON.stringify({ moves, before, after, figures }, undefined, 1));
+    if (existsSync(place))
+      writeFileSync(join(place, '..', 'torture.json'), JSON.stringify({ moves, before, after, figures }, undefined, 1));
     for (const [index, { left, mounts, descriptors, memory }] of after.entries()) {
       const was = before[index]!;
       expect([names[index], left, mounts]).toEqual([names[index], '', was.mounts]);
-      expect(descriptors, `${names[index]}: descriptors, at first ${was.descriptors}`).toBeLessThan(was.descriptors + 12);
+      expect(descriptors, `${names[index]}: descriptors, at first ${was.descriptors}`).toBeLessThan(
+        was.descriptors + 12,
+      );
       expect(memory, `${names[index]}: kB, at first ${was.memory}`).toBeLessThan(was.memory + 48 * 1024);
     }
   });

@@ -1,4 +1,5 @@
-// PCs join the cluster from a CD and a stick that have the whole image. They boot as real ones do, with all that a lab leaves out.
+// PCs join the cluster from a CD and a stick that have the whole image. They boot as real ones do, with all that a lab
+// leaves out.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,18 +22,37 @@ beforeAll(async () => {
   const emulated = '    kernel_args: [no_timer_check, cryptomgr.notests, mitigations=off, norandmaps, quiet]\n';
   writeFileSync(config, readFileSync(config, 'utf8').replace('    console_login:', `${emulated}    console_login:`));
   medium = farm(directory, 'media', 'iso', '--all', join(directory, 'all.iso')).trim();
-  lab = await labOf(directory, { machines: Object.entries(nics).map(([name, nic]) => ({ name, mac: nic, firmware: 'bios' })), powerOn: false });
+  lab = await labOf(directory, {
+    machines: Object.entries(nics).map(([name, nic]) => ({ name, mac: nic, firmware: 'bios' })),
+    powerOn: false,
+  });
 });
 afterAll(() => lab?.down());
 
-const eventually = (ask: () => Promise<unknown>, wanted: string) => vi.waitFor(async () => expect(await ask()).toBe(wanted), timeout);
+const eventually = (ask: () => Promise<unknown>, wanted: string) =>
+  vi.waitFor(async () => expect(await ask()).toBe(wanted), timeout);
 const asksAsUnknownMachine = (nic: string) =>
-  eventually(async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === nic)?.detail, 'boot medium');
+  eventually(
+    async () => (await fetchStatus(directory)).unknown.find((each) => each.mac === nic)?.detail,
+    'boot medium',
+  );
 
 it('the medium has loaders and the image, and nothing of a node', () => {
-  const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], { encoding: 'utf8', stdio: 'pipe' });
+  const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], {
+    encoding: 'utf8',
+    stdio: 'pipe',
+  });
   const names = files.replace(/[0-9a-f]{64}/, 'root').match(/[\w.]+(?=')/g);
-  expect(names?.sort()).toEqual(['efi.img', 'grub.cfg', 'initrd', 'isolinux.bin', 'kernel', 'ldlinux.c32', 'root.squashfs', 'syslinux.cfg']);
+  expect(names?.sort()).toEqual([
+    'efi.img',
+    'grub.cfg',
+    'initrd',
+    'isolinux.bin',
+    'kernel',
+    'ldlinux.c32',
+    'root.squashfs',
+    'syslinux.cfg',
+  ]);
 });
 
 it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins the cluster, and sets its wrong clock by the server', () =>
@@ -43,15 +63,27 @@ it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins
     expect(readFileSync(lab.serveLog, 'utf8')).not.toMatch(/tftp\.|\/images\//);
     await eventually(() => onConsole(lab, 'cd', 'ls /run/systemd/timesync 2>&1; true'), 'synchronized');
     expect(Math.abs(Number(await onConsole(lab, 'cd', 'date +%s')) - Date.now() / 1000)).toBeLessThan(60);
-    await eventually(() => onConsole(lab, 'cd', 'systemctl is-active systemd-udevd systemd-logind; true'), 'active\nactive');
+    await eventually(
+      () => onConsole(lab, 'cd', 'systemctl is-active systemd-udevd systemd-logind; true'),
+      'active\nactive',
+    );
     expect(await onConsole(lab, 'cd', 'systemctl --failed --no-legend --plain')).toBe('');
   }));
 
 it.concurrent('UEFI starts from the same image as a stick, and as a CD', async () => {
   farm(directory, 'add-node', nics.stick, '--name', 'stick');
-  const stick = ['-device', 'qemu-xhci', '-drive', `file=${medium},if=none,id=s,format=raw,readonly=on`, '-device', 'usb-storage,drive=s,bootindex=0'];
+  const stick = [
+    '-device',
+    'qemu-xhci',
+    '-drive',
+    `file=${medium},if=none,id=s,format=raw,readonly=on`,
+    '-device',
+    'usb-storage,drive=s,bootindex=0',
+  ];
   await withMachine(lab, { name: 'stick', mac: nics.stick, qemu: [...uefi, ...stick] }, async () => {
     await waitForNodes(directory, ['stick'], ({ reached }) => reached?.root !== undefined, 400);
   });
-  await withMachine(lab, { name: 'efi', mac: nics.efi, qemu: [...uefi, '-cdrom', medium] }, () => asksAsUnknownMachine(nics.efi));
+  await withMachine(lab, { name: 'efi', mac: nics.efi, qemu: [...uefi, '-cdrom', medium] }, () =>
+    asksAsUnknownMachine(nics.efi),
+  );
 });

@@ -15,7 +15,10 @@ test('the probe rejects an accelerator that does not finish the boot', async () 
 });
 
 test("auto chooses TCG, and gives QEMU's error, if the probe fails", async () => {
-  expect(await chooseAccelerator('auto', '/no/such/kernel')).toEqual({ accelerator: 'tcg', kvmFailure: expect.stringContaining('qemu') });
+  expect(await chooseAccelerator('auto', '/no/such/kernel')).toEqual({
+    accelerator: 'tcg',
+    kvmFailure: expect.stringContaining('qemu'),
+  });
 });
 
 test.each(['kvm', 'tcg'] as const)('an explicit %s is used without a probe', async (accelerator) => {

@@ -18,13 +18,20 @@ afterEach(async ({ task }) => {
   await expect.poll(nodes.leftovers).toEqual([]);
 });
 
-/** `pause` is a line of Perl that writes the program's pid into `pid`, and waits for the file `go`. `waiting` prints that pid. */
-const pause = 'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go";';
+/**
+ * `pause` is a line of Perl that writes the program's pid into `pid`, and waits for the file `go`. `waiting` prints
+ * that pid.
+ */
+const pause =
+  'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go";';
 /** A line of Perl that locks the file `lock` by fcntl(2), or ends with 1. */
 const fcntlLock = 'open L, ">>lock"; fcntl L, 6, $lock = pack "s x30", 1 or exit 1;';
 const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x32" or exit 1;';
 const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
-/** Perl whose child stalls in read(2) between the marker files `stands` and `on`, like a woken process not yet scheduled. */
+/**
+ * Perl whose child stalls in read(2) between the marker files `stands` and `on`, like a woken process not yet
+ * scheduled.
+ */
 const slowReader = (bytes: number): string =>
   `${pause} if (!($c = fork)) { sysread STDIN, $b, ${bytes}; print "program $b"; exit } select undef, undef, undef, 0.02 until qx(cat /proc/$c/syscall) =~ /^0 0x0 /; kill STOP, $c; open S, ">stands"; sleep 1 until -e "on"; kill CONT, $c; wait`;
 const standing = 'until [ -e stands ]; do sleep 0.02; done';
@@ -32,7 +39,8 @@ const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02;
 moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);
 /** Runs a command, migrating its paused program to node 2 and then resuming it. */
-const runMoved = (line: string): Promise<string> => run(`{ moved 2 > moves; touch go; } < /dev/null & ${line}\nwait; cat moves`);
+const runMoved = (line: string): Promise<string> =>
+  run(`{ moved 2 > moves; touch go; } < /dev/null & ${line}\nwait; cat moves`);
 const limit = 60_000;
 
 describe('an adopted program', { timeout: limit }, () => {
@@ -46,20 +54,26 @@ describe('an adopted program', { timeout: limit }, () => {
 
   test('keeps its nice value, as a copy and as a deputy, also if its adoption fails', async () => {
     const program = (line: string) => `nice -n 5 perl -e '${line} print getpriority(0, 0), "\\n"' $PWD/go`;
-    const unfit = 'open P, ">pid"; print P $$; chdir "/sys/fs/cgroup"; close P; select undef, undef, undef, 0.02 until -e $ARGV[0];';
+    const unfit =
+      'open P, ">pid"; print P $$; chdir "/sys/fs/cgroup"; close P; select undef, undef, undef, 0.02 until -e $ARGV[0];';
     const look = 'ps -o ni= -p $P | tr -d " "; touch go; wait $P';
     expect(await run(`${program(pause)} & moved 2; ${look}`)).toBe('done\n5\n5\n');
-    expect(await run(`${program(unfit)} & until [ -s pid ]; do sleep 0.02; done; moved 2; ${look}`)).toMatch(/^failed: the job cannot be made.*\n5\n5\n$/);
+    expect(await run(`${program(unfit)} & until [ -s pid ]; do sleep 0.02; done; moved 2; ${look}`)).toMatch(
+      /^failed: the job cannot be made.*\n5\n5\n$/,
+    );
   });
 
   test('gets signals, and its parent sees it die by one', async () => {
-    const said = await run(`perl -e '$| = 1; $SIG{USR1} = $SIG{NUM40} = sub { print "got $_[0]\\n"; open G, ">$_[0]" }; ${pause}' & moved 2
+    const said =
+      await run(`perl -e '$| = 1; $SIG{USR1} = $SIG{NUM40} = sub { print "got $_[0]\\n"; open G, ">$_[0]" }; ${pause}' & moved 2
       for name in USR1 40; do kill -$name $P; until [ -e $name -o -e NUM$name ]; do sleep 0.02; done; done; kill -SEGV $P; wait $P 2>/dev/null; echo status $?`);
     expect(said).toBe('done\ngot USR1\ngot NUM40\nstatus 139\n');
   });
 
   test('ends when its deputy is killed', async () => {
-    expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe('done\nstatus 137\n');
+    expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe(
+      'done\nstatus 137\n',
+    );
   });
 
   test('stays in its pipeline, and every byte passes once, including buffered ones', async () => {
@@ -93,8 +107,14 @@ describe('an adopted program', { timeout: limit }, () => {
   });
 
   test.each([
-    ['shares', '{ echo one; PROGRAM & waiting > /dev/null; until [ -s moves ]; do sleep 0.02; done; echo two; touch go; wait; echo four; } > out; cat out'],
-    ['appends to', 'echo one > out; PROGRAM >> out & until [ -s moves ]; do sleep 0.02; done; echo two >> out; touch go; wait; echo four >> out; cat out'],
+    [
+      'shares',
+      '{ echo one; PROGRAM & waiting > /dev/null; until [ -s moves ]; do sleep 0.02; done; echo two; touch go; wait; echo four; } > out; cat out',
+    ],
+    [
+      'appends to',
+      'echo one > out; PROGRAM >> out & until [ -s moves ]; do sleep 0.02; done; echo two >> out; touch go; wait; echo four >> out; cat out',
+    ],
     [
       'shares, removed,',
       'exec 5<> out 6< out; rm out; echo one >&5; PROGRAM >&5 5>&- 6<&- & until [ -s moves ]; do sleep 0.02; done; echo two >&5; touch go; wait; echo four >&5; cat <&6',
@@ -107,7 +127,8 @@ describe('an adopted program', { timeout: limit }, () => {
   });
 
   test('fails with the reason if its deputy cannot write', async () => {
-    // The relay is stopped while the program exits, so it sees the last output and stderr EOF together. Perl handles them in random order.
+    // The relay is stopped while the program exits, so it sees the last output and stderr EOF together. Perl handles
+    // them in random order.
     const round = `(ulimit -f 1; exec perl -e '${pause} print "too much"' >> full) & moved 2
       copy=$(pgrep -f '^perl .*"too much"$' | grep -vx $P); relay=$(ps -o ppid= -p $copy); kill -STOP $relay; touch go
       until ps -o stat= -p $copy | grep -q Z; do sleep 0.02; done; kill -CONT $relay; wait $P; echo status $?; rm pid go`;
@@ -116,7 +137,8 @@ describe('an adopted program', { timeout: limit }, () => {
   });
 
   test('is not misled by an existing directory named after its deputy', async () => {
-    const squat = 'D=/run/farm-agent/deputies; mkdir $D/new; mkfifo $D/new/out; exec 8<> $D/new/out; mv $D/new $D/$(waiting)';
+    const squat =
+      'D=/run/farm-agent/deputies; mkdir $D/new; mkfifo $D/new/out; exec 8<> $D/new/out; mv $D/new $D/$(waiting)';
     expect(await run(`perl -e '${pause} print "mine\\n"' & ${squat}; moved 2; touch go; wait $P`)).toBe('done\nmine\n');
   });
 
@@ -134,7 +156,9 @@ describe('an adopted program', { timeout: limit }, () => {
 
   test('takes its threads along', async () => {
     const reader = `{ read first; P=$(cat pid); ls /proc/$P/task | wc -l; move $P 2; cmp - <(seq 2 400000) && echo sorted; }`;
-    expect(await run(`seq 400000 -1 1 | sh -c 'echo $$ > pid; exec sort -n --parallel=2 -S 60M' | ${reader}`)).toBe('2\ndone\nsorted\n');
+    expect(await run(`seq 400000 -1 1 | sh -c 'echo $$ > pid; exec sort -n --parallel=2 -S 60M' | ${reader}`)).toBe(
+      '2\ndone\nsorted\n',
+    );
   });
 
   test.each([
@@ -143,9 +167,11 @@ describe('an adopted program', { timeout: limit }, () => {
     ['poll', '$r = syscall 7, 0, 0, 3000'],
   ])('is not woken from %s by migration, even if stopped in it before', async (_, call) => {
     const program = `open P, ">pid"; print P $$; close P; until (-e "go") { ${call}; die "woken: $!" if $r }; print "slept\\n"`;
-    expect(await run(`perl -e '${program}' & sleep 0.3; P=$(waiting); kill -STOP $P; sleep 0.1; kill -CONT $P; moved 2 1; touch go; wait`)).toBe(
-      'done\ndone\nslept\n',
-    );
+    expect(
+      await run(
+        `perl -e '${program}' & sleep 0.3; P=$(waiting); kill -STOP $P; sleep 0.1; kill -CONT $P; moved 2 1; touch go; wait`,
+      ),
+    ).toBe('done\ndone\nslept\n');
   });
 });
 
@@ -204,7 +230,9 @@ describe('at a terminal', { timeout: limit }, () => {
   test('the program reads lines, a password and Ctrl-D, and knows the size of the window', async () => {
     const user = await openTerminal();
     const asks = `print "tty ", -t STDIN && -t STDOUT, " ", \`stty size\`, "name? "; $n = <STDIN>; system "stty -echo"; print "word? "; $w = <STDIN>; system "stty echo"`;
-    user.type(`stty rows 31 columns 97; perl -e '$| = 1; ${pause} ${asks}; print "more? "; 1 while <STDIN>; print uc "$n$w"'\n`);
+    user.type(
+      `stty rows 31 columns 97; perl -e '$| = 1; ${pause} ${asks}; print "more? "; 1 while <STDIN>; print uc "$n$w"'\n`,
+    );
     expect(await user.aside('moved 2; touch go')).toBe('done\n');
     await user.sees('tty 1 31 97\r\nname? ');
     user.type('adx\x7fa\n');
@@ -232,7 +260,9 @@ describe('at a terminal', { timeout: limit }, () => {
     expect(await user.aside('moved 2; touch go; sleep 1')).toBe('done\n');
     user.type('\x1a');
     await user.sees(/Stopped/);
-    user.type('kill -INT $(cat pid); bg; while kill -0 $(cat pid) 2> /dev/null; do sleep 0.1; done; kill %1; echo gone $((6 * 7))\n');
+    user.type(
+      'kill -INT $(cat pid); bg; while kill -0 $(cat pid) 2> /dev/null; do sleep 0.1; done; kill %1; echo gone $((6 * 7))\n',
+    );
     await user.sees(/gone 42/);
     user.leave();
   });
@@ -243,7 +273,11 @@ describe('a program that cannot be adopted continues unaffected', { timeout: lim
     ['a socket', 'socket S, 2, 2, 0;', /has a socket/],
     ['an exclusive lock of fcntl', fcntlLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
     ['a lock on a directory', 'open L, "."; flock L, 1;', /holds a lock on \/tmp\/.*, which is no regular file/],
-    ['a shared lock of fcntl on a file that it has mapped', mappedLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
+    [
+      'a shared lock of fcntl on a file that it has mapped',
+      mappedLock,
+      /holds a lock on \/tmp\/.*\/lock, which cannot/,
+    ],
     ['both kinds of lock on one file', `${readLock} flock L, 2;`, /holds a lock on \/tmp\/.*\/lock, which cannot/],
     ['a lock below /usr', 'open L, "/usr/bin/perl"; flock L, 1;', /holds a lock on \/usr\/bin\/perl, which cannot/],
     ['shared memory', 'syscall 9, 0, 4096, 3, 0x21, -1, 0;', /may share memory with other programs/],
@@ -252,8 +286,12 @@ describe('a program that cannot be adopted continues unaffected', { timeout: lim
     ['a limit that is too tight for a deputy', '$l = pack "QQ", 8, 8; syscall 160, 7, $l;', /has a limit \(nofile\)/],
     ['a directory that no job has, which only criu finds out', 'chdir "/sys/fs/cgroup";', /job cannot be made/],
   ])('with %s', async (_, setup, reason) => {
-    const waits = pause.replaceAll(/"(pid\.new|pid|go)"/g, '"$ARGV[0]/$1"').replace('">pid.new"', '">$ARGV[0]/pid.new"');
-    const said = await run(`perl -e '${setup} ${waits} print "ends well\\n"' $PWD & moved 2; cat /proc/$P/cgroup | grep ^0; touch go; wait $P; echo status $?`);
+    const waits = pause
+      .replaceAll(/"(pid\.new|pid|go)"/g, '"$ARGV[0]/$1"')
+      .replace('">pid.new"', '">$ARGV[0]/pid.new"');
+    const said = await run(
+      `perl -e '${setup} ${waits} print "ends well\\n"' $PWD & moved 2; cat /proc/$P/cgroup | grep ^0; touch go; wait $P; echo status $?`,
+    );
     expect(said).toMatch(reason);
     expect(said).toMatch(/^failed: .*\n0::\/user.slice\/session\nends well\nstatus 0\n$/);
   });
@@ -262,7 +300,9 @@ describe('a program that cannot be adopted continues unaffected', { timeout: lim
 test('a program whose adoption fails after its dump is not woken', { timeout: limit }, async () => {
   const program =
     'open P, ">pid"; print P $$; close P; chdir "/sys/fs/cgroup"; until (-e $ARGV[0]) { $t = pack "qq", 3, 0; die "woken: $!" if syscall 35, $t, $t } print "slept\\n"';
-  expect(await run(`perl -e '${program}' $PWD/go & sleep 0.3; moved 2; touch go; wait`)).toMatch(/^failed: the job cannot be made.*\nslept\n$/);
+  expect(await run(`perl -e '${program}' $PWD/go & sleep 0.3; moved 2; touch go; wait`)).toMatch(
+    /^failed: the job cannot be made.*\nslept\n$/,
+  );
 });
 
 describe('agents that end', { timeout: 5 * limit }, () => {
@@ -290,25 +330,36 @@ describe('agents that end', { timeout: 5 * limit }, () => {
   });
 
   test('report jobs that exited while no agent ran', async () => {
-    const jobs = run(`ln -sfn "$PWD" /tmp/ending; for n in $(seq 12); do mosrun sh -c "touch $n; until [ -e go ]; do sleep 0.1; done; exit 3" & P="$P $!"; done
+    const jobs =
+      run(`ln -sfn "$PWD" /tmp/ending; for n in $(seq 12); do mosrun sh -c "touch $n; until [ -e go ]; do sleep 0.1; done; exit 3" & P="$P $!"; done
       for pid in $P; do wait $pid; echo $?; done`);
     await nodes.run('until [ "$(ls /tmp/ending/ 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done; sleep 0.5');
     nodes.signalAgent(1, 'SIGSTOP');
-    await nodes.run('touch /tmp/ending/go; until [ "$(cat /run/farm-agent/jobs/*/status 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done');
+    await nodes.run(
+      'touch /tmp/ending/go; until [ "$(cat /run/farm-agent/jobs/*/status 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done',
+    );
     await nodes.restart(1, 'SIGKILL');
     expect(await jobs).toBe('3\n'.repeat(12));
   });
 
-  test.each(['held', 'dumped', 'restored', 'replaced'])('lose no program when one is killed amid an adoption: %s', async (step) => {
-    const signs: Record<string, string> = { held: 'origin.json', dumped: 'images/pstree.img', restored: 'job.json', replaced: 'adopted' };
-    const said = await whileCounting(async (aside) => {
-      const reached = nodes.whenMade(signs[step] ?? '');
-      await aside('ask $(waiting) 2');
-      await reached;
-      await nodes.restart(1, 'SIGKILL');
-    });
-    expect(said).toBe('end\n0 0\n');
-  });
+  test.each(['held', 'dumped', 'restored', 'replaced'])(
+    'lose no program when one is killed amid an adoption: %s',
+    async (step) => {
+      const signs: Record<string, string> = {
+        held: 'origin.json',
+        dumped: 'images/pstree.img',
+        restored: 'job.json',
+        replaced: 'adopted',
+      };
+      const said = await whileCounting(async (aside) => {
+        const reached = nodes.whenMade(signs[step] ?? '');
+        await aside('ask $(waiting) 2');
+        await reached;
+        await nodes.restart(1, 'SIGKILL');
+      });
+      expect(said).toBe('end\n0 0\n');
+    },
+  );
 });
 
 describe('a job of mosrun', { timeout: limit }, () => {
@@ -316,12 +367,16 @@ describe('a job of mosrun', { timeout: limit }, () => {
 
   test('takes a large /dev/shm along', async () => {
     const job = `head -c 70M /dev/urandom | tee /dev/shm/big > copy; perl -e '${pause}'; cmp /dev/shm/big copy && echo equal`;
-    expect(await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`)).toBe('done\nequal\n');
+    expect(
+      await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`),
+    ).toBe('done\nequal\n');
   });
 
   test('migrates with much memory, with or without pre-copy support', async () => {
     const measured = `until show $J | grep -q '"memory":[0-9]\\{8\\}'; do sleep 0.2; done`;
-    expect(await run(`mosrun perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`)).toBe('done\n');
+    expect(
+      await run(`mosrun perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`),
+    ).toBe('done\n');
   });
 
   test('stays at home as long as it has an exclusive lock of fcntl, which keeps others out', async () => {

@@ -1,4 +1,5 @@
-// Tests batch queue failures with real Slurm and no emulator: drained nodes, invalid files, wrong keys, a killed server.
+// Tests batch queue failures with real Slurm and no emulator: drained nodes, invalid files, wrong keys, a killed
+// server.
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
@@ -22,7 +23,9 @@ afterAll(async () => {
 describe('the queue', () => {
   it('runs the job description of docs/jobs/slurm.md', async () => {
     writeFileSync(queue.home('job.xml'), documented('<JobDefinition'));
-    expect(await queue.ann(`id -un; ${process.execPath} '${command}' job submit job.xml`)).toMatch(/^ann\nSubmitted batch job \d+$/);
+    expect(await queue.ann(`id -un; ${process.execPath} '${command}' job submit job.xml`)).toMatch(
+      /^ann\nSubmitted batch job \d+$/,
+    );
     await expect.poll(() => queue.ann('cat factors.txt 2>&1; true'), timeout).toBe('2026: 2 1013');
   });
 
@@ -34,7 +37,9 @@ describe('the queue', () => {
     const { memoryMiB } = ownHardware();
     queue.told.n1 = { block: true };
     queue.told.n2 = { hardware: { ...ownHardware(), memoryMiB: 900 } };
-    await states().toBe(`n1 drained farm: blocked by mosctl\nn2 drained farm: has 900 MB of memory, and had ${memoryMiB} MB`);
+    await states().toBe(
+      `n1 drained farm: blocked by mosctl\nn2 drained farm: has 900 MB of memory, and had ${memoryMiB} MB`,
+    );
     expect(await queue.doctor()).toContain('mend the PC, or: farm batch accept n2');
     queue.told.n1 = {};
     expect(await queue.root('farm batch accept n2')).toMatch(/^n2: \d+ processors, 900 MB$/);
@@ -53,7 +58,9 @@ describe('the queue', () => {
   });
 
   it('loses no job when the server is killed, and the doctor says meanwhile that slurmctld is stopped', async () => {
-    const running = await queue.ann("sbatch --parsable -p short --exclusive --wrap 'touch begun; until [ -e go ]; do sleep 0.2; done; echo one >> done'");
+    const running = await queue.ann(
+      "sbatch --parsable -p short --exclusive --wrap 'touch begun; until [ -e go ]; do sleep 0.2; done; echo one >> done'",
+    );
     await queue.ann(`sbatch --dependency=afterok:${running} --wrap 'echo two >> done'`);
     await expect.poll(() => queue.ann('ls'), timeout).toContain('begun');
     await queue.endServer('SIGKILL');

@@ -1,4 +1,5 @@
-// `batch: slurm` on real machines, with no line of Slurm's written by hand: two nodes join the queue, a third is added, and a job goes on from its checkpoint.
+// `batch: slurm` on real machines, with no line of Slurm's written by hand: two nodes join the queue, a third is added,
+// and a job goes on from its checkpoint.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -23,7 +24,12 @@ const states = () => ann("sinfo -h -N -p all -o '%N %T' | xargs");
 beforeAll(async () => {
   directory = makeBatchFarm('batch-test');
   home = join(directory, 'shared', 'home', 'ann');
-  const machines = [1, 2, 3].map((id) => ({ name: `n${id}`, mac: mac(`52:54:00:ba:00:0${id}`), memoryMiB: id === 2 ? 640 : 512, firmware: 'bios' as const }));
+  const machines = [1, 2, 3].map((id) => ({
+    name: `n${id}`,
+    mac: mac(`52:54:00:ba:00:0${id}`),
+    memoryMiB: id === 2 ? 640 : 512,
+    firmware: 'bios' as const,
+  }));
   lab = await labOf(directory, { machines, powerOn: false });
   for (const name of ['n1', 'n2']) await lab.power(name, 'on');
   await waitForNodes(directory, ['n1', 'n2'], ({ stage }) => stage === 'up', bootSeconds);
@@ -44,7 +50,9 @@ describe('a farm with `batch: slurm`', () => {
   });
 
   it('runs a program on both for a user on the server, in her home', async () => {
-    expect(await ann("srun -N2 sh -c 'echo $(hostname) $(id -un) $PWD' | sort")).toBe('n1 ann /home/ann\nn2 ann /home/ann');
+    expect(await ann("srun -N2 sh -c 'echo $(hostname) $(id -un) $PWD' | sort")).toBe(
+      'n1 ann /home/ann\nn2 ann /home/ann',
+    );
   });
 
   it('runs ten tasks of sbatch, while a third node is added and boots', async () => {
@@ -54,18 +62,23 @@ describe('a farm with `batch: slurm`', () => {
     await lab.power('n3', 'on');
     await expect.poll(() => ann('squeue -h'), timeout).toBe('');
     const tasks = Array.from({ length: 10 }, (_, index) => index + 1);
-    expect(tasks.map((task) => readFileSync(join(home, `task-${task}`), 'utf8'))).toEqual(tasks.map((task) => `${task * 2}\n`));
+    expect(tasks.map((task) => readFileSync(join(home, `task-${task}`), 'utf8'))).toEqual(
+      tasks.map((task) => `${task * 2}\n`),
+    );
   });
 
   it('uses the third node, in the partition of its tag, for a user on a node', async () => {
     await expect.poll(states, timeout).toBe('n1 idle n2 idle n3 idle');
-    expect(await onConsole(lab, 'n1', "runuser -u ann -- sh -c 'cd && srun -Q -p late hostname' </dev/null", bootSeconds)).toBe('n3');
+    expect(
+      await onConsole(lab, 'n1', "runuser -u ann -- sh -c 'cd && srun -Q -p late hostname' </dev/null", bootSeconds),
+    ).toBe('n3');
   });
 
   it('resumes a requeued job from its checkpoint on another node', async () => {
     writeFileSync(join(home, 'count'), countingJob);
     const job = await ann('sbatch --parsable --exclude=n[2-3] --output=counted count');
-    const counted = (): string => (existsSync(join(home, 'counted')) ? readFileSync(join(home, 'counted'), 'utf8') : '');
+    const counted = (): string =>
+      existsSync(join(home, 'counted')) ? readFileSync(join(home, 'counted'), 'utf8') : '';
     await expect.poll(counted, timeout).toMatch(/^2$|resumable/m);
     await ann(`scontrol requeue ${job}`);
     await expect.poll(() => ann(`squeue -h -j ${job} -o %T`), timeout).toBe('PENDING');
@@ -73,9 +86,17 @@ describe('a farm with `batch: slurm`', () => {
     await ann(`scontrol update JobId=${job} ExcNodeList=n1,n3 StartTime=now`);
     await expect.poll(counted, timeout).toMatch(/goes on|anew|no checkpoint|keeper/);
     writeFileSync(join(home, 'enough'), '');
-    await expect.poll(() => ann(`scontrol show job ${job}`), timeout).toMatch(/JobState=FAILED.*Restarts=1 .*ExitCode=7:0/s);
+    await expect
+      .poll(() => ann(`scontrol show job ${job}`), timeout)
+      .toMatch(/JobState=FAILED.*Restarts=1 .*ExitCode=7:0/s);
     expect(countedOutput(counted())).toEqual({
-      said: ['begun on n1', 'resumable: a checkpoint is written', 'resumable: the program goes on from its checkpoint', 'from n1 to n2', ...asUser],
+      said: [
+        'begun on n1',
+        'resumable: a checkpoint is written',
+        'resumable: the program goes on from its checkpoint',
+        'from n1 to n2',
+        ...asUser,
+      ],
       isInOrder: true,
     });
     expect(readdirSync(join(directory, 'shared/var/lib/farm/checkpoints/slurm'))).toEqual([]);
@@ -83,7 +104,10 @@ describe('a farm with `batch: slurm`', () => {
 
   it('has farm doctor name a node whose clock is wrong', async () => {
     await onConsole(lab, 'n3', "date -s '+1 hour' && ! squeue");
-    const doctor = async () => (await lab.exec('sh', ['-c', '"$0" -C "$1" doctor | grep batch', command, directory])).toString();
-    await expect.poll(doctor, timeout).toMatch(/^warn +batch +n3: its clock and the server's are more than five minutes apart/m);
+    const doctor = async () =>
+      (await lab.exec('sh', ['-c', '"$0" -C "$1" doctor | grep batch', command, directory])).toString();
+    await expect
+      .poll(doctor, timeout)
+      .toMatch(/^warn +batch +n3: its clock and the server's are more than five minutes apart/m);
   });
 });

@@ -3,10 +3,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
-import { resumeNodes, ciNodeOptions } from '../support/saved-nodes.ts';
+import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
-/** docs/jobs/cluster.md promises about 11 s in a cluster of three; emulated machines that share two cores are late with everything. */
+/**
+ * docs/jobs/cluster.md promises about 11 s in a cluster of three; emulated machines that share two cores are late with
+ * everything.
+ */
 const deathSeconds = 40;
 
 let directory: string;
@@ -31,7 +34,8 @@ beforeAll(async () => {
   await on('n3', `${settings(3)}; sync`);
   await lab.power('n3', 'off');
   // Both agents are off before one starts again: neither can hear of n3 from the other.
-  for (const [index, name] of ['n1', 'n2'].entries()) await on(name, `systemctl stop farm-agent; ${settings(index + 1)}`);
+  for (const [index, name] of ['n1', 'n2'].entries())
+    await on(name, `systemctl stop farm-agent; ${settings(index + 1)}`);
   for (const name of ['n1', 'n2']) await on(name, 'systemctl start farm-agent');
 });
 
@@ -51,7 +55,12 @@ describe('nodes without a map', () => {
     expect(await on('n1', 'mosctl isup 3 2>&1; true')).not.toMatch(/^yes/);
     const before = Date.now();
     await lab.power('n3', 'on');
-    await waitForNodes(directory, ['n3'], ({ stage, agent, bootedAt = 0 }) => bootedAt > before && stage === 'up' && (agent?.counts.alive ?? 0) >= 2, bootSeconds);
+    await waitForNodes(
+      directory,
+      ['n3'],
+      ({ stage, agent, bootedAt = 0 }) => bootedAt > before && stage === 'up' && (agent?.counts.alive ?? 0) >= 2,
+      bootSeconds,
+    );
     for (const machine of ['n1', 'n2']) await pollUntil(machine, 'mosctl isup 3', /^yes$/, 30);
     expect(await on('n1', 'systemctl show farm-agent -p NRestarts --value')).toBe('0');
   });
@@ -68,7 +77,12 @@ describe('a load', () => {
     for (const load of [own, seen]) expect(load).toBeGreaterThan(200);
     expect(Math.abs(own - seen) / own).toBeLessThan(0.6);
     expect(Number(await on('n2', 'cat /hpc/nodes/3/load'))).toBeLessThan(own);
-    const [node] = await waitForNodes(directory, ['n1'], ({ cluster }) => (cluster?.facts.measures?.load ?? 0) > 200, 60);
+    const [node] = await waitForNodes(
+      directory,
+      ['n1'],
+      ({ cluster }) => (cluster?.facts.measures?.load ?? 0) > 200,
+      60,
+    );
     expect(farm(directory, 'status')).toMatch(/^n1 .* up +\d+\.\d\d +/m);
     expect(Math.abs((node?.cluster?.facts.measures?.load ?? 0) - own) / own).toBeLessThan(0.6);
     const screen = await on('n2', 'mosmon | cat');

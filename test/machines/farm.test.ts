@@ -25,8 +25,13 @@ beforeAll(async () => {
   directory = makeFarm('boot-test');
   farm(directory, 'add-node', '52-54-00-AA-00-01', '525400aa0002');
   const { nodes } = loadFarm(directory);
-  const machines = [...nodes.map(({ name, mac: address }) => ({ name, mac: address! })), { name: 'stranger', mac: mac(unknownMachine) }];
-  lab = await labOf(directory, { machines: machines.map((machine) => ({ ...machine, memoryMiB: 512, firmware: 'bios' as const })) });
+  const machines = [
+    ...nodes.map(({ name, mac: address }) => ({ name, mac: address! })),
+    { name: 'stranger', mac: mac(unknownMachine) },
+  ];
+  lab = await labOf(directory, {
+    machines: machines.map((machine) => ({ ...machine, memoryMiB: 512, firmware: 'bios' as const })),
+  });
 });
 
 afterAll(async () => {
@@ -40,7 +45,8 @@ describe('two diskless machines with 512 MB each', () => {
       ['n1', 1, '10.11.0.11'],
       ['n2', 2, '10.11.0.12'],
     ]);
-    for (const { reached } of nodes) expect(Object.keys(reached ?? {})).toEqual(['dhcp', 'menu', 'kernel', 'root', 'agent', 'up']);
+    for (const { reached } of nodes)
+      expect(Object.keys(reached ?? {})).toEqual(['dhcp', 'menu', 'kernel', 'root', 'agent', 'up']);
   });
 
   it('cannot be spoken for by their users', () => expectForgeryIgnored(lab, directory, 'n1'));
@@ -65,15 +71,21 @@ describe('two diskless machines with 512 MB each', () => {
   });
 
   it('have started their agent from the snapshot of the image, if that was built with this agent', async () => {
-    const [served, used] = (await onConsole(lab, 'n1', 'for f in /usr/lib/farm/agent.snapshot /run/farm/snapshot-works; do [ -e $f ]; echo $?; done')).split(
-      '\n',
-    );
+    const [served, used] = (
+      await onConsole(
+        lab,
+        'n1',
+        'for f in /usr/lib/farm/agent.snapshot /run/farm/snapshot-works; do [ -e $f ]; echo $?; done',
+      )
+    ).split('\n');
     expect(used).toBe(served);
   });
 
   it('see one shared root, each as its own, and nothing of the tags', async () => {
     for (const name of ['n1', 'n2']) {
-      expect(await onConsole(lab, name, 'hostname; cat /etc/hostname; ls /etc | grep -c "[$]" || true')).toBe(`${name}\n${name}\n0`);
+      expect(await onConsole(lab, name, 'hostname; cat /etc/hostname; ls /etc | grep -c "[$]" || true')).toBe(
+        `${name}\n${name}\n0`,
+      );
       expect(await onConsole(lab, name, 'cat /etc/openmosix.map')).toBe(farm(directory, 'map').trim());
     }
     expect(await onConsole(lab, 'n1', 'findmnt -nro FSTYPE,OPTIONS /')).toMatch(/^nfs .*vers=3.*hard.*proto=tcp/);
@@ -86,8 +98,14 @@ describe('two diskless machines with 512 MB each', () => {
   });
 
   it('write to private trees and leave the image alone', async () => {
-    await onConsole(lab, 'n1', 'echo mine > /root/mark && rm /etc/debian_version && mv /etc/issue /etc/issue.old && sync');
-    expect(await onConsole(lab, 'n2', 'ls /root/mark 2>&1 | wc -l; cat /etc/debian_version | wc -l; ls /etc/issue')).toBe('1\n1\n/etc/issue');
+    await onConsole(
+      lab,
+      'n1',
+      'echo mine > /root/mark && rm /etc/debian_version && mv /etc/issue /etc/issue.old && sync',
+    );
+    expect(
+      await onConsole(lab, 'n2', 'ls /root/mark 2>&1 | wc -l; cat /etc/debian_version | wc -l; ls /etc/issue'),
+    ).toBe('1\n1\n/etc/issue');
     const image = join(directory, 'images', 'debian-13', 'current', 'root');
     expect(existsSync(join(image, 'root', 'mark'))).toBe(false);
     expect(existsSync(join(image, 'etc', 'debian_version'))).toBe(true);
@@ -121,11 +139,20 @@ describe('the server is killed', () => {
     await lab.killServe('SIGKILL');
     await delay(5000); // an outage that nodes notice: longer than a TCP retransmission
     await lab.restartServe();
-    const after = await waitForNodes(directory, ['n1', 'n2'], (node) => isUp(node) && (node.lastSeen ?? 0) > Date.now() - 10_000, 120);
+    const after = await waitForNodes(
+      directory,
+      ['n1', 'n2'],
+      (node) => isUp(node) && (node.lastSeen ?? 0) > Date.now() - 10_000,
+      120,
+    );
     expect(after.map(({ bootedAt }) => bootedAt)).toEqual(before.map(({ bootedAt }) => bootedAt));
     expect(after.map(({ address }) => address)).toEqual(before.map(({ address }) => address));
     const counted = Number(await onConsole(lab, 'n1', 'tail -n 1 /root/count'));
-    const lines = await onConsole(lab, 'n1', 'sleep 3; kill $(cat /root/counter); cat /root/errors; wc -l < /root/count; tail -n 1 /root/count');
+    const lines = await onConsole(
+      lab,
+      'n1',
+      'sleep 3; kill $(cat /root/counter); cat /root/errors; wc -l < /root/count; tail -n 1 /root/count',
+    );
     const [total, last] = lines.split('\n').slice(-2).map(Number);
     expect(last).toBeGreaterThan(counted);
     expect(total).toBe(last);
@@ -140,8 +167,12 @@ describe('a node that is reset', () => {
     const before = node?.bootedAt ?? 0;
     await lab.power('n1', 'reset');
     await waitForNodes(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > before, bootSeconds);
-    expect(await onConsole(lab, 'n1', 'cat /root/mark; ls /etc/debian_version /etc/issue 2>/dev/null | wc -l; ls /etc/issue.old')).toBe(
-      'mine\n0\n/etc/issue.old',
-    );
+    expect(
+      await onConsole(
+        lab,
+        'n1',
+        'cat /root/mark; ls /etc/debian_version /etc/issue 2>/dev/null | wc -l; ls /etc/issue.old',
+      ),
+    ).toBe('mine\n0\n/etc/issue.old');
   });
 });

@@ -1,4 +1,5 @@
-// A client machine to try things on: each line of stdin is run by its shell. How, and for what: docs/reference/nfs-suites.md.
+// A client machine to try things on: each line of stdin is run by its shell. How, and for what:
+// docs/reference/nfs-suites.md.
 // npx esbuild test/machines/guest-by-hand.ts --bundle --platform=node --format=esm --packages=external --outfile=dist/test/guest.mjs && cp test/support/guest-init.sh dist/test/
 // node dist/test/guest.mjs '{"image":"...","root":"...","space":"...","tap":"...","mac":"...","address":"10.11.0.11/24","scratch":"..."}'
 import { mkdirSync } from 'node:fs';

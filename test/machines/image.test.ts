@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { findVersion, manifestOf } from '../../src/farm/images/stored-images.ts';
-import { versionOf } from '../../src/image/manifest.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
+import { versionOf } from '../../src/image/manifest.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
 import { labCpuModel } from '../../src/lab/qemu.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
@@ -21,7 +21,9 @@ const image = { ...stored, manifest: manifestOf(stored) };
 describe('a built image', () => {
   test('has everything that a node boots, under a name made of its contents', () => {
     expect(image.version).toBe(versionOf(image.manifest.contents));
-    expect([...new Set(readdirSync(image.directory).map((name) => name.replace(/^agent-\w+/, 'agent')))].sort()).toEqual([
+    expect(
+      [...new Set(readdirSync(image.directory).map((name) => name.replace(/^agent-\w+/, 'agent')))].sort(),
+    ).toEqual([
       'agent.snapshot',
       'initramfs',
       'kernel',
@@ -47,7 +49,9 @@ describe('a built image', () => {
       'snponly.efi',
       'undionly.kpxe',
     ]);
-    expect(Object.keys(image.manifest.packages)).toEqual(expect.arrayContaining(['systemd-sysv', 'udev', 'nodejs', 'kmod', 'iproute2']));
+    expect(Object.keys(image.manifest.packages)).toEqual(
+      expect.arrayContaining(['systemd-sysv', 'udev', 'nodejs', 'kmod', 'iproute2']),
+    );
     expect(image.manifest.packages).not.toHaveProperty('initramfs-tools');
     expect(image.manifest.lostAttributes).not.toContainEqual(expect.stringMatching(/bin\//));
   });
@@ -57,12 +61,16 @@ describe('a built image', () => {
     const byPath = new Map(entries.map((entry) => [entry.path, entry]));
     expect(imageBase('test/0', join(image.directory, 'root'), entries).objectCount).toBeGreaterThan(5000);
     for (const entry of entries) {
-      if (entry.kind === 'file') expect(statSync(Buffer.from(`${image.directory}/root/${entry.path}`, 'latin1')).size, entry.path).toBe(entry.size);
+      if (entry.kind === 'file')
+        expect(statSync(Buffer.from(`${image.directory}/root/${entry.path}`, 'latin1')).size, entry.path).toBe(
+          entry.size,
+        );
     }
     expect(byPath.get('dev/console')).toMatchObject({ kind: 'character', device: { major: 5, minor: 1 } });
     expect(byPath.get('usr/bin/su')).toMatchObject({ mode: 0o4755, uid: 0 });
     expect(statSync(join(image.directory, 'root/usr/bin/su')).mode & 0o7777).toBe(0o755);
-    for (const path of ['etc/hostname', 'etc/resolv.conf', '.farm-build', 'boot/vmlinuz']) expect(byPath.has(path), path).toBe(false);
+    for (const path of ['etc/hostname', 'etc/resolv.conf', '.farm-build', 'boot/vmlinuz'])
+      expect(byPath.has(path), path).toBe(false);
     expect(entries.filter(({ mtime }) => mtime.seconds > image.manifest.epoch)).toEqual([]);
   });
 
@@ -79,7 +87,19 @@ class Machine {
   private readonly waiting = new Set<() => void>();
 
   constructor(append: string, nics: readonly string[]) {
-    const args = ['-accel', 'tcg', '-cpu', labCpuModel, '-m', '512', '-nographic', '-no-reboot', '-nodefaults', '-serial', 'stdio'];
+    const args = [
+      '-accel',
+      'tcg',
+      '-cpu',
+      labCpuModel,
+      '-m',
+      '512',
+      '-nographic',
+      '-no-reboot',
+      '-nodefaults',
+      '-serial',
+      'stdio',
+    ];
     const kernel = [
       '-kernel',
       join(image.directory, 'kernel'),
@@ -88,7 +108,12 @@ class Machine {
       '-append',
       `console=tty0 ${labKernelArgs} ${append}`,
     ];
-    const devices = nics.flatMap((nic, position) => ['-netdev', `user,id=n${position}`, '-device', `${nic},netdev=n${position}`]);
+    const devices = nics.flatMap((nic, position) => [
+      '-netdev',
+      `user,id=n${position}`,
+      '-device',
+      `${nic},netdev=n${position}`,
+    ]);
     this.child = spawn('qemu-system-x86_64', [...args, ...kernel, ...devices], { stdio: ['pipe', 'pipe', 'inherit'] });
     this.child.stdout?.on('data', (chunk: Buffer) => {
       this.text += chunk.toString('latin1');
@@ -131,11 +156,14 @@ describe('the initramfs', () => {
   let machine: Machine | undefined;
   afterEach(() => machine?.off());
 
-  test.each(['virtio-net-pci', 'e1000', 'e1000e', 'rtl8139', 'pcnet', 'vmxnet3'])('finds a %s NIC and gets an address', async (nic) => {
-    machine = new Machine('farm.root=10.0.2.2:/none quiet', [nic]);
-    await machine.until(/farm: eth0 has 10\.0\.2\.15\/24 from 10\.0\.2\.2, router 10\.0\.2\.2/);
-    await machine.until(/farm: mounting 10\.0\.2\.2:\/none/);
-  });
+  test.each(['virtio-net-pci', 'e1000', 'e1000e', 'rtl8139', 'pcnet', 'vmxnet3'])(
+    'finds a %s NIC and gets an address',
+    async (nic) => {
+      machine = new Machine('farm.root=10.0.2.2:/none quiet', [nic]);
+      await machine.until(/farm: eth0 has 10\.0\.2\.15\/24 from 10\.0\.2\.2, router 10\.0\.2\.2/);
+      await machine.until(/farm: mounting 10\.0\.2\.2:\/none/);
+    },
+  );
 
   test('reports its stage to the server, and says why it cannot mount and what it does next', async () => {
     const urls: string[] = [];
@@ -146,7 +174,9 @@ describe('the initramfs', () => {
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const { port } = server.address() as AddressInfo;
-    machine = new Machine(`farm.server=10.0.2.2:${port} farm.root=10.0.2.2:/none,port=1 quiet`, ['virtio-net-pci,mac=52:54:00:00:00:07']);
+    machine = new Machine(`farm.server=10.0.2.2:${port} farm.root=10.0.2.2:/none,port=1 quiet`, [
+      'virtio-net-pci,mac=52:54:00:00:00:07',
+    ]);
     await machine.until(/cannot boot: .*Connection refused/);
     await machine.until(/trying again in 2 s\r/);
     // Without farm.console_login Enter gives no shell, in which the boot would wait.

@@ -1,4 +1,5 @@
-// The three ways to install farm, on a fresh Debian 13 and on this machine: each leads from farm init to a booted PC, outside of any checkout.
+// The three ways to install farm, on a fresh Debian 13 and on this machine: each leads from farm init to a booted PC,
+// outside of any checkout.
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -52,18 +53,26 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
   return server;
 }
 
-test.each(Object.entries(ways))('on a fresh Debian 13, %s leads to a booted PC', { timeout: 900_000 }, async (_, install) => {
-  const { run, srv } = await freshWithPackages();
-  expect(await run(`${install}\n${boot}`)).toMatch(isUp);
-  execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
-});
+test.each(Object.entries(ways))(
+  'on a fresh Debian 13, %s leads to a booted PC',
+  { timeout: 900_000 },
+  async (_, install) => {
+    const { run, srv } = await freshWithPackages();
+    expect(await run(`${install}\n${boot}`)).toMatch(isUp);
+    execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
+  },
+);
 
 test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a booted PC', async (way, install) => {
   const cwd = join(scratch, way.replaceAll(' ', '-'));
   mkdirSync(cwd);
   execFileSync('cp', ['-al', packages, cwd]);
   const env = { ...process.env, npm_config_prefix: cwd, PATH: `${cwd}/bin:${process.env['PATH']}` };
-  const { stdout } = await promisify(execFile)('sh', ['-ec', `${install}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${boot}`], { cwd, env });
+  const { stdout } = await promisify(execFile)(
+    'sh',
+    ['-ec', `${install}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${boot}`],
+    { cwd, env },
+  );
   expect(stdout).toMatch(isUp);
 });
 
@@ -71,6 +80,10 @@ test('under systemd, farm init --yes configures the interface and starts the ser
   const { run } = await freshWithPackages({ systemd: true });
   await run(`dpkg -i packages/farm_*.deb; until [ -S /run/systemd/private ]; do sleep 0.1; done; systemctl is-system-running --wait || true
     systemctl start systemd-networkd; ip link add eth1 type veth peer name pc; ip link set pc up`);
-  expect(await run('farm init room --interface eth1 --yes')).toContain('eth1 has 10.11.0.1/24; systemd-networkd keeps it in');
-  expect(await run('systemctl is-enabled farm; systemctl is-active farm; ss -Hltn sport = :2049')).toMatch(/^enabled\nactive\nLISTEN .* 10\.11\.0\.1:2049 /);
+  expect(await run('farm init room --interface eth1 --yes')).toContain(
+    'eth1 has 10.11.0.1/24; systemd-networkd keeps it in',
+  );
+  expect(await run('systemctl is-enabled farm; systemctl is-active farm; ss -Hltn sport = :2049')).toMatch(
+    /^enabled\nactive\nLISTEN .* 10\.11\.0\.1:2049 /,
+  );
 });

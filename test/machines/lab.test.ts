@@ -1,7 +1,16 @@
 // Tests lab startup, inspection and cleanup with real namespaces and QEMU.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -102,7 +111,8 @@ beforeAll(async () => {
      if (!JSON.parse(process.argv[2]).keep) await lab.ended();`,
   );
   const common = { bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' } as const;
-  const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" }; // pino is CommonJS
+  // Pino is CommonJS.
+  const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" };
   await build({
     ...common,
     banner,
@@ -134,10 +144,15 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     ] as const;
     const lab = await up({ machines });
     for (const [index, { name }] of machines.entries()) {
-      const heard = await waitForText(lab.serveLog, new RegExp(`"op":1,"mac":"52540011000${index + 1}","hex":"(\\w+)"`), seconds(60));
+      const heard = await waitForText(
+        lab.serveLog,
+        new RegExp(`"op":1,"mac":"52540011000${index + 1}","hex":"(\\w+)"`),
+        seconds(60),
+      );
       expect(heard?.[1]).toMatch(/^350101/); // option 53, DHCPDISCOVER
       expect(heard?.[1]).toContain(Buffer.from('PXEClient:Arch:00000').toString('hex'));
-      expect(heard?.[1]).toMatch(new RegExp(`611100000000000000(0040|4000)800052540011000${index + 1}`)); // option 97, the machine's UUID
+      // Option 97, the machine's UUID.
+      expect(heard?.[1]).toMatch(new RegExp(`611100000000000000(0040|4000)800052540011000${index + 1}`));
       const text = (await waitForText(lab.consoleLog(name), /Configuring \(net0 \S+\)/, seconds(60)))?.input ?? '';
       expect(text).toContain('SeaBIOS');
       expect(text).toContain('iPXE');
@@ -221,7 +236,12 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
 
   test('a saved machine can be resumed repeatedly, and the saved lab keeps running', async () => {
     freshDirectory();
-    const lab = await up({ machines: [...options().machines, { name: 'n2', mac: mac('52:54:00:11:00:02'), memoryMiB: 128, firmware: 'bios' }] });
+    const lab = await up({
+      machines: [
+        ...options().machines,
+        { name: 'n2', mac: mac('52:54:00:11:00:02'), memoryMiB: 128, firmware: 'bios' },
+      ],
+    });
     await lab.power('n2', 'off');
     await typeAt(lab, 'Press Ctrl-B for the iPXE command line', '\x02', /iPXE>/);
     await typeAt(lab, 'iPXE>', 'set note kept\r', /iPXE>[\s\S]*iPXE>/);
@@ -241,7 +261,10 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     const memory = join(saved, 'n1.memory.zst');
     const bytes = readFileSync(memory);
     writeFileSync(memory, bytes.subarray(0, bytes.length >> 1));
-    await expect(startLab(options({ ...readSaved(saved), saved }))).rejects.toMatchObject({ code: 'lab.memory', message: expect.stringContaining(memory) });
+    await expect(startLab(options({ ...readSaved(saved), saved }))).rejects.toMatchObject({
+      code: 'lab.memory',
+      message: expect.stringContaining(memory),
+    });
     writeFileSync(memory, bytes);
     const description = readSaved(saved);
     writeSaved(saved, { ...description, hardware: 'an older board' });
@@ -260,7 +283,9 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     freshDirectory();
     const lab = await up();
     await expect(lab.save('/dev/full', async () => {})).rejects.toMatchObject({ code: 'lab.save' });
-    await expect(statesWhileSaved(lab, mkdtempSync(join(top, 'saved-')), new Error('no room'))).rejects.toThrow('no room');
+    await expect(statesWhileSaved(lab, mkdtempSync(join(top, 'saved-')), new Error('no room'))).rejects.toThrow(
+      'no room',
+    );
     expect(await lab.status()).toMatchObject({ serve: { state: 'ready' }, machines: [{ state: 'running' }] });
     await typeAt(lab, 'Press Ctrl-B for the iPXE command line', '\x02', /iPXE>/);
   });
@@ -271,7 +296,12 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     const found = findLab(directory);
     expect(found?.pid).toBe(lab.pid);
     expect(found?.machines).toEqual(['n1']);
-    expect(await found?.status()).toMatchObject({ phase: 'up', interface: 'eth1', address: '10.11.0.1/24', serve: { state: 'ready' } });
+    expect(await found?.status()).toMatchObject({
+      phase: 'up',
+      interface: 'eth1',
+      address: '10.11.0.1/24',
+      serve: { state: 'ready' },
+    });
     await expect(startLab(options())).rejects.toMatchObject({ code: 'lab.running' });
     await found?.down();
     await lab.ended();
@@ -299,7 +329,9 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     const lab = await up();
     const orphan = lab.spawn('sleep', ['1000'], 'ignore');
     const own = processesWith('lab.json').filter((line) => line.includes(directory));
-    const victim = own.find((line) => line.split(' ')[1] === { supervisor: process.execPath, unshare: 'unshare', 'pid 1': 'sh' }[which]);
+    const victim = own.find(
+      (line) => line.split(' ')[1] === { supervisor: process.execPath, unshare: 'unshare', 'pid 1': 'sh' }[which],
+    );
     process.kill(Number(victim?.split(' ')[0]), 'SIGKILL');
     await Promise.all([lab.ended(), once(orphan, 'exit')]);
     expect(processesWith(directory)).toEqual([]);
@@ -319,7 +351,10 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
 
   test('a kept lab outlives the process that started it', async () => {
     freshDirectory();
-    const { child } = await starter(process.execPath, [join(top, 'start.mjs'), JSON.stringify(options({ keep: true }))]);
+    const { child } = await starter(process.execPath, [
+      join(top, 'start.mjs'),
+      JSON.stringify(options({ keep: true })),
+    ]);
     await once(child, 'close');
     const lab = findLab(directory)!;
     running.push(lab);
@@ -332,7 +367,9 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
   test('a supervisor that hangs is ended too', { timeout: 60_000 }, async () => {
     freshDirectory();
     const lab = await up();
-    const supervisor = processesWith('lab.json').find((line) => line.includes(directory) && line.split(' ')[1] === process.execPath);
+    const supervisor = processesWith('lab.json').find(
+      (line) => line.includes(directory) && line.split(' ')[1] === process.execPath,
+    );
     process.kill(Number(supervisor?.split(' ')[0]), 'SIGSTOP');
     await lab.down();
     await expect.poll(() => processesWith(directory), { timeout: 5000 }).toEqual([]); // the kernel ends them, soon
@@ -349,15 +386,23 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
   test('a server that exits early has its output reported, and everything is cleaned up', async () => {
     freshDirectory();
     const serve = { command: process.execPath, args: ['-e', 'console.error("port 67 is taken"); process.exit(2)'] };
-    await expect(startLab(options({ serve }))).rejects.toMatchObject({ code: 'lab.serve', message: expect.stringContaining('port 67 is taken') });
-    await expect(startLab(options({ serve: { command: '/nonexistent', args: [] } }))).rejects.toMatchObject({ code: 'lab.serve' });
+    await expect(startLab(options({ serve }))).rejects.toMatchObject({
+      code: 'lab.serve',
+      message: expect.stringContaining('port 67 is taken'),
+    });
+    await expect(startLab(options({ serve: { command: '/nonexistent', args: [] } }))).rejects.toMatchObject({
+      code: 'lab.serve',
+    });
     expect(processesWith(directory)).toEqual([]);
     expect(findLab(directory)).toBeUndefined();
   });
 
   test('startup can be aborted', async () => {
     freshDirectory();
-    const serve = { command: process.execPath, args: ['-e', 'console.log("reading the image"); setInterval(() => {}, 1000)'] };
+    const serve = {
+      command: process.execPath,
+      args: ['-e', 'console.log("reading the image"); setInterval(() => {}, 1000)'],
+    };
     const abort = new AbortController();
     const started = startLab(options({ serve, signal: abort.signal }));
     started.catch(() => {});
@@ -368,34 +413,59 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(processesWith(directory)).toEqual([]);
   });
 
-  test.skipIf(process.geteuid?.() !== 0)('a user who is not root, where /dev/net/tun may be opened, has the same lab', async () => {
-    freshDirectory();
-    mkdirSync(directory);
-    chmodSync(directory, 0o777);
-    const device = join(top, 'tun');
-    // A tun device of our own that everybody may open, over the real one in a mount namespace: the host's stays as it is.
-    const script = 'mknod "$0" c 10 200 && chmod 666 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
-    const args = ['--mount', 'sh', '-c', script, device, process.execPath, join(top, 'start.mjs'), JSON.stringify(options())];
-    const { child, line } = await starter('unshare', args);
-    const told: { pid: number; id: string; links: string } = JSON.parse(line);
-    expect(told.id).toBe('0'); // root in its own user namespace
-    expect(told.links).toMatch(/eth1/);
-    expect(readFileSync(`/proc/${told.pid}/status`, 'utf8')).toMatch(/^Uid:\s+65534/m);
-    const lab = findLab(directory)!;
-    running.push(lab);
-    expect(await waitForText(lab.serveLog, /"op":1,"mac":"525400110001"/, seconds(60))).toBeDefined();
-    expect(String(await lab.exec('ip', ['-brief', 'link', 'show', 'dev', 'eth1']))).toContain('eth1'); // root comes in from outside
-    child.kill('SIGKILL');
-    await lab.ended();
-  });
+  test.skipIf(process.geteuid?.() !== 0)(
+    'a user who is not root, where /dev/net/tun may be opened, has the same lab',
+    async () => {
+      freshDirectory();
+      mkdirSync(directory);
+      chmodSync(directory, 0o777);
+      const device = join(top, 'tun');
+      // A tun device of our own that everybody may open, over the real one in a mount namespace: the host's stays as it
+      // is.
+      const script =
+        'mknod "$0" c 10 200 && chmod 666 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
+      const args = [
+        '--mount',
+        'sh',
+        '-c',
+        script,
+        device,
+        process.execPath,
+        join(top, 'start.mjs'),
+        JSON.stringify(options()),
+      ];
+      const { child, line } = await starter('unshare', args);
+      const told: { pid: number; id: string; links: string } = JSON.parse(line);
+      expect(told.id).toBe('0'); // root in its own user namespace
+      expect(told.links).toMatch(/eth1/);
+      expect(readFileSync(`/proc/${told.pid}/status`, 'utf8')).toMatch(/^Uid:\s+65534/m);
+      const lab = findLab(directory)!;
+      running.push(lab);
+      expect(await waitForText(lab.serveLog, /"op":1,"mac":"525400110001"/, seconds(60))).toBeDefined();
+      // Root comes in from outside.
+      expect(String(await lab.exec('ip', ['-brief', 'link', 'show', 'dev', 'eth1']))).toContain('eth1');
+      child.kill('SIGKILL');
+      await lab.ended();
+    },
+  );
 
   test.skipIf(process.geteuid?.() !== 0)('a user who may not open /dev/net/tun is told what to do', async () => {
     freshDirectory();
     mkdirSync(directory);
     chmodSync(directory, 0o777);
     const device = join(top, 'closed');
-    const script = 'mknod "$0" c 10 200 && chmod 600 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
-    const args = ['--mount', 'sh', '-c', script, device, process.execPath, join(top, 'start.mjs'), JSON.stringify(options())];
+    const script =
+      'mknod "$0" c 10 200 && chmod 600 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
+    const args = [
+      '--mount',
+      'sh',
+      '-c',
+      script,
+      device,
+      process.execPath,
+      join(top, 'start.mjs'),
+      JSON.stringify(options()),
+    ];
     await expect(starter('unshare', args)).rejects.toThrow(/chmod 666 \/dev\/net\/tun/);
   });
 });
@@ -414,7 +484,9 @@ async function statesWhileSaved(lab: Lab, saved: string, failure?: Error): Promi
 /** The letters of ps(1) for the server's processes. */
 async function serverStates(lab: Lab): Promise<readonly string[]> {
   const processes = String(await lab.exec('ps', ['-eo', 'state=,args='])).split('\n');
-  return processes.filter((line) => line.includes('serve.mjs') && !line.includes('supervisor')).map((line) => line.slice(0, 1));
+  return processes
+    .filter((line) => line.includes('serve.mjs') && !line.includes('supervisor'))
+    .map((line) => line.slice(0, 1));
 }
 
 /** Waits for a text on the console of n1, types, and waits for the answer. */

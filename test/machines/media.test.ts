@@ -1,4 +1,5 @@
-// Starts a PC from each kind of boot medium, with firmware that boots from no network, until it asks the farm's server for its menu.
+// Starts a PC from each kind of boot medium, with firmware that boots from no network, until it asks the farm's server
+// for its menu.
 import { spawn } from 'node:child_process';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -21,12 +22,20 @@ async function firstRequest(args: readonly string[]): Promise<string> {
   const net = `user,id=n,restrict=on,guestfwd=tcp:10.0.2.100:80-tcp:127.0.0.1:${port}`;
   // The NIC has no boot ROM, so the firmware cannot netboot.
   const nic = ['-netdev', net, '-device', 'e1000,netdev=n,mac=52:54:00:12:34:56,romfile='];
-  const machine = spawn('qemu-system-x86_64', ['-m', '256', '-display', 'none', '-nodefaults', '-vga', 'std', ...nic, ...args], { stdio: 'inherit' });
-  const ended = new Promise<never>((_, reject) => machine.once('exit', (code) => reject(new Error(`QEMU ended with ${code}`))));
+  const machine = spawn(
+    'qemu-system-x86_64',
+    ['-m', '256', '-display', 'none', '-nodefaults', '-vga', 'std', ...nic, ...args],
+    { stdio: 'inherit' },
+  );
+  const ended = new Promise<never>((_, reject) =>
+    machine.once('exit', (code) => reject(new Error(`QEMU ended with ${code}`))),
+  );
   try {
     return await Promise.race([
       ended,
-      new Promise<string>((resolve) => server.once('request', ({ url = '' }, response) => response.writeHead(404).end(() => resolve(url)))),
+      new Promise<string>((resolve) =>
+        server.once('request', ({ url = '' }, response) => response.writeHead(404).end(() => resolve(url))),
+      ),
     ]);
   } finally {
     machine.removeAllListeners('exit');
@@ -40,7 +49,19 @@ test.each<[MediaKind, string, (image: string) => readonly string[]]>([
   ['floppy', 'a BIOS', (image) => ['-drive', `file=${image},if=floppy,format=raw`, '-boot', 'a']],
   ['usb', 'a BIOS', (image) => ['-drive', `file=${image},if=ide,format=raw`]],
   ['iso', 'a BIOS', (image) => ['-cdrom', image]],
-  ['usb', 'UEFI', (image) => [...uefi, '-device', 'qemu-xhci', '-drive', `file=${image},if=none,id=s,format=raw`, '-device', 'usb-storage,drive=s']],
+  [
+    'usb',
+    'UEFI',
+    (image) => [
+      ...uefi,
+      '-device',
+      'qemu-xhci',
+      '-drive',
+      `file=${image},if=none,id=s,format=raw`,
+      '-device',
+      'usb-storage,drive=s',
+    ],
+  ],
   ['iso', 'UEFI', (image) => [...uefi, '-cdrom', image]],
 ])('a %s starts %s, which requests the menu for its NIC', async (kind, _, args) => {
   if (network === undefined) throw new Error('no network');

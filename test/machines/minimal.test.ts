@@ -16,7 +16,10 @@ beforeAll(async () => {
   const config = join(directory, 'farm.yaml');
   writeFileSync(
     config,
-    readFileSync(config, 'utf8').replace('\n# One line a machine', '\n  ram: { image: minimal, root: ram, console_login: true }\n\n# One line a machine'),
+    readFileSync(config, 'utf8').replace(
+      '\n# One line a machine',
+      '\n  ram: { image: minimal, root: ram, console_login: true }\n\n# One line a machine',
+    ),
   );
   farm(directory, 'add-node', '52:54:00:aa:00:01', '52:54:00:aa:00:02');
   farm(directory, 'node', 'set', 'n2', 'profile=ram');
@@ -35,7 +38,9 @@ describe('the minimal image', () => {
     expect(manifest.root.bytes).toBeLessThan(3_000_000);
     expect(statSync(join(image, 'root.squashfs')).size).toBeLessThan(2_000_000);
     expect(Object.keys(manifest.packages)).toEqual(['busybox-static']);
-    expect(Object.keys(manifest.bootPackages)).toEqual(expect.arrayContaining([manifest.kernel.package, 'busybox-static', 'ipxe']));
+    expect(Object.keys(manifest.bootPackages)).toEqual(
+      expect.arrayContaining([manifest.kernel.package, 'busybox-static', 'ipxe']),
+    );
     expect(manifest.initramfs.choice).toContain('ethernet');
   });
 
@@ -47,7 +52,11 @@ describe('the minimal image', () => {
       ['n2', 'overlay'],
     ] as const) {
       expect(
-        await onConsole(lab, name, 'hostname; cat /proc/1/comm; grep " / " /proc/mounts | tail -n 1 | cut -d " " -f 3; ls /lib/modules 2>&1 | wc -l'),
+        await onConsole(
+          lab,
+          name,
+          'hostname; cat /proc/1/comm; grep " / " /proc/mounts | tail -n 1 | cut -d " " -f 3; ls /lib/modules 2>&1 | wc -l',
+        ),
       ).toBe(`${name}\ninit\n${type}\n1`);
     }
   });
@@ -55,9 +64,16 @@ describe('the minimal image', () => {
   it('boots with the changes made by a command, while running nodes are unaffected', async () => {
     const before = await waitForNodes(directory, ['n1'], isUp, 10);
     farm(directory, 'image', 'exec', 'minimal', '--', 'sh', '-c', 'echo changed >/etc/changed; rm /etc/os-release');
-    expect(await onConsole(lab, 'n1', 'ls /etc/changed 2>&1 | wc -l; cat /etc/os-release | wc -l')).toMatch(/^1\n[1-9]/);
+    expect(await onConsole(lab, 'n1', 'ls /etc/changed 2>&1 | wc -l; cat /etc/os-release | wc -l')).toMatch(
+      /^1\n[1-9]/,
+    );
     await lab.power('n1', 'reset');
-    await waitForNodes(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > (before[0]?.bootedAt ?? 0), bootSeconds);
+    await waitForNodes(
+      directory,
+      ['n1'],
+      (node) => isUp(node) && (node.bootedAt ?? 0) > (before[0]?.bootedAt ?? 0),
+      bootSeconds,
+    );
     expect(await onConsole(lab, 'n1', 'cat /etc/changed; ls /etc/os-release 2>/dev/null | wc -l')).toBe('changed\n0');
     farm(directory, 'image', 'rollback', 'minimal');
   });

@@ -1,4 +1,5 @@
-// Linux' own NFS client, versions 3 and 2, on a node's root as `farm serve` serves it: every kind of operation, and a server that is killed under it.
+// Linux' own NFS client, versions 3 and 2, on a node's root as `farm serve` serves it: every kind of operation, and a
+// server that is killed under it.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -17,9 +18,13 @@ let server: ChildProcess;
 let guest: Guest;
 
 async function serve(): Promise<ChildProcess> {
-  const child = spawn('ip', ['netns', 'exec', space, process.execPath, command, '-C', directory, 'serve', '--log-format', 'json'], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
+  const child = spawn(
+    'ip',
+    ['netns', 'exec', space, process.execPath, command, '-C', directory, 'serve', '--log-format', 'json'],
+    {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  );
   for await (const line of createInterface({ input: child.stdout })) {
     if (JSON.parse(line).event === 'serve.ready') {
       child.stdout.resume();
@@ -47,7 +52,14 @@ beforeAll(async () => {
   server = await serve();
   const scratch = join(directory, 'guest');
   mkdirSync(scratch);
-  guest = await Guest.start({ image: join(directory, 'images/debian-13/current'), space, tap: 'tap0', mac, address: '10.11.0.11/24', scratch });
+  guest = await Guest.start({
+    image: join(directory, 'images/debian-13/current'),
+    space,
+    tap: 'tap0',
+    mac,
+    address: '10.11.0.11/24',
+    scratch,
+  });
 });
 
 afterAll(async () => {
@@ -59,14 +71,25 @@ afterAll(async () => {
 /** Forces later reads to go to the server. */
 const dropCaches = 'sync; echo 3 > /proc/sys/vm/drop_caches';
 
-/** perl: shares the file's second page with the kernel and lets read(2) write into it. System calls by their numbers on x86-64. */
+/**
+ * perl: shares the file's second page with the kernel and lets read(2) write into it. System calls by their numbers on
+ * x86-64.
+ */
 const mapped = `perl -e 'open F, "+<", "mapped"; my $at = syscall 9, 0, 8192, 3, 1, fileno F, 0; pipe R, W; syswrite W, "through memory"; syscall 0, fileno R, $at + 5000, 14'`;
 
 /** What is done, in a directory of its own, and what it prints. */
 const operations: readonly (readonly [sentence: string, lines: string, says: string])[] = [
   ['a file is created, renamed over another and read', 'echo new > a; echo old > b; mv a b; ls; cat b', 'b\nnew'],
-  ['a hard link is the same file, and outlives its first name', 'echo x > a; ln a b; stat -c %h a; [ a -ef b ] && rm a; cat b; stat -c %h b', '2\nx\n1'],
-  ['a symlink says where it goes, however strange', "ln -s 'no/such place' l; readlink l; stat -c %s l", 'no/such place\n13'],
+  [
+    'a hard link is the same file, and outlives its first name',
+    'echo x > a; ln a b; stat -c %h a; [ a -ef b ] && rm a; cat b; stat -c %h b',
+    '2\nx\n1',
+  ],
+  [
+    'a symlink says where it goes, however strange',
+    "ln -s 'no/such place' l; readlink l; stat -c %s l",
+    'no/such place\n13',
+  ],
   [
     'devices, a FIFO and a socket are what they are',
     `mknod c c 10 200; mknod b b 8 17; mkfifo p; perl -MSocket -e 'socket S, AF_UNIX, SOCK_STREAM, 0; bind S, pack_sockaddr_un "s"'
@@ -84,7 +107,8 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
     `printf 0123456789 > f; truncate -s 4 f; truncate -s 8 f; ${dropCaches}; od -An -c f`,
     '0   1   2   3  \\0  \\0  \\0  \\0',
   ],
-  // Times are unsigned in both versions and the client knows it: what is before 1970 becomes 1970 (fs/nfs/super.c, s_time_min).
+  // Times are unsigned in both versions and the client knows it: what is before 1970 becomes 1970 (fs/nfs/super.c,
+  // s_time_min).
   [
     'a time after 2038 is kept, one before 1970 becomes 1970',
     `touch -d @4102444800 late; touch -d @-9 early; ${dropCaches}; stat -c %Y late early`,
@@ -95,8 +119,16 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
     `long=$(printf '%0255d' 7); echo long > $long; cat $long; ls | wc -c; touch 0$long 2>&1 | grep -o 'name too long'`,
     'long\n256\nname too long',
   ],
-  ['a name is any bytes', `touch "$(printf 'a\\377\\001\\nx')"; ${dropCaches}; ls | od -An -tx1 | tr -d ' \\n'`, '61ff010a780a'],
-  ['a file that is open is there after its last name is gone', 'echo still > f; exec 5< f; rm f; cat <&5; exec 5<&-; ls -A', 'still'],
+  [
+    'a name is any bytes',
+    `touch "$(printf 'a\\377\\001\\nx')"; ${dropCaches}; ls | od -An -tx1 | tr -d ' \\n'`,
+    '61ff010a780a',
+  ],
+  [
+    'a file that is open is there after its last name is gone',
+    'echo still > f; exec 5< f; rm f; cat <&5; exec 5<&-; ls -A',
+    'still',
+  ],
   [
     'a directory of 500 names is listed whole, and emptied while it is read',
     `mkdir many; perl -e 'for (1..500) { open F, ">", sprintf "many/%04d-%s", $_, "n" x ($_ % 90) }'; ${dropCaches}
@@ -108,7 +140,11 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
     'for i in 1 2; do (for j in 1 2 3 4 5 6 7 8 9; do echo $i >> f; done) & done; wait; sort f | uniq -c | tr -s " "',
     '9 1\n 9 2',
   ],
-  ['only one creates exclusively', '(set -C; echo 1 > f && echo first; echo 2 > f) 2>/dev/null || echo refused; cat f', 'first\nrefused\n1'],
+  [
+    'only one creates exclusively',
+    '(set -C; echo 1 > f && echo first; echo 2 > f) 2>/dev/null || echo refused; cat f',
+    'first\nrefused\n1',
+  ],
   [
     'what is written through a mapping arrives',
     `head -c 8192 /dev/zero > mapped; ${mapped}; ${dropCaches}; dd if=mapped bs=1 skip=5000 count=14 status=none; stat -c %s mapped`,
@@ -120,7 +156,11 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
     '6755\n12:34 755\n3777',
   ],
   ['what is not empty is not removed', 'mkdir -p d/e; rmdir d 2>&1 | grep -o "not empty"; rm -r d; ls', 'not empty'],
-  ['free space is told', 'set -- $(stat -f -c "%b %f" .); [ $1 -gt 1000 ] && [ $2 -gt 100 ] && [ $1 -ge $2 ] && echo plausible', 'plausible'],
+  [
+    'free space is told',
+    'set -- $(stat -f -c "%b %f" .); [ $1 -gt 1000 ] && [ $2 -gt 100 ] && [ $1 -ge $2 ] && echo plausible',
+    'plausible',
+  ],
 ];
 
 /** perl: makes the calls that fail if they run twice, again and again, and prints each error. */
@@ -132,7 +172,9 @@ describe.each([3, 2])("Linux' client of version %i", (version) => {
   const root = `/mnt/v${version}`;
 
   it('mounts', async () => {
-    await guest.run(`mkdir -p ${root}; mount -i -t nfs -o addr=10.11.0.1,vers=${version},proto=tcp,nolock,hard 10.11.0.1:/ ${root}`);
+    await guest.run(
+      `mkdir -p ${root}; mount -i -t nfs -o addr=10.11.0.1,vers=${version},proto=tcp,nolock,hard 10.11.0.1:/ ${root}`,
+    );
     expect(await guest.run(`grep ${root} /proc/mounts`)).toContain(`vers=${version}`);
     expect(await guest.run(`cat ${root}/etc/hostname; mkdir ${root}/root/${version}`)).toBe('n1');
   });
@@ -145,19 +187,27 @@ describe.each([3, 2])("Linux' client of version %i", (version) => {
   it('only stalls while the server is killed', async () => {
     const from = '/usr/lib/x86_64-linux-gnu/perl-base';
     // Print cp's errors last, where a failure report shows them.
-    const copied = guest.run(`cp -av ${from} ${root}/root/${version} 2> /complaints; cat /complaints; echo copied`, 120);
+    const copied = guest.run(
+      `cp -av ${from} ${root}/root/${version} 2> /complaints; cat /complaints; echo copied`,
+      120,
+    );
     await guest.printed(/(.*' -> '.*\r?\n){60}/);
     await kill(server);
     server = await serve();
     expect(await copied).toMatch(/'\ncopied$/);
-    expect(await guest.run(`${dropCaches}; diff -r ${from} ${root}/root/${version}/perl-base && echo the same`)).toBe('the same');
+    expect(await guest.run(`${dropCaches}; diff -r ${from} ${root}/root/${version}/perl-base && echo the same`)).toBe(
+      'the same',
+    );
   });
 
-  it.each([1, 2])('gets no error for a directory change that a killed server applied but did not acknowledge (%i)', async () => {
-    const changed = guest.run(`cd ${root}/root/${version}; perl -e '${namesChange}'; cd /`, 120);
-    await guest.printed(/under way\r?\n/);
-    await kill(server);
-    server = await serve();
-    expect(await changed).toBe('under way');
-  });
+  it.each([1, 2])(
+    'gets no error for a directory change that a killed server applied but did not acknowledge (%i)',
+    async () => {
+      const changed = guest.run(`cd ${root}/root/${version}; perl -e '${namesChange}'; cd /`, 120);
+      await guest.printed(/under way\r?\n/);
+      await kill(server);
+      server = await serve();
+      expect(await changed).toBe('under way');
+    },
+  );
 });

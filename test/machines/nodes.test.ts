@@ -1,4 +1,5 @@
-// What nodes do for one another, in real kernels: /hpc, /mfs, jobs that move, spread and outlive machines. All on one lab.
+// What nodes do for one another, in real kernels: /hpc, /mfs, jobs that move, spread and outlive machines. All on one
+// lab.
 import { afterAll, beforeAll, describe } from 'vitest';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';

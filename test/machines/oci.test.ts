@@ -1,4 +1,5 @@
-// A container image, imported with the kernel of another image, and booted: from the layers of a layout to a node of the cluster.
+// A container image, imported with the kernel of another image, and booted: from the layers of a layout to a node of
+// the cluster.
 import { realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -58,17 +59,32 @@ describe('a container image', () => {
   });
 
   it('boots to a node of the cluster', async () => {
-    const [node] = await waitForNodes(directory, ['n1'], ({ stage, agent }) => stage === 'up' && agent !== undefined, bootSeconds);
-    expect(node?.agent?.hostname).toBe('n1');
-    expect(await onConsole(lab, 'n1', 'findmnt -nro FSTYPE /; cat /etc/hostname; cat /proc/1/comm; systemctl --failed --no-legend --plain')).toBe(
-      'nfs\nn1\nsystemd',
+    const [node] = await waitForNodes(
+      directory,
+      ['n1'],
+      ({ stage, agent }) => stage === 'up' && agent !== undefined,
+      bootSeconds,
     );
+    expect(node?.agent?.hostname).toBe('n1');
+    expect(
+      await onConsole(
+        lab,
+        'n1',
+        'findmnt -nro FSTYPE /; cat /etc/hostname; cat /proc/1/comm; systemctl --failed --no-legend --plain',
+      ),
+    ).toBe('nfs\nn1\nsystemd');
   });
 
   it('matches its layers, plus the modules of the added kernel', async () => {
-    expect(await onConsole(lab, 'n1', '/opt/tool; ls /opt /usr/lib/modules | tr "\\n" " "; stat -c "%a %u %g" /opt/tool /usr/bin/su')).toMatch(
-      /^from the container\n\/opt: tool {2}\/usr\/lib\/modules: 6\.\S+-amd64 4755 7 8\n4755 0 0$/,
-    );
-    expect(await onConsole(lab, 'n1', 'modprobe dummy && grep -c ^dummy /proc/modules; ls -l /dev/null | cut -c1')).toBe('1\nc');
+    expect(
+      await onConsole(
+        lab,
+        'n1',
+        '/opt/tool; ls /opt /usr/lib/modules | tr "\\n" " "; stat -c "%a %u %g" /opt/tool /usr/bin/su',
+      ),
+    ).toMatch(/^from the container\n\/opt: tool {2}\/usr\/lib\/modules: 6\.\S+-amd64 4755 7 8\n4755 0 0$/);
+    expect(
+      await onConsole(lab, 'n1', 'modprobe dummy && grep -c ^dummy /proc/modules; ls -l /dev/null | cut -c1'),
+    ).toBe('1\nc');
   });
 });

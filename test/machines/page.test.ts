@@ -1,5 +1,5 @@
-// The page in Chromium, on three real nodes: a job is dragged, a cable pulled, a machine switched off and on and let in.
-// With UPDATE_GOLDEN=1 the screenshots go to docs/, else to the farm of this test.
+// The page in Chromium, on three real nodes: a job is dragged, a cable pulled, a machine switched off and on and let
+// in. With UPDATE_GOLDEN=1 the screenshots go to docs/, else to the farm of this test.
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
@@ -44,7 +44,10 @@ it('shows who is logged in, and types at a console', async () => {
 
 it('drags a running counter from n1 to n2 and home, and no number is missing or there twice', async () => {
   await three.on('n1', 'for i in 1 2; do mosrun -h sleep 3600 < /dev/null & done');
-  await three.on('n1', `mosrun -L sh -c 'i=0; until [ -e /run/enough ]; do i=$((i+1)); echo $i; sleep 0.2; done' > /run/count < /dev/null & P=$!`);
+  await three.on(
+    'n1',
+    `mosrun -L sh -c 'i=0; until [ -e /run/enough ]; do i=$((i+1)); echo $i; sleep 0.2; done' > /run/count < /dev/null & P=$!`,
+  );
   await three.on('n1', 'until [ -s /run/count ]; do sleep 0.5; done');
   await waitForNodes(three.directory, ['n1', 'n2'], ({ agent }) => agent?.counts.alive === 2, 120);
   await dragTo(counter('n1'), tile(page, 'n2'));
@@ -59,7 +62,12 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
     .waitFor();
   for (const colorScheme of ['light', 'dark'] as const) {
     await page.emulateMedia({ colorScheme });
-    await page.screenshot({ path: join(process.env['UPDATE_GOLDEN'] === undefined ? three.directory : join(top, 'docs'), `page-${colorScheme}.png`) });
+    await page.screenshot({
+      path: join(
+        process.env['UPDATE_GOLDEN'] === undefined ? three.directory : join(top, 'docs'),
+        `page-${colorScheme}.png`,
+      ),
+    });
   }
   await dragTo(counter('n2'), { x: 300, y: 550 });
   await expectNotice(page, 'The job runs on n1 now');
@@ -99,5 +107,7 @@ it('shuts a machine down, powers it on, and registers it again once it is unknow
   await form.getByRole('button').click();
   await expectNotice(page, 'window is in the farm');
   await three.lab.power('n3', 'reset');
-  await expect.poll(() => farm(three.directory, 'status'), { timeout: 300_000, interval: 2000 }).toMatch(/^window .* (root|agent|up) /m);
+  await expect
+    .poll(() => farm(three.directory, 'status'), { timeout: 300_000, interval: 2000 })
+    .toMatch(/^window .* (root|agent|up) /m);
 });

@@ -1,4 +1,5 @@
-// UEFI firmware takes farm's offer although dnsmasq offers an address too: by PXE and HTTP, directly and behind a relay. FARM_RIVAL_BOOTS repeats each boot.
+// UEFI firmware takes farm's offer although dnsmasq offers an address too: by PXE and HTTP, directly and behind a
+// relay. FARM_RIVAL_BOOTS repeats each boot.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, it } from 'vitest';
@@ -8,12 +9,21 @@ import { uefi, withMachine } from '../support/spare-machine.ts';
 
 const boots = Number(process.env['FARM_RIVAL_BOOTS'] ?? 1);
 const networks = { main: { bridge: 'farm0', number: 11 }, far: { bridge: 'far0', number: 12 } };
-const ways = { pxe: [], http: ['IPv4PXESupport', 'IPv6PXESupport'].flatMap((name) => ['-fw_cfg', `name=opt/org.tianocore/${name},string=n`]) };
+const ways = {
+  pxe: [],
+  http: ['IPv4PXESupport', 'IPv6PXESupport'].flatMap((name) => ['-fw_cfg', `name=opt/org.tianocore/${name},string=n`]),
+};
 
 const machinesIn = (network: keyof typeof networks) =>
   Object.entries(ways).map(([way, qemu], index) => {
     const { bridge, number } = networks[network];
-    return { name: `${network}-${way}`, mac: `52:54:00:ee:${number}:0${index}`, address: `10.${number}.0.2${index}`, bridge, qemu: [...uefi, ...qemu] };
+    return {
+      name: `${network}-${way}`,
+      mac: `52:54:00:ee:${number}:0${index}`,
+      address: `10.${number}.0.2${index}`,
+      bridge,
+      qemu: [...uefi, ...qemu],
+    };
   });
 
 /** Makes a second network, a router with a relay agent between both, and a rival in both. */
@@ -46,7 +56,8 @@ beforeAll(async () => {
   const config = join(directory, 'farm.yaml');
   const far = '  far: { via: main, address: 10.12.0.0/24, router: 10.12.0.2 }\n';
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^networks:.*\n( .*\n)+/m, `$&${far}`));
-  for (const { name, mac, address } of [...machinesIn('main'), ...machinesIn('far')]) farm(directory, 'add-node', mac, '--name', name, '--ip', address);
+  for (const { name, mac, address } of [...machinesIn('main'), ...machinesIn('far')])
+    farm(directory, 'add-node', mac, '--name', name, '--ip', address);
   lab = await labOf(directory, { powerOn: false });
   rivalLog = join(directory, 'rival.log');
   await lab.exec('sh', ['-c', neighbours, rivalLog]);
@@ -60,15 +71,19 @@ function newLines(log: string): () => string {
 }
 
 describe.each(['main', 'far'] as const)('beside a rival DHCP server in network %s', (network) => {
-  it.concurrent.for(machinesIn(network))("$name fetches its menu from the farm's address for it", { timeout: boots * 200_000 }, async (machine, { expect }) => {
-    for (let boot = 0; boot < boots; boot++) {
-      const [ours, theirs] = [newLines(lab.serveLog), newLines(rivalLog)];
-      await withMachine(lab, machine, () =>
-        expect
-          .poll(ours, { timeout: 180_000, interval: 250 })
-          .toMatch(new RegExp(`^(?=.*"client":"${machine.address}").*"path":"/boot/${machine.name}.ipxe"`, 'm')),
-      );
-      expect(theirs()).toMatch(new RegExp(`DHCPOFFER.* ${machine.mac}`));
-    }
-  });
+  it.concurrent.for(machinesIn(network))(
+    "$name fetches its menu from the farm's address for it",
+    { timeout: boots * 200_000 },
+    async (machine, { expect }) => {
+      for (let boot = 0; boot < boots; boot++) {
+        const [ours, theirs] = [newLines(lab.serveLog), newLines(rivalLog)];
+        await withMachine(lab, machine, () =>
+          expect
+            .poll(ours, { timeout: 180_000, interval: 250 })
+            .toMatch(new RegExp(`^(?=.*"client":"${machine.address}").*"path":"/boot/${machine.name}.ipxe"`, 'm')),
+        );
+        expect(theirs()).toMatch(new RegExp(`DHCPOFFER.* ${machine.mac}`));
+      }
+    },
+  );
 });

@@ -1,4 +1,5 @@
-// Tests the Debian package under systemd on Debian 13: start, stop, crash and socket activation, checked with udhcpc. The network is internal: a server interface, and a client interface in a namespace.
+// Tests the Debian package under systemd on Debian 13: start, stop, crash and socket activation, checked with udhcpc.
+// The network is internal: a server interface, and a client interface in a namespace.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,13 +24,26 @@ beforeAll(async () => {
   const scratch = join(directory, 'guest');
   const files = join(scratch, 'files');
   mkdirSync(join(files, 'root'), { recursive: true });
-  const deb = execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', scratch], { cwd: top, encoding: 'utf8' }).trim();
+  const deb = execFileSync(process.execPath, [join(top, 'scripts/package-deb.mjs'), '--out', scratch], {
+    cwd: top,
+    encoding: 'utf8',
+  }).trim();
   execFileSync('cp', [deb, join(files, 'root/farm.deb')]);
   execFileSync('tar', ['-C', files, '-cf', join(scratch, 'files.tar'), 'root/farm.deb']);
   makeSpaces([space]);
   ip('-n', space, 'tuntap', 'add', 'tap0', 'mode', 'tap');
   ip('-n', space, 'link', 'set', 'tap0', 'up');
-  const options = { image, files: join(scratch, 'files.tar'), space, tap: 'tap0', mac, address: '10.99.0.2/24', memoryMiB: 1024, systemd: true, scratch };
+  const options = {
+    image,
+    files: join(scratch, 'files.tar'),
+    space,
+    tap: 'tap0',
+    mac,
+    address: '10.99.0.2/24',
+    memoryMiB: 1024,
+    systemd: true,
+    scratch,
+  };
   guest = await Guest.start(options);
   await guest.run(
     `cat > /root/bound <<'END'
@@ -53,12 +67,17 @@ afterAll(async () => {
 
 /** What the client in the namespace is given. */
 async function leased(nic = 'c0'): Promise<string> {
-  return guest.run(`ip netns exec client /busybox udhcpc -i ${nic} -n -q -f -t ${slow / 2} -T 2 -s /root/bound 2>/dev/null`, slow);
+  return guest.run(
+    `ip netns exec client /busybox udhcpc -i ${nic} -n -q -f -t ${slow / 2} -T 2 -s /root/bound 2>/dev/null`,
+    slow,
+  );
 }
 
 async function shown(...names: readonly string[]): Promise<readonly string[]> {
   const text = await guest.run(`systemctl show farm -p ${names.join(',')}`);
-  const values = new Map(text.split('\n').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]));
+  const values = new Map(
+    text.split('\n').map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
+  );
   return names.map((name) => values.get(name) ?? '');
 }
 
@@ -73,10 +92,18 @@ async function until(condition: string): Promise<void> {
 
 describe('the packaged service under systemd', () => {
   it('is installed but not started, and reports a missing farm', async () => {
-    expect(await guest.run('cat /proc/1/comm; dpkg -i --force-depends /root/farm.deb >/root/dpkg 2>&1; dpkg -s farm | grep ^Status', slow)).toBe(
-      'systemd\nStatus: install ok installed',
-    );
-    expect(await guest.run('systemd-analyze verify /usr/lib/systemd/system/farm.service 2>&1 | grep farm | grep -v "man farm" || true', slow)).toBe('');
+    expect(
+      await guest.run(
+        'cat /proc/1/comm; dpkg -i --force-depends /root/farm.deb >/root/dpkg 2>&1; dpkg -s farm | grep ^Status',
+        slow,
+      ),
+    ).toBe('systemd\nStatus: install ok installed');
+    expect(
+      await guest.run(
+        'systemd-analyze verify /usr/lib/systemd/system/farm.service 2>&1 | grep farm | grep -v "man farm" || true',
+        slow,
+      ),
+    ).toBe('');
     expect(await shown('LoadState', 'ActiveState')).toEqual(['loaded', 'inactive']);
     expect(await guest.run('systemctl start farm 2>&1 || systemctl status farm | cat')).toMatch(/[Aa]ssert/);
   });
@@ -148,17 +175,24 @@ describe('the units of farm unit', () => {
     // rpcbind holds port 111; the other sockets still work.
     const states = 'systemctl is-active farm.socket farm-portmap.socket farm-dhcp-main.socket || true';
     expect(await guest.run(states)).toBe('active\nfailed\nactive');
-    expect(await guest.run(`systemctl stop rpcbind.socket rpcbind.service; systemctl start farm-portmap.socket; ${states}`)).toBe('active\nactive\nactive');
-    expect(await guest.run('systemd-analyze verify /etc/systemd/system/farm*.service /etc/systemd/system/farm*.socket 2>&1 | grep farm || true', slow)).toBe(
-      '',
-    );
+    expect(
+      await guest.run(`systemctl stop rpcbind.socket rpcbind.service; systemctl start farm-portmap.socket; ${states}`),
+    ).toBe('active\nactive\nactive');
+    expect(
+      await guest.run(
+        'systemd-analyze verify /etc/systemd/system/farm*.service /etc/systemd/system/farm*.socket 2>&1 | grep farm || true',
+        slow,
+      ),
+    ).toBe('');
     expect(await shown('ActiveState')).toEqual(['inactive']);
     expect(await leased()).toBe('10.44.0.77 from 10.44.0.1');
     await until('systemctl -q is-active farm');
     const CAP_NET_RAW = 13;
-    expect(await guest.run('pid=$(systemctl show farm -p MainPID --value); ps -o user= -p $pid; grep CapEff /proc/$pid/status')).toBe(
-      `farm\nCapEff:\t${(2 ** CAP_NET_RAW).toString(16).padStart(16, '0')}`,
-    );
+    expect(
+      await guest.run(
+        'pid=$(systemctl show farm -p MainPID --value); ps -o user= -p $pid; grep CapEff /proc/$pid/status',
+      ),
+    ).toBe(`farm\nCapEff:\t${(2 ** CAP_NET_RAW).toString(16).padStart(16, '0')}`);
   });
 
   it('stop when the package is removed, leaving the farm', async () => {
@@ -166,8 +200,8 @@ describe('the units of farm unit', () => {
       "systemctl stop 'farm*.socket'; rm /etc/systemd/system/farm.service; systemctl daemon-reload; dpkg -r farm >/root/dpkg 2>&1 || { cat /root/dpkg; false; }",
       slow,
     );
-    expect(await guest.run('systemctl is-active farm || true; ls /usr/bin/farm 2>/dev/null | wc -l; ls /srv/farm/farm.yaml')).toBe(
-      'inactive\n0\n/srv/farm/farm.yaml',
-    );
+    expect(
+      await guest.run('systemctl is-active farm || true; ls /usr/bin/farm 2>/dev/null | wc -l; ls /srv/farm/farm.yaml'),
+    ).toBe('inactive\n0\n/srv/farm/farm.yaml');
   });
 });

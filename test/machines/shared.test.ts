@@ -1,5 +1,5 @@
-// Shared paths and their locks, for real: two diskless machines, one with its root mounted and one with its root in memory, and what Linux' own NFS
-// client and nfs-utils' rpc.statd make of our servers.
+// Shared paths and their locks, for real: two diskless machines, one with its root mounted and one with its root in
+// memory, and what Linux' own NFS client and nfs-utils' rpc.statd make of our servers.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,12 +43,23 @@ beforeAll(async () => {
   const config = join(directory, 'farm.yaml');
   const text = parseDocument(readFileSync(config, 'utf8'));
   const shared = [{ path: '/home', squash: 'none' }, '/srv/data', { path: '/opt', access: 'ro' }];
-  text.setIn(['profiles'], { default: { console_login: true, shared }, ram: { console_login: true, shared, root: 'ram' } });
-  text.setIn(['nodes'], { n1: { id: 1, mac: macs.n1, ip: '10.11.0.11' }, n2: { id: 2, mac: macs.n2, ip: '10.11.0.12', profile: 'ram' } });
+  text.setIn(['profiles'], {
+    default: { console_login: true, shared },
+    ram: { console_login: true, shared, root: 'ram' },
+  });
+  text.setIn(['nodes'], {
+    n1: { id: 1, mac: macs.n1, ip: '10.11.0.11' },
+    n2: { id: 2, mac: macs.n2, ip: '10.11.0.12', profile: 'ram' },
+  });
   text.setIn(['users'], { quinn: { uid: 1500, quota: '1m' } });
   writeFileSync(config, String(text));
   lab = await labOf(directory, {
-    machines: Object.entries(macs).map(([name, address]) => ({ name, mac: address, memoryMiB: name === 'n2' ? 768 : 512, firmware: 'bios' as const })),
+    machines: Object.entries(macs).map(([name, address]) => ({
+      name,
+      mac: address,
+      memoryMiB: name === 'n2' ? 768 : 512,
+      firmware: 'bios' as const,
+    })),
   });
   await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
 });
@@ -71,15 +82,25 @@ describe('two nodes with the same shared paths', () => {
         ),
       ).toBe('/home /opt /srv/data\nactive active');
     }
-    expect(await onConsole(lab, 'n1', 'systemctl --failed --no-legend --plain | cat; systemctl is-system-running')).toBe('running');
+    expect(
+      await onConsole(lab, 'n1', 'systemctl --failed --no-legend --plain | cat; systemctl is-system-running'),
+    ).toBe('running');
     expect(farm(directory, 'status')).not.toContain('degraded');
   });
 
   it('see at once what the other writes', async () => {
-    await onConsole(lab, 'n1', 'mkdir -m 0700 /home/alice && echo from n1 > /home/alice/letter && chown -R 1000:1000 /home/alice');
-    expect(await onConsole(lab, 'n2', 'cat /home/alice/letter && stat -c %u:%g:%a /home/alice && echo from n2 >> /home/alice/letter')).toBe(
-      'from n1\n1000:1000:700',
+    await onConsole(
+      lab,
+      'n1',
+      'mkdir -m 0700 /home/alice && echo from n1 > /home/alice/letter && chown -R 1000:1000 /home/alice',
     );
+    expect(
+      await onConsole(
+        lab,
+        'n2',
+        'cat /home/alice/letter && stat -c %u:%g:%a /home/alice && echo from n2 >> /home/alice/letter',
+      ),
+    ).toBe('from n1\n1000:1000:700');
     expect(await onConsole(lab, 'n1', 'cat /home/alice/letter')).toBe('from n1\nfrom n2');
     expect(readFileSync(join(directory, 'shared', 'home', 'alice', 'letter'), 'utf8')).toBe('from n1\nfrom n2\n');
   });
@@ -91,7 +112,8 @@ describe('two nodes with the same shared paths', () => {
   });
 
   it('keep a user to one quota on both', async () => {
-    const quinn = (line: string) => `setpriv --reuid=1500 --regid=1500 --clear-groups sh -c 'cd /home/quinn; ${line}' 2>&1; true`;
+    const quinn = (line: string) =>
+      `setpriv --reuid=1500 --regid=1500 --clear-groups sh -c 'cd /home/quinn; ${line}' 2>&1; true`;
     const write = (name: string) => `dd if=/dev/zero of=${name} bs=600k count=1 conv=fsync status=none && echo written`;
     expect(await onConsole(lab, 'n1', quinn(write('first')))).toBe('written');
     expect(await onConsole(lab, 'n2', quinn(write('second')))).toMatch(/Disk quota exceeded$/);
@@ -105,25 +127,39 @@ describe('a job on the other node', () => {
   it.each([
     ['mounted', 'n1', 'n2'],
     ['in memory', 'n2', 'n1'],
-  ])('has the files of a home whose root is %s, and is the same user in shared paths as there', async (_, home, other) => {
-    const box = join(directory, 'shared', 'srv', 'data', home);
-    mkdirSync(box);
-    chmodSync(box, 0o1777);
-    await onConsole(lab, home, `until [ -e /run/farm-agent/deputies/agent ] && mosctl isup ${other} > /dev/null; do sleep 1; done`, 120);
-    const socket = 'perl -e "socket(S, 1, 1, 0); bind(S, pack(q(S Z*), 1, q(socket))) or die \\$!"';
-    const work = `cd /srv/data/${home}; echo a > file; echo b >> file; ${socket}; stat -c %u:%F file socket; cat file /etc/hostname; touch ../x`;
-    expect((await onConsole(lab, home, `runon ${other} sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split('\n')).toEqual([
-      ...['65534:regular file', '65534:socket', 'a', 'b', home],
-      "touch: cannot touch '../x': Permission denied",
-    ]);
-  });
+  ])(
+    'has the files of a home whose root is %s, and is the same user in shared paths as there',
+    async (_, home, other) => {
+      const box = join(directory, 'shared', 'srv', 'data', home);
+      mkdirSync(box);
+      chmodSync(box, 0o1777);
+      await onConsole(
+        lab,
+        home,
+        `until [ -e /run/farm-agent/deputies/agent ] && mosctl isup ${other} > /dev/null; do sleep 1; done`,
+        120,
+      );
+      const socket = 'perl -e "socket(S, 1, 1, 0); bind(S, pack(q(S Z*), 1, q(socket))) or die \\$!"';
+      const work = `cd /srv/data/${home}; echo a > file; echo b >> file; ${socket}; stat -c %u:%F file socket; cat file /etc/hostname; touch ../x`;
+      expect(
+        (await onConsole(lab, home, `runon ${other} sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split('\n'),
+      ).toEqual([
+        ...['65534:regular file', '65534:socket', 'a', 'b', home],
+        "touch: cannot touch '../x': Permission denied",
+      ]);
+    },
+  );
 
   it('is bound by the ACLs of a shared path, like a program at home and one that uses /mfs', async () => {
     const cwd = join(directory, 'shared', 'srv', 'data', 'team');
     mkdirSync(cwd);
     for (const name of ['granted', 'denied']) writeFileSync(join(cwd, name), `${name}\n`);
     for (const name of ['.', 'granted', 'denied']) chownSync(join(cwd, name), 1600, 1600);
-    execFileSync('setfacl', ['-m', 'u:1500:r,o::-', 'granted', '-m', 'u:1500:-', 'denied', '-m', 'u:1500:rwx,d:u:1600:rx,d:o::-', '.'], { cwd });
+    execFileSync(
+      'setfacl',
+      ['-m', 'u:1500:r,o::-', 'granted', '-m', 'u:1500:-', 'denied', '-m', 'u:1500:rwx,d:u:1600:rx,d:o::-', '.'],
+      { cwd },
+    );
     for (const [name, start, root] of [
       ['home', '', ''],
       ['job', 'runon n2', ''],
@@ -131,7 +167,9 @@ describe('a job on the other node', () => {
     ]) {
       const make = `umask 022; mkdir ${name}; cd ${name}; : > plain; set -C; : > exclusive; stat -c %a . plain exclusive`;
       const line = `setpriv --reuid=1500 --regid=1500 --clear-groups ${start} sh -c 'cd ${root}/srv/data/team; cat granted denied 2>&1; ${make}'`;
-      expect(await onConsole(lab, 'n1', `(cd /; ${line}) 2>&1 < /dev/null; true`, 120), name).toBe('granted\ncat: denied: Permission denied\n750\n640\n640');
+      expect(await onConsole(lab, 'n1', `(cd /; ${line}) 2>&1 < /dev/null; true`, 120), name).toBe(
+        'granted\ncat: denied: Permission denied\n750\n640\n640',
+      );
     }
   });
 });
@@ -144,7 +182,11 @@ describe('a lock of one node', () => {
     await onConsole(lab, 'n1', 'flock /home/lock sleep 3600 & sleep 2');
     expect(await onConsole(lab, 'n1', attempt)).toBe('held');
     expect(await onConsole(lab, 'n2', attempt)).toBe('held');
-    await onConsole(lab, 'n2', 'mount -t nfs -o vers=3,nolock,port=2049,mountport=2049,mountproto=tcp 10.11.0.1:/home /mnt');
+    await onConsole(
+      lab,
+      'n2',
+      'mount -t nfs -o vers=3,nolock,port=2049,mountport=2049,mountproto=tcp 10.11.0.1:/home /mnt',
+    );
     expect(await onConsole(lab, 'n2', attempt.replaceAll('/home', '/mnt'))).toBe('free');
     await onConsole(lab, 'n2', 'umount /mnt; rm -f /run/got; flock /home/lock touch /run/got & sleep 1');
   });
@@ -161,14 +203,20 @@ describe('a lock of one node', () => {
     await lab.power('n1', 'reset');
     await untilLogged('nlm.freed', bootSeconds);
     expect(logged('nlm.freed').at(-1)).toMatchObject({ client: '10.11.0.11', locks: 1, why: 'it boots' });
-    expect(await onConsole(lab, 'n2', 'for i in $(seq 60); do [ -e /run/got ] && break; sleep 1; done; ls /run/got')).toBe('/run/got');
+    expect(
+      await onConsole(lab, 'n2', 'for i in $(seq 60); do [ -e /run/got ] && break; sleep 1; done; ls /run/got'),
+    ).toBe('/run/got');
     await waitForNodes(directory, ['n1'], isUp, bootSeconds);
     expect(await onConsole(lab, 'n1', attempt)).toBe('free');
   });
 
   it('on its private root is between its own processes only', async () => {
     const own = attempt.replaceAll('/home', '/root');
-    await onConsole(lab, 'n1', 'mount -t nfs -o vers=3,port=2049,mountport=2049,mountproto=tcp 10.11.0.1:/root /mnt && flock /mnt/lock sleep 3600 & sleep 3');
+    await onConsole(
+      lab,
+      'n1',
+      'mount -t nfs -o vers=3,port=2049,mountport=2049,mountproto=tcp 10.11.0.1:/root /mnt && flock /mnt/lock sleep 3600 & sleep 3',
+    );
     expect(await onConsole(lab, 'n1', own.replaceAll('/root', '/mnt'))).toBe('held');
     expect(await onConsole(lab, 'n2', own)).toBe('free');
   });

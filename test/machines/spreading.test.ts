@@ -1,4 +1,5 @@
-// Fork and forget on three machines: plain programs spread automatically, even from a private home directory, and guests yield to console users and shutdown.
+// Fork and forget on three machines: plain programs spread automatically, even from a private home directory, and
+// guests yield to console users and shutdown.
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -38,15 +39,20 @@ beforeAll(async () => {
   text.setIn(['profiles', 'default', 'shared'], ['/home']);
   text.setIn(['profiles', 'default', 'openmosix'], { adopt: 'users', people_first: true, away_after: 1 });
   writeFileSync(config, String(text));
-  const ready = 'until [ -e /run/farm-agent/deputies/agent ] && [ "$(grep -c \'"status":"up"\' /hpc/info/nodes)" = 3 ]; do sleep 1; done 2> /dev/null';
-  await three.onAll(`until grep -q ^ADOPT=users /etc/openmosix/openmosix.config; do sleep 1; done; systemctl restart farm-agent; ${ready}`, 300);
+  const ready =
+    'until [ -e /run/farm-agent/deputies/agent ] && [ "$(grep -c \'"status":"up"\' /hpc/info/nodes)" = 3 ]; do sleep 1; done 2> /dev/null';
+  await three.onAll(
+    `until grep -q ^ADOPT=users /etc/openmosix/openmosix.config; do sleep 1; done; systemctl restart farm-agent; ${ready}`,
+    300,
+  );
 }, 1_500_000);
 
 afterAll(async () => {
   await three?.end();
 });
 
-const places = async (): Promise<readonly string[]> => (await n1('sleep 2; cat $(printf "/hpc/jobs/%s/where " $LOOPS)')).split('\n');
+const places = async (): Promise<readonly string[]> =>
+  (await n1('sleep 2; cat $(printf "/hpc/jobs/%s/where " $LOOPS)')).split('\n');
 const patiently = { timeout: 400_000, interval: 1000 };
 
 test('six loops typed at a console spread over three nodes, yield to a user, and print the right output', async () => {
@@ -62,11 +68,17 @@ test('six loops typed at a console spread over three nodes, yield to a user, and
   await expect.poll(places, patiently).not.toContain('2');
   console.log(`the guests had left n2 ${Math.round((Date.now() - pressed) / 1000)} s after a key was pressed there`);
   expect(await n1('touch /run/enough; wait $LOOPS; cat /run/loop.* | uniq -c', 300)).toBe('6 2100000');
-  await three.on('n2', 'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -q person.left', 180);
+  await three.on(
+    'n2',
+    'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -q person.left',
+    180,
+  );
 }, 1_200_000);
 
 test('`why` reports the blocker of any process, and `migrate` refuses a daemon', async () => {
-  expect(await n1('sleep 1000 & why $!; kill $!')).toMatch(/^process \d+ \(sleep\) runs here.*\nit stays for now: it has not been computing for 3 s/);
+  expect(await n1('sleep 1000 & why $!; kill $!')).toMatch(
+    /^process \d+ \(sleep\) runs here.*\nit stays for now: it has not been computing for 3 s/,
+  );
   expect(await n1('migrate $(pgrep -o systemd-journal) 3 2>&1; echo status $?')).toMatch(/is a daemon.*status 2$/s);
 });
 
@@ -77,12 +89,17 @@ test('a program in a home of mode 700, which root may not enter, moves and write
   const moved = `${ada} sh -c 'cd /home/ada; until [ -s pid ]; do sleep 1; done; P=$(cat pid); migrate $P n3; cat /hpc/jobs/$P/where; touch go'`;
   expect(await n1(`${moved}; wait $S`, 300)).toBe('3');
   const home = join(three.home, 'ada');
-  expect(['said', 'results/one'].map((name) => readFileSync(join(home, name), 'utf8'))).toEqual(['begun\nended\nstatus 3\n', 'of 1000\n']);
+  expect(['said', 'results/one'].map((name) => readFileSync(join(home, name), 'utf8'))).toEqual([
+    'begun\nended\nstatus 3\n',
+    'of 1000\n',
+  ]);
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
 });
 
 test('an agent knows the kernel of its node, not that of the machine that has built its image', async () => {
-  const [told, real] = (await n1('journalctl -u farm-agent -o cat | sed -n "s/^migration.started.* kernel=//p" | tail -n 1; uname -r')).split('\n');
+  const [told, real] = (
+    await n1('journalctl -u farm-agent -o cat | sed -n "s/^migration.started.* kernel=//p" | tail -n 1; uname -r')
+  ).split('\n');
   expect(told).toBe(real);
 });
 
@@ -97,11 +114,20 @@ describe('file locks', () => locksHold(() => three));
 
 test('a node that is shut down first sends its guests away, and frees the locks of those that cannot go', async () => {
   const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
-  expect(await n1(`. /root/locks.sh; begin /tmp mosrun -L -j3; ${mapped}; go 2 2>&1`)).toMatch(/^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s);
-  await n1('rm -f /run/enough; loop > /run/loop.1 7>&- 8<&- & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock', 300);
+  expect(await n1(`. /root/locks.sh; begin /tmp mosrun -L -j3; ${mapped}; go 2 2>&1`)).toMatch(
+    /^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s,
+  );
+  await n1(
+    'rm -f /run/enough; loop > /run/loop.1 7>&- 8<&- & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock',
+    300,
+  );
   expect(await n1('cat /hpc/jobs/$P/where')).toBe('3');
   await three.on('n3', '(sleep 1; systemctl poweroff) &');
   await expect.poll(() => n1('sleep 1; cat /hpc/jobs/$P/where'), patiently).not.toBe('3');
   expect(await n1('touch /run/enough; wait $P; echo $?; cat /run/loop.1')).toBe('0\n2100000');
-  expect(await n1('until [ $(part 0) = free ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -c locks.freed; true')).toBe('0');
+  expect(
+    await n1(
+      'until [ $(part 0) = free ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -c locks.freed; true',
+    ),
+  ).toBe('0');
 });

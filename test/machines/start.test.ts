@@ -1,4 +1,5 @@
-// docs/getting-started/classroom.md with the default image, from the installation to a pupil's login; and what the room can do then.
+// docs/getting-started/classroom.md with the default image, from the installation to a pupil's login; and what the room
+// can do then.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -20,14 +21,19 @@ afterAll(async () => {
 const on = (nodes: string, line: string): string => farm(room.directory, 'ssh', '--fold', nodes, '--', line).trim();
 
 it('persists the interface address for ifupdown', async () => {
-  const addresses = await room.lab.exec('sh', ['-c', 'ifdown -a && ip -br -4 address show eth1 && ifup -a && ip -br -4 address show eth1']);
+  const addresses = await room.lab.exec('sh', [
+    '-c',
+    'ifdown -a && ip -br -4 address show eth1 && ifup -a && ip -br -4 address show eth1',
+  ]);
   expect(addresses.toString()).toMatch(/^eth1 +\w+ +10\.11\.0\.1\/24 *\n$/);
 });
 
 it('lets a pupil log in with the password of the slip, in a home that jobs on the other PC see too', async () => {
   const password = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1];
   const hash = loadFarm(room.directory).users.find(({ name }) => name === 'jmueller')?.password ?? 'none';
-  await expect.poll(() => on('n1', 'getent shadow jmueller || true'), { timeout: 180_000, interval: 2000 }).toContain(hash);
+  await expect
+    .poll(() => on('n1', 'getent shadow jmueller || true'), { timeout: 180_000, interval: 2000 })
+    .toContain(hash);
   await waitForNodes(room.directory, pcs, ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1, 180);
   const pupil = sitAt(room.lab, 'n1');
   try {
@@ -56,11 +62,17 @@ it('knows the link speed of the PCs', async () => {
 });
 
 it('names a PC that cannot mount /home, and that PC mounts it as soon as it can', async () => {
-  on('n2', 'systemctl stop home.mount && mount --bind /bin/false /usr/sbin/mount.nfs && ! systemctl restart remote-fs.target 2>/dev/null');
+  on(
+    'n2',
+    'systemctl stop home.mount && mount --bind /bin/false /usr/sbin/mount.nfs && ! systemctl restart remote-fs.target 2>/dev/null',
+  );
   await waitForNodes(room.directory, ['n2'], ({ detail }) => detail?.includes('home.mount') === true, 180);
   expect(farm(room.directory, 'status')).toMatch(/^n2 .* failed: home\.mount$/m);
   const fixed = 'until systemctl -q is-active remote-fs.target; do sleep 2; done';
-  expect(on('n2', `umount -i -l /usr/sbin/mount.nfs && timeout 120 sh -c '${fixed}'; systemctl is-system-running; ls /home | xargs`)).toBe(
-    'n2: running\nn2: ann jmueller zdupont',
-  );
+  expect(
+    on(
+      'n2',
+      `umount -i -l /usr/sbin/mount.nfs && timeout 120 sh -c '${fixed}'; systemctl is-system-running; ls /home | xargs`,
+    ),
+  ).toBe('n2: running\nn2: ann jmueller zdupont');
 });

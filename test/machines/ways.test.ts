@@ -1,4 +1,5 @@
-// Every way from the power button to the root, for real: each firmware, each ROM and each loader that docs/nodes/booting.md names, in one virtual farm.
+// Every way from the power button to the root, for real: each firmware, each ROM and each loader that
+// docs/nodes/booting.md names, in one virtual farm.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -105,7 +106,8 @@ function given(name: string): readonly string[] {
   return logLines()
     .filter(
       ({ event, client, status, method }) =>
-        client === addressOf(name) && (event === 'tftp.done' || (event === 'http.done' && status === 200 && method === 'GET')),
+        client === addressOf(name) &&
+        (event === 'tftp.done' || (event === 'http.done' && status === 200 && method === 'GET')),
     )
     .map(({ event, file, path }) => `${event.slice(0, 4)} /${String(file ?? path).replace(/^\/+/, '')}`)
     .filter((line) => !line.includes('/stage'))
@@ -114,14 +116,23 @@ function given(name: string): readonly string[] {
 }
 
 /** Powers machines on and waits until each passes `test`. */
-async function powerOn(machines: readonly string[], test: (node: NodeStatus) => boolean): Promise<readonly NodeStatus[]> {
+async function powerOn(
+  machines: readonly string[],
+  test: (node: NodeStatus) => boolean,
+): Promise<readonly NodeStatus[]> {
   for (const name of machines) await lab.power(name, 'on');
   return far(machines, test);
 }
 
-async function far(machines: readonly string[], test: (node: NodeStatus) => boolean, seconds = bootSeconds): Promise<readonly NodeStatus[]> {
+async function far(
+  machines: readonly string[],
+  test: (node: NodeStatus) => boolean,
+  seconds = bootSeconds,
+): Promise<readonly NodeStatus[]> {
   return waitForNodes(directory, machines, test, seconds).catch((error: unknown) => {
-    throw new Error(`${error}\n${machines.map((name) => `${name}: ${given(name)}\n${readFileSync(lab.consoleLog(name), 'utf8').slice(-1500)}`).join('\n')}`);
+    throw new Error(
+      `${error}\n${machines.map((name) => `${name}: ${given(name)}\n${readFileSync(lab.consoleLog(name), 'utf8').slice(-1500)}`).join('\n')}`,
+    );
   });
 }
 
@@ -139,7 +150,8 @@ async function printed(name: string, pattern: RegExp, from = 0, seconds = bootSe
     },
     AbortSignal.timeout(seconds * 1000),
   );
-  if (!found) throw new Error(`${name} never printed ${pattern}\n${readFileSync(lab.consoleLog(name), 'utf8').slice(-2000)}`);
+  if (!found)
+    throw new Error(`${name} never printed ${pattern}\n${readFileSync(lab.consoleLog(name), 'utf8').slice(-2000)}`);
 }
 
 const printedSoFar = (name: string): number => readFileSync(lab.consoleLog(name)).length;
@@ -150,9 +162,17 @@ beforeAll(async () => {
   const config = join(directory, 'farm.yaml');
   const text = parseDocument(readFileSync(config, 'utf8'));
   text.setIn(['profiles', 'ram'], { root: 'ram', console_login: true });
-  text.setIn(['nodes'], Object.fromEntries(names.map((name, index) => [name, { id: index + 1, mac: macOf(name), ip: addressOf(name), ...ways[name]?.node }])));
+  text.setIn(
+    ['nodes'],
+    Object.fromEntries(
+      names.map((name, index) => [name, { id: index + 1, mac: macOf(name), ip: addressOf(name), ...ways[name]?.node }]),
+    ),
+  );
   writeFileSync(config, String(text));
-  lab = await labOf(directory, { machines: Object.entries(ways).map(([name, { machine }]) => ({ name, mac: macOf(name), ...machine })), powerOn: false });
+  lab = await labOf(directory, {
+    machines: Object.entries(ways).map(([name, { machine }]) => ({ name, mac: macOf(name), ...machine })),
+    powerOn: false,
+  });
 });
 
 /** The shared images as links, so that a file can be replaced here and nowhere else. */
@@ -177,7 +197,9 @@ describe('a machine boots', () => {
     const nodes = await powerOn(pair, hasRoot);
     for (const name of pair) await lab.power(name, 'off');
     expect(nodes.map(({ detail }) => detail)).toEqual(pair.map(() => expect.stringContaining(`debian-13/${version}`)));
-    expect(pair.map((name) => [name, asked(name), given(name)])).toEqual(pair.map((name) => [name, ways[name]?.asks, ways[name]?.gets]));
+    expect(pair.map((name) => [name, asked(name), given(name)])).toEqual(
+      pair.map((name) => [name, ways[name]?.asks, ways[name]?.gets]),
+    );
   });
 });
 

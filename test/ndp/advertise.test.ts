@@ -1,7 +1,13 @@
 // Tests who gets a router advertisement, and that it can do no harm.
 import { describe, expect, test } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
-import { type ReplyBudget, advertisement, fullReplyBudget, evaluateSolicitation, readSolicitation } from '../../src/ndp/advertise.ts';
+import {
+  advertisement,
+  evaluateSolicitation,
+  fullReplyBudget,
+  type ReplyBudget,
+  readSolicitation,
+} from '../../src/ndp/advertise.ts';
 import { decodeIcmpFrame } from '../../src/ndp/frame.ts';
 import { decodeMessage } from '../../src/ndp/packet.ts';
 import { client, clientLinkLocal, dnsmasqAdvertisement, ipxeSolicitation, solicitation } from './frames.ts';
@@ -26,17 +32,35 @@ describe('no reply is sent', () => {
     ['to a machine that is not in its boot loader', 'not-loading', ipxeSolicitation, () => false],
     ['to what crossed a router', 'hop-limit', solicitation({ hopLimit: 254 }), always],
     ['to an advertisement', 'advertisement', solicitation({ message: dnsmasqAdvertisement }), always],
-    ['to a host without an address, for only a multicast would reach it', 'no-source', solicitation({ source: unspecified, message: bare }), always],
+    [
+      'to a host without an address, for only a multicast would reach it',
+      'no-source',
+      solicitation({ source: unspecified, message: bare }),
+      always,
+    ],
     ['to a link-layer address without an address', 'link-layer', solicitation({ source: unspecified }), always],
-    ['to a global address', 'source', solicitation({ source: Buffer.from('fd110000000000000000000000000001', 'hex') }), always],
-    ['to fec0::1, which is no link-local address', 'source', solicitation({ source: Buffer.from('fec00000000000000000000000000001', 'hex') }), always],
+    [
+      'to a global address',
+      'source',
+      solicitation({ source: Buffer.from('fd110000000000000000000000000001', 'hex') }),
+      always,
+    ],
+    [
+      'to fec0::1, which is no link-local address',
+      'source',
+      solicitation({ source: Buffer.from('fec00000000000000000000000000001', 'hex') }),
+      always,
+    ],
   ])('%s', (_what, why, bytes, isLoading) => {
     expect(verdictOn(bytes, isLoading)).toEqual({ kind: 'silent', why });
   });
 });
 
 test('the address that the frame came from tells if a machine is in its loader', () => {
-  expect(verdictOn(solicitation({ from: mac('52:54:00:fa:00:02') }), (from) => from === client)).toEqual({ kind: 'silent', why: 'not-loading' });
+  expect(verdictOn(solicitation({ from: mac('52:54:00:fa:00:02') }), (from) => from === client)).toEqual({
+    kind: 'silent',
+    why: 'not-loading',
+  });
 });
 
 test('a thousand solicitations at once are answered, then a hundred a second', () => {
@@ -66,7 +90,13 @@ test('solicitations from unknown machines do not use up the nodes’ budget', ()
 
 test('the advertisement offers no router, no address and no DHCPv6', () => {
   const frame = decodeIcmpFrame(advertisement(server, serverLinkLocal, client, clientLinkLocal));
-  expect(frame).toMatchObject({ from: server, to: client, source: serverLinkLocal, destination: clientLinkLocal, hopLimit: 255 });
+  expect(frame).toMatchObject({
+    from: server,
+    to: client,
+    source: serverLinkLocal,
+    destination: clientLinkLocal,
+    hopLimit: 255,
+  });
   expect(decodeMessage(frame.message)).toEqual({
     kind: 'advertisement',
     hopLimit: 0,

@@ -12,11 +12,17 @@ test('a captured frame is read, and written again byte by byte', () => {
 });
 
 test('a frame with traffic class and flow label is read', () => {
-  expect(decodeIcmpFrame(dnsmasqFrame)).toMatchObject({ from: '02:00:0a:0b:00:01', to: '33:33:00:00:00:01', hopLimit: 255 });
+  expect(decodeIcmpFrame(dnsmasqFrame)).toMatchObject({
+    from: '02:00:0a:0b:00:01',
+    to: '33:33:00:00:00:01',
+    hopLimit: 255,
+  });
 });
 
 test('padding behind the packet is not part of it', () => {
-  expect(decodeIcmpFrame(Buffer.concat([ipxeSolicitation, Buffer.alloc(6, 0xff)])).message).toEqual(ipxeSolicitation.subarray(54));
+  expect(decodeIcmpFrame(Buffer.concat([ipxeSolicitation, Buffer.alloc(6, 0xff)])).message).toEqual(
+    ipxeSolicitation.subarray(54),
+  );
 });
 
 test('a message of odd length has the checksum of one with a zero behind it', () => {

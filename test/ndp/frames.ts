@@ -8,7 +8,10 @@ export const ipxeSolicitation: Buffer = Buffer.from(
   'hex',
 );
 
-/** Advertisement that dnsmasq 2.90 answers (--enable-ra, --dhcp-range=::,constructor:sa,ra-stateless,64): to everybody, from a router with a prefix. */
+/**
+ * Advertisement that dnsmasq 2.90 answers (--enable-ra, --dhcp-range=::,constructor:sa,ra-stateless,64): to everybody,
+ * from a router with a prefix.
+ */
 export const dnsmasqFrame: Buffer = Buffer.from(
   '33330000000102000a0b000186dd6c07b86e00403afffe8000000000000000000afffe0b0001ff020000000000000000000000000001' +
     '8600d2eb404007080000000000000000030440c0ffffffffffffffff00000000fd110000000000000000000000000000' +

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
-import { advertisement, fullReplyBudget, evaluateSolicitation, readSolicitation } from '../../src/ndp/advertise.ts';
+import { advertisement, evaluateSolicitation, fullReplyBudget, readSolicitation } from '../../src/ndp/advertise.ts';
 import { decodeIcmpFrame, encodeIcmpFrame } from '../../src/ndp/frame.ts';
 import { decodeMessage, encodeMessage } from '../../src/ndp/packet.ts';
 import { fuzzMilliseconds, untilTimeIsUp } from '../support/fuzz.ts';

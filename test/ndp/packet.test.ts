@@ -14,7 +14,14 @@ test('iPXE’s solicitation says its link-layer address', () => {
 
 test('another server’s advertisement is read whole, options we do not know included', () => {
   const message = decodeMessage(dnsmasqAdvertisement);
-  expect(message).toMatchObject({ kind: 'advertisement', hopLimit: 64, flags: 0x40, lifetime: 1800, reachableTime: 0, retransmissionTimer: 0 });
+  expect(message).toMatchObject({
+    kind: 'advertisement',
+    hopLimit: 64,
+    flags: 0x40,
+    lifetime: 1800,
+    reachableTime: 0,
+    retransmissionTimer: 0,
+  });
   expect(message.options.map(({ type, value }) => [type, value.length])).toEqual([
     [3, 30],
     [5, 6],
@@ -36,14 +43,20 @@ describe('what RFC 4861 6.1 says to drop', () => {
     ['an option longer than the message', '85000000000000000102525400fa0001', 'short'],
     ['half an option header', '850000000000000001', 'short'],
   ])('%s', (_what, hex, code) => {
-    expect(() => decodeMessage(Buffer.from(hex, 'hex'))).toThrow(expect.objectContaining({ name: WireError.name, code }));
+    expect(() => decodeMessage(Buffer.from(hex, 'hex'))).toThrow(
+      expect.objectContaining({ name: WireError.name, code }),
+    );
   });
 });
 
 const options = fc.array(
   fc
     .tuple(fc.nat(255), fc.integer({ min: 1, max: 5 }))
-    .chain(([type, blocks]) => fc.uint8Array({ minLength: blocks * 8 - 2, maxLength: blocks * 8 - 2 }).map((value) => ({ type, value: Buffer.from(value) }))),
+    .chain(([type, blocks]) =>
+      fc
+        .uint8Array({ minLength: blocks * 8 - 2, maxLength: blocks * 8 - 2 })
+        .map((value) => ({ type, value: Buffer.from(value) })),
+    ),
   { maxLength: 6 },
 );
 const u32 = fc.nat(0xffffffff);

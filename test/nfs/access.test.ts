@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import {
   accessBits,
   agentGroup,
+  checkSetattr,
   grantedAccess,
   initialAttributes,
   mayModifyDirectory,
@@ -11,9 +12,8 @@ import {
   mayWrite,
   modeAfterWrite,
   permits,
-  checkSetattr,
-  type User,
   squashCredential,
+  type User,
 } from '../../src/nfs/access.ts';
 import type { AttributeChange, Attributes } from '../../src/tree/tree.ts';
 import { fullAccess } from '../support/nfs-farm.ts';
@@ -25,7 +25,20 @@ const unknownMachine: User = { uid: 102, gid: 99, gids: [] };
 const time = { seconds: 1, nanoseconds: 0 };
 
 function object(mode: number, more: Partial<Attributes> = {}): Attributes {
-  return { id: 5, kind: 'file', mode, links: 1, uid: 100, gid: 10, size: 0, device: undefined, atime: time, mtime: time, ctime: time, ...more };
+  return {
+    id: 5,
+    kind: 'file',
+    mode,
+    links: 1,
+    uid: 100,
+    gid: 10,
+    size: 0,
+    device: undefined,
+    atime: time,
+    mtime: time,
+    ctime: time,
+    ...more,
+  };
 }
 
 const directory = (mode: number, more: Partial<Attributes> = {}) => object(mode, { kind: 'directory', ...more });
@@ -44,7 +57,9 @@ describe('permission by the mode', () => {
     [0o001, root, 'rwx'],
   ])('the mode in row %# sets owner, group and other permissions', (mode, user, expected) => {
     const letter = { read: 'r', write: 'w', execute: 'x' } as const;
-    const got = (['read', 'write', 'execute'] as const).map((right) => (permits(object(mode), user, right) ? letter[right] : '-'));
+    const got = (['read', 'write', 'execute'] as const).map((right) =>
+      permits(object(mode), user, right) ? letter[right] : '-',
+    );
     expect(got.join('')).toBe(expected);
   });
 
@@ -58,21 +73,32 @@ describe('permission by the mode', () => {
 });
 
 describe("a node's agent on an export that squashes root", () => {
-  const caller = (uid: number, gids: number[]) => squashCredential({ flavor: 'unix', machine: 'n1', uid, gid: uid, gids }, { ...fullAccess, squash: 'root' });
+  const caller = (uid: number, gids: number[]) =>
+    squashCredential({ flavor: 'unix', machine: 'n1', uid, gid: uid, gids }, { ...fullAccess, squash: 'root' });
   const agent = caller(0, [agentGroup]);
-  const closed = (uid: number, kind: Attributes['kind'] = 'directory', mode = 0o700) => ({ kind, mode, uid, gid: uid }) as Attributes;
+  const closed = (uid: number, kind: Attributes['kind'] = 'directory', mode = 0o700) =>
+    ({ kind, mode, uid, gid: uid }) as Attributes;
 
   test('enters a closed home, which root and a user in its group do not', () => {
-    expect([agent, caller(0, []), caller(1001, [agentGroup])].map((user) => permits(closed(1000), user, 'execute'))).toEqual([true, false, false]);
+    expect(
+      [agent, caller(0, []), caller(1001, [agentGroup])].map((user) => permits(closed(1000), user, 'execute')),
+    ).toEqual([true, false, false]);
   });
 
   test('has no access to root’s files', () => {
-    expect([permits(closed(0, 'file', 0o660), agent, 'read'), checkSetattr(closed(0, 'file'), agent, { mode: 0o777 })]).toEqual([false, { refused: 'PERM' }]);
+    expect([
+      permits(closed(0, 'file', 0o660), agent, 'read'),
+      checkSetattr(closed(0, 'file'), agent, { mode: 0o777 }),
+    ]).toEqual([false, { refused: 'PERM' }]);
   });
 
   test('gives a file to any user and group but root', () => {
     const changes = [{ uid: 1000, gid: 50 }, { uid: 0 }, { gid: 0 }];
-    expect(changes.map((change) => 'refused' in checkSetattr(closed(65_534, 'file'), agent, change))).toEqual([false, true, true]);
+    expect(changes.map((change) => 'refused' in checkSetattr(closed(65_534, 'file'), agent, change))).toEqual([
+      false,
+      true,
+      true,
+    ]);
   });
 });
 
@@ -120,7 +146,12 @@ describe('names in a directory', () => {
   });
 
   test('adding a name needs write and search permission', () => {
-    expect([0o777, 0o772, 0o771, 0o775].map((mode) => mayModifyDirectory(directory(mode), unknownMachine))).toEqual([true, false, false, false]);
+    expect([0o777, 0o772, 0o771, 0o775].map((mode) => mayModifyDirectory(directory(mode), unknownMachine))).toEqual([
+      true,
+      false,
+      false,
+      false,
+    ]);
   });
 });
 
@@ -140,18 +171,32 @@ describe('SETATTR', () => {
     ['nor of a directory', directory(0o2755), root, { gid: 11 }, { gid: 11 }],
     ['who truncates takes set-uid away', object(0o4777), unknownMachine, { size: 0 }, { size: 0, mode: 0o777 }],
     ['but not root', object(0o4777), root, { size: 0 }, { size: 0 }],
-    ['set-gid is not for a group that the owner is not in', object(0o755, { gid: 50 }), owner, { mode: 0o2755 }, { mode: 0o755 }],
+    [
+      'set-gid is not for a group that the owner is not in',
+      object(0o755, { gid: 50 }),
+      owner,
+      { mode: 0o2755 },
+      { mode: 0o755 },
+    ],
     ['but root sets it', object(0o755, { gid: 50 }), root, { mode: 0o2755 }, { mode: 0o2755 }],
     ['only the owner sets a time', object(0o666), unknownMachine, { mtime: time }, 'PERM'],
     ['who may write sets it to now', object(0o666), unknownMachine, { mtime: 'now' }, { mtime: 'now' }],
     ['who may not does not', object(0o644), unknownMachine, { atime: 'now' }, 'ACCES'],
     ['who may not write does not truncate', object(0o644), unknownMachine, { size: 0 }, 'ACCES'],
     ['the owner truncates a file that he opened before', object(0o444), owner, { size: 0 }, { size: 0 }],
-    ['a symlink has no mode to change', object(0o777, { kind: 'symlink' }), owner, { mode: 0o600, mtime: 'now' }, { mtime: 'now' }],
+    [
+      'a symlink has no mode to change',
+      object(0o777, { kind: 'symlink' }),
+      owner,
+      { mode: 0o600, mtime: 'now' },
+      { mtime: 'now' },
+    ],
     ['a symlink has an owner', object(0o777, { kind: 'symlink' }), root, { uid: 7 }, { uid: 7 }],
     ['nothing is allowed to anybody', object(0), unknownMachine, {}, {}],
   ])('%s', (_, what, user, asked, expected) => {
-    expect(checkSetattr(what, user, asked)).toEqual(typeof expected === 'string' ? { refused: expected } : { change: expected });
+    expect(checkSetattr(what, user, asked)).toEqual(
+      typeof expected === 'string' ? { refused: expected } : { change: expected },
+    );
   });
 });
 
@@ -168,16 +213,79 @@ describe('WRITE', () => {
 
 describe('a new object', () => {
   test.each<[string, Attributes, User, Attributes['kind'], AttributeChange, AttributeChange]>([
-    ['belongs to its maker', directory(0o777), unknownMachine, 'file', { mode: 0o640 }, { uid: 102, gid: 99, mode: 0o640 }],
-    ['belongs to whom root says', directory(0o777), root, 'file', { mode: 0o640, uid: 5, gid: 6 }, { uid: 5, gid: 6, mode: 0o640 }],
-    ['belongs to nobody else', directory(0o777), unknownMachine, 'file', { mode: 0o640, uid: 5, gid: 6 }, { uid: 102, gid: 99, mode: 0o640 }],
-    ['belongs to a group of its maker', directory(0o777), owner, 'file', { mode: 0o640, gid: 11 }, { uid: 100, gid: 11, mode: 0o640 }],
-    ['inherits the group of a set-gid directory', directory(0o2777), unknownMachine, 'file', { mode: 0o640 }, { uid: 102, gid: 10, mode: 0o640 }],
-    ['and a directory the bit with it', directory(0o2777), unknownMachine, 'directory', { mode: 0o750 }, { uid: 102, gid: 10, mode: 0o2750 }],
-    ['gets no rights of a group that its maker is not in', directory(0o2777), unknownMachine, 'file', { mode: 0o2755 }, { uid: 102, gid: 10, mode: 0o755 }],
+    [
+      'belongs to its maker',
+      directory(0o777),
+      unknownMachine,
+      'file',
+      { mode: 0o640 },
+      { uid: 102, gid: 99, mode: 0o640 },
+    ],
+    [
+      'belongs to whom root says',
+      directory(0o777),
+      root,
+      'file',
+      { mode: 0o640, uid: 5, gid: 6 },
+      { uid: 5, gid: 6, mode: 0o640 },
+    ],
+    [
+      'belongs to nobody else',
+      directory(0o777),
+      unknownMachine,
+      'file',
+      { mode: 0o640, uid: 5, gid: 6 },
+      { uid: 102, gid: 99, mode: 0o640 },
+    ],
+    [
+      'belongs to a group of its maker',
+      directory(0o777),
+      owner,
+      'file',
+      { mode: 0o640, gid: 11 },
+      { uid: 100, gid: 11, mode: 0o640 },
+    ],
+    [
+      'inherits the group of a set-gid directory',
+      directory(0o2777),
+      unknownMachine,
+      'file',
+      { mode: 0o640 },
+      { uid: 102, gid: 10, mode: 0o640 },
+    ],
+    [
+      'and a directory the bit with it',
+      directory(0o2777),
+      unknownMachine,
+      'directory',
+      { mode: 0o750 },
+      { uid: 102, gid: 10, mode: 0o2750 },
+    ],
+    [
+      'gets no rights of a group that its maker is not in',
+      directory(0o2777),
+      unknownMachine,
+      'file',
+      { mode: 0o2755 },
+      { uid: 102, gid: 10, mode: 0o755 },
+    ],
     ['is private if nobody says', directory(0o777), unknownMachine, 'file', {}, { uid: 102, gid: 99, mode: 0o600 }],
-    ['is private if nobody says, a directory too', directory(0o777), unknownMachine, 'directory', {}, { uid: 102, gid: 99, mode: 0o700 }],
-    ['has mode 777 as a symlink', directory(0o777), unknownMachine, 'symlink', { mode: 0o600 }, { uid: 102, gid: 99, mode: 0o777 }],
+    [
+      'is private if nobody says, a directory too',
+      directory(0o777),
+      unknownMachine,
+      'directory',
+      {},
+      { uid: 102, gid: 99, mode: 0o700 },
+    ],
+    [
+      'has mode 777 as a symlink',
+      directory(0o777),
+      unknownMachine,
+      'symlink',
+      { mode: 0o600 },
+      { uid: 102, gid: 99, mode: 0o777 },
+    ],
     ['has a size as a file only', directory(0o777), root, 'fifo', { size: 5, mode: 0 }, { uid: 0, gid: 0, mode: 0 }],
   ])('%s', (_, parent, user, kind, asked, expected) => {
     expect(initialAttributes(parent, user, kind, asked)).toEqual(expected);

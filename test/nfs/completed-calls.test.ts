@@ -31,7 +31,10 @@ function open(log = silentLog): CompletedCalls {
   return calls;
 }
 
-/** A tree with the file `f` and the directory `d`, and a client whose every call is carried out by one server and answered by the next. */
+/**
+ * A tree with the file `f` and the directory `d`, and a client whose every call is carried out by one server and
+ * answered by the next.
+ */
 async function killedAtEachCall() {
   const tree = new MemoryTree();
   const { client: plain, root } = nfsEnvironment(tree);
@@ -55,11 +58,14 @@ test.each<[string, (environment: Environment) => Promise<{ status: number }>, nu
   ['REMOVE', ({ client, root }) => client.remove(root, 'f'), nfs.NOENT],
   ['RMDIR', ({ client, root }) => client.rmdir(root, 'd'), nfs.NOENT],
   ['RENAME', ({ client, root }) => client.rename(root, 'f', root, 'x'), nfs.NOENT],
-])('%s succeeds when it is sent again, and a new call of the same kind is refused both times', async (_, call, refusal) => {
-  const environment = await killedAtEachCall();
-  expect((await call(environment)).status).toBe(nfs.OK);
-  expect((await call(environment)).status).toBe(refusal);
-});
+])(
+  '%s succeeds when it is sent again, and a new call of the same kind is refused both times',
+  async (_, call, refusal) => {
+    const environment = await killedAtEachCall();
+    expect((await call(environment)).status).toBe(nfs.OK);
+    expect((await call(environment)).status).toBe(refusal);
+  },
+);
 
 test('the file stays small, and each server continues after the newest line', () => {
   const call = (xid: number) => ({ client: loopback, callKey: `${xid}/120/4294967295` });

@@ -17,7 +17,8 @@ function environment(access: Partial<Access>) {
   return { tree, ...it, open: handleOf(open), secret: handleOf(secret), handleOf };
 }
 
-const unix = (uid: number, gid: number, gids: readonly number[] = []) => ({ flavor: 'unix', machine: 'n', uid, gid, gids }) as const;
+const unix = (uid: number, gid: number, gids: readonly number[] = []) =>
+  ({ flavor: 'unix', machine: 'n', uid, gid, gids }) as const;
 const anon = { anonuid: 65_533, anongid: 65_532 };
 
 describe('the user of a call', () => {

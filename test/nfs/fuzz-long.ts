@@ -1,6 +1,7 @@
 // Sends millions of random and broken calls of NFS, MOUNT and the port mapper. To be run by hand:
 // npx esbuild test/nfs/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/nfs-fuzz-long.mjs && node dist/test/nfs-fuzz-long.mjs 5000000 [seed] [private]
-// `private` uses a node's private tree on disk instead of a tree in memory. Ends with status 1 at the first fault, and prints seed and call.
+// `private` uses a node's private tree on disk instead of a tree in memory. Ends with status 1 at the first fault, and
+// prints seed and call.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +21,15 @@ const isPrivate = process.argv[4] === 'private';
 /** Number of calls in a round: enough to fill a small tree, and few enough to repeat a fault quickly. */
 const callsPerRound = 2000;
 
-const image = testImage('debian/1', { 'a/': '', 'a/b': 'bbb', b: 'the file b', c: '-> a/b', 'e/': '', 'e/a$$HOST=n7$$': 'mine', 'e/a': 'all' });
+const image = testImage('debian/1', {
+  'a/': '',
+  'a/b': 'bbb',
+  b: 'the file b',
+  c: '-> a/b',
+  'e/': '',
+  'e/a$$HOST=n7$$': 'mine',
+  'e/a': 'all',
+});
 
 async function round(seed: number, counts: FuzzCounts): Promise<void> {
   if (!isPrivate) {
@@ -48,4 +57,6 @@ try {
   process.exit(1);
 }
 const seconds = Number(process.hrtime.bigint() - started) / 1e9;
-console.log(`${total} calls in ${seconds.toFixed(1)} s, ${Math.round(total / seconds)} a second, seeds from ${first}: ${JSON.stringify(counts)}`);
+console.log(
+  `${total} calls in ${seconds.toFixed(1)} s, ${Math.round(total / seconds)} a second, seeds from ${first}: ${JSON.stringify(counts)}`,
+);

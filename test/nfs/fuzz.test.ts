@@ -7,14 +7,21 @@ import { assertInTime, fuzzMilliseconds } from '../support/fuzz.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { broken, callOf, type GivenCall, knownStatuses } from '../support/nfs-calls.ts';
 import { loopback, singleExport, testKey } from '../support/nfs-farm.ts';
+import { nfsEnvironment } from '../support/nfs-fixture.ts';
 import { fuzzRound } from '../support/nfs-fuzz.ts';
 import { startTestNfs } from '../support/nfs-server.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
 import { nfsProgram } from '../support/nfs3-client.ts';
 import { decodeReply, encodeCall, marked, tcpExchange, udpExchange } from '../support/rpc-client.ts';
 
-const names = fc.oneof(fc.constantFrom('a', 'b', 'c', 'd', 'dir', '.', '..', '', 'a/b', 'n'.repeat(256)), fc.string({ maxLength: 8 }));
-const words = fc.oneof(fc.integer({ min: 0, max: 9 }), fc.constantFrom(0x7fff_ffff, 0x8000_0000, 0xffff_ffff), fc.nat(0xffff_ffff));
+const names = fc.oneof(
+  fc.constantFrom('a', 'b', 'c', 'd', 'dir', '.', '..', '', 'a/b', 'n'.repeat(256)),
+  fc.string({ maxLength: 8 }),
+);
+const words = fc.oneof(
+  fc.integer({ min: 0, max: 9 }),
+  fc.constantFrom(0x7fff_ffff, 0x8000_0000, 0xffff_ffff),
+  fc.nat(0xffff_ffff),
+);
 const offsets = fc.oneof(fc.nat(5000), fc.maxSafeNat());
 const change = fc.record(
   {
@@ -28,7 +35,10 @@ const change = fc.record(
   { requiredKeys: [] },
 );
 
-/** A random call: its procedure, the handles that it uses among those seen so far, its arguments, and the bytes that are changed. */
+/**
+ * A random call: its procedure, the handles that it uses among those seen so far, its arguments, and the bytes that are
+ * changed.
+ */
 const step: fc.Arbitrary<GivenCall> = fc.record({
   version: fc.constantFrom(2, 3),
   transport: fc.constantFrom('tcp' as const, 'udp' as const),
@@ -63,7 +73,9 @@ test(
         // The tree gives ids in order, so these are handles of objects that the calls below can create.
         const handles = [
           root,
-          ...Array.from({ length: 12 }, (_, index) => codec.encode({ owner: 7, generation: tree.generation, object: index + 2 })),
+          ...Array.from({ length: 12 }, (_, index) =>
+            codec.encode({ owner: 7, generation: tree.generation, object: index + 2 }),
+          ),
           Buffer.alloc(24),
           Buffer.alloc(3),
         ];
@@ -109,12 +121,19 @@ test(
     const tree = new MemoryTree();
     const { exchange, faults } = nfsEnvironment(tree);
     await assertInTime(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 200 }), fc.boolean(), fc.constantFrom(2, 3), async (bytes, call, version) => {
-        const head = encodeCall({ xid: 1, program: nfsProgram, version, procedure: (bytes[0] ?? 0) % 23 });
-        const reply = await exchange(call ? Buffer.concat([head, bytes]) : Buffer.from(bytes)).catch((error: unknown) => error);
-        if (reply instanceof Buffer) decodeReply(reply);
-        else expect(reply).toBeInstanceOf(WireError);
-      }),
+      fc.asyncProperty(
+        fc.uint8Array({ maxLength: 200 }),
+        fc.boolean(),
+        fc.constantFrom(2, 3),
+        async (bytes, call, version) => {
+          const head = encodeCall({ xid: 1, program: nfsProgram, version, procedure: (bytes[0] ?? 0) % 23 });
+          const reply = await exchange(call ? Buffer.concat([head, bytes]) : Buffer.from(bytes)).catch(
+            (error: unknown) => error,
+          );
+          if (reply instanceof Buffer) decodeReply(reply);
+          else expect(reply).toBeInstanceOf(WireError);
+        },
+      ),
     );
     expect(faults).toEqual([]);
     tree.check();
@@ -142,14 +161,17 @@ test(
       fc.asyncProperty(fc.array(raw, { minLength: 1, maxLength: 20 }), async (messages) => {
         const tcp = await tcpExchange(port);
         for (const { bytes, call, marked: whole } of messages) {
-          const sent = call === null ? Buffer.from(bytes) : broken(callOf(call, [Buffer.from(bytes).subarray(0, 24)], 7), call);
+          const sent =
+            call === null ? Buffer.from(bytes) : broken(callOf(call, [Buffer.from(bytes).subarray(0, 24)], 7), call);
           udp.socket.send(sent, port, '127.0.0.1');
           tcp.socket.write(whole ? marked(sent) : sent);
         }
         tcp.close();
         const other = await tcpExchange(port);
         for (const { exchange } of [udp, other]) {
-          const reply = decodeReply(await exchange(encodeCall({ xid: 0x7fff_0001, program: nfsProgram, version: 2, procedure: 0 })));
+          const reply = decodeReply(
+            await exchange(encodeCall({ xid: 0x7fff_0001, program: nfsProgram, version: 2, procedure: 0 })),
+          );
           expect([reply.denied, reply.status]).toEqual([false, 0]);
         }
         other.close();

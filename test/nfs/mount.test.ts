@@ -94,8 +94,15 @@ describe.each([1, 2])('MNT of version %i', (version) => {
     expect(await dump(1)).toEqual(await dump(3));
     await client.call(mountProgram, 3, (to) => writeString(to, '/usr'));
     const from = await client2.call(mountProgram, version, 2);
-    expect([readBool(from), readString(from, 255), readString(from, 1024), readBool(from)]).toEqual([true, '127.0.0.1', '/usr/share', false]);
-    expect((await client2.call(mountProgram, version, 6)).rest()).toEqual((await client2.call(mountProgram, version, 5)).rest());
+    expect([readBool(from), readString(from, 255), readString(from, 1024), readBool(from)]).toEqual([
+      true,
+      '127.0.0.1',
+      '/usr/share',
+      false,
+    ]);
+    expect((await client2.call(mountProgram, version, 6)).rest()).toEqual(
+      (await client2.call(mountProgram, version, 5)).rest(),
+    );
     await expect(client2.call(mountProgram, 3, 6)).rejects.toThrow('RPC refused: 3');
   });
 });
@@ -122,7 +129,12 @@ describe('the list of mounts', () => {
     const { client } = environment();
     for (const path of ['/usr', '//usr/', '/./usr/share/..', `/${'./'.repeat(500)}usr`]) await client.mount(path);
     const from = await client.call(mountProgram, 2, () => {});
-    expect([readBool(from), readString(from, 255), readString(from, 1024), readBool(from)]).toEqual([true, '127.0.0.1', '/usr', false]);
+    expect([readBool(from), readString(from, 255), readString(from, 1024), readBool(from)]).toEqual([
+      true,
+      '127.0.0.1',
+      '/usr',
+      false,
+    ]);
     await client.call(mountProgram, 3, (to) => writeString(to, '/usr/.'));
     expect(readBool(await client.call(mountProgram, 2, () => {}))).toBe(false);
   });
@@ -130,7 +142,8 @@ describe('the list of mounts', () => {
   test('the list of mounts fits into one record and has the latest mounts', async () => {
     const { tree, client } = environment();
     let deep = tree.root;
-    for (const letter of ['a', 'b', 'c']) deep = tree.create(deep, letter.repeat(250), { kind: 'directory' }, { mode: 0o755 });
+    for (const letter of ['a', 'b', 'c'])
+      deep = tree.create(deep, letter.repeat(250), { kind: 'directory' }, { mode: 0o755 });
     const name = (index: number) => `${index}`.padStart(200, 'n');
     const count = 1200;
     for (let index = 0; index < count; index += 1) {

@@ -5,7 +5,7 @@ import { FileHandles } from '../../src/nfs/handles.ts';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree, type MemoryTreeOptions } from '../support/memory-tree.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 
 function environment(options: MemoryTreeOptions = {}) {
@@ -27,10 +27,22 @@ describe('handles', () => {
   test.each([
     ['of zeros', Buffer.alloc(24), nfs.BADHANDLE],
     ['that are empty', Buffer.alloc(0), nfs.BADHANDLE],
-    ['with another key', new FileHandles(Buffer.from('guess')).encode({ owner: environmentOwner, generation: 9, object: 1 }), nfs.BADHANDLE],
-    ['of an older tree', new FileHandles(testKey).encode({ owner: environmentOwner, generation: 8, object: 1 }), nfs.STALE],
+    [
+      'with another key',
+      new FileHandles(Buffer.from('guess')).encode({ owner: environmentOwner, generation: 9, object: 1 }),
+      nfs.BADHANDLE,
+    ],
+    [
+      'of an older tree',
+      new FileHandles(testKey).encode({ owner: environmentOwner, generation: 8, object: 1 }),
+      nfs.STALE,
+    ],
     ['of another node', new FileHandles(testKey).encode({ owner: 8, generation: 9, object: 1 }), nfs.STALE],
-    ['of an object that is gone', new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 }), nfs.STALE],
+    [
+      'of an object that is gone',
+      new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 }),
+      nfs.STALE,
+    ],
   ])('handles %s are refused by every procedure', async (_, bad, status) => {
     const { client, root, faults } = environment();
     const results = await Promise.all([
@@ -75,7 +87,11 @@ describe('handles', () => {
 describe('GETATTR', () => {
   test('GETATTR returns all attributes', async () => {
     const { client, root } = environment();
-    const { handle } = await client.mknod(root, 'disk', 3, [8, 17], { mode: 0o660, gid: 6, atime: { seconds: 5, nanoseconds: 6 } });
+    const { handle } = await client.mknod(root, 'disk', 3, [8, 17], {
+      mode: 0o660,
+      gid: 6,
+      atime: { seconds: 5, nanoseconds: 6 },
+    });
     expect((await client.getattr(handle!)).attributes).toMatchObject({
       kind: 3,
       mode: 0o660,
@@ -108,7 +124,14 @@ describe('SETATTR', () => {
   test('SETATTR changes attributes and returns those from before and after', async () => {
     const { client, file } = await withFile();
     const { attributes: before } = await client.getattr(file);
-    const { status, wcc } = await client.setattr(file, { mode: 0o600, uid: 5, gid: 6, size: 10, mtime: { seconds: 1, nanoseconds: 2 }, atime: 'now' });
+    const { status, wcc } = await client.setattr(file, {
+      mode: 0o600,
+      uid: 5,
+      gid: 6,
+      size: 10,
+      mtime: { seconds: 1, nanoseconds: 2 },
+      atime: 'now',
+    });
     expect(status).toBe(nfs.OK);
     expect(wcc.before).toEqual({ size: before?.size, mtime: before?.mtime, ctime: before?.ctime });
     expect(wcc.after).toMatchObject({ mode: 0o600, uid: 5, gid: 6, size: 10, mtime: { seconds: 1, nanoseconds: 2 } });
@@ -224,7 +247,13 @@ describe('READ', () => {
   ])('%s', async (_, offset, count, data, endOfFile) => {
     const { client, file } = await withFile('f', 0o644, 'hello world');
     const result = await client.read(file, offset, count);
-    expect({ ...result, data: result.data?.toString() }).toMatchObject({ status: nfs.OK, count: data.length, data, endOfFile, attributes: { size: 11 } });
+    expect({ ...result, data: result.data?.toString() }).toMatchObject({
+      status: nfs.OK,
+      count: data.length,
+      data,
+      endOfFile,
+      attributes: { size: 11 },
+    });
   });
 
   test('READ returns at most one mebibyte', async () => {
@@ -266,7 +295,11 @@ describe('WRITE', () => {
   test('WRITE refuses a count above the data, and writes less than the data if the count is smaller', async () => {
     const { client, file } = await withFile();
     expect((await client.write(file, 0, Buffer.from('abc'), 0, 4)).status).toBe(nfs.INVAL);
-    expect(await client.write(file, 0, Buffer.from('abc'), 0, 2)).toMatchObject({ status: nfs.OK, count: 2, wcc: { after: { size: 2 } } });
+    expect(await client.write(file, 0, Buffer.from('abc'), 0, 2)).toMatchObject({
+      status: nfs.OK,
+      count: 2,
+      wcc: { after: { size: 2 } },
+    });
   });
 
   test.each([
@@ -282,7 +315,10 @@ describe('WRITE', () => {
     const { handle: one } = await client.create(root, 'one');
     const { handle: two } = await client.create(root, 'two');
     expect((await client.write(one!, 0, Buffer.alloc(4097))).status).toBe(nfs.OK);
-    expect(await client.write(two!, 0, Buffer.alloc(1))).toMatchObject({ status: nfs.NOSPC, wcc: { after: { size: 0 } } });
+    expect(await client.write(two!, 0, Buffer.alloc(1))).toMatchObject({
+      status: nfs.NOSPC,
+      wcc: { after: { size: 0 } },
+    });
     await client.setattr(one!, { size: 4096 });
     expect((await client.write(two!, 0, Buffer.alloc(1))).status).toBe(nfs.OK);
     tree.check();
@@ -299,14 +335,26 @@ describe('CREATE', () => {
   test('CREATE makes a file with the given attributes', async () => {
     const { client, root } = environment();
     const made = await client.create(root, 'f', { mode: 0o4640, uid: 3, gid: 4, size: 5 });
-    expect(made).toMatchObject({ status: nfs.OK, object: { kind: 1, mode: 0o4640, uid: 3, gid: 4, size: 5 }, wcc: { before: {}, after: { kind: 2 } } });
+    expect(made).toMatchObject({
+      status: nfs.OK,
+      object: { kind: 1, mode: 0o4640, uid: 3, gid: 4, size: 5 },
+      wcc: { before: {}, after: { kind: 2 } },
+    });
     expect((await client.lookup(root, 'f')).handle).toEqual(made.handle);
   });
 
   test('CREATE with UNCHECKED accepts an existing file and only sets its size', async () => {
     const { client, root, file } = await withFile('f', 0o644, 'content');
-    expect(await client.create(root, 'f', { mode: 0o600 })).toMatchObject({ status: nfs.OK, handle: file, object: { mode: 0o644, size: 7 } });
-    expect(await client.create(root, 'f', { mode: 0o600, size: 0 })).toMatchObject({ status: nfs.OK, handle: file, object: { mode: 0o644, size: 0 } });
+    expect(await client.create(root, 'f', { mode: 0o600 })).toMatchObject({
+      status: nfs.OK,
+      handle: file,
+      object: { mode: 0o644, size: 7 },
+    });
+    expect(await client.create(root, 'f', { mode: 0o600, size: 0 })).toMatchObject({
+      status: nfs.OK,
+      handle: file,
+      object: { mode: 0o644, size: 0 },
+    });
     expect((await client.as(user).create(root, 'f', { size: 0 })).status).toBe(nfs.ACCES);
   });
 
@@ -365,7 +413,11 @@ describe('CREATE', () => {
 describe('MKDIR, SYMLINK and MKNOD', () => {
   test('a new directory adds a link to its parent', async () => {
     const { client, root } = environment();
-    expect(await client.mkdir(root, 'd', { mode: 0o755 })).toMatchObject({ status: nfs.OK, object: { kind: 2, links: 2 }, wcc: { after: { links: 3 } } });
+    expect(await client.mkdir(root, 'd', { mode: 0o755 })).toMatchObject({
+      status: nfs.OK,
+      object: { kind: 2, links: 2 },
+      wcc: { after: { links: 3 } },
+    });
     expect((await client.mkdir(root, 'd')).status).toBe(nfs.EXIST);
   });
 
@@ -494,7 +546,11 @@ describe('RENAME', () => {
 describe('LINK', () => {
   test('LINK adds a name to an object', async () => {
     const { client, root, file } = await withFile();
-    expect(await client.link(file, root, 'second')).toMatchObject({ status: nfs.OK, attributes: { links: 2 }, wcc: { before: {}, after: { kind: 2 } } });
+    expect(await client.link(file, root, 'second')).toMatchObject({
+      status: nfs.OK,
+      attributes: { links: 2 },
+      wcc: { before: {}, after: { kind: 2 } },
+    });
     expect((await client.lookup(root, 'second')).handle).toEqual(file);
   });
 
@@ -512,7 +568,11 @@ describe('LINK', () => {
 describe('the server', () => {
   test('FSSTAT, FSINFO and PATHCONF return the limits of the server', async () => {
     const { client, root } = environment({ totalBytes: 1000, totalObjects: 10 });
-    expect(await client.fsstat(root)).toMatchObject({ status: nfs.OK, attributes: { kind: 2 }, numbers: [1000, 1000, 1000, 10, 9, 9] });
+    expect(await client.fsstat(root)).toMatchObject({
+      status: nfs.OK,
+      attributes: { kind: 2 },
+      numbers: [1000, 1000, 1000, 10, 9, 9],
+    });
     expect(await client.fsinfo(root)).toMatchObject({
       status: nfs.OK,
       sizes: [1_048_576, 262_144, 4096, 1_048_576, 262_144, 4096, 65_536],
@@ -520,6 +580,11 @@ describe('the server', () => {
       timeDelta: [0, 1],
       properties: 0x1b,
     });
-    expect(await client.pathconf(root)).toMatchObject({ status: nfs.OK, linkMax: 65_000, nameMax: 255, flags: [true, true, false, true] });
+    expect(await client.pathconf(root)).toMatchObject({
+      status: nfs.OK,
+      linkMax: 65_000,
+      nameMax: 255,
+      flags: [true, true, false, true],
+    });
   });
 });

@@ -41,19 +41,26 @@ describe('READDIR and READDIRPLUS', () => {
 
   test('a listing has every name once and never more bytes than asked for', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 450, max: 9000 }), fc.integer({ min: 0, max: 9000 }), fc.boolean(), async (count, directoryCount, plus) => {
-        const { client, root } = environment(many);
-        const seen: ListedName[] = [];
-        for (let cookie = 0, end = false; !end; ) {
-          const result = plus ? await client.readdirplus(root, cookie, directoryCount, count) : await client.readdir(root, cookie, count);
-          expect(result.status).toBe(nfs.OK);
-          expect(result.bytes).toBeLessThanOrEqual(count);
-          seen.push(...result.entries);
-          end = result.endOfDirectory;
-          cookie = seen.at(-1)?.cookie ?? 0;
-        }
-        expect(seen.map(({ name }) => name)).toEqual(['.', '..', ...many]);
-      }),
+      fc.asyncProperty(
+        fc.integer({ min: 450, max: 9000 }),
+        fc.integer({ min: 0, max: 9000 }),
+        fc.boolean(),
+        async (count, directoryCount, plus) => {
+          const { client, root } = environment(many);
+          const seen: ListedName[] = [];
+          for (let cookie = 0, end = false; !end; ) {
+            const result = plus
+              ? await client.readdirplus(root, cookie, directoryCount, count)
+              : await client.readdir(root, cookie, count);
+            expect(result.status).toBe(nfs.OK);
+            expect(result.bytes).toBeLessThanOrEqual(count);
+            seen.push(...result.entries);
+            end = result.endOfDirectory;
+            cookie = seen.at(-1)?.cookie ?? 0;
+          }
+          expect(seen.map(({ name }) => name)).toEqual(['.', '..', ...many]);
+        },
+      ),
       { numRuns: 30 },
     );
   });
@@ -110,7 +117,9 @@ describe('READDIR and READDIRPLUS', () => {
     const { status, entries } = await client.readdirplus(root);
     await disk.end();
     expect(status).toBe(nfs.OK);
-    const described = Object.fromEntries(entries.map(({ name, handle, attributes }) => [name, handle !== undefined && attributes !== undefined]));
+    const described = Object.fromEntries(
+      entries.map(({ name, handle, attributes }) => [name, handle !== undefined && attributes !== undefined]),
+    );
     expect(described).toEqual({ '.': true, '..': true, a: true, b: false, c: true });
   });
 

@@ -50,7 +50,9 @@ describe('the NFS server', () => {
   test('the server refuses NFS versions other than 2 and 3', async () => {
     const { connect } = await serve(new MemoryTree());
     const { exchange } = await connect();
-    const { status, results } = decodeReply(await exchange(encodeCall({ xid: 1, program: nfsProgram, version: 4, procedure: 0 })));
+    const { status, results } = decodeReply(
+      await exchange(encodeCall({ xid: 1, program: nfsProgram, version: 4, procedure: 0 })),
+    );
     expect([status, results.u32(), results.u32()]).toEqual([2, 2, 3]);
   });
 
@@ -74,7 +76,8 @@ describe('the NFS server', () => {
         const client = new Nfs2Client(exchange);
         const { handle: root } = await client.mount('/');
         const { handle } = await client.create(root!, 'f', { mode: 0o644 });
-        for (let at = 0; at < content.length; at += 8192) await client.write(handle!, at, content.subarray(at, at + 8192));
+        for (let at = 0; at < content.length; at += 8192)
+          await client.write(handle!, at, content.subarray(at, at + 8192));
         const parts: Buffer[] = [];
         for (let at = 0; at < content.length; at += 1024) parts.push((await client.read(handle!, at, 1024)).data!);
         expect(Buffer.concat(parts).equals(content)).toBe(true);
@@ -83,7 +86,8 @@ describe('the NFS server', () => {
         const { handle: root } = await client.mount('/');
         expect((await client.fsinfo(root!)).sizes).toEqual([32_768, 32_768, 4096, 32_768, 32_768, 4096, 32_768]);
         const { handle } = await client.create(root!, 'f', { mode: 0o644 });
-        for (let at = 0; at < content.length; at += 32_768) await client.write(handle!, at, content.subarray(at, at + 32_768));
+        for (let at = 0; at < content.length; at += 32_768)
+          await client.write(handle!, at, content.subarray(at, at + 32_768));
         const parts: Buffer[] = [];
         for (let at = 0; at < content.length; at += 32_768) parts.push((await client.read(handle!, at, 65_536)).data!);
         expect(parts.map(({ length }) => length)).toEqual([32_768, 32_768, 32_768, 1696]);
@@ -93,7 +97,8 @@ describe('the NFS server', () => {
 
     test('a directory too large for a datagram is listed in several replies', async () => {
       const tree = new MemoryTree();
-      for (let index = 0; index < 3000; index += 1) tree.create(tree.root, `name-${index}-${'x'.repeat(index % 90)}`, { kind: 'file' }, {});
+      for (let index = 0; index < 3000; index += 1)
+        tree.create(tree.root, `name-${index}-${'x'.repeat(index % 90)}`, { kind: 'file' }, {});
       const { service } = await serve(tree);
       const { exchange, close } = await udpExchange(service.port);
       closers.push(close);
@@ -103,7 +108,10 @@ describe('the NFS server', () => {
       const { handle: root3 } = await client3.mount('/');
       const { handle: root2 } = await client2.mount('/');
       for (let cookie = 0, end = false; !end; ) {
-        const result = version === 2 ? await client2.readdir(root2!, cookie) : await client3.readdirplus(root3!, cookie, 2 ** 20, 2 ** 20);
+        const result =
+          version === 2
+            ? await client2.readdir(root2!, cookie)
+            : await client3.readdirplus(root3!, cookie, 2 ** 20, 2 ** 20);
         names.push(...result.entries.map(({ name }) => name));
         end = result.endOfDirectory;
         cookie = result.entries.at(-1)!.cookie;
@@ -137,7 +145,9 @@ describe('the NFS server', () => {
     const { handle } = await client.mount('/');
     expect((await client.lookup(handle!, 'x')).status).toBe(nfs.SERVERFAULT);
     expect((await client.getattr(handle!)).status).toBe(nfs.OK);
-    expect(lines.slice(1)).toEqual([['error', 'nfs.fault', { error: expect.stringMatching(/^RangeError: a bug of ours\n +at /) }]]);
+    expect(lines.slice(1)).toEqual([
+      ['error', 'nfs.fault', { error: expect.stringMatching(/^RangeError: a bug of ours\n +at /) }],
+    ]);
   });
 
   test('a call that is repeated on a new connection runs once', async () => {

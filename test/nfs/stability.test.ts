@@ -108,7 +108,11 @@ describe('an answer waits for the disk', () => {
     const { client, root, tree } = await environment();
     tree.failing = true;
     expect(await client.create(root, 'x')).toMatchObject({ status: nfs.IO, wcc: { before: {}, after: {} } });
-    expect(await client.rename(root, 'x', root, 'y')).toMatchObject({ status: nfs.IO, from: { after: {} }, to: { after: {} } });
+    expect(await client.rename(root, 'x', root, 'y')).toMatchObject({
+      status: nfs.IO,
+      from: { after: {} },
+      to: { after: {} },
+    });
   });
 });
 
@@ -134,16 +138,19 @@ describe('the write verifier', () => {
     ['RENAME', ({ client, root }) => client.rename(root, 'd', root, 'x')],
     ['LINK', ({ client, root, file }) => client.link(file, root, 'x')],
     ['WRITE FILE_SYNC', ({ client, file }) => client.write(file, 0, Buffer.from('x'), 2)],
-  ])('the write verifier changes also when the disk fails for %s, because the failure is reported only once', async (_, act) => {
-    const it = await environment();
-    const { verifier } = await it.client.write(it.file, 0, Buffer.from('x'));
-    it.tree.failing = true;
-    expect((await act(it)).status).toBe(nfs.IO);
-    it.tree.failing = false;
-    const committed = await it.client.commit(it.file);
-    expect(committed.status).toBe(nfs.OK);
-    expect(committed.verifier).not.toEqual(verifier);
-  });
+  ])(
+    'the write verifier changes also when the disk fails for %s, because the failure is reported only once',
+    async (_, act) => {
+      const it = await environment();
+      const { verifier } = await it.client.write(it.file, 0, Buffer.from('x'));
+      it.tree.failing = true;
+      expect((await act(it)).status).toBe(nfs.IO);
+      it.tree.failing = false;
+      const committed = await it.client.commit(it.file);
+      expect(committed.status).toBe(nfs.OK);
+      expect(committed.verifier).not.toEqual(verifier);
+    },
+  );
 
   test('COMMIT returns a new verifier if another call has lost data while it waited', async () => {
     const { client, root, file, tree } = await environment();

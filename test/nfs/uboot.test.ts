@@ -7,12 +7,13 @@ import { mappingsOf } from '../../src/rpc/portmap/mappings.ts';
 import { portmap } from '../../src/rpc/portmap/program.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { loopback, testKey } from '../support/nfs-farm.ts';
-import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
 import { directExchange } from '../support/rpc-client.ts';
 
 const zeros = (bytes: number) => '00'.repeat(bytes);
 /** A file handle of version 2: 24 bytes and 8 zeros. */
-const handleOf = (object: number) => `${new FileHandles(testKey).encode({ owner: environmentOwner, generation: 1, object }).toString('hex')}${zeros(8)}`;
+const handleOf = (object: number) =>
+  `${new FileHandles(testKey).encode({ owner: environmentOwner, generation: 1, object }).toString('hex')}${zeros(8)}`;
 const handleOfDir = handleOf(2);
 const handleOfFile = handleOf(3);
 /** AUTH_SYS of root without a name, and an empty verifier. */
@@ -32,7 +33,10 @@ function exchange() {
   tree.write(file, 0, Buffer.from(Array.from({ length: 20_000 }, (_, index) => index % 251)));
   const { answering, faults } = nfsEnvironment(tree);
   const mappings = mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049);
-  const programs = new Map([...answering.programs, [100_000, portmap({ address: ipv4('10.98.1.1'), mappings, now: () => 0 })] as const]);
+  const programs = new Map([
+    ...answering.programs,
+    [100_000, portmap({ address: ipv4('10.98.1.1'), mappings, now: () => 0 })] as const,
+  ]);
   const send = directExchange({ ...answering, programs }, loopback, 'udp');
   return { faults, send: async (hex: string) => (await send(Buffer.from(hex, 'hex'))).toString('hex') };
 }
@@ -41,11 +45,27 @@ const attributes = `00000001000081a400000001${zeros(8)}00004e2000001000${zeros(4
 
 describe('U-Boot', () => {
   test.each([
-    ['GETPORT of MOUNT 1', call('00000001', mapper, 2, 3, `${zeros(16)}${mount}000000010000001100000000`), `${accepted('00000001')}00000801`],
-    ['GETPORT of NFS 2', call('00000002', mapper, 2, 3, `${zeros(16)}${nfs}000000020000001100000000`), `${accepted('00000002')}00000801`],
+    [
+      'GETPORT of MOUNT 1',
+      call('00000001', mapper, 2, 3, `${zeros(16)}${mount}000000010000001100000000`),
+      `${accepted('00000001')}00000801`,
+    ],
+    [
+      'GETPORT of NFS 2',
+      call('00000002', mapper, 2, 3, `${zeros(16)}${nfs}000000020000001100000000`),
+      `${accepted('00000002')}00000801`,
+    ],
     ['MNT', call('00000003', mount, 2, 1, `${root}000000042f646972`), `${accepted('00000003')}00000000${handleOfDir}`],
-    ['LOOKUP', call('00000004', nfs, 2, 4, `${root}${handleOfDir}0000000466696c65`), `${accepted('00000004')}00000000${handleOfFile}${attributes}`],
-    ['READ', call('00000005', nfs, 2, 6, `${root}${handleOfFile}000000000000040000000000`), `${accepted('00000005')}00000000${attributes}`],
+    [
+      'LOOKUP',
+      call('00000004', nfs, 2, 4, `${root}${handleOfDir}0000000466696c65`),
+      `${accepted('00000004')}00000000${handleOfFile}${attributes}`,
+    ],
+    [
+      'READ',
+      call('00000005', nfs, 2, 6, `${root}${handleOfFile}000000000000040000000000`),
+      `${accepted('00000005')}00000000${attributes}`,
+    ],
     ['UMNTALL', call('0000001a', mount, 2, 4, root), accepted('0000001a')],
   ])('%s', async (_, message, answer) => {
     const { send, faults } = exchange();

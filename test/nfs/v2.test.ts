@@ -7,7 +7,7 @@ import { padHandle } from '../../src/nfs/v2/handle.ts';
 import { toV2Status } from '../../src/nfs/v2/status.ts';
 import { MemoryTree, type MemoryTreeOptions } from '../support/memory-tree.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
 import { Nfs2Client, type Sattr2 } from '../support/nfs2-client.ts';
 import { nfsProgram } from '../support/nfs3-client.ts';
 import { decodeReply, encodeCall, rootUser } from '../support/rpc-client.ts';
@@ -42,11 +42,24 @@ describe('handles', () => {
     ['of zeros', Buffer.alloc(32)],
     [
       'with something in the fill',
-      Buffer.concat([new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 1 }), Buffer.from('00000001', 'hex'), Buffer.alloc(4)]),
+      Buffer.concat([
+        new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 1 }),
+        Buffer.from('00000001', 'hex'),
+        Buffer.alloc(4),
+      ]),
     ],
-    ['with another key', padHandle(new FileHandles(Buffer.from('guess')).encode({ owner: environmentOwner, generation: 9, object: 1 }))],
-    ['of an older tree', padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 8, object: 1 }))],
-    ['of an object that is gone', padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 }))],
+    [
+      'with another key',
+      padHandle(new FileHandles(Buffer.from('guess')).encode({ owner: environmentOwner, generation: 9, object: 1 })),
+    ],
+    [
+      'of an older tree',
+      padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 8, object: 1 })),
+    ],
+    [
+      'of an object that is gone',
+      padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 })),
+    ],
   ])('handles %s are stale for every procedure of version 2', async (_, bad) => {
     const { client, root, faults } = environment();
     const results = await Promise.all([
@@ -110,8 +123,16 @@ describe('attributes', () => {
   const kinds: readonly [string, Sattr2, object][] = [
     ['a file', { mode: 0o100_640 }, { kind: 1, mode: 0o100_640, device: 0 }],
     ['a block device', { mode: 0o060_660, size: 0x0811 }, { kind: 3, mode: 0o060_660, device: 0x0811, size: 0 }],
-    ['a character device with large numbers', { mode: 0o020_600, size: 0x1231_5645 }, { kind: 4, mode: 0o020_600, device: 0x1231_5645 }],
-    ['a FIFO: a character device without a number', { mode: 0o020_644 }, { kind: 4, mode: 0o020_644, device: 0xffff_ffff }],
+    [
+      'a character device with large numbers',
+      { mode: 0o020_600, size: 0x1231_5645 },
+      { kind: 4, mode: 0o020_600, device: 0x1231_5645 },
+    ],
+    [
+      'a FIFO: a character device without a number',
+      { mode: 0o020_644 },
+      { kind: 4, mode: 0o020_644, device: 0xffff_ffff },
+    ],
     ['a FIFO that says so', { mode: 0o010_644 }, { kind: 4, mode: 0o020_644, device: 0xffff_ffff }],
     ['a socket', { mode: 0o140_755 }, { kind: 0, mode: 0o140_755, device: 0 }],
     ['what has no kind in its mode: a file', { mode: 0o600 }, { kind: 1, mode: 0o100_600 }],
@@ -130,17 +151,40 @@ describe('attributes', () => {
     const { handle } = await client.create(root, 'x', { mode: 0o4711, uid: 3, gid: 4, size: 5000, ...times });
     const { attributes } = await client.getattr(handle!);
     expect(attributes).toEqual({
-      ...{ kind: 1, mode: 0o104_711, links: 1, uid: 3, gid: 4, size: 5000, blockBytes: 4096, device: 0, blocks: 16, fsid: attributes?.fsid },
+      ...{
+        kind: 1,
+        mode: 0o104_711,
+        links: 1,
+        uid: 3,
+        gid: 4,
+        size: 5000,
+        blockBytes: 4096,
+        device: 0,
+        blocks: 16,
+        fsid: attributes?.fsid,
+      },
       ...{ id: handle!.readUInt32BE(12), atime: [5, 6], mtime: [7, 8], ctime: [now, expect.any(Number)] },
     });
     expect((await client.getattr(root)).attributes?.fsid).toBe(attributes?.fsid);
-    expect((await client3.lookup(root3, 'x')).object).toMatchObject({ atime: { seconds: 5, nanoseconds: 6000 }, mode: 0o4711 });
+    expect((await client3.lookup(root3, 'x')).object).toMatchObject({
+      atime: { seconds: 5, nanoseconds: 6000 },
+      mode: 0o4711,
+    });
   });
 
   test('values above 32 bits are shown as the largest value', async () => {
     const { tree, client, file, id } = await withFile('', { fileSizeMax: 2 ** 40 });
-    tree.change(id, { size: 2 ** 33, mtime: { seconds: -1, nanoseconds: 0 }, atime: { seconds: 2 ** 32, nanoseconds: 0 } });
-    expect((await client.getattr(file)).attributes).toMatchObject({ size: 0xffff_ffff, blocks: 2 ** 24, mtime: [0, 0], atime: [0xffff_ffff, 0] });
+    tree.change(id, {
+      size: 2 ** 33,
+      mtime: { seconds: -1, nanoseconds: 0 },
+      atime: { seconds: 2 ** 32, nanoseconds: 0 },
+    });
+    expect((await client.getattr(file)).attributes).toMatchObject({
+      size: 0xffff_ffff,
+      blocks: 2 ** 24,
+      mtime: [0, 0],
+      atime: [0xffff_ffff, 0],
+    });
   });
 });
 
@@ -155,12 +199,23 @@ describe('SETATTR', () => {
 
   test('a mode of sixteen ones leaves the mode as it is', async () => {
     const { client, file } = await withFile();
-    expect((await client.setattr(file, { mode: 0xffff, uid: 5 })).attributes).toMatchObject({ mode: 0o100_644, uid: 5 });
+    expect((await client.setattr(file, { mode: 0xffff, uid: 5 })).attributes).toMatchObject({
+      mode: 0o100_644,
+      uid: 5,
+    });
   });
 
   test.each<[string, Sattr2, object]>([
-    ['in both', { atime: [1, 1_000_000], mtime: [1, 1_000_000] }, { atime: [now, expect.any(Number)], mtime: [now, expect.any(Number)] }],
-    ['in the mtime: the atime too', { atime: [1, 2], mtime: [1, 1_000_000] }, { atime: [now, expect.any(Number)], mtime: [now, expect.any(Number)] }],
+    [
+      'in both',
+      { atime: [1, 1_000_000], mtime: [1, 1_000_000] },
+      { atime: [now, expect.any(Number)], mtime: [now, expect.any(Number)] },
+    ],
+    [
+      'in the mtime: the atime too',
+      { atime: [1, 2], mtime: [1, 1_000_000] },
+      { atime: [now, expect.any(Number)], mtime: [now, expect.any(Number)] },
+    ],
     ['in the mtime alone', { mtime: [1, 1_000_000] }, { mtime: [now, expect.any(Number)] }],
     ['in the atime', { atime: [1, 1_000_000], mtime: [1, 2] }, { atime: [now, expect.any(Number)], mtime: [1, 2] }],
   ])("a million microseconds mean the server's clock: %s", async (_, change, expected) => {
@@ -183,7 +238,9 @@ describe('SETATTR', () => {
   test('a time of which one half is all ones stays as it is', async () => {
     const { client, file } = await withFile();
     await client.setattr(file, times);
-    expect((await client.setattr(file, { atime: [9, 0xffff_ffff], mtime: [0xffff_ffff, 9], uid: 1 })).attributes).toMatchObject({
+    expect(
+      (await client.setattr(file, { atime: [9, 0xffff_ffff], mtime: [0xffff_ffff, 9], uid: 1 })).attributes,
+    ).toMatchObject({
       atime: [5, 6],
       mtime: [7, 8],
     });
@@ -195,7 +252,12 @@ describe('LOOKUP and READLINK', () => {
     const { client, root } = environment();
     const { handle: a } = await client.mkdir(root, 'a', { mode: 0o755 });
     const { handle: b } = await client.mkdir(a!, 'b', { mode: 0o755 });
-    expect(await client.lookup(a!, 'b')).toMatchObject({ status: nfs.OK, handle: b, attributes: { kind: 2, mode: 0o040_755 }, left: 0 });
+    expect(await client.lookup(a!, 'b')).toMatchObject({
+      status: nfs.OK,
+      handle: b,
+      attributes: { kind: 2, mode: 0o040_755 },
+      left: 0,
+    });
     expect((await client.lookup(b!, '..')).handle).toEqual(a);
     expect((await client.lookup(root, '..')).handle).toEqual(root);
     expect((await client.lookup(b!, '.')).handle).toEqual(b);
@@ -228,7 +290,11 @@ describe('READ and WRITE', () => {
   test('READ and WRITE of version 2 carry up to 8 KiB', async () => {
     const { client, file } = await withFile();
     const data = Buffer.from(Array.from({ length: 8192 }, (_, index) => index % 251));
-    expect(await client.write(file, 8192, data)).toMatchObject({ status: nfs.OK, attributes: { size: 16_384 }, left: 0 });
+    expect(await client.write(file, 8192, data)).toMatchObject({
+      status: nfs.OK,
+      attributes: { size: 16_384 },
+      left: 0,
+    });
     expect(await client.read(file, 8192, 65_536)).toMatchObject({ status: nfs.OK, attributes: { size: 16_384 }, data });
     expect((await client.read(file, 100, 3)).data).toEqual(Buffer.alloc(3));
     expect((await client.read(file, 16_380, 8192)).data).toEqual(data.subarray(8188));
@@ -289,7 +355,11 @@ describe('CREATE', () => {
   test('CREATE without a kind opens an existing device for users who may write to it', async () => {
     const { client, root } = environment();
     const { handle } = await client.create(root, 'disk', { mode: 0o060_660, size: 0x0801 });
-    expect(await client.create(root, 'disk', { mode: 0o600, size: 0 })).toMatchObject({ status: nfs.OK, handle, attributes: { kind: 3, device: 0x0801 } });
+    expect(await client.create(root, 'disk', { mode: 0o600, size: 0 })).toMatchObject({
+      status: nfs.OK,
+      handle,
+      attributes: { kind: 3, device: 0x0801 },
+    });
     expect((await client.as(user).create(root, 'disk', { mode: 0o600 })).status).toBe(nfs.ACCES);
     expect((await client.create(root, 'disk', { mode: 0o100_600 })).status).toBe(nfs.EXIST);
     expect((await client.create(root, 'disk', { mode: 0o060_600, size: 1 })).status).toBe(nfs.EXIST);
@@ -338,8 +408,16 @@ describe('names', () => {
     ['MKDIR of a name that is taken', ({ client, root }) => client.mkdir(root, 'f'), nfs.EXIST],
     ['SYMLINK of a name that is taken', ({ client, root }) => client.symlink(root, 'f', 'x'), nfs.EXIST],
     ['SYMLINK to nowhere', ({ client, root }) => client.symlink(root, 'x', ''), nfs.INVAL],
-    ['LINK of a directory', async ({ client, root }) => client.link((await client.lookup(root, 'd')).handle!, root, 'x'), nfs.ISDIR],
-    ['RENAME of a directory into itself', async ({ client, root }) => client.rename(root, 'd', (await client.lookup(root, 'd')).handle!, 'x'), nfs.INVAL],
+    [
+      'LINK of a directory',
+      async ({ client, root }) => client.link((await client.lookup(root, 'd')).handle!, root, 'x'),
+      nfs.ISDIR,
+    ],
+    [
+      'RENAME of a directory into itself',
+      async ({ client, root }) => client.rename(root, 'd', (await client.lookup(root, 'd')).handle!, 'x'),
+      nfs.INVAL,
+    ],
     ['REMOVE by somebody else', ({ client, root }) => client.as(user).remove(root, 'f'), nfs.ACCES],
   ])('%s is refused', async (_, act, status) => {
     const it = environment();
@@ -354,23 +432,26 @@ describe('names', () => {
 describe('READDIR', () => {
   const names = Array.from({ length: 120 }, (_, index) => `name-${'x'.repeat(index % 40)}-${index}`);
 
-  test.each([80, 100, 512, 4096, 8192, 65_536])('returns every name once, in replies of at most %i bytes', async (count) => {
-    const { tree, client, root } = environment();
-    for (const name of names) tree.create(tree.root, name, { kind: 'file' }, {});
-    const seen: string[] = [];
-    for (let cookie = 0, end = false; !end; ) {
-      const result = await client.readdir(root, cookie, count);
-      expect(result.status).toBe(nfs.OK);
-      expect(result.bytes).toBeLessThanOrEqual(Math.min(count, 8192));
-      for (const { name, id } of result.entries) {
-        seen.push(name);
-        if (name.startsWith('n')) expect(id).toBe(tree.lookup(tree.root, name));
+  test.each([80, 100, 512, 4096, 8192, 65_536])(
+    'returns every name once, in replies of at most %i bytes',
+    async (count) => {
+      const { tree, client, root } = environment();
+      for (const name of names) tree.create(tree.root, name, { kind: 'file' }, {});
+      const seen: string[] = [];
+      for (let cookie = 0, end = false; !end; ) {
+        const result = await client.readdir(root, cookie, count);
+        expect(result.status).toBe(nfs.OK);
+        expect(result.bytes).toBeLessThanOrEqual(Math.min(count, 8192));
+        for (const { name, id } of result.entries) {
+          seen.push(name);
+          if (name.startsWith('n')) expect(id).toBe(tree.lookup(tree.root, name));
+        }
+        cookie = result.entries.at(-1)?.cookie ?? cookie;
+        end = result.endOfDirectory;
       }
-      cookie = result.entries.at(-1)?.cookie ?? cookie;
-      end = result.endOfDirectory;
-    }
-    expect(seen).toEqual(['.', '..', ...names]);
-  });
+      expect(seen).toEqual(['.', '..', ...names]);
+    },
+  );
 
   test('READDIR of version 2 uses all allowed bytes, and returns IO if there is no room for one entry', async () => {
     const { tree, client, root, file } = await withFile();
@@ -395,7 +476,12 @@ describe('STATFS', () => {
 
 test('every status of version 3 has a number in version 2', () => {
   for (const status of Object.keys(nfs) as ErrorStatus[]) expect(toV2Status(status)).toBeLessThan(100);
-  expect([toV2Status('NOENT'), toV2Status('BADHANDLE'), toV2Status('SERVERFAULT'), toV2Status('NOTSUPP')]).toEqual([2, nfs.STALE, nfs.IO, 45]);
+  expect([toV2Status('NOENT'), toV2Status('BADHANDLE'), toV2Status('SERVERFAULT'), toV2Status('NOTSUPP')]).toEqual([
+    2,
+    nfs.STALE,
+    nfs.IO,
+    45,
+  ]);
 });
 
 test('a repeated call of version 2 runs once', async () => {

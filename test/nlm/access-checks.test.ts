@@ -12,7 +12,11 @@ const unknownMachine = ipv4('127.0.0.9');
 const tree = new MemoryTree({ totalBytes: 2 ** 20 });
 const file = tree.create(tree.root, 'file', { kind: 'file' }, { mode: 0o640, uid: 5, gid: 6 });
 const handles = new FileHandles(testKey);
-const questions = createLockAccessChecks({ handles, exports: singleExport(tree, loopback, owner), admits: (client) => client === loopback });
+const questions = createLockAccessChecks({
+  handles,
+  exports: singleExport(tree, loopback, owner),
+  admits: (client) => client === loopback,
+});
 const handle = handles.encode({ owner, generation: tree.generation, object: file });
 const as = (uid: number, gid = uid, client = loopback): Caller => ({
   client,
@@ -31,7 +35,11 @@ describe('the file of a handle', () => {
   test.each([
     ['was never given', Buffer.concat([handle.subarray(0, 16), Buffer.alloc(8)]), loopback],
     ["is of another client's view", handle, unknownMachine],
-    ['is of a view that is gone', handles.encode({ owner: owner + 1, generation: tree.generation, object: file }), loopback],
+    [
+      'is of a view that is gone',
+      handles.encode({ owner: owner + 1, generation: tree.generation, object: file }),
+      loopback,
+    ],
     ['is of a former tree', handles.encode({ owner, generation: tree.generation + 1, object: file }), loopback],
   ])('a handle means no file if it %s', (_, forged, client) => {
     expect(questions.identify(forged, client)).toBeUndefined();
@@ -45,12 +53,20 @@ describe('the file of a handle', () => {
   });
 
   test('a file of a read-only tree can be locked for reading only', () => {
-    const readOnly = createLockAccessChecks({ handles, exports: singleExport(tree, loopback, owner, { ...fullAccess, readOnly: true }), admits: () => true });
+    const readOnly = createLockAccessChecks({
+      handles,
+      exports: singleExport(tree, loopback, owner, { ...fullAccess, readOnly: true }),
+      admits: () => true,
+    });
     expect([readOnly.permit(handle, as(0), false), readOnly.permit(handle, as(0), true)]).toEqual(['yes', 'read-only']);
   });
 
   test('a user of a squashed tree can lock the files that the squashed user may read', () => {
-    const squashed = createLockAccessChecks({ handles, exports: singleExport(tree, loopback, owner, { ...fullAccess, squash: 'root' }), admits: () => true });
+    const squashed = createLockAccessChecks({
+      handles,
+      exports: singleExport(tree, loopback, owner, { ...fullAccess, squash: 'root' }),
+      admits: () => true,
+    });
     expect(squashed.permit(handle, as(0), false)).toBe('denied');
   });
 
@@ -69,9 +85,14 @@ test.each([
   ['who may read it', as(9, 6), 'yes', 'yes'],
   ['who may not', as(9), 'denied', 'denied'],
 ] as const)('%s', (_, caller, shared, exclusive) => {
-  expect([questions.permit(handle, caller, false), questions.permit(handle, caller, true)]).toEqual([shared, exclusive]);
+  expect([questions.permit(handle, caller, false), questions.permit(handle, caller, true)]).toEqual([
+    shared,
+    exclusive,
+  ]);
 });
 
 test('directories cannot be locked', () => {
-  expect(questions.permit(handles.encode({ owner, generation: tree.generation, object: tree.root }), as(0), false)).toBe('stale');
+  expect(
+    questions.permit(handles.encode({ owner, generation: tree.generation, object: tree.root }), as(0), false),
+  ).toBe('stale');
 });

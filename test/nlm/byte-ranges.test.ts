@@ -1,14 +1,29 @@
 // Byte ranges, against an array with one cell for each byte.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { extentOf, type HeldRange, type LockKind, lastByte, type Range, rangeOf, spliceForLock, rangesWithin } from '../../src/nlm/byte-ranges.ts';
+import {
+  extentOf,
+  type HeldRange,
+  type LockKind,
+  lastByte,
+  type Range,
+  rangeOf,
+  rangesWithin,
+  spliceForLock,
+} from '../../src/nlm/byte-ranges.ts';
 
 const size = 24;
-const range = fc.tuple(fc.nat(size - 1), fc.nat(size - 1)).map(([one, other]) => ({ start: BigInt(Math.min(one, other)), end: BigInt(Math.max(one, other)) }));
+const range = fc
+  .tuple(fc.nat(size - 1), fc.nat(size - 1))
+  .map(([one, other]) => ({ start: BigInt(Math.min(one, other)), end: BigInt(Math.max(one, other)) }));
 const kind = fc.constantFrom('shared' as const, 'exclusive' as const, undefined);
 
 /** Does the same with an array that has one cell for each byte. */
-function paint(cells: (boolean | undefined)[], { start, end }: { start: bigint; end: bigint }, exclusive: boolean | undefined): void {
+function paint(
+  cells: (boolean | undefined)[],
+  { start, end }: { start: bigint; end: bigint },
+  exclusive: boolean | undefined,
+): void {
   for (let at = Number(start); at <= Number(end); at += 1) cells[at] = exclusive;
 }
 
@@ -49,7 +64,9 @@ describe('ranges', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(range, kind), { maxLength: 10 }), range, (steps, asked) => {
         const held = steps.reduce<readonly HeldRange[]>((all, [where, what]) => withRange(all, where, what), []);
-        const cells = cellsOf(held).map((cell, at) => (at >= Number(asked.start) && at <= Number(asked.end) ? cell : undefined));
+        const cells = cellsOf(held).map((cell, at) =>
+          at >= Number(asked.start) && at <= Number(asked.end) ? cell : undefined,
+        );
         expect(cellsOf(rangesWithin(held, asked))).toEqual(cells);
       }),
     );

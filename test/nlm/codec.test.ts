@@ -16,8 +16,22 @@ import {
   writeUnlockArguments,
 } from '../../src/nlm/arguments.ts';
 import { type NlmStatus, type NlmVersion, nlmVersions } from '../../src/nlm/nlm.ts';
-import { readMonitorRequest, readMonitorResult, readStateChange, writeMonitorRequest, writeMonitorResult, writeStateChange } from '../../src/nlm/nsm.ts';
-import { readShareResult, readStatusResult, readTestResult, writeShareResult, writeStatusResult, writeTestResult } from '../../src/nlm/results.ts';
+import {
+  readMonitorRequest,
+  readMonitorResult,
+  readStateChange,
+  writeMonitorRequest,
+  writeMonitorResult,
+  writeStateChange,
+} from '../../src/nlm/nsm.ts';
+import {
+  readShareResult,
+  readStatusResult,
+  readTestResult,
+  writeShareResult,
+  writeStatusResult,
+  writeTestResult,
+} from '../../src/nlm/results.ts';
 
 function written(write: (writer: ByteWriter) => void): Buffer {
   const writer = new ByteWriter();
@@ -28,13 +42,22 @@ function written(write: (writer: ByteWriter) => void): Buffer {
 const words = (...all: readonly (number | string)[]) =>
   Buffer.concat(
     all.map((word) =>
-      typeof word === 'string' ? Buffer.from(word, 'latin1') : Buffer.from([word >>> 24, word >>> 16, word >>> 8, word].map((byte) => byte & 255)),
+      typeof word === 'string'
+        ? Buffer.from(word, 'latin1')
+        : Buffer.from([word >>> 24, word >>> 16, word >>> 8, word].map((byte) => byte & 255)),
     ),
   );
 
 describe('golden bytes', () => {
   // The bytes are those of a Linux 6.1 client: fs/lockd/clnt4xdr.c and clntxdr.c.
-  const lock = { caller: 'n1', handle: Buffer.from('HANDLE!!'), ownerHandle: Buffer.from('17@n1'), svid: 17, offset: 0x1_0000_0002n, length: 5n };
+  const lock = {
+    caller: 'n1',
+    handle: Buffer.from('HANDLE!!'),
+    ownerHandle: Buffer.from('17@n1'),
+    svid: 17,
+    offset: 0x1_0000_0002n,
+    length: 5n,
+  };
   const head = words(4, '\x34\x12\0\0', 1, 1, 2, 'n1\0\0', 8, 'HANDLE!!', 5, '17@n1\0\0\0', 17);
   const cookie = Buffer.from([0x34, 0x12, 0, 0]);
 
@@ -55,12 +78,18 @@ describe('golden bytes', () => {
   test('the holder of a conflicting lock is written as Linux reads it, in versions 4 and 1', () => {
     const holder = { exclusive: true, svid: 9, ownerHandle: Buffer.from('9@n2'), offset: 7n, length: 0n };
     const result = { cookie, status: 'DENIED' as const, holder };
-    expect(written((writer) => writeTestResult(writer, 4, result))).toEqual(words(4, '\x34\x12\0\0', 1, 1, 9, 4, '9@n2', 0, 7, 0, 0));
-    expect(written((writer) => writeTestResult(writer, 1, result))).toEqual(words(4, '\x34\x12\0\0', 1, 1, 9, 4, '9@n2', 7, 0));
+    expect(written((writer) => writeTestResult(writer, 4, result))).toEqual(
+      words(4, '\x34\x12\0\0', 1, 1, 9, 4, '9@n2', 0, 7, 0, 0),
+    );
+    expect(written((writer) => writeTestResult(writer, 1, result))).toEqual(
+      words(4, '\x34\x12\0\0', 1, 1, 9, 4, '9@n2', 7, 0),
+    );
   });
 
   test('the arguments of SM_NOTIFY are written as Linux reads them', () => {
-    expect(written((writer) => writeStateChange(writer, { name: '10.0.0.1', state: 5 }))).toEqual(words(8, '10.0.0.1', 5));
+    expect(written((writer) => writeStateChange(writer, { name: '10.0.0.1', state: 5 }))).toEqual(
+      words(8, '10.0.0.1', 5),
+    );
   });
 });
 
@@ -101,7 +130,14 @@ const lock = fc.record({
 });
 
 test('reading returns the arguments and results that were written', () => {
-  const args = fc.record({ cookie: bytes(1024), block: fc.boolean(), exclusive: fc.boolean(), lock, reclaim: fc.boolean(), state: word });
+  const args = fc.record({
+    cookie: bytes(1024),
+    block: fc.boolean(),
+    exclusive: fc.boolean(),
+    lock,
+    reclaim: fc.boolean(),
+    state: word,
+  });
   const share = fc.record({
     cookie: bytes(8),
     caller: latin,
@@ -147,10 +183,17 @@ test('reading returns the arguments and results that were written', () => {
         ),
       ).toEqual(result);
       expect(again((to) => writeShareArguments(to, shared), readShareArguments)).toEqual(shared);
-      expect(again((to) => writeShareResult(to, asVersion, { cookie, status: 'DENIED' }), readShareResult)).toEqual({ cookie, status: 'DENIED' });
+      expect(again((to) => writeShareResult(to, asVersion, { cookie, status: 'DENIED' }), readShareResult)).toEqual({
+        cookie,
+        status: 'DENIED',
+      });
       const free = { name: wanted.caller, state: asked.state };
       expect(again((to) => writeFreeArguments(to, free), readFreeArguments)).toEqual(free);
-      const monitoring = { name: wanted.caller, informed: { name: 'localhost', program: 100_021, version: 4, procedure: 16 }, secret: Buffer.alloc(16, 7) };
+      const monitoring = {
+        name: wanted.caller,
+        informed: { name: 'localhost', program: 100_021, version: 4, procedure: 16 },
+        secret: Buffer.alloc(16, 7),
+      };
       expect(again((to) => writeMonitorRequest(to, monitoring), readMonitorRequest)).toEqual(monitoring);
       const monitored = { accepted: exclusive, state: asked.state };
       expect(again((to) => writeMonitorResult(to, monitored), readMonitorResult)).toEqual(monitored);
@@ -161,7 +204,15 @@ test('reading returns the arguments and results that were written', () => {
 });
 
 test('random bytes are read or refused with WireError', () => {
-  const readers = [readFreeArguments, readShareArguments, readShareResult, readStatusResult, readMonitorRequest, readMonitorResult, readStateChange];
+  const readers = [
+    readFreeArguments,
+    readShareArguments,
+    readShareResult,
+    readStatusResult,
+    readMonitorRequest,
+    readMonitorResult,
+    readStateChange,
+  ];
   const versioned = [readLockArguments, readTestArguments, readTestResult, readUnlockArguments];
   fc.assert(
     fc.property(version, bytes(200), (asVersion, garbage) => {

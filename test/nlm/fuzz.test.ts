@@ -22,7 +22,10 @@ import { settle, VirtualTimers } from '../support/virtual-timers.ts';
 const server = ipv4('10.0.0.254');
 const clients = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map(ipv4);
 
-const offsets = fc.oneof(fc.bigInt(0n, 20n), fc.constantFrom(2n ** 31n, 2n ** 32n - 1n, 2n ** 63n - 1n, 2n ** 63n, 2n ** 64n - 1n));
+const offsets = fc.oneof(
+  fc.bigInt(0n, 20n),
+  fc.constantFrom(2n ** 31n, 2n ** 32n - 1n, 2n ** 63n - 1n, 2n ** 63n, 2n ** 64n - 1n),
+);
 const step = fc.record({
   client: fc.nat(clients.length - 1),
   version: fc.constantFrom(...nlmVersions),
@@ -54,12 +57,22 @@ function writeArguments(to: ByteWriter, given: Step): void {
   if (given.procedure === nlmProcedures.SHARE || given.procedure === nlmProcedures.UNSHARE) {
     writeShareArguments(to, { cookie, caller: 'n', handle, ownerHandle, mode: svid, access: state, reclaim });
   } else if (given.procedure === nlmProcedures.FREE_ALL) writeFreeArguments(to, { name: 'n', state });
-  else if (given.procedure === nlmProcedures.GRANTED_RES) writeStatusResult(to, version, { cookie, status: exclusive ? 'GRANTED' : 'DENIED' });
+  else if (given.procedure === nlmProcedures.GRANTED_RES)
+    writeStatusResult(to, version, { cookie, status: exclusive ? 'GRANTED' : 'DENIED' });
   else if (given.status === 1 && given.procedure > 15) writeStateChange(to, { name: 'n', state });
   else {
-    // All other procedures get the arguments of LOCK. Some read them as other fields, which is good enough for random input.
-    const fitted = version === 4 ? { offset, length } : { offset: offset & 0x7fff_ffffn, length: length & 0x7fff_ffffn };
-    writeLockArguments(to, version, { cookie, block, exclusive, reclaim, state, lock: { caller: 'n', handle, ownerHandle, svid, ...fitted } });
+    // All other procedures get the arguments of LOCK. Some read them as other fields, which is good enough for random
+    // input.
+    const fitted =
+      version === 4 ? { offset, length } : { offset: offset & 0x7fff_ffffn, length: length & 0x7fff_ffffn };
+    writeLockArguments(to, version, {
+      cookie,
+      block,
+      exclusive,
+      reclaim,
+      state,
+      lock: { caller: 'n', handle, ownerHandle, svid, ...fitted },
+    });
   }
 }
 
@@ -77,12 +90,20 @@ async function run(steps: readonly Step[]): Promise<void> {
     call: () => Promise.resolve({ kind: 'unanswered', reason: 'nobody', arrived: false }),
     log: silentLog,
   };
-  const service = new LockService({ dependencies, monitored: new MonitoredClients(new MonitoredRecord(), disk), firstCookie: 0 });
+  const service = new LockService({
+    dependencies,
+    monitored: new MonitoredClients(new MonitoredRecord(), disk),
+    firstCookie: 0,
+  });
   const programs = new Map([
     [nlmProgram, nlm(service, dependencies, server)],
     [nsmProgram, statd(service)],
   ]);
-  const answering: DispatchContext = { programs, replies: undefined, fault: (procedure, error) => faults.push(procedure, error) };
+  const answering: DispatchContext = {
+    programs,
+    replies: undefined,
+    fault: (procedure, error) => faults.push(procedure, error),
+  };
 
   const ask = async (client: Ipv4, given: Step) => {
     const program = given.procedure === 24 ? nsmProgram : nlmProgram;
@@ -107,8 +128,22 @@ async function run(steps: readonly Step[]): Promise<void> {
   expect(faults).toEqual([]);
   for (const client of clients) service.release(client, 'the end');
   await settle();
-  const lock = { caller: 'n', handle: Buffer.from('file 0'), ownerHandle: Buffer.alloc(0), svid: 99, offset: 0n, length: 0n };
-  const client = { client: clients[0]!, port: 700, transport: 'tcp', server, version: 4, credential: { flavor: 'none' } } as const;
+  const lock = {
+    caller: 'n',
+    handle: Buffer.from('file 0'),
+    ownerHandle: Buffer.alloc(0),
+    svid: 99,
+    offset: 0n,
+    length: 0n,
+  };
+  const client = {
+    client: clients[0]!,
+    port: 700,
+    transport: 'tcp',
+    server,
+    version: 4,
+    credential: { flavor: 'none' },
+  } as const;
   expect(service.test(client, { cookie: Buffer.alloc(0), exclusive: true, lock }).status).toBe('GRANTED');
   service.close();
 }

@@ -63,7 +63,13 @@ describe('a client that waits', () => {
     await settle();
     const [told] = environment.told;
     expect(told).toMatchObject({ to: two, from: server, what: 'GRANTED' });
-    expect(told?.lock).toMatchObject({ handle: Buffer.from('file a'), ownerHandle: Buffer.from('1@a-node'), svid: 1, offset: 0n, length: 10n });
+    expect(told?.lock).toMatchObject({
+      handle: Buffer.from('file a'),
+      ownerHandle: Buffer.from('1@a-node'),
+      svid: 1,
+      offset: 0n,
+      length: 10n,
+    });
     expect(environment.test(one, 1)).toBe('DENIED');
     await environment.timers.pass(600_000);
     expect(environment.told.length).toBe(1);
@@ -245,18 +251,25 @@ describe('a restart of the server', () => {
     };
     expect(environment.service.share(environment.asker(one), { ...args, reclaim: false })).toBe('DENIED_GRACE_PERIOD');
     expect(environment.service.share(environment.asker(one), { ...args, reclaim: true })).toBe('GRANTED');
-    expect(environment.service.unshare(environment.asker(one), { ...args, reclaim: false })).toBe('DENIED_GRACE_PERIOD');
+    expect(environment.service.unshare(environment.asker(one), { ...args, reclaim: false })).toBe(
+      'DENIED_GRACE_PERIOD',
+    );
     await environment.timers.pass(gracePeriodMs);
-    expect(environment.service.share(environment.asker(two), { ...args, access: shareBits.write, reclaim: false })).toBe('DENIED');
+    expect(
+      environment.service.share(environment.asker(two), { ...args, access: shareBits.write, reclaim: false }),
+    ).toBe('DENIED');
     expect(environment.service.unshare(environment.asker(one), { ...args, reclaim: false })).toBe('GRANTED');
-    expect(environment.service.share(environment.asker(two), { ...args, access: shareBits.write, reclaim: false })).toBe('GRANTED');
+    expect(
+      environment.service.share(environment.asker(two), { ...args, access: shareBits.write, reclaim: false }),
+    ).toBe('GRANTED');
   });
 });
 
 describe('a restart of a client', () => {
   test('a restarted client loses the locks of its former state, and waiting clients are told', async () => {
     const environment = await contended();
-    environment.service.restarted(one, 1); // a late notification of the previous restart; the locks belong to this state
+    // A late notification of the previous restart; the locks belong to this state.
+    environment.service.restarted(one, 1);
     expect(environment.test(two, 2)).toBe('DENIED');
     environment.service.restarted(one, 3);
     await settle();
@@ -284,7 +297,15 @@ describe('a restart of a client', () => {
 
   test('a restarted client loses its share reservations', async () => {
     const environment = new LockFixture();
-    const args = { cookie: Buffer.alloc(0), caller: 'n', handle: Buffer.from('file a'), ownerHandle: Buffer.from('o'), mode: 3, access: 3, reclaim: false };
+    const args = {
+      cookie: Buffer.alloc(0),
+      caller: 'n',
+      handle: Buffer.from('file a'),
+      ownerHandle: Buffer.from('o'),
+      mode: 3,
+      access: 3,
+      reclaim: false,
+    };
     expect(environment.service.share(environment.asker(one), args)).toBe('GRANTED');
     expect(environment.service.share(environment.asker(two), args)).toBe('DENIED');
     environment.service.release(one, 'it boots');
@@ -331,9 +352,18 @@ describe('persistence', () => {
 
   test('a client with NM_LOCK is not recorded', async () => {
     const environment = new LockFixture();
-    const lock = { caller: 'pc', handle: Buffer.from('file a'), ownerHandle: Buffer.alloc(0), svid: 1, offset: 0n, length: 0n };
+    const lock = {
+      caller: 'pc',
+      handle: Buffer.from('file a'),
+      ownerHandle: Buffer.alloc(0),
+      svid: 1,
+      offset: 0n,
+      length: 0n,
+    };
     const args = { cookie: Buffer.alloc(0), block: false, exclusive: true, lock, reclaim: false, state: 0 };
-    expect(environment.service.lock(environment.asker(one), args, { monitored: false, asynchronous: false })).toBe('GRANTED');
+    expect(environment.service.lock(environment.asker(one), args, { monitored: false, asynchronous: false })).toBe(
+      'GRANTED',
+    );
     environment.restart();
     expect(environment.told).toEqual([]);
   });

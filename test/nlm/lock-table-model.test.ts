@@ -25,12 +25,21 @@ interface Pending {
   readonly before: Cells;
 }
 
-const same = (one: Asked, other: Asked) => one.owner === other.owner && one.exclusive === other.exclusive && one.cells.join() === other.cells.join();
+const same = (one: Asked, other: Asked) =>
+  one.owner === other.owner && one.exclusive === other.exclusive && one.cells.join() === other.cells.join();
 
 function wantedOf({ owner, exclusive, cells }: Asked): LockRequest {
   const [start = 0] = cells;
   const end = cells.at(-1) === bytes ? lastByte : BigInt(cells.at(-1) ?? 0);
-  return { file: 'f', owner: { client: clients[owner]!, via: '', svid: owner }, start: BigInt(start), end, exclusive, ownerHandle: Buffer.alloc(0), state: 1 };
+  return {
+    file: 'f',
+    owner: { client: clients[owner]!, via: '', svid: owner },
+    start: BigInt(start),
+    end,
+    exclusive,
+    ownerHandle: Buffer.alloc(0),
+    state: 1,
+  };
 }
 
 class Comparison {
@@ -107,7 +116,10 @@ class Comparison {
   }
 
   private isBlocked({ owner, exclusive, cells }: Asked): boolean {
-    return this.owners.some((held, other) => other !== owner && cells.some((cell) => held[cell] === true || (exclusive && held[cell] === false)));
+    return this.owners.some(
+      (held, other) =>
+        other !== owner && cells.some((cell) => held[cell] === true || (exclusive && held[cell] === false)),
+    );
   }
 
   private set({ owner, cells }: Asked, to: boolean | undefined): void {
@@ -119,7 +131,9 @@ class Comparison {
   }
 
   private settleOverlapping({ owner, cells }: Asked): void {
-    this.pending = this.pending.filter(({ asked }) => asked.owner !== owner || !asked.cells.some((cell) => cells.includes(cell)));
+    this.pending = this.pending.filter(
+      ({ asked }) => asked.owner !== owner || !asked.cells.some((cell) => cells.includes(cell)),
+    );
   }
 
   /** The model grants too; the table must have granted the same in the same order. */
@@ -151,7 +165,11 @@ test('the lock table does the same as a simple model with a cell for each byte',
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const comparison = new Comparison();
       for (const { act, owner, from, to, exclusive } of steps) {
-        const asked: Asked = { owner, exclusive, cells: Array.from({ length: Math.max(from, to) - from + 1 }, (_, index) => from + index) };
+        const asked: Asked = {
+          owner,
+          exclusive,
+          cells: Array.from({ length: Math.max(from, to) - from + 1 }, (_, index) => from + index),
+        };
         if (act === 'lock' || act === 'wait') comparison.lock(asked, act === 'wait');
         else comparison[act](asked);
         comparison.check();

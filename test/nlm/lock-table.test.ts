@@ -7,9 +7,25 @@ import { LockTable } from '../../src/nlm/lock-table.ts';
 const one = ipv4('10.0.0.1');
 const two = ipv4('10.0.0.2');
 
-function wanted(client: Ipv4, svid: number, start: number, end: number, exclusive = true, rest: Partial<LockRequest> = {}): LockRequest {
+function wanted(
+  client: Ipv4,
+  svid: number,
+  start: number,
+  end: number,
+  exclusive = true,
+  rest: Partial<LockRequest> = {},
+): LockRequest {
   const owner = { client, via: 'wide/tcp', svid };
-  return { file: 'f', owner, start: BigInt(start), end: BigInt(end), exclusive, ownerHandle: Buffer.from(`${svid}@${client}`), state: 1, ...rest };
+  return {
+    file: 'f',
+    owner,
+    start: BigInt(start),
+    end: BigInt(end),
+    exclusive,
+    ownerHandle: Buffer.from(`${svid}@${client}`),
+    state: 1,
+    ...rest,
+  };
 }
 
 const table = (limits = {}) => new LockTable<string>({ ...defaultLockLimits, ...limits });
@@ -29,14 +45,22 @@ describe('byte-range locks', () => {
   test('an equal process number over another version or transport means another process', () => {
     const locks = table();
     locks.lock(wanted(one, 1, 0, 9));
-    expect(locks.lock(wanted(one, 1, 0, 9, true, { owner: { client: one, via: 'wide/udp', svid: 1 } })).outcome).toBe('denied');
+    expect(locks.lock(wanted(one, 1, 0, 9, true, { owner: { client: one, via: 'wide/udp', svid: 1 } })).outcome).toBe(
+      'denied',
+    );
   });
 
   test('a test returns the conflicting lock with its owner handle', () => {
     const locks = table();
     locks.lock(wanted(one, 7, 4, Number(9)));
     locks.lock(wanted(one, 7, 20, 29, false));
-    expect(locks.test(wanted(two, 1, 0, 100))).toEqual({ start: 4n, end: 9n, exclusive: true, svid: 7, ownerHandle: Buffer.from('7@10.0.0.1') });
+    expect(locks.test(wanted(two, 1, 0, 100))).toEqual({
+      start: 4n,
+      end: 9n,
+      exclusive: true,
+      svid: 7,
+      ownerHandle: Buffer.from('7@10.0.0.1'),
+    });
     expect(locks.test(wanted(two, 1, 10, 100))).toMatchObject({ start: 20n, exclusive: false });
     expect(locks.test(wanted(two, 1, 10, 100, false))).toBeUndefined();
     expect(locks.test(wanted(one, 7, 0, 100))).toBeUndefined();

@@ -86,7 +86,13 @@ describe('what is on disk', () => {
 
 test('a client that cannot be recorded is dropped', async () => {
   const record = new MonitoredRecord();
-  const full = { size: 0, isLost: false, append: () => {}, stable: () => Promise.reject(new Error('full')), compact: () => {} };
+  const full = {
+    size: 0,
+    isLost: false,
+    append: () => {},
+    stable: () => Promise.reject(new Error('full')),
+    compact: () => {},
+  };
   const monitored = new MonitoredClients(record, full);
   await expect(monitored.hold(one, server)).rejects.toThrow('full');
   expect(monitored.holds(one)).toBe(false);
@@ -105,7 +111,13 @@ test('damaged lines are left out and named, and the state number is still a new 
     caller: { call: () => new Promise(() => {}), close: () => {} },
   });
   await locks.close();
-  expect(events).toContainEqual(expect.objectContaining({ event: 'nlm.damaged', lines: 2, error: expect.stringMatching(/locks-monitored line 1 /) }));
+  expect(events).toContainEqual(
+    expect.objectContaining({
+      event: 'nlm.damaged',
+      lines: 2,
+      error: expect.stringMatching(/locks-monitored line 1 /),
+    }),
+  );
   const monitored = open();
   expect([...monitored.clients]).toMatchObject([{ client: one }]);
   expect(monitored.state).toBe(1_750_000_003);

@@ -4,7 +4,11 @@ import { expect, test } from 'vitest';
 import { overlap } from '../../src/nlm/byte-ranges.ts';
 import { RangeIndex } from '../../src/nlm/range-index.ts';
 
-const rangeOf = (start: number, more: number, key: string) => ({ start: BigInt(start), end: BigInt(start + more), key });
+const rangeOf = (start: number, more: number, key: string) => ({
+  start: BigInt(start),
+  end: BigInt(start + more),
+  key,
+});
 type Item = ReturnType<typeof rangeOf>;
 const anyRange = fc.tuple(fc.nat(40), fc.nat(8), fc.constantFrom('a', 'b', 'c')).map((values) => rangeOf(...values));
 

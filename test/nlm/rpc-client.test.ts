@@ -51,7 +51,17 @@ function caller(portmapPort: number): RpcClient {
 }
 
 function echoCall(rest: Partial<RemoteCall> = {}): RemoteCall {
-  return { from, to, transports: ['tcp', 'udp'], repeatable: false, program, version: 1, procedure: 1, args: (writer) => writer.u32(42), ...rest };
+  return {
+    from,
+    to,
+    transports: ['tcp', 'udp'],
+    repeatable: false,
+    program,
+    version: 1,
+    procedure: 1,
+    args: (writer) => writer.u32(42),
+    ...rest,
+  };
 }
 
 describe('a call', () => {
@@ -78,7 +88,10 @@ describe('a call', () => {
 
   test('a call to a machine that is off is given up', async () => {
     const { port } = await serve(['tcp']);
-    expect(await caller(port).call(echoCall({ to: ipv4('127.0.0.77') }))).toMatchObject({ kind: 'unanswered', arrived: false });
+    expect(await caller(port).call(echoCall({ to: ipv4('127.0.0.77') }))).toMatchObject({
+      kind: 'unanswered',
+      arrived: false,
+    });
   });
 
   test('a program that has moved to another port is found again', async () => {
@@ -138,7 +151,14 @@ describe('a call', () => {
 async function callSomething(target: number, transport: Transport) {
   const getPort: Procedure = { name: 'GETPORT', once: false, run: () => ({ encode: (writer) => writer.u32(target) }) };
   const programs = [{ number: 100_000, versions: new Map([[2, [nullProcedure, undefined, undefined, getPort]]]) }];
-  const mapper = await startRpcServer({ name: 'mapper', address: to, port: 0, transports: ['udp'], programs, log: silentLog });
+  const mapper = await startRpcServer({
+    name: 'mapper',
+    address: to,
+    port: 0,
+    transports: ['udp'],
+    programs,
+    log: silentLog,
+  });
   open.push(mapper);
   return caller(mapper.port).call(echoCall({ transports: [transport] }));
 }

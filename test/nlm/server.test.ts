@@ -9,9 +9,20 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import type { Service } from '../../src/base/service.ts';
 import { NotReady } from '../../src/nfs/not-ready.ts';
-import { writeFreeArguments, writeLockArguments, writeShareArguments, writeUnlockArguments } from '../../src/nlm/arguments.ts';
+import {
+  writeFreeArguments,
+  writeLockArguments,
+  writeShareArguments,
+  writeUnlockArguments,
+} from '../../src/nlm/arguments.ts';
 import { nlmProcedures, nlmProgram, nlmVersions } from '../../src/nlm/nlm.ts';
-import { nsmProcedures, nsmProgram, readMonitorResult, writeMonitorRequest, writeStateChange } from '../../src/nlm/nsm.ts';
+import {
+  nsmProcedures,
+  nsmProgram,
+  readMonitorResult,
+  writeMonitorRequest,
+  writeStateChange,
+} from '../../src/nlm/nsm.ts';
 import { readShareResult, readStatusResult, readTestResult, writeStatusResult } from '../../src/nlm/results.ts';
 import { openRpcClient } from '../../src/nlm/rpc-client.ts';
 import { type LockServer, type Locks, openLocks, startLockServer } from '../../src/nlm/server.ts';
@@ -45,9 +56,23 @@ async function start(): Promise<void> {
     log: silentLog,
     caller: openRpcClient({ portmapPort: mapperPort }),
   });
-  lockServer = await startLockServer({ locks, address: server, nlmPort: 0, nsmPort: 0, privileged: false, log: silentLog });
+  lockServer = await startLockServer({
+    locks,
+    address: server,
+    nlmPort: 0,
+    nsmPort: 0,
+    privileged: false,
+    log: silentLog,
+  });
   const programs = [portmap({ address: server, mappings: lockServer.mappings, now: () => 0 })];
-  mapper = await startRpcServer({ name: 'portmap', address: server, port: mapperPort, transports: ['tcp', 'udp'], programs, log: silentLog });
+  mapper = await startRpcServer({
+    name: 'portmap',
+    address: server,
+    port: mapperPort,
+    transports: ['tcp', 'udp'],
+    programs,
+    log: silentLog,
+  });
 }
 
 async function stop(): Promise<void> {
@@ -58,7 +83,10 @@ beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'farm-nlm-'));
   mapperPort = randomInt(10_000, 32_000); // below the ephemeral range
   await start();
-  nodes = [await startLockNode({ address: one, portmapPort: mapperPort }), await startLockNode({ address: two, portmapPort: mapperPort })];
+  nodes = [
+    await startLockNode({ address: one, portmapPort: mapperPort }),
+    await startLockNode({ address: two, portmapPort: mapperPort }),
+  ];
 });
 
 afterEach(async () => {
@@ -75,32 +103,40 @@ test('a lock waits for a tree that is being opened', async () => {
   expect(identify).toHaveBeenCalledTimes(2);
 });
 
-const everyWay = nlmVersions.flatMap((version) => (['tcp', 'udp'] as const).map((transport) => [version, transport] as const));
+const everyWay = nlmVersions.flatMap((version) =>
+  (['tcp', 'udp'] as const).map((transport) => [version, transport] as const),
+);
 
 describe('version %i over %s', () => {
-  test.each(everyWay)('version %i over %s: a locked range is denied to another client, with its holder', async (version, transport) => {
-    const [first, second] = nodes;
-    const over = { version, transport };
-    expect(await first!.lock(server, over, 1)).toBe('GRANTED');
-    expect(await second!.lock(server, over, 1)).toBe('DENIED');
-    const { status, holder } = readTestResult(await second!.test(server, over, 1), version);
-    expect(status).toBe('DENIED');
-    expect(holder).toEqual({ exclusive: true, svid: 1, ownerHandle: Buffer.from('1@node'), offset: 0n, length: 10n });
-    expect(await first!.unlock(server, over, 1)).toBe('GRANTED');
-    expect(readTestResult(await second!.test(server, over, 1), version).status).toBe('GRANTED');
-  });
+  test.each(everyWay)(
+    'version %i over %s: a locked range is denied to another client, with its holder',
+    async (version, transport) => {
+      const [first, second] = nodes;
+      const over = { version, transport };
+      expect(await first!.lock(server, over, 1)).toBe('GRANTED');
+      expect(await second!.lock(server, over, 1)).toBe('DENIED');
+      const { status, holder } = readTestResult(await second!.test(server, over, 1), version);
+      expect(status).toBe('DENIED');
+      expect(holder).toEqual({ exclusive: true, svid: 1, ownerHandle: Buffer.from('1@node'), offset: 0n, length: 10n });
+      expect(await first!.unlock(server, over, 1)).toBe('GRANTED');
+      expect(readTestResult(await second!.test(server, over, 1), version).status).toBe('GRANTED');
+    },
+  );
 
-  test.each(everyWay)('version %i over %s: a waiting client is called back in the same version', async (version, transport) => {
-    const [first, second] = nodes;
-    const over = { version, transport };
-    await first!.lock(server, over, 1);
-    expect(await second!.lock(server, over, 7, { block: true })).toBe('BLOCKED');
-    await first!.unlock(server, over, 1);
-    const grant = await second!.grants.next();
-    expect(grant).toMatchObject({ version, procedure: 'GRANTED', exclusive: true });
-    expect(grant.lock).toMatchObject({ handle: Buffer.from('file a'), svid: 7, offset: 0n, length: 10n });
-    expect(await first!.lock(server, over, 1)).toBe('DENIED');
-  });
+  test.each(everyWay)(
+    'version %i over %s: a waiting client is called back in the same version',
+    async (version, transport) => {
+      const [first, second] = nodes;
+      const over = { version, transport };
+      await first!.lock(server, over, 1);
+      expect(await second!.lock(server, over, 7, { block: true })).toBe('BLOCKED');
+      await first!.unlock(server, over, 1);
+      const grant = await second!.grants.next();
+      expect(grant).toMatchObject({ version, procedure: 'GRANTED', exclusive: true });
+      expect(grant.lock).toMatchObject({ handle: Buffer.from('file a'), svid: 7, offset: 0n, length: 10n });
+      expect(await first!.lock(server, over, 1)).toBe('DENIED');
+    },
+  );
 });
 
 describe('callbacks', () => {
@@ -132,7 +168,9 @@ describe('callbacks', () => {
     await first!.unlock(server, wide, 1);
     const grant = await second!.grants.next();
     expect(grant.procedure).toBe('GRANTED_MSG');
-    await second!.ask(server, wide, 'GRANTED_RES', (writer) => writeStatusResult(writer, 4, { cookie: grant.cookie, status: 'DENIED' }));
+    await second!.ask(server, wide, 'GRANTED_RES', (writer) =>
+      writeStatusResult(writer, 4, { cookie: grant.cookie, status: 'DENIED' }),
+    );
     expect(readTestResult(await first!.test(server, wide, 1), 4).status).toBe('GRANTED');
   });
 
@@ -142,7 +180,8 @@ describe('callbacks', () => {
     await node!.ask(server, wide, 'UNLOCK_MSG', (writer) => writeUnlockArguments(writer, 4, { cookie, lock }));
     expect(await node!.results.next()).toEqual({ procedure: 'UNLOCK_RES', status: 'GRANTED', cookie });
     const args = { cookie, block: false, exclusive: true, lock, reclaim: false, state: 1 };
-    for (const procedure of ['LOCK_MSG'] as const) await node!.ask(server, wide, procedure, (writer) => writeLockArguments(writer, 4, args));
+    for (const procedure of ['LOCK_MSG'] as const)
+      await node!.ask(server, wide, procedure, (writer) => writeLockArguments(writer, 4, args));
     expect(await node!.results.next()).toEqual({ procedure: 'LOCK_RES', status: 'GRANTED', cookie });
     expect(await node!.cancel(server, wide, 1)).toBe('DENIED');
   });
@@ -167,23 +206,43 @@ describe('a restart', () => {
     await second!.lock(server, wide, 1, { block: true });
     const args = { name: 'whatever', state: 3 };
     const procedure = { program: nsmProgram, version: 1, procedure: nsmProcedures.NOTIFY };
-    await first!.call({ from: one, to: server, transports: ['udp'], repeatable: false, ...procedure, args: (writer) => writeStateChange(writer, args) });
+    await first!.call({
+      from: one,
+      to: server,
+      transports: ['udp'],
+      repeatable: false,
+      ...procedure,
+      args: (writer) => writeStateChange(writer, args),
+    });
     expect((await second!.grants.next()).lock.svid).toBe(1);
   });
 
   test('FREE_ALL frees the locks and shares of its own client only', async () => {
     const [first, second] = nodes;
     const over = { version: 3, transport: 'udp' } as const;
-    const share = { cookie, caller: 'pc', handle: Buffer.from('file b'), ownerHandle: Buffer.from('o'), mode: 3, access: 3, reclaim: false };
+    const share = {
+      cookie,
+      caller: 'pc',
+      handle: Buffer.from('file b'),
+      ownerHandle: Buffer.from('o'),
+      mode: 3,
+      access: 3,
+      reclaim: false,
+    };
     const shared = async (node: LockNode, procedure: 'SHARE' | 'UNSHARE') =>
       readShareResult(await node.ask(server, over, procedure, (writer) => writeShareArguments(writer, share))).status;
-    const free = (node: LockNode) => node.ask(server, over, 'FREE_ALL', (writer) => writeFreeArguments(writer, { name: 'pc', state: 0 }));
+    const free = (node: LockNode) =>
+      node.ask(server, over, 'FREE_ALL', (writer) => writeFreeArguments(writer, { name: 'pc', state: 0 }));
     expect(await first!.lock(server, over, 1, {}, 'NM_LOCK')).toBe('GRANTED');
     expect(await shared(first!, 'SHARE')).toBe('GRANTED');
     await free(second!);
     expect([await second!.lock(server, over, 1), await shared(second!, 'SHARE')]).toEqual(['DENIED', 'DENIED']);
     await free(first!);
-    expect([await second!.lock(server, over, 1), await shared(second!, 'SHARE'), await shared(second!, 'UNSHARE')]).toEqual(['GRANTED', 'GRANTED', 'GRANTED']);
+    expect([
+      await second!.lock(server, over, 1),
+      await shared(second!, 'SHARE'),
+      await shared(second!, 'UNSHARE'),
+    ]).toEqual(['GRANTED', 'GRANTED', 'GRANTED']);
   });
 });
 
@@ -198,7 +257,10 @@ describe('the wire', () => {
     ['version 2', 2, nlmProcedures.TEST, 2],
   ])('%s is answered as RFC 5531 says', async (_, version, procedure, status) => {
     const { exchange, close } = await tcpExchange(portOf(nlmProgram));
-    expect(decodeReply(await exchange(encodeCall({ xid: 1, program: nlmProgram, version, procedure })))).toMatchObject({ denied: false, status });
+    expect(decodeReply(await exchange(encodeCall({ xid: 1, program: nlmProgram, version, procedure })))).toMatchObject({
+      denied: false,
+      status,
+    });
     close();
   });
 
@@ -216,12 +278,24 @@ describe('the wire', () => {
 
   test('the status monitor refuses to monitor others, and returns its state number', async () => {
     const { exchange, close } = await tcpExchange(portOf(nsmProgram));
-    const monitoring = { name: 'n1', informed: { name: 'n2', program: nlmProgram, version: 4, procedure: 16 }, secret: Buffer.alloc(16) };
+    const monitoring = {
+      name: 'n1',
+      informed: { name: 'n2', program: nlmProgram, version: 4, procedure: 16 },
+      secret: Buffer.alloc(16),
+    };
     const call = (procedure: number) =>
-      encodeCall({ xid: procedure, program: nsmProgram, version: 1, procedure }, (writer) => writeMonitorRequest(writer, monitoring));
+      encodeCall({ xid: procedure, program: nsmProgram, version: 1, procedure }, (writer) =>
+        writeMonitorRequest(writer, monitoring),
+      );
     const { state } = locks.service;
-    expect(readMonitorResult(decodeReply(await exchange(call(nsmProcedures.MON))).results)).toEqual({ accepted: false, state });
-    expect(readMonitorResult(decodeReply(await exchange(call(nsmProcedures.STAT))).results)).toEqual({ accepted: false, state });
+    expect(readMonitorResult(decodeReply(await exchange(call(nsmProcedures.MON))).results)).toEqual({
+      accepted: false,
+      state,
+    });
+    expect(readMonitorResult(decodeReply(await exchange(call(nsmProcedures.STAT))).results)).toEqual({
+      accepted: false,
+      state,
+    });
     expect(decodeReply(await exchange(call(nsmProcedures.UNMON))).results.u32()).toBe(state);
     expect(decodeReply(await exchange(call(nsmProcedures.UNMON_ALL))).status).toBe(0);
     expect(decodeReply(await exchange(call(nsmProcedures.SIMU_CRASH)))).toMatchObject({ status: 0 });

@@ -11,7 +11,9 @@ function request(first: number, length = 48): Buffer {
 
 it("the answer has the client's version, poll and time, and the server's time", () => {
   const now = '83aa7e8180000000';
-  expect(buildNtpReply(request(0x1b), 1500)?.toString('hex')).toBe(`1c0a06f6${'0'.repeat(16)}7f7f0101${now}0102030405060708${now}${now}`);
+  expect(buildNtpReply(request(0x1b), 1500)?.toString('hex')).toBe(
+    `1c0a06f6${'0'.repeat(16)}7f7f0101${now}0102030405060708${now}${now}`,
+  );
 });
 
 it('the seconds wrap in 2036', () => {

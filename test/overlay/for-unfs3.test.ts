@@ -85,7 +85,8 @@ function ours(files: readonly OverlayFile[], client: TagClient): Record<string, 
       const object = base.object(id);
       if (object?.kind === 'directory') walk(object, `${above}${name}/`);
       else if (object?.kind === 'symlink') found[above + name] = `-> ${object.target}`;
-      else if (object?.content?.kind === 'bytes') found[above + name] = `${object.mode.toString(8)} ${object.content.bytes.toString()}`;
+      else if (object?.content?.kind === 'bytes')
+        found[above + name] = `${object.mode.toString(8)} ${object.content.bytes.toString()}`;
     }
   };
   walk(base.object(base.root), '');
@@ -98,11 +99,14 @@ function naive(directory: string, { address, host }: TagClient, above = ''): Rec
   const plain = new Set(names.map((name) => name.replace(/\$\$(IP=[0-9.]+|HOST=[a-z0-9]+|CLIENT)\$\$$/, '')));
   const found: Record<string, string> = {};
   for (const name of plain) {
-    const stored = [`$$IP=${address}$$`, `$$HOST=${host}$$`, '$$CLIENT$$', ''].map((tag) => name + tag).find((one) => names.includes(one));
+    const stored = [`$$IP=${address}$$`, `$$HOST=${host}$$`, '$$CLIENT$$', '']
+      .map((tag) => name + tag)
+      .find((one) => names.includes(one));
     if (stored === undefined) continue;
     const path = join(directory, stored);
     const entry = readdirSync(directory, { withFileTypes: true }).find((one) => one.name === stored);
-    if (entry?.isDirectory() === true) Object.assign(found, naive(path, { address, host } as TagClient, `${above}${name}/`));
+    if (entry?.isDirectory() === true)
+      Object.assign(found, naive(path, { address, host } as TagClient, `${above}${name}/`));
     else if (entry?.isSymbolicLink() === true) found[above + name] = `-> ${readlinkSync(path)}`;
     else found[above + name] = `${(statSync(path).mode & 0o7777).toString(8)} ${readFileSync(path).toString()}`;
   }
@@ -136,7 +140,8 @@ describe('a rendered set', () => {
   });
 
   it('a file that all nodes get has one name, and a node with another version has its own', () => {
-    const of = (plain: string): readonly string[] => names.filter((name) => name.startsWith(plain)).map((name) => name.slice(plain.length));
+    const of = (plain: string): readonly string[] =>
+      names.filter((name) => name.startsWith(plain)).map((name) => name.slice(plain.length));
     expect(of('etc/same')).toEqual(['$$CLIENT$$']);
     expect(of('etc/almost')).toEqual(['$$CLIENT$$', '$$HOST=n2$$']);
     expect(of('etc/motd')).toEqual(['$$CLIENT$$', '$$IP=10.11.0.10$$', '$$IP=10.11.0.11$$']);

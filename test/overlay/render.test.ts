@@ -12,7 +12,13 @@ import { readOverlaySources } from '../../src/overlay/sources.ts';
 const nodes = [{ name: 'n1' }, { name: 'n2' }];
 
 function template(path: string, text: string): OverlaySource {
-  return { path, origin: `/overlay/${path}`, mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } };
+  return {
+    path,
+    origin: `/overlay/${path}`,
+    mode: 0o644,
+    size: 0,
+    body: { kind: 'template', bytes: Buffer.from(text) },
+  };
 }
 
 function render(path: string, text: string, context: RenderContext = { farm: { name: 'lab' }, nodes }) {
@@ -34,7 +40,9 @@ function errorOf(action: () => unknown): FarmError {
 
 /** Makes partials p1, p2 and so on, each of which uses the one before it twice. */
 function doubling(count: number): string {
-  return Array.from({ length: count }, (_, at) => `{{#*inline "p${at + 1}"}}{{> p${at}}}{{> p${at}}}{{/inline}}`).join('');
+  return Array.from({ length: count }, (_, at) => `{{#*inline "p${at + 1}"}}{{> p${at}}}{{> p${at}}}{{/inline}}`).join(
+    '',
+  );
 }
 
 describe('an overlay template', () => {
@@ -52,7 +60,10 @@ describe('an overlay template', () => {
   });
 
   it('a template can become a symlink with another target for each node', () => {
-    const files = renderOverlay([template('etc/x$$HOST={{node.name}}$$.hbs', '{{!-- symlink --}}\n/srv/{{node.name}}\n')], { farm: {}, nodes });
+    const files = renderOverlay(
+      [template('etc/x$$HOST={{node.name}}$$.hbs', '{{!-- symlink --}}\n/srv/{{node.name}}\n')],
+      { farm: {}, nodes },
+    );
     expect(files.map(({ path, body }) => [path, body])).toEqual([
       ['etc/x$$HOST=n1$$', { kind: 'symlink', target: '/srv/n1' }],
       ['etc/x$$HOST=n2$$', { kind: 'symlink', target: '/srv/n2' }],
@@ -61,15 +72,33 @@ describe('an overlay template', () => {
 
   it.each([
     ['rounds', '{{#each nodes}}{{#each @root.nodes}}x{{/each}}{{/each}}', 1100, /more than 1000000 rounds of each/],
-    ['text', '{{#each nodes}}{{#each ../nodes}}{{@root.farm.text}}{{/each}}{{/each}}', 100, /more than 128 MiB of text/],
-    ['partials', `{{#*inline "p0"}}x{{/inline}}${doubling(30)}{{> p30}}`, 1, /more than 1000000 rounds of each and partials/],
+    [
+      'text',
+      '{{#each nodes}}{{#each ../nodes}}{{@root.farm.text}}{{/each}}{{/each}}',
+      100,
+      /more than 128 MiB of text/,
+    ],
+    [
+      'partials',
+      `{{#*inline "p0"}}x{{/inline}}${doubling(30)}{{> p30}}`,
+      1,
+      /more than 1000000 rounds of each and partials/,
+    ],
     ['a partial in itself', '{{#*inline "x"}}{{> x}}{{/inline}}{{> x}}', 1, /more than 100 partials within each other/],
-    ['text of partials', `{{#*inline "p0"}}{{farm.text}}{{/inline}}${doubling(14)}{{> p14}}`, 1, /more than 128 MiB of text/],
+    [
+      'text of partials',
+      `{{#*inline "p0"}}{{farm.text}}{{/inline}}${doubling(14)}{{> p14}}`,
+      1,
+      /more than 128 MiB of text/,
+    ],
     ['text without each', '{{farm.text}}'.repeat(9000), 1, /more than 128 MiB of text/],
   ])('a template that takes too much work is refused by its name: %s', (_, text, count, message) => {
     const many = Array.from({ length: count }, (_each, index) => ({ name: `n${index}` }));
     const error = errorOf(() => render('etc/large.hbs', text, { farm: { text: 'x'.repeat(20_000) }, nodes: many }));
-    expect(error).toMatchObject({ code: 'overlay.limit', message: expect.stringMatching(/^\/overlay\/etc\/large\.hbs.*too much work/) });
+    expect(error).toMatchObject({
+      code: 'overlay.limit',
+      message: expect.stringMatching(/^\/overlay\/etc\/large\.hbs.*too much work/),
+    });
     expect(error.message).toMatch(message);
   });
 
@@ -78,9 +107,14 @@ describe('an overlay template', () => {
     ['{{#*inline "x"}}<{{> @partial-block}}>{{/inline}}{{#> x}}in {{node.name}}{{/x}}', '<in n1>'],
     ['{{#*inline "x"}}{{a}} {{name}}{{/inline}}{{> x node a=farm.name}}', 'lab n1'],
     ['{{#*inline "x"}}\nline\n{{/inline}}\n  {{> x}}\nend', '  line\nend'],
-    ['{{#*inline "x"}}{{name}}{{/inline}}{{#each nodes as |one|}}{{> x one}} {{one.name}} {{../farm.name}}{{/each}}', 'n1 n1 lab'],
+    [
+      '{{#*inline "x"}}{{name}}{{/inline}}{{#each nodes as |one|}}{{> x one}} {{one.name}} {{../farm.name}}{{/each}}',
+      'n1 n1 lab',
+    ],
   ])('partials of a template itself are used: %s', (text, rendered) => {
-    expect(render('a-{{node.name}}.hbs', text, { farm: { name: 'lab' }, nodes: [{ name: 'n1' }] })).toEqual([['a-n1', '644', rendered]]);
+    expect(render('a-{{node.name}}.hbs', text, { farm: { name: 'lab' }, nodes: [{ name: 'n1' }] })).toEqual([
+      ['a-n1', '644', rendered],
+    ]);
   });
 
   it('a template can leave out nodes', () => {
@@ -98,7 +132,9 @@ describe('an overlay template', () => {
   it('a missing value is an error with file, line and node, and never an empty text', () => {
     const error = errorOf(() => render('etc/a$$HOST={{node.name}}$$.hbs', 'one\ntwo {{node.colour}}\n'));
     expect(error.code).toBe('overlay.render');
-    expect(error.message).toMatch(/^\/overlay\/etc\/a\$\$HOST=\{\{node.name\}\}\$\$\.hbs:2:\d+: for node n1: "node.colour" is not there/);
+    expect(error.message).toMatch(
+      /^\/overlay\/etc\/a\$\$HOST=\{\{node.name\}\}\$\$\.hbs:2:\d+: for node n1: "node.colour" is not there/,
+    );
   });
 
   it.each([
@@ -125,7 +161,10 @@ describe('an overlay template', () => {
   it.each([
     ['{{#if node.router}}r{{else if (eq node.profile "gpu")}}g{{/if}}', 'g'],
     ['{{#unless (eq node.profile "lab")}}no lab{{/unless}}', 'no lab'],
-    ['{{#each node.list as |one|}}{{one.a}}{{../node.name}}{{@index}}{{/each}}{{^node.list}}none{{/node.list}}', '1n10'],
+    [
+      '{{#each node.list as |one|}}{{one.a}}{{../node.name}}{{@index}}{{/each}}{{^node.list}}none{{/node.list}}',
+      '1n10',
+    ],
     ['{{#with node}}{{name}}{{@root.farm.name}}{{#with (lookup list 0)}}{{a}}{{/with}}{{/with}}', 'n1lab1'],
   ])('a template can test optional values: %s', (text, rendered) => {
     const context = { farm: { name: 'lab' }, nodes: [{ name: 'n1', profile: 'gpu', list: [{ a: 1 }] }] };
@@ -154,7 +193,9 @@ describe('an overlay template', () => {
 
   it('a file cannot be placed outside of the root', () => {
     expect(errorOf(() => render('../etc/passwd.hbs', 'x')).code).toBe('overlay.path');
-    expect(errorOf(() => render('{{node.name}}/x.hbs', 'x', { farm: {}, nodes: [{ name: '..' }] } as never)).code).toBe('overlay.path');
+    expect(errorOf(() => render('{{node.name}}/x.hbs', 'x', { farm: {}, nodes: [{ name: '..' }] } as never)).code).toBe(
+      'overlay.path',
+    );
   });
 });
 
@@ -168,7 +209,10 @@ it('the built-in overlay of a sample farm equals the golden file', () => {
   const top = fileURLToPath(new URL('../..', import.meta.url));
   const text = readFileSync(new URL('./sample-farm.yaml', import.meta.url), 'utf8');
   const farm = parseFarm(text, '/srv/sample');
-  const files = renderOverlay(readOverlaySources([`${top}templates/root`]), templateValues(farm, Buffer.alloc(32, 7), farmMap(farm)));
+  const files = renderOverlay(
+    readOverlaySources([`${top}templates/root`]),
+    templateValues(farm, Buffer.alloc(32, 7), farmMap(farm)),
+  );
   const printed = files
     .map(
       ({ path, mode, body }) =>

@@ -20,8 +20,12 @@ const context: RenderContext = {
 };
 
 const rendered = (path: string, text: string): readonly OverlayFile[] =>
-  renderOverlay([{ path, origin: path, mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } }], context);
-const bytesOf = (files: readonly OverlayFile[]): readonly unknown[] => files.map(({ body }) => (body.kind === 'bytes' ? body.bytes : body));
+  renderOverlay(
+    [{ path, origin: path, mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } }],
+    context,
+  );
+const bytesOf = (files: readonly OverlayFile[]): readonly unknown[] =>
+  files.map(({ body }) => (body.kind === 'bytes' ? body.bytes : body));
 
 describe('a template for each node', () => {
   it('a template is rendered once for all nodes with the same values', () => {
@@ -32,12 +36,22 @@ describe('a template for each node', () => {
 
   it('a template is rendered for each node if all nodes differ', () => {
     const files = rendered('a$$HOST={{node.name}}$$.hbs', '{{#each node.list}}{{/each}}{{node.name}}');
-    expect(new Set(files.map(({ path, body }) => `${path} ${body.kind === 'bytes' ? body.bytes.toString() : ''}`)).size).toBe(300);
-    expect(files.find(({ path }) => path === 'a$$HOST=n257$$')?.body).toEqual({ kind: 'bytes', bytes: Buffer.from('n257') });
+    expect(
+      new Set(files.map(({ path, body }) => `${path} ${body.kind === 'bytes' ? body.bytes.toString() : ''}`)).size,
+    ).toBe(300);
+    expect(files.find(({ path }) => path === 'a$$HOST=n257$$')?.body).toEqual({
+      kind: 'bytes',
+      bytes: Buffer.from('n257'),
+    });
   });
 
   it('a template that omits one node omits all nodes with the same values', () => {
-    expect(rendered('a$$HOST={{node.name}}$$.hbs', '{{#unless node.list}}{{omit}}{{/unless}}{{#each node.list}}{{a}}{{/each}}')).toHaveLength(240);
+    expect(
+      rendered(
+        'a$$HOST={{node.name}}$$.hbs',
+        '{{#unless node.list}}{{omit}}{{/unless}}{{#each node.list}}{{a}}{{/each}}',
+      ),
+    ).toHaveLength(240);
   });
 
   it.each([
@@ -102,15 +116,34 @@ describe('a template for each node', () => {
         const text = pieces.join('');
         const nodes = context.nodes.slice(0, 40);
         const again = nodes.flatMap((node) =>
-          renderOverlay([{ path: 'a-{{node.name}}.hbs', origin: 'a', mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } }], {
-            ...context,
-            nodes: [node],
-          }),
+          renderOverlay(
+            [
+              {
+                path: 'a-{{node.name}}.hbs',
+                origin: 'a',
+                mode: 0o644,
+                size: 0,
+                body: { kind: 'template', bytes: Buffer.from(text) },
+              },
+            ],
+            {
+              ...context,
+              nodes: [node],
+            },
+          ),
         );
         // `nodes` is read by none of the pieces.
         const sorted = [...again].sort((a, b) => (a.path < b.path ? -1 : 1));
         const files = renderOverlay(
-          [{ path: 'a-{{node.name}}.hbs', origin: 'a', mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } }],
+          [
+            {
+              path: 'a-{{node.name}}.hbs',
+              origin: 'a',
+              mode: 0o644,
+              size: 0,
+              body: { kind: 'template', bytes: Buffer.from(text) },
+            },
+          ],
           {
             ...context,
             nodes,
@@ -123,12 +156,17 @@ describe('a template for each node', () => {
   });
 
   it('an each whose block is a number alone prints that number', () => {
-    const [file] = rendered('a$$HOST={{node.name}}$$.hbs', '{{#each node.list}}{{lookup this "a"}}{{/each}} {{node.name}}').slice(1);
+    const [file] = rendered(
+      'a$$HOST={{node.name}}$$.hbs',
+      '{{#each node.list}}{{lookup this "a"}}{{/each}} {{node.name}}',
+    ).slice(1);
     expect(file?.body).toEqual({ kind: 'bytes', bytes: Buffer.from('1 n1') });
   });
 
   it('a missing value is an error that names the node', () => {
-    expect(() => rendered('a$$HOST={{node.name}}$$.hbs', '{{node.network.router}}')).toThrow(/for node n1: "node.network.router" is not there/);
+    expect(() => rendered('a$$HOST={{node.name}}$$.hbs', '{{node.network.router}}')).toThrow(
+      /for node n1: "node.network.router" is not there/,
+    );
   });
 });
 
@@ -138,7 +176,11 @@ describe('a template for users and groups', () => {
     ['{{group.name}}.group.hbs', '{{users.length}}', ['students.group: 2']],
     ['{{membership.user}}:{{membership.group}}.hbs', '{{membership.group}}', ['ann:students: students']],
   ])('a template is rendered for each user or group: %s', (path, text, files) => {
-    expect(rendered(path, text).map(({ path: landed, body }) => `${landed}: ${body.kind === 'bytes' ? body.bytes.toString() : ''}`)).toEqual(files);
+    expect(
+      rendered(path, text).map(
+        ({ path: landed, body }) => `${landed}: ${body.kind === 'bytes' ? body.bytes.toString() : ''}`,
+      ),
+    ).toEqual(files);
   });
 
   it('a template for users cannot use node', () => {

@@ -6,6 +6,9 @@ import { expectParts } from '../reference/generated.ts';
 it('docs/reference/tags.md has the order that the program ranks by', () => {
   const rows = tagPrecedence.map(({ tag, fits }, index) => `| ${index + 1} | \`${tag}\` | ${fits} |`);
   const plain = `| ${tagPrecedence.length + 1} | none | the plain name, unless \`$$ALWAYS=...$$\` hides it |`;
-  expectParts('docs/reference/tags.md', new Map([['tags', ['| rank | version | fits |', '|---|---|---|', ...rows, plain].join('\n')]]));
+  expectParts(
+    'docs/reference/tags.md',
+    new Map([['tags', ['| rank | version | fits |', '|---|---|---|', ...rows, plain].join('\n')]]),
+  );
   expect(rows.length).toBeGreaterThan(5);
 });

@@ -9,10 +9,21 @@ import { readOverlaySources } from '../../src/overlay/sources.ts';
 import type { OverlayFile } from '../../src/tree/graft.ts';
 
 const rendered = (content: string | Buffer): OverlayFile | undefined =>
-  renderOverlay([{ path: 'etc/key.hbs', origin: '/o/etc/key.hbs', mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(content) } }], {
-    farm: { name: 'Büro' },
-    nodes: [],
-  })[0];
+  renderOverlay(
+    [
+      {
+        path: 'etc/key.hbs',
+        origin: '/o/etc/key.hbs',
+        mode: 0o644,
+        size: 0,
+        body: { kind: 'template', bytes: Buffer.from(content) },
+      },
+    ],
+    {
+      farm: { name: 'Büro' },
+      nodes: [],
+    },
+  )[0];
 
 function refusal(content: string | Buffer): string {
   try {
@@ -44,10 +55,13 @@ it('a template in Latin-1 keeps its bytes, and values are UTF-8', () => {
   expect(rendered(Buffer.from(text, 'latin1'))).toMatchObject({ mode: 0o600, size: bytes.length, body: { bytes } });
 });
 
-it.each(['\n', '\r\n'])('a template with crlf in its first line and the line end %j gives the line ends of Windows', (end) => {
-  const file = rendered(['{{!-- mode=0600 crlf --}}', 'farm={{farm.name}}', 'end', ''].join(end));
-  expect(file).toMatchObject({ mode: 0o600, body: { bytes: Buffer.from('farm=Büro\r\nend\r\n') } });
-});
+it.each(['\n', '\r\n'])(
+  'a template with crlf in its first line and the line end %j gives the line ends of Windows',
+  (end) => {
+    const file = rendered(['{{!-- mode=0600 crlf --}}', 'farm={{farm.name}}', 'end', ''].join(end));
+    expect(file).toMatchObject({ mode: 0o600, body: { bytes: Buffer.from('farm=Büro\r\nend\r\n') } });
+  },
+);
 
 it.each([
   ['half a UTF-16 character', Buffer.from([0xff, 0xfe, 0x41]), '/o/etc/key.hbs: the template is not UTF-16LE'],
@@ -61,9 +75,14 @@ it.each([
   ['group=110, owner=105, mode=4750', { mode: 0o4750, uid: 105, gid: 110 }],
   ['owner=root group=shadow', { mode: 0o644, uid: 0, gid: 0, ownerNames: { group: 'shadow' } }],
   ['this file has mode=0600 there', { mode: 0o644, uid: 0, gid: 0 }],
-  ...['owner=Ms Brook, room 12', 'owner = Ms Brook', 'owner=brook@example.org', 'owner=Müller', 'group=teachers and staff', 'mode=kiosk'].map(
-    (note): [string, object] => [note, { mode: 0o644, uid: 0, gid: 0 }],
-  ),
+  ...[
+    'owner=Ms Brook, room 12',
+    'owner = Ms Brook',
+    'owner=brook@example.org',
+    'owner=Müller',
+    'group=teachers and staff',
+    'mode=kiosk',
+  ].map((note): [string, object] => [note, { mode: 0o644, uid: 0, gid: 0 }]),
   ['plain text for people', { mode: 0o644, uid: 0, gid: 0 }],
 ])('the first line "%s" is understood', (words, expected) => {
   for (const line of [`{{!-- ${words} --}}\n`, `{{! ${words} }}  \r\n`, `{{!--${words}--}}\n`, `{{!-- ${words} --}}`]) {
@@ -85,7 +104,9 @@ it.each([
   'owner=Ms Brook mode=0600',
   'owner=munge group=munge plian',
 ])('the first line "%s" is rejected, since a typo could make a file world-readable', (words) =>
-  expect(refusal(`{{!-- ${words} --}}\nsecret\n`)).toMatch(/^\/o\/etc\/key\.hbs:1: \S+ says neither mode, owner nor group$/),
+  expect(refusal(`{{!-- ${words} --}}\nsecret\n`)).toMatch(
+    /^\/o\/etc\/key\.hbs:1: \S+ says neither mode, owner nor group$/,
+  ),
 );
 
 it('a file with a name in Latin-1 is refused by that name', () => {
@@ -115,7 +136,13 @@ it.each([
   ['a plain file', false],
 ])('warns of the first line %s: %s', (line, warns) => {
   const body = { kind: 'template', bytes: Buffer.from(`{{!-- ${line} --}}\n`) } as const;
-  const { files, warning } = sourceRenderer({ farm: {}, nodes: [] })({ path: 'key.hbs', origin: '/o/key.hbs', mode: 0o644, size: 0, body });
+  const { files, warning } = sourceRenderer({ farm: {}, nodes: [] })({
+    path: 'key.hbs',
+    origin: '/o/key.hbs',
+    mode: 0o644,
+    size: 0,
+    body,
+  });
   expect(files).toHaveLength(1);
   expect(warning).toEqual(warns ? expect.stringContaining(`/o/key.hbs:1: "${line}" is only a comment`) : undefined);
 });

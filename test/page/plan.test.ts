@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { FollowedFarm } from '../../src/farm/published/live.ts';
-import { placesAfterDrop, assignPlaces, neighbour } from '../../src/page/browser/layout.ts';
+import { assignPlaces, neighbour, placesAfterDrop } from '../../src/page/browser/layout.ts';
 import { readPlan, withPlaces } from '../../src/page/plan.ts';
 import { PlanFile } from '../../src/page/plan-file.ts';
 
@@ -14,7 +14,10 @@ const at = (column: number, row: number) => ({ column, row });
 const places = (all: Record<string, ReturnType<typeof at>>) => new Map(Object.entries(all));
 
 test('a line is a row, a dot is an empty cell, and comments are skipped', () => {
-  expect(readPlan('# window\nn1 . n2 # door\n\n\tn3', isNode)).toEqual({ places: places({ n1: at(0, 0), n2: at(2, 0), n3: at(0, 2) }), troubles: [] });
+  expect(readPlan('# window\nn1 . n2 # door\n\n\tn3', isNode)).toEqual({
+    places: places({ n1: at(0, 0), n2: at(2, 0), n3: at(0, 2) }),
+    troubles: [],
+  });
 });
 
 test.each([
@@ -27,7 +30,9 @@ test.each([
 });
 
 test('an edit keeps comments and unknown names, and rejects an occupied cell', () => {
-  expect(withPlaces('# window\nn1 old n2 # door\n', places({ n1: at(1, 2) }), isNode)).toBe('# window\n.    old  n2   # door\n.\n.    n1\n');
+  expect(withPlaces('# window\nn1 old n2 # door\n', places({ n1: at(1, 2) }), isNode)).toBe(
+    '# window\n.    old  n2   # door\n.\n.    n1\n',
+  );
   expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 stands at that place');
 });
 
@@ -41,7 +46,10 @@ test('after any series of drags the file has every machine where the page has sh
       const shown = assignPlaces(names, own, 3);
       const changes = placesAfterDrop(name, at(column, row), shown, own);
       text = withPlaces(text, changes, isNode);
-      expect(readPlan(text, isNode)).toEqual({ places: new Map([...shown, ...changes, [name, at(column, row)]]), troubles: [] });
+      expect(readPlan(text, isNode)).toEqual({
+        places: new Map([...shown, ...changes, [name, at(column, row)]]),
+        troubles: [],
+      });
     }
   });
   fc.assert(check, { seed: 25 });
@@ -50,13 +58,20 @@ test('after any series of drags the file has every machine where the page has sh
 test('unplaced machines appear below the plan, and arrow keys skip gaps', () => {
   const all = assignPlaces(['n1', 'n2', 'n3', 'n4', 'n5'], places({ n1: at(0, 0), n2: at(3, 0) }), 2);
   expect([all.get('n3'), all.get('n5')]).toEqual([at(0, 1), at(0, 2)]);
-  expect([at(1, 0), at(0, 1), at(-1, 0)].map((step) => neighbour(all, at(0, 0), step))).toEqual(['n2', 'n3', undefined]);
+  expect([at(1, 0), at(0, 1), at(-1, 0)].map((step) => neighbour(all, at(0, 0), step))).toEqual([
+    'n2',
+    'n3',
+    undefined,
+  ]);
 });
 
 function planFile(): { readonly file: PlanFile; readonly path: string } {
   const directory = mkdtempSync(join(tmpdir(), 'farm-plan-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  return { file: new PlanFile({ directory, published: { byName: new Set(['n1', 'n2']) } } as unknown as FollowedFarm), path: join(directory, 'room.txt') };
+  return {
+    file: new PlanFile({ directory, published: { byName: new Set(['n1', 'n2']) } } as unknown as FollowedFarm),
+    path: join(directory, 'room.txt'),
+  };
 }
 
 test.each([

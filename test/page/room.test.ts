@@ -11,13 +11,31 @@ import { facts, measures } from '../cluster/facts.ts';
 
 function node(id: number, stage: NodeStatus['stage'], utilization = 0.5): NodeStatus {
   const cluster = { state: 'alive', saidAt: 0, facts: { ...facts, measures: { ...measures, utilization } } } as const;
-  return { name: `n${id}`, id, address: `10.11.0.${id}`, stage, since: 0, lastSeen: 9000, bootedAt: 1000, reached: { up: 8500 }, cluster };
+  return {
+    name: `n${id}`,
+    id,
+    address: `10.11.0.${id}`,
+    stage,
+    since: 0,
+    lastSeen: 9000,
+    bootedAt: 1000,
+    reached: { up: 8500 },
+    cluster,
+  };
 }
 
 const statusOf = (...nodes: readonly NodeStatus[]): FarmStatus => ({ farm: 'lab', serving: true, nodes, unknown: [] });
 
 test('nodes with the same problem share one alert; nodes that are off, booting or on local disk have none', () => {
-  const nodes = [node(1, 'silent'), node(2, 'silent'), node(3, 'root'), node(4, 'leaving'), node(5, 'menu'), node(6, 'up'), node(7, 'off')];
+  const nodes = [
+    node(1, 'silent'),
+    node(2, 'silent'),
+    node(3, 'root'),
+    node(4, 'leaving'),
+    node(5, 'menu'),
+    node(6, 'up'),
+    node(7, 'off'),
+  ];
   expect(nodeFindings(nodes, 60_000).map(({ says }) => says)).toEqual(['n[1-2]: no more reports, and no shutdown']);
   expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1', 'n2'], ['n3']]);
 });
@@ -36,7 +54,11 @@ test('a browser gets the room once, then only changes, and nothing after its log
   watchers.pushUpdate();
   isSignedIn = false;
   watchers.pushUpdate();
-  expect(heard).toEqual([['change', {}], ['change', { machines: { n2: publicRoom(status, 0).machines.get('n2'), n3: null } }], 'end']);
+  expect(heard).toEqual([
+    ['change', {}],
+    ['change', { machines: { n2: publicRoom(status, 0).machines.get('n2'), n3: null } }],
+    'end',
+  ]);
 });
 
 test('a login that cannot be read ends the streams, and not the server', () => {
@@ -54,7 +76,8 @@ test('a login that cannot be read ends the streams, and not the server', () => {
 });
 
 test('a machine that has left its loader for its own disk is away after some minutes', () => {
-  const isAway = (now: number) => [...publicRoom(statusOf(node(1, 'menu'), node(2, 'root')), now).machines.values()].map((machine) => machine.isAway);
+  const isAway = (now: number) =>
+    [...publicRoom(statusOf(node(1, 'menu'), node(2, 'root')), now).machines.values()].map((machine) => machine.isAway);
   expect([isAway(60_000), isAway(3_600_000)]).toEqual([
     [false, false],
     [true, false],
@@ -63,15 +86,28 @@ test('a machine that has left its loader for its own disk is away after some min
 
 test('the last hour has 360 values, the oldest first, with gaps where a machine did not report', () => {
   const hour = new LastHour();
-  for (let sample = 0; sample < 400; sample++) hour.sample([node(1, sample === 398 ? 'silent' : 'up', (sample % 100) / 100), node(2, 'up', 1)], sample, sample);
+  for (let sample = 0; sample < 400; sample++)
+    hour.sample([node(1, sample === 398 ? 'silent' : 'up', (sample % 100) / 100), node(2, 'up', 1)], sample, sample);
   const [first, farm] = [hour.ofMachine('n1'), hour.ofFarm()];
-  expect([first.busy.length, first.busy[0], ...first.busy.slice(-3), first.memoryUsed[0]]).toEqual([360, 0.4, 0.97, null, 0.99, 0.5]);
+  expect([first.busy.length, first.busy[0], ...first.busy.slice(-3), first.memoryUsed[0]]).toEqual([
+    360,
+    0.4,
+    0.97,
+    null,
+    0.99,
+    0.5,
+  ]);
   expect([farm.busy[0], farm.up?.slice(-2), farm.jobs?.[0], farm.end]).toEqual([0.7, [1, 2], 40, 399]);
 });
 
 test('metrics are in seconds and bytes, and a silent node keeps no old load', () => {
   const lines = metricsText(statusOf(node(1, 'up'), node(2, 'silent')), 0).split('\n');
-  const expected = ['farm_nodes{stage="silent"} 1', 'farm_troubles 1', 'farm_node_load{node="n1"} 1.25', 'farm_node_memory_size_bytes{node="n1"} 17179869184'];
+  const expected = [
+    'farm_nodes{stage="silent"} 1',
+    'farm_troubles 1',
+    'farm_node_load{node="n1"} 1.25',
+    'farm_node_memory_size_bytes{node="n1"} 17179869184',
+  ];
   expect(lines).toEqual(expect.arrayContaining(expected));
   expect(lines.filter((line) => line.includes('"n2"'))).toEqual([
     'farm_node_up{node="n2"} 0',

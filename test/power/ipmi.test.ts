@@ -46,7 +46,22 @@ describe('power by IPMI', () => {
     expect(await powerByIpmi(power, order, directory)).toEqual(outcome);
     const calls = tool.calls().slice(before);
     expect(calls).toEqual(
-      asked.map((word) => ['-I', 'lanplus', '-H', '10.9.0.1', '-U', 'admin', '-f', passwordFile, '-L', 'ADMINISTRATOR', '-v', 'chassis', 'power', word]),
+      asked.map((word) => [
+        '-I',
+        'lanplus',
+        '-H',
+        '10.9.0.1',
+        '-U',
+        'admin',
+        '-f',
+        passwordFile,
+        '-L',
+        'ADMINISTRATOR',
+        '-v',
+        'chassis',
+        'power',
+        word,
+      ]),
     );
     expect(JSON.stringify(calls)).not.toContain('geheim');
   });
@@ -56,16 +71,18 @@ describe('power by IPMI', () => {
     await expect(powerByIpmi(power, 'on', directory)).rejects.toThrow(/ipmitool ended with 1:\s+Node busy/);
   });
 
-  it.each(['Set Session Privilege Level to ADMINISTRATOR failed: Unknown (0x81)', 'RAKP 2 message indicates an error : unauthorized role requested'])(
-    'logs in as operator after "%s", unless farm.yaml names the privilege',
-    async (message) => {
-      refuseAdministrator(message);
-      expect(await powerByIpmi(power, 'off', directory)).toMatchObject({ kind: 'told' });
-      const levels = tool.calls().map((args) => args[args.indexOf('-L') + 1]);
-      expect(levels.slice(-3)).toEqual(['ADMINISTRATOR', 'OPERATOR', 'OPERATOR']);
-      await expect(powerByIpmi({ ...power, privilege: 'administrator' }, 'on', directory)).rejects.toThrow('does not grant user admin the privilege');
-    },
-  );
+  it.each([
+    'Set Session Privilege Level to ADMINISTRATOR failed: Unknown (0x81)',
+    'RAKP 2 message indicates an error : unauthorized role requested',
+  ])('logs in as operator after "%s", unless farm.yaml names the privilege', async (message) => {
+    refuseAdministrator(message);
+    expect(await powerByIpmi(power, 'off', directory)).toMatchObject({ kind: 'told' });
+    const levels = tool.calls().map((args) => args[args.indexOf('-L') + 1]);
+    expect(levels.slice(-3)).toEqual(['ADMINISTRATOR', 'OPERATOR', 'OPERATOR']);
+    await expect(powerByIpmi({ ...power, privilege: 'administrator' }, 'on', directory)).rejects.toThrow(
+      'does not grant user admin the privilege',
+    );
+  });
 
   it('says that a controller does not answer', async () => {
     refuseAdministrator('Get Auth Capabilities error');
@@ -90,8 +107,12 @@ describe('power by IPMI', () => {
   });
 
   it('names the keys that farm.yaml lacks', async () => {
-    await expect(powerByIpmi({ kind: 'ipmi', user: 'admin' }, 'on', directory)).rejects.toThrow('`power.ipmi` has no address, no password_file');
-    await expect(powerByIpmi({ ...power, password_file: 'nowhere' }, 'on', directory)).rejects.toThrow(/there is no password file/);
+    await expect(powerByIpmi({ kind: 'ipmi', user: 'admin' }, 'on', directory)).rejects.toThrow(
+      '`power.ipmi` has no address, no password_file',
+    );
+    await expect(powerByIpmi({ ...power, password_file: 'nowhere' }, 'on', directory)).rejects.toThrow(
+      /there is no password file/,
+    );
   });
 
   it('reads a state only from the line that ipmitool prints', () => {

@@ -30,12 +30,21 @@ afterEach(() => service.close());
 afterAll(() => rmSync(directory, { recursive: true }));
 
 const give = (order: PowerCommand, more: object = {}) =>
-  powerByRedfish({ kind: 'redfish', address: service.address, user: 'admin', password_file: 'bmc', ca: 'ca.pem', ...more }, order, directory);
+  powerByRedfish(
+    { kind: 'redfish', address: service.address, user: 'admin', password_file: 'bmc', ca: 'ca.pem', ...more },
+    order,
+    directory,
+  );
 const failure = (reason: RegExp) => ({ kind: 'failed', reason: expect.stringMatching(reason) });
 const told = (detail: string) => ({ kind: 'told', detail });
 
 function answering(resourceAt: (link: string) => unknown): RedfishTransport {
-  return async ({ link }) => ({ url: new URL(`https://${service.address}`), status: 200, headers: {}, text: JSON.stringify(resourceAt(link)) });
+  return async ({ link }) => ({
+    url: new URL(`https://${service.address}`),
+    status: 200,
+    headers: {},
+    text: JSON.stringify(resourceAt(link)),
+  });
 }
 
 describe('power by Redfish', () => {
@@ -56,7 +65,9 @@ describe('power by Redfish', () => {
   });
 
   it('trusts any certificate only where farm.yaml says so', async () => {
-    expect(await give('status', { ca: undefined })).toMatchObject(failure(/certificate of 127\.0\.0\.1 is not trusted/));
+    expect(await give('status', { ca: undefined })).toMatchObject(
+      failure(/certificate of 127\.0\.0\.1 is not trusted/),
+    );
     expect(await give('status', { ca: undefined, insecure: true })).toEqual({ kind: 'state', state: 'off' });
   });
 
@@ -68,13 +79,21 @@ describe('power by Redfish', () => {
 
   it('sends no password to a controller with another certificate than `ca`', async () => {
     service.present(renewedCertificate);
-    expect(await give('status', { password_file: 'wrong' })).toMatchObject(failure(/certificate of 127\.0\.0\.1 is not trusted/));
+    expect(await give('status', { password_file: 'wrong' })).toMatchObject(
+      failure(/certificate of 127\.0\.0\.1 is not trusted/),
+    );
     expect(service.wrongPasswords).toBe(0);
   });
 
   it.each([
     [{ message: 'The fan is broken.' }, /status 409: The fan is broken\.$/],
-    [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken', Message: 'The fan is broken.' }] }, /409: The fan is broken\.$/],
+    [
+      {
+        message: 'See below.',
+        '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken', Message: 'The fan is broken.' }],
+      },
+      /409: The fan is broken\.$/,
+    ],
     [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken' }] }, /409: Fan\.1\.Broken$/],
   ])('quotes the most exact message of %j', async (error, errorText) => {
     service.odd.set(reset, { status: 409, body: { error } });
@@ -114,7 +133,10 @@ describe('power by Redfish', () => {
 
   it('finds a system on any page, and asks which of several is meant', async () => {
     for (const id of 'abcd') service.states.set(id, 'Off');
-    expect(await give('on')).toMatchObject({ reason: 'the controller has 5 computer systems', remedy: expect.stringContaining('1, a, b, c, d') });
+    expect(await give('on')).toMatchObject({
+      reason: 'the controller has 5 computer systems',
+      remedy: expect.stringContaining('1, a, b, c, d'),
+    });
     expect(await give('on', { system: 'e' })).toMatchObject(failure(/no computer system e/));
     await give('on', { system: 'd' });
     expect([...service.states.values()]).toEqual(['Off', 'Off', 'Off', 'Off', 'On']);
@@ -126,7 +148,8 @@ describe('power by Redfish', () => {
   });
 
   it('follows redirects, but not loops', async () => {
-    for (const path of [systems, reset]) service.odd.set(path, { status: 308, headers: { location: `https://${service.address}${path}/` } });
+    for (const path of [systems, reset])
+      service.odd.set(path, { status: 308, headers: { location: `https://${service.address}${path}/` } });
     expect(await give('on')).toEqual(told('On'));
     service.odd.set(systems, { status: 308, headers: { location: systems } });
     expect(await give('on')).toMatchObject(failure(/more than 3 times/));

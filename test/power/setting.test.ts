@@ -25,10 +25,22 @@ describe('`power` of a node', () => {
     ['{ default: {} }', '', [{ kind: 'wol' }, 'default']],
     ['{ default: { power: wol } }', '', [{ kind: 'wol' }, 'profile default']],
     [bmc, '', [{ kind: 'ipmi', user: 'admin', password_file: 'bmc' }, 'profile default']],
-    [bmc, ', power: { ipmi: { address: 10.9.0.1 } }', [{ kind: 'ipmi', user: 'admin', password_file: 'bmc', address: '10.9.0.1' }, 'node n1']],
-    [bmc, ', power: { ipmi: { address: bmc1, user: me } }', [{ kind: 'ipmi', user: 'me', password_file: 'bmc', address: 'bmc1' }, 'node n1']],
+    [
+      bmc,
+      ', power: { ipmi: { address: 10.9.0.1 } }',
+      [{ kind: 'ipmi', user: 'admin', password_file: 'bmc', address: '10.9.0.1' }, 'node n1'],
+    ],
+    [
+      bmc,
+      ', power: { ipmi: { address: bmc1, user: me } }',
+      [{ kind: 'ipmi', user: 'me', password_file: 'bmc', address: 'bmc1' }, 'node n1'],
+    ],
     [bmc, ', power: wol', [{ kind: 'wol' }, 'node n1']],
-    [bmc, ', power: { redfish: { address: "bmc1:8443", insecure: true } }', [{ kind: 'redfish', address: 'bmc1:8443', insecure: true }, 'node n1']],
+    [
+      bmc,
+      ', power: { redfish: { address: "bmc1:8443", insecure: true } }',
+      [{ kind: 'redfish', address: 'bmc1:8443', insecure: true }, 'node n1'],
+    ],
   ])('%s%s', (profiles, node, expected) => {
     expect(powerOf(profiles, node)).toEqual(expected);
   });

@@ -11,7 +11,14 @@ it('a magic packet is six ff bytes and the MAC address sixteen times', () => {
 
 it('a node without a known MAC address gets a hint on how to set it', async () => {
   const networks = 'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
-  const { nodes } = parseFarm(`name: lab\n${networks}\nnodes:\n  n1: { id: 1, client_id: "text:n1", ip: 10.11.0.10 }\n`, '/f');
-  const [result] = await runPowerCommand(nodes, 'on', '/f', () => ({ cards: [], reports: false, runOnAgent: () => Promise.resolve() }));
+  const { nodes } = parseFarm(
+    `name: lab\n${networks}\nnodes:\n  n1: { id: 1, client_id: "text:n1", ip: 10.11.0.10 }\n`,
+    '/f',
+  );
+  const [result] = await runPowerCommand(nodes, 'on', '/f', () => ({
+    cards: [],
+    reports: false,
+    runOnAgent: () => Promise.resolve(),
+  }));
   expect(result?.outcome).toMatchObject({ kind: 'failed', remedy: 'farm node set n1 mac=MAC' });
 });

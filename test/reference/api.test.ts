@@ -1,4 +1,5 @@
-// Compares docs/reference/api.md and the dashboard for Grafana with the program. `npm run golden` writes the tables there.
+// Compares docs/reference/api.md and the dashboard for Grafana with the program. `npm run golden` writes the tables
+// there.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -8,10 +9,14 @@ import { metricsText } from '../../src/page/metrics.ts';
 import { expectParts } from './generated.ts';
 import { top } from './logged.ts';
 
-const metrics = [...metricsText({ farm: 'lab', serving: true, nodes: [], unknown: [] }, 0).matchAll(/^# HELP (\S+) (.*)$/gm)];
+const metrics = [
+  ...metricsText({ farm: 'lab', serving: true, nodes: [], unknown: [] }, 0).matchAll(/^# HELP (\S+) (.*)$/gm),
+];
 
 it('docs/reference/api.md has every operation and metric', () => {
-  const listed = operations.map(({ method, path, isOpen, summary }) => `| \`${method} ${path}\` | ${isOpen ? 'no' : 'yes'} | ${summary} |`);
+  const listed = operations.map(
+    ({ method, path, isOpen, summary }) => `| \`${method} ${path}\` | ${isOpen ? 'no' : 'yes'} | ${summary} |`,
+  );
   const parts = {
     operations: ['| operation | login | |', '|---|---|---|', ...listed].join('\n'),
     metrics: ['| metric | |', '|---|---|', ...metrics.map(([, name, help]) => `| \`${name}\` | ${help} |`)].join('\n'),
@@ -24,8 +29,12 @@ it('the description by OpenAPI has each operation under an id of its own', () =>
 });
 
 it('the dashboard asks only for metrics that exist', () => {
-  const { panels }: { panels: { targets: { expr: string }[] }[] } = JSON.parse(readFileSync(join(top, 'docs/grafana.json'), 'utf8'));
-  const asked = panels.flatMap(({ targets }) => targets.flatMap(({ expr }) => expr.match(/farm_\w+/g) ?? ['no metric']));
+  const { panels }: { panels: { targets: { expr: string }[] }[] } = JSON.parse(
+    readFileSync(join(top, 'docs/grafana.json'), 'utf8'),
+  );
+  const asked = panels.flatMap(({ targets }) =>
+    targets.flatMap(({ expr }) => expr.match(/farm_\w+/g) ?? ['no metric']),
+  );
   expect(asked.length).toBeGreaterThan(5);
   expect(asked.filter((name) => !metrics.some(([, known]) => known === name))).toEqual([]);
 });

@@ -28,8 +28,13 @@ interface Term {
 function termsOf(command: Command): readonly Term[] {
   const help = command.createHelp();
   return [
-    ...help.visibleArguments(command).map((argument) => ({ term: argument.name(), meaning: help.argumentDescription(argument) })),
-    ...visibleOptions(command).map((option) => ({ term: help.optionTerm(option), meaning: help.optionDescription(option) })),
+    ...help
+      .visibleArguments(command)
+      .map((argument) => ({ term: argument.name(), meaning: help.argumentDescription(argument) })),
+    ...visibleOptions(command).map((option) => ({
+      term: help.optionTerm(option),
+      meaning: help.optionDescription(option),
+    })),
   ];
 }
 
@@ -42,7 +47,10 @@ function visibleOptions(command: Command): readonly Option[] {
 
 const item = ({ term, meaning }: Term): string => `- \`${term}\`: ${meaning}`;
 
-/** Markdown of a command's help: a sentence, the synopsis, and a list of arguments and options. Lines in `shared` are replaced by one that names them. */
+/**
+ * Markdown of a command's help: a sentence, the synopsis, and a list of arguments and options. Lines in `shared` are
+ * replaced by one that names them.
+ */
 function synopsis({ path, command }: Documented, shared: ReadonlySet<string>): string {
   const description = command.description();
   const values = command.registeredArguments.map((argument) => {
@@ -56,7 +64,11 @@ function synopsis({ path, command }: Documented, shared: ReadonlySet<string>): s
     ...terms.map(item).filter((line) => !shared.has(line)),
     ...(named.length > 0 ? [`- ${named.join(', ')}: [as everywhere](#arguments-and-options-of-many-commands)`] : []),
   ];
-  return [`${description.slice(0, 1).toUpperCase()}${description.slice(1)}.`, `    ${usage}`, ...(listed.length > 0 ? [listed.join('\n')] : [])].join('\n\n');
+  return [
+    `${description.slice(0, 1).toUpperCase()}${description.slice(1)}.`,
+    `    ${usage}`,
+    ...(listed.length > 0 ? [listed.join('\n')] : []),
+  ].join('\n\n');
 }
 
 /** The lines about arguments and options that are the same for at least four commands. */
@@ -67,7 +79,9 @@ function sharedItems(all: readonly Documented[]): ReadonlySet<string> {
 
 describe(page, async () => {
   const all = (await commands()).flatMap((command) => documented(command, 'farm'));
-  const headings = [...readFileSync(join(top, page), 'utf8').matchAll(/^##+ (farm .*)$/gm)].map(([, heading = '']) => heading);
+  const headings = [...readFileSync(join(top, page), 'utf8').matchAll(/^##+ (farm .*)$/gm)].map(
+    ([, heading = '']) => heading,
+  );
 
   it('has a section for every command, and for no other', () => {
     expect(headings.sort()).toEqual(all.map(({ path }) => path).sort());
@@ -77,11 +91,19 @@ describe(page, async () => {
   it('has the synopsis, arguments and options of every command', () => {
     const single = all.filter(({ command }) => command.commands.length === 0 || visibleOptions(command).length > 0);
     const shared = sharedItems(single);
-    expectParts(page, new Map([['many commands', [...shared].sort().join('\n')], ...single.map((each) => [each.path, synopsis(each, shared)] as const)]));
+    expectParts(
+      page,
+      new Map([
+        ['many commands', [...shared].sort().join('\n')],
+        ...single.map((each) => [each.path, synopsis(each, shared)] as const),
+      ]),
+    );
   });
 
   it('documents the global options', () => {
-    const flags = [...readFileSync(join(top, 'src/cli/main.ts'), 'utf8').matchAll(/'(-\w), (--[\w-]+)/g)].flatMap(([, short = '', long = '']) => [short, long]);
+    const flags = [...readFileSync(join(top, 'src/cli/main.ts'), 'utf8').matchAll(/'(-\w), (--[\w-]+)/g)].flatMap(
+      ([, short = '', long = '']) => [short, long],
+    );
     expect(flags.length).toBeGreaterThan(0);
     const [, general = ''] = /^## Finding the farm$([\s\S]*?)^## /m.exec(readFileSync(join(top, page), 'utf8')) ?? [];
     expect(flags.filter((flag) => !general.includes(flag))).toEqual([]);

@@ -17,7 +17,9 @@ const pages = [
 /** Splits a command line like a shell, up to a comment, a pipe or the next command. */
 function splitCommandLine(line: string): readonly string[] {
   const found: string[] = [];
-  for (const [part, double, single] of line.matchAll(/"((?:[^"\\]|\\.)*)"|'([^']*)'|\$\([^)]*\)|[^\s"'|>;&]+|[|>;&]/g)) {
+  for (const [part, double, single] of line.matchAll(
+    /"((?:[^"\\]|\\.)*)"|'([^']*)'|\$\([^)]*\)|[^\s"'|>;&]+|[|>;&]/g,
+  )) {
     if (/^[|>;&]$/.test(part) || part.startsWith('#')) break;
     found.push(double ?? single ?? part);
   }
@@ -80,7 +82,9 @@ it('every farm command in the documentation is valid', () => {
 
 it('the pages install the build tools before they install farm from its sources', () => {
   const installs = pages.flatMap((page) =>
-    documentedCommands(readFileSync(join(top, page), 'utf8')).filter(({ command }) => /install -g \.( |$)/.test(command)),
+    documentedCommands(readFileSync(join(top, page), 'utf8')).filter(({ command }) =>
+      /install -g \.( |$)/.test(command),
+    ),
   );
   expect(installs.map(({ command }) => /^npm install && npm install -g \.( |$)/.test(command))).toEqual([true, true]);
 });

@@ -6,7 +6,10 @@ import { z } from 'zod';
 import { schemasByPath } from '../../src/farm/config/schema.ts';
 import { top } from './logged.ts';
 
-/** The heading below which the keys of each map are described, and the row of its table for small maps without a section. */
+/**
+ * The heading below which the keys of each map are described, and the row of its table for small maps without a
+ * section.
+ */
 const places: Readonly<Record<string, readonly [heading: string, row?: string]>> = {
   '': ['Top level'],
   unknown: ['unknown'],
@@ -49,7 +52,9 @@ const sections = new Map(text.split(/^##+ /m).map((section) => [section.split('\
 /** The rows of a section's tables, by each key in their first cell. */
 function rowsOf(heading: string): ReadonlyMap<string, string> {
   const rows = (sections.get(heading) ?? '').split('\n').filter((line) => line.startsWith('| `'));
-  return new Map(rows.flatMap((row) => [...(row.split('|')[1] ?? '').matchAll(/`([a-z_]+)`/g)].map(([, key = '']) => [key, row])));
+  return new Map(
+    rows.flatMap((row) => [...(row.split('|')[1] ?? '').matchAll(/`([a-z_]+)`/g)].map(([, key = '']) => [key, row])),
+  );
 }
 
 const names = (part: string, key: string): boolean => new RegExp(`(^|[^\\w])${key}($|[^\\w])`, 'm').test(part);
@@ -65,31 +70,46 @@ describe('docs/reference/farm.yaml.md', () => {
     expect(Object.keys(schemasByPath[path]?.shape ?? {}).filter((key) => !names(part, key))).toEqual([]);
   });
 
-  it.each(['Top level', 'users and groups', 'users from this server', 'networks.NAME', 'profiles.NAME', 'power', 'openmosix', 'access', 'nodes.NAME'])(
-    'has no key in %s that the schema lacks',
-    (heading) => {
-      const known = Object.entries(places).flatMap(([path, [place, row]]) =>
-        place === heading && row === undefined ? Object.keys(schemasByPath[path]?.shape ?? {}) : [],
-      );
-      expect([...rowsOf(heading).keys()].filter((key) => !known.includes(key))).toEqual([]);
-      expect(known.length).toBeGreaterThan(0);
+  it.each([
+    'Top level',
+    'users and groups',
+    'users from this server',
+    'networks.NAME',
+    'profiles.NAME',
+    'power',
+    'openmosix',
+    'access',
+    'nodes.NAME',
+  ])('has no key in %s that the schema lacks', (heading) => {
+    const known = Object.entries(places).flatMap(([path, [place, row]]) =>
+      place === heading && row === undefined ? Object.keys(schemasByPath[path]?.shape ?? {}) : [],
+    );
+    expect([...rowsOf(heading).keys()].filter((key) => !known.includes(key))).toEqual([]);
+    expect(known.length).toBeGreaterThan(0);
+  });
+
+  it.each(['', 'users.*', 'networks.*', 'profiles.*', 'profiles.*.shared.*', 'nodes.*'])(
+    'documents choices and defaults of %j',
+    (path) => {
+      const shape = schemasByPath[path] ?? z.object({});
+      const { properties = {} } = z.toJSONSchema(shape, { io: 'input', unrepresentable: 'any' });
+      const rows = rowsOf(places[path]?.[0] ?? '');
+      const untold = Object.entries(properties).flatMap(([key, property]) => {
+        const row = rows.get(key) ?? '';
+        const { enum: choices = [], default: value } = Object(property);
+        // The page has bytes and seconds in larger units, and says in words that a value is empty.
+        const words = [
+          ...choices,
+          ...(typeof value === 'string' || typeof value === 'boolean' || (typeof value === 'number' && value < 40_000)
+            ? [value]
+            : []),
+        ];
+        // Keys that nodes share with profiles are described there.
+        return row === '' || row.includes('as in profiles')
+          ? []
+          : words.filter((word) => word !== '' && !row.includes(String(word))).map((word) => `${key}: ${word}`);
+      });
+      expect(untold).toEqual([]);
     },
   );
-
-  it.each(['', 'users.*', 'networks.*', 'profiles.*', 'profiles.*.shared.*', 'nodes.*'])('documents choices and defaults of %j', (path) => {
-    const shape = schemasByPath[path] ?? z.object({});
-    const { properties = {} } = z.toJSONSchema(shape, { io: 'input', unrepresentable: 'any' });
-    const rows = rowsOf(places[path]?.[0] ?? '');
-    const untold = Object.entries(properties).flatMap(([key, property]) => {
-      const row = rows.get(key) ?? '';
-      const { enum: choices = [], default: value } = Object(property);
-      // The page has bytes and seconds in larger units, and says in words that a value is empty.
-      const words = [...choices, ...(typeof value === 'string' || typeof value === 'boolean' || (typeof value === 'number' && value < 40_000) ? [value] : [])];
-      // Keys that nodes share with profiles are described there.
-      return row === '' || row.includes('as in profiles')
-        ? []
-        : words.filter((word) => word !== '' && !row.includes(String(word))).map((word) => `${key}: ${word}`);
-    });
-    expect(untold).toEqual([]);
-  });
 });

@@ -11,7 +11,10 @@ const columns = 120;
 
 function helpOf(command: Command, path: string): readonly string[] {
   command.configureOutput({ getOutHelpWidth: () => columns, getOutHasColors: () => false });
-  return [`=== ${path} --help\n${command.helpInformation()}`, ...command.commands.flatMap((part) => helpOf(part, `${path} ${part.name()}`))];
+  return [
+    `=== ${path} --help\n${command.helpInformation()}`,
+    ...command.commands.flatMap((part) => helpOf(part, `${path} ${part.name()}`)),
+  ];
 }
 
 const everyCommand = await commands();

@@ -26,7 +26,9 @@ const parsers = {
 };
 
 it('JSON is parsed only where the result is checked', () => {
-  const files = readdirSync(join(top, 'src'), { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.ts'));
+  const files = readdirSync(join(top, 'src'), { recursive: true, encoding: 'utf8' }).filter((path) =>
+    path.endsWith('.ts'),
+  );
   const found = files.filter((path) => readFileSync(join(top, 'src', path), 'utf8').includes('JSON.parse'));
   expect(found.sort(), 'read JSON with readJson of src/base/fields.ts').toEqual(Object.keys(parsers).sort());
 });

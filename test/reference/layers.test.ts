@@ -40,8 +40,14 @@ function lint(file: string, specifier: string): string {
   try {
     writeFileSync(join(checkout, 'biome.json'), JSON.stringify({ plugins: [join(top, 'scripts/layers.mjs')] }));
     mkdirSync(dirname(join(checkout, file)), { recursive: true });
-    writeFileSync(join(checkout, file), `import { something } from '${specifier}';\n\nexport const other = something;\n`);
-    const { stdout, stderr, error } = spawnSync(join(top, 'node_modules/.bin/biome'), ['lint', file], { cwd: checkout, encoding: 'utf8' });
+    writeFileSync(
+      join(checkout, file),
+      `import { something } from '${specifier}';\n\nexport const other = something;\n`,
+    );
+    const { stdout, stderr, error } = spawnSync(join(top, 'node_modules/.bin/biome'), ['lint', file], {
+      cwd: checkout,
+      encoding: 'utf8',
+    });
     if (error) throw error;
     return stdout + stderr;
   } finally {

@@ -1,4 +1,5 @@
-// Links and file names in README, CHANGELOG, CONTRIBUTING and docs/ lead to files and headings that exist, and so do the pages that source files name.
+// Links and file names in README, CHANGELOG, CONTRIBUTING and docs/ lead to files and headings that exist, and so do
+// the pages that source files name.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -11,7 +12,12 @@ const filesBelow = (folder: string): readonly string[] =>
     .filter((path) => statSync(join(top, path)).isFile());
 
 const sources = ['src', 'test', 'bench', 'scripts', 'images', 'templates'].flatMap(filesBelow);
-const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...filesBelow('docs').filter((path) => path.endsWith('.md'))];
+const pages = [
+  'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  ...filesBelow('docs').filter((path) => path.endsWith('.md')),
+];
 const files = [...pages, ...sources, ...filesBelow('docs')];
 const textOf = (path: string): string => readFileSync(join(top, path), 'utf8');
 
@@ -41,14 +47,20 @@ describe.each(pages)('%s', (page) => {
   const text = textOf(page);
 
   it('has links that lead to files and headings', () => {
-    const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target).filter((target) => !/^[a-z]+:/.test(target));
+    const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)]
+      .map(([, target = '']) => target)
+      .filter((target) => !/^[a-z]+:/.test(target));
     expect(targets.filter((target) => !linkResolves(page, target))).toEqual([]);
   });
 
   it('names files of the project that exist', () => {
-    const named = [...text.matchAll(/(?<![\w./:$*-]|\]\()(?:[\w.-]+\/)+[\w.-]+\.(?:ts|mjs|md|svg)\b/g)].map(([path]) => path);
-    // A path may leave out the folders in front: `nfs/handles.ts` is `src/nfs/handles.ts`. Nothing below dist/ exists before a build.
-    const pathExists = (path: string): boolean => path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
+    const named = [...text.matchAll(/(?<![\w./:$*-]|\]\()(?:[\w.-]+\/)+[\w.-]+\.(?:ts|mjs|md|svg)\b/g)].map(
+      ([path]) => path,
+    );
+    // A path may leave out the folders in front: `nfs/handles.ts` is `src/nfs/handles.ts`. Nothing below dist/ exists
+    // before a build.
+    const pathExists = (path: string): boolean =>
+      path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
     expect(named.filter((path) => !pathExists(path))).toEqual([]);
   });
 });
@@ -67,10 +79,15 @@ it('source files name pages of docs/ that exist, and sections with their numbers
   const readable = sources.filter((path) => /\.(?:ts|mjs|yaml|hbs)$/.test(path));
   // `docs/reference/openmosix.md 4.1` is the section with the heading `### 4.1 admin`.
   const named = readable.flatMap((source) =>
-    [...textOf(source).matchAll(/\b(docs\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(([, path = '', section]) => ({ source, path, section })),
+    [...textOf(source).matchAll(/\b(docs\/[\w/.-]+\.md)(?: (\d+(?:\.\d+)?)\b)?/g)].map(([, path = '', section]) => ({
+      source,
+      path,
+      section,
+    })),
   );
   const pathExists = (path: string, section: string | undefined): boolean =>
-    existsSync(join(top, path)) && (section === undefined || new RegExp(`^#+ ${section.replace('.', '\\.')}\\.? `, 'm').test(textOf(path)));
+    existsSync(join(top, path)) &&
+    (section === undefined || new RegExp(`^#+ ${section.replace('.', '\\.')}\\.? `, 'm').test(textOf(path)));
   expect(named.length).toBeGreaterThan(10);
   expect(named.filter(({ path, section }) => !pathExists(path, section))).toEqual([]);
 });

@@ -39,8 +39,11 @@ export function collect(): Collection {
 }
 
 export function* nodes(): Iterable<ts.Node> {
-  const paths = readdirSync(join(top, 'src'), { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.ts'));
-  for (const path of paths.sort()) yield* below(ts.createSourceFile(path, readFileSync(join(top, 'src', path), 'utf8'), ts.ScriptTarget.Latest, true));
+  const paths = readdirSync(join(top, 'src'), { recursive: true, encoding: 'utf8' }).filter((path) =>
+    path.endsWith('.ts'),
+  );
+  for (const path of paths.sort())
+    yield* below(ts.createSourceFile(path, readFileSync(join(top, 'src', path), 'utf8'), ts.ScriptTarget.Latest, true));
 }
 
 function* below(node: ts.Node): Iterable<ts.Node> {
@@ -56,7 +59,11 @@ export function place(node: ts.Node): string {
 /** `log(`, `this.log(`, `options.log(`, `logBounded(`; not `Math.log(` or `console.log(`. */
 function isLog(callee: ts.Expression): boolean {
   if (ts.isIdentifier(callee)) return /^log(Bounded|Briefly)?$/.test(callee.text);
-  return ts.isPropertyAccessExpression(callee) && /^log(Bounded|Briefly)?$/.test(callee.name.text) && !/^(Math|console)$/.test(callee.expression.getText());
+  return (
+    ts.isPropertyAccessExpression(callee) &&
+    /^log(Bounded|Briefly)?$/.test(callee.name.text) &&
+    !/^(Math|console)$/.test(callee.expression.getText())
+  );
 }
 
 /** Returns an error message if the event is not statically known, or undefined if the call forwards an event. */
@@ -64,9 +71,16 @@ function readCall(call: ts.CallExpression): Logged | string | undefined {
   const [level, event, fields] = call.arguments;
   if (event === undefined) return `${place(call)}: ${call.getText()}`;
   const pattern = named(event);
-  if (pattern === undefined) return passedOn.test(event.getText()) ? undefined : `${place(call)}: ${call.getText().slice(0, 80)}`;
+  if (pattern === undefined)
+    return passedOn.test(event.getText()) ? undefined : `${place(call)}: ${call.getText().slice(0, 80)}`;
   const known = level !== undefined && ts.isStringLiteralLike(level) ? level.text : undefined;
-  return { place: place(call), event: pattern, isPattern: ts.isTemplateExpression(event), level: known, fields: fieldNames(fields) };
+  return {
+    place: place(call),
+    event: pattern,
+    isPattern: ts.isTemplateExpression(event),
+    level: known,
+    fields: fieldNames(fields),
+  };
 }
 
 /** The events of DHCP exchanges are a type: `readonly event: 'dhcp.offer' | 'dhcp.ack' | ...`. */

@@ -9,7 +9,8 @@ import { top } from './logged.ts';
 
 /** `farm.name`, `node.network.router`; for lists of objects `nodes` and the keys of their objects: `users.uid`. */
 function pathsOf(value: unknown, path: string): readonly string[] {
-  if (Array.isArray(value)) return [path, ...value.filter((each) => typeof each === 'object').flatMap((each) => pathsOf(each, path))];
+  if (Array.isArray(value))
+    return [path, ...value.filter((each) => typeof each === 'object').flatMap((each) => pathsOf(each, path))];
   if (typeof value !== 'object' || value === null) return [path];
   return Object.entries(value).flatMap(([key, part]) => pathsOf(part, `${path}.${key}`));
 }
@@ -17,14 +18,19 @@ function pathsOf(value: unknown, path: string): readonly string[] {
 it('docs/reference/templates.md has every value of a template', () => {
   const farm = parseFarm(readFileSync(join(top, 'test/overlay/sample-farm.yaml'), 'utf8'), '/srv/sample');
   const { nodes, ...others } = templateValues(farm, Buffer.alloc(32, 7), farmMap(farm));
-  const paths = new Set([...nodes.flatMap((node) => pathsOf(node, 'node')), ...Object.entries(others).flatMap(([key, value]) => pathsOf(value, key))]);
+  const paths = new Set([
+    ...nodes.flatMap((node) => pathsOf(node, 'node')),
+    ...Object.entries(others).flatMap(([key, value]) => pathsOf(value, key)),
+  ]);
   const rows = readFileSync(join(top, 'docs/reference/templates.md'), 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('| `'));
   // A value has a row of its own, or is named in the row of its list: `uid` in that of `users`.
   const isDocumented = (path: string): boolean => {
     const [, above = '', key = ''] = /^(.*)\.(.*)$/.exec(path) ?? [];
-    return rows.some((row) => row.startsWith(`| \`${path}\` |`) || (row.startsWith(`| \`${above}\` |`) && row.includes(`\`${key}\``)));
+    return rows.some(
+      (row) => row.startsWith(`| \`${path}\` |`) || (row.startsWith(`| \`${above}\` |`) && row.includes(`\`${key}\``)),
+    );
   };
   expect([...paths].filter((path) => !isDocumented(path))).toEqual([]);
   expect(paths.size).toBeGreaterThan(40);

@@ -48,7 +48,8 @@ function given(name: ts.Identifier): readonly string[] {
   if (typed.length > 0) return typed;
   const found: string[] = [];
   const visit = (node: ts.Node): void => {
-    const argument = ts.isCallExpression(node) && node.expression.getText() === called?.text ? node.arguments[at] : undefined;
+    const argument =
+      ts.isCallExpression(node) && node.expression.getText() === called?.text ? node.arguments[at] : undefined;
     if (argument !== undefined) found.push(...codesOf(argument));
     ts.forEachChild(node, visit);
   };

@@ -9,7 +9,12 @@ import { top } from './logged.ts';
 const directory = join(top, 'src/agent/tools');
 
 it('docs/reference/tools.md has the synopsis of every tool', async () => {
-  const parts = new Map([['mosrun', asBlock(execFileSync('sh', [join(directory, 'mosrun'), '--help'], { encoding: 'utf8' }).replace(/^usage: /, ''))]]);
+  const parts = new Map([
+    [
+      'mosrun',
+      asBlock(execFileSync('sh', [join(directory, 'mosrun'), '--help'], { encoding: 'utf8' }).replace(/^usage: /, '')),
+    ],
+  ]);
   for (const file of readdirSync(directory)) {
     if (!file.endsWith('.ts') || file === 'main.ts') continue; // main.ts runs the tools
     const { usage }: { readonly usage?: unknown } = await import(join(directory, file));

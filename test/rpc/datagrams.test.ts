@@ -52,7 +52,17 @@ async function start(limits: Partial<RpcLimits> = {}, privileged = false): Promi
   done = 0;
   const replies = new ReplyCache({ now: () => 0 });
   const transports = ['tcp', 'udp'] as const;
-  const service = await startRpcServer({ name: 'test', address: loopback, port: 0, transports, programs: [program], limits, privileged, replies, log });
+  const service = await startRpcServer({
+    name: 'test',
+    address: loopback,
+    port: 0,
+    transports,
+    programs: [program],
+    limits,
+    privileged,
+    replies,
+    log,
+  });
   closers.push(() => service.close());
   return service;
 }
@@ -81,11 +91,14 @@ describe('a datagram', () => {
     expect([reply.xid, reply.status, reply.results.rest().toString()]).toEqual([9, 0, 'udp some']);
   });
 
-  test.each([4, 1472, 32_768, 65_507 - 24])('carries %i bytes of answer, in as many fragments as it takes', async (bytes) => {
-    const { port } = await start();
-    const { exchange } = await dial(port);
-    expect(decodeReply(await exchange(call(1, 2, word(bytes)))).results.left).toBe(bytes);
-  });
+  test.each([4, 1472, 32_768, 65_507 - 24])(
+    'carries %i bytes of answer, in as many fragments as it takes',
+    async (bytes) => {
+      const { port } = await start();
+      const { exchange } = await dial(port);
+      expect(decodeReply(await exchange(call(1, 2, word(bytes)))).results.left).toBe(bytes);
+    },
+  );
 
   test('a call whose answer is too long for a datagram gets SYSTEM_ERR', async () => {
     const { port } = await start();
@@ -102,10 +115,13 @@ describe('a datagram', () => {
   test('a datagram that is not a call is dropped, and the next call is answered', async () => {
     const { port } = await start();
     const { exchange, socket } = await dial(port);
-    for (const bytes of ['', 'rubbish', '01020304000000010000000000000000']) socket.send(Buffer.from(bytes, 'hex'), port, '127.0.0.1');
+    for (const bytes of ['', 'rubbish', '01020304000000010000000000000000'])
+      socket.send(Buffer.from(bytes, 'hex'), port, '127.0.0.1');
     socket.send(Buffer.from('rubbish'), port, '127.0.0.1');
     expect(decodeReply(await exchange(call(2, 0))).status).toBe(0);
-    expect(events.map(({ level, event }) => `${level} ${event}`)).toEqual(Array.from({ length: 4 }, () => 'debug rpc.dropped'));
+    expect(events.map(({ level, event }) => `${level} ${event}`)).toEqual(
+      Array.from({ length: 4 }, () => 'debug rpc.dropped'),
+    );
   });
 
   test('a datagram from port 0 causes no internal error', async () => {
@@ -114,7 +130,11 @@ describe('a datagram', () => {
     closers.push(() => socket.close());
     const dropped: string[] = [];
     const answer = () => ({ kind: 'program-unavailable', xid: 1 }) as const;
-    new DatagramServer(socket, defaultLimits, { answer, encode: () => undefined, dropped: (_client, reason) => dropped.push(reason) });
+    new DatagramServer(socket, defaultLimits, {
+      answer,
+      encode: () => undefined,
+      dropped: (_client, reason) => dropped.push(reason),
+    });
     socket.emit('message', call(1, 0), { address: '127.0.0.1', port: 0 });
     expect(dropped).toEqual([expect.stringMatching(/port/i)]);
   });

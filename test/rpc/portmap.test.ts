@@ -30,8 +30,19 @@ const answering: DispatchContext = {
   },
 };
 
-async function ask(version: number, procedure: number, args: (to: ByteWriter) => void = () => {}, transport: Transport = 'tcp'): Promise<ByteReader> {
-  const reply = decodeReply(await directExchange(answering, loopback, transport)(encodeCall({ xid: 1, program: 100_000, version, procedure }, args)));
+async function ask(
+  version: number,
+  procedure: number,
+  args: (to: ByteWriter) => void = () => {},
+  transport: Transport = 'tcp',
+): Promise<ByteReader> {
+  const reply = decodeReply(
+    await directExchange(
+      answering,
+      loopback,
+      transport,
+    )(encodeCall({ xid: 1, program: 100_000, version, procedure }, args)),
+  );
   if (reply.denied || reply.status !== 0) throw new Error(`accept_stat ${reply.status}`);
   return reply.results;
 }
@@ -115,9 +126,12 @@ describe('rpcbind', () => {
     [4, 3, 100_021, 4, '10.11.0.1.15.205'],
     [3, 3, 100_099, 1, ''],
     [3, 3, 100_000, 4, '10.11.0.1.0.111'],
-  ])('version %i procedure %i: program %i version %i is at %s', async (version, procedure, program, wanted, address) => {
-    expect(readString(await ask(version, procedure, rpcb(program, wanted)), 64)).toBe(address);
-  });
+  ])(
+    'version %i procedure %i: program %i version %i is at %s',
+    async (version, procedure, program, wanted, address) => {
+      expect(readString(await ask(version, procedure, rpcb(program, wanted)), 64)).toBe(address);
+    },
+  );
 
   test('GETADDR returns the address for the transport of the call, whatever the argument says', async () => {
     expect(readString(await ask(4, 3, rpcb(100_021, 4, 'tcp'), 'udp'), 64)).toBe('');
@@ -166,9 +180,17 @@ describe('on a port', () => {
   /** Fakes rpcbind's registration interface. `taken` lists existing registrations. */
   async function systemRpcbind(taken: readonly Mapping[] = []) {
     const known = new Map<string, number>(
-      taken.map(({ program, version, transport, port }) => [`${program}/${version}/${transport === 'tcp' ? 6 : 17}`, port]),
+      taken.map(({ program, version, transport, port }) => [
+        `${program}/${version}/${transport === 'tcp' ? 6 : 17}`,
+        port,
+      ]),
     );
-    const read = (args: ByteReader) => ({ program: args.u32(), version: args.u32(), protocol: args.u32(), port: args.u32() });
+    const read = (args: ByteReader) => ({
+      program: args.u32(),
+      version: args.u32(),
+      protocol: args.u32(),
+      port: args.u32(),
+    });
     const program: Program = {
       number: 100_000,
       versions: new Map([
@@ -200,13 +222,27 @@ describe('on a port', () => {
         ],
       ]),
     };
-    const service = await startRpcServer({ name: 'rpcbind', address: loopback, port: 0, transports: ['tcp', 'udp'], programs: [program], log });
+    const service = await startRpcServer({
+      name: 'rpcbind',
+      address: loopback,
+      port: 0,
+      transports: ['tcp', 'udp'],
+      programs: [program],
+      log,
+    });
     closers.push(() => service.close());
     return { port: service.port, known };
   }
 
   async function freePort(): Promise<number> {
-    const probe = await startRpcServer({ name: 'probe', address: loopback, port: 0, transports: ['tcp', 'udp'], programs: [], log });
+    const probe = await startRpcServer({
+      name: 'probe',
+      address: loopback,
+      port: 0,
+      transports: ['tcp', 'udp'],
+      programs: [],
+      log,
+    });
     await probe.close();
     return probe.port;
   }
@@ -217,7 +253,9 @@ describe('on a port', () => {
     closers.push(() => service.close());
     expect(service.sockets).toEqual([`tcp 127.0.0.1:${port}`, `udp 127.0.0.1:${port}`]);
     const { exchange, close } = await udpExchange(port);
-    const reply = decodeReply(await exchange(encodeCall({ xid: 3, program: 100_000, version: 2, procedure: 3 }, words(100_003, 3, 17, 0))));
+    const reply = decodeReply(
+      await exchange(encodeCall({ xid: 3, program: 100_000, version: 2, procedure: 3 }, words(100_003, 3, 17, 0))),
+    );
     expect(reply.results.u32()).toBe(2049);
     close();
   });
@@ -248,15 +286,30 @@ describe('on a port', () => {
     const service = await startPortmap({ address: loopback, port, mappings: mappings.slice(1), log, clock });
     const hint = expect.any(String);
     expect(events).toMatchObject([
-      { level: 'info', event: 'portmap.registered', fields: { programs: expect.arrayContaining(['100003 version 3 on udp port 2049']) } },
-      { level: 'warn', event: 'portmap.absent', fields: { reason: 'it refuses 100003 version 2 on udp port 2049', hint } },
+      {
+        level: 'info',
+        event: 'portmap.registered',
+        fields: { programs: expect.arrayContaining(['100003 version 3 on udp port 2049']) },
+      },
+      {
+        level: 'warn',
+        event: 'portmap.absent',
+        fields: { reason: 'it refuses 100003 version 2 on udp port 2049', hint },
+      },
     ]);
     await service.close();
     expect([...known]).toEqual([['100003/2/17', 2050]]);
   });
 
   test('on a port of another program, a warning is logged', async () => {
-    const other = await startRpcServer({ name: 'other', address: loopback, port: 0, transports: ['tcp', 'udp'], programs: [], log });
+    const other = await startRpcServer({
+      name: 'other',
+      address: loopback,
+      port: 0,
+      transports: ['tcp', 'udp'],
+      programs: [],
+      log,
+    });
     closers.push(() => other.close());
     const service = await startPortmap({ address: loopback, port: other.port, mappings, log, clock });
     expect(events).toMatchObject([{ level: 'warn', event: 'portmap.absent' }]);

@@ -31,7 +31,9 @@ const program: Program = {
       1,
       [
         nullProcedure,
-        procedure('WHO', ({ client, port, transport }) => ({ encode: (to) => to.put(Buffer.from(`${client} ${port} ${transport}`.padEnd(32))) })),
+        procedure('WHO', ({ client, port, transport }) => ({
+          encode: (to) => to.put(Buffer.from(`${client} ${port} ${transport}`.padEnd(32))),
+        })),
         procedure('BIG', () => ({ encode: (to) => to.u32(5), tail: { bytes: Buffer.alloc(1024 * 1024, 7) } })),
         procedure('HUGE', () => ({ encode: () => {}, tail: { bytes: Buffer.alloc(2 * 1024 * 1024) } })),
         procedure('NEVER', () => new Promise(() => {})),
@@ -47,7 +49,8 @@ const program: Program = {
     ],
   ]),
 };
-const call = (xid: number, number: number) => encodeCall({ xid, program: programNumber, version: 1, procedure: number });
+const call = (xid: number, number: number) =>
+  encodeCall({ xid, program: programNumber, version: 1, procedure: number });
 const peer: Peer = { client: loopback, port: 700, transport: 'udp' };
 const fault = (name: string, error: unknown) => {
   throw new Error(`${name}: ${String(error)}`);
@@ -102,8 +105,15 @@ describe('a call that another process answers', () => {
 
   async function front() {
     const relay = relayTo();
-    const elsewhere = (from: Peer, { procedure: number }: Call, _args: unknown, message: Buffer) => (number === 0 ? undefined : relay.forward(from, message));
-    const acceptor = openAcceptor({ name: 'front', programs: [program], passOn: elsewhere, replies: new ReplyCache({ now: () => 0 }), log: silentLog });
+    const elsewhere = (from: Peer, { procedure: number }: Call, _args: unknown, message: Buffer) =>
+      number === 0 ? undefined : relay.forward(from, message);
+    const acceptor = openAcceptor({
+      name: 'front',
+      programs: [program],
+      passOn: elsewhere,
+      replies: new ReplyCache({ now: () => 0 }),
+      log: silentLog,
+    });
     const server = createServer({ pauseOnConnect: true }, acceptor.accept);
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     closers.push(async () => {
@@ -136,7 +146,14 @@ describe('a call that another process answers', () => {
 });
 
 test('a server with UDP and TCP still answers on both', async () => {
-  const service = await startRpcServer({ name: 'test', address: loopback, port: 0, transports: ['tcp', 'udp'], programs: [program], log: silentLog });
+  const service = await startRpcServer({
+    name: 'test',
+    address: loopback,
+    port: 0,
+    transports: ['tcp', 'udp'],
+    programs: [program],
+    log: silentLog,
+  });
   closers.push(() => service.close());
   expect(service.sockets).toEqual([`tcp 127.0.0.1:${service.port}`, `udp 127.0.0.1:${service.port}`]);
 });

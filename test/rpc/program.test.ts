@@ -4,7 +4,13 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { WireError } from '../../src/base/errors.ts';
 import { type Body, type Credential, decodeCall } from '../../src/rpc/message.ts';
-import { type DispatchContext, dispatchCall, nullProcedure, type Procedure, type Program } from '../../src/rpc/program.ts';
+import {
+  type DispatchContext,
+  dispatchCall,
+  nullProcedure,
+  type Procedure,
+  type Program,
+} from '../../src/rpc/program.ts';
 import { type CallOptions, decodeReply, directExchange, encodeCall, rootUser } from '../support/rpc-client.ts';
 
 const client = ipv4('10.0.0.1');
@@ -46,14 +52,22 @@ describe('the ways an RPC call is answered (RFC 5531 9)', () => {
   test.each<[string, Partial<CallOptions>, string]>([
     ['success without results', {}, '01020304 00000001 00000000 00000000 00000000 00000000'],
     ['an unknown program', { program: 400_001 }, '01020304 00000001 00000000 00000000 00000000 00000001'],
-    ['an unknown version, with those that are known', { version: 3 }, '01020304 00000001 00000000 00000000 00000000 00000002 00000002 00000004'],
+    [
+      'an unknown version, with those that are known',
+      { version: 3 },
+      '01020304 00000001 00000000 00000000 00000000 00000002 00000002 00000004',
+    ],
     ['an unknown procedure', { procedure: 9 }, '01020304 00000001 00000000 00000000 00000000 00000003'],
     ['a gap in the procedures', { procedure: 2 }, '01020304 00000001 00000000 00000000 00000000 00000003'],
     ['arguments that are missing', { procedure: 1 }, '01020304 00000001 00000000 00000000 00000000 00000004'],
     ['an exception', { procedure: 3 }, '01020304 00000001 00000000 00000000 00000000 00000005'],
     ['a rejected promise', { procedure: 4 }, '01020304 00000001 00000000 00000000 00000000 00000005'],
     ['a result that cannot be written', { procedure: 5 }, '01020304 00000001 00000000 00000000 00000000 00000005'],
-    ['a promise with a tail', { procedure: 6 }, '01020304 00000001 00000000 00000000 00000000 00000000 00000001 7461696c'],
+    [
+      'a promise with a tail',
+      { procedure: 6 },
+      '01020304 00000001 00000000 00000000 00000000 00000000 00000001 7461696c',
+    ],
     ['another RPC version', { rpcVersion: 3 }, '01020304 00000001 00000001 00000000 00000002 00000002'],
   ])('%s', async (_, change, hex) => {
     expect((await exchange(encodeCall({ ...base, ...change }))).toString('hex')).toBe(hex.replaceAll(' ', ''));
@@ -74,12 +88,18 @@ describe('the ways an RPC call is answered (RFC 5531 9)', () => {
     ['a reply', '01020304 00000001'],
     ['a call that ends before its program', '01020304 00000000 00000002'],
   ])('a message cannot be answered if it is %s', (_, hex) => {
-    expect(() => dispatchCall(answering, { client, port: 700, transport: 'tcp' }, Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(WireError);
+    expect(() =>
+      dispatchCall(answering, { client, port: 700, transport: 'tcp' }, Buffer.from(hex.replaceAll(' ', ''), 'hex')),
+    ).toThrow(WireError);
   });
 });
 
 describe('credentials', () => {
-  const call = (flavor: number, body: (writer: ByteWriter) => void, verifier = Buffer.from('0000000000000000', 'hex')): Buffer => {
+  const call = (
+    flavor: number,
+    body: (writer: ByteWriter) => void,
+    verifier = Buffer.from('0000000000000000', 'hex'),
+  ): Buffer => {
     const inner = new ByteWriter();
     body(inner);
     const writer = new ByteWriter();

@@ -37,7 +37,11 @@ describe('record marking', () => {
   });
 
   test('records are read whole when they arrive byte by byte', () => {
-    const stream = Buffer.concat([fragment(Buffer.from('one'), true), fragment(Buffer.alloc(0), true), fragment(Buffer.from('two'), true)]);
+    const stream = Buffer.concat([
+      fragment(Buffer.from('one'), true),
+      fragment(Buffer.alloc(0), true),
+      fragment(Buffer.from('two'), true),
+    ]);
     expect(readAll(Array.from(stream, (byte) => Buffer.from([byte]))).map(String)).toEqual(['one', '', 'two']);
   });
 
@@ -48,7 +52,9 @@ describe('record marking', () => {
         fc.array(fc.array(bytes, { minLength: 1, maxLength: 4 }), { maxLength: 5 }),
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),
         (input, cuts) => {
-          const stream = Buffer.concat(input.flatMap((parts) => parts.map((part, index) => fragment(part, index === parts.length - 1))));
+          const stream = Buffer.concat(
+            input.flatMap((parts) => parts.map((part, index) => fragment(part, index === parts.length - 1))),
+          );
           const chunks: Buffer[] = [];
           for (let at = 0, cut = 0; at < stream.length; cut += 1) {
             const length = cuts[cut % cuts.length] ?? 1;
@@ -65,7 +71,12 @@ describe('record marking', () => {
     const reader = new RecordReader(100);
     reader.push(Buffer.concat([fragment(Buffer.from('a'), true), fragment(Buffer.from('b'), true)]));
     reader.push(fragment(Buffer.from('c'), true));
-    expect([reader.next(), reader.next(), reader.next(), reader.next()].map((record) => record?.toString())).toEqual(['a', 'b', 'c', undefined]);
+    expect([reader.next(), reader.next(), reader.next(), reader.next()].map((record) => record?.toString())).toEqual([
+      'a',
+      'b',
+      'c',
+      undefined,
+    ]);
   });
 
   test('a record that arrives in one chunk is not copied', () => {

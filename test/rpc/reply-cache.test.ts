@@ -116,7 +116,8 @@ describe('the reply cache', () => {
     void cache.once(ipv4FromNumber(1), message(2), perform());
     void cache.once(ipv4FromNumber(51), message(1), perform());
     expect(count()).toBe(101);
-    for (const address of [1, 2, 50, 51]) void cache.once(ipv4FromNumber(address), message(address === 2 ? 2 : 1), perform());
+    for (const address of [1, 2, 50, 51])
+      void cache.once(ipv4FromNumber(address), message(address === 2 ? 2 : 1), perform());
     expect(count()).toBe(101);
     void cache.once(ipv4FromNumber(2), message(1), perform());
     expect(count()).toBe(102);

@@ -44,7 +44,15 @@ async function start(limits: Partial<RpcLimits> = {}): Promise<RpcService> {
   events = [];
   waiting = [];
   started = 0;
-  service = await startRpcServer({ name: 'test', address: loopback, port: 0, transports: ['tcp'], programs: [program], limits, log });
+  service = await startRpcServer({
+    name: 'test',
+    address: loopback,
+    port: 0,
+    transports: ['tcp'],
+    programs: [program],
+    limits,
+    log,
+  });
   return service;
 }
 
@@ -54,7 +62,8 @@ afterEach(async () => {
   service = undefined;
 });
 
-const call = (xid: number, number: number) => encodeCall({ xid, program: programNumber, version: 1, procedure: number });
+const call = (xid: number, number: number) =>
+  encodeCall({ xid, program: programNumber, version: 1, procedure: number });
 
 describe('one connection', () => {
   test('an answer that is ready overtakes one that is not', async () => {
@@ -174,7 +183,14 @@ describe('the server', () => {
   });
 
   test('an address of another machine is an error', async () => {
-    const failed = startRpcServer({ name: 'nfs', address: ipv4('192.0.2.1'), port: 0, transports: ['tcp'], programs: [], log });
+    const failed = startRpcServer({
+      name: 'nfs',
+      address: ipv4('192.0.2.1'),
+      port: 0,
+      transports: ['tcp'],
+      programs: [],
+      log,
+    });
     await expect(failed).rejects.toMatchObject({ code: 'address.absent' });
   });
 });

@@ -30,7 +30,11 @@ describe('the bytes of RFC 4506', () => {
   test.each([
     ['a boolean', (w: ByteWriter) => writeBool(w, true), '00000001'],
     ['a hyper', (w: ByteWriter) => writeHyper(w, 0x1_0000_0002), '0000000100000002'],
-    ['opaque data with its padding', (w: ByteWriter) => writeOpaque(w, Buffer.from('abcde')), '0000000561626364 65000000'],
+    [
+      'opaque data with its padding',
+      (w: ByteWriter) => writeOpaque(w, Buffer.from('abcde')),
+      '0000000561626364 65000000',
+    ],
     ['opaque data that needs none', (w: ByteWriter) => writeOpaque(w, Buffer.from('abcd')), '0000000461626364'],
     ['fixed opaque data', (w: ByteWriter) => writeFixedOpaque(w, Buffer.from('ab')), '61620000'],
     ['an empty string', (w: ByteWriter) => writeString(w, ''), '00000000'],

@@ -16,8 +16,8 @@ import { BootActions } from '../../src/farm/machines/action-store.ts';
 import { BootTracker } from '../../src/farm/machines/boot-tracker.ts';
 import { bootPlan } from '../../src/farm/planning.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
+import { createBootDelivery, type DeliverBootFile, trackDhcpReplies } from '../../src/server/boot-delivery.ts';
 import { bootFiles } from '../../src/server/boot-files.ts';
-import { type DeliverBootFile, createBootDelivery, trackDhcpReplies } from '../../src/server/boot-delivery.ts';
 import { farmRoutes, type RouteParts } from '../../src/server/routes.ts';
 
 const [pc1, pc2] = ['52:54:00:00:00:01', '52:54:00:00:00:02'] as const;
@@ -61,14 +61,31 @@ beforeEach(() => {
       ordered: ({ name }) => action ?? actions.current(name, now),
     });
   handed = createBootDelivery({ files: bootFiles(live, plan, scriptTemplate()), actions, bootTracker, live, clock });
-  const routes = farmRoutes({ page: { has: () => false }, live, actions, bootTracker, handOut: handed, clock } as unknown as RouteParts);
-  http = (path, client) => routes({ method: 'GET', path, query: new URLSearchParams(), client } as Parameters<typeof routes>[0]);
+  const routes = farmRoutes({
+    page: { has: () => false },
+    live,
+    actions,
+    bootTracker,
+    handOut: handed,
+    clock,
+  } as unknown as RouteParts);
+  http = (path, client) =>
+    routes({ method: 'GET', path, query: new URLSearchParams(), client } as Parameters<typeof routes>[0]);
   const noteAnswer = trackDhcpReplies(actions, clock);
   dhcp = (client, event) => {
     const node = live.published.byName.get('n1');
     const boot = node === undefined ? undefined : plan(node);
     const file = boot === undefined ? undefined : nextBoot(client, boot);
-    const host = { name: 'n1', address: n1, subnet: { address: server, prefix: 24 }, server, routers: [], nameServers: [], leaseSeconds: 60, options: [] };
+    const host = {
+      name: 'n1',
+      address: n1,
+      subnet: { address: server, prefix: 24 },
+      server,
+      routers: [],
+      nameServers: [],
+      leaseSeconds: 60,
+      options: [],
+    };
     const exchange: DhcpExchange = { event, asked: '', client, mac: mac(pc1), host };
     noteAnswer(exchange, bootTracker.recordDhcp(exchange).boots);
     return file?.kind === 'tftp' ? file.file : undefined;
@@ -79,7 +96,8 @@ afterEach(async () => {
   rmSync(top, { recursive: true });
 });
 
-const order = (machine: string, action: BootAction) => actions.take({ id: `${now}`, nodes: [machine], action, once: true }, now);
+const order = (machine: string, action: BootAction) =>
+  actions.take({ id: `${now}`, nodes: [machine], action, once: true }, now);
 
 /** Returns the action in the menu that this address gets for the node. */
 async function menu(node: string, client: Ipv4): Promise<string | undefined> {
@@ -113,7 +131,15 @@ describe('a one-shot action in a menu', () => {
 });
 
 describe('a one-shot disk boot, for a ROM without menus', () => {
-  const etherboot: BootClient = { firmware: 'bios', loader: 'etherboot', http: false, pxe: false, bootp: false, architectures: [], features: new Set() };
+  const etherboot: BootClient = {
+    firmware: 'bios',
+    loader: 'etherboot',
+    http: false,
+    pxe: false,
+    bootp: false,
+    architectures: [],
+    features: new Set(),
+  };
   const bootp: BootClient = { ...etherboot, loader: 'none', bootp: true };
   const image = 'boot/n1.nbi';
   /** Etherboot goes by the ACK. */

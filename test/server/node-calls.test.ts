@@ -1,4 +1,5 @@
-// Tests that only root of a node speaks for it: signatures, replays, faked boots, one-shot actions, the reinstall program.
+// Tests that only root of a node speaks for it: signatures, replays, faked boots, one-shot actions, the reinstall
+// program.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -22,9 +23,9 @@ import { bootPlan } from '../../src/farm/planning.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
 import { nodesKey } from '../../src/farm/published/values.ts';
 import { imagesSource } from '../../src/image/recipe.ts';
+import { createBootDelivery } from '../../src/server/boot-delivery.ts';
 import { bootFiles } from '../../src/server/boot-files.ts';
 import { confirmBootKey } from '../../src/server/boot-key.ts';
-import { createBootDelivery } from '../../src/server/boot-delivery.ts';
 import { farmRoutes, type RouteParts } from '../../src/server/routes.ts';
 
 const mac = '52:54:00:00:00:01';
@@ -43,10 +44,15 @@ function start(): void {
   const images = { current: () => image };
   bootTracker = new BootTracker(live, clock, silentLog, images.current);
   actions = new BootActions(live, silentLog);
-  const plan = (of: Node, action?: BootAction) => bootPlan(live.published.farm, of, { images, kernelArgs: [], ordered: () => action });
+  const plan = (of: Node, action?: BootAction) =>
+    bootPlan(live.published.farm, of, { images, kernelArgs: [], ordered: () => action });
   const parts = { live, actions, bootTracker, clock };
   const files = bootFiles(live, plan, scriptTemplate());
-  routes = farmRoutes({ ...parts, page: { has: () => false }, handOut: createBootDelivery({ ...parts, files }) } as unknown as RouteParts);
+  routes = farmRoutes({
+    ...parts,
+    page: { has: () => false },
+    handOut: createBootDelivery({ ...parts, files }),
+  } as unknown as RouteParts);
 }
 
 const stop = () => Promise.all([bootTracker.close(), actions.close()]);
@@ -55,18 +61,38 @@ const stage = () => bootTracker.status().nodes[0]?.stage;
 
 function call(target: string, body?: Buffer, headers = {}) {
   const { pathname: path, searchParams: query } = new URL(target, 'http://farm');
-  return routes({ method: body === undefined ? 'GET' : 'POST', path, query, client: node.address, headers, body, isEncrypted: false });
+  return routes({
+    method: body === undefined ? 'GET' : 'POST',
+    path,
+    query,
+    client: node.address,
+    headers,
+    body,
+    isEncrypted: false,
+  });
 }
 
 function report(state: string, uptime = 100): Buffer {
   const machine = { uptime, load: 0, cpus: 1, memory: { total: 2, available: 1 } };
   const cluster = { counts: { unknown: 0, alive: 1, suspect: 0, dead: 0, left: 0 }, members: [], seen: [] };
-  return Buffer.from(JSON.stringify({ name: 'n1', id: 1, incarnation: 9, stage: state, system: 'running', version: '0.3.0', ...machine, ...cluster }));
+  return Buffer.from(
+    JSON.stringify({
+      name: 'n1',
+      id: 1,
+      incarnation: 9,
+      stage: state,
+      system: 'running',
+      version: '0.3.0',
+      ...machine,
+      ...cluster,
+    }),
+  );
 }
 
 /** Sends a report as the agent does. Returns a function that replays it. */
 async function sendSigned(body: Buffer, key = nodesKey(live.key)) {
-  const send = (nonce: string) => call('/agent/report', body, { [nonceHeader]: nonce, [signatureHeader]: signReport(key, nonce, body) });
+  const send = (nonce: string) =>
+    call('/agent/report', body, { [nonceHeader]: nonce, [signatureHeader]: signReport(key, nonce, body) });
   const nonce = (await send(''))?.headers?.[nonceHeader] ?? '';
   await send(nonce);
   return () => send(nonce);
@@ -78,11 +104,18 @@ function signedStage(name: string, uptime: string): string {
   writeFileSync(join(top, 'boot.key'), `${bootKey}\n`);
   const script = readFileSync(join(imagesSource, 'initramfs/report-stage'), 'utf8').replace(/\/proc|\/run\/farm/g, top);
   const functions = 'wget() { echo "$6"; }; xxd() { busybox xxd "$@"; }';
-  return execFileSync('busybox', ['sh', '-c', `${functions}\n${script}`, 'sh', 'farm', mac, name, 'Linux 6.12+deb13 & (more)'], { encoding: 'utf8' }).trim();
+  return execFileSync(
+    'busybox',
+    ['sh', '-c', `${functions}\n${script}`, 'sh', 'farm', mac, name, 'Linux 6.12+deb13 & (more)'],
+    { encoding: 'utf8' },
+  ).trim();
 }
 
 function dhcp(port: number, vendorClass = 'farm-initramfs', relay?: string): boolean {
-  return bootTracker.admitDhcp({ mac, relay, client: { vendorClass, loader: 'none', bootp: false } } as DhcpExchange, port);
+  return bootTracker.admitDhcp(
+    { mac, relay, client: { vendorClass, loader: 'none', bootp: false } } as DhcpExchange,
+    port,
+  );
 }
 
 async function getsReinstall(): Promise<boolean> {
@@ -99,7 +132,10 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     const directory = join(top, 'lab');
     initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
     const networks = { main: { interface: 'eth1', address: '10.11.0.1/24', dhcp: mode } };
-    writeFileSync(join(directory, 'farm.yaml'), JSON.stringify({ name: 'lab', networks, nodes: { n1: { id: 1, mac, ip: '10.11.0.10' } } }));
+    writeFileSync(
+      join(directory, 'farm.yaml'),
+      JSON.stringify({ name: 'lab', networks, nodes: { n1: { id: 1, mac, ip: '10.11.0.10' } } }),
+    );
     writeFileSync(join(directory, 'overlays/reinstall'), 'password');
     live = new LiveFarm({ directory, builtinOverlay: top, programFiles: [], log: silentLog });
     node = live.published.farm.nodes[0]!;
@@ -132,7 +168,10 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
   it('an unsigned report gets no orders', async () => {
     await sendSigned(report('up'));
     const outcome = bootTracker.orders.submit(1, ['block'], 1);
-    expect(await call('/agent/report', report('up'))).toEqual({ kind: 'text', text: expect.stringMatching(/^ignored[^\n]*\n$/) });
+    expect(await call('/agent/report', report('up'))).toEqual({
+      kind: 'text',
+      text: expect.stringMatching(/^ignored[^\n]*\n$/),
+    });
     await outcome;
   });
 
@@ -152,7 +191,12 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     await restart();
     now += 3_600_000;
     expect(await getsReinstall()).toBe(false);
-    for (const url of [signedStage('failed', '9.50'), signedStage('up', '11.00').replace('=up', '=failed'), '/stage?stage=failed']) await call(url);
+    for (const url of [
+      signedStage('failed', '9.50'),
+      signedStage('up', '11.00').replace('=up', '=failed'),
+      '/stage?stage=failed',
+    ])
+      await call(url);
     expect(stage()).toBe('silent');
     await call(signedStage('leaving', '12.00'));
     expect(stage()).toBe('leaving');
@@ -175,7 +219,9 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     await sendSigned(report('up'));
     expect(actions.all().get(mac)).toEqual({ once: 'reinstall' });
     if (mode !== 'off') dhcp(68);
-    expect(await call('/boot/n1.grub')).toMatchObject({ text: expect.stringMatching(/action reinstall.*set superusers=""/s) });
+    expect(await call('/boot/n1.grub')).toMatchObject({
+      text: expect.stringMatching(/action reinstall.*set superusers=""/s),
+    });
     now += 30_000;
     await sendSigned(report('up', 29));
     expect(actions.current('n1', now)).toBeUndefined();

@@ -1,5 +1,6 @@
 // Computes how old information is that spreads by gossip, by the formulas of gossimon (MOSIX).
-// Each of N nodes sends its `window` freshest entries to one random other node in each step. Ages are in steps. docs/reference/openmosix.md 5.4.
+// Each of N nodes sends its `window` freshest entries to one random other node in each step. Ages are in steps.
+// docs/reference/openmosix.md 5.4.
 
 /** Returns how many nodes have an entry that is `steps` old. */
 export function spread(nodes: number, steps: number): number {
@@ -7,7 +8,10 @@ export function spread(nodes: number, steps: number): number {
   return (nodes * grown) / (nodes - 1 + grown);
 }
 
-/** Returns the steps that an entry takes until `window` nodes have it; this is also the age of the oldest entry in a window of that size. */
+/**
+ * Returns the steps that an entry takes until `window` nodes have it; this is also the age of the oldest entry in a
+ * window of that size.
+ */
 export function stepsToReach(nodes: number, window: number): number {
   return (Math.log((window * (nodes - 1)) / (nodes - window)) * (nodes - 1)) / nodes;
 }
@@ -15,7 +19,9 @@ export function stepsToReach(nodes: number, window: number): number {
 /** Mean age of the entries in a window. */
 export function windowAge(nodes: number, window: number): number {
   const steps = stepsToReach(nodes, window);
-  return steps - ((nodes - 1) / window) * (Math.log(nodes - 1 + Math.exp((nodes * steps) / (nodes - 1))) - Math.log(nodes));
+  return (
+    steps - ((nodes - 1) / window) * (Math.log(nodes - 1 + Math.exp((nodes * steps) / (nodes - 1))) - Math.log(nodes))
+  );
 }
 
 /** Mean age of all entries that a node holds. */

@@ -1,8 +1,15 @@
-// Seeded load balancing simulation on a virtual clock, with the real rules (decide, admit, handshake). CPUs are shared equally, gossip ages follow ages.ts, and migrations take time.
+// Seeded load balancing simulation on a virtual clock, with the real rules (decide, admit, handshake). CPUs are shared
+// equally, gossip ages follow ages.ts, and migrations take time.
 
 import { decideMigration } from '../../src/cluster/balancing/balance.ts';
-import { load, addDemand } from '../../src/cluster/balancing/cost.ts';
-import { advanceHandshake, type MoveEvent, type MoveMessage, type HandshakeState, initialHandshakeState } from '../../src/cluster/balancing/handshake.ts';
+import { addDemand, load } from '../../src/cluster/balancing/cost.ts';
+import {
+  advanceHandshake,
+  type HandshakeState,
+  initialHandshakeState,
+  type MoveEvent,
+  type MoveMessage,
+} from '../../src/cluster/balancing/handshake.ts';
 import type { Job } from '../../src/cluster/balancing/job.ts';
 import { admit, projectedMachine } from '../../src/cluster/balancing/job-admission.ts';
 import { estimateMigrationTime, initialRates } from '../../src/cluster/balancing/migration-time.ts';
@@ -113,7 +120,14 @@ export function simulate(options: BalanceOptions): Outcome {
   const random = seeded(options.seed);
   const ages = agesOfFreshest(count, Math.min(count - 1, seenMax));
   const nodes = Array.from({ length: count }, (_, i): SimulatedNode => {
-    return { id: i + 1, speed: speedOf(i + 1), jobs: new Map(), moves: initialHandshakeState(i + 1, 1), smoothed: noLoad, told: [{ load: 0, usable: memoryTotal }] };
+    return {
+      id: i + 1,
+      speed: speedOf(i + 1),
+      jobs: new Map(),
+      moves: initialHandshakeState(i + 1, 1),
+      smoothed: noLoad,
+      told: [{ load: 0, usable: memoryTotal }],
+    };
   });
   const node = (id: number) => {
     const found = nodes[id - 1];
@@ -130,11 +144,22 @@ export function simulate(options: BalanceOptions): Outcome {
     let used = 0;
     for (const { job } of jobs.values()) used += job.memory;
     for (const one of moves.incoming.values()) if (one.state === 'stored') used += one.offered.job.memory;
-    return { id, speed, flags: noFlags, cpus: 1, background: 0, memory: { total: memoryTotal, usable: memoryTotal - used }, memoryPressure: 0, rates };
+    return {
+      id,
+      speed,
+      flags: noFlags,
+      cpus: 1,
+      background: 0,
+      memory: { total: memoryTotal, usable: memoryTotal - used },
+      memoryPressure: 0,
+      rates,
+    };
   };
   const underWay = ({ moves }: SimulatedNode): PendingMigrations => ({
     leaving: [...moves.outgoing].map(([to, { offered }]) => ({ to, job: offered.job.id })),
-    arriving: [...moves.incoming].flatMap(([from, { state, offered }]) => (state === 'running' || state === 'over' ? [] : [{ from, ...offered.job }])),
+    arriving: [...moves.incoming].flatMap(([from, { state, offered }]) =>
+      state === 'running' || state === 'over' ? [] : [{ from, ...offered.job }],
+    ),
     refused: moves.refused,
   });
   const jobsOf = ({ jobs }: SimulatedNode) => Array.from(jobs.values(), ({ job }) => job);
@@ -149,8 +174,19 @@ export function simulate(options: BalanceOptions): Outcome {
     return shuffled.map(({ other }, i) => {
       const age = ages[i] ?? historyMax;
       const { told, speed } = node(other);
-      const { load: said, usable } = told[Math.max(0, told.length - 1 - Math.floor(age - 1))] ?? { load: 0, usable: memoryTotal };
-      return { id: other, age: age * second, flags: noFlags, speed, cpus: 1, load: said, memory: { total: memoryTotal, usable } };
+      const { load: said, usable } = told[Math.max(0, told.length - 1 - Math.floor(age - 1))] ?? {
+        load: 0,
+        usable: memoryTotal,
+      };
+      return {
+        id: other,
+        age: age * second,
+        flags: noFlags,
+        speed,
+        cpus: 1,
+        load: said,
+        memory: { total: memoryTotal, usable },
+      };
     });
   };
 
@@ -168,7 +204,12 @@ export function simulate(options: BalanceOptions): Outcome {
     if (message.kind === 'refuse') refusals += 1;
     const copies = random() < loss ? 0 : random() < loss ? 2 : 1;
     for (let i = 0; i < copies; i += 1) {
-      happen(to, { kind: 'heard', from: from.id, message, verdict: (offered) => admit(own(to), jobsOf(to), underWay(to), from.id, offered) });
+      happen(to, {
+        kind: 'heard',
+        from: from.id,
+        message,
+        verdict: (offered) => admit(own(to), jobsOf(to), underWay(to), from.id, offered),
+      });
     }
   };
   const begin = (from: SimulatedNode, to: SimulatedNode, id: string): void => {
@@ -182,18 +223,25 @@ export function simulate(options: BalanceOptions): Outcome {
     happen(to, { kind: 'begun', from: from.id });
   };
   const thaw = (at: SimulatedNode, id: string): void => {
-    for (const transfer of transfers) if (transfer.from === at && transfer.running.job.id === id) transfers.delete(transfer);
+    for (const transfer of transfers)
+      if (transfer.from === at && transfer.running.job.id === id) transfers.delete(transfer);
     const running = at.jobs.get(id);
     if (running !== undefined) running.frozen = false;
   };
   const arrive = (at: SimulatedNode, from: number, id: string): void => {
     const running = moving.get(id);
-    if (running === undefined || nodes.some(({ jobs }) => jobs.has(id))) throw new Error(`${id} is to run on ${at.id} and is lost or runs already`);
+    if (running === undefined || nodes.some(({ jobs }) => jobs.has(id)))
+      throw new Error(`${id} is to run on ${at.id} and is lost or runs already`);
     moving.delete(id);
     const leftAt = running.been.get(at.id);
     if (leftAt !== undefined && now - leftAt < pingPongWithin) pingPongs += 1;
     running.been.set(from, now);
-    running.job = { ...running.job, since: now, left: [...running.job.left, { node: from, at: now }], moves: running.job.moves + 1 };
+    running.job = {
+      ...running.job,
+      since: now,
+      left: [...running.job.left, { node: from, at: now }],
+      moves: running.job.moves + 1,
+    };
     running.frozen = false;
     migrations += 1;
     moved.add(running.index);
@@ -219,7 +267,16 @@ export function simulate(options: BalanceOptions): Outcome {
   const start = (index: number, { home, work, memory }: Arrival): void => {
     const place = node(home);
     const id = `${home}:${index}`;
-    const fresh = { locked: false, cantMove: [], allowed: undefined, recalled: false, left: [], moves: 0, used: 0, since: now };
+    const fresh = {
+      locked: false,
+      cantMove: [],
+      allowed: undefined,
+      recalled: false,
+      left: [],
+      moves: 0,
+      used: 0,
+      since: now,
+    };
     const job: Job = { id, home, cpu: 1, memory, dirtyRate, traffic: { node: home, ratio: 0 }, ...fresh };
     const at = policy === 'place' ? placeFor(place, job) : place;
     at.jobs.set(id, { index, job, left: work, frozen: false, been: new Map() });
@@ -228,7 +285,11 @@ export function simulate(options: BalanceOptions): Outcome {
     const source = addDemand(projectedMachine(own(home), jobsOf(home), underWay(home)), job);
     for (const id of rankStartNodes(own(home), jobsOf(home), job, views(home), underWay(home), now)) {
       const to = node(id);
-      if (to === home || admit(own(to), jobsOf(to), underWay(to), home.id, { job, source, reason: 'cost', nodes: count }) === undefined) return to;
+      if (
+        to === home ||
+        admit(own(to), jobsOf(to), underWay(to), home.id, { job, source, reason: 'cost', nodes: count }) === undefined
+      )
+        return to;
     }
     return home;
   };
@@ -283,7 +344,9 @@ export function simulate(options: BalanceOptions): Outcome {
   return { responses, makespan, migrations, moved: [...moved], pingPongs, refusals };
 }
 
-/** Simulates an omniscient scheduler with free migration: the fastest CPUs are used first, and jobs get equal shares. */
+/**
+ * Simulates an omniscient scheduler with free migration: the fastest CPUs are used first, and jobs get equal shares.
+ */
 export function ideal(
   nodes: number,
   arrivals: readonly Arrival[],
@@ -323,7 +386,13 @@ function served(active: Map<number, number>, work: number): readonly number[] {
 }
 
 /** Generates random arrivals at CPU utilisation `part`, with exponentially distributed work. */
-export function randomArrivals(nodes: number, part: number, millis: number, meanWork: number, seed: number): readonly Arrival[] {
+export function randomArrivals(
+  nodes: number,
+  part: number,
+  millis: number,
+  meanWork: number,
+  seed: number,
+): readonly Arrival[] {
   const random = seeded(seed);
   const exponential = (average: number) => -average * Math.log(1 - random());
   const arrivals: Arrival[] = [];

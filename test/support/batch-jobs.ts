@@ -10,7 +10,10 @@ exec resumable sh -c 'first=$(hostname); echo "begun on $first"; n=0; until [ -e
 /** The job's last lines if it ran as ann without CRIU's capabilities. */
 export const asUser: readonly string[] = ['ann', 'CapPrm:\t0000000000000000'];
 
-/** Returns the lines of that job's output that are neither numbers nor Slurm's, and true if no number is missing or there twice. */
+/**
+ * Returns the lines of that job's output that are neither numbers nor Slurm's, and true if no number is missing or
+ * there twice.
+ */
 export function countedOutput(text: string): { readonly said: readonly string[]; readonly isInOrder: boolean } {
   const lines = text.trim().split('\n');
   const numbers = lines.filter((line) => /^\d+$/.test(line));

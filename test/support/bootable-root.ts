@@ -23,7 +23,8 @@ const required = Object.values(moduleClasses).flatMap((each) => [...each.require
 
 /** A root directory with what an import looks for: kernels, of which two have modules, and a package's record. */
 export function makeBootableRoot(root: string): void {
-  for (const path of ['boot', 'etc', 'proc/1', 'usr/bin', 'var/lib/dpkg']) mkdirSync(join(root, path), { recursive: true });
+  for (const path of ['boot', 'etc', 'proc/1', 'usr/bin', 'var/lib/dpkg'])
+    mkdirSync(join(root, path), { recursive: true });
   symlinkSync('usr/lib', join(root, 'lib'));
   writeFileSync(join(root, 'proc/1/stat'), 'of a running system');
   writeFileSync(join(root, 'etc/os-release'), 'ID=debian\nVERSION_CODENAME=bookworm\n');

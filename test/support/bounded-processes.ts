@@ -16,5 +16,6 @@ function bounded(wait: Waiting): Waiting {
   };
 }
 
-for (const name of ['spawnSync', 'execFileSync', 'execSync'] as const) Object.assign(processes, { [name]: bounded(processes[name] as Waiting) });
+for (const name of ['spawnSync', 'execFileSync', 'execSync'] as const)
+  Object.assign(processes, { [name]: bounded(processes[name] as Waiting) });
 syncBuiltinESMExports();

@@ -4,7 +4,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Stops process $2 once its log $1 shows that CRIU is about to inject system calls. Killing CRIU at that point kills the job. */
+/**
+ * Stops process $2 once its log $1 shows that CRIU is about to inject system calls. Killing CRIU at that point kills
+ * the job.
+ */
 const stopAtWork = /* perl */ `while (kill 0, $ARGV[1]) {
   select undef, undef, undef, 0.0005;
   open my $log, "<", $ARGV[0] or next;
@@ -14,7 +17,10 @@ const stopAtWork = /* perl */ `while (kill 0, $ARGV[1]) {
 }
 exit 1`;
 
-/** Reads `KIND ACTION` from /run/fault and removes the file; /run/criu-version fakes the version. `wait` prints to the console and pauses for the test. `slow`: the agent is killed while CRIU holds the job, and CRIU continues 45 s later. */
+/**
+ * Reads `KIND ACTION` from /run/fault and removes the file; /run/criu-version fakes the version. `wait` prints to the
+ * console and pauses for the test. `slow`: the agent is killed while CRIU holds the job, and CRIU continues 45 s later.
+ */
 const script = /* sh */ `#!/bin/sh
 stopAtWork='${stopAtWork}'
 if [ "$1" = --version ] && [ -e /run/criu-version ]; then

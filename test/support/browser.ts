@@ -19,14 +19,18 @@ export interface PageBrowser {
 const pageTimeoutMs = 90_000;
 
 export async function openBrowser(directory: string): Promise<PageBrowser> {
-  const offer = spawn(process.execPath, [command, '-C', directory, 'page', 'open', '--port', '0'], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const offer = spawn(process.execPath, [command, '-C', directory, 'page', 'open', '--port', '0'], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const { value: link } = await createInterface({ input: offer.stdout })[Symbol.asyncIterator]().next();
   if (link === undefined) throw new Error('farm page open has printed no link');
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).trim();
-  const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] }).catch((error: unknown) => {
-    offer.kill();
-    throw error;
-  });
+  const browser = await chromium
+    .launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] })
+    .catch((error: unknown) => {
+      offer.kill();
+      throw error;
+    });
   const faults: string[] = [];
   return {
     ...{ link, origin: new URL(link).origin, faults },
@@ -34,8 +38,14 @@ export async function openBrowser(directory: string): Promise<PageBrowser> {
       const page = await browser.newPage({ viewport: { width: 1280, height: 720 }, ...options });
       page.setDefaultTimeout(pageTimeoutMs);
       page.on('pageerror', (error) => faults.push(error.message));
-      page.on('console', (message) => /Content Security Policy|Trusted/.test(message.text()) && faults.push(message.text()));
-      page.on('dialog', (dialog) => void (dialog.type() === 'confirm' ? dialog.accept() : faults.push(`a dialog: ${dialog.message()}`)));
+      page.on(
+        'console',
+        (message) => /Content Security Policy|Trusted/.test(message.text()) && faults.push(message.text()),
+      );
+      page.on(
+        'dialog',
+        (dialog) => void (dialog.type() === 'confirm' ? dialog.accept() : faults.push(`a dialog: ${dialog.message()}`)),
+      );
       await page.goto(address);
       return page;
     },

@@ -1,12 +1,22 @@
-// Builds an image for real, interrupts and kills further builds, and builds it again. CI takes the smallest recipe, the long tests the default one.
+// Builds an image for real, interrupts and kills further builds, and builds it again. CI takes the smallest recipe, the
+// long tests the default one.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { BuiltImage } from '../../src/image/manifest.ts';
 import { buildImage } from '../../src/image/making/build.ts';
+import type { BuiltImage } from '../../src/image/manifest.ts';
 import type { OnProgress } from '../../src/image/progress.ts';
 import { top } from './farm-under-test.ts';
 
@@ -16,7 +26,8 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
   let imagesDirectory: string;
   let image: BuiltImage;
   const progress: string[] = [];
-  const startBuild = (signal: AbortSignal, onProgress: OnProgress) => buildImage({ imagesDirectory, recipe, onProgress, signal });
+  const startBuild = (signal: AbortSignal, onProgress: OnProgress) =>
+    buildImage({ imagesDirectory, recipe, onProgress, signal });
 
   beforeAll(async () => {
     mkdirSync(join(top, '.farm'), { recursive: true });
@@ -32,26 +43,31 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
     expect(progress).toEqual([...progress].sort());
   });
 
-  test.each(moments)('survives a build that is interrupted at "%s", of which nothing is left, mounts included', async (when) => {
-    const abort = new AbortController();
-    const steps = new Set<string>();
-    const interrupted = startBuild(abort.signal, (step, detail) => {
-      steps.add(step);
-      if (detail?.startsWith(when) !== true) return;
-      abort.abort(new Error('interrupted'));
-    });
-    await expect(interrupted).rejects.toThrow('interrupted');
-    expect([...steps].join()).not.toContain('[3/');
-    expect(readdirSync(join(imagesDirectory, recipe)).sort()).toEqual([image.version, 'current'].sort());
-    expect(readFileSync('/proc/mounts', 'latin1')).not.toContain(imagesDirectory);
-  });
+  test.each(moments)(
+    'survives a build that is interrupted at "%s", of which nothing is left, mounts included',
+    async (when) => {
+      const abort = new AbortController();
+      const steps = new Set<string>();
+      const interrupted = startBuild(abort.signal, (step, detail) => {
+        steps.add(step);
+        if (detail?.startsWith(when) !== true) return;
+        abort.abort(new Error('interrupted'));
+      });
+      await expect(interrupted).rejects.toThrow('interrupted');
+      expect([...steps].join()).not.toContain('[3/');
+      expect(readdirSync(join(imagesDirectory, recipe)).sort()).toEqual([image.version, 'current'].sort());
+      expect(readFileSync('/proc/mounts', 'latin1')).not.toContain(imagesDirectory);
+    },
+  );
 
   test("is not rebuilt over a leftover on which something is mounted, for that may be the server's own /dev", async () => {
     const mounted = join(imagesDirectory, recipe, '.build-4194305-1/a chroot/dev');
     mkdirSync(mounted, { recursive: true });
     run('mount', '-t', 'tmpfs', 'tmpfs', mounted);
     try {
-      await expect(startBuild(new AbortController().signal, () => {})).rejects.toThrow(expect.objectContaining({ code: 'image.mounted' }));
+      await expect(startBuild(new AbortController().signal, () => {})).rejects.toThrow(
+        expect.objectContaining({ code: 'image.mounted' }),
+      );
       expect(existsSync(mounted)).toBe(true);
     } finally {
       run('umount', mounted);
@@ -74,15 +90,26 @@ function run(program: string, ...args: string[]): void {
   if (status !== 0) throw new Error(`${program}: ${stderr}`);
 }
 
-/** A build in a process of its own, killed by SIGKILL while it unpacks the root. Returns the directory that it leaves. */
+/**
+ * A build in a process of its own, killed by SIGKILL while it unpacks the root. Returns the directory that it leaves.
+ */
 async function startKilledBuild(directory: string, imagesDirectory: string, recipe: string): Promise<string> {
   const packed = mkdtempSync(join(directory, 'package-'));
   for (const name of ['images', 'node_modules', 'package.json']) symlinkSync(join(top, name), join(packed, name));
   const program = join(packed, 'dist/image/build.mjs');
-  await build({ entryPoints: [join(top, 'src/image/making/build.ts')], outfile: program, bundle: true, platform: 'node', format: 'esm', packages: 'external' });
+  await build({
+    entryPoints: [join(top, 'src/image/making/build.ts')],
+    outfile: program,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    packages: 'external',
+  });
   const script = `import { buildImage } from ${JSON.stringify(program)};
     await buildImage({ imagesDirectory: ${JSON.stringify(imagesDirectory)}, recipe: '${recipe}', signal: new AbortController().signal, onProgress: (step) => console.log(step) });`;
-  const child = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   for await (const chunk of child.stdout) if (chunk.toString().includes('[2/')) break;
   child.kill('SIGKILL');
   await once(child, 'exit').catch(() => {});

@@ -69,7 +69,8 @@ export class Simulation {
     this.ids = Array.from({ length: nodes }, (_, i) => i + 1);
     this.nodes = this.ids.map((id) => ({ id, table: this.newTable(id, 1), up: true, side: 0, bytes: 0, datagrams: 0 }));
     if (settled) for (const node of this.nodes) this.introduce(node);
-    for (const node of this.nodes) this.schedule(Math.floor(this.random() * interval), () => this.tick(node, node.table));
+    for (const node of this.nodes)
+      this.schedule(Math.floor(this.random() * interval), () => this.tick(node, node.table));
   }
 
   private newTable(id: number, incarnation: number): MemberTable {
@@ -106,7 +107,10 @@ export class Simulation {
     this.schedule(this.now + interval, () => this.tick(node, table));
   }
 
-  private take(node: SimulatedNode, { send, changes }: { readonly send: readonly Outgoing[]; readonly changes: readonly MemberChange[] }): void {
+  private take(
+    node: SimulatedNode,
+    { send, changes }: { readonly send: readonly Outgoing[]; readonly changes: readonly MemberChange[] },
+  ): void {
     for (const change of changes) this.events.push({ ...change, at: this.now, by: node.id });
     for (const outgoing of send) this.send(node, composeGossip(node.table, outgoing, this.now));
   }
@@ -137,7 +141,8 @@ export class Simulation {
 
   leave(id: number): void {
     const node = this.node(id);
-    for (const recipient of sampleLive(node.table, 8, this.random)) this.send(node, composeGossip(node.table, { kind: 'leave', recipient }, this.now));
+    for (const recipient of sampleLive(node.table, 8, this.random))
+      this.send(node, composeGossip(node.table, { kind: 'leave', recipient }, this.now));
     node.up = false;
   }
 
@@ -169,7 +174,8 @@ export class Simulation {
   /** Returns a node's mean send rate over `ms`, without IP and UDP headers, and resets the counters. */
   bytesPerSecond(ms: number): { readonly bytes: number; readonly datagrams: number } {
     const up = this.nodes.filter((node) => node.up);
-    const total = (field: 'bytes' | 'datagrams') => (up.reduce((sum, node) => sum + node[field], 0) / up.length / ms) * 1000;
+    const total = (field: 'bytes' | 'datagrams') =>
+      (up.reduce((sum, node) => sum + node[field], 0) / up.length / ms) * 1000;
     const rates = { bytes: total('bytes'), datagrams: total('datagrams') };
     for (const node of this.nodes) [node.bytes, node.datagrams] = [0, 0];
     return rates;

@@ -10,7 +10,11 @@ export type LayerEntry = Partial<TarEntry> & Pick<TarEntry, 'path' | 'kind'> & {
 export function layerTar(entries: readonly LayerEntry[]): Buffer {
   const parts = entries.flatMap(({ data = '', ...entry }) => {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data;
-    return [tarHead({ mode: 0o644, uid: 0, gid: 0, mtime: 1_700_000_000, size: bytes.length, ...entry }), bytes, tarPadding(bytes.length)];
+    return [
+      tarHead({ mode: 0o644, uid: 0, gid: 0, mtime: 1_700_000_000, size: bytes.length, ...entry }),
+      bytes,
+      tarPadding(bytes.length),
+    ];
   });
   return Buffer.concat([...parts, tarEnd]);
 }
@@ -39,15 +43,27 @@ export function writeLayout(
   };
   const document = (value: unknown): { digest: string; size: number } => put(Buffer.from(JSON.stringify(value)));
   const packed = layers.map((tar) => gzipSync(tar));
-  const config = { ...platform, rootfs: { type: 'layers', diff_ids: layers.map((tar) => `sha256:${createHash('sha256').update(tar).digest('hex')}`) } };
+  const config = {
+    ...platform,
+    rootfs: {
+      type: 'layers',
+      diff_ids: layers.map((tar) => `sha256:${createHash('sha256').update(tar).digest('hex')}`),
+    },
+  };
   const manifest = {
     schemaVersion: 2,
     config: { mediaType: 'application/vnd.oci.image.config.v1+json', ...document(config) },
-    layers: packed.map((bytes) => ({ mediaType: 'application/vnd.oci.image.layer.v1.tar+gzip', ...put(bytes, damage(bytes)) })),
+    layers: packed.map((bytes) => ({
+      mediaType: 'application/vnd.oci.image.layer.v1.tar+gzip',
+      ...put(bytes, damage(bytes)),
+    })),
   };
   change?.({ config, manifest });
   manifest.config = { ...manifest.config, ...document(config) };
   writeFileSync(join(directory, 'oci-layout'), '{"imageLayoutVersion":"1.0.0"}');
-  const index = { schemaVersion: 2, manifests: [{ mediaType: 'application/vnd.oci.image.manifest.v1+json', ...document(manifest) }] };
+  const index = {
+    schemaVersion: 2,
+    manifests: [{ mediaType: 'application/vnd.oci.image.manifest.v1+json', ...document(manifest) }],
+  };
   writeFileSync(join(directory, 'index.json'), JSON.stringify(index));
 }

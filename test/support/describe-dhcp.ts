@@ -1,7 +1,18 @@
 // Describes a DHCP datagram as text: a line for the header, and a line for each option by its IANA name.
 import { WireError } from '../../src/base/errors.ts';
 import { optionName, optionType } from '../../src/dhcp/known-options.ts';
-import { dhcpMessageTypes, type Options, option, readAddresses, readI32, readText, readU8, readU16, readU16s, readU32 } from '../../src/dhcp/options.ts';
+import {
+  dhcpMessageTypes,
+  type Options,
+  option,
+  readAddresses,
+  readI32,
+  readText,
+  readU8,
+  readU16,
+  readU16s,
+  readU32,
+} from '../../src/dhcp/options.ts';
 import { broadcastFlag, type DhcpPacket } from '../../src/dhcp/packet.ts';
 
 export function describePacket(packet: DhcpPacket): string {

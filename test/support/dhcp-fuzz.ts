@@ -1,13 +1,14 @@
-// Fuzz driver: decodes a DHCP datagram, answers it as several farms, and encodes the replies. Throws on an oversized reply or any error but a WireError.
+// Fuzz driver: decodes a DHCP datagram, answers it as several farms, and encodes the replies. Throws on an oversized
+// reply or any error but a WireError.
 import { ipv4, ipv4Any, ipv4FromBytes } from '../../src/base/addresses.ts';
 import { WireError } from '../../src/base/errors.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
 import { maxReplyBytes } from '../../src/dhcp/bounded-options.ts';
+import type { BootFile, DhcpHost, Leases, Pool } from '../../src/dhcp/callbacks.ts';
 import { parseCustomOption } from '../../src/dhcp/custom-options.ts';
-import { uefiRejectionReason, isUefiRom } from '../../src/dhcp/firmware-options.ts';
+import { isUefiRom, uefiRejectionReason } from '../../src/dhcp/firmware-options.ts';
 import { option } from '../../src/dhcp/options.ts';
 import { type DhcpPacket, decodePacket, encodePacket, optionLength } from '../../src/dhcp/packet.ts';
-import type { BootFile, DhcpHost, Leases, Pool } from '../../src/dhcp/callbacks.ts';
 
 const server = ipv4('10.11.0.1');
 const options = [
@@ -39,8 +40,12 @@ const pool: Pool = {
 
 /** Grants all but an occasional claim. */
 const leases: Leases = {
-  offer: ({ key, wanted }) => (key.endsWith('f') ? { kind: 'full', why: 'f' } : { kind: 'address', address: wanted ?? ipv4('10.11.0.99'), seconds: 60 }),
-  request: ({ key, address }) => (key.endsWith('f') ? { kind: 'refused', why: 'w' } : { kind: 'granted', address, seconds: 60 }),
+  offer: ({ key, wanted }) =>
+    key.endsWith('f')
+      ? { kind: 'full', why: 'f' }
+      : { kind: 'address', address: wanted ?? ipv4('10.11.0.99'), seconds: 60 },
+  request: ({ key, address }) =>
+    key.endsWith('f') ? { kind: 'refused', why: 'w' } : { kind: 'granted', address, seconds: 60 },
   offered: () => ipv4('10.11.0.99'),
   release: () => true,
   decline: () => true,
@@ -50,7 +55,12 @@ const leases: Leases = {
 const tftp: BootFile = { kind: 'tftp', server, file: 'undionly.kpxe' };
 const url: BootFile = { kind: 'url', url: `http://10.11.0.1/${'u'.repeat(200)}` };
 
-function farm(host: DhcpHost | undefined, bootFile: BootFile | undefined, mode: 'full' | 'proxy', port: 67 | 4011): DhcpContext {
+function farm(
+  host: DhcpHost | undefined,
+  bootFile: BootFile | undefined,
+  mode: 'full' | 'proxy',
+  port: 67 | 4011,
+): DhcpContext {
   return {
     server,
     names: ['head'],
@@ -97,13 +107,20 @@ export function fuzzOnce(datagram: Buffer, context: DhcpContext): FuzzVerdict {
   const relayed = request.options.get(option.relayAgentInformation);
   // RFC 3046 2.2: option 82 is echoed regardless of the size limit.
   const most = Math.max(300, maxReplyBytes(request)) + (relayed === undefined ? 0 : optionLength(relayed));
-  if (bytes.length > most) throw new Error(`a reply of ${bytes.length} bytes to a client that takes ${most}: ${datagram.toString('hex')}`);
-  if (bytes.readUInt32BE(4) !== request.xid || bytes[0] !== 2) throw new Error(`a reply to nobody: ${datagram.toString('hex')}`);
+  if (bytes.length > most)
+    throw new Error(`a reply of ${bytes.length} bytes to a client that takes ${most}: ${datagram.toString('hex')}`);
+  if (bytes.readUInt32BE(4) !== request.xid || bytes[0] !== 2)
+    throw new Error(`a reply to nobody: ${datagram.toString('hex')}`);
   const name = said.packet.options.get(option.bootFileName);
-  if (name !== undefined && name.at(-1) !== 0) throw new Error(`a boot file's name without its NUL: ${datagram.toString('hex')}`);
-  const refused = isUefiRom(said.exchange.client) ? [...said.packet.options].find(([code, value]) => uefiRejectionReason(code, value) !== undefined) : undefined;
-  if (refused !== undefined) throw new Error(`a reply that UEFI firmware drops for option ${refused[0]}: ${datagram.toString('hex')}`);
+  if (name !== undefined && name.at(-1) !== 0)
+    throw new Error(`a boot file's name without its NUL: ${datagram.toString('hex')}`);
+  const refused = isUefiRom(said.exchange.client)
+    ? [...said.packet.options].find(([code, value]) => uefiRejectionReason(code, value) !== undefined)
+    : undefined;
+  if (refused !== undefined)
+    throw new Error(`a reply that UEFI firmware drops for option ${refused[0]}: ${datagram.toString('hex')}`);
   const { kind } = said.route;
-  if (kind === 'unconfigured' && said.packet.yiaddr === ipv4Any) throw new Error(`a reply to no address: ${datagram.toString('hex')}`);
+  if (kind === 'unconfigured' && said.packet.yiaddr === ipv4Any)
+    throw new Error(`a reply to no address: ${datagram.toString('hex')}`);
   return 'reply';
 }

@@ -28,7 +28,14 @@ function readHex(text: string): readonly GoldenDatagram[] {
     .slice(1);
   return blocks.map((block, index) => {
     const [port = '', ...lines] = block.split('\n');
-    return { frame: index + 1, from: ipv4Any, to: ipv4Broadcast, fromPort: 68, toPort: Number(port), payload: Buffer.from(lines.join(''), 'hex') };
+    return {
+      frame: index + 1,
+      from: ipv4Any,
+      to: ipv4Broadcast,
+      fromPort: 68,
+      toPort: Number(port),
+      payload: Buffer.from(lines.join(''), 'hex'),
+    };
   });
 }
 

@@ -1,4 +1,5 @@
-// Tests that a store keeps acknowledged data through disk errors and power failures. By default a few points of one workload are tried; FARM_FAULTS=3 tries every point of three.
+// Tests that a store keeps acknowledged data through disk errors and power failures. By default a few points of one
+// workload are tried; FARM_FAULTS=3 tries every point of three.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -7,7 +8,10 @@ import { type Call, type Fault, RecordedDisk } from './recorded-disk.ts';
 
 /** Imports the store at run time, so that it uses the recorded disk. */
 export interface Workload {
-  /** Makes changes, repeats those that are refused, and reports each one that is acknowledged. Returns the function that closes the store. */
+  /**
+   * Makes changes, repeats those that are refused, and reports each one that is acknowledged. Returns the function that
+   * closes the store.
+   */
   readonly run: (directory: string, acknowledge: () => void) => Promise<() => Promise<void>>;
   /** Opens a copy of the store, and throws unless it has the first changes. */
   readonly check: (directory: string, acknowledged: number) => Promise<void>;
@@ -17,14 +21,18 @@ const courses = process.env['FARM_FAULTS'];
 const seeds = Array.from({ length: Number(courses ?? 1) }, (_, index) => index + 1);
 
 const faults: readonly (readonly [Call, Fault['code']])[] = [
-  ...(['write', 'sync', 'rename', 'close'] as const).flatMap((call) => (['EIO', 'ENOSPC', 'EDQUOT'] as const).map((code) => [call, code] as const)),
+  ...(['write', 'sync', 'rename', 'close'] as const).flatMap((call) =>
+    (['EIO', 'ENOSPC', 'EDQUOT'] as const).map((code) => [call, code] as const),
+  ),
   ['truncate', 'EIO'],
   ['open', 'EMFILE'],
 ];
 
 /** Returns the numbers below `end` in the long form, else a few of them. */
 function samplePoints(end: number, few: number, random: () => number): readonly number[] {
-  return courses !== undefined || end <= few ? [...new Array(end).keys()] : Array.from({ length: few }, () => Math.floor(random() * end));
+  return courses !== undefined || end <= few
+    ? [...new Array(end).keys()]
+    : Array.from({ length: few }, () => Math.floor(random() * end));
 }
 
 /** Runs `act`, and once more if it fails: the disk fails only once. */
@@ -91,12 +99,17 @@ export function describeFaults(store: string, courseOf: (random: () => number) =
       }
     });
 
-    test.each(faults)('after a failed %s (%s) the store keeps working, and a later power failure loses nothing', async (call, code) => {
-      for (const after of samplePoints(calls[call], 1, random)) {
-        const checked = record({ call, code, after }).then((ends) => checkAfter(ends.at(-1) ?? 0, ends));
-        await checked.catch((cause: unknown) => Promise.reject(new Error(`${call} number ${after} failed`, { cause })));
-        tried.faults += 1;
-      }
-    });
+    test.each(faults)(
+      'after a failed %s (%s) the store keeps working, and a later power failure loses nothing',
+      async (call, code) => {
+        for (const after of samplePoints(calls[call], 1, random)) {
+          const checked = record({ call, code, after }).then((ends) => checkAfter(ends.at(-1) ?? 0, ends));
+          await checked.catch((cause: unknown) =>
+            Promise.reject(new Error(`${call} number ${after} failed`, { cause })),
+          );
+          tried.faults += 1;
+        }
+      },
+    );
   });
 }

@@ -14,16 +14,24 @@ const programs = /^(?:farm|npm|git|cd|ip|systemctl|nginx|useradd|chown|apt-get|m
 
 export function documentedCommands(page: string): readonly Documented[] {
   return blocks(page).flatMap(({ first, lines }) => {
-    const starts = lines.flatMap((line, index) => (/^[$#] \S/.test(line) && !/^# /.test(line.replace(/^# farm\b/, '')) ? [index] : []));
+    const starts = lines.flatMap((line, index) =>
+      /^[$#] \S/.test(line) && !/^# /.test(line.replace(/^# farm\b/, '')) ? [index] : [],
+    );
     if (starts.length === 0) {
-      return lines.flatMap((line, index) => (programs.test(line) && !/[…]/.test(line) ? [{ command: line, line: first + index, output: undefined }] : []));
+      return lines.flatMap((line, index) =>
+        programs.test(line) && !/[…]/.test(line) ? [{ command: line, line: first + index, output: undefined }] : [],
+      );
     }
     return starts.map((start, index) => {
       const output = lines
         .slice(start + 1, starts[index + 1] ?? lines.length)
         .join('\n')
         .trimEnd();
-      return { command: (lines[start] ?? '').slice(2), line: first + start, output: output === '' ? undefined : output };
+      return {
+        command: (lines[start] ?? '').slice(2),
+        line: first + start,
+        output: output === '' ? undefined : output,
+      };
     });
   });
 }

@@ -1,17 +1,34 @@
-// A fake job engine whose jobs only count, which reveals duplicated, lost or rolled-back jobs. Pages use real sockets, as with CRIU.
+// A fake job engine whose jobs only count, which reveals duplicated, lost or rolled-back jobs. Pages use real sockets,
+// as with CRIU.
 import { type Duplex, PassThrough } from 'node:stream';
-import type { ArrivingJob, Attach, AttachedStreams, FrozenJob, JobEngine, RunningJob, PageStreamHandler } from '../../src/agent/jobs/job/types.ts';
+import type {
+  ArrivingJob,
+  Attach,
+  AttachedStreams,
+  FrozenJob,
+  JobEngine,
+  PageStreamHandler,
+  RunningJob,
+} from '../../src/agent/jobs/job/types.ts';
 import { FarmError } from '../../src/base/errors.ts';
+import type { StreamPositions } from '../../src/cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 import type { MigrationBlocker } from '../../src/cluster/messages/jobs.ts';
-import type { StreamPositions } from '../../src/cluster/messages/job-metadata.ts';
 import type { Ended } from '../../src/cluster/messages/streams.ts';
 import { memoryNotes } from './memory-notes.ts';
 import { socketPair } from './socket-pair.ts';
 
 export function jobSpec(home: number, deputy: number, more: Partial<JobSpec> = {}): JobSpec {
   return {
-    ...{ id: `${home}-${deputy}-77`, home, hostname: `n${home}`, deputy, args: ['awk', 'BEGIN{for(;;);}'], name: undefined, environment: ['HOME=/root'] },
+    ...{
+      id: `${home}-${deputy}-77`,
+      home,
+      hostname: `n${home}`,
+      deputy,
+      args: ['awk', 'BEGIN{for(;;);}'],
+      name: undefined,
+      environment: ['HOME=/root'],
+    },
     ...{
       directory: '/root',
       umask: 0o22,
@@ -131,7 +148,13 @@ export class FakeEngine implements JobEngine {
       resize: () => Promise.resolve(),
       giveWay() {},
       hasNewCode: () => false,
-      usage: () => Promise.resolve({ cpuTime: ((environment.counts.get(spec.id) ?? 0) - beganAt) * 1000, waited: 0, memory: environment.memory, processes: 1 }),
+      usage: () =>
+        Promise.resolve({
+          cpuTime: ((environment.counts.get(spec.id) ?? 0) - beganAt) * 1000,
+          waited: 0,
+          memory: environment.memory,
+          processes: 1,
+        }),
       obstacles: () => Promise.resolve(environment.obstacles),
       copy: async (pages) => ({ sent: await this.sendPages(pages, environment.memory), written: 0 }),
       freeze: async (pages, begun) => {
@@ -208,7 +231,8 @@ async function sendPages(pages: PageStreamHandler, bytes: number): Promise<numbe
   let answer = '';
   for await (const chunk of own) answer += String(chunk);
   own.destroy();
-  if (answer !== `${bytes}\n`) throw new FarmError('job.immovable', `the page server answered "${answer.trim()}" to ${bytes} bytes`);
+  if (answer !== `${bytes}\n`)
+    throw new FarmError('job.immovable', `the page server answered "${answer.trim()}" to ${bytes} bytes`);
   return bytes;
 }
 
@@ -231,4 +255,5 @@ export const fakeAttach: Attach = (job, from): AttachedStreams => {
   };
 };
 
-const positionsOf = (from: Parameters<Attach>[1]): StreamPositions => (typeof from === 'object' ? from : { input: 0, inputEnded: false, output: 0, errors: 0 });
+const positionsOf = (from: Parameters<Attach>[1]): StreamPositions =>
+  typeof from === 'object' ? from : { input: 0, inputEnded: false, output: 0, errors: 0 };

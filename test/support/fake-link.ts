@@ -31,7 +31,8 @@ export function fakeNetwork(): FakeNetwork {
 
   const reach = (from: number, to: number): FakeNode => {
     const target = nodes.get(to);
-    if (target === undefined || down.has(to) || down.has(from)) throw new FarmError('link.down', `node ${to} cannot be reached`);
+    if (target === undefined || down.has(to) || down.has(from))
+      throw new FarmError('link.down', `node ${to} cannot be reached`);
     return target;
   };
   const copy = (value: unknown): unknown => (value === undefined ? undefined : JSON.parse(JSON.stringify(value)));
@@ -67,7 +68,9 @@ export function fakeNetwork(): FakeNetwork {
         try {
           return copy(await answerer(self, copy(body)));
         } catch (error) {
-          const { code, message, hint }: { code: string; message: string; hint?: string } = JSON.parse(encodeFailure(error).subarray(4).toString());
+          const { code, message, hint }: { code: string; message: string; hint?: string } = JSON.parse(
+            encodeFailure(error).subarray(4).toString(),
+          );
           throw new FarmError(code, message, hint);
         }
       },

@@ -45,7 +45,8 @@ export class FakeLinks {
         const answerer = this.answerers.get(`${node} ${name}`);
         if (fate === 'lost' || answerer === undefined || this.down.has(node) || this.down.has(self)) throw gone(node);
         const answer: unknown = await answerer(self, JSON.parse(JSON.stringify(body)));
-        if (fate === 'cut' || this.down.has(self)) throw new FarmError('link.cut', `the connection to node ${node} broke`);
+        if (fate === 'cut' || this.down.has(self))
+          throw new FarmError('link.cut', `the connection to node ${node} broke`);
         return JSON.parse(JSON.stringify(answer));
       },
       answer: (name, handler) => void this.answerers.set(`${self} ${name}`, handler),

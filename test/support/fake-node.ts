@@ -8,10 +8,26 @@ import { FakeEngine, type FakeJobCluster, fakeAttach } from './fake-engine.ts';
 import { FakeLinks } from './fake-links.ts';
 import type { VirtualTimers } from './virtual-timers.ts';
 
-export const versions: Versions = { agent: '0.1.0', kernel: '6.12.1', criu: '4.1.1', image: 'mos', features: ['sse', 'sse2'] };
+export const versions: Versions = {
+  agent: '0.1.0',
+  kernel: '6.12.1',
+  criu: '4.1.1',
+  image: 'mos',
+  features: ['sse', 'sse2'],
+};
 
 export function fakeNode(self: number, more: Partial<ThisNode> = {}): ThisNode {
-  return { self, link: new FakeLinks().of(self), versions, member: () => undefined, others: () => [], now: () => 0, after() {}, log() {}, ...more };
+  return {
+    self,
+    link: new FakeLinks().of(self),
+    versions,
+    member: () => undefined,
+    others: () => [],
+    now: () => 0,
+    after() {},
+    log() {},
+    ...more,
+  };
 }
 
 /** Returns a node's clock and timer functions. */

@@ -19,10 +19,15 @@ const supervisor: string = join(top, 'dist', 'lab', 'supervisor.js');
 export const sharedImages: string = join(top, '.farm', 'images');
 
 export function farm(directory: string, ...args: readonly string[]): string {
-  return execFileSync(process.execPath, [command, '-C', directory, ...args], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
+  return execFileSync(process.execPath, [command, '-C', directory, ...args], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
 }
 
-/** A fresh farm in `.farm/<name>` with the Debian 13 image, or that of another recipe, root logged in on the consoles. */
+/**
+ * A fresh farm in `.farm/<name>` with the Debian 13 image, or that of another recipe, root logged in on the consoles.
+ */
 export function makeFarm(name: string, image = 'debian-13'): string {
   const directory = join(top, '.farm', name);
   rmSync(directory, { recursive: true, force: true });
@@ -63,13 +68,23 @@ export const kernelArgs: string = `${labKernelArgs} systemd.default_device_timeo
 
 /** Returns the built programs that a lab runs. */
 export function programsOf(directory: string): { readonly serve: LabOptions['serve']; readonly supervisor: string } {
-  return { serve: { command: process.execPath, args: [command, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', kernelArgs] }, supervisor };
+  return {
+    serve: {
+      command: process.execPath,
+      args: [command, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', kernelArgs],
+    },
+    supervisor,
+  };
 }
 
 /** Starts a lab with `farm serve` and a machine per node, unless `machines` is given. */
 export async function labOf(
   directory: string,
-  { memoryMiB = 512, machines, powerOn }: { readonly memoryMiB?: number; readonly machines?: LabOptions['machines']; readonly powerOn?: boolean } = {},
+  {
+    memoryMiB = 512,
+    machines,
+    powerOn,
+  }: { readonly memoryMiB?: number; readonly machines?: LabOptions['machines']; readonly powerOn?: boolean } = {},
 ): Promise<Lab> {
   const { nodes, networks } = loadFarm(directory);
   const [network] = networks;
@@ -78,36 +93,53 @@ export async function labOf(
     directory: join(directory, '.lab'),
     farmDirectory: directory,
     network: { interface: network.link.interface, address: { address: network.server, prefix: network.subnet.prefix } },
-    machines: machines ?? nodes.flatMap(({ name, mac }) => (mac === undefined ? [] : [{ name, mac, memoryMiB, firmware: 'bios' as const }])),
+    machines:
+      machines ??
+      nodes.flatMap(({ name, mac }) =>
+        mac === undefined ? [] : [{ name, mac, memoryMiB, firmware: 'bios' as const }],
+      ),
     ...programsOf(directory),
     ...(powerOn === undefined ? {} : { powerOn }),
   });
 }
 
 /** Polls `farm status` until `test` holds for all named nodes. If `signal` aborts, the error shows their stages. */
-export async function waitForNodes(directory: string, names: readonly string[], test: (node: NodeStatus) => boolean, seconds: number): Promise<readonly NodeStatus[]> {
+export async function waitForNodes(
+  directory: string,
+  names: readonly string[],
+  test: (node: NodeStatus) => boolean,
+  seconds: number,
+): Promise<readonly NodeStatus[]> {
   const end = Date.now() + seconds * 1000;
   for (;;) {
     const nodes = (await fetchStatus(directory)).nodes.filter(({ name }) => names.includes(name));
     if (nodes.length === names.length && nodes.every(test)) return nodes;
-    if (Date.now() > end) throw new Error(`after ${seconds} s: ${JSON.stringify(nodes.map(({ name, stage, detail }) => ({ name, stage, detail })))}`);
+    if (Date.now() > end)
+      throw new Error(
+        `after ${seconds} s: ${JSON.stringify(nodes.map(({ name, stage, detail }) => ({ name, stage, detail })))}`,
+      );
     await delay(500);
   }
 }
 
 let marks = 0;
 
-/** Runs a line in the root shell of a machine's console and gives what it printed. Throws if it does not end in time. */
+/**
+ * Runs a line in the root shell of a machine's console and gives what it printed. Throws if it does not end in time.
+ */
 export async function onConsole(lab: Lab, machine: string, line: string, seconds = 90): Promise<string> {
   const mark = `mark${++marks}x${process.pid}`;
   const log = lab.consoleLog(machine);
   const socket = connect(lab.consoleSocket(machine));
   socket.on('error', () => {}); // the wait below reports the failure
-  socket.resume(); // QEMU logs a byte twice if its client is slow, so drain the socket, and disconnect once the command starts
-  const failed = (): Error => new Error(`${machine} did not finish within ${seconds} s: ${line}\n${readFileSync(log, 'utf8').slice(-2000)}`);
+  // QEMU logs a byte twice if its client is slow, so drain the socket, and disconnect once the command starts.
+  socket.resume();
+  const failed = (): Error =>
+    new Error(`${machine} did not finish within ${seconds} s: ${line}\n${readFileSync(log, 'utf8').slice(-2000)}`);
   const end = AbortSignal.timeout(seconds * 1000);
   try {
-    // A login in progress drops type-ahead, so retry until the shell responds. The marker is typed in halves so that its echo does not match.
+    // A login in progress drops type-ahead, so retry until the shell responds. The marker is typed in halves so that
+    // its echo does not match.
     const knock = setInterval(() => socket.write(`echo '${mark}'-'ready'\r`), 1000);
     const ready = await waitForText(log, new RegExp(`${mark}-ready`), end).finally(() => clearInterval(knock));
     if (ready === undefined) throw failed();

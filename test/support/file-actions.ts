@@ -15,7 +15,10 @@ export type Action =
   | { readonly kind: 'rename'; readonly name: string; readonly to: string }
   | { readonly kind: 'remove'; readonly name: string };
 
-/** The mode of new files. A shared tree makes files with this one first, and leaves it if an unanswered CREATE was cut short. */
+/**
+ * The mode of new files. A shared tree makes files with this one first, and leaves it if an unanswered CREATE was cut
+ * short.
+ */
 const newMode = 0o600;
 const names = ['a', 'b', 'c', 'd', 'e'];
 
@@ -24,7 +27,8 @@ export function choose(state: State, random: () => number): Action {
   const any = names[below(names.length)] ?? 'a';
   const there = [...state.keys()][below(state.size)];
   const kind = below(8);
-  if (there === undefined || kind < 3) return { kind: 'write', name: any, at: below(12_000), bytes: Buffer.alloc(1 + below(5000), 1 + below(255)) };
+  if (there === undefined || kind < 3)
+    return { kind: 'write', name: any, at: below(12_000), bytes: Buffer.alloc(1 + below(5000), 1 + below(255)) };
   if (kind < 5) return { kind: 'resize', name: there, size: below(3) === 0 ? 0 : below(12_000) };
   if (kind === 5) return { kind: 'mode', name: there, mode: 0o600 + below(64) };
   return kind === 6 && there !== any ? { kind: 'rename', name: there, to: any } : { kind: 'remove', name: there };
@@ -33,7 +37,8 @@ export function choose(state: State, random: () => number): Action {
 export function changed(state: State, action: Action): State {
   const next = new Map(state);
   const { bytes, mode } = state.get(action.name) ?? { bytes: Buffer.alloc(0), mode: newMode };
-  const sized = (size: number) => Buffer.concat([bytes.subarray(0, size), Buffer.alloc(Math.max(0, size - bytes.length))]);
+  const sized = (size: number) =>
+    Buffer.concat([bytes.subarray(0, size), Buffer.alloc(Math.max(0, size - bytes.length))]);
   if (action.kind === 'write') {
     const text = sized(Math.max(bytes.length, action.at + action.bytes.length));
     action.bytes.copy(text, action.at);
@@ -55,11 +60,19 @@ const noEntry = 2;
 
 async function isDone(client: Nfs3Client, root: Buffer, action: Action, isRepeated: boolean): Promise<boolean> {
   if (action.kind === 'remove' || action.kind === 'rename') {
-    const { status } = await (action.kind === 'remove' ? client.remove(root, action.name) : client.rename(root, action.name, root, action.to));
-    // NOENT shows that the first call took effect, not that it is durable; that takes another acknowledged directory change.
-    return status === 0 || (isRepeated && status === noEntry && (await client.setattr(root, { mtime: 'now' })).status === 0);
+    const { status } = await (action.kind === 'remove'
+      ? client.remove(root, action.name)
+      : client.rename(root, action.name, root, action.to));
+    // NOENT shows that the first call took effect, not that it is durable; that takes another acknowledged directory
+    // change.
+    return (
+      status === 0 || (isRepeated && status === noEntry && (await client.setattr(root, { mtime: 'now' })).status === 0)
+    );
   }
-  const { handle } = action.kind === 'write' ? await client.create(root, action.name, { mode: newMode }) : await client.lookup(root, action.name);
+  const { handle } =
+    action.kind === 'write'
+      ? await client.create(root, action.name, { mode: newMode })
+      : await client.lookup(root, action.name);
   if (handle === undefined) return false;
   if (action.kind === 'resize') return (await client.setattr(handle, { size: action.size })).status === 0;
   if (action.kind === 'mode') return (await client.setattr(handle, { mode: action.mode })).status === 0;
@@ -84,6 +97,9 @@ export function described(state: State): Record<string, string> {
   return Object.fromEntries(
     [...state]
       .sort()
-      .map(([name, { bytes, mode }]) => [name, `${mode.toString(8)} ${bytes.length} ${createHash('sha256').update(bytes).digest('hex').slice(0, 8)}`]),
+      .map(([name, { bytes, mode }]) => [
+        name,
+        `${mode.toString(8)} ${bytes.length} ${createHash('sha256').update(bytes).digest('hex').slice(0, 8)}`,
+      ]),
   );
 }

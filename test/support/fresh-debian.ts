@@ -19,17 +19,35 @@ export interface FreshServer {
   end(): Promise<void>;
 }
 
-/** The packages of docs/getting-started/classroom.md, those that it takes for granted, and those that a lab, the image `minimal` and the batch queue need. */
+/**
+ * The packages of docs/getting-started/classroom.md, those that it takes for granted, and those that a lab, the image
+ * `minimal` and the batch queue need.
+ */
 function packages(): readonly string[] {
   const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
   const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1]?.split(' ') ?? []);
-  return [...named, 'nodejs', 'npm', 'git', 'systemd-sysv', 'udev', 'dbus', 'qemu-system-x86', 'ipxe-qemu', 'kmod', 'libnss-systemd'];
+  return [
+    ...named,
+    'nodejs',
+    'npm',
+    'git',
+    'systemd-sysv',
+    'udev',
+    'dbus',
+    'qemu-system-x86',
+    'ipxe-qemu',
+    'kmod',
+    'libnss-systemd',
+  ];
 }
 
 function freshRoot(): string {
   const root = join(top, '.farm', 'fresh-debian');
   if (existsSync(root)) return root;
-  const lists = ['/etc/apt/sources.list', ...readdirSync('/etc/apt/sources.list.d').map((name) => join('/etc/apt/sources.list.d', name))];
+  const lists = [
+    '/etc/apt/sources.list',
+    ...readdirSync('/etc/apt/sources.list.d').map((name) => join('/etc/apt/sources.list.d', name)),
+  ];
   const mirror = hostMirror(
     'debian',
     lists.filter(existsSync).map((path) => readFileSync(path, 'utf8')),
@@ -50,7 +68,10 @@ function freshRoot(): string {
   return root;
 }
 
-/** Arguments: the root, a directory for all that is written, npm's cache, and the first program. Names and certificates are this machine's. */
+/**
+ * Arguments: the root, a directory for all that is written, npm's cache, and the first program. Names and certificates
+ * are this machine's.
+ */
 const enter = /* sh */ `set -e
 root=$1 cache=$3
 cd "$2"
@@ -91,16 +112,40 @@ export async function startFreshServer({ systemd = false } = {}): Promise<FreshS
   for (const path of [srv, cache, group.path]) mkdirSync(path, { recursive: true });
   const spaces = ['--mount', '--pid', '--uts', '--ipc', '--cgroup', ...(systemd ? ['--net'] : [])];
   const { NODE_EXTRA_CA_CERTS, npm_config_registry } = process.env;
-  const env = { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root', container: 'farm-test', NODE_EXTRA_CA_CERTS, npm_config_registry };
-  const first = ['sh', '-c', enter, 'sh', root, scratch, cache, ...(systemd ? ['/sbin/init'] : ['sh', '-c', 'sleep infinity & wait'])];
+  const env = {
+    PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+    HOME: '/root',
+    container: 'farm-test',
+    NODE_EXTRA_CA_CERTS,
+    npm_config_registry,
+  };
+  const first = [
+    'sh',
+    '-c',
+    enter,
+    'sh',
+    root,
+    scratch,
+    cache,
+    ...(systemd ? ['/sbin/init'] : ['sh', '-c', 'sleep infinity & wait']),
+  ];
   const inGroup = ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path];
-  const keeper = spawn('sh', [...inGroup, 'unshare', ...spaces, '--fork', '--kill-child', ...first], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const keeper = spawn('sh', [...inGroup, 'unshare', ...spaces, '--fork', '--kill-child', ...first], {
+    env,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const ended = once(keeper, 'exit');
-  await Promise.race([once(keeper.stdout, 'data'), ended.then(() => Promise.reject(new Error('the fresh Debian has not started')))]);
+  await Promise.race([
+    once(keeper.stdout, 'data'),
+    ended.then(() => Promise.reject(new Error('the fresh Debian has not started'))),
+  ]);
   const pid = readFileSync(`/proc/${keeper.pid}/task/${keeper.pid}/children`, 'utf8').trim();
   return {
     srv,
-    run: async (script) => (await promisify(execFile)('nsenter', [...spaces, '--target', pid, 'sh', '-ec', `cd /srv; ${script}`], { env })).stdout.trim(),
+    run: async (script) =>
+      (
+        await promisify(execFile)('nsenter', [...spaces, '--target', pid, 'sh', '-ec', `cd /srv; ${script}`], { env })
+      ).stdout.trim(),
     async end() {
       await group.kill();
       await ended;

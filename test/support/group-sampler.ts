@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import { statOf } from '../../src/agent/jobs/criu/processes.ts';
-import type { Sampler, CpuActivity } from '../../src/agent/machine/sample.ts';
 import { ownCpuUsage, readCgroupCpuUsage } from '../../src/agent/machine/cpu-usage.ts';
+import type { CpuActivity, Sampler } from '../../src/agent/machine/sample.ts';
 import { loadUnits, noLoad, smoothLoad, usableMemory } from '../../src/cluster/load.ts';
 
 const top = '/sys/fs/cgroup';
@@ -11,7 +11,9 @@ const top = '/sys/fs/cgroup';
 /** Returns the pids in a cgroup subtree, ignoring cgroups that vanish. */
 function pidsBelow(path: string): readonly number[] {
   try {
-    const below = readdirSync(path, { withFileTypes: true }).flatMap((each) => (each.isDirectory() ? pidsBelow(`${path}/${each.name}`) : []));
+    const below = readdirSync(path, { withFileTypes: true }).flatMap((each) =>
+      each.isDirectory() ? pidsBelow(`${path}/${each.name}`) : [],
+    );
     return [...below, ...(readFileSync(`${path}/cgroup.procs`, 'utf8').match(/\d+/g) ?? []).map(Number)];
   } catch {
     return [];
@@ -31,11 +33,19 @@ export function groupSampler(): Sampler {
       last = look(at);
       const part = (name: 'all' | 'own'): number => (last[name] - before[name]) / Math.max(1, at - before.at);
       const running = pidsBelow(top).filter((pid) => pid !== process.pid && statOf(pid)?.state === 'R').length;
-      work = { runnable: Math.max(running, part('all')), working: part('all'), agent: { working: part('own'), waiting: 0 } };
+      work = {
+        runnable: Math.max(running, part('all')),
+        working: part('all'),
+        agent: { working: part('own'), waiting: 0 },
+      };
       load = smoothLoad(load, work.runnable);
       const [total, free] = [totalmem(), freemem()];
       return {
-        ...{ load: loadUnits(load.upper, 1, speed), utilization: Math.min(1, work.working), pressure: { cpu: 0, memory: 0, io: 0 } },
+        ...{
+          load: loadUnits(load.upper, 1, speed),
+          utilization: Math.min(1, work.working),
+          pressure: { cpu: 0, memory: 0, io: 0 },
+        },
         memory: { total, free, usable: usableMemory(total, free), swapTotal: 0, swapFree: 0 },
         rates: { networkIn: 0, networkOut: 0, diskRead: 0, diskWrite: 0 },
       };

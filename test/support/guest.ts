@@ -13,7 +13,10 @@ import { labKernelArgs } from '../../src/lab/lab.ts';
 import { labCpuModel } from '../../src/lab/qemu.ts';
 
 export interface GuestOptions {
-  /** A built image: its kernel, its initramfs' drivers, and `root.squashfs` as the machine's own root unless `root` is given. */
+  /**
+   * A built image: its kernel, its initramfs' drivers, and `root.squashfs` as the machine's own root unless `root` is
+   * given.
+   */
   readonly image: string;
   /** Another root, a squashfs too; it needs no kernel. */
   readonly root?: string;
@@ -37,7 +40,8 @@ const archiveAlignment = 4;
 /** Emulated on a busy machine. */
 const bootSeconds = 120;
 /** The shell of `guest-init.sh` has the serial line, and nothing waits for a network that nobody configures. */
-const systemdArgs = ' guest.systemd systemd.show_status=no systemd.mask=serial-getty@ttyS0.service systemd.mask=systemd-networkd-wait-online.service';
+const systemdArgs =
+  ' guest.systemd systemd.show_status=no systemd.mask=serial-getty@ttyS0.service systemd.mask=systemd-networkd-wait-online.service';
 
 export class Guest {
   private readonly child: ChildProcess;
@@ -65,8 +69,13 @@ export class Guest {
     const initrd = join(scratch, 'initrd');
     copyFileSync(join(image, 'initramfs'), initrd);
     const before = readFileSync(initrd).length;
-    writeFileSync(initrd, Buffer.concat([Buffer.alloc(-before & (archiveAlignment - 1)), await additions(options)]), { flag: 'a' });
-    const drives = [options.root ?? join(image, 'root.squashfs'), ...(options.files === undefined ? [] : [options.files])];
+    writeFileSync(initrd, Buffer.concat([Buffer.alloc(-before & (archiveAlignment - 1)), await additions(options)]), {
+      flag: 'a',
+    });
+    const drives = [
+      options.root ?? join(image, 'root.squashfs'),
+      ...(options.files === undefined ? [] : [options.files]),
+    ];
     const child = spawn(
       'ip',
       [
@@ -84,8 +93,16 @@ export class Guest {
         ],
         ...['-nodefaults', '-no-user-config', '-display', 'none', '-no-reboot', '-serial', 'stdio'],
         ...['-kernel', join(image, 'kernel'), '-initrd', initrd],
-        ...['-append', `${labKernelArgs} quiet panic=-1 guest.address=${options.address}${options.systemd === true ? systemdArgs : ''}`],
-        ...['-netdev', `tap,id=n0,ifname=${tap},script=no,downscript=no`, '-device', `virtio-net-pci,netdev=n0,mac=${mac},romfile=`],
+        ...[
+          '-append',
+          `${labKernelArgs} quiet panic=-1 guest.address=${options.address}${options.systemd === true ? systemdArgs : ''}`,
+        ],
+        ...[
+          '-netdev',
+          `tap,id=n0,ifname=${tap},script=no,downscript=no`,
+          '-device',
+          `virtio-net-pci,netdev=n0,mac=${mac},romfile=`,
+        ],
         ...drives.flatMap((file) => ['-drive', `if=virtio,format=raw,readonly=on,file=${file}`]),
       ],
       { stdio: ['pipe', 'pipe', 'inherit'] },
@@ -95,13 +112,20 @@ export class Guest {
     return guest;
   }
 
-  /** Runs lines of shell and gives what they print. Throws if the last one's status is not 0, or it takes longer than `seconds`. */
+  /**
+   * Runs lines of shell and gives what they print. Throws if the last one's status is not 0, or it takes longer than
+   * `seconds`.
+   */
   async run(lines: string, seconds = 60): Promise<string> {
     this.marks += 1;
     const mark = `mark${this.marks}`;
-    // The marks are typed in halves, which the shell joins: the echo of the typed line must not be taken for the answer.
+    // The marks are typed in halves, which the shell joins: the echo of the typed line must not be taken for the
+    // answer.
     this.child.stdin?.write(`echo '${mark}'-'begin'; { ${lines}\n}; echo '${mark}'-'end' $?\n`);
-    const [, said = '', status] = await this.until(new RegExp(`${mark}-begin\\r?\\n([\\s\\S]*?)${mark}-end (\\d+)\\r?\\n`), seconds);
+    const [, said = '', status] = await this.until(
+      new RegExp(`${mark}-begin\\r?\\n([\\s\\S]*?)${mark}-end (\\d+)\\r?\\n`),
+      seconds,
+    );
     const text = said.replaceAll('\r', '').trim();
     if (status !== '0') throw new Error(`status ${status} of: ${lines}\n${text}`);
     return text;
@@ -152,7 +176,10 @@ export class Guest {
   }
 }
 
-/** Returns the files that the image's initramfs does not have: the test's init, and the client for version 2 with everything it needs. */
+/**
+ * Returns the files that the image's initramfs does not have: the test's init, and the client for version 2 with
+ * everything it needs.
+ */
 async function additions({ image }: GuestOptions): Promise<Buffer> {
   const all = join(image, 'root/usr/lib/modules');
   const modules = join(all, kernelRelease(all));

@@ -33,7 +33,19 @@ export function hpcNode(id: number, more: Partial<HpcNode> = {}): HpcNode {
 /** Returns a job with default values. */
 export function hpcJob(pid: number, more: Partial<HpcJob> = {}): HpcJob {
   return {
-    ...{ pid, uid: 1000, command: 'awk', node: 1, atHome: true, moves: 0, locked: false, goingTo: undefined, cpu: 1, memory: 34 * mebibyte, used: 5000 },
+    ...{
+      pid,
+      uid: 1000,
+      command: 'awk',
+      node: 1,
+      atHome: true,
+      moves: 0,
+      locked: false,
+      goingTo: undefined,
+      cpu: 1,
+      memory: 34 * mebibyte,
+      used: 5000,
+    },
     ...{ obstacles: [], holds: [], thinks: 'no move would make the cluster faster', asked: '', saved: [] },
     ...more,
   };
@@ -43,12 +55,25 @@ export function hpcJob(pid: number, more: Partial<HpcJob> = {}): HpcJob {
 export function fourNodes(): HpcNode[] {
   return [
     hpcNode(1, { load: 25, utilization: 0.12 }),
-    hpcNode(2, { load: 380, cpus: 4, speed: 21_500, utilization: 0.96, age: 800, pressure: { cpu: 12.5, memory: 0, io: 1.25 } }),
+    hpcNode(2, {
+      load: 380,
+      cpus: 4,
+      speed: 21_500,
+      utilization: 0.96,
+      age: 800,
+      pressure: { cpu: 12.5, memory: 0, io: 1.25 },
+    }),
     hpcNode(3, {
       load: 104,
       flags: { ...noFlags, stay: true, block: true },
       age: 1900,
-      memory: { total: 1024 * mebibyte, free: 100 * mebibyte, usable: 64 * mebibyte, swapTotal: 512 * mebibyte, swapFree: 256 * mebibyte },
+      memory: {
+        total: 1024 * mebibyte,
+        free: 100 * mebibyte,
+        usable: 64 * mebibyte,
+        swapTotal: 512 * mebibyte,
+        swapFree: 256 * mebibyte,
+      },
     }),
     hpcNode(5, { status: 'down', age: 61_000 }),
   ];
@@ -67,7 +92,8 @@ export class HpcCluster implements HpcSource {
     this.list = this.list.map((node) => (node.id === id ? { ...node, ...more } : node));
   }
 
-  readonly setFlag = (flag: keyof AdminFlags, on: boolean) => this.change(1, { flags: { ...this.self().flags, [flag]: on } });
+  readonly setFlag = (flag: keyof AdminFlags, on: boolean) =>
+    this.change(1, { flags: { ...this.self().flags, [flag]: on } });
   readonly setSpeed = (speed: number) => this.change(1, { speed });
   readonly setGateways = (count: number) => {
     this.gatewayCount = count;
@@ -80,7 +106,11 @@ export class HpcCluster implements HpcSource {
     this.list = [{ ...this.self(), id: 0 }];
   };
   readonly expel = () => {
-    throw new FarmError('migration.absent', 'no guest can be sent away: this version does not migrate', 'mosctl block keeps guests out');
+    throw new FarmError(
+      'migration.absent',
+      'no guest can be sent away: this version does not migrate',
+      'mosctl block keeps guests out',
+    );
   };
   readonly bring = () => {
     throw new FarmError('migration.absent', 'no process can be brought home: this version does not migrate');

@@ -84,7 +84,11 @@ export function toolEnvironment(): ToolWorld {
         return { status: await tool(args, environment), out, complaint: errorText };
       } catch (error) {
         if (!(error instanceof FarmError)) throw error;
-        return { status: 2, out, complaint: `${errorText}${error.message}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}` };
+        return {
+          status: 2,
+          out,
+          complaint: `${errorText}${error.message}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`,
+        };
       }
     },
   };

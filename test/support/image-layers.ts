@@ -5,7 +5,10 @@ import { type ManifestEntry, parseMtree } from '../../src/image/formats/mtree.ts
 import type { TarEntry } from '../../src/image/formats/tar.ts';
 import type { LayerEntry } from './container-layout.ts';
 
-/** Yields the `wanted` paths of `image` (`images/NAME/VERSION`) in manifest order. Further names of a file become hard links. */
+/**
+ * Yields the `wanted` paths of `image` (`images/NAME/VERSION`) in manifest order. Further names of a file become hard
+ * links.
+ */
 export function* layerOfImage(image: string, wanted: (path: string) => boolean): Iterable<LayerEntry> {
   const first = new Map<number, string>();
   for (const entry of parseMtree(readFileSync(join(image, 'root.mtree')))) {
@@ -24,6 +27,9 @@ function headOf({ path, mode, uid, gid, mtime, device }: ManifestEntry, kind: Ta
 }
 
 function contentOf({ kind, path, target }: ManifestEntry, image: string): Partial<LayerEntry> {
-  if (kind === 'file') return { data: readFileSync(Buffer.from(`${Buffer.from(join(image, 'root')).toString('latin1')}/${path}`, 'latin1')) };
+  if (kind === 'file')
+    return {
+      data: readFileSync(Buffer.from(`${Buffer.from(join(image, 'root')).toString('latin1')}/${path}`, 'latin1')),
+    };
   return target === undefined ? {} : { target };
 }

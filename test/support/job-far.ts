@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { type Duplex, PassThrough } from 'node:stream';
-import type { JobEngine, RunningJob, PageStreamHandler } from '../../src/agent/jobs/job/types.ts';
+import type { JobEngine, PageStreamHandler, RunningJob } from '../../src/agent/jobs/job/types.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 
 /** Handle of a job migrated to another machine. */
@@ -57,7 +57,13 @@ export function near(engine: JobEngine): Place {
   };
 }
 
-type Told = { readonly answer?: unknown; readonly error?: string; readonly output?: string; readonly errors?: string; readonly ended?: number };
+type Told = {
+  readonly answer?: unknown;
+  readonly error?: string;
+  readonly output?: string;
+  readonly errors?: string;
+  readonly ended?: number;
+};
 
 export function far(address: string, port: number): Place {
   return {
@@ -91,7 +97,8 @@ export function far(address: string, port: number): Place {
       await call('receive', spec);
       return {
         listen: async () => tunnel(address, port, await call('listen')),
-        restore: async (images, unread) => void (await call('restore', { images: images.toString('base64'), unread: unread.toString('base64') })),
+        restore: async (images, unread) =>
+          void (await call('restore', { images: images.toString('base64'), unread: unread.toString('base64') })),
         async run() {
           await call('run');
           return {
@@ -160,7 +167,8 @@ async function serveJob(engine: JobEngine, socket: Socket, first: string): Promi
       listening.set(number, await arriving.listen());
       return number;
     },
-    restore: ({ images, unread }: { images: string; unread: string }) => arriving.restore(Buffer.from(images, 'base64'), Buffer.from(unread, 'base64')),
+    restore: ({ images, unread }: { images: string; unread: string }) =>
+      arriving.restore(Buffer.from(images, 'base64'), Buffer.from(unread, 'base64')),
     async run() {
       job = await arriving.run();
       job.output.on('data', (data: Buffer) => tell({ output: data.toString('base64') }));

@@ -28,7 +28,13 @@ const scenes: Readonly<Record<string, Partial<JobSpec> & { readonly args: readon
     groups: [33, 50],
     umask: 0o27,
   },
-  tree: { args: ['sh', '-c', '(while sleep 0.1; do echo tick; done) | { (sleep 1000 & sleep 1000) & n=0; while read -r t; do n=$((n+1)); echo $n; done; }'] },
+  tree: {
+    args: [
+      'sh',
+      '-c',
+      '(while sleep 0.1; do echo tick; done) | { (sleep 1000 & sleep 1000) & n=0; while read -r t; do n=$((n+1)); echo $n; done; }',
+    ],
+  },
   threads: { args: ['node', '-e', threads] },
   shared: { args: ['perl', '-e', shared] },
   files: {

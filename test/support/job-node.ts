@@ -1,6 +1,7 @@
 // Runs a job engine without the rest of the agent, on a node in a boot test.
-// `serve PORT` receives jobs. `move HOST:PORT|here SCENE...` starts a job of each scene, moves it, checks whether it goes on, and prints the result as a line
-// of JSON. `leave` and `find` test the files and processes that a killed agent leaves.
+// `serve PORT` receives jobs. `move HOST:PORT|here SCENE...` starts a job of each scene, moves it, checks whether it
+// goes on, and prints the result as a line of JSON. `leave` and `find` test the files and processes that a killed agent
+// leaves.
 import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { openAgentLog } from '../../src/agent/log.ts';
 import { far, near, type Place, serveEngine } from './job-far.ts';
@@ -11,7 +12,13 @@ const log = openAgentLog(process.stderr, false);
 const [command = '', ...args] = process.argv.slice(2);
 
 /** Separate directories and cgroups let one machine be both source and target. */
-const engineAt = (name: string) => startJobEngine({ log, rootOf: async () => '/', directory: `/run/test-${name}`, cgroups: `/sys/fs/cgroup/test-${name}` });
+const engineAt = (name: string) =>
+  startJobEngine({
+    log,
+    rootOf: async () => '/',
+    directory: `/run/test-${name}`,
+    cgroups: `/sys/fs/cgroup/test-${name}`,
+  });
 
 const say = (value: object): void => void process.stdout.write(`${JSON.stringify(value)}\n`);
 
@@ -20,7 +27,10 @@ if (command === 'serve') {
   process.stdout.write('ready\n');
 } else if (command === 'leave') {
   // This process ends without tidying up, like an agent that is killed.
-  const job = await (await engineAt('source')).start({ ...plainSpec(50, 'n1'), args: ['sh', '-c', 'while read -r x; do echo "$x"; done; exit 5'] });
+  const job = await (await engineAt('source')).start({
+    ...plainSpec(50, 'n1'),
+    args: ['sh', '-c', 'while read -r x; do echo "$x"; done; exit 5'],
+  });
   job.input.write('one\n');
   process.kill(process.pid, 'SIGKILL');
 } else if (command === 'find') {
@@ -39,7 +49,8 @@ if (command === 'serve') {
 } else {
   const source = await engineAt('source');
   const [where = 'here', ...names] = args;
-  const place: Place = where === 'here' ? near(await engineAt('target')) : far(where.split(':')[0] ?? '', Number(where.split(':')[1]));
+  const place: Place =
+    where === 'here' ? near(await engineAt('target')) : far(where.split(':')[0] ?? '', Number(where.split(':')[1]));
   for (const [index, name] of names.entries()) {
     const started = process.hrtime.bigint();
     try {

@@ -1,8 +1,9 @@
-// Runs job test steps on the node itself, where waiting for output is cheap. Each returns its observations for the test to check.
+// Runs job test steps on the node itself, where waiting for output is cheap. Each returns its observations for the test
+// to check.
 
 import type { JobEngine, PreCopyRound } from '../../src/agent/jobs/job/types.ts';
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
-import type { RemoteJob, Place } from './job-far.ts';
+import type { Place, RemoteJob } from './job-far.ts';
 import { plainSpec } from './job-fixtures.ts';
 
 /** Collects a job's output across nodes. */
@@ -93,7 +94,11 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
   async thaw(source, place) {
     const spec = {
       ...plainSpec(1, 'n1'),
-      args: ['sh', '-c', 'trap "echo continued" CONT; trap "echo child" CHLD; while read -r x; do echo "$x"; done; echo over; exit 3'],
+      args: [
+        'sh',
+        '-c',
+        'trap "echo continued" CONT; trap "echo child" CHLD; while read -r x; do echo "$x"; done; echo over; exit 3',
+      ],
     };
     const job = await source.start(spec);
     const output = new JobOutput();
@@ -136,7 +141,10 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
 
   /** The monotonic clock continues regardless of the target's clock. */
   async clock(source, place) {
-    const spec = { ...plainSpec(3, 'n1'), args: ['sh', '-c', 'while read -r x; do read -r up rest < /proc/uptime; echo $up; done'] };
+    const spec = {
+      ...plainSpec(3, 'n1'),
+      args: ['sh', '-c', 'while read -r x; do read -r up rest < /proc/uptime; echo $up; done'],
+    };
     const job = await source.start(spec);
     const output = new JobOutput();
     output.listen(job.output);
@@ -153,7 +161,12 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
 
   /** Migrates an interactive shell with a stopped job while in use. */
   async terminal(source, place) {
-    const spec: JobSpec = { ...plainSpec(4, 'n1'), args: ['bash', '--norc', '--noediting', '-i'], streams: 'terminal', window: { columns: 77, rows: 22 } };
+    const spec: JobSpec = {
+      ...plainSpec(4, 'n1'),
+      args: ['bash', '--norc', '--noediting', '-i'],
+      streams: 'terminal',
+      window: { columns: 77, rows: 22 },
+    };
     const job = await source.start(spec);
     const screen = new JobOutput();
     screen.listen(job.output);
@@ -189,12 +202,20 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     const kinds: Readonly<Record<string, Partial<JobSpec> & { readonly needs: string }>> = {
       socket: {
         needs: 'perl',
-        args: ['perl', '-e', '$| = 1; socket(S, 2, 1, 6); bind(S, pack("Sna4x8", 2, 4711, "\\x7f\\0\\0\\1")); listen(S, 1); print "ready\\n"; sleep 1000'],
+        args: [
+          'perl',
+          '-e',
+          '$| = 1; socket(S, 2, 1, 6); bind(S, pack("Sna4x8", 2, 4711, "\\x7f\\0\\0\\1")); listen(S, 1); print "ready\\n"; sleep 1000',
+        ],
       },
       realtime: { needs: 'chrt', args: ['chrt', '--fifo', '1', 'sh', '-c', 'echo ready; read -r x'] },
       traced: {
         needs: 'perl',
-        args: ['perl', '-e', '$| = 1; if (!fork) { syscall(101, 0, 0, 0, 0); kill 19, $$ } waitpid(-1, 2); print "ready\\n"; sleep 1000'],
+        args: [
+          'perl',
+          '-e',
+          '$| = 1; if (!fork) { syscall(101, 0, 0, 0, 0); kill 19, $$ } waitpid(-1, 2); print "ready\\n"; sleep 1000',
+        ],
       },
       namespace: { needs: 'unshare', args: ['unshare', '--uts', 'sh', '-c', 'echo ready; read -r x'] },
       none: { needs: 'sh', args: ['sh', '-c', 'sleep 1000 | cat & echo ready; read -r x'] },
@@ -205,7 +226,9 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
       const output = new JobOutput();
       output.listen(job.output);
       await output.until(/ready/);
-      seen[kind] = (await job.obstacles()).map(({ code, message }) => `${code}: ${message.replaceAll(/\(\d+\)|process \d+/g, '#')}`);
+      seen[kind] = (await job.obstacles()).map(
+        ({ code, message }) => `${code}: ${message.replaceAll(/\(\d+\)|process \d+/g, '#')}`,
+      );
       await job.signal('SIGKILL');
       await job.ended;
     }

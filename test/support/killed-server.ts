@@ -1,4 +1,5 @@
-// Runs witness.ts on a new farm, in a network namespace whose loopback has the addresses of server and nodes. Needs root.
+// Runs witness.ts on a new farm, in a network namespace whose loopback has the addresses of server and nodes. Needs
+// root.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +29,18 @@ export async function killUnderLoad(kills: number, seed: number): Promise<Readon
   makeSpaces([space]);
   try {
     ip('-n', space, 'address', 'add', '10.11.0.1/24', 'dev', 'lo');
-    const args = ['netns', 'exec', space, process.execPath, witness, command, farm, `/debian-13/${version}`, String(kills), String(seed)];
+    const args = [
+      'netns',
+      'exec',
+      space,
+      process.execPath,
+      witness,
+      command,
+      farm,
+      `/debian-13/${version}`,
+      String(kills),
+      String(seed),
+    ];
     const { stdout } = await promisify(execFile)('ip', args, { timeout: (kills + 2) * killCycleTimeoutMs });
     rmSync(top, { recursive: true });
     return JSON.parse(stdout);

@@ -15,7 +15,8 @@ for (const probe of probes) {
   const [network = '', text = ''] = probe.split(':');
   const address = parseIpv4(text);
   await prober.open(network);
-  if (address !== undefined) say({ probe: text, can: prober.canProbe(network), ...(await prober.probe(network, address)) });
+  if (address !== undefined)
+    say({ probe: text, can: prober.canProbe(network), ...(await prober.probe(network, address)) });
 }
 const pool = testPool('10.11.0.2-10.11.0.4', { subnet: '10.11.0.1/24' });
 const store = openLeases({ path, log, clock: { now: () => Date.now() }, elapsed: () => performance.now(), prober });

@@ -30,7 +30,9 @@ export function testPool(
 }
 
 function macOf(client: number): Mac {
-  return mac(`52:54:00:${[client >> 16, client >> 8, client].map((byte) => (byte & 255).toString(16).padStart(2, '0')).join(':')}`);
+  return mac(
+    `52:54:00:${[client >> 16, client >> 8, client].map((byte) => (byte & 255).toString(16).padStart(2, '0')).join(':')}`,
+  );
 }
 
 export function claimOf(client: number, pool: Pool, more: Partial<LeaseClaim> = {}): LeaseClaim {

@@ -2,12 +2,12 @@
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { readTestArguments } from '../../src/nlm/arguments.ts';
-import type { NlmCaller, LockAccessChecks } from '../../src/nlm/dependencies.ts';
+import type { LockAccessChecks, NlmCaller } from '../../src/nlm/dependencies.ts';
 import { LockService, type LockServiceOptions } from '../../src/nlm/lock-service.ts';
 import { MonitoredClients, type MonitoredEntry, MonitoredRecord } from '../../src/nlm/monitored.ts';
-import { type LockArguments, type NlmStatus, nlmProcedures, nlmProgram, type NlmLock } from '../../src/nlm/nlm.ts';
+import { type LockArguments, type NlmLock, type NlmStatus, nlmProcedures, nlmProgram } from '../../src/nlm/nlm.ts';
 import { nsmProgram, readStateChange } from '../../src/nlm/nsm.ts';
-import type { RemoteReply, RemoteCall } from '../../src/nlm/remote-call.ts';
+import type { RemoteCall, RemoteReply } from '../../src/nlm/remote-call.ts';
 import { writeStatusResult } from '../../src/nlm/results.ts';
 import { VirtualTimers } from './virtual-timers.ts';
 
@@ -87,8 +87,21 @@ export class LockFixture {
     return { client, port: 700, transport: 'tcp', server, version: 4, credential: { flavor: 'none' } };
   }
 
-  lock(client: Ipv4, svid: number, rest: Partial<LockArguments> & Partial<NlmLock> = {}, asynchronous = false): NlmStatus | Promise<NlmStatus> {
-    const args = { cookie: Buffer.from('c'), block: false, exclusive: true, reclaim: false, state: 1, ...rest, lock: wantedLock(svid, rest) };
+  lock(
+    client: Ipv4,
+    svid: number,
+    rest: Partial<LockArguments> & Partial<NlmLock> = {},
+    asynchronous = false,
+  ): NlmStatus | Promise<NlmStatus> {
+    const args = {
+      cookie: Buffer.from('c'),
+      block: false,
+      exclusive: true,
+      reclaim: false,
+      state: 1,
+      ...rest,
+      lock: wantedLock(svid, rest),
+    };
     return this.service.lock(this.asker(client), args, { monitored: true, asynchronous });
   }
 
@@ -97,11 +110,19 @@ export class LockFixture {
   }
 
   cancel(client: Ipv4, svid: number, rest: Partial<NlmLock> = {}): NlmStatus {
-    return this.service.cancel(this.asker(client), { cookie: Buffer.from('c'), exclusive: true, lock: wantedLock(svid, rest) });
+    return this.service.cancel(this.asker(client), {
+      cookie: Buffer.from('c'),
+      exclusive: true,
+      lock: wantedLock(svid, rest),
+    });
   }
 
   test(client: Ipv4, svid: number, rest: Partial<NlmLock> = {}): NlmStatus {
-    return this.service.test(this.asker(client), { cookie: Buffer.from('c'), exclusive: true, lock: wantedLock(svid, rest) }).status;
+    return this.service.test(this.asker(client), {
+      cookie: Buffer.from('c'),
+      exclusive: true,
+      lock: wantedLock(svid, rest),
+    }).status;
   }
 
   toldTo(client: Ipv4): readonly Told['what'][] {
@@ -115,8 +136,18 @@ export class LockFixture {
       permit: (handle, caller, exclusive) => this.permit(handle, caller, exclusive),
     };
     const log = (_level: string, event: string, fields = {}) => void this.events.push({ event, fields });
-    const dependencies = { callbacks: questions, timers: this.timers, log, call: (call: RemoteCall) => this.call(call) };
-    return new LockService({ dependencies, monitored: new MonitoredClients(this.disk.read(), this.disk), firstCookie: 7, ...this.options });
+    const dependencies = {
+      callbacks: questions,
+      timers: this.timers,
+      log,
+      call: (call: RemoteCall) => this.call(call),
+    };
+    return new LockService({
+      dependencies,
+      monitored: new MonitoredClients(this.disk.read(), this.disk),
+      firstCookie: 7,
+      ...this.options,
+    });
   }
 
   private async call(call: RemoteCall): Promise<RemoteReply> {
@@ -143,6 +174,9 @@ export class LockFixture {
   }
 }
 
-function wantedLock(svid: number, { handle = Buffer.from('file a'), offset = 0n, length = 10n }: Partial<NlmLock>): NlmLock {
+function wantedLock(
+  svid: number,
+  { handle = Buffer.from('file a'), offset = 0n, length = 10n }: Partial<NlmLock>,
+): NlmLock {
   return { caller: 'a-node', handle, ownerHandle: Buffer.from(`${svid}@a-node`), svid, offset, length };
 }

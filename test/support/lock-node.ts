@@ -3,16 +3,22 @@ import type { Ipv4 } from '../../src/base/addresses.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { silentLog } from '../../src/base/log.ts';
 import type { Service } from '../../src/base/service.ts';
-import { readTestArguments, writeCancelArguments, writeLockArguments, writeTestArguments, writeUnlockArguments } from '../../src/nlm/arguments.ts';
+import {
+  readTestArguments,
+  writeCancelArguments,
+  writeLockArguments,
+  writeTestArguments,
+  writeUnlockArguments,
+} from '../../src/nlm/arguments.ts';
 import {
   type LockArguments,
+  type NlmLock,
   type NlmStatus,
   type NlmVersion,
   nlmProcedures,
   nlmProgram,
   nlmVersions,
   type TestArguments,
-  type NlmLock,
 } from '../../src/nlm/nlm.ts';
 import { nsmProcedures, nsmProgram, readStateChange, type StateChange } from '../../src/nlm/nsm.ts';
 import { readStatusResult, writeStatusResult } from '../../src/nlm/results.ts';
@@ -52,7 +58,12 @@ export interface LockNode extends Pick<Service, 'close'> {
   readonly notices: AsyncQueue<StateChange>;
   /** The answer of this node to GRANTED. */
   willingness: NlmStatus;
-  ask(to: Ipv4, over: Over, procedure: keyof typeof nlmProcedures, args: (writer: ByteWriter) => void): Promise<ByteReader>;
+  ask(
+    to: Ipv4,
+    over: Over,
+    procedure: keyof typeof nlmProcedures,
+    args: (writer: ByteWriter) => void,
+  ): Promise<ByteReader>;
   lock(
     to: Ipv4,
     over: Over,
@@ -87,7 +98,14 @@ export async function serveWithMapper(
 ): Promise<Service & { port: number }> {
   const server = await startRpcServer({ name: 'node', address, port: 0, transports: over, programs, log: silentLog });
   const mappings = mappingsOf(programs, over, server.port);
-  const mapper = await startRpcServer({ name: 'portmap', address, port, transports, programs: [portmap({ address, mappings, now: () => 0 })], log: silentLog });
+  const mapper = await startRpcServer({
+    name: 'portmap',
+    address,
+    port,
+    transports,
+    programs: [portmap({ address, mappings, now: () => 0 })],
+    log: silentLog,
+  });
   const close = async () => {
     await Promise.all([server.close(), mapper.close()]);
   };
@@ -99,7 +117,11 @@ export function wantedLock(svid: number, rest: Partial<NlmLock> = {}): NlmLock {
   return { caller: 'node', handle, ownerHandle, svid, offset, length };
 }
 
-export async function startLockNode({ address, portmapPort, transports: over = transports }: NodeOptions): Promise<LockNode> {
+export async function startLockNode({
+  address,
+  portmapPort,
+  transports: over = transports,
+}: NodeOptions): Promise<LockNode> {
   const grants: LockNode['grants'] = new AsyncQueue();
   const results: LockNode['results'] = new AsyncQueue();
   const notices: LockNode['notices'] = new AsyncQueue();
@@ -113,7 +135,9 @@ export async function startLockNode({ address, portmapPort, transports: over = t
     const granted = (args: ByteReader, procedure: string) => {
       const { cookie, exclusive, lock } = readTestArguments(args, version);
       grants.push({ version, procedure, exclusive, cookie: Buffer.from(cookie), lock });
-      return { encode: (writer: ByteWriter) => writeStatusResult(writer, version, { cookie, status: node.willingness }) };
+      return {
+        encode: (writer: ByteWriter) => writeStatusResult(writer, version, { cookie, status: node.willingness }),
+      };
     };
     define('GRANTED', (_caller, args) => granted(args, 'GRANTED'));
     define('GRANTED_MSG', (_caller, args) => {
@@ -147,7 +171,14 @@ export async function startLockNode({ address, portmapPort, transports: over = t
 
   const ask: LockNode['ask'] = async (to, { version, transport }, procedure, args) => {
     const numbers = { program: nlmProgram, version, procedure: nlmProcedures[procedure] };
-    const answer = await caller.call({ from: address, to, transports: [transport], repeatable: false, ...numbers, args });
+    const answer = await caller.call({
+      from: address,
+      to,
+      transports: [transport],
+      repeatable: false,
+      ...numbers,
+      args,
+    });
     if (answer.kind !== 'answered') throw new Error(`${procedure}: ${answer.reason}`);
     return answer.results;
   };
@@ -160,17 +191,29 @@ export async function startLockNode({ address, portmapPort, transports: over = t
     ask,
     call: (call) => caller.call(call),
     lock: async (to, over, svid, rest = {}, procedure = 'LOCK') => {
-      const args = { cookie, block: false, exclusive: true, reclaim: false, state: 1, ...rest, lock: wantedLock(svid, rest) };
+      const args = {
+        cookie,
+        block: false,
+        exclusive: true,
+        reclaim: false,
+        state: 1,
+        ...rest,
+        lock: wantedLock(svid, rest),
+      };
       const reader = await ask(to, over, procedure, (writer) => writeLockArguments(writer, over.version, args));
       return procedure === 'LOCK_MSG' ? 'GRANTED' : readStatusResult(reader).status;
     },
     unlock: async (to, over, svid, rest) => {
       const lock = wantedLock(svid, rest);
-      return readStatusResult(await ask(to, over, 'UNLOCK', (writer) => writeUnlockArguments(writer, over.version, { cookie, lock }))).status;
+      return readStatusResult(
+        await ask(to, over, 'UNLOCK', (writer) => writeUnlockArguments(writer, over.version, { cookie, lock })),
+      ).status;
     },
     cancel: async (to, over, svid, rest) => {
       const args = { cookie, block: true, exclusive: true, lock: wantedLock(svid, rest) };
-      return readStatusResult(await ask(to, over, 'CANCEL', (writer) => writeCancelArguments(writer, over.version, args))).status;
+      return readStatusResult(
+        await ask(to, over, 'CANCEL', (writer) => writeCancelArguments(writer, over.version, args)),
+      ).status;
     },
     test: (to, over, svid, rest) => {
       const args = { cookie, exclusive: true, lock: wantedLock(svid, rest) };

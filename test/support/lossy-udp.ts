@@ -12,8 +12,8 @@ export interface LossyUdp {
 const lateDelayMs = 3;
 
 /**
- * Forwards to `serverPort`, then to whatever port the answers come from. `loss` and `late`: of each direction, 0 to 1. Requests themselves
- * are not lost.
+ * Forwards to `serverPort`, then to whatever port the answers come from. `loss` and `late`: of each direction, 0 to 1.
+ * Requests themselves are not lost.
  */
 export async function lossyUdp(serverPort: number, loss: number, random: () => number, late = 0): Promise<LossyUdp> {
   const front = createSocket('udp4');

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ImageManifest, versionOf } from '../../src/image/manifest.ts';
 import { formatMtree } from '../../src/image/formats/mtree.ts';
+import { type ImageManifest, versionOf } from '../../src/image/manifest.ts';
 import { openBuildDirectory, publish } from '../../src/image/publish.ts';
 import { RootWriter } from '../../src/image/root/root-writer.ts';
 
@@ -19,7 +19,10 @@ export interface MadeImage {
 const epoch = 1_750_000_000;
 
 /** Publishes an image in `images` and returns its version. */
-export async function makeImage(images: string, { name, files, packages = {}, built = epoch * 1000 }: MadeImage): Promise<string> {
+export async function makeImage(
+  images: string,
+  { name, files, packages = {}, built = epoch * 1000 }: MadeImage,
+): Promise<string> {
   const directory = join(images, name);
   const building = openBuildDirectory(directory);
   const root = new RootWriter(join(building, 'root'));
@@ -35,11 +38,18 @@ export async function makeImage(images: string, { name, files, packages = {}, bu
   const entries = root.finish();
   writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
   mkdirSync(join(building, 'loaders'));
-  const parts: Record<string, string | Buffer> = { initramfs: 'initramfs', kernel: 'kernel', 'loaders/ipxe.efi': 'a loader' };
+  const parts: Record<string, string | Buffer> = {
+    initramfs: 'initramfs',
+    kernel: 'kernel',
+    'loaders/ipxe.efi': 'a loader',
+  };
   for (const [path, content] of Object.entries(parts)) writeFileSync(join(building, path), content);
   const all: Record<string, string | Buffer> = { ...parts, 'root.mtree': formatMtree(entries) };
   const contents = Object.fromEntries(
-    Object.entries(all).map(([path, content]) => [path, { sha256: createHash('sha256').update(content).digest('hex'), size: content.length }]),
+    Object.entries(all).map(([path, content]) => [
+      path,
+      { sha256: createHash('sha256').update(content).digest('hex'), size: content.length },
+    ]),
   );
   const manifest: ImageManifest = {
     name,

@@ -183,12 +183,15 @@ export class MemoryTree implements Tree {
     const object = this.object(this.lookup(from, name));
     const replaced = this.objects.get(target.entries.get(checked(newName))?.id ?? 0);
     if (replaced === object) return;
-    if (object.kind === 'directory' && this.isWithin(to, object.id)) throw new TreeError('INVAL', 'a directory cannot move into itself');
-    if (replaced !== undefined && this.isWithin(from, replaced.id)) throw new TreeError('NOTEMPTY', 'it holds what is to be moved');
+    if (object.kind === 'directory' && this.isWithin(to, object.id))
+      throw new TreeError('INVAL', 'a directory cannot move into itself');
+    if (replaced !== undefined && this.isWithin(from, replaced.id))
+      throw new TreeError('NOTEMPTY', 'it holds what is to be moved');
     if (replaced !== undefined) this.checkReplacing(object, replaced);
     // The directory that is replaced gives up the link that this one needs.
     if (object.kind === 'directory' && source !== target && replaced === undefined) this.countLink(target, 1);
-    else if (object.kind === 'directory' && replaced !== undefined) this.directory(to).links += source === target ? 0 : 1;
+    else if (object.kind === 'directory' && replaced !== undefined)
+      this.directory(to).links += source === target ? 0 : 1;
     this.leave(source, name);
     if (replaced !== undefined) {
       this.leave(target, newName);
@@ -203,7 +206,12 @@ export class MemoryTree implements Tree {
 
   space(): Space {
     const { totalBytes, totalObjects } = this.limits;
-    return { totalBytes, freeBytes: totalBytes - this.usedBytes, totalObjects, freeObjects: totalObjects - this.objects.size };
+    return {
+      totalBytes,
+      freeBytes: totalBytes - this.usedBytes,
+      totalObjects,
+      freeObjects: totalObjects - this.objects.size,
+    };
   }
 
   stable(): Promise<void> {
@@ -236,8 +244,12 @@ export class MemoryTree implements Tree {
     visit(this.object(this.root));
     let bytes = 0;
     for (const object of this.objects.values()) {
-      claim(object.links === links.get(object.id), `object ${object.id} says ${object.links} links and has ${links.get(object.id)}`);
-      for (const number of object.pages.keys()) claim(number * pageBytes < object.size, `page ${number} of ${object.id}`);
+      claim(
+        object.links === links.get(object.id),
+        `object ${object.id} says ${object.links} links and has ${links.get(object.id)}`,
+      );
+      for (const number of object.pages.keys())
+        claim(number * pageBytes < object.size, `page ${number} of ${object.id}`);
       bytes += object.pages.size * pageBytes;
     }
     claim(bytes === this.usedBytes, `pages have ${bytes} bytes, ${this.usedBytes} are counted`);
@@ -291,7 +303,8 @@ export class MemoryTree implements Tree {
   private resize(file: MemoryObject, size: number): void {
     if (size > this.limits.fileSizeMax) throw new TreeError('FBIG', `${size} bytes`);
     const last = Math.floor(size / pageBytes);
-    for (const number of [...file.pages.keys()]) if (number > last || number * pageBytes === size) this.dropPage(file, number);
+    for (const number of [...file.pages.keys()])
+      if (number > last || number * pageBytes === size) this.dropPage(file, number);
     file.pages.get(last)?.fill(0, size % pageBytes);
     file.size = size;
   }
@@ -327,8 +340,10 @@ export class MemoryTree implements Tree {
   }
 
   private checkReplacing(object: MemoryObject, replaced: MemoryObject): void {
-    if (object.kind === 'directory' && replaced.kind !== 'directory') throw new TreeError('NOTDIR', 'a directory replaces directories only');
-    if (object.kind !== 'directory' && replaced.kind === 'directory') throw new TreeError('ISDIR', 'only a directory replaces a directory');
+    if (object.kind === 'directory' && replaced.kind !== 'directory')
+      throw new TreeError('NOTDIR', 'a directory replaces directories only');
+    if (object.kind !== 'directory' && replaced.kind === 'directory')
+      throw new TreeError('ISDIR', 'only a directory replaces a directory');
     if (replaced.entries.size > 0) throw new TreeError('NOTEMPTY', 'the directory to be replaced is not empty');
   }
 
@@ -346,13 +361,20 @@ export class MemoryTree implements Tree {
     const { seconds, nanoseconds } = this.lastTime;
     const later = time.seconds > seconds || (time.seconds === seconds && time.nanoseconds > nanoseconds);
     if (later) this.lastTime = time;
-    else this.lastTime = nanoseconds === 999_999_999 ? { seconds: seconds + 1, nanoseconds: 0 } : { seconds, nanoseconds: nanoseconds + 1 };
+    else
+      this.lastTime =
+        nanoseconds === 999_999_999
+          ? { seconds: seconds + 1, nanoseconds: 0 }
+          : { seconds, nanoseconds: nanoseconds + 1 };
     return this.lastTime;
   }
 }
 
 /** The parts of the pages that a range of a file covers; `at` is where each begins within the range. */
-function* pieces(offset: number, length: number): Iterable<{ page: number; start: number; at: number; length: number }> {
+function* pieces(
+  offset: number,
+  length: number,
+): Iterable<{ page: number; start: number; at: number; length: number }> {
   for (let at = 0; at < length; ) {
     const start = (offset + at) % pageBytes;
     const part = Math.min(pageBytes - start, length - at);
@@ -363,7 +385,8 @@ function* pieces(offset: number, length: number): Iterable<{ page: number; start
 
 function checked(name: Name): Name {
   if (name.length > nameMax) throw new TreeError('NAMETOOLONG', `${name.length} bytes`);
-  if (name === '' || name === '.' || name === '..' || /[/\0]|[^\0-\xff]/.test(name)) throw new TreeError('BADNAME', JSON.stringify(name));
+  if (name === '' || name === '.' || name === '..' || /[/\0]|[^\0-\xff]/.test(name))
+    throw new TreeError('BADNAME', JSON.stringify(name));
   return name;
 }
 

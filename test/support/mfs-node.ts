@@ -1,4 +1,5 @@
-// Serves a node's files for the /mfs tests, without the rest of the agent. Runs bundled in a namespace or guest, and reads commands from stdin.
+// Serves a node's files for the /mfs tests, without the rest of the agent. Runs bundled in a namespace or guest, and
+// reads commands from stdin.
 import { createInterface } from 'node:readline';
 import { kernelMounts, startRoots } from '../../src/agent/jobs/criu/root.ts';
 import { startRootsServer } from '../../src/agent/jobs/locks/roots-server.ts';
@@ -24,17 +25,34 @@ interface Settings {
 const key = Buffer.alloc(32, 'the farm key');
 
 async function main(): Promise<void> {
-  const { self, host, peers, top, scratch, mountPoint, linkPort, mfsPort, privileged }: Settings = JSON.parse(process.argv[2] ?? '{}');
+  const { self, host, peers, top, scratch, mountPoint, linkPort, mfsPort, privileged }: Settings = JSON.parse(
+    process.argv[2] ?? '{}',
+  );
   const say = (event: string, fields: object = {}) => process.stdout.write(`${JSON.stringify({ event, ...fields })}\n`);
   const log = (_level: string, event: string, fields: object = {}) => say(event, fields);
-  const addresses = new Map([...Object.entries(peers), [String(self), host] as const].map(([id, address]) => [Number(id), ipv4(address)]));
+  const addresses = new Map(
+    [...Object.entries(peers), [String(self), host] as const].map(([id, address]) => [Number(id), ipv4(address)]),
+  );
   const ids = new Map([...addresses].map(([id, address]) => [address, id]));
   const refuse = (reason: string, from: string, detail: string) => say('refused', { reason, from, detail });
-  const link = await startLink({ self: { id: self, address: ipv4(host) }, port: linkPort, map: () => ({ addresses, ids }), keys: () => [key], refuse, log });
+  const link = await startLink({
+    self: { id: self, address: ipv4(host) },
+    port: linkPort,
+    map: () => ({ addresses, ids }),
+    keys: () => [key],
+    refuse,
+    log,
+  });
   const down = new Set<number>();
   const refusing = new Set<number>();
   let nomfs = false;
-  const members = () => [self, ...Object.keys(peers).map(Number)].map((id) => ({ id, isUp: !down.has(id), isLost: false, nomfs: refusing.has(id) }));
+  const members = () =>
+    [self, ...Object.keys(peers).map(Number)].map((id) => ({
+      id,
+      isUp: !down.has(id),
+      isLost: false,
+      nomfs: refusing.has(id),
+    }));
   const mfs = await startMfs({
     ...{ self, link, members, nomfs: () => nomfs, log, port: mfsPort },
     ...(mountPoint === undefined ? {} : { mountPoint }),
@@ -42,8 +60,22 @@ async function main(): Promise<void> {
     ...{ program: process.argv[1] ?? '', top, state: `${scratch}/numbers` },
   });
   const used = new Set<number>();
-  const server = await startRootsServer({ directory: `${scratch}/locks`, nfs: mfs.nfs, wake: mfs.wake, link, boot: 'first', isLost: () => false, log });
-  const roots = await startRoots({ self, mounts: kernelMounts(server), inUse: () => used, log, directory: `${scratch}/roots` });
+  const server = await startRootsServer({
+    directory: `${scratch}/locks`,
+    nfs: mfs.nfs,
+    wake: mfs.wake,
+    link,
+    boot: 'first',
+    isLost: () => false,
+    log,
+  });
+  const roots = await startRoots({
+    self,
+    mounts: kernelMounts(server),
+    inUse: () => used,
+    log,
+    directory: `${scratch}/roots`,
+  });
   say('ready');
   for await (const line of createInterface({ input: process.stdin })) {
     const [order, argument = ''] = line.split(' ');

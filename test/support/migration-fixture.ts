@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import type { Balancer } from '../../src/agent/jobs/balancing/balancing.ts';
 import { startBalancer } from '../../src/agent/jobs/balancing/balancing.ts';
 import type { MachineSnapshot } from '../../src/agent/jobs/balancing/local-node.ts';
-import type { JobTracker } from '../../src/agent/jobs/home/job-tracker.ts';
-import { trackJobs } from '../../src/agent/jobs/home/job-tracker.ts';
 import { openHome } from '../../src/agent/jobs/home/home.ts';
 import type { HomeTable } from '../../src/agent/jobs/home/home-table.ts';
+import type { JobTracker } from '../../src/agent/jobs/home/job-tracker.ts';
+import { trackJobs } from '../../src/agent/jobs/home/job-tracker.ts';
 import { Hosting } from '../../src/agent/jobs/job/hosting.ts';
 import type { PeerState } from '../../src/agent/jobs/job/this-node.ts';
 import { runPeriodically } from '../../src/agent/jobs/job/this-node.ts';
@@ -17,7 +17,7 @@ import type { FaultInjector } from '../../src/agent/jobs/migration/outgoing-migr
 import { noFlags } from '../../src/cluster/entry.ts';
 import { homeOf } from '../../src/cluster/job-id.ts';
 import { loadUnits } from '../../src/cluster/load.ts';
-import { defaultJobOptions, type Versions, type JobOptions } from '../../src/cluster/messages/job-metadata.ts';
+import { defaultJobOptions, type JobOptions, type Versions } from '../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from './fake-engine.ts';
 import { FakeLinks } from './fake-links.ts';
 import { clockOf, fakeNode, versions } from './fake-node.ts';
@@ -81,7 +81,13 @@ export class MovesEnvironment {
           .map((other) => {
             const { runnable, ...machine } = this.machine(other);
             const usable = memory.free - memory.total / 20;
-            return { ...machine, id: other, age: 500, load: loadUnits(runnable, 1, 10_000), memory: { total: memory.total, usable } };
+            return {
+              ...machine,
+              id: other,
+              age: 500,
+              load: loadUnits(runnable, 1, 10_000),
+              memory: { total: memory.total, usable },
+            };
           }),
     });
     hosting.onChange(() => void this.events.push(`node ${id} has ${hosting.guests().length} guests`));
@@ -104,11 +110,25 @@ export class MovesEnvironment {
   private machine(id: number): MachineSnapshot {
     const here = [...this.environment.running.values()].filter((node) => node === id).length;
     const flags = { ...noFlags, ...this.flags.get(id) };
-    return { flags, cpus: 1, speed: 10_000, runnable: here, working: Math.min(1, here), memory, memoryPressure: 0, agent: { working: 0, waiting: 0 } };
+    return {
+      flags,
+      cpus: 1,
+      speed: 10_000,
+      runnable: here,
+      working: Math.min(1, here),
+      memory,
+      memoryPressure: 0,
+      agent: { working: 0, waiting: 0 },
+    };
   }
 
   /** Starts a job of `home` on node `at`, or on the best node. */
-  async job(home: number, deputy: number, at: number | 'best' = home, jobOptions: Partial<JobOptions> = {}): Promise<string> {
+  async job(
+    home: number,
+    deputy: number,
+    at: number | 'best' = home,
+    jobOptions: Partial<JobOptions> = {},
+  ): Promise<string> {
     const spec = jobSpec(home, deputy);
     const all = { ...defaultJobOptions, ...jobOptions };
     const where = at === 'best' ? this.node(home).balancer.place(spec, all) : at;
@@ -136,7 +156,8 @@ export class MovesEnvironment {
       const began = performance.now();
       for (let still = 0; still < 12; still = this.environment.talking === 0 ? still + 1 : 0) {
         await settle();
-        if (performance.now() - began > 5000) throw new Error(`a conversation with a page server does not end: ${this.events.slice(-20).join(' ')}`);
+        if (performance.now() - began > 5000)
+          throw new Error(`a conversation with a page server does not end: ${this.events.slice(-20).join(' ')}`);
       }
     }
   }

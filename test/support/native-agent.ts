@@ -1,5 +1,6 @@
-// An agent's job subsystem for native-nodes.ts: real CRIU, gossip, links and deputies, with shared files instead of NFS. Prints events as JSON lines.
-// Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE` (does not wait), `show PID`.
+// An agent's job subsystem for native-nodes.ts: real CRIU, gossip, links and deputies, with shared files instead of
+// NFS. Prints events as JSON lines. Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE`
+// (does not wait), `show PID`.
 // Arguments: the node id, and `count`, `agents` and `visitSeconds` of NativeOptions.
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -39,7 +40,15 @@ const { table, tell } = await startMembership({
 const link = await startLink({ self, map, keys, refuse, log });
 const migration = await startMigration({
   ...{ self, incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
-  ...{ sampler, measures: own.measures, rootOf: async () => '/', locate: async () => undefined, image: '', server: '127.0.0.1', homeLost: 'kill' },
+  ...{
+    sampler,
+    measures: own.measures,
+    rootOf: async () => '/',
+    locate: async () => undefined,
+    image: '',
+    server: '127.0.0.1',
+    homeLost: 'kill',
+  },
   ...{ adopt: 'all', eviction: way, tell, report() {} },
 });
 const { source } = migration;
@@ -57,7 +66,9 @@ async function obey([order, word, node = '']: readonly string[]): Promise<string
 
 const orders = createServer((socket) => {
   socket.on('error', () => socket.destroy());
-  socket.once('data', async (line) => socket.end(`${await obey(String(line).trim().split(' ')).catch(errorMessage)}\n`));
+  socket.once('data', async (line) =>
+    socket.end(`${await obey(String(line).trim().split(' ')).catch(errorMessage)}\n`),
+  );
 });
 await once(orders.listen(7100, self.address), 'listening');
 log('info', 'ready');

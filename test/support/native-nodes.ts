@@ -1,8 +1,19 @@
-// Nodes on this machine's own kernel, made of namespaces and the root of the built image. Jobs move between them at native speed.
-// Only root's programs move here: for those of other users criu needs CAP_SYS_RESOURCE, which containers lack.
+// Nodes on this machine's own kernel, made of namespaces and the root of the built image. Jobs move between them at
+// native speed. Only root's programs move here: for those of other users criu needs CAP_SYS_RESOURCE, which containers
+// lack.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -18,7 +29,10 @@ export interface NativeOptions {
   readonly root?: string;
   /** Default: 2. */
   readonly count?: number;
-  /** `asked` (default): jobs migrate only on request. `balancing`: they spread, and avoid a node for `visitSeconds` after a login. */
+  /**
+   * `asked` (default): jobs migrate only on request. `balancing`: they spread, and avoid a node for `visitSeconds`
+   * after a login.
+   */
   readonly agents?: 'asked' | 'balancing' | 'none';
   readonly visitSeconds?: number;
 }
@@ -28,7 +42,10 @@ export interface NativeNodes {
   readonly shared: string;
   /** The events of all agents, each with its `node`. */
   readonly events: readonly Line[];
-  /** Starts a script for bash in a session of root, by default on node 1. It has the commands `move PID NODE`, `ask PID NODE`, `show PID` and `mosrun`. */
+  /**
+   * Starts a script for bash in a session of root, by default on node 1. It has the commands `move PID NODE`, `ask PID
+   * NODE`, `show PID` and `mosrun`.
+   */
   start(script: string, node?: number): ChildProcessWithoutNullStreams;
   /** Returns all that such a script prints. */
   run(script: string, node?: number): Promise<string>;
@@ -41,7 +58,9 @@ export interface NativeNodes {
   inNetwork(...words: readonly string[]): void;
   /** Returns a node's total CPU time in ms. */
   cpuTime(node: number): number;
-  /** Waits for this file in a job directory on node 1, for at most five seconds, since a short-lived file may be missed. */
+  /**
+   * Waits for this file in a job directory on node 1, for at most five seconds, since a short-lived file may be missed.
+   */
   whenMade(name: string): Promise<void>;
   /** Returns the cgroups that are left of jobs and adoptions. */
   leftovers(): readonly string[];
@@ -56,7 +75,12 @@ echo "\${0##*/} $*" >&9
 cat <&9`;
 
 export async function startNativeNodes(options: NativeOptions = {}): Promise<NativeNodes> {
-  const { root = join(sharedImages, 'debian-13', 'current', 'root'), count = 2, agents: kind = 'asked', visitSeconds = 10 } = options;
+  const {
+    root = join(sharedImages, 'debian-13', 'current', 'root'),
+    count = 2,
+    agents: kind = 'asked',
+    visitSeconds = 10,
+  } = options;
   const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
   chmodSync(shared, 0o1777);
   mkdirSync(join(shared, 'bin'));
@@ -68,7 +92,8 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
 
   /** Starts the process that keeps a node's namespaces. All nodes have the network of the first. */
   async function boot(node: number, network: readonly string[]): Promise<number> {
-    for (const name of ['user.slice/session', 'farm-agent.service']) mkdirSync(join(groups, String(node), name), { recursive: true });
+    for (const name of ['user.slice/session', 'farm-agent.service'])
+      mkdirSync(join(groups, String(node), name), { recursive: true });
     const inside = [
       'unshare',
       '--mount',
@@ -91,15 +116,23 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   }
   const first = await boot(1, ['unshare', '--net']);
   const keepers = new Map([[1, first]]);
-  for (let node = 2; node <= count; node++) keepers.set(node, await boot(node, ['nsenter', '--net', '--target', String(first)]));
+  for (let node = 2; node <= count; node++)
+    keepers.set(node, await boot(node, ['nsenter', '--net', '--target', String(first)]));
   const within = (node: number, group: string, words: readonly string[]): ChildProcessWithoutNullStreams => {
     const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
     const entering = ['nsenter', '--mount', '--net', '--cgroup', '--target', String(keepers.get(node))];
-    return spawn('sh', ['-c', script, join(groups, String(node), group), ...entering, ...words], { env, detached: true });
+    return spawn('sh', ['-c', script, join(groups, String(node), group), ...entering, ...words], {
+      env,
+      detached: true,
+    });
   };
 
   async function startAgent(node: number): Promise<ChildProcessWithoutNullStreams> {
-    const agent = within(node, 'farm-agent.service', ['node', '/tmp/agent.mjs', ...[node, count, kind, visitSeconds].map(String)]);
+    const agent = within(node, 'farm-agent.service', [
+      'node',
+      '/tmp/agent.mjs',
+      ...[node, count, kind, visitSeconds].map(String),
+    ]);
     agent.stderr.pipe(process.stderr);
     await new Promise<void>((resolve, reject) => {
       agent.once('exit', () => reject(new Error(`agent ${node} has ended: ${JSON.stringify(events.slice(-5))}`)));
@@ -123,7 +156,9 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   const start = (script: string, node = 1) => within(node, 'user.slice/session', ['sh', '-c', piped, script]);
   const below = (path: string): readonly string[] =>
     existsSync(path)
-      ? readdirSync(path, { withFileTypes: true }).flatMap((each) => (each.isDirectory() ? [...below(join(path, each.name)), join(path, each.name)] : []))
+      ? readdirSync(path, { withFileTypes: true }).flatMap((each) =>
+          each.isDirectory() ? [...below(join(path, each.name)), join(path, each.name)] : [],
+        )
       : [];
 
   return {
@@ -151,7 +186,11 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
     async whenMade(name) {
       const jobs = `/proc/${first}/root/run/farm-agent/jobs`;
-      for (const end = Date.now() + 5000; Date.now() < end && !readdirSync(jobs).some((job) => existsSync(join(jobs, job, name))); ) await delay(1);
+      for (
+        const end = Date.now() + 5000;
+        Date.now() < end && !readdirSync(jobs).some((job) => existsSync(join(jobs, job, name)));
+      )
+        await delay(1);
     },
     leftovers: () => below(groups).filter((path) => /\d+-\d+-\d+$/.test(path)),
     async end() {

@@ -1,8 +1,18 @@
-// A farm with a real Slurm and no emulator: the server and each node are network namespaces, and nodes run in the root of the image.
-// Only the agents are stand-ins, so that a test can choose what a node reports.
+// A farm with a real Slurm and no emulator: the server and each node are network namespaces, and nodes run in the root
+// of the image. Only the agents are stand-ins, so that a test can choose what a node reports.
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -21,7 +31,10 @@ import { command, farm, makeFarm, top } from './farm-under-test.ts';
 
 const ann = { name: 'ann', uid: 21_001 } as const;
 
-/** Makes a farm with `batch: slurm`, the user ann, a shared /home and the nodes n1 and n2. Its image has Slurm and `packages`; later runs use it again. */
+/**
+ * Makes a farm with `batch: slurm`, the user ann, a shared /home and the nodes n1 and n2. Its image has Slurm and
+ * `packages`; later runs use it again.
+ */
 export function makeBatchFarm(name: string, packages: readonly string[] = []): string {
   const batchImages = join(top, '.farm', ['batch-images', ...packages].join('+'));
   const directory = makeFarm(name);
@@ -35,7 +48,8 @@ export function makeBatchFarm(name: string, packages: readonly string[] = []): s
   const recipe = parseDocument(readFileSync(join(top, 'images', 'debian-13.yaml'), 'utf8'));
   for (const each of packages) recipe.addIn(['packages'], each);
   writeFileSync(join(directory, 'debian-13.yaml'), String(recipe));
-  if (!existsSync(join(batchImages, 'debian-13', 'current'))) farm(directory, 'image', 'build', join(directory, 'debian-13.yaml'));
+  if (!existsSync(join(batchImages, 'debian-13', 'current')))
+    farm(directory, 'image', 'build', join(directory, 'debian-13.yaml'));
   return directory;
 }
 
@@ -46,7 +60,9 @@ export function setInFarm(directory: string, path: readonly string[], value: unk
   writeFileSync(config, String(text));
 }
 
-/** Returns the arguments of `sh` that run a line on the server as ann, in her home, with Slurm's commands of the farm. */
+/**
+ * Returns the arguments of `sh` that run a line on the server as ann, in her home, with Slurm's commands of the farm.
+ */
 export function asAnn(directory: string, line: string): readonly string[] {
   // Let ann traverse the checkout's parent directories, which may be private.
   const passing = '--inh-caps=+dac_read_search --ambient-caps=+dac_read_search';
@@ -82,17 +98,36 @@ export class NativeQueue {
     this.names = hasThird ? ['n1', 'n2', 'n3'] : ['n1', 'n2'];
     if (hasThird) farm(this.directory, 'add-node', '52:54:00:ba:00:03');
     this.log = join(this.directory, 'serve.log');
-    this.cgroup = join(execFileSync('findmnt', ['-nfo', 'TARGET', '-t', 'cgroup2'], { encoding: 'utf8' }).trim(), this.prefix);
+    this.cgroup = join(
+      execFileSync('findmnt', ['-nfo', 'TARGET', '-t', 'cgroup2'], { encoding: 'utf8' }).trim(),
+      this.prefix,
+    );
     mkdirSync(join(this.directory, 'batch', 'conf'), { recursive: true });
     writeFileSync(join(this.directory, 'batch', 'conf', 'cgroup.conf'), withoutSystemd['cgroup.conf']);
     this.addToSlurmConf('');
-    for (const path of [checkpointsPath, '/home']) mkdirSync(sharedDirectory(this.directory, path), { recursive: true });
+    for (const path of [checkpointsPath, '/home'])
+      mkdirSync(sharedDirectory(this.directory, path), { recursive: true });
     makeSpaces(['server', ...this.names].map((each) => this.space(each)));
     const server = ['-n', this.space('server')];
     ip(...server, 'link', 'add', 'farm0', 'up', 'type', 'bridge');
     ip(...server, 'address', 'add', '10.11.0.1/24', 'broadcast', '+', 'dev', 'farm0');
     for (const node of this.names) {
-      ip(...server, 'link', 'add', node, 'up', 'master', 'farm0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', this.space(node));
+      ip(
+        ...server,
+        'link',
+        'add',
+        node,
+        'up',
+        'master',
+        'farm0',
+        'type',
+        'veth',
+        'peer',
+        'name',
+        'eth0',
+        'netns',
+        this.space(node),
+      );
       ip('-n', this.space(node), 'address', 'add', `10.11.0.1${ids[node]}/24`, 'dev', 'eth0');
       ip('-n', this.space(node), 'link', 'set', 'eth0', 'up');
     }
@@ -115,7 +150,9 @@ export class NativeQueue {
   startServer(): void {
     const out = openSync(this.log, 'a');
     const words = [process.execPath, command, '-C', this.directory, 'serve', '--only', 'http', '--log-format', 'json'];
-    this.server = spawn('nsenter', [`--net=/run/netns/${this.space('server')}`, ...words], { stdio: ['ignore', out, out] });
+    this.server = spawn('nsenter', [`--net=/run/netns/${this.space('server')}`, ...words], {
+      stdio: ['ignore', out, out],
+    });
   }
 
   async endServer(signal: NodeJS.Signals): Promise<void> {
@@ -126,7 +163,8 @@ export class NativeQueue {
   boot(node: NativeNode, files: Readonly<Record<string, string>> = {}): void {
     const root = join(this.directory, '.nodes', node);
     rmSync(root, { recursive: true, force: true });
-    const { overlay } = new LiveFarm({ directory: this.directory, builtinOverlay, programFiles: [], log: () => {} }).published;
+    const { overlay } = new LiveFarm({ directory: this.directory, builtinOverlay, programFiles: [], log: () => {} })
+      .published;
     for (const { path, body, mode } of overlay.filter((file) => !basename(file.path).includes('$$'))) {
       mkdirSync(dirname(join(root, path)), { recursive: true });
       if (body.kind === 'symlink') symlinkSync(body.target, join(root, path));
@@ -137,7 +175,15 @@ export class NativeQueue {
     mkdirSync(cgroup, { recursive: true });
     const unshare = ['unshare', '--mount', '--pid', '--uts', '--fork', '--kill-child'];
     const inCgroup = ['sh', '-c', 'echo 0 >"$0/cgroup.procs" && exec unshare --cgroup "$@"', cgroup];
-    const words = [`--net=/run/netns/${this.space(node)}`, ...unshare, ...inCgroup, join(top, 'test/support/slurm-node.sh'), this.directory, node, root];
+    const words = [
+      `--net=/run/netns/${this.space(node)}`,
+      ...unshare,
+      ...inCgroup,
+      join(top, 'test/support/slurm-node.sh'),
+      this.directory,
+      node,
+      root,
+    ];
     const out = openSync(`${root}.log`, 'a');
     const child = spawn('nsenter', words, { stdio: ['ignore', out, out] });
     this.nodes.set(node, { child, reporter: setInterval(() => void this.report(node, 'up'), 1000) });
@@ -162,17 +208,44 @@ export class NativeQueue {
     const id = ids[node];
     const facts = { flags: { ...noFlags, block }, guests: 0, version: '1', speed: 1, cpus: 1, measures: undefined };
     const report: AgentReport = {
-      ...{ name: node, id, incarnation: 1, stage, system: 'running', uptime: 1, load: 0, cpus: 1, memory: { total: 1, available: 1 }, version: '1' },
-      ...{ counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 }, members: [], seen: [{ id, state: 'alive', age: 0, facts }] },
+      ...{
+        name: node,
+        id,
+        incarnation: 1,
+        stage,
+        system: 'running',
+        uptime: 1,
+        load: 0,
+        cpus: 1,
+        memory: { total: 1, available: 1 },
+        version: '1',
+      },
+      ...{
+        counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 },
+        members: [],
+        seen: [{ id, state: 'alive', age: 0, facts }],
+      },
       ...{ hardware: ownHardware(), people: [], ...told },
     };
-    const curl = ['curl', '--silent', '--noproxy', '*', '--max-time', '5', '--data-binary', JSON.stringify(report), 'http://10.11.0.1/agent/report'];
+    const curl = [
+      'curl',
+      '--silent',
+      '--noproxy',
+      '*',
+      '--max-time',
+      '5',
+      '--data-binary',
+      JSON.stringify(report),
+      'http://10.11.0.1/agent/report',
+    ];
     this.reported = this.reported.then(() => Promise.allSettled([this.inside(node, curl)]));
     return this.reported;
   }
 
   private async inside(name: string, words: readonly string[]): Promise<string> {
-    const { stdout } = await promisify(execFile)('nsenter', [`--net=/run/netns/${this.space(name)}`, ...words], { timeout: 180_000 });
+    const { stdout } = await promisify(execFile)('nsenter', [`--net=/run/netns/${this.space(name)}`, ...words], {
+      timeout: 180_000,
+    });
     return stdout.trim();
   }
 
@@ -183,7 +256,13 @@ export class NativeQueue {
 
   /** Runs a line on the server as root, in the farm's directory, with `farm` and Slurm's commands. */
   root(line: string): Promise<string> {
-    return this.inside('server', ['sh', '-c', `cd "$0" && PATH="$0/batch/bin:$1:$PATH" && { ${line}\n}`, this.directory, dirname(command)]);
+    return this.inside('server', [
+      'sh',
+      '-c',
+      `cd "$0" && PATH="$0/batch/bin:$1:$PATH" && { ${line}\n}`,
+      this.directory,
+      dirname(command),
+    ]);
   }
 
   /** Returns the name, state and reason of each node, as sinfo has them. */
@@ -206,8 +285,14 @@ export class NativeQueue {
     this.startServer();
     for (const node of this.names) this.boot(node);
     // Nodes show 1 MB until Slurm is reconfigured with their hardware, during which commands may fail.
-    await waitForMatch(() => this.root('sinfo -h -N -p all -o %m || true'), new RegExp(`^${this.names.map(() => '\\d\\d+').join('\n')}$`));
-    await waitForMatch(() => this.states(), new RegExp(`^${this.names.map((node) => `${node} idle none`).join('\n')}$`));
+    await waitForMatch(
+      () => this.root('sinfo -h -N -p all -o %m || true'),
+      new RegExp(`^${this.names.map(() => '\\d\\d+').join('\n')}$`),
+    );
+    await waitForMatch(
+      () => this.states(),
+      new RegExp(`^${this.names.map((node) => `${node} idle none`).join('\n')}$`),
+    );
   }
 
   async close(): Promise<void> {
@@ -234,6 +319,7 @@ async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Pro
 }
 
 function removeCgroup(path: string): void {
-  for (const entry of readdirSync(path, { withFileTypes: true })) if (entry.isDirectory()) removeCgroup(join(path, entry.name));
+  for (const entry of readdirSync(path, { withFileTypes: true }))
+    if (entry.isDirectory()) removeCgroup(join(path, entry.name));
   rmdirSync(path);
 }

@@ -60,10 +60,20 @@ const argumentsAfterHandle3: Readonly<Record<number, readonly Write[]>> = {
     (to, { numbers }) => to.u32(numbers[1] % 4),
     (to, { data }) => writeOpaque(to, data),
   ],
-  8: [writeName, (to, { numbers }) => to.u32(numbers[0] % 4), (to, { numbers, change: asked }) => (numbers[0] % 4 === 2 ? to.zeros(8) : writeSattr(to, asked))],
+  8: [
+    writeName,
+    (to, { numbers }) => to.u32(numbers[0] % 4),
+    (to, { numbers, change: asked }) => (numbers[0] % 4 === 2 ? to.zeros(8) : writeSattr(to, asked)),
+  ],
   9: [writeName, writeChange],
   10: [writeName, writeChange, (to, { newName }) => writeString(to, newName)],
-  11: [writeName, (to, { numbers }) => to.u32(numbers[0] % 9), writeChange, (to, { numbers }) => to.u32(numbers[1]), (to) => to.u32(1)],
+  11: [
+    writeName,
+    (to, { numbers }) => to.u32(numbers[0] % 9),
+    writeChange,
+    (to, { numbers }) => to.u32(numbers[1]),
+    (to) => to.u32(1),
+  ],
   12: [writeName],
   13: [writeName],
   14: [writeName, writeTarget],
@@ -75,7 +85,11 @@ const argumentsAfterHandle3: Readonly<Record<number, readonly Write[]>> = {
 
 const writeChange2: Write = (to, { change: { mode, uid, gid, size, atime, mtime }, numbers: [kind] }) => {
   const time = (value: typeof atime) =>
-    value === undefined ? undefined : value === 'now' ? ([0, 1_000_000] as const) : ([value.seconds, value.nanoseconds] as const);
+    value === undefined
+      ? undefined
+      : value === 'now'
+        ? ([0, 1_000_000] as const)
+        : ([value.seconds, value.nanoseconds] as const);
   writeSattr2(to, {
     ...(mode !== undefined && { mode: mode | ((kind % 16) << 12) }),
     ...(uid !== undefined && { uid }),
@@ -113,19 +127,28 @@ export function callOf(given: GivenCall, handles: readonly Buffer[], xid: number
   const other = handles[given.other % handles.length] ?? Buffer.alloc(0);
   const program = given.mount && procedure < 7 ? mountProgram : nfsProgram;
   const mountVersion = version === 2 ? 1 : 3;
-  return encodeCall({ xid, program, version: program === mountProgram ? mountVersion : version, procedure, user: { uid, gid: uid, gids: [1] } }, (to) => {
-    if (program === mountProgram) {
-      writeString(to, given.name);
-      return;
-    }
-    if (version === 3) {
-      writeOpaque(to, handle);
-      for (const write of argumentsAfterHandle3[procedure] ?? []) write(to, given, other);
-    } else {
-      to.put(padHandle(handle));
-      for (const write of argumentsAfterHandle2[procedure] ?? []) write(to, given, padHandle(other));
-    }
-  });
+  return encodeCall(
+    {
+      xid,
+      program,
+      version: program === mountProgram ? mountVersion : version,
+      procedure,
+      user: { uid, gid: uid, gids: [1] },
+    },
+    (to) => {
+      if (program === mountProgram) {
+        writeString(to, given.name);
+        return;
+      }
+      if (version === 3) {
+        writeOpaque(to, handle);
+        for (const write of argumentsAfterHandle3[procedure] ?? []) write(to, given, other);
+      } else {
+        to.put(padHandle(handle));
+        for (const write of argumentsAfterHandle2[procedure] ?? []) write(to, given, padHandle(other));
+      }
+    },
+  );
 }
 
 /** Fills a handle up to 32 bytes, the length that version 2 has. */

@@ -8,13 +8,21 @@ export const testKey = Buffer.from('a farm secret of thirty-two bytes');
 export const loopback: Ipv4 = ipv4('127.0.0.1');
 
 /** Read-write, without squashing. */
-export const fullAccess: Access = { readOnly: false, squash: 'none', anonuid: overflowId, anongid: overflowId, privileged: false };
+export const fullAccess: Access = {
+  readOnly: false,
+  squash: 'none',
+  anonuid: overflowId,
+  anongid: overflowId,
+  privileged: false,
+};
 
 /** Exports one tree to one client; every path is mounted as a directory of the tree. */
 export function singleExport(tree: Tree, client: Ipv4 = loopback, owner = 7, access: Access = fullAccess): NfsExports {
   return {
-    mount: (from, path): ExportView | undefined => (from === client ? { owner, tree, access, within: path } : undefined),
-    view: (asked, generation, from) => (asked === owner && generation === tree.generation && from === client ? { tree, access } : undefined),
+    mount: (from, path): ExportView | undefined =>
+      from === client ? { owner, tree, access, within: path } : undefined,
+    view: (asked, generation, from) =>
+      asked === owner && generation === tree.generation && from === client ? { tree, access } : undefined,
     paths: (from) => (from === client ? ['/'] : []),
   };
 }

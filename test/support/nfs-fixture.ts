@@ -31,7 +31,11 @@ export interface NfsEnvironment {
 
 export const environmentOwner = 7;
 
-export function nfsEnvironment(tree: Tree, exports: NfsExports = singleExport(tree, loopback, environmentOwner), doneCalls?: CompletedCalls): NfsEnvironment {
+export function nfsEnvironment(
+  tree: Tree,
+  exports: NfsExports = singleExport(tree, loopback, environmentOwner),
+  doneCalls?: CompletedCalls,
+): NfsEnvironment {
   const handles = new FileHandles(testKey);
   const events: NfsEvent[] = [];
   const faults: unknown[] = [];
@@ -54,7 +58,13 @@ export function nfsEnvironment(tree: Tree, exports: NfsExports = singleExport(tr
           ]),
         },
       ],
-      [mountProgram, { number: mountProgram, versions: mountVersions({ exports, handles, observe: (event) => events.push(event), fault }) }],
+      [
+        mountProgram,
+        {
+          number: mountProgram,
+          versions: mountVersions({ exports, handles, observe: (event) => events.push(event), fault }),
+        },
+      ],
     ]),
     replies: new ReplyCache({ now: () => 0 }),
     fault: (_name, error) => fault(error),

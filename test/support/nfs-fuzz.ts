@@ -8,7 +8,7 @@ import { RecordReader } from '../../src/rpc/record.ts';
 import type { AttributeChange, Tree } from '../../src/tree/tree.ts';
 import { broken, callOf, type GivenCall, knownStatuses } from './nfs-calls.ts';
 import { loopback } from './nfs-farm.ts';
-import { nfsEnvironment, environmentOwner } from './nfs-fixture.ts';
+import { environmentOwner, nfsEnvironment } from './nfs-fixture.ts';
 import { nfsProgram } from './nfs3-client.ts';
 import { decodeReply, type Exchange, marked } from './rpc-client.ts';
 
@@ -32,7 +32,24 @@ const systemError = 5;
 const datagramMax = 33_000;
 const handlesMax = 40;
 
-const names = ['a', 'b', 'c', 'd', 'dir', 'e', '', '.', '..', 'a/b', 'n\0', '\xff', 'a$$HOST=n1$$', 'a$$$$', 'n'.repeat(255), 'n'.repeat(256)];
+const names = [
+  'a',
+  'b',
+  'c',
+  'd',
+  'dir',
+  'e',
+  '',
+  '.',
+  '..',
+  'a/b',
+  'n\0',
+  '\xff',
+  'a$$HOST=n1$$',
+  'a$$$$',
+  'n'.repeat(255),
+  'n'.repeat(256),
+];
 const wordEnds = [0, 1, 2, 4096, 0x0010_0000, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff];
 
 function oneOf<Value>(random: Random, values: readonly Value[], fallback: Value): Value {
@@ -144,10 +161,20 @@ export interface FuzzCounts {
 }
 
 /** Runs `calls` seeded calls on a fresh `tree`. Throws on an internal error, an invalid reply or a failed `check`. */
-export async function fuzzRound(seed: number, calls: number, tree: Tree, check: () => void, counts: FuzzCounts): Promise<void> {
+export async function fuzzRound(
+  seed: number,
+  calls: number,
+  tree: Tree,
+  check: () => void,
+  counts: FuzzCounts,
+): Promise<void> {
   const random = randomFrom(seed);
   const { client, exchangeAs, answering, root, handles: codec, faults } = nfsEnvironment(tree);
-  const mapper = portmap({ address: loopback, mappings: mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049), now: () => 0 });
+  const mapper = portmap({
+    address: loopback,
+    mappings: mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049),
+    now: () => 0,
+  });
   Object.assign(answering, { programs: new Map([...answering.programs, [portmapProgram, mapper]]) });
   const exchanges = { tcp: exchangeAs(loopback, 'tcp'), udp: exchangeAs(loopback, 'udp') };
   await client.setattr(root, { mode: 0o1777 });
@@ -165,13 +192,19 @@ export async function fuzzRound(seed: number, calls: number, tree: Tree, check: 
     const made = mutated(random, broken(callOf(call, handles, random(64) === 0 ? index : 1_000_000 + index), call));
     try {
       const bytes = call.transport === 'tcp' ? throughRecords(random, made) : made;
-      const verdict = bytes === undefined ? ({ kind: 'unreadable' } as const) : await sendAndValidate(bytes, exchanges[call.transport], call.transport);
+      const verdict =
+        bytes === undefined
+          ? ({ kind: 'unreadable' } as const)
+          : await sendAndValidate(bytes, exchanges[call.transport], call.transport);
       if (faults.length > 0) throw faults[0];
       counts[verdict.kind] += 1;
-      if (verdict.kind === 'succeeded' && verdict.handle !== undefined) keep(handles, ours(verdict.handle, codec), random);
+      if (verdict.kind === 'succeeded' && verdict.handle !== undefined)
+        keep(handles, ours(verdict.handle, codec), random);
       if (index % 64 === 0 || index === calls - 1) check();
     } catch (error) {
-      throw new Error(`seed ${seed}, call ${index} by ${call.transport}: ${error}\n${made.toString('hex')}`, { cause: error });
+      throw new Error(`seed ${seed}, call ${index} by ${call.transport}: ${error}\n${made.toString('hex')}`, {
+        cause: error,
+      });
     }
   }
 }
@@ -186,14 +219,17 @@ function keep(handles: Buffer[], handle: Buffer, random: Random): void {
   handles[handles.length < handlesMax ? handles.length : 5 + random(handlesMax - 5)] = handle;
 }
 
-type Verdict = { readonly kind: Exclude<keyof FuzzCounts, 'succeeded'> } | { readonly kind: 'succeeded'; readonly handle: Buffer | undefined };
+type Verdict =
+  | { readonly kind: Exclude<keyof FuzzCounts, 'succeeded'> }
+  | { readonly kind: 'succeeded'; readonly handle: Buffer | undefined };
 
 /** Sends a message and returns its result. Throws if the protocols do not allow that result. */
 async function sendAndValidate(bytes: Buffer, exchange: Exchange, transport: Transport): Promise<Verdict> {
   const reply = await exchange(bytes).catch((error: unknown) => error);
   if (reply instanceof WireError) return { kind: 'unreadable' };
   if (!(reply instanceof Buffer)) throw reply;
-  if (reply.length % 4 !== 0 || !reply.subarray(0, 4).equals(bytes.subarray(0, 4))) throw new Error('a reply to something else');
+  if (reply.length % 4 !== 0 || !reply.subarray(0, 4).equals(bytes.subarray(0, 4)))
+    throw new Error('a reply to something else');
   if (transport === 'udp' && reply.length > datagramMax) throw new Error(`a reply of ${reply.length} bytes by UDP`);
   const { denied, status, results } = decodeReply(reply);
   if (!denied && status === systemError) throw new Error('SYSTEM_ERR');
@@ -210,5 +246,7 @@ async function sendAndValidate(bytes: Buffer, exchange: Exchange, transport: Tra
 function handleIn(version: number, procedure: number, reply: Buffer, at: number): Buffer | undefined {
   if (version === 2) return [4, 9, 14].includes(procedure) ? reply.subarray(at, at + 24) : undefined;
   if (procedure === 3) return reply.subarray(at + 4, at + 28);
-  return [8, 9, 10, 11].includes(procedure) && reply.readUInt32BE(at) === 1 ? reply.subarray(at + 8, at + 32) : undefined;
+  return [8, 9, 10, 11].includes(procedure) && reply.readUInt32BE(at) === 1
+    ? reply.subarray(at + 8, at + 32)
+    : undefined;
 }

@@ -20,7 +20,15 @@ export async function startTestNfs(options: TestNfsOptions): Promise<RpcService>
   const { address, port = nfsPort, log, clock } = options;
   const transports = ['tcp', 'udp'] as const;
   const programs = nfsPrograms(options);
-  const nfs = await startRpcServer({ name: 'nfs', address, port, transports, programs, replies: new ReplyCache(clock), log });
+  const nfs = await startRpcServer({
+    name: 'nfs',
+    address,
+    port,
+    transports,
+    programs,
+    replies: new ReplyCache(clock),
+    log,
+  });
   if (options.portmap !== true) return nfs;
   const mapper = await startPortmap({ address, mappings: mappingsOf(programs, transports, nfs.port), log, clock });
   const close = async () => {

@@ -50,9 +50,16 @@ export class Nfs2Client {
     return new Nfs2Client(this.exchange, user);
   }
 
-  async call(program: number, version: number, procedure: number, args: (writer: ByteWriter) => void = () => {}): Promise<ByteReader> {
+  async call(
+    program: number,
+    version: number,
+    procedure: number,
+    args: (writer: ByteWriter) => void = () => {},
+  ): Promise<ByteReader> {
     lastXid += 1;
-    const reply = decodeReply(await this.exchange(encodeCall({ xid: lastXid, program, version, procedure, user: this.user }, args)));
+    const reply = decodeReply(
+      await this.exchange(encodeCall({ xid: lastXid, program, version, procedure, user: this.user }, args)),
+    );
     if (reply.denied || reply.status !== 0) throw new Error(`RPC refused: ${reply.status}`);
     return reply.results;
   }

@@ -66,7 +66,9 @@ export class Nfs3Client {
 
   async call(program: number, procedure: number, args: (writer: ByteWriter) => void): Promise<ByteReader> {
     lastXid += 1;
-    const reply = decodeReply(await this.exchange(encodeCall({ xid: lastXid, program, version: 3, procedure, user: this.user }, args)));
+    const reply = decodeReply(
+      await this.exchange(encodeCall({ xid: lastXid, program, version: 3, procedure, user: this.user }, args)),
+    );
     if (reply.denied || reply.status !== 0) throw new Error(`RPC refused: ${reply.status}`);
     return reply.results;
   }
@@ -78,7 +80,9 @@ export class Nfs3Client {
   async mount(path: string) {
     const from = await this.call(mountProgram, 1, (to) => writeString(to, path));
     const status = from.u32();
-    return status === 0 ? { status, handle: readOpaque(from, 64), flavors: Array.from({ length: from.u32() }, () => from.u32()) } : { status };
+    return status === 0
+      ? { status, handle: readOpaque(from, 64), flavors: Array.from({ length: from.u32() }, () => from.u32()) }
+      : { status };
   }
 
   async getattr(handle: Buffer) {
@@ -170,7 +174,13 @@ export class Nfs3Client {
     });
   }
 
-  mknod(directory: Buffer, name: string, kind: number, device: readonly [number, number] = [0, 0], change: AttributeChange = {}) {
+  mknod(
+    directory: Buffer,
+    name: string,
+    kind: number,
+    device: readonly [number, number] = [0, 0],
+    change: AttributeChange = {},
+  ) {
     return this.make(11, directory, name, (to) => {
       to.u32(kind);
       if (kind < 3 || kind === 5) return;
@@ -186,7 +196,12 @@ export class Nfs3Client {
     });
     const status = from.u32();
     if (status !== 0) return { status, wcc: readWcc(from) };
-    return { status, handle: readOptional(from, (of) => readOpaque(of, 64)), object: readPost(from), wcc: readWcc(from) };
+    return {
+      status,
+      handle: readOptional(from, (of) => readOpaque(of, 64)),
+      object: readPost(from),
+      wcc: readWcc(from),
+    };
   }
 
   async remove(directory: Buffer, name: string) {
@@ -245,7 +260,11 @@ export class Nfs3Client {
   async fsstat(handle: Buffer) {
     const from = await this.nfs(18, (to) => writeOpaque(to, handle));
     const status = from.u32();
-    return { status, attributes: readPost(from), numbers: Array.from({ length: status === 0 ? 6 : 0 }, () => readHyper(from)) };
+    return {
+      status,
+      attributes: readPost(from),
+      numbers: Array.from({ length: status === 0 ? 6 : 0 }, () => readHyper(from)),
+    };
   }
 
   async fsinfo(handle: Buffer) {
@@ -253,12 +272,25 @@ export class Nfs3Client {
     const status = from.u32();
     const attributes = readPost(from);
     const sizes = Array.from({ length: 7 }, () => from.u32());
-    return { status, attributes, sizes, fileSizeMax: readHyper(from), timeDelta: [from.u32(), from.u32()], properties: from.u32() };
+    return {
+      status,
+      attributes,
+      sizes,
+      fileSizeMax: readHyper(from),
+      timeDelta: [from.u32(), from.u32()],
+      properties: from.u32(),
+    };
   }
 
   async pathconf(handle: Buffer) {
     const from = await this.nfs(20, (to) => writeOpaque(to, handle));
-    return { status: from.u32(), attributes: readPost(from), linkMax: from.u32(), nameMax: from.u32(), flags: Array.from({ length: 4 }, () => readBool(from)) };
+    return {
+      status: from.u32(),
+      attributes: readPost(from),
+      linkMax: from.u32(),
+      nameMax: from.u32(),
+      flags: Array.from({ length: 4 }, () => readBool(from)),
+    };
   }
 
   async commit(file: Buffer) {

@@ -1,4 +1,5 @@
-// Runs the operations of a model test in a plain directory of this machine, where errno takes the place of an NFS status.
+// Runs the operations of a model test in a plain directory of this machine, where errno takes the place of an NFS
+// status.
 
 import { spawnSync } from 'node:child_process';
 import {

@@ -1,4 +1,5 @@
-// A job engine without namespaces or migration: jobs are children of this process. Terminals and signals use the real engine's code.
+// A job engine without namespaces or migration: jobs are children of this process. Terminals and signals use the real
+// engine's code.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { constants } from 'node:os';
@@ -14,7 +15,9 @@ const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`;
 /** Starts plain processes. */
 export const plainEngine = {
   async start(spec: JobSpec): Promise<RunningJob> {
-    const env = Object.fromEntries(spec.environment.map((entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)]));
+    const env = Object.fromEntries(
+      spec.environment.map((entry) => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)]),
+    );
     const command = spec.args.map(quoted).join(' ');
     const program = spec.name === undefined ? command : `bash -c ${quoted(`exec -a ${quoted(spec.name)} ${command}`)}`;
     const merge = spec.streams === 'merged' ? 'exec 2>&1; ' : '';
@@ -22,7 +25,14 @@ export const plainEngine = {
       spec.streams === 'terminal'
         ? `umask ${spec.umask.toString(8)}; exec ${[...terminalArgs(['sh', '-c'], spec.window), 'sh', '-c', `exec ${program}`].map(quoted).join(' ')}`
         : `${merge}umask ${spec.umask.toString(8)}; exec ${program}`;
-    const child = spawn('/bin/sh', ['-c', whole], { cwd: spec.directory, env, uid: spec.uid, gid: spec.gid, detached: true, stdio: 'pipe' });
+    const child = spawn('/bin/sh', ['-c', whole], {
+      cwd: spec.directory,
+      env,
+      uid: spec.uid,
+      gid: spec.gid,
+      detached: true,
+      stdio: 'pipe',
+    });
     return plainJob(spec, child);
   },
 };
@@ -31,15 +41,22 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
   const { stdin, stdout, stderr, pid } = child;
   if (stdin === null || stdout === null || stderr === null || pid === undefined) throw new Error('no process');
   const ended = new Promise<Ended>((resolve) => {
-    child.once('close', (code, signal) => resolve({ status: code ?? 128 + (signal === null ? 0 : constants.signals[signal]), cpuTime: 0 }));
+    child.once('close', (code, signal) =>
+      resolve({ status: code ?? 128 + (signal === null ? 0 : constants.signals[signal]), cpuTime: 0 }),
+    );
   });
   if (spec.streams !== 'separate') stderr.resume();
   return {
     ...{ spec, pid, input: stdin, output: stdout, errors: spec.streams === 'separate' ? stderr : undefined, ended },
     async signal(name) {
       const all = await tree(pid);
-      const stats = (await Promise.all(all.map((each) => readFile(`/proc/${each}/stat`, 'utf8').catch(() => '')))).filter((text) => text !== '');
-      const some = name === 'SIGKILL' ? all : signalTargets(name, stats.map(parseProcessStat), process.pid, spec.streams === 'terminal');
+      const stats = (
+        await Promise.all(all.map((each) => readFile(`/proc/${each}/stat`, 'utf8').catch(() => '')))
+      ).filter((text) => text !== '');
+      const some =
+        name === 'SIGKILL'
+          ? all
+          : signalTargets(name, stats.map(parseProcessStat), process.pid, spec.streams === 'terminal');
       for (const each of some) {
         try {
           process.kill(each, name);
@@ -68,6 +85,8 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
 /** A process and all below it. */
 async function tree(pid: number): Promise<readonly number[]> {
   const children = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => '');
-  const below = await Promise.all(children.split(' ').flatMap((word) => (word.trim() === '' ? [] : [tree(Number(word))])));
+  const below = await Promise.all(
+    children.split(' ').flatMap((word) => (word.trim() === '' ? [] : [tree(Number(word))])),
+  );
   return [pid, ...below.flat()];
 }

@@ -10,9 +10,18 @@ export type Step =
   | { readonly kind: 'resize'; readonly of: number; readonly size: number }
   | { readonly kind: 'mode'; readonly of: number; readonly mode: number }
   /** Gives a name to a file, or removes it. */
-  | { readonly kind: 'name'; readonly of: string; readonly name: string; readonly file: number | undefined; readonly mode?: number }
+  | {
+      readonly kind: 'name';
+      readonly of: string;
+      readonly name: string;
+      readonly file: number | undefined;
+      readonly mode?: number;
+    }
   | { readonly kind: 'rename'; readonly of: string; readonly name: string; readonly to: string }
-  /** `synced`: the object's steps before `end` are durable. `lost`: the kernel dropped dirty data, which the next sync will not report (fsync(2)). */
+  /**
+   * `synced`: the object's steps before `end` are durable. `lost`: the kernel dropped dirty data, which the next sync
+   * will not report (fsync(2)).
+   */
   | { readonly kind: 'synced' | 'lost'; readonly of: DiskObject; readonly end: number };
 
 /** Writes each file that is left after the steps `done` to `placeOf` its path. */
@@ -27,7 +36,10 @@ export function writeAfterCut(done: readonly Step[], placeOf: (path: string) => 
     mkdirSync(dirname(place), { recursive: true });
     writeFileSync(place, contents.get(file) ?? '');
     for (const step of stored) {
-      const mode = (step.kind === 'mode' && step.of === file) || (step.kind === 'name' && step.file === file) ? step.mode : undefined;
+      const mode =
+        (step.kind === 'mode' && step.of === file) || (step.kind === 'name' && step.file === file)
+          ? step.mode
+          : undefined;
       if (mode !== undefined) chmodSync(place, mode);
     }
   }
@@ -49,7 +61,9 @@ function contentsAfter(steps: readonly Step[]): ReadonlyMap<number, Buffer> {
   for (const step of steps) {
     if (step.kind !== 'write' && step.kind !== 'resize') continue;
     const before = contents.get(step.of) ?? Buffer.alloc(0);
-    const text = Buffer.alloc(step.kind === 'resize' ? step.size : Math.max(before.length, step.at + step.bytes.length));
+    const text = Buffer.alloc(
+      step.kind === 'resize' ? step.size : Math.max(before.length, step.at + step.bytes.length),
+    );
     before.copy(text);
     if (step.kind === 'write') step.bytes.copy(text, step.at);
     contents.set(step.of, text);

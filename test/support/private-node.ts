@@ -6,14 +6,24 @@ import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import { client, testDisk, testImage } from '../tree/fixtures.ts';
 import { testKey } from './nfs-farm.ts';
-import { nfsEnvironment, environmentOwner } from './nfs-fixture.ts';
+import { environmentOwner, nfsEnvironment } from './nfs-fixture.ts';
 
 const [directory = '', ...steps] = process.argv.slice(2);
 const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
 const store = runToCompletion(PrivateStore.opening(directory, base, client));
-const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() });
+const tree = new LayeredTree({
+  store,
+  client,
+  imageFiles: new OpenFiles(),
+  clock: { now: () => Date.now() },
+  disk: testDisk(),
+});
 const nfs = nfsEnvironment(tree).client;
-const root = new FileHandles(testKey).encode({ owner: environmentOwner, generation: tree.generation, object: tree.root });
+const root = new FileHandles(testKey).encode({
+  owner: environmentOwner,
+  generation: tree.generation,
+  object: tree.root,
+});
 
 /** Leaves a marker in the strace output by accessing a nonexistent path. */
 function mark(text: string): void {
@@ -25,7 +35,9 @@ function mark(text: string): void {
 }
 
 let file: Buffer = Buffer.alloc(0);
-const acts: Readonly<Record<string, () => Promise<{ readonly status: number; readonly verifier?: Buffer | undefined }>>> = {
+const acts: Readonly<
+  Record<string, () => Promise<{ readonly status: number; readonly verifier?: Buffer | undefined }>>
+> = {
   create: async () => {
     const made = await nfs.create(root, `f${Math.random()}`);
     file = made.handle ?? file;

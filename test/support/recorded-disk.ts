@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join } from 'node:path';
-import { type Step, type DiskObject, writeAfterCut } from './power-cut.ts';
+import { type DiskObject, type Step, writeAfterCut } from './power-cut.ts';
 
 export type Call = 'open' | 'write' | 'truncate' | 'sync' | 'rename' | 'close';
 
@@ -14,8 +14,37 @@ export interface Fault {
   readonly code: 'EIO' | 'ENOSPC' | 'EDQUOT' | 'EMFILE';
 }
 
-const { openSync, open, writeSync, ftruncateSync, fsyncSync, fsync, fdatasync, renameSync, rmSync, close, closeSync, fstatSync, unlinkSync, chmodSync } = fs;
-const real = { openSync, open, writeSync, ftruncateSync, fsyncSync, fsync, fdatasync, renameSync, rmSync, close, closeSync, unlinkSync, chmodSync };
+const {
+  openSync,
+  open,
+  writeSync,
+  ftruncateSync,
+  fsyncSync,
+  fsync,
+  fdatasync,
+  renameSync,
+  rmSync,
+  close,
+  closeSync,
+  fstatSync,
+  unlinkSync,
+  chmodSync,
+} = fs;
+const real = {
+  openSync,
+  open,
+  writeSync,
+  ftruncateSync,
+  fsyncSync,
+  fsync,
+  fdatasync,
+  renameSync,
+  rmSync,
+  close,
+  closeSync,
+  unlinkSync,
+  chmodSync,
+};
 const noCalls: Record<Call, number> = { open: 0, write: 0, truncate: 0, sync: 0, rename: 0, close: 0 };
 type Done = (error: Error | null) => void;
 
@@ -34,7 +63,8 @@ export class RecordedDisk {
   constructor(top: string) {
     this.top = top;
     Object.assign(fs, {
-      openSync: (path: string, flags: string | number, mode?: number) => this.opened(resolved(path), flags, () => real.openSync(path, flags, mode)),
+      openSync: (path: string, flags: string | number, mode?: number) =>
+        this.opened(resolved(path), flags, () => real.openSync(path, flags, mode)),
       open: (path: string, flags: string, done: (error: Error | null, fd?: number) => void) => {
         try {
           const fd = this.opened(resolved(path), flags, () => real.openSync(path, flags));
@@ -43,12 +73,29 @@ export class RecordedDisk {
           setImmediate(() => done(error instanceof Error ? error : new Error(String(error))));
         }
       },
-      writeSync: (fd: number, bytes: Buffer, from = 0, length = bytes.length - from, position: number | null = null) => {
+      writeSync: (
+        fd: number,
+        bytes: Buffer,
+        from = 0,
+        length = bytes.length - from,
+        position: number | null = null,
+      ) => {
         // A disk that fills up takes a part of the bytes, and the next call fails.
         const isShort =
-          this.open.has(fd) && from === 0 && length > 1 && this.fault?.call === 'write' && this.fault.code !== 'EIO' && this.fault.after === this.calls.write;
+          this.open.has(fd) &&
+          from === 0 &&
+          length > 1 &&
+          this.fault?.call === 'write' &&
+          this.fault.code !== 'EIO' &&
+          this.fault.after === this.calls.write;
         if (!isShort) this.mayFail('write', fd);
-        return this.written(fd, bytes, from, real.writeSync(fd, bytes, from, isShort ? length >> 1 : length, position), position);
+        return this.written(
+          fd,
+          bytes,
+          from,
+          real.writeSync(fd, bytes, from, isShort ? length >> 1 : length, position),
+          position,
+        );
       },
       chmodSync: (path: string, mode: number) => {
         real.chmodSync(path, mode);
@@ -195,12 +242,16 @@ export class RecordedDisk {
       } catch (made) {
         failure = made instanceof Error ? made : error;
       }
-      if (of !== undefined && (failure === null || typeof of === 'number')) this.steps.push({ kind: failure === null ? 'synced' : 'lost', of, end });
+      if (of !== undefined && (failure === null || typeof of === 'number'))
+        this.steps.push({ kind: failure === null ? 'synced' : 'lost', of, end });
       done(failure);
     });
   }
 
-  /** Writes to `to` the disk state after a power failure at step `count`. A prefix of each object's unsynced steps survives; `random` (0 to 1) chooses its length. */
+  /**
+   * Writes to `to` the disk state after a power failure at step `count`. A prefix of each object's unsynced steps
+   * survives; `random` (0 to 1) chooses its length.
+   */
   cut(count: number, to: string, random: () => number): void {
     writeAfterCut(this.steps.slice(0, count), (path) => join(to, path.slice(this.top.length)), random);
   }

@@ -1,4 +1,5 @@
-// A small Redfish service with a few systems that can be switched on and off: DMTF DSP0266 1.20, DSP0268 ComputerSystem.
+// A small Redfish service with a few systems that can be switched on and off: DMTF DSP0266 1.20, DSP0268
+// ComputerSystem.
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { createServer } from 'node:https';
@@ -17,7 +18,16 @@ const after: Readonly<Record<string, string>> = { ForceOff: 'Off', GracefulShutd
 const sessionsPath = '/redfish/v1/SessionService/Sessions';
 
 function refusal(status: number, message: string): Reply {
-  return { status, body: { error: { code: 'Base.1.0.GeneralError', message: 'See ExtendedInfo.', '@Message.ExtendedInfo': [{ Message: message }] } } };
+  return {
+    status,
+    body: {
+      error: {
+        code: 'Base.1.0.GeneralError',
+        message: 'See ExtendedInfo.',
+        '@Message.ExtendedInfo': [{ Message: message }],
+      },
+    },
+  };
 }
 
 /** The service has the user admin with the password geheim, and lists two systems on a page. */
@@ -71,14 +81,22 @@ export class RedfishService {
     if (path === '/redfish/v1') return { status: 200, body: { Links: { Sessions: { '@odata.id': sessionsPath } } } };
     if (path === sessionsPath) return this.login(`${sent['UserName']}:${sent['Password']}`);
     if (!this.admits(request)) {
-      return { ...refusal(401, 'Not authorised.'), headers: this.sessionLife === undefined ? { 'www-authenticate': 'Basic realm="bmc"' } : {} };
+      return {
+        ...refusal(401, 'Not authorised.'),
+        headers: this.sessionLife === undefined ? { 'www-authenticate': 'Basic realm="bmc"' } : {},
+      };
     }
-    if (request.method === 'DELETE') return { status: this.sessions.delete(path.slice(sessionsPath.length + 1)) ? 204 : 404 };
+    if (request.method === 'DELETE')
+      return { status: this.sessions.delete(path.slice(sessionsPath.length + 1)) ? 204 : 404 };
     if (path === '/redfish/v1/Systems') return this.page(Number(url.searchParams.get('$skip')));
     const [id = '', part] = path.split('/').slice(4);
     if (!this.states.has(id)) return refusal(404, 'The resource was not found.');
     if (part === undefined) return this.system(id, path);
-    if (part === 'ResetActionInfo') return { status: 200, body: { Parameters: [{ Name: 'Delay' }, { Name: 'ResetType', AllowableValues: this.allowed }] } };
+    if (part === 'ResetActionInfo')
+      return {
+        status: 200,
+        body: { Parameters: [{ Name: 'Delay' }, { Name: 'ResetType', AllowableValues: this.allowed }] },
+      };
     return this.reset(id, sent['ResetType'] ?? '', request.headers['if-match']);
   }
 
@@ -91,7 +109,10 @@ export class RedfishService {
     if (!this.knows(credentials)) return refusal(401, 'Not authorised.');
     const token = `t${++this.logins}`;
     if (this.sessionLife) this.sessions.set(token, this.sessionLife);
-    return { status: 201, headers: { 'x-auth-token': token, location: `https://${this.address}${sessionsPath}/${token}` } };
+    return {
+      status: 201,
+      headers: { 'x-auth-token': token, location: `https://${this.address}${sessionsPath}/${token}` },
+    };
   }
 
   private admits({ headers }: IncomingMessage): boolean {
@@ -106,11 +127,16 @@ export class RedfishService {
   private page(skip: number): Reply {
     const all = [...this.states.keys()].map((id) => ({ '@odata.id': `/redfish/v1/Systems/${id}` }));
     const next = skip + 2 < all.length ? `/redfish/v1/Systems?$skip=${skip + 2}` : undefined;
-    return { status: 200, body: { 'Members@odata.count': all.length, Members: all.slice(skip, skip + 2), 'Members@odata.nextLink': next } };
+    return {
+      status: 200,
+      body: { 'Members@odata.count': all.length, Members: all.slice(skip, skip + 2), 'Members@odata.nextLink': next },
+    };
   }
 
   private system(id: string, path: string): Reply {
-    const values = this.hasActionInfo ? { '@Redfish.ActionInfo': `${path}/ResetActionInfo` } : { 'ResetType@Redfish.AllowableValues': this.allowed };
+    const values = this.hasActionInfo
+      ? { '@Redfish.ActionInfo': `${path}/ResetActionInfo` }
+      : { 'ResetType@Redfish.AllowableValues': this.allowed };
     const body = {
       Id: id,
       PowerState: this.states.get(id),
@@ -119,7 +145,9 @@ export class RedfishService {
     if (this.etag === undefined) return { status: 200, body };
     const { place, shown } = this.etag;
     const etag = (shown.length > 1 ? shown.shift() : shown[0]) ?? '';
-    return place === 'header' ? { status: 200, body, headers: { etag } } : { status: 200, body: { ...body, '@odata.etag': etag } };
+    return place === 'header'
+      ? { status: 200, body, headers: { etag } }
+      : { status: 200, body: { ...body, '@odata.etag': etag } };
   }
 
   private reset(id: string, type: string, ifMatch: string | undefined): Reply {

@@ -82,7 +82,12 @@ export function decodeReply(message: Buffer): DecodedReply {
 export type Exchange = (message: Buffer) => Promise<Buffer>;
 
 /** Calls the server without a network, and returns the bytes that it would send. */
-export function directExchange(answering: DispatchContext, client: Ipv4, transport: Transport = 'tcp', port = 700): Exchange {
+export function directExchange(
+  answering: DispatchContext,
+  client: Ipv4,
+  transport: Transport = 'tcp',
+  port = 700,
+): Exchange {
   return async (message) => {
     const reply = await dispatchCall(answering, { client, port, transport }, message);
     const writer = new ByteWriter();
@@ -134,7 +139,10 @@ export interface UdpExchange {
   close(): void;
 }
 
-/** Opens a UDP socket; each call is one datagram, and is sent once. A reply from any other address than the server's fails the call. */
+/**
+ * Opens a UDP socket; each call is one datagram, and is sent once. A reply from any other address than the server's
+ * fails the call.
+ */
 export async function udpExchange(port: number, host = '127.0.0.1', localPort = 0): Promise<UdpExchange> {
   const socket = createSocket('udp4');
   const waiting = new Map<number, (reply: Buffer | Error) => void>();
@@ -144,7 +152,9 @@ export async function udpExchange(port: number, host = '127.0.0.1', localPort = 
   });
   socket.on('message', (message, from) => {
     const xid = message.readUInt32BE(0);
-    waiting.get(xid)?.(from.address === host && from.port === port ? message : new Error(`answered from ${from.address}:${from.port}`));
+    waiting.get(xid)?.(
+      from.address === host && from.port === port ? message : new Error(`answered from ${from.address}:${from.port}`),
+    );
     waiting.delete(xid);
   });
   const exchange: Exchange = (message) =>

@@ -9,7 +9,11 @@ export interface CommandResult {
 }
 
 /** Runs `farm -C directory ...words` with only `command` registered. */
-export async function runCommand(command: Command, directory: string, words: readonly string[]): Promise<CommandResult> {
+export async function runCommand(
+  command: Command,
+  directory: string,
+  words: readonly string[],
+): Promise<CommandResult> {
   const said = { stdout: '', stderr: '' };
   const { stdout, stderr } = process;
   const before = { stdout: stdout.write, stderr: stderr.write, log: console.log };

@@ -1,7 +1,16 @@
 // Boots and saves a three-node cluster, and resumes labs from it until a boot input changes.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { parseDocument } from 'yaml';
 import { resumeLab, saveLab } from '../../src/cli/lab/save.ts';
@@ -22,14 +31,22 @@ export interface NodesOptions {
 export const ciNodeOptions: NodesOptions = { memoryMiB: 768, profile: { openmosix: { home_lost: 'restart' } } };
 
 /** Three nodes between which jobs can move, on a farm of their own in `.farm/<name>`. Their clocks are right. */
-export async function resumeNodes(name: string, options: NodesOptions): Promise<{ readonly lab: Lab; readonly directory: string }> {
+export async function resumeNodes(
+  name: string,
+  options: NodesOptions,
+): Promise<{ readonly lab: Lab; readonly directory: string }> {
   const saved = await savedNodes(options);
   const directory = join(top, '.farm', name);
   rmSync(directory, { recursive: true, force: true });
   const { serve, supervisor } = programsOf(directory);
   const lab = await resumeLab(saved, directory, { serve: () => serve, supervisor });
   await Promise.all(names.map((each) => onConsole(lab, each, 'date -s @$(cat /sys/class/rtc/rtc0/since_epoch)')));
-  await waitForNodes(directory, names, ({ stage, lastSeen = 0 }) => stage === 'up' && lastSeen > Date.now() - 10_000, 60);
+  await waitForNodes(
+    directory,
+    names,
+    ({ stage, lastSeen = 0 }) => stage === 'up' && lastSeen > Date.now() - 10_000,
+    60,
+  );
   return { lab, directory };
 }
 
@@ -55,11 +72,17 @@ async function boot(directory: string, { memoryMiB, profile }: NodesOptions): Pr
   farm(directory, 'add-node', ...names.map((_, index) => `52-54-00-AA-02-0${index + 1}`));
   const config = join(directory, 'farm.yaml');
   const text = parseDocument(readFileSync(config, 'utf8'));
-  for (const [key, value] of Object.entries({ shared: [{ path: '/home', squash: 'none' }], ...profile })) text.setIn(['profiles', 'default', key], value);
+  for (const [key, value] of Object.entries({ shared: [{ path: '/home', squash: 'none' }], ...profile }))
+    text.setIn(['profiles', 'default', key], value);
   writeFileSync(config, String(text));
   const lab = await labOf(directory, { memoryMiB });
   try {
-    await waitForNodes(directory, names, ({ stage, agent }) => stage === 'up' && agent?.counts.alive === names.length - 1, bootSeconds);
+    await waitForNodes(
+      directory,
+      names,
+      ({ stage, agent }) => stage === 'up' && agent?.counts.alive === names.length - 1,
+      bootSeconds,
+    );
     await waitForNodes(directory, names, ({ agent }) => agent?.takesJobs === true, bootSeconds);
     await Promise.all(names.map((name) => onConsole(lab, name, 'true', 240)));
     // Labs disable ASLR. Enable it on one node so that jobs migrate between different layouts, as on real PCs.

@@ -45,7 +45,8 @@ export async function lookAt(lab: Lab, machine: string): Promise<Screen> {
   await execute('qmp_capabilities');
   return {
     async press(keys) {
-      for (const data of keys) await send(...[true, false].map((down) => ({ type: 'key', data: { down, key: { type: 'qcode', data } } })));
+      for (const data of keys)
+        await send(...[true, false].map((down) => ({ type: 'key', data: { down, key: { type: 'qcode', data } } })));
     },
     async click([x, y]) {
       const at = (axis: string, part: number) => ({ type: 'abs', data: { axis, value: Math.round(part * 0x7fff) } });

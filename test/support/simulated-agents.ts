@@ -1,8 +1,9 @@
-// Plays the agents of a farm's nodes, in the namespace of simulated-room.ts: real reports and a real link, and made-up loads and jobs.
-// Arguments: the farm's directory, and the number of jobs of each node. Each line of the input changes a node: {"node": "n1", "isSilent": true}.
+// Plays the agents of a farm's nodes, in the namespace of simulated-room.ts: real reports and a real link, and made-up
+// loads and jobs. Arguments: the farm's directory, and the number of jobs of each node. Each line of the input changes
+// a node: {"node": "n1", "isSilent": true}.
 import { request } from 'node:http';
 import { createInterface } from 'node:readline';
-import { servePowerRequests, serveJobRequests } from '../../src/agent/jobs/server-requests.ts';
+import { serveJobRequests, servePowerRequests } from '../../src/agent/jobs/server-requests.ts';
 import { FarmError } from '../../src/base/errors.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
@@ -26,7 +27,10 @@ export interface AgentChange {
 const [directory = '', jobsEach = ''] = process.argv.slice(2);
 const { nodes } = loadFarm(directory);
 const key = nodesKey(readKey(directory));
-const map = { addresses: new Map(nodes.map(({ id, address }) => [id, address])), ids: new Map(nodes.map(({ id, address }) => [address, id])) };
+const map = {
+  addresses: new Map(nodes.map(({ id, address }) => [id, address])),
+  ids: new Map(nodes.map(({ id, address }) => [address, id])),
+};
 const changes = new Map<string, AgentChange>();
 const tell = (event: string, fields: object = {}): void => console.log(JSON.stringify({ event, ...fields }));
 
@@ -35,14 +39,36 @@ function reportOf({ name, id }: Node, jobs: readonly JobReported[]): AgentReport
   const utilization = (1 + Math.sin(id + Date.now() / 20_000)) / 2;
   const memory = { ...measures.memory, total: 2 ** 32, free: 2 ** 30 * (1 + (id % 3)) };
   return {
-    ...{ name, id, incarnation: 1, stage: 'up', system: 'running', failedUnits, takesJobs: true, uptime: 60, load: 100, cpus: 4, version: '0.1.0', people },
-    ...{ memory: { total: memory.total, available: memory.free }, counts: { unknown: 0, alive: nodes.length - 1, suspect: 0, dead: 0, left: 0 }, members: [] },
+    ...{
+      name,
+      id,
+      incarnation: 1,
+      stage: 'up',
+      system: 'running',
+      failedUnits,
+      takesJobs: true,
+      uptime: 60,
+      load: 100,
+      cpus: 4,
+      version: '0.1.0',
+      people,
+    },
+    ...{
+      memory: { total: memory.total, available: memory.free },
+      counts: { unknown: 0, alive: nodes.length - 1, suspect: 0, dead: 0, left: 0 },
+      members: [],
+    },
     seen: [
       {
         id,
         state: 'alive',
         age: 0,
-        facts: { ...facts, flags: { ...facts.flags, stay: false, block: false }, cpus: 4, measures: { ...measures, utilization, memory } },
+        facts: {
+          ...facts,
+          flags: { ...facts.flags, stay: false, block: false },
+          cpus: 4,
+          measures: { ...measures, utilization, memory },
+        },
       },
     ],
     jobs: jobs.map((job) => ({ ...job, command, used: Math.round(performance.now()) })),
@@ -51,7 +77,13 @@ function reportOf({ name, id }: Node, jobs: readonly JobReported[]): AgentReport
 
 function post(node: Node, report: AgentReport): Promise<void> {
   return new Promise((resolve) => {
-    const to = { host: node.network.server, localAddress: node.address, path: reportPath, method: 'POST', agent: false };
+    const to = {
+      host: node.network.server,
+      localAddress: node.address,
+      path: reportPath,
+      method: 'POST',
+      agent: false,
+    };
     const call = request(to, (answer) => {
       if (answer.statusCode !== 200) tell('refused', { node: node.name, status: answer.statusCode });
       answer.resume().on('end', resolve);
@@ -63,9 +95,22 @@ function post(node: Node, report: AgentReport): Promise<void> {
 
 async function play(node: Node): Promise<() => Promise<void>> {
   const { id, name, network } = node;
-  const common = { node: id, uid: 1001, command: '', state: 'running', cpu: 1, memory: 2 ** 26, used: 0, moves: 0 } as const;
-  let jobs: readonly JobReported[] = Array.from({ length: Number(jobsEach) }, (_, index) => ({ ...common, id: `${id}-${100 + index}-7` }));
-  const report = async (): Promise<void> => (changes.get(name)?.isSilent === true ? undefined : post(node, reportOf(node, jobs)));
+  const common = {
+    node: id,
+    uid: 1001,
+    command: '',
+    state: 'running',
+    cpu: 1,
+    memory: 2 ** 26,
+    used: 0,
+    moves: 0,
+  } as const;
+  let jobs: readonly JobReported[] = Array.from({ length: Number(jobsEach) }, (_, index) => ({
+    ...common,
+    id: `${id}-${100 + index}-7`,
+  }));
+  const report = async (): Promise<void> =>
+    changes.get(name)?.isSilent === true ? undefined : post(node, reportOf(node, jobs));
   const link = await startLink({
     self: node,
     map: () => map,
@@ -79,10 +124,19 @@ async function play(node: Node): Promise<() => Promise<void>> {
     throw new Error('simulated agents have no checkpoints and signals');
   };
   serveJobRequests({
-    ...{ link, log: silentLog, list: () => [], checkpoint: unplayed, back: unplayed, adopt: unplayed, signal: unplayed },
+    ...{
+      link,
+      log: silentLog,
+      list: () => [],
+      checkpoint: unplayed,
+      back: unplayed,
+      adopt: unplayed,
+      signal: unplayed,
+    },
     why: (job) => [`job ${job} runs`, 'nothing holds it'],
     async move(job, to) {
-      if (changes.get(nodes.find((each) => each.id === to)?.name ?? '')?.isSilent === true) throw new FarmError('migrate.refused', `node ${to} is not up`);
+      if (changes.get(nodes.find((each) => each.id === to)?.name ?? '')?.isSilent === true)
+        throw new FarmError('migrate.refused', `node ${to} is not up`);
       jobs = jobs.map((each) => (each.id === job ? { ...each, node: to, moves: each.moves + 1 } : each));
       await report();
       return to;

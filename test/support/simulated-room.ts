@@ -1,4 +1,5 @@
-// Starts a real `farm serve` with simulated agents in a network namespace, for the tests and the benchmark of the page. Needs root.
+// Starts a real `farm serve` with simulated agents in a network namespace, for the tests and the benchmark of the page.
+// Needs root.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -37,9 +38,23 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   const directory = mkdtempSync(join(tmpdir(), 'farm-room-'));
   const [space, wire] = [`room${process.pid}`, `wire${process.pid}`];
   const hex = (value: number): string => value.toString(16).padStart(2, '0');
-  execFileSync(process.execPath, [command, 'init', directory, '--name', 'lab', '--interface', 'farm0', '--address', `${serverAddress}/16`]);
+  execFileSync(process.execPath, [
+    command,
+    'init',
+    directory,
+    '--name',
+    'lab',
+    '--interface',
+    'farm0',
+    '--address',
+    `${serverAddress}/16`,
+  ]);
   appendFileSync(join(directory, 'farm.yaml'), `users:\n  ann: { uid: 1001 }\n${settings}\n`);
-  farm(directory, 'add-node', ...Array.from({ length: nodes }, (_, index) => `52:54:00:25:${hex(index >> 8)}:${hex(index & 255)}`));
+  farm(
+    directory,
+    'add-node',
+    ...Array.from({ length: nodes }, (_, index) => `52:54:00:25:${hex(index >> 8)}:${hex(index & 255)}`),
+  );
   makeSpaces([space, wire]);
   ip('-n', space, 'link', 'add', 'farm0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', wire);
   ip('-n', space, 'addr', 'add', `${serverAddress}/16`, 'dev', 'farm0');
@@ -47,14 +62,30 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   ip('-n', wire, 'link', 'set', 'eth0', 'up');
   ip('-n', space, 'route', 'add', 'local', '10.11.0.0/16', 'dev', 'lo');
   const serve = async (program = command, ...more: readonly string[]): Promise<ServiceProcess> => {
-    const told = new ServiceProcess(space, program, ['-C', directory, 'serve', '--only', 'dhcp,http', '--log-format', 'json', ...more]);
+    const told = new ServiceProcess(space, program, [
+      '-C',
+      directory,
+      'serve',
+      '--only',
+      'dhcp,http',
+      '--log-format',
+      'json',
+      ...more,
+    ]);
     await told.heard('serve.ready');
     return told;
   };
   const server = await serve();
   const outfile = join(directory, 'agents.mjs');
   const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);" };
-  await build({ entryPoints: [join(top, 'test/support/simulated-agents.ts')], outfile, bundle: true, platform: 'node', format: 'esm', banner });
+  await build({
+    entryPoints: [join(top, 'test/support/simulated-agents.ts')],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    banner,
+  });
   const agents = new ServiceProcess(space, outfile, [directory, String(jobsEach)]);
   await agents.heard('ready');
   const room: SimulatedRoom = {

@@ -16,15 +16,43 @@ export interface SpareMachine {
 }
 
 /** Runs the machine during `use`. Its NIC has no boot ROM. Errors from `use` include the console tail. */
-export async function withMachine(lab: Lab, { name, mac, bridge = 'farm0', qemu }: SpareMachine, use: () => Promise<void>): Promise<void> {
+export async function withMachine(
+  lab: Lab,
+  { name, mac, bridge = 'farm0', qemu }: SpareMachine,
+  use: () => Promise<void>,
+): Promise<void> {
   const log = lab.consoleLog(name);
   const tap = `tap-${name}`;
   rmSync(log, { force: true });
   await lab.exec('sh', ['-c', `ip tuntap add dev ${tap} mode tap && ip link set ${tap} master ${bridge} up`]);
   await lab.exec('qemu-system-x86_64', [
-    ...['-daemonize', '-pidfile', `${log}.pid`, '-m', '512', '-cpu', labCpuModel, '-display', 'none', '-nodefaults', '-vga', 'std'],
-    ...['-netdev', `tap,id=n,ifname=${tap},script=no,downscript=no`, '-device', `virtio-net-pci,netdev=n,mac=${mac},romfile=`],
-    ...['-chardev', `socket,id=c,path=${lab.consoleSocket(name)},server=on,wait=off,logfile=${log}`, '-serial', 'chardev:c', ...qemu],
+    ...[
+      '-daemonize',
+      '-pidfile',
+      `${log}.pid`,
+      '-m',
+      '512',
+      '-cpu',
+      labCpuModel,
+      '-display',
+      'none',
+      '-nodefaults',
+      '-vga',
+      'std',
+    ],
+    ...[
+      '-netdev',
+      `tap,id=n,ifname=${tap},script=no,downscript=no`,
+      '-device',
+      `virtio-net-pci,netdev=n,mac=${mac},romfile=`,
+    ],
+    ...[
+      '-chardev',
+      `socket,id=c,path=${lab.consoleSocket(name)},server=on,wait=off,logfile=${log}`,
+      '-serial',
+      'chardev:c',
+      ...qemu,
+    ],
   ]);
   try {
     await use();

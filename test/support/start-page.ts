@@ -1,6 +1,7 @@
-// Follows docs/getting-started/classroom.md word for word, as root at the terminal of a server with two PCs that are switched off.
-// The server is a lab's namespaces, with a card eth1 without an address, and with ifupdown. Three things differ from a real one: a script stands in for
-// systemctl (test/machines/service.test.ts has the real one), Debian packages are there already, and the image is the one that all tests share.
+// Follows docs/getting-started/classroom.md word for word, as root at the terminal of a server with two PCs that are
+// switched off. The server is a lab's namespaces, with a card eth1 without an address, and with ifupdown. Three things
+// differ from a real one: a script stands in for systemctl (test/machines/service.test.ts has the real one), Debian
+// packages are there already, and the image is the one that all tests share.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -50,8 +51,14 @@ ip address flush dev eth1
 ip link set eth1 down
 `;
 
-/** Follows the page with `image` in place of `classroom`. Throws at the first command that fails, or prints something else than the page shows. */
-export async function followStartPage(image: string, hardware: { readonly memoryMiB: number; readonly screen?: boolean }): Promise<Room> {
+/**
+ * Follows the page with `image` in place of `classroom`. Throws at the first command that fails, or prints something
+ * else than the page shows.
+ */
+export async function followStartPage(
+  image: string,
+  hardware: { readonly memoryMiB: number; readonly screen?: boolean },
+): Promise<Room> {
   makeFarm('shared-image', image);
   const scratch = join(top, '.farm', 'start-test');
   rmSync(scratch, { recursive: true, force: true });
@@ -59,15 +66,27 @@ export async function followStartPage(image: string, hardware: { readonly memory
   writeFileSync(join(scratch, 'bin', 'systemctl'), systemctl, { mode: 0o755 });
   execFileSync('sh', ['-c', 'git ls-files -z | xargs -0 cp --parents -t "$0"', join(scratch, 'sources')], { cwd: top });
   const lab = await startLab({
-    ...{ directory: join(scratch, 'lab'), farmDirectory: scratch, supervisor: programsOf(scratch).supervisor, powerOn: false },
+    ...{
+      directory: join(scratch, 'lab'),
+      farmDirectory: scratch,
+      supervisor: programsOf(scratch).supervisor,
+      powerOn: false,
+    },
     network: { interface: 'eth1', address: { address: ipv4('10.11.0.1'), prefix: 24 } },
-    machines: pcs.map((name, index) => ({ name, mac: mac(`52:54:00:12:34:5${6 + index}`), firmware: 'bios', ...hardware })),
-    serve: { command: 'sh', args: ['-c', `echo '{"event":"serve.ready"}'; exec sleep infinity`] }, // the page starts the server
+    machines: pcs.map((name, index) => ({
+      name,
+      mac: mac(`52:54:00:12:34:5${6 + index}`),
+      firmware: 'bios',
+      ...hardware,
+    })),
+    // The page starts the server.
+    serve: { command: 'sh', args: ['-c', `echo '{"event":"serve.ready"}'; exec sleep infinity`] },
   });
   try {
     await lab.exec('sh', ['-c', bareServer, 'sh', join(scratch, 'srv')]);
     const reader = new Reader(lab, scratch, image);
-    for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'))) await reader.follow(step);
+    for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8')))
+      await reader.follow(step);
     const directory = join(scratch, 'srv', 'room');
     symlinkSync(lab.directory, join(directory, '.lab')); // from here on, farm ssh finds its way into the lab
     return { lab, directory, shown: reader.shown };
@@ -98,11 +117,13 @@ class Reader {
     if (program === 'cd') this.cwd = words.join(' ');
     else if (program === 'cat') writeFileSync(join(outside, words.join(' ')), `${output}\n`);
     else if (program === 'apt-get') execFileSync('dpkg-query', ['--status', ...words.slice(1)]);
-    else if (command === `farm image build ${this.image}`) execFileSync('cp', ['-al', join(sharedImages, this.image), join(outside, 'images')]);
+    else if (command === `farm image build ${this.image}`)
+      execFileSync('cp', ['-al', join(sharedImages, this.image), join(outside, 'images')]);
     else {
       const { screen, status } = await this.type(command);
       this.shown += screen;
-      if (status !== 0 || (output !== undefined && !isShown(output, screen))) throw new Error(`start.md:${line}: ${command}\n${screen}(status ${status})`);
+      if (status !== 0 || (output !== undefined && !isShown(output, screen)))
+        throw new Error(`start.md:${line}: ${command}\n${screen}(status ${status})`);
     }
   }
 
@@ -134,10 +155,30 @@ class Reader {
 
   private atTerminal(command: string): ChildProcess {
     const { scratch } = this;
-    const settings = { PATH: `${join(scratch, 'bin')}:${process.env['PATH']}`, SHELL: '/bin/sh', KERNEL_ARGS: kernelArgs, npm_config_prefix: scratch };
-    const env = Object.entries({ ...settings, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }).map(([name, value]) => `${name}=${value}`);
-    const args = ['-C', this.cwd, ...env, 'script', '-q', '-e', '-f', '-c', `stty rows 40 columns 200; ${command}`, '/dev/null'];
+    const settings = {
+      PATH: `${join(scratch, 'bin')}:${process.env['PATH']}`,
+      SHELL: '/bin/sh',
+      KERNEL_ARGS: kernelArgs,
+      npm_config_prefix: scratch,
+    };
+    const env = Object.entries({ ...settings, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }).map(
+      ([name, value]) => `${name}=${value}`,
+    );
+    const args = [
+      '-C',
+      this.cwd,
+      ...env,
+      'script',
+      '-q',
+      '-e',
+      '-f',
+      '-c',
+      `stty rows 40 columns 200; ${command}`,
+      '/dev/null',
+    ];
     // npm needs the server's uplink, which a lab lacks.
-    return command.startsWith('npm ') ? spawn('env', args, { stdio: ['pipe', 'pipe', 'inherit'] }) : this.lab.spawn('env', args, ['pipe', 'pipe', 'inherit']);
+    return command.startsWith('npm ')
+      ? spawn('env', args, { stdio: ['pipe', 'pipe', 'inherit'] })
+      : this.lab.spawn('env', args, ['pipe', 'pipe', 'inherit']);
   }
 }

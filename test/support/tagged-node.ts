@@ -12,8 +12,15 @@ import type { Kind } from '../../src/tree/tree.ts';
 import { client as n7, temporaryDirectory, testDisk, testImage } from '../tree/fixtures.ts';
 import { nfsEnvironment } from './nfs-fixture.ts';
 
-/** A node's view of `layout`, and an NFS client that looks at it. A file's content is the version's name unless it says otherwise. */
-export function serveTaggedTree(layout: Readonly<Record<string, string>> | Base, client: TagClient = n7, directory = temporaryDirectory()) {
+/**
+ * A node's view of `layout`, and an NFS client that looks at it. A file's content is the version's name unless it says
+ * otherwise.
+ */
+export function serveTaggedTree(
+  layout: Readonly<Record<string, string>> | Base,
+  client: TagClient = n7,
+  directory = temporaryDirectory(),
+) {
   const base = 'object' in layout ? (layout as Base) : testImage('test/1', layout as Readonly<Record<string, string>>);
   const store = runToCompletion(PrivateStore.opening(directory, base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
@@ -55,5 +62,16 @@ export function imageEntry(path: string, kind: Kind): ImageEntry {
   const target = kind === 'symlink' ? 'target' : undefined;
   const device = kind === 'block' || kind === 'character' ? { major: 1, minor: 3 } : undefined;
   const mode = kind === 'directory' ? 0o755 : 0o644;
-  return { path, kind, mode, uid: 0, gid: 0, size: 0, mtime: { seconds: 1, nanoseconds: 0 }, target, device, inode: undefined };
+  return {
+    path,
+    kind,
+    mode,
+    uid: 0,
+    gid: 0,
+    size: 0,
+    mtime: { seconds: 1, nanoseconds: 0 },
+    target,
+    device,
+    inode: undefined,
+  };
 }

@@ -17,7 +17,10 @@ export interface ThreeNodes {
   on(name: Name, line: string, seconds?: number): Promise<string>;
   /** Runs a line on all three nodes at once, and returns the outputs in order. */
   onAll(line: string, seconds?: number): Promise<readonly string[]>;
-  /** Returns the output of a line, byte for byte. The bytes come through /home, because a console may lose or double some of a long output. */
+  /**
+   * Returns the output of a line, byte for byte. The bytes come through /home, because a console may lose or double
+   * some of a long output.
+   */
   printed(name: Name, line: string, seconds?: number): Promise<string>;
   /** Stops the lab. Agent journals stay in /home for debugging. */
   end(): Promise<void>;
@@ -41,7 +44,8 @@ export async function startThreeNodes(
 ): Promise<ThreeNodes> {
   const { lab, directory } = await resumeNodes(name, { memoryMiB, profile });
   const on = (machine: Name, line: string, seconds = 120): Promise<string> => onConsole(lab, machine, line, seconds);
-  const onAll = (line: string, seconds?: number): Promise<readonly string[]> => Promise.all(names.map((machine) => on(machine, line, seconds)));
+  const onAll = (line: string, seconds?: number): Promise<readonly string[]> =>
+    Promise.all(names.map((machine) => on(machine, line, seconds)));
   const home = join(directory, 'shared', 'home');
   const root = join(home, '.root');
   for (const program of programs) await bundle(program, join(root, 'root', `${basename(program.pathname, '.ts')}.mjs`));
@@ -59,9 +63,12 @@ export async function startThreeNodes(
   };
   const end = async (): Promise<void> => {
     const { machines } = await lab.status();
-    const journal = 'timeout 60 journalctl -u farm-agent -o short-precise --no-hostname > /home/journal.$(hostname); true';
+    const journal =
+      'timeout 60 journalctl -u farm-agent -o short-precise --no-hostname > /home/journal.$(hostname); true';
     await Promise.allSettled(
-      names.filter((each) => machines.some((machine) => machine.name === each && machine.state === 'running')).map((each) => on(each, journal)),
+      names
+        .filter((each) => machines.some((machine) => machine.name === each && machine.state === 'running'))
+        .map((each) => on(each, journal)),
     );
     await lab.down();
   };

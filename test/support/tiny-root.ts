@@ -9,12 +9,39 @@ const release = '6.1.0-1';
 /** Makes it in `root`, which does not exist yet. */
 export function makeTinyRoot(root: string): void {
   const modules = join(root, 'usr/lib/modules', release);
-  for (const path of ['bin', 'boot', 'dev', 'etc', 'proc', 'run', 'sys', 'tmp', 'usr/sbin', 'home', 'var/lib/apt/lists'])
+  for (const path of [
+    'bin',
+    'boot',
+    'dev',
+    'etc',
+    'proc',
+    'run',
+    'sys',
+    'tmp',
+    'usr/sbin',
+    'home',
+    'var/lib/apt/lists',
+  ])
     mkdirSync(join(root, path), { recursive: true });
   mkdirSync(join(modules, 'kernel/fs'), { recursive: true });
   copyFileSync('/bin/busybox', join(root, 'bin/busybox'));
   chmodSync(join(root, 'bin/busybox'), 0o4755);
-  for (const applet of ['sh', 'cat', 'chmod', 'dd', 'hostname', 'id', 'ls', 'mkdir', 'rm', 'sleep', 'stat', 'touch', 'ps', 'echo'])
+  for (const applet of [
+    'sh',
+    'cat',
+    'chmod',
+    'dd',
+    'hostname',
+    'id',
+    'ls',
+    'mkdir',
+    'rm',
+    'sleep',
+    'stat',
+    'touch',
+    'ps',
+    'echo',
+  ])
     symlinkSync('busybox', join(root, 'bin', applet));
   symlinkSync('usr/lib', join(root, 'lib'));
   writeFileSync(join(root, 'etc/os-release'), 'ID=tiny\n');

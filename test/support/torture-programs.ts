@@ -186,7 +186,8 @@ print "done\\n";
 /** Returns the number of rounds in the output. Throws at the first line that is wrong. */
 export function roundsOf({ name, lines }: TortureProgram, output: string): number {
   const all = output.split('\n');
-  if (all.pop() !== '' || all.pop() !== 'done') throw new Error(`${name}: does not end with done: ${output.slice(-200)}`);
+  if (all.pop() !== '' || all.pop() !== 'done')
+    throw new Error(`${name}: does not end with done: ${output.slice(-200)}`);
   const line = lines();
   for (const [index, said] of all.entries()) {
     const expected = line(index + 1);
@@ -195,7 +196,9 @@ export function roundsOf({ name, lines }: TortureProgram, output: string): numbe
   return all.length;
 }
 
-/** Starts all programs in the background on n1, writing the deputy's pid to NAME.pid and the exit status to NAME.status. */
+/**
+ * Starts all programs in the background on n1, writing the deputy's pid to NAME.pid and the exit status to NAME.status.
+ */
 export const beginScript: string = `rm -rf /home/torture; mkdir -p /home/torture && cd /home/torture || exit 1
 ${torturePrograms
   .map(({ name, command, input }) => {
@@ -208,7 +211,10 @@ for name in ${torturePrograms.map(({ name }) => name).join(' ')}; do
 done
 `;
 
-/** Executes the plan, a migration per line: program, and 1 or 2 nodes onward. Logs program, from, to, status, seconds and output to /home/torture/moves. */
+/**
+ * Executes the plan, a migration per line: program, and 1 or 2 nodes onward. Logs program, from, to, status, seconds
+ * and output to /home/torture/moves.
+ */
 export const moveScript: string = `cd /home/torture || exit 1
 while read -r name step; do
   pid=$(cat $name.pid)

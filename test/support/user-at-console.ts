@@ -25,7 +25,9 @@ export function sitAt(lab: Pick<Lab, 'consoleLog' | 'consoleSocket'>, machine: s
     press: (key) => void socket.write(key),
     async sees(text) {
       if ((await waitForText(log, text, AbortSignal.timeout(seconds * 1000))) !== undefined) return;
-      throw new Error(`${machine} does not show ${text} within ${seconds} s:\n${readFileSync(log, 'utf8').slice(-1500)}`);
+      throw new Error(
+        `${machine} does not show ${text} within ${seconds} s:\n${readFileSync(log, 'utf8').slice(-1500)}`,
+      );
     },
     leave: () => void socket.destroy(),
   };

@@ -1,5 +1,6 @@
-// Starts `farm serve` again and again and kills it while two nodes write. Logs each acknowledged change, and looks for all of them afterwards.
-// Runs in the namespace of killed-server.ts. Arguments: the command farm, the farm's directory, the path of its image, the number of kills, a seed.
+// Starts `farm serve` again and again and kills it while two nodes write. Logs each acknowledged change, and looks for
+// all of them afterwards. Runs in the namespace of killed-server.ts. Arguments: the command farm, the farm's directory,
+// the path of its image, the number of kills, a seed.
 import { deepStrictEqual, ok, strictEqual } from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,7 +21,10 @@ const repliesMax = 800;
 /** The connection has ended before a reply. */
 class Unanswered extends Error {}
 
-/** A program on a node. It changes a few files again and again, and adds files that stay. It keeps its handles through all restarts, as Linux does. */
+/**
+ * A program on a node. It changes a few files again and again, and adds files that stay. It keeps its handles through
+ * all restarts, as Linux does.
+ */
 class Writer {
   readonly address: string;
   private readonly mounted: string;
@@ -94,7 +98,10 @@ const writers = ['10.11.0.11', '10.11.0.12'].flatMap((address, node) =>
   [image, image, image, '/home'].map((path, index) => new Writer(address, path, `writer-${node}-${index}`)),
 );
 
-/** Starts the server and runs all writers concurrently. Kills it after `replies` replies, or stops it cleanly when they finish. */
+/**
+ * Starts the server and runs all writers concurrently. Kills it after `replies` replies, or stops it cleanly when they
+ * finish.
+ */
 async function serve(act: 'begin' | 'work' | 'verify', replies = Number.POSITIVE_INFINITY): Promise<void> {
   const started = Date.now();
   const args = [command, '-C', farm, 'serve', '--only', 'nfs', '--log-format', 'json'];
@@ -114,7 +121,9 @@ async function serve(act: 'begin' | 'work' | 'verify', replies = Number.POSITIVE
   let left = replies;
   const count = (reply: Buffer): Buffer => {
     const isRewriting = ['n1', 'n2'].some(
-      (node) => (statSync(join(farm, 'state', 'private', node, 'journal.new'), { throwIfNoEntry: false })?.mtimeMs ?? 0) > started,
+      (node) =>
+        (statSync(join(farm, 'state', 'private', node, 'journal.new'), { throwIfNoEntry: false })?.mtimeMs ?? 0) >
+        started,
     );
     if (left > 0 && (--left === 0 || (act === 'work' && isRewriting && random() < 0.05))) {
       left = 0;
@@ -124,7 +133,9 @@ async function serve(act: 'begin' | 'work' | 'verify', replies = Number.POSITIVE
     }
     return reply;
   };
-  const connected = await Promise.all(writers.map(async (writer) => ({ writer, ...(await tcpExchange(2049, '10.11.0.1', writer.address)) })));
+  const connected = await Promise.all(
+    writers.map(async (writer) => ({ writer, ...(await tcpExchange(2049, '10.11.0.1', writer.address)) })),
+  );
   await Promise.all(
     connected.map(async ({ writer, exchange, socket }) => {
       const lost = () => Promise.reject(new Unanswered());
@@ -144,6 +155,7 @@ async function serve(act: 'begin' | 'work' | 'verify', replies = Number.POSITIVE
 
 await serve('begin');
 // Each tenth kill comes with the first reply, while other trees are still being opened.
-for (let kill = 1; kill <= Number(kills); kill++) await serve('work', kill % 10 === 2 ? 1 : Math.ceil(random() * repliesMax));
+for (let kill = 1; kill <= Number(kills); kill++)
+  await serve('work', kill % 10 === 2 ? 1 : Math.ceil(random() * repliesMax));
 await serve('verify');
 console.log(JSON.stringify(counts));

@@ -38,7 +38,12 @@ export class Client {
   }
 
   read(file: string, options: Readonly<Record<string, number>> = {}, mode = 'octet'): void {
-    this.send({ op: 'read', file, mode, options: Object.entries(options).map(([name, value]) => ({ name, value: String(value) })) });
+    this.send({
+      op: 'read',
+      file,
+      mode,
+      options: Object.entries(options).map(([name, value]) => ({ name, value: String(value) })),
+    });
   }
 
   async next(): Promise<Received> {
@@ -52,7 +57,11 @@ export class Client {
   }
 
   /** Reads a whole file. Returns its bytes and the options that were agreed on; throws the server's error. */
-  async fetch(file: string, options: Readonly<Record<string, number>> = {}, mode = 'octet'): Promise<{ bytes: Buffer; agreed: Record<string, string> }> {
+  async fetch(
+    file: string,
+    options: Readonly<Record<string, number>> = {},
+    mode = 'octet',
+  ): Promise<{ bytes: Buffer; agreed: Record<string, string> }> {
     this.read(file, options, mode);
     const pieces: Buffer[] = [];
     const agreed: Record<string, string> = {};
@@ -69,7 +78,8 @@ export class Client {
       const isLast = packet.bytes.length < Number(agreed['blksize'] ?? 512);
       if (isLast) {
         const ack = encode({ op: 'ack', block: packet.block });
-        await new Promise<void>((resolve) => this.socket.send(ack, port, '127.0.0.1', () => resolve())); // the socket may be closed next
+        // The socket may be closed next.
+        await new Promise<void>((resolve) => this.socket.send(ack, port, '127.0.0.1', () => resolve()));
         return { bytes: Buffer.concat(pieces), agreed };
       }
       if (expected % Number(agreed['windowsize'] ?? 1) === 0) this.send({ op: 'ack', block: packet.block }, port);
@@ -78,8 +88,18 @@ export class Client {
   }
 
   /** Writes a file and returns the number of the last ACK; throws the server's error. */
-  async store(file: string, bytes: Buffer, options: Readonly<Record<string, number>> = {}, mode = 'octet'): Promise<number> {
-    this.send({ op: 'write', file, mode, options: Object.entries(options).map(([name, value]) => ({ name, value: String(value) })) });
+  async store(
+    file: string,
+    bytes: Buffer,
+    options: Readonly<Record<string, number>> = {},
+    mode = 'octet',
+  ): Promise<number> {
+    this.send({
+      op: 'write',
+      file,
+      mode,
+      options: Object.entries(options).map(([name, value]) => ({ name, value: String(value) })),
+    });
     let agreed: ReadonlyMap<string, string> = new Map();
     for (;;) {
       const { packet, port } = await this.next();

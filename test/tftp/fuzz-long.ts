@@ -3,11 +3,11 @@
 // [seed]
 // The program ends with status 1 at the first fault, and prints the datagram.
 import { WireError } from '../../src/base/errors.ts';
+import { negotiateDownload, negotiateUpload } from '../../src/tftp/negotiation.ts';
 import { decode, encode, type TftpPacket } from '../../src/tftp/packet.ts';
 import { servedPath } from '../../src/tftp/path.ts';
-import { newUploadState, type UploadState, stepUpload } from '../../src/tftp/upload-state.ts';
-import { negotiateDownload, negotiateUpload } from '../../src/tftp/negotiation.ts';
 import { newTransfer, stepTransfer, type Transfer } from '../../src/tftp/transfer.ts';
+import { newUploadState, stepUpload, type UploadState } from '../../src/tftp/upload-state.ts';
 import { random } from './network.ts';
 
 const total = Number(process.argv[2] ?? 1_000_000);
@@ -15,7 +15,25 @@ const dice = random(Number(process.argv[3] ?? 1));
 const below = (end: number) => Math.floor(dice() * end);
 const max = { blksize: 1468, windowsize: 64 };
 const text = (value: string) => [...Buffer.from(value, 'latin1'), 0];
-const words = ['octet', 'netascii', 'blksize', 'tsize', 'timeout', 'windowsize', 'a', '../a', '\\b\\c', '0', '1', '8', '512', '65464', '99999999999', '-1', ''];
+const words = [
+  'octet',
+  'netascii',
+  'blksize',
+  'tsize',
+  'timeout',
+  'windowsize',
+  'a',
+  '../a',
+  '\\b\\c',
+  '0',
+  '1',
+  '8',
+  '512',
+  '65464',
+  '99999999999',
+  '-1',
+  '',
+];
 
 function datagram(): Buffer {
   const opcode = below(7);
@@ -34,14 +52,20 @@ let reception: UploadState = newUploadState(negotiateUpload([], max), 5000);
 function step(packet: TftpPacket, now: number): void {
   if (packet.op === 'read' || packet.op === 'write') {
     const path = servedPath(packet.file);
-    if (path !== undefined && (path.startsWith('/') || path.split('/').includes('..'))) throw new Error(`the path ${path}`);
-    transfer = stepTransfer(newTransfer(negotiateDownload(packet.options, below(100_000), max)), { kind: 'start' }, now).state;
+    if (path !== undefined && (path.startsWith('/') || path.split('/').includes('..')))
+      throw new Error(`the path ${path}`);
+    transfer = stepTransfer(
+      newTransfer(negotiateDownload(packet.options, below(100_000), max)),
+      { kind: 'start' },
+      now,
+    ).state;
     reception = stepUpload(newUploadState(negotiateUpload(packet.options, max), 5000), { kind: 'start' }).state;
   }
   const event = below(20) === 0 ? ({ kind: 'timer' } as const) : ({ kind: 'packet', packet } as const);
   const sent = stepTransfer(transfer, event, now);
   const answered = stepUpload(reception, below(50) === 0 ? { kind: 'stored' } : event);
-  for (const effect of sent.effects) if (effect.kind === 'blocks' && effect.to - effect.from >= transfer.settings.windowsize) throw new Error('a flood');
+  for (const effect of sent.effects)
+    if (effect.kind === 'blocks' && effect.to - effect.from >= transfer.settings.windowsize) throw new Error('a flood');
   if (sent.state.acked > sent.state.sent) throw new Error('more acknowledged than sent');
   if (answered.state.bytes > 5000) throw new Error('over the limit');
   if (answered.effects.filter(({ kind }) => kind === 'send').length > 1) throw new Error('two answers to one packet');
@@ -68,4 +92,6 @@ for (let index = 0; index < total; index += 1) {
   }
 }
 const seconds = (Date.now() - started) / 1000;
-console.log(`${total} datagrams in ${seconds.toFixed(1)} s, ${Math.round(total / seconds)} a second, ${refused} refused`);
+console.log(
+  `${total} datagrams in ${seconds.toFixed(1)} s, ${Math.round(total / seconds)} a second, ${refused} refused`,
+);

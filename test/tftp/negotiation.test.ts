@@ -1,6 +1,6 @@
 // Tests TFTP option negotiation.
 import { describe, expect, it } from 'vitest';
-import { negotiateDownload, blockCount } from '../../src/tftp/negotiation.ts';
+import { blockCount, negotiateDownload } from '../../src/tftp/negotiation.ts';
 
 const max = { blksize: 1468, windowsize: 64 };
 const asked = (text: string) =>
@@ -23,7 +23,12 @@ describe('the options of a transfer', () => {
     ['even a block larger than RFC 2348 allows is cut', 'blksize=70000', 'blksize=1468'],
     ['a window is cut to the limit', 'windowsize=65535', 'windowsize=64'],
     ['a window keeps to what a socket buffer holds', 'blksize=8192 windowsize=64', 'blksize=8192 windowsize=8', 8192],
-    ['a window keeps to it wherever the block size stands', 'windowsize=64 blksize=8192', 'windowsize=8 blksize=8192', 8192],
+    [
+      'a window keeps to it wherever the block size stands',
+      'windowsize=64 blksize=8192',
+      'windowsize=8 blksize=8192',
+      8192,
+    ],
     ['a window is at least one block', 'blksize=65464 windowsize=3', 'blksize=65464 windowsize=1', 65_464],
     ['a window of 0 goes unanswered', 'windowsize=0', ''],
     ['the size is told to whoever asks', 'tsize=0', 'tsize=1000'],

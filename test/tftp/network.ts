@@ -1,8 +1,14 @@
 // A virtual clock, a lossy network and a conforming client (RFC 1350, 2347, 7440) for download tests.
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
-import { encode, type TftpPacket } from '../../src/tftp/packet.ts';
 import { blockCount, type DownloadOptions } from '../../src/tftp/negotiation.ts';
-import { newTransfer, stepTransfer, type Transfer, type TransferEvent, type TransferOutcome } from '../../src/tftp/transfer.ts';
+import { encode, type TftpPacket } from '../../src/tftp/packet.ts';
+import {
+  newTransfer,
+  stepTransfer,
+  type Transfer,
+  type TransferEvent,
+  type TransferOutcome,
+} from '../../src/tftp/transfer.ts';
 
 export interface NetworkConditions {
   readonly seed: number;
@@ -111,7 +117,8 @@ export function simulate(terms: DownloadOptions, weather: NetworkConditions, hab
     }
   }
 
-  const ack = (block: number) => carry(() => server({ kind: 'packet', packet: { op: 'ack', block: wireBlock(block) } }));
+  const ack = (block: number) =>
+    carry(() => server({ kind: 'packet', packet: { op: 'ack', block: wireBlock(block) } }));
 
   function client(packet: TftpPacket): void {
     if (!open) {

@@ -43,7 +43,9 @@ describe('the pacer', () => {
     await turn();
     await turn();
     expect(many.map(({ sent }) => sent)).toEqual(
-      [expect.toSatisfy((sent: number) => sent >= 132), 64, 64].map((value, at) => (at === 0 ? value : expect.toSatisfy((sent: number) => sent >= 48))),
+      [expect.toSatisfy((sent: number) => sent >= 132), 64, 64].map((value, at) =>
+        at === 0 ? value : expect.toSatisfy((sent: number) => sent >= 48),
+      ),
     );
   });
 

@@ -28,7 +28,11 @@ const wire: readonly [string, string, TftpPacket][] = [
   ['block 65535', '0003 ffff 2a', { op: 'data', block: 65535, bytes: Buffer.from([42]) }],
   ['an acknowledgement', '0004 8000', { op: 'ack', block: 32768 }],
   ['an error', '0005 0001 6e6f00', { op: 'error', code: 1, message: 'no' }],
-  ['an option acknowledgement', '0006 626c6b73697a6500 3800', { op: 'oack', options: [{ name: 'blksize', value: '8' }] }],
+  [
+    'an option acknowledgement',
+    '0006 626c6b73697a6500 3800',
+    { op: 'oack', options: [{ name: 'blksize', value: '8' }] },
+  ],
 ];
 
 describe('the TFTP codec', () => {
@@ -41,8 +45,16 @@ describe('the TFTP codec', () => {
     ['bytes after an ACK (Ethernet padding)', '0004 0001 0000000000', { op: 'ack', block: 1 }],
     ['an error without a message', '0005 0008', { op: 'error', code: 8, message: '' }],
     ['an error whose message has no NUL', '0005 0000 6869', { op: 'error', code: 0, message: 'hi' }],
-    ['a request padded with NULs', '0001 6100 6f6374657400 0000000000', { op: 'read', file: 'a', mode: 'octet', options: [] }],
-    ['an empty option value', '0001 6100 6d00 7800 00', { op: 'read', file: 'a', mode: 'm', options: [{ name: 'x', value: '' }] }],
+    [
+      'a request padded with NULs',
+      '0001 6100 6f6374657400 0000000000',
+      { op: 'read', file: 'a', mode: 'octet', options: [] },
+    ],
+    [
+      'an empty option value',
+      '0001 6100 6d00 7800 00',
+      { op: 'read', file: 'a', mode: 'm', options: [{ name: 'x', value: '' }] },
+    ],
     ['bytes that are no text', '0001 61ff00 6d00', { op: 'read', file: 'a\xff', mode: 'm', options: [] }],
   ])('takes %s', (_, bytes, packet) => {
     expect(decode(hex(bytes))).toEqual(packet);
@@ -69,11 +81,17 @@ describe('the TFTP codec', () => {
     expect(sent.length).toBeLessThan(90);
   });
 
-  const text = fc.array(fc.integer({ min: 1, max: 255 }), { maxLength: 40 }).map((bytes) => String.fromCharCode(...bytes));
+  const text = fc
+    .array(fc.integer({ min: 1, max: 255 }), { maxLength: 40 })
+    .map((bytes) => String.fromCharCode(...bytes));
   const options = fc.array(fc.record({ name: text.filter((name) => name !== ''), value: text }), { maxLength: 8 });
   const packets: fc.Arbitrary<TftpPacket> = fc.oneof(
     fc.record({ op: fc.constantFrom('read' as const, 'write' as const), file: text, mode: text, options }),
-    fc.record({ op: fc.constant('data' as const), block: fc.nat(65535), bytes: fc.uint8Array({ maxLength: 600 }).map((bytes) => Buffer.from(bytes)) }),
+    fc.record({
+      op: fc.constant('data' as const),
+      block: fc.nat(65535),
+      bytes: fc.uint8Array({ maxLength: 600 }).map((bytes) => Buffer.from(bytes)),
+    }),
     fc.record({ op: fc.constant('ack' as const), block: fc.nat(65535) }),
     fc.record({ op: fc.constant('error' as const), code: fc.nat(65535), message: fc.stringMatching(/^[ -~]{0,78}$/) }),
     fc.record({ op: fc.constant('oack' as const), options }),
@@ -95,7 +113,9 @@ describe('the TFTP codec', () => {
         fc.property(
           fc.oneof(
             fc.uint8Array({ maxLength: 80 }),
-            fc.tuple(fc.nat(7), fc.uint8Array({ maxLength: 40 })).map(([opcode, rest]) => Uint8Array.from([0, opcode, ...rest])),
+            fc
+              .tuple(fc.nat(7), fc.uint8Array({ maxLength: 40 }))
+              .map(([opcode, rest]) => Uint8Array.from([0, opcode, ...rest])),
             fc.tuple(packets, fc.nat(50), fc.nat(255)).map(([packet, at, byte]) => {
               const bytes = Buffer.from(encode(packet));
               if (at < bytes.length) bytes[at] = byte;

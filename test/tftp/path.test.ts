@@ -10,7 +10,11 @@ describe('the path in a request', () => {
     ['backslashes of Windows loaders', '\\Boot\\x64\\wdsnbp.com', 'Boot/x64/wdsnbp.com'],
     ['single dots', './a/./b', 'a/b'],
     ['the end option behind the name (UEFI ROMs)', 'ipxe.efi\xff', 'ipxe.efi'],
-    ['the end option and what was in memory behind it (old PXE ROMs)', 'undionly.kpxe\xff\x13\n/../\xfe', 'undionly.kpxe'],
+    [
+      'the end option and what was in memory behind it (old PXE ROMs)',
+      'undionly.kpxe\xff\x13\n/../\xfe',
+      'undionly.kpxe',
+    ],
     ['line ends and blanks behind the name', 'ipxe.efi \r\n', 'ipxe.efi'],
     ['a blank within', 'my kernel', 'my kernel'],
     ['UTF-8', Buffer.from('größe').toString('latin1'), 'größe'],
@@ -19,7 +23,10 @@ describe('the path in a request', () => {
     expect(servedPath(name)).toBe(path);
   });
 
-  it.each([[''], ['/'], ['.'], ['..'], ['../etc/passwd'], ['/a/../../etc/passwd'], ['a\\..\\b'], ['a/..'], ['\xff']])('%j is invalid', (name) => {
-    expect(servedPath(name)).toBeUndefined();
-  });
+  it.each([[''], ['/'], ['.'], ['..'], ['../etc/passwd'], ['/a/../../etc/passwd'], ['a\\..\\b'], ['a/..'], ['\xff']])(
+    '%j is invalid',
+    (name) => {
+      expect(servedPath(name)).toBeUndefined();
+    },
+  );
 });

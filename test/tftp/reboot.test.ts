@@ -2,11 +2,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
+import { blockCount, negotiateDownload } from '../../src/tftp/negotiation.ts';
 import type { TftpPacket } from '../../src/tftp/packet.ts';
 import { isDuplicateRequest } from '../../src/tftp/server.ts';
-import { negotiateDownload, blockCount } from '../../src/tftp/negotiation.ts';
-import { newTransfer, stepTransfer, type Transfer, type TransferEvent, type TransferOutcome } from '../../src/tftp/transfer.ts';
-import { random, takeEarliest, type NetworkConditions } from './network.ts';
+import {
+  newTransfer,
+  stepTransfer,
+  type Transfer,
+  type TransferEvent,
+  type TransferOutcome,
+} from '../../src/tftp/transfer.ts';
+import { type NetworkConditions, random, takeEarliest } from './network.ts';
 
 /** Shortest time in which a ROM is back after a reboot, in milliseconds. */
 const minRebootMs = 2000;
@@ -22,7 +28,12 @@ interface Served {
 }
 
 /** Returns the source transfer of each accepted block, and how each transfer ended. */
-function simulate(isSinglePort: boolean, names: readonly [string, string], rebootAt: number, conditions: NetworkConditions) {
+function simulate(
+  isSinglePort: boolean,
+  names: readonly [string, string],
+  rebootAt: number,
+  conditions: NetworkConditions,
+) {
   const dice = random(conditions.seed);
   const queue: { at: number; run: () => void }[] = [];
   const served: Served[] = [];
@@ -69,7 +80,9 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
       if (isDuplicateRequest(before, request, now)) return;
       handle(before, { kind: 'gone', reason: 'the client began anew' });
     }
-    const transfer = newTransfer(negotiateDownload([{ name: 'tsize', value: '0' }], request.length * 512, { blksize: 1468, windowsize: 1 }));
+    const transfer = newTransfer(
+      negotiateDownload([{ name: 'tsize', value: '0' }], request.length * 512, { blksize: 1468, windowsize: 1 }),
+    );
     const one: Served = { id: served.length, request, transfer, heardAt: undefined, timer: 0 };
     served.push(one);
     handle(one, { kind: 'start' });
@@ -77,7 +90,8 @@ function simulate(isSinglePort: boolean, names: readonly [string, string], reboo
 
   function ack(to: number, block: number): void {
     carry(() => {
-      // With a single port the server hands the packet to the transfer of this client that it knows; otherwise each transfer has its own port.
+      // With a single port the server hands the packet to the transfer of this client that it knows; otherwise each
+      // transfer has its own port.
       const one = isSinglePort ? served.at(-1) : served[to];
       if (one === undefined || one.outcome !== undefined) return;
       one.heardAt = now;

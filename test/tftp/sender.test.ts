@@ -1,10 +1,10 @@
 // Tests downloads where disk reads or queueing take longer than the ACK timeout.
 import { afterEach, expect, it, vi } from 'vitest';
 import { systemClock } from '../../src/base/clock.ts';
+import { negotiateDownload } from '../../src/tftp/negotiation.ts';
 import { pacer } from '../../src/tftp/pacer.ts';
 import { decode, encode } from '../../src/tftp/packet.ts';
 import { Sender } from '../../src/tftp/sender.ts';
-import { negotiateDownload } from '../../src/tftp/negotiation.ts';
 import type { Listener } from '../../src/tftp/transfer-socket.ts';
 
 afterEach(() => {

@@ -84,7 +84,13 @@ describe('the TFTP server', () => {
   const edges = [0, 1, 511, 512, 513, 1023, 1024, 1467, 1468, 1469, 2936, 65_536, 100_000];
   it.each(edges)('sends %i bytes unchanged with each set of options', async (size) => {
     await serve(async () => virtual(size));
-    for (const options of [{}, { blksize: 8 }, { blksize: 1468 }, { blksize: 1468, windowsize: 4, tsize: 0 }, { blksize: 600, windowsize: 64 }]) {
+    for (const options of [
+      {},
+      { blksize: 8 },
+      { blksize: 1468 },
+      { blksize: 1468, windowsize: 4, tsize: 0 },
+      { blksize: 600, windowsize: 64 },
+    ]) {
       if (size > 10_000 && options.blksize === 8) continue;
       const { bytes } = await (await client()).fetch('file', options);
       expect(bytes.length).toBe(size);
@@ -213,7 +219,13 @@ describe('the TFTP server', () => {
     ['a file that is not there', 'none', 'octet', 'error 1: File not found', 'tftp.missing'],
     ['a path that climbs', '../etc/passwd', 'octet', 'error 1: File not found', 'tftp.missing'],
     ['mode mail', 'file', 'mail', 'error 4: Use mode octet or netascii', 'tftp.refused'],
-    ['a file that cannot be read', 'broken', 'octet', 'error 0: The server cannot read this file; see its log', 'tftp.failed'],
+    [
+      'a file that cannot be read',
+      'broken',
+      'octet',
+      'error 0: The server cannot read this file; see its log',
+      'tftp.failed',
+    ],
   ])('answers a request for %s with a plain error', async (_, file, mode, message, event) => {
     await serve(async (path) => {
       if (path === 'broken') throw new FarmError('file.unreadable', 'secret details', 'chmod it');
@@ -302,13 +314,22 @@ describe('the TFTP server', () => {
   it('reports the conflict when its port is in use', async () => {
     const other = createSocket('udp4').bind(0, '127.0.0.1');
     await once(other, 'listening');
-    const options = { address: ipv4('127.0.0.1'), port: other.address().port, source: async () => undefined, log: () => {}, clock: systemClock };
+    const options = {
+      address: ipv4('127.0.0.1'),
+      port: other.address().port,
+      source: async () => undefined,
+      log: () => {},
+      clock: systemClock,
+    };
     await expect(startTftpServer(options)).rejects.toMatchObject({ code: 'port.taken' });
     other.close();
   });
 
   it('survives any bytes, on its port and within a transfer, and serves the next client', async () => {
-    await serve(async (path) => (path.length % 2 === 0 ? virtual(3000) : undefined), { transfersPerClient: 1000, transfers: 1000 });
+    await serve(async (path) => (path.length % 2 === 0 ? virtual(3000) : undefined), {
+      transfersPerClient: 1000,
+      transfers: 1000,
+    });
     const descriptors = readdirSync('/proc/self/fd').length;
     const dice = random(Number(process.env['FUZZ_SEED'] ?? 1));
     const until = Date.now() + fuzzMilliseconds;

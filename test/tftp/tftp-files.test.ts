@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
+import { negotiateDownload } from '../../src/tftp/negotiation.ts';
 import { netasciiFile, netasciiReader, toNetascii } from '../../src/tftp/netascii.ts';
 import { readAhead } from '../../src/tftp/readahead.ts';
-import { negotiateDownload } from '../../src/tftp/negotiation.ts';
 import { type TftpFile, tftpBytes, tftpFileBelow } from '../../src/tftp/tftp-files.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tftp-'));
@@ -36,9 +36,12 @@ async function content(file: TftpFile | undefined): Promise<string | undefined> 
 }
 
 describe('files below a directory', () => {
-  it.each(['sub/file', 'inside', './sub//file', 'slash/../inside'.replace('slash/../', '')])('serves %s', async (path) => {
-    expect(await content(await tftpFileBelow(root, path))).toBe('hello');
-  });
+  it.each(['sub/file', 'inside', './sub//file', 'slash/../inside'.replace('slash/../', '')])(
+    'serves %s',
+    async (path) => {
+      expect(await content(await tftpFileBelow(root, path))).toBe('hello');
+    },
+  );
 
   it('serves through a directory that is itself a symlink', async () => {
     expect(await content(await tftpFileBelow(join(place, 'alias'), 'inside'))).toBe('hello');
@@ -73,9 +76,12 @@ describe('a name in a different case', () => {
     expect(await content(await tftpFileBelow(root, path))).toBe('hello');
   });
 
-  it.each(['TWIN', 'BOOT', 'BOOT/FONTS', 'BOOT/BCD/X', '../SECRET', 'UP/SECRET', 'OUTSIDE', 'Boot/none'])('%s is not', async (path) => {
-    expect(await tftpFileBelow(root, path)).toBeUndefined();
-  });
+  it.each(['TWIN', 'BOOT', 'BOOT/FONTS', 'BOOT/BCD/X', '../SECRET', 'UP/SECRET', 'OUTSIDE', 'Boot/none'])(
+    '%s is not',
+    async (path) => {
+      expect(await tftpFileBelow(root, path)).toBeUndefined();
+    },
+  );
 });
 
 describe('netascii', () => {
@@ -131,28 +137,32 @@ describe('reading ahead', () => {
   it('gives each block as it is in the file, in any order within a window', async () => {
     const bytes = Buffer.from(Array.from({ length: 200_001 }, (_, at) => (at * 31) & 255));
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 8, max: 70_000 }), fc.integer({ min: 1, max: 64 }), async (blksize, windowsize) => {
-        const terms = negotiateDownload(
-          [
-            { name: 'blksize', value: String(blksize) },
-            { name: 'windowsize', value: String(windowsize) },
-          ],
-          bytes.length,
-          { blksize: 65464, windowsize: 64 },
-        );
-        const ahead = readAhead(await tftpBytes(bytes).open(), terms);
-        for (const block of [1, 2, 1, 30, 31, 32, 30, 60]) {
-          if ((block - 1) * terms.blksize > bytes.length) continue;
-          if (ahead.ready(block) === undefined) await ahead.load(block);
-          const start = (block - 1) * terms.blksize;
-          expect(
-            ahead
-              .ready(block)
-              ?.subarray(4)
-              .equals(bytes.subarray(start, start + terms.blksize)),
-          ).toBe(true);
-        }
-      }),
+      fc.asyncProperty(
+        fc.integer({ min: 8, max: 70_000 }),
+        fc.integer({ min: 1, max: 64 }),
+        async (blksize, windowsize) => {
+          const terms = negotiateDownload(
+            [
+              { name: 'blksize', value: String(blksize) },
+              { name: 'windowsize', value: String(windowsize) },
+            ],
+            bytes.length,
+            { blksize: 65464, windowsize: 64 },
+          );
+          const ahead = readAhead(await tftpBytes(bytes).open(), terms);
+          for (const block of [1, 2, 1, 30, 31, 32, 30, 60]) {
+            if ((block - 1) * terms.blksize > bytes.length) continue;
+            if (ahead.ready(block) === undefined) await ahead.load(block);
+            const start = (block - 1) * terms.blksize;
+            expect(
+              ahead
+                .ready(block)
+                ?.subarray(4)
+                .equals(bytes.subarray(start, start + terms.blksize)),
+            ).toBe(true);
+          }
+        },
+      ),
       { numRuns: 50 },
     );
   });
@@ -162,7 +172,9 @@ describe('reading ahead', () => {
     const file = await tftpFileBelow(root, 'shrinking');
     const open = await file!.open();
     truncateSync(join(root, 'shrinking'), 10);
-    await expect(readAhead(open, negotiateDownload([], 100_000, { blksize: 512, windowsize: 1 })).load(1)).rejects.toThrow('became shorter');
+    await expect(
+      readAhead(open, negotiateDownload([], 100_000, { blksize: 512, windowsize: 1 })).load(1),
+    ).rejects.toThrow('became shorter');
     await open.close();
   });
 });

@@ -2,9 +2,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
+import { blockCount, type DownloadOptions, negotiateDownload } from '../../src/tftp/negotiation.ts';
 import type { TftpPacket } from '../../src/tftp/packet.ts';
-import { negotiateDownload, blockCount, type DownloadOptions } from '../../src/tftp/negotiation.ts';
-import { newTransfer, stepTransfer, type Transfer, type TransferEffect, type TransferEvent } from '../../src/tftp/transfer.ts';
+import {
+  newTransfer,
+  stepTransfer,
+  type Transfer,
+  type TransferEffect,
+  type TransferEvent,
+} from '../../src/tftp/transfer.ts';
 import { fuzzMilliseconds } from '../support/fuzz.ts';
 import { simulate } from './network.ts';
 
@@ -14,11 +20,17 @@ function terms(size: number, options: Readonly<Record<string, number>> = {}): Do
 }
 
 const ack = (block: number): TransferEvent => ({ kind: 'packet', packet: { op: 'ack', block } });
-const clientError = (code: number, message = ''): TransferEvent => ({ kind: 'packet', packet: { op: 'error', code, message } });
+const clientError = (code: number, message = ''): TransferEvent => ({
+  kind: 'packet',
+  packet: { op: 'error', code, message },
+});
 const timer: TransferEvent = { kind: 'timer' };
 
 /** Runs the events one millisecond apart, and returns the effects of each in words. */
-function play(agreed: DownloadOptions, ...events: TransferEvent[]): { readonly steps: string[]; readonly state: Transfer } {
+function play(
+  agreed: DownloadOptions,
+  ...events: TransferEvent[]
+): { readonly steps: string[]; readonly state: Transfer } {
   let state = newTransfer(agreed);
   const steps = [{ kind: 'start' } as const, ...events].map((event, now) => {
     const step = stepTransfer(state, event, now);
@@ -79,7 +91,12 @@ describe('a transfer in lock step', () => {
       { op: 'oack', options: [] },
       { op: 'read', file: 'a', mode: 'octet', options: [] },
     ];
-    expect(play(terms(2000), ...stray.map((packet) => ({ kind: 'packet', packet }) as const)).steps).toEqual(['1', '', '', '']);
+    expect(play(terms(2000), ...stray.map((packet) => ({ kind: 'packet', packet }) as const)).steps).toEqual([
+      '1',
+      '',
+      '',
+      '',
+    ]);
   });
 });
 
@@ -93,7 +110,9 @@ describe('a transfer with options', () => {
   });
 
   it('ends as a size probe when the client answers with an error (EDK2: error 8)', () => {
-    expect(play(terms(10, { tsize: 0, blksize: 1468, windowsize: 4 }), clientError(8, 'User aborted the transfer')).steps).toEqual(['oack', 'probe']);
+    expect(
+      play(terms(10, { tsize: 0, blksize: 1468, windowsize: 4 }), clientError(8, 'User aborted the transfer')).steps,
+    ).toEqual(['oack', 'probe']);
   });
 
   it('ends as a size probe when the client just closes its port', () => {
@@ -113,7 +132,12 @@ describe('a transfer with a window of 4', () => {
   });
 
   it('sends only what is left at the end', () => {
-    expect(play(terms(512 * 5, { windowsize: 4 }), ack(0), ack(4), ack(6)).steps).toEqual(['oack', '1-4', '5-6', 'done']);
+    expect(play(terms(512 * 5, { windowsize: 4 }), ack(0), ack(4), ack(6)).steps).toEqual([
+      'oack',
+      '1-4',
+      '5-6',
+      'done',
+    ]);
   });
 
   it('goes back to the first lost block (RFC 7440 4)', () => {
@@ -127,7 +151,14 @@ describe('a transfer with a window of 4', () => {
   });
 
   it('resends a window once if its first block is missing', () => {
-    expect(play(agreed, ack(0), ack(4), ack(4), ack(4), timer).steps).toEqual(['oack', '1-4', '5-8', '5-8', '', 'last']);
+    expect(play(agreed, ack(0), ack(4), ack(4), ack(4), timer).steps).toEqual([
+      'oack',
+      '1-4',
+      '5-8',
+      '5-8',
+      '',
+      'last',
+    ]);
   });
 
   it.each([
@@ -139,16 +170,32 @@ describe('a transfer with a window of 4', () => {
   });
 
   it('resends the whole window if the probe gets no reply, even if parts had arrived', () => {
-    expect(play(agreed, ack(0), timer, timer, ack(2), ack(2), timer, ack(4)).steps).toEqual(['oack', '1-4', 'last', '1-4', '', '', 'last', '5-8']);
+    expect(play(agreed, ack(0), timer, timer, ack(2), ack(2), timer, ack(4)).steps).toEqual([
+      'oack',
+      '1-4',
+      'last',
+      '1-4',
+      '',
+      '',
+      'last',
+      '5-8',
+    ]);
   });
 
-  it.each([false, true])('sends one extra packet for any single loss (client ACKs every out-of-order block: %s)', (talkative) => {
-    const long = terms(512 * 400, { windowsize: 4 });
-    for (const loses of [97, 98, 99, 100]) {
-      const { sent } = simulate(long, { seed: 1, loss: 0, duplicates: 0, delay: 1, jitter: 0, loses }, { talkative, timeout: 5000 });
-      expect(sent - 1 - blockCount(long)).toBe(101 - loses);
-    }
-  });
+  it.each([false, true])(
+    'sends one extra packet for any single loss (client ACKs every out-of-order block: %s)',
+    (talkative) => {
+      const long = terms(512 * 400, { windowsize: 4 });
+      for (const loses of [97, 98, 99, 100]) {
+        const { sent } = simulate(
+          long,
+          { seed: 1, loss: 0, duplicates: 0, delay: 1, jitter: 0, loses },
+          { talkative, timeout: 5000 },
+        );
+        expect(sent - 1 - blockCount(long)).toBe(101 - loses);
+      }
+    },
+  );
 
   it('does not mistake duplicate ACKs after a retransmission for a new loss', () => {
     // Blocks 1 to 4 went out twice, so the client says ACK 4 once for each packet that it gets twice.
@@ -175,7 +222,11 @@ describe('the end of a transfer', () => {
   });
 
   it('quotes the client', () => {
-    const step = stepTransfer(stepTransfer(newTransfer(terms(2000)), { kind: 'start' }, 0).state, clientError(3, 'Disk\x1b full'), 1);
+    const step = stepTransfer(
+      stepTransfer(newTransfer(terms(2000)), { kind: 'start' }, 0).state,
+      clientError(3, 'Disk\x1b full'),
+      1,
+    );
     expect(step.effects).toEqual([{ kind: 'end', outcome: { kind: 'failed', reason: 'client: error 3, Disk? full' } }]);
   });
 
@@ -270,7 +321,9 @@ describe('block numbers', () => {
     }
     expect(tried).toEqual([0, 0, 1, 0]);
     step = stepTransfer(step.state, ack(1), 70_000);
-    expect([step.state.acked, step.state.rollover, wireBlock(step.state.sent, step.state.rollover)]).toEqual([65_536, 1, 2]);
+    expect([step.state.acked, step.state.rollover, wireBlock(step.state.sent, step.state.rollover)]).toEqual([
+      65_536, 1, 2,
+    ]);
     for (let block = 65_537; block <= 70_001; block += 1) step = stepTransfer(step.state, ack(block - 65_535), 70_000);
     expect(step.effects).toEqual([{ kind: 'end', outcome: { kind: 'done', confirmed: true } }]);
   });
@@ -281,16 +334,25 @@ describe('block numbers', () => {
     for (let block = 1; block <= 65_535; block += 1) step = stepTransfer(step.state, ack(block), block);
     for (let round = 0; round < 3; round += 1) step = stepTransfer(step.state, timer, 70_000);
     step = stepTransfer(step.state, ack(0), 70_000);
-    expect([step.state.acked, step.state.rollover, wireBlock(step.state.sent, step.state.rollover)]).toEqual([65_536, 0, 1]);
+    expect([step.state.acked, step.state.rollover, wireBlock(step.state.sent, step.state.rollover)]).toEqual([
+      65_536, 0, 1,
+    ]);
   });
 
-  it.each([1, 3, 64])('wrap three times with a window of %i, and every block arrives once and in order', (windowsize) => {
-    const agreed = terms(8 * 200_000, { blksize: 8, windowsize });
-    const result = simulate(agreed, { seed: 7, loss: 0, duplicates: 0, delay: 1, jitter: 0 }, { talkative: false, timeout: 1000 });
-    expect(result.outcome).toEqual({ kind: 'done', confirmed: true });
-    expect(result.taken.length).toBe(200_001);
-    expect(result.transfer.retransmits).toBe(0);
-  });
+  it.each([1, 3, 64])(
+    'wrap three times with a window of %i, and every block arrives once and in order',
+    (windowsize) => {
+      const agreed = terms(8 * 200_000, { blksize: 8, windowsize });
+      const result = simulate(
+        agreed,
+        { seed: 7, loss: 0, duplicates: 0, delay: 1, jitter: 0 },
+        { talkative: false, timeout: 1000 },
+      );
+      expect(result.outcome).toEqual({ kind: 'done', confirmed: true });
+      expect(result.taken.length).toBe(200_001);
+      expect(result.transfer.retransmits).toBe(0);
+    },
+  );
 });
 
 describe('on a bad network', () => {
@@ -305,14 +367,21 @@ describe('on a bad network', () => {
 
   it('each block arrives once and in order, with bounded traffic', () => {
     fc.assert(
-      fc.property(fc.nat(60), fc.integer({ min: 1, max: 16 }), fc.boolean(), weather, habits, (blocks, windowsize, withOptions, sky, client) => {
-        const agreed = terms(blocks * 512 + 100, withOptions ? { windowsize, tsize: 0 } : {});
-        const result = simulate(agreed, sky, client);
-        expect(result.outcome.kind).toBe('done');
-        expect(result.taken).toEqual(Array.from({ length: blockCount(agreed) }, (_, at) => at + 1));
-        const timeouts = result.now / 20;
-        expect(result.sent).toBeLessThanOrEqual((2 * blockCount(agreed) + timeouts + 2) * agreed.windowsize);
-      }),
+      fc.property(
+        fc.nat(60),
+        fc.integer({ min: 1, max: 16 }),
+        fc.boolean(),
+        weather,
+        habits,
+        (blocks, windowsize, withOptions, sky, client) => {
+          const agreed = terms(blocks * 512 + 100, withOptions ? { windowsize, tsize: 0 } : {});
+          const result = simulate(agreed, sky, client);
+          expect(result.outcome.kind).toBe('done');
+          expect(result.taken).toEqual(Array.from({ length: blockCount(agreed) }, (_, at) => at + 1));
+          const timeouts = result.now / 20;
+          expect(result.sent).toBeLessThanOrEqual((2 * blockCount(agreed) + timeouts + 2) * agreed.windowsize);
+        },
+      ),
       { numRuns: 1000 },
     );
   });
@@ -320,7 +389,11 @@ describe('on a bad network', () => {
   it('duplicate packets are not amplified', () => {
     for (const windowsize of [1, 8]) {
       const agreed = terms(512 * 1000, { windowsize });
-      const result = simulate(agreed, { seed: 3, loss: 0, duplicates: 1, delay: 2, jitter: 0 }, { talkative: false, timeout: 1000 });
+      const result = simulate(
+        agreed,
+        { seed: 3, loss: 0, duplicates: 1, delay: 2, jitter: 0 },
+        { talkative: false, timeout: 1000 },
+      );
       expect(result.outcome.kind).toBe('done');
       if (windowsize === 1) expect(result.sent).toBe(1002);
     }
@@ -336,17 +409,22 @@ describe('on a bad network', () => {
     );
     while (Date.now() < until) {
       fc.assert(
-        fc.property(fc.array(events, { maxLength: 60 }), fc.integer({ min: 1, max: 8 }), fc.nat(5000), (list, windowsize, size) => {
-          let state = newTransfer(terms(size, { windowsize }));
-          for (const [now, event] of [{ kind: 'start' } as const, ...list].entries()) {
-            const step = stepTransfer(state, event, now);
-            state = step.state;
-            for (const effect of step.effects) {
-              if (effect.kind === 'blocks') expect(effect.to - effect.from).toBeLessThan(windowsize);
+        fc.property(
+          fc.array(events, { maxLength: 60 }),
+          fc.integer({ min: 1, max: 8 }),
+          fc.nat(5000),
+          (list, windowsize, size) => {
+            let state = newTransfer(terms(size, { windowsize }));
+            for (const [now, event] of [{ kind: 'start' } as const, ...list].entries()) {
+              const step = stepTransfer(state, event, now);
+              state = step.state;
+              for (const effect of step.effects) {
+                if (effect.kind === 'blocks') expect(effect.to - effect.from).toBeLessThan(windowsize);
+              }
+              expect(state.acked).toBeLessThanOrEqual(state.sent);
             }
-            expect(state.acked).toBeLessThanOrEqual(state.sent);
-          }
-        }),
+          },
+        ),
         { numRuns: 200 },
       );
     }

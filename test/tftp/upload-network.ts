@@ -1,8 +1,9 @@
 // A virtual clock, a bad network and a client by the book (RFC 1350, 7440), for the tests of uploads.
-import type { TftpPacket } from '../../src/tftp/packet.ts';
-import { newUploadState, type UploadEvent, type UploadOutcome, stepUpload } from '../../src/tftp/upload-state.ts';
+
 import type { NegotiatedUploadOptions } from '../../src/tftp/negotiation.ts';
-import { random, takeEarliest, type NetworkConditions } from './network.ts';
+import type { TftpPacket } from '../../src/tftp/packet.ts';
+import { newUploadState, stepUpload, type UploadEvent, type UploadOutcome } from '../../src/tftp/upload-state.ts';
+import { type NetworkConditions, random, takeEarliest } from './network.ts';
 
 /** Simulated time to sync a file. */
 const syncDelayMs = 20;
@@ -18,7 +19,12 @@ export interface UploadResult {
 }
 
 /** Returns `blocks` full blocks and a short one; each begins with its own number. */
-export function simulateUpload(terms: NegotiatedUploadOptions, blocks: number, conditions: NetworkConditions, timeout: number): UploadResult {
+export function simulateUpload(
+  terms: NegotiatedUploadOptions,
+  blocks: number,
+  conditions: NetworkConditions,
+  timeout: number,
+): UploadResult {
   const dice = random(conditions.seed);
   const queue: { at: number; run: () => void }[] = [];
   let now = 0;
@@ -77,7 +83,8 @@ export function simulateUpload(terms: NegotiatedUploadOptions, blocks: number, c
     if (isDone) return;
     const block = packet.op === 'oack' ? 0 : packet.op === 'ack' ? packet.block : -1;
     const isGap = block === acked && terms.windowsize > 1 && packet.op === 'ack';
-    if (block < acked || (block === acked && !isGap)) return; // a client must not answer a repeated ACK (RFC 1123 4.2.3.1)
+    // A client must not answer a repeated ACK (RFC 1123 4.2.3.1).
+    if (block < acked || (block === acked && !isGap)) return;
     acked = block;
     if (acked === blocks + 1) isDone = true;
     else sendWindow();
@@ -91,7 +98,11 @@ export function simulateUpload(terms: NegotiatedUploadOptions, blocks: number, c
 
   server({ kind: 'start' });
   later(timeout, nag);
-  for (let steps = 0; steps < 500_000 && !(isDone && outcome !== undefined) && reception.phase !== 'ended'; steps += 1) {
+  for (
+    let steps = 0;
+    steps < 500_000 && !(isDone && outcome !== undefined) && reception.phase !== 'ended';
+    steps += 1
+  ) {
     const event = takeEarliest(queue);
     if (event === undefined) break;
     now = event.at;

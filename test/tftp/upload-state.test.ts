@@ -1,8 +1,14 @@
 // Tests the upload state machine event by event.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { newUploadState, type UploadState, type UploadEffect, type UploadEvent, stepUpload } from '../../src/tftp/upload-state.ts';
-import { negotiateUpload, type NegotiatedUploadOptions } from '../../src/tftp/negotiation.ts';
+import { type NegotiatedUploadOptions, negotiateUpload } from '../../src/tftp/negotiation.ts';
+import {
+  newUploadState,
+  stepUpload,
+  type UploadEffect,
+  type UploadEvent,
+  type UploadState,
+} from '../../src/tftp/upload-state.ts';
 import { fuzzMilliseconds } from '../support/fuzz.ts';
 import { simulateUpload } from './upload-network.ts';
 
@@ -11,13 +17,19 @@ function terms(options: Readonly<Record<string, number>> = {}): NegotiatedUpload
   return negotiateUpload(asked, { blksize: 65464, windowsize: 64 });
 }
 
-const data = (block: number, length = 512): UploadEvent => ({ kind: 'packet', packet: { op: 'data', block, bytes: Buffer.alloc(length) } });
+const data = (block: number, length = 512): UploadEvent => ({
+  kind: 'packet',
+  packet: { op: 'data', block, bytes: Buffer.alloc(length) },
+});
 const clientError: UploadEvent = { kind: 'packet', packet: { op: 'error', code: 0, message: 'I give up' } };
 const timer: UploadEvent = { kind: 'timer' };
 const stored: UploadEvent = { kind: 'stored' };
 
 /** Runs the events, and returns the effects of each in words. */
-function play(agreed: NegotiatedUploadOptions, ...events: UploadEvent[]): { readonly steps: string[]; readonly state: UploadState } {
+function play(
+  agreed: NegotiatedUploadOptions,
+  ...events: UploadEvent[]
+): { readonly steps: string[]; readonly state: UploadState } {
   let state = newUploadState(agreed, 10_000);
   const steps = [{ kind: 'start' } as const, ...events].map((event) => {
     const step = stepUpload(state, event);
@@ -33,7 +45,11 @@ function play(agreed: NegotiatedUploadOptions, ...events: UploadEvent[]): { read
 function words(effect: UploadEffect): string {
   switch (effect.kind) {
     case 'send':
-      return effect.packet.op === 'ack' ? `ack ${effect.packet.block}` : effect.packet.op === 'error' ? `error ${effect.packet.code}` : effect.packet.op;
+      return effect.packet.op === 'ack'
+        ? `ack ${effect.packet.block}`
+        : effect.packet.op === 'error'
+          ? `error ${effect.packet.code}`
+          : effect.packet.op;
     case 'keep':
       return `keep ${effect.bytes.length}`;
     case 'outcome':
@@ -45,7 +61,13 @@ function words(effect: UploadEffect): string {
 
 describe('an upload', () => {
   it('is acknowledged block by block, the last one when it is safe on the disk', () => {
-    expect(play(terms(), data(1), data(2, 3), stored, timer).steps).toEqual(['ack 0', 'keep 512, ack 1', 'keep 3', 'ack 2, done', 'close']);
+    expect(play(terms(), data(1), data(2, 3), stored, timer).steps).toEqual([
+      'ack 0',
+      'keep 512, ack 1',
+      'keep 3',
+      'ack 2, done',
+      'close',
+    ]);
   });
 
   it('of no bytes is one empty block', () => {
@@ -53,7 +75,11 @@ describe('an upload', () => {
   });
 
   it('with options begins with an OACK', () => {
-    expect(play(terms({ blksize: 600 }), data(1, 600), data(2, 0)).steps).toEqual(['oack', 'keep 600, ack 1', 'keep 0']);
+    expect(play(terms({ blksize: 600 }), data(1, 600), data(2, 0)).steps).toEqual([
+      'oack',
+      'keep 600, ack 1',
+      'keep 0',
+    ]);
   });
 
   it('takes a block once, and repeats the ACK that the client has not got', () => {
@@ -74,7 +100,13 @@ describe('an upload', () => {
   });
 
   it('reports a gap in a window once (RFC 7440 4)', () => {
-    expect(play(terms({ windowsize: 4 }), data(1), data(3), data(4), data(2)).steps).toEqual(['oack', 'keep 512', 'ack 1', '', 'keep 512']);
+    expect(play(terms({ windowsize: 4 }), data(1), data(3), data(4), data(2)).steps).toEqual([
+      'oack',
+      'keep 512',
+      'ack 1',
+      '',
+      'keep 512',
+    ]);
   });
 
   it('requests missing blocks, and gives up after a minute', () => {
@@ -93,7 +125,12 @@ describe('an upload', () => {
     ['more bytes than may be stored', data(1, 512), data(2, 512), 'error 3, failed, close'],
     ['a block larger than agreed', data(1, 512), data(2, 513), 'error 4, failed, close'],
     ['an error of the client', data(1, 512), clientError, 'failed, close'],
-    ['a full disk', data(1, 512), { kind: 'stop', code: 3, message: 'The disk is full' } as const, 'error 3, failed, close'],
+    [
+      'a full disk',
+      data(1, 512),
+      { kind: 'stop', code: 3, message: 'The disk is full' } as const,
+      'error 3, failed, close',
+    ],
     ['a client that is gone', data(1, 512), { kind: 'gone', reason: 'closed' } as const, 'failed, close'],
   ])('ends with %s', (_, first, last, words_) => {
     let state = stepUpload(newUploadState(terms(), 1000), { kind: 'start' }).state;
@@ -104,7 +141,12 @@ describe('an upload', () => {
   });
 
   it('is kept if the client disappears after the last block', () => {
-    expect(play(terms(), data(1, 0), stored, { kind: 'gone', reason: 'closed' }).steps).toEqual(['ack 0', 'keep 0', 'ack 1, done', 'close']);
+    expect(play(terms(), data(1, 0), stored, { kind: 'gone', reason: 'closed' }).steps).toEqual([
+      'ack 0',
+      'keep 0',
+      'ack 1, done',
+      'close',
+    ]);
   });
 
   it.each([
@@ -129,12 +171,18 @@ describe('an upload over a bad network', () => {
       jitter: fc.constantFrom(0, 0.1, 0.5),
     });
     fc.assert(
-      fc.property(fc.nat(60), fc.integer({ min: 1, max: 16 }), weather, fc.integer({ min: 300, max: 3000 }), (blocks, windowsize, sky, timeout) => {
-        const result = simulateUpload(terms(windowsize === 1 ? {} : { windowsize }), blocks, sky, timeout);
-        expect(result.outcome).toEqual({ kind: 'done' });
-        expect(result.kept).toEqual(Array.from({ length: blocks + 1 }, (_, at) => at + 1));
-        expect(result.acks).toBeLessThanOrEqual(result.heard + result.now / 500 + 2);
-      }),
+      fc.property(
+        fc.nat(60),
+        fc.integer({ min: 1, max: 16 }),
+        weather,
+        fc.integer({ min: 300, max: 3000 }),
+        (blocks, windowsize, sky, timeout) => {
+          const result = simulateUpload(terms(windowsize === 1 ? {} : { windowsize }), blocks, sky, timeout);
+          expect(result.outcome).toEqual({ kind: 'done' });
+          expect(result.kept).toEqual(Array.from({ length: blocks + 1 }, (_, at) => at + 1));
+          expect(result.acks).toBeLessThanOrEqual(result.heard + result.now / 500 + 2);
+        },
+      ),
       { numRuns: 500 },
     );
   });
@@ -144,7 +192,9 @@ describe('an upload over a bad network', () => {
     const events: fc.Arbitrary<UploadEvent> = fc.oneof(
       {
         weight: 8,
-        arbitrary: fc.tuple(fc.oneof(fc.nat(20), fc.nat(65535)), fc.constantFrom(0, 8, 511, 512, 513)).map(([block, length]) => data(block, length)),
+        arbitrary: fc
+          .tuple(fc.oneof(fc.nat(20), fc.nat(65535)), fc.constantFrom(0, 8, 511, 512, 513))
+          .map(([block, length]) => data(block, length)),
       },
       { weight: 3, arbitrary: fc.constantFrom(timer, stored, clientError) },
     );

@@ -29,7 +29,8 @@ describe.each([false, true])('writing to the server, single port %s', (singlePor
       address: ipv4('127.0.0.1'),
       port: 0,
       source: async () => undefined,
-      upload: async (path) => (path.startsWith('secret') ? undefined : { directory: area, name: path, limit, replace: true }),
+      upload: async (path) =>
+        path.startsWith('secret') ? undefined : { directory: area, name: path, limit, replace: true },
       singlePort,
       clock: systemClock,
       limits: { closing: 1 },
@@ -78,8 +79,22 @@ describe.each([false, true])('writing to the server, single port %s', (singlePor
     ['a place that is not the client’s', 'secret/log', 10, {}, 'error 2: You may not write here', 'tftp.refused'],
     ['a path that climbs', '../log', 10, {}, 'error 2: You may not write here', 'tftp.refused'],
     ['a hidden name', '.bashrc', 10, {}, 'error 2: A file name without directories is needed', 'tftp.refused'],
-    ['more than there is room for, announced', 'log', 10_000, { tsize: 10_000 }, 'may have 12288 bytes on disk together', 'tftp.refused'],
-    ['more than there is room for', 'log', 10_000, {}, 'error 3: More than the 8192 bytes that may be stored', 'tftp.failed'],
+    [
+      'more than there is room for, announced',
+      'log',
+      10_000,
+      { tsize: 10_000 },
+      'may have 12288 bytes on disk together',
+      'tftp.refused',
+    ],
+    [
+      'more than there is room for',
+      'log',
+      10_000,
+      {},
+      'error 3: More than the 8192 bytes that may be stored',
+      'tftp.failed',
+    ],
   ])('%s is refused', async (_, file, size, options, message, event) => {
     const client = await serve(12_288);
     await expect(client.store(file, noise(size), options)).rejects.toThrow(message);

@@ -9,7 +9,19 @@ import { readEntry } from '../../src/tree/disk/journal-entry.ts';
 import { readChanges } from '../../src/tree/private/changes.ts';
 
 const time = { seconds: -1, nanoseconds: 999_999_999 };
-const object = { kind: 'file', mode: 0o644, links: 1, uid: 0, gid: 0, size: 3, atime: time, mtime: time, ctime: time, parent: 16, content: 'base' };
+const object = {
+  kind: 'file',
+  mode: 0o644,
+  links: 1,
+  uid: 0,
+  gid: 0,
+  size: 3,
+  atime: time,
+  mtime: time,
+  ctime: time,
+  parent: 16,
+  content: 'base',
+};
 
 let folder: string;
 let path: string;
@@ -20,8 +32,21 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 test.each<readonly [string, (entry: unknown) => unknown, unknown]>([
-  ['a private tree', readChanges, [{ put: { id: 17, ...object }, path: 'etc/issue' }, { name: [16, 'n', 17, 18] }, { whiteout: [16, 'm'] }]],
-  ['a private tree', readChanges, [{ start: { version: 'debian-13/1', epoch: 7, next: 2 ** 31 } }, { unname: [16, 'n'] }, { written: 17 }, { drop: 17 }]],
+  [
+    'a private tree',
+    readChanges,
+    [{ put: { id: 17, ...object }, path: 'etc/issue' }, { name: [16, 'n', 17, 18] }, { whiteout: [16, 'm'] }],
+  ],
+  [
+    'a private tree',
+    readChanges,
+    [
+      { start: { version: 'debian-13/1', epoch: 7, next: 2 ** 31 } },
+      { unname: [16, 'n'] },
+      { written: 17 },
+      { drop: 17 },
+    ],
+  ],
   ['object numbers', readEntry, { object: [16, '5.0', 'symlink', 1, 'x'] }],
   [
     'object numbers',
@@ -61,7 +86,10 @@ test.each<readonly [string, (entry: unknown) => unknown, unknown]>([
 ])('a damaged entry of %s is refused with its line, and the journal stays as it is: %#', (_, read, entry) => {
   const text = `${JSON.stringify(entry)}\n`;
   writeFileSync(path, text);
-  const refused = expect.objectContaining({ code: 'journal.damaged', message: expect.stringContaining(`${path} line 1 `) });
+  const refused = expect.objectContaining({
+    code: 'journal.damaged',
+    message: expect.stringContaining(`${path} line 1 `),
+  });
   expect(() => openCheckedJournal(path, read, () => {})).toThrow(refused);
   expect(readFileSync(path, 'utf8')).toBe(text);
 });

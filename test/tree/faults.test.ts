@@ -1,4 +1,5 @@
-// Private and shared trees on a disk that fails or loses its power: a client that repeats its refused or unanswered call finds everything.
+// Private and shared trees on a disk that fails or loses its power: a client that repeats its refused or unanswered
+// call finds everything.
 
 import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
@@ -19,7 +20,10 @@ beforeAll(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval']
 afterAll(() => void vi.useRealTimers());
 
 /** Opens a tree; `isLater` is true after the mid-workload restart. */
-type Open = (directory: string, isLater: boolean) => Promise<{ readonly tree: Tree; readonly close: () => Promise<void> }>;
+type Open = (
+  directory: string,
+  isLater: boolean,
+) => Promise<{ readonly tree: Tree; readonly close: () => Promise<void> }>;
 
 function describeTree(name: string, user: UnixUser, initial: State, open: Open): void {
   const serve = async (directory: string, isLater: boolean) => {
@@ -64,8 +68,13 @@ function describeTree(name: string, user: UnixUser, initial: State, open: Open):
 }
 
 const layout = { d: 'first of the image '.repeat(500), e: 'second '.repeat(1000) };
-const inImage: State = new Map(Object.entries(layout).map(([name, text]) => [name, { bytes: Buffer.from(text), mode: 0o644 }]));
-const images = { first: testImage('test/000000000001', layout), later: testImage('test/000000000002', { 'bin/': '', ...layout }) };
+const inImage: State = new Map(
+  Object.entries(layout).map(([name, text]) => [name, { bytes: Buffer.from(text), mode: 0o644 }]),
+);
+const images = {
+  first: testImage('test/000000000001', layout),
+  later: testImage('test/000000000002', { 'bin/': '', ...layout }),
+};
 
 describeTree('a private tree that gets a new image', rootUser, inImage, async (directory, isLater) => {
   const { PrivateStore } = await import('../../src/tree/private/private-store.ts');

@@ -8,7 +8,13 @@ import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
 import { DiskSpace } from '../../src/tree/private/quota.ts';
 import type { TagClient } from '../../src/tree/tags/tags.ts';
 
-export const client: TagClient = { address: '10.11.0.7' as Ipv4, host: 'n7', fqdn: 'n7.farm.lan', mac: '52:54:00:00:00:07' as Mac, groups: ['default'] };
+export const client: TagClient = {
+  address: '10.11.0.7' as Ipv4,
+  host: 'n7',
+  fqdn: 'n7.farm.lan',
+  mac: '52:54:00:00:00:07' as Mac,
+  groups: ['default'],
+};
 
 export function temporaryDirectory(): string {
   return mkdtempSync(join(tmpdir(), 'farm-test-'));
@@ -23,7 +29,10 @@ export function testDisk(freeBytes = 2 ** 40, reserve = 0): DiskSpace {
   );
 }
 
-/** Names ending in `/` are directories, `name -> target` symlinks, `name = other` hard links, all others files with that content. */
+/**
+ * Names ending in `/` are directories, `name -> target` symlinks, `name = other` hard links, all others files with that
+ * content.
+ */
 export function testImage(version: string, layout: Readonly<Record<string, string>>): Base {
   const top = temporaryDirectory();
   const entries: ImageEntry[] = [entry('.', 'directory', 0)];
@@ -49,5 +58,16 @@ export function testImage(version: string, layout: Readonly<Record<string, strin
 
 function entry(path: string, kind: ImageEntry['kind'], size: number): ImageEntry {
   const mode = kind === 'directory' ? 0o755 : 0o644;
-  return { path, kind, mode, uid: 0, gid: 0, size, mtime: { seconds: 1_750_000_000, nanoseconds: 0 }, target: undefined, device: undefined, inode: undefined };
+  return {
+    path,
+    kind,
+    mode,
+    uid: 0,
+    gid: 0,
+    size,
+    mtime: { seconds: 1_750_000_000, nanoseconds: 0 },
+    target: undefined,
+    device: undefined,
+    inode: undefined,
+  };
 }

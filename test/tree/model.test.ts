@@ -2,7 +2,18 @@
 // MODEL_RUNS and MODEL_SEED set the number of runs and the seed, for long runs by hand.
 
 import { execFileSync } from 'node:child_process';
-import { closeSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -16,7 +27,7 @@ import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { nfsEnvironment, environmentOwner } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
 import type { Fattr, Nfs3Client } from '../support/nfs3-client.ts';
 import { type Path, PlainDirectory, type PlainObject } from '../support/plain-directory.ts';
 import { client, testDisk } from './fixtures.ts';
@@ -39,21 +50,44 @@ const bytes = fc.string({ minLength: 1, maxLength: 6, unit: 'binary-ascii' });
 const action = fc.oneof(
   { weight: 3, arbitrary: fc.record({ do: fc.constant('create' as const), at: place, mode }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('mkdir' as const), at: place, mode }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('symlink' as const), at: place, target: fc.constantFrom('b', '../x\xff', 'y'.repeat(300)) }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constant('symlink' as const),
+      at: place,
+      target: fc.constantFrom('b', '../x\xff', 'y'.repeat(300)),
+    }),
+  },
   ...(isRoot
     ? [
         {
           weight: 1,
-          arbitrary: fc.record({ do: fc.constant('mknod' as const), at: place, kind: fc.constantFrom('block' as const, 'character', 'fifo'), mode }),
+          arbitrary: fc.record({
+            do: fc.constant('mknod' as const),
+            at: place,
+            kind: fc.constantFrom('block' as const, 'character', 'fifo'),
+            mode,
+          }),
         },
-        { weight: 2, arbitrary: fc.record({ do: fc.constant('chown' as const), at: place, uid: fc.constantFrom(0, 5, 70_000), gid: fc.constantFrom(0, 7) }) },
+        {
+          weight: 2,
+          arbitrary: fc.record({
+            do: fc.constant('chown' as const),
+            at: place,
+            uid: fc.constantFrom(0, 5, 70_000),
+            gid: fc.constantFrom(0, 7),
+          }),
+        },
       ]
     : []),
   { weight: 2, arbitrary: fc.record({ do: fc.constant('link' as const), at: place, to: place }) },
   { weight: 5, arbitrary: fc.record({ do: fc.constant('rename' as const), at: place, to: place }) },
   { weight: 3, arbitrary: fc.record({ do: fc.constant('remove' as const), at: place }) },
   { weight: 3, arbitrary: fc.record({ do: fc.constant('rmdir' as const), at: place }) },
-  { weight: 4, arbitrary: fc.record({ do: fc.constant('write' as const), at: place, offset, bytes, stable: fc.nat(2) }) },
+  {
+    weight: 4,
+    arbitrary: fc.record({ do: fc.constant('write' as const), at: place, offset, bytes, stable: fc.nat(2) }),
+  },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('truncate' as const), at: place, size: offset }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('chmod' as const), at: place, mode }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('utimes' as const), at: place, atime: second, mtime: second }) },
@@ -90,7 +124,8 @@ function makeImage(top: string, version: number): void {
     return;
   }
   for (const directory of ['a', 'a/b', 'a/b/d', 'etc', 'lib', 'lib/a']) mkdirSync(join(top, directory));
-  for (const file of ['a/a', 'a/b/c', 'a/b/d/a', 'etc/a', 'etc/b', 'lib/c']) writeFileSync(join(top, file), `the image's ${file}`);
+  for (const file of ['a/a', 'a/b/c', 'a/b/d/a', 'etc/a', 'etc/b', 'lib/c'])
+    writeFileSync(join(top, file), `the image's ${file}`);
   symlinkSync('a/b', join(top, 'd'));
   execFileSync('ln', ['a/a', 'lib/b'], { cwd: top });
   execFileSync('ln', ['a/a', 'etc/c'], { cwd: top });
@@ -115,7 +150,8 @@ function scan(top: string): readonly ImageEntry[] {
       device: undefined,
       inode: stat.nlink > 1n && kind === 'file' ? Number(stat.ino) : undefined,
     });
-    if (kind === 'directory') for (const child of readdirSync(at).sort()) visit(relative === '.' ? child : `${relative}/${child}`);
+    if (kind === 'directory')
+      for (const child of readdirSync(at).sort()) visit(relative === '.' ? child : `${relative}/${child}`);
   };
   visit('.');
   return entries;
@@ -148,18 +184,38 @@ class Environment {
   }
 
   private readImage(): Base {
-    return imageBase(`test/${String(this.version).padStart(12, '0')}`, join(this.top, 'image'), scan(join(this.top, 'image')));
+    return imageBase(
+      `test/${String(this.version).padStart(12, '0')}`,
+      join(this.top, 'image'),
+      scan(join(this.top, 'image')),
+    );
   }
 
   private openStore(): [PrivateStore, LayeredTree] {
     const store = runToCompletion(PrivateStore.opening(join(this.top, 'state'), this.base, client));
-    return [store, new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => Date.now() }, disk: testDisk() })];
+    return [
+      store,
+      new LayeredTree({
+        store,
+        client,
+        imageFiles: new OpenFiles(),
+        clock: { now: () => Date.now() },
+        disk: testDisk(),
+      }),
+    ];
   }
 
   private serve(): [Nfs3Client, Buffer] {
     const environment = nfsEnvironment(this.tree);
     this.faults = environment.faults;
-    return [environment.client, new FileHandles(testKey).encode({ owner: environmentOwner, generation: this.tree.generation, object: this.tree.root })];
+    return [
+      environment.client,
+      new FileHandles(testKey).encode({
+        owner: environmentOwner,
+        generation: this.tree.generation,
+        object: this.tree.root,
+      }),
+    ];
   }
 
   /** Restarts the server; if `clean` is false, as after a crash. */
@@ -204,7 +260,8 @@ class Environment {
     const { client: nfs } = this;
     const above = async (at: Path) => {
       const handle = await this.handle(at.slice(0, -1));
-      if ((await nfs.getattr(handle)).attributes?.kind !== kindNumbers.directory) throw new Refused(statusNumbers.NOTDIR);
+      if ((await nfs.getattr(handle)).attributes?.kind !== kindNumbers.directory)
+        throw new Refused(statusNumbers.NOTDIR);
       return [handle, at.at(-1) ?? ''] as const;
     };
     switch (act.do) {
@@ -219,9 +276,12 @@ class Environment {
       case 'chown':
         return changed(await nfs.setattr(await this.handle(act.at), { uid: act.uid, gid: act.gid }));
       case 'chmod':
-        return (await nfs.setattr(await this.handle(act.at), { mode: act.mode })).status; // of a symlink it changes nothing
+        // Of a symlink it changes nothing.
+        return (await nfs.setattr(await this.handle(act.at), { mode: act.mode })).status;
       case 'utimes':
-        return changed(await nfs.setattr(await this.handle(act.at), { atime: timestamp(act.atime), mtime: timestamp(act.mtime) }));
+        return changed(
+          await nfs.setattr(await this.handle(act.at), { atime: timestamp(act.atime), mtime: timestamp(act.mtime) }),
+        );
       case 'truncate':
         return changed(await nfs.setattr(await this.handle(act.at), { size: act.size }));
       case 'write':
@@ -311,13 +371,15 @@ class Environment {
         return undefined;
       case 'list': {
         const handle = await this.handle(act.at).catch(() => undefined);
-        this.listing = handle === undefined ? undefined : { handle, cookie: 0, seen: [], always: new Set(await this.list(handle)) };
+        this.listing =
+          handle === undefined ? undefined : { handle, cookie: 0, seen: [], always: new Set(await this.list(handle)) };
         return undefined;
       }
       case 'listOn':
         return this.listOn();
       default: {
-        // The base of names is looked at first by NFS clients and servers alike, so a missing source goes before a bad target and the other way round.
+        // The base of names is looked at first by NFS clients and servers alike, so a missing source goes before a bad
+        // target and the other way round.
         const [mine, theirs] = [await this.ours(act), this.plainly(act)];
         expect({ act, status: mine }).toEqual({ act, status: theirs });
         await this.noteNames();
@@ -385,7 +447,9 @@ class Environment {
       if (plain.kind === 'symlink') expect((await this.client.readlink(handle)).target).toBe(this.plain.target(at));
       if (plain.kind === 'file') await this.compareContent(at, handle, plain.size, attributes.used);
       if (plain.kind !== 'directory') return;
-      const listed = (await this.client.readdirplus(handle)).entries.filter((entry) => entry.name !== '.' && entry.name !== '..');
+      const listed = (await this.client.readdirplus(handle)).entries.filter(
+        (entry) => entry.name !== '.' && entry.name !== '..',
+      );
       expect([at, listed.map((entry) => entry.name).sort()]).toEqual([at, [...this.plain.names(at)].sort()]);
       for (const entry of listed) if (entry.handle !== undefined) await visit([...at, entry.name], entry.handle);
     };
@@ -422,8 +486,13 @@ class Environment {
     if (size > 2 ** 31) expect(used).toBeLessThan(2 ** 20);
   }
 
-  private described({ kind, mode: bits, links, uid, gid, size, device: numbers, atime, mtime }: Fattr, hasTimes: boolean, hasAtime: boolean) {
-    const time = (stamp: Fattr['mtime']) => (this.given.has(nanoseconds(stamp)) && hasTimes ? nanoseconds(stamp) : undefined);
+  private described(
+    { kind, mode: bits, links, uid, gid, size, device: numbers, atime, mtime }: Fattr,
+    hasTimes: boolean,
+    hasAtime: boolean,
+  ) {
+    const time = (stamp: Fattr['mtime']) =>
+      this.given.has(nanoseconds(stamp)) && hasTimes ? nanoseconds(stamp) : undefined;
     return {
       kind,
       mode: bits,
@@ -454,7 +523,13 @@ class Refused extends Error {
 }
 
 /** Every change shows in the ctime of what was changed (RFC 1813 2.6: wcc_data is how clients see it). */
-function changed({ status, wcc }: { status: number; wcc: { before?: { ctime: Fattr['ctime'] } | undefined; after?: Fattr | undefined } }): number {
+function changed({
+  status,
+  wcc,
+}: {
+  status: number;
+  wcc: { before?: { ctime: Fattr['ctime'] } | undefined; after?: Fattr | undefined };
+}): number {
   if (status === 0 && wcc.before !== undefined && wcc.after !== undefined) {
     expect(nanoseconds(wcc.after.ctime)).toBeGreaterThan(nanoseconds(wcc.before.ctime));
   }
@@ -473,14 +548,17 @@ const runs = process.env['MODEL_RUNS'];
 const bounds = runs === undefined ? { numRuns: 25, interruptAfterTimeLimit: 2500 } : { numRuns: Number(runs) };
 
 describe("a node's root behaves as a plain directory", () => {
-  it('a root does the same as a plain directory through random operations, restarts, crashes and new images', { timeout: 86_400_000 }, async () => {
+  it('a root does the same as a plain directory through random operations, restarts, crashes and new images', {
+    timeout: 86_400_000,
+  }, async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 1, maxLength: 60, size: 'max' }), async (actions) => {
         const environment = new Environment();
         try {
           for (const [index, act] of actions.entries()) {
             await environment.perform(act);
-            if (index % 8 === 7 || act.do === 'restart' || act.do === 'crash' || act.do === 'image') await environment.compare();
+            if (index % 8 === 7 || act.do === 'restart' || act.do === 'crash' || act.do === 'image')
+              await environment.compare();
           }
           await environment.compare();
         } finally {

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runToCompletion } from '../../src/base/steps.ts';
-import { handleFieldsOf, type HandleFields, isCurrentHandle } from '../../src/nfs/handles.ts';
+import { type HandleFields, handleFieldsOf, isCurrentHandle } from '../../src/nfs/handles.ts';
 import { NumberedObjects } from '../../src/tree/disk/numbered-objects.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
 import { renumber } from '../../src/tree/disk/renumber.ts';
@@ -20,7 +20,11 @@ const clock = { now: () => Date.now() };
 
 function openPrivate(top: string, over = base) {
   const store = runToCompletion(PrivateStore.opening(join(top, 'state'), over, client));
-  return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk() }), close: () => store.close() };
+  return {
+    store,
+    tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk() }),
+    close: () => store.close(),
+  };
 }
 
 function openShared(top: string) {
@@ -100,7 +104,8 @@ it('a shared path keeps its series after a restore', async () => {
 it('a shared path keeps its series in a rewritten journal', () => {
   const [state, copy] = [new NumberedObjects(), new NumberedObjects()];
   state.replay({ start: { generation: 1, root: '2.0' } });
-  for (const [next, series] of [20, 30, 30].map((first, index) => [first, index + 1] as const)) state.replay({ closed: false, next, series });
+  for (const [next, series] of [20, 30, 30].map((first, index) => [first, index + 1] as const))
+    state.replay({ closed: false, next, series });
   for (const entry of state.snapshot()) copy.replay(entry);
   expect([19, 20, 29, 30, 31].map((id) => copy.series.of(id))).toEqual([0, 1, 1, 3, 3]);
 });

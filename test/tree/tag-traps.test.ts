@@ -20,7 +20,11 @@ describe('ClusterNFS:', () => {
 
   it('a version that fits wins, even if the user may not read it', async () => {
     const mode = (path: string, bits: number): ImageEntry => ({ ...imageEntry(path, 'file'), mode: bits });
-    const base = imageBase('test/modes', temporaryDirectory(), [imageEntry('.', 'directory'), mode('f', 0o644), mode('f$$HOST=n7$$', 0o600)]);
+    const base = imageBase('test/modes', temporaryDirectory(), [
+      imageEntry('.', 'directory'),
+      mode('f', 0o644),
+      mode('f$$HOST=n7$$', 0o600),
+    ]);
     const { get, root, nfs } = serveTaggedTree(base);
     expect(await get('f', root, nfs.as({ uid: 5, gid: 5, gids: [] }))).toBe('status 13');
   });
@@ -32,7 +36,12 @@ describe('ClusterNFS:', () => {
   });
 
   it('tagged names also work in paths that are mounted', async () => {
-    const { nfs, get } = serveTaggedTree({ 'srv$$HOST=n7$$/': '', 'srv$$HOST=n7$$/data': 'mine', 'srv/': '', 'srv/data': 'common' });
+    const { nfs, get } = serveTaggedTree({
+      'srv$$HOST=n7$$/': '',
+      'srv$$HOST=n7$$/data': 'mine',
+      'srv/': '',
+      'srv/data': 'common',
+    });
     const mounted = await nfs.mount('/srv');
     expect(await get('data', mounted.handle)).toBe('mine');
   });
@@ -63,16 +72,21 @@ describe('unfs3:', () => {
     expect(await get('g$$$$')).toBe(noEntry);
   });
 
-  test.each(Array.from({ length: 33 }, (_, prefix) => prefix))('a network of /%i is known, not only /8, /16 and /24', async (prefix) => {
-    const mask = prefix === 0 ? 0 : (0xffff_ffff << (32 - prefix)) >>> 0;
-    const dotted = [24, 16, 8, 0].map((shift) => (((0x0a0b_0007 & mask) >>> 0) >>> shift) & 255).join('.');
-    const { get } = serveTaggedTree(files(`f$$IP=${dotted}_${prefix}$$`, 'f'));
-    expect(await get('f')).toBe(`f$$IP=${dotted}_${prefix}$$`);
-  });
+  test.each(Array.from({ length: 33 }, (_, prefix) => prefix))(
+    'a network of /%i is known, not only /8, /16 and /24',
+    async (prefix) => {
+      const mask = prefix === 0 ? 0 : (0xffff_ffff << (32 - prefix)) >>> 0;
+      const dotted = [24, 16, 8, 0].map((shift) => (((0x0a0b_0007 & mask) >>> 0) >>> shift) & 255).join('.');
+      const { get } = serveTaggedTree(files(`f$$IP=${dotted}_${prefix}$$`, 'f'));
+      expect(await get('f')).toBe(`f$$IP=${dotted}_${prefix}$$`);
+    },
+  );
 
   it('host bits of a network are ignored; of two spellings of one network the first in byte order wins', async () => {
     expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f')).get('f')).toBe('f$$IP=10.11.0.200_24$$');
-    expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f$$IP=10.11.0.0_24$$')).get('f')).toBe('f$$IP=10.11.0.0_24$$');
+    expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f$$IP=10.11.0.0_24$$')).get('f')).toBe(
+      'f$$IP=10.11.0.0_24$$',
+    );
   });
 
   it('a prefix above 32 makes an ordinary name', async () => {
@@ -89,12 +103,14 @@ describe('unfs3:', () => {
 
   it('specificity, not byte order: /24 beats /16 beats /8', async () => {
     const all = ['f$$IP=10.11.0.0_24$$', 'f$$IP=10.11.0.0_16$$', 'f$$IP=10.0.0.0_8$$'];
-    for (const [index, best] of all.entries()) expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
+    for (const [index, best] of all.entries())
+      expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
   });
 
   it('specificity, not byte order: an exact name beats a wildcard, a longer wildcard a shorter one', async () => {
     const all = ['f$$HOST=n7$$', 'f$$HOST=n7*$$', 'f$$HOST=n*$$'];
-    for (const [index, best] of all.entries()) expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
+    for (const [index, best] of all.entries())
+      expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
   });
 
   it('a client needs no reverse name, because no name service is asked', async () => {
@@ -104,7 +120,13 @@ describe('unfs3:', () => {
   });
 
   it('a rule of a directory does not count for another one whose name begins alike', async () => {
-    const { get, at } = serveTaggedTree({ 'root/': '', 'root/$$ALWAYS=IP$$': '', 'root/f': 'f', 'root2/': '', 'root2/f': 'f' });
+    const { get, at } = serveTaggedTree({
+      'root/': '',
+      'root/$$ALWAYS=IP$$': '',
+      'root/f': 'f',
+      'root2/': '',
+      'root2/f': 'f',
+    });
     expect(await get('f', await at('root'))).toBe(noEntry);
     expect(await get('f', await at('root2'))).toBe('f');
   });
@@ -137,14 +159,19 @@ describe('unfs3:', () => {
 
   it('every kind of object can be tagged', async () => {
     const kinds: readonly Kind[] = ['file', 'directory', 'symlink', 'block', 'character', 'fifo', 'socket'];
-    const entries = [imageEntry('.', 'directory'), ...kinds.flatMap((kind) => [imageEntry(`${kind}$$HOST=n7$$`, kind), imageEntry(kind, 'file')])];
+    const entries = [
+      imageEntry('.', 'directory'),
+      ...kinds.flatMap((kind) => [imageEntry(`${kind}$$HOST=n7$$`, kind), imageEntry(kind, 'file')]),
+    ];
     const { tree, names } = serveTaggedTree(imageBase('test/kinds', temporaryDirectory(), entries));
     for (const kind of kinds) expect(tree.attributes(tree.lookup(tree.root, kind)).kind).toBe(kind);
     expect((await names()).toSorted()).toEqual(kinds.toSorted());
   });
 
   it('listings of both kinds show plain names only, with the attributes of the version', async () => {
-    const { nfs, root, names } = serveTaggedTree(files('a', 'f', 'f$$HOST=n7$$', 'g$$HOST=n8$$', '$$CREATE=IP$$', 'h$$CREATE=CLIENT$$'));
+    const { nfs, root, names } = serveTaggedTree(
+      files('a', 'f', 'f$$HOST=n7$$', 'g$$HOST=n8$$', '$$CREATE=IP$$', 'h$$CREATE=CLIENT$$'),
+    );
     expect(await names()).toEqual(['a', 'f']);
     const plus = await nfs.readdirplus(root);
     const own = plus.entries.find(({ name }) => name === 'f');
@@ -158,7 +185,11 @@ describe('unfs3:', () => {
   });
 
   it('REMOVE, RMDIR and both names of RENAME are translated', async () => {
-    const { nfs, root, get, names } = serveTaggedTree({ ...files('f$$HOST=n7$$', 'f', 'g$$HOST=n7$$', 'g'), 'd$$HOST=n7$$/': '', 'd$$HOST=n8$$/': '' });
+    const { nfs, root, get, names } = serveTaggedTree({
+      ...files('f$$HOST=n7$$', 'f', 'g$$HOST=n7$$', 'g'),
+      'd$$HOST=n7$$/': '',
+      'd$$HOST=n8$$/': '',
+    });
     expect((await nfs.remove(root, 'f')).status).toBe(0);
     expect(await get('f')).toBe(noEntry); // not the plain one: to the node, f is gone
     expect((await nfs.rmdir(root, 'd')).status).toBe(0);
@@ -169,7 +200,9 @@ describe('unfs3:', () => {
   });
 
   it('MKDIR, SYMLINK, MKNOD and LINK can create a name of which only other clients have versions', async () => {
-    const { nfs, root, at, names } = serveTaggedTree(files('a$$HOST=n8$$', 'b$$HOST=n8$$', 'c$$HOST=n8$$', 'd$$HOST=n8$$', 'e'));
+    const { nfs, root, at, names } = serveTaggedTree(
+      files('a$$HOST=n8$$', 'b$$HOST=n8$$', 'c$$HOST=n8$$', 'd$$HOST=n8$$', 'e'),
+    );
     expect((await nfs.mkdir(root, 'a')).status).toBe(0);
     expect((await nfs.symlink(root, 'b', 'x')).status).toBe(0);
     expect((await nfs.mknod(root, 'c', 7)).status).toBe(0);
@@ -179,7 +212,8 @@ describe('unfs3:', () => {
 
   it('a new version changes the time of the directory, so that clients look the name up again', () => {
     const image = testImage('test/1', files('f'));
-    const file = (path: string) => ({ path, mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes: Buffer.from('x') } }) as const;
+    const file = (path: string) =>
+      ({ path, mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes: Buffer.from('x') } }) as const;
     const before = image.object(image.root);
     const after = graft(image, [file('f$$HOST=n7$$')]).object(image.root);
     expect([after?.mtime, after?.ctime]).not.toEqual([before?.mtime, before?.ctime]);
@@ -201,7 +235,11 @@ describe('the limits of both:', () => {
 
   it('tagged names work in a directory that may not be read', async () => {
     const closed: ImageEntry = { ...imageEntry('d', 'directory'), mode: 0o311 };
-    const entries = [imageEntry('.', 'directory'), closed, { ...imageEntry('d/f$$HOST=n7$$', 'symlink'), target: 'mine' }];
+    const entries = [
+      imageEntry('.', 'directory'),
+      closed,
+      { ...imageEntry('d/f$$HOST=n7$$', 'symlink'), target: 'mine' },
+    ];
     const { nfs, root, get, at } = serveTaggedTree(imageBase('test/closed', temporaryDirectory(), entries));
     expect(await get('f', await at('d'), nfs.as({ uid: 5, gid: 5, gids: [] }))).toBe('-> mine');
     expect(root).toBeDefined();
@@ -229,10 +267,20 @@ describe('CREATE and ALWAYS make', () => {
     ['the same for a whole directory', ['$$CREATE=IP$$'], 'f', 'f$$IP=10.11.0.7$$'],
     ['nothing new where a version matches', ['f$$CREATE=IP$$', 'f$$HOST=n7$$'], 'f', 'f$$HOST=n7$$'],
     ["a version although others' match not", ['$$CREATE=IP$$', 'f$$HOST=n8$$'], 'f', 'f$$IP=10.11.0.7$$'],
-    ["what the file's own rule says before the directory's", ['$$CREATE=IP$$', 'f$$CREATE=CLIENT$$'], 'f', 'f$$CLIENT$$'],
+    [
+      "what the file's own rule says before the directory's",
+      ['$$CREATE=IP$$', 'f$$CREATE=CLIENT$$'],
+      'f',
+      'f$$CLIENT$$',
+    ],
     ['by IP before CLIENT', ['f$$CREATE=CLIENT$$', 'f$$CREATE=IP$$'], 'f', 'f$$IP=10.11.0.7$$'],
     ['by ALWAYS as by CREATE', ['f$$ALWAYS=IP$$'], 'f', 'f$$IP=10.11.0.7$$'],
-    ['by ALWAYS of the directory before CREATE of the file', ['$$ALWAYS=CLIENT$$', 'f$$CREATE=IP$$'], 'f', 'f$$CLIENT$$'],
+    [
+      'by ALWAYS of the directory before CREATE of the file',
+      ['$$ALWAYS=CLIENT$$', 'f$$CREATE=IP$$'],
+      'f',
+      'f$$CLIENT$$',
+    ],
     ['the plain name by name$$$$', ['$$CREATE=IP$$'], 'f$$$$', 'f'],
     ['nothing under a tagged name', [], 'f$$HOST=n8$$', undefined],
     ['nothing under a directive', [], '$$ALWAYS=IP$$', undefined],

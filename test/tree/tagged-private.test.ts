@@ -12,7 +12,12 @@ describe('what a node does to tagged names', () => {
   it('writing to a version gives a private copy to this node only', async () => {
     const base = testImage('test/1', files('f$$IP=10.11.0.0_24$$'));
     const mine = serveTaggedTree(base);
-    const other = serveTaggedTree(base, { ...n7, address: '10.11.0.8' as TagClient['address'], host: 'n8', fqdn: 'n8.farm.lan' });
+    const other = serveTaggedTree(base, {
+      ...n7,
+      address: '10.11.0.8' as TagClient['address'],
+      host: 'n8',
+      fqdn: 'n8.farm.lan',
+    });
     await mine.nfs.write(await mine.at('f'), 0, Buffer.from('MINE'));
     expect(await mine.get('f')).toBe('MINEP=10.11.0.0_24$$');
     expect(await other.get('f')).toBe('f$$IP=10.11.0.0_24$$');
@@ -39,7 +44,12 @@ describe('what a node does to tagged names', () => {
     const { nfs, root, get, names } = serveTaggedTree(files('f', 'g$$HOST=n7$$'));
     expect((await nfs.create(root, 'f$$$$', {}, 'guarded')).status).toBe(17);
     expect((await nfs.rename(root, 'f$$$$', root, 'h$$$$')).status).toBe(0);
-    expect([await get('f'), await get('f$$$$'), await get('h'), await get('h$$$$')]).toEqual([noEntry, noEntry, 'f', 'f']);
+    expect([await get('f'), await get('f$$$$'), await get('h'), await get('h$$$$')]).toEqual([
+      noEntry,
+      noEntry,
+      'f',
+      'f',
+    ]);
     expect((await nfs.remove(root, 'h$$$$')).status).toBe(0);
     expect(await names()).toEqual(['g']);
   });
@@ -60,7 +70,11 @@ describe('what a node does to tagged names', () => {
   it('a name with a tag is an ordinary name when a node creates it', async () => {
     const { nfs, root, get, names } = serveTaggedTree({ 'd/': '' });
     expect((await nfs.create(root, 'f$$HOST=n8$$')).status).toBe(0);
-    expect([await get('f$$HOST=n8$$'), await get('f'), (await names()).toSorted()]).toEqual(['', noEntry, ['d', 'f$$HOST=n8$$']]);
+    expect([await get('f$$HOST=n8$$'), await get('f'), (await names()).toSorted()]).toEqual([
+      '',
+      noEntry,
+      ['d', 'f$$HOST=n8$$'],
+    ]);
   });
 });
 
@@ -97,7 +111,13 @@ describe('versions for users and groups', () => {
     const { tree, store } = serveTaggedTree(files('f'));
     expect(tree.forUser).toBeUndefined();
     const bytes = Buffer.from('x');
-    runToCompletion(store.replacingBase(graft(store.base, [{ path: 'f$$UID=5$$', mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes } }])));
+    runToCompletion(
+      store.replacingBase(
+        graft(store.base, [
+          { path: 'f$$UID=5$$', mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes } },
+        ]),
+      ),
+    );
     const as5 = tree.forUser?.({ uid: 5, gids: [] });
     expect(as5?.lookup(tree.root, 'f')).not.toBe(tree.lookup(tree.root, 'f'));
     expect(as5?.generation).toBe(tree.generation);
@@ -114,9 +134,17 @@ describe('versions for users and groups', () => {
 describe('MAC and GROUP', () => {
   it('MAC and GROUP are those of the node in farm.yaml', async () => {
     const node: TagClient = { ...n7, mac: '52:54:00:aa:bb:cc' as Mac, groups: ['render', 'gpu'] };
-    expect(await serveTaggedTree(files('f$$MAC=5254.00AA.BBCC$$', 'f$$IP=10.11.0.0_24$$', 'f'), node).get('f')).toBe('f$$MAC=5254.00AA.BBCC$$');
-    expect(await serveTaggedTree(files('f$$GROUP=gpu$$', 'f$$GROUP=render$$', 'f$$HOST=n*$$'), node).get('f')).toBe('f$$GROUP=render$$');
-    expect(await serveTaggedTree(files('f$$GROUP=other$$', 'f$$MAC=52:54:00:00:00:01$$', 'f'), node).get('f')).toBe('f');
-    expect(await serveTaggedTree(files('f$$MAC=52:54:00:00:00:01$$', 'f'), { ...node, mac: undefined }).get('f')).toBe('f');
+    expect(await serveTaggedTree(files('f$$MAC=5254.00AA.BBCC$$', 'f$$IP=10.11.0.0_24$$', 'f'), node).get('f')).toBe(
+      'f$$MAC=5254.00AA.BBCC$$',
+    );
+    expect(await serveTaggedTree(files('f$$GROUP=gpu$$', 'f$$GROUP=render$$', 'f$$HOST=n*$$'), node).get('f')).toBe(
+      'f$$GROUP=render$$',
+    );
+    expect(await serveTaggedTree(files('f$$GROUP=other$$', 'f$$MAC=52:54:00:00:00:01$$', 'f'), node).get('f')).toBe(
+      'f',
+    );
+    expect(await serveTaggedTree(files('f$$MAC=52:54:00:00:00:01$$', 'f'), { ...node, mac: undefined }).get('f')).toBe(
+      'f',
+    );
   });
 });

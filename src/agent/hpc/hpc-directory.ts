@@ -26,7 +26,8 @@ export function hpcDirectory(source: HpcSource, log: Log, clock: Clock): LiveDir
   let cache: { readonly at: number; readonly byId: ReadonlyMap<string, HpcNode> } | undefined;
   const nodes = (): ReadonlyMap<string, HpcNode> => {
     const at = clock.now();
-    if (cache === undefined || at < cache.at || at >= cache.at + nodeCacheMs) cache = { at, byId: new Map(source.nodes().map((node) => [String(node.id), node])) };
+    if (cache === undefined || at < cache.at || at >= cache.at + nodeCacheMs)
+      cache = { at, byId: new Map(source.nodes().map((node) => [String(node.id), node])) };
     return cache.byId;
   };
   const refuse = (file: string, error: FarmError): void => {
@@ -54,7 +55,9 @@ export function hpcDirectory(source: HpcSource, log: Log, clock: Clock): LiveDir
           .map((job) => JSON.stringify(job))
           .join('\n'),
       ),
-      self: readOnlyFile(() => JSON.stringify({ ...source.self(), gateways: source.gateways(), abroad: source.abroad() })),
+      self: readOnlyFile(() =>
+        JSON.stringify({ ...source.self(), gateways: source.gateways(), abroad: source.abroad() }),
+      ),
     }),
     jobs: jobsDirectory(source, handleWrite),
     nodes: nodesDirectory(nodes),
@@ -150,11 +153,19 @@ function readOnlyFile(read: () => string): LiveFile {
 }
 
 /** Parses an integer from 0 to `max`, ignoring surrounding whitespace. Throws `FarmError` `hpc.value`. */
-function parseInteger(text: string, max: number, hint = `write ${max === 1 ? '0 or 1' : `a whole number from 0 to ${max}`}`): number {
+function parseInteger(
+  text: string,
+  max: number,
+  hint = `write ${max === 1 ? '0 or 1' : `a whole number from 0 to ${max}`}`,
+): number {
   const word = text.trim();
   const value = /^\d{1,9}$/.test(word) ? Number(word) : max + 1;
   if (value <= max) return value;
-  throw new FarmError('hpc.value', `"${word.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}" is not a valid value for this file`, hint);
+  throw new FarmError(
+    'hpc.value',
+    `"${word.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}" is not a valid value for this file`,
+    hint,
+  );
 }
 
 /** Maps a `FarmError` from `write` to EINVAL. The writer sees only the errno, so the message goes to `refuse`. */

@@ -1,4 +1,5 @@
-// /hpc/jobs/PID for this home node's jobs (/proc/PID in openMosix) and /hpc/remote/PID for guests. See docs/reference/openmosix.md 4.5 and 4.6.
+// /hpc/jobs/PID for this home node's jobs (/proc/PID in openMosix) and /hpc/remote/PID for guests. See
+// docs/reference/openmosix.md 4.5 and 4.6.
 import type { LiveDirectory, LiveFile, LiveObject } from '../../tree/live-tree.ts';
 import { TreeError } from '../../tree/tree.ts';
 
@@ -68,7 +69,10 @@ const tickMs = 10;
 export type WriteHandler = (name: string, text: string, act: (text: string) => void) => void;
 
 export function jobsDirectory(source: JobSource, handleWrite: WriteHandler): LiveDirectory {
-  const file = (pid: number, read: (job: HpcJob) => string): LiveFile => ({ kind: 'file', read: () => `${read(findJob(source, pid))}\n` });
+  const file = (pid: number, read: (job: HpcJob) => string): LiveFile => ({
+    kind: 'file',
+    read: () => `${read(findJob(source, pid))}\n`,
+  });
   return pidDirectory(
     () => source.jobs(),
     source.plain,
@@ -102,7 +106,10 @@ export function jobsDirectory(source: JobSource, handleWrite: WriteHandler): Liv
 }
 
 export function guestsDirectory(source: JobSource, handleWrite: WriteHandler): LiveDirectory {
-  const file = (pid: number, read: (guest: HpcGuest) => string): LiveFile => ({ kind: 'file', read: () => `${read(findGuest(source, pid))}\n` });
+  const file = (pid: number, read: (guest: HpcGuest) => string): LiveFile => ({
+    kind: 'file',
+    read: () => `${read(findGuest(source, pid))}\n`,
+  });
   return pidDirectory(
     () => source.guests(),
     () => undefined,
@@ -145,7 +152,9 @@ function pidDirectory<Item extends { readonly pid: number }>(
     kind: 'directory',
     names: () => list().map(({ pid }) => String(pid)),
     child(name) {
-      const item = list().find(({ pid }) => String(pid) === name) ?? (/^[1-9]\d{0,6}$/.test(name) ? unlisted(Number(name)) : undefined);
+      const item =
+        list().find(({ pid }) => String(pid) === name) ??
+        (/^[1-9]\d{0,6}$/.test(name) ? unlisted(Number(name)) : undefined);
       if (item === undefined) return undefined;
       const all = new Map(Object.entries(files(item)));
       return { kind: 'directory', names: () => all.keys(), child: (file) => all.get(file) };

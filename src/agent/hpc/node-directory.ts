@@ -10,7 +10,8 @@ const pageBytes = 4096;
 const unreachable = -101;
 
 const pages = (bytes: number): number => Math.floor(bytes / pageBytes);
-const measured = (number: (node: HpcNode) => number) => (node: HpcNode) => String(isPresumedUp(node.status) ? Math.round(number(node)) : unreachable);
+const measured = (number: (node: HpcNode) => number) => (node: HpcNode) =>
+  String(isPresumedUp(node.status) ? Math.round(number(node)) : unreachable);
 
 /** Formatters by file name, without the trailing newline. The first eight are openMosix's. */
 const texts: Readonly<Record<string, (node: HpcNode) => string>> = {
@@ -30,7 +31,8 @@ const texts: Readonly<Record<string, (node: HpcNode) => string>> = {
   guests: measured(({ guests }) => guests),
   name: ({ name }) => name,
   pressure: ({ pressure: { cpu, memory, io } }) => `${cpu.toFixed(2)} ${memory.toFixed(2)} ${io.toFixed(2)}`,
-  rates: ({ rates: { networkIn, networkOut, diskRead, diskWrite } }) => [networkIn, networkOut, diskRead, diskWrite].map(Math.round).join(' '),
+  rates: ({ rates: { networkIn, networkOut, diskRead, diskWrite } }) =>
+    [networkIn, networkOut, diskRead, diskWrite].map(Math.round).join(' '),
   state: ({ status }) => status,
   swap: ({ memory }) => `${pages(memory.swapTotal)} ${pages(memory.swapFree)}`,
   version: ({ version }) => version,
@@ -40,6 +42,8 @@ const names = Object.keys(texts);
 
 /** Returns the directory of one node. `find` returns the node's present values and is called at each read. */
 export function nodeDirectory(find: () => HpcNode): LiveObject {
-  const files = new Map<string, LiveFile>(Object.entries(texts).map(([name, text]) => [name, { kind: 'file', read: () => `${text(find())}\n` }] as const));
+  const files = new Map<string, LiveFile>(
+    Object.entries(texts).map(([name, text]) => [name, { kind: 'file', read: () => `${text(find())}\n` }] as const),
+  );
   return { kind: 'directory', names: () => names, child: (name) => files.get(name) };
 }

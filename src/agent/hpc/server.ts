@@ -15,7 +15,9 @@ import { hpcMountOptions } from '../mfs/mount-options.ts';
 import { hpcDirectory } from './hpc-directory.ts';
 import type { HpcSource } from './source.ts';
 
-/** Port of the NFS server on 127.0.0.1, next to 4660 of openMosix's migration daemon. Other machines cannot reach it. */
+/**
+ * Port of the NFS server on 127.0.0.1, next to 4660 of openMosix's migration daemon. Other machines cannot reach it.
+ */
 const defaultHpcPort = 4661;
 
 const loopback: Ipv4 = ipv4('127.0.0.1');
@@ -34,7 +36,10 @@ interface HpcOptions {
   /** The farm's permanent secret, from which the file handle key is derived. */
   readonly key: Buffer;
   readonly clock?: Clock;
-  /** Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false. Default true. */
+  /**
+   * Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false.
+   * Default true.
+   */
   readonly privileged?: boolean;
 }
 
@@ -44,8 +49,8 @@ export interface HpcService extends Service {
 }
 
 /**
- * Serves /hpc and mounts it. If the kernel cannot mount it, that is logged and the agent works without. Throws `FarmError` `port.taken` and the other
- * errors of `startRpcServer`.
+ * Serves /hpc and mounts it. If the kernel cannot mount it, that is logged and the agent works without. Throws
+ * `FarmError` `port.taken` and the other errors of `startRpcServer`.
  */
 export async function startHpc(source: HpcSource, options: HpcOptions): Promise<HpcService> {
   const { log, mountPoint, clock = systemClock } = options;
@@ -53,8 +58,13 @@ export async function startHpc(source: HpcSource, options: HpcOptions): Promise<
   const exports: NfsExports = {
     // Allow mounting subdirectories, because libnfs mounts the parent of the file it opens.
     mount: (client, path) =>
-      client === loopback && `${path}/`.startsWith(`${exportPath}/`) ? { owner, tree, access: openAccess, within: path.slice(exportPath.length) } : undefined,
-    view: (handleOwner, generation, client) => (handleOwner === owner && generation === layoutGeneration && client === loopback ? { tree, access: openAccess } : undefined),
+      client === loopback && `${path}/`.startsWith(`${exportPath}/`)
+        ? { owner, tree, access: openAccess, within: path.slice(exportPath.length) }
+        : undefined,
+    view: (handleOwner, generation, client) =>
+      handleOwner === owner && generation === layoutGeneration && client === loopback
+        ? { tree, access: openAccess }
+        : undefined,
     paths: () => [exportPath],
   };
   const nfs = await startRpcServer({
@@ -70,7 +80,14 @@ export async function startHpc(source: HpcSource, options: HpcOptions): Promise<
   const mount =
     mountPoint === undefined
       ? undefined
-      : await keepMounted({ service: 'hpc', at: mountPoint, port: nfs.port, path: exportPath, options: hpcMountOptions, log });
+      : await keepMounted({
+          service: 'hpc',
+          at: mountPoint,
+          port: nfs.port,
+          path: exportPath,
+          options: hpcMountOptions,
+          log,
+        });
   return {
     ...nfs,
     tree,

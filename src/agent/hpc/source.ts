@@ -12,7 +12,10 @@ export interface HpcNode {
   readonly load: number;
   readonly speed: number;
   readonly cpus: number;
-  /** Memory in bytes. `free` is the kernel's MemAvailable; `usable` is what a guest job may take, as openMosix counts it. */
+  /**
+   * Memory in bytes. `free` is the kernel's MemAvailable; `usable` is what a guest job may take, as openMosix counts
+   * it.
+   */
   readonly memory: {
     readonly total: number;
     readonly free: number;
@@ -52,7 +55,10 @@ export interface HpcSource extends JobSource {
   /** Makes the agent use this map until the next boot. @throws FarmError */
   readonly setMap: (text: string) => void;
   readonly clearMap: () => void;
-  /** Sends all guest jobs away, and accepts none until `noblock`. @throws FarmError `migration.absent` if this node cannot migrate jobs */
+  /**
+   * Sends all guest jobs away, and accepts none until `noblock`. @throws FarmError `migration.absent` if this node
+   * cannot migrate jobs
+   */
   readonly expel: () => void;
   /** Recalls this home node's jobs and keeps them here until `nolstay`. @throws FarmError `migration.absent` */
   readonly bring: () => void;

@@ -1,5 +1,6 @@
-// Sends guests away while somebody sits at this node, and before the machine shuts down. docs/jobs/balancing.md
-// The node then has the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is kept apart.
+// Sends guests away while somebody sits at this node, and before the machine shuts down. docs/jobs/balancing.md The
+// node then has the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is
+// kept apart.
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -54,7 +55,8 @@ export function startGuestEviction({ rule, flags, guests, tell, now, log }: Gues
 
   return {
     isSeated: () => isSeated,
-    flags: () => (isSeated || isEvacuating ? { ...flags(), block: true, expel: flags().expel || guests() > 0 } : flags()),
+    flags: () =>
+      isSeated || isEvacuating ? { ...flags(), block: true, expel: flags().expel || guests() > 0 } : flags(),
     async evacuate(waiting) {
       isEvacuating = true;
       tell();

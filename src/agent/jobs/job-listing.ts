@@ -1,10 +1,15 @@
 // Describes the jobs of this home: for `farm job` on the server, and for why(1).
 
 import { basename } from 'node:path';
-import { maxListedArgs, maxListedArgLength, type JobListed, type JobReported } from '../../cluster/messages/server/jobs.ts';
+import {
+  type JobListed,
+  type JobReported,
+  maxListedArgLength,
+  maxListedArgs,
+} from '../../cluster/messages/server/jobs.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
-import type { JobTracker } from './home/job-tracker.ts';
 import type { HomeJob } from './home/home-table.ts';
+import type { JobTracker } from './home/job-tracker.ts';
 
 /** Describes a job for the server. */
 export function toListedJob({ spec, node, news, checkpoint, options, state, began, since, moves }: HomeJob): JobListed {
@@ -44,7 +49,17 @@ export function toReportedJob(job: HomeJob): JobReported {
 /** Describes a job for /hpc and why(1) on its home node `self`. */
 export function hpcJob(job: HomeJob, self: number, tracker: Pick<JobTracker, 'asked'>): HpcJob {
   const { spec, node, checkpoint, options: jobOptions, news } = job;
-  const { moves = 0, cpu = 0, memory = 0, used = 0, obstacles: blockers = [], holds = [], thinks = '', goingTo, unsaved } = news ?? {};
+  const {
+    moves = 0,
+    cpu = 0,
+    memory = 0,
+    used = 0,
+    obstacles: blockers = [],
+    holds = [],
+    thinks = '',
+    goingTo,
+    unsaved,
+  } = news ?? {};
   const locked = news?.wishes.locked ?? jobOptions.locked;
   const { deputy: pid, uid } = spec;
   const common = { pid, uid, command: commandOf(spec.args), node, atHome: node === self, moves, locked };
@@ -70,10 +85,15 @@ export function commandOf([program = '']: readonly string[]): string {
 }
 
 /** `every`: checkpoint interval in minutes (mosrun -A). */
-function describeCheckpoints(every: number | undefined, last: HomeJob['checkpoint'], unsaved: string | undefined): readonly string[] {
+function describeCheckpoints(
+  every: number | undefined,
+  last: HomeJob['checkpoint'],
+  unsaved: string | undefined,
+): readonly string[] {
   const lines: string[] = [];
   const schedule = every === undefined ? '' : `; one is made every ${every === 1 ? 'minute' : `${every} minutes`}`;
-  if (last !== undefined && last !== 'kept') lines.push(`its last checkpoint is number ${last.number}, of ${new Date(last.at).toISOString()}${schedule}`);
+  if (last !== undefined && last !== 'kept')
+    lines.push(`its last checkpoint is number ${last.number}, of ${new Date(last.at).toISOString()}${schedule}`);
   else if (every !== undefined) lines.push(`it has no checkpoint yet${schedule}`);
   if (unsaved !== undefined) lines.push(`no checkpoint could be made: ${unsaved}`);
   return lines;

@@ -6,8 +6,8 @@ import type { HpcGuest } from '../hpc/job-files.ts';
 import type { MigrationSource } from '../hpc-source.ts';
 import type { Adoptions } from './adoption/adoptions.ts';
 import type { Balancer } from './balancing/balancing.ts';
-import type { JobTracker } from './home/job-tracker.ts';
 import type { HomeTable } from './home/home-table.ts';
+import type { JobTracker } from './home/job-tracker.ts';
 import { parseMigrationTarget } from './home/requests.ts';
 import type { Hosting } from './job/hosting.ts';
 import { commandOf, hpcJob } from './job-listing.ts';
@@ -20,8 +20,12 @@ export interface MigrationParts {
   readonly adoptions: Adoptions | undefined;
 }
 
-export function createMigrationSource(self: number, { table, following, hosting, balancer, adoptions }: MigrationParts): MigrationSource {
-  const idOf = (pid: number): JobId | undefined => [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
+export function createMigrationSource(
+  self: number,
+  { table, following, hosting, balancer, adoptions }: MigrationParts,
+): MigrationSource {
+  const idOf = (pid: number): JobId | undefined =>
+    [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
   const adoptionsFor = (pid: number): Adoptions => {
     if (adoptions?.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
     return adoptions;
@@ -33,7 +37,17 @@ export function createMigrationSource(self: number, { table, following, hosting,
     guests: () =>
       hosting.guests().map(({ job, memory, usedBefore, usedHere, moves: moved }): HpcGuest => {
         const { home, deputy, uid, gid, args } = job.spec;
-        return { pid: job.pid, home, deputy, uid, gid, command: commandOf(args), memory, used: usedBefore + usedHere, moves: moved };
+        return {
+          pid: job.pid,
+          home,
+          deputy,
+          uid,
+          gid,
+          command: commandOf(args),
+          memory,
+          used: usedBefore + usedHere,
+          moves: moved,
+        };
       }),
     plain(pid) {
       const process = adoptions?.describe(pid);

@@ -3,8 +3,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import type { JobTracker } from './home/job-tracker.ts';
 import type { HomeTable } from './home/home-table.ts';
+import type { JobTracker } from './home/job-tracker.ts';
 
 const pollIntervalMs = 200;
 
@@ -15,7 +15,8 @@ export async function moveJob(table: HomeTable, tracker: JobTracker, id: JobId, 
     const job = table.get(id);
     const [status, node] = [tracker.asked(job), job.node];
     if (status.startsWith('done')) return node;
-    if (status.startsWith('failed')) throw new FarmError('migrate.refused', `job ${id} stays on node ${node}${status.slice('failed'.length)}`);
+    if (status.startsWith('failed'))
+      throw new FarmError('migrate.refused', `job ${id} stays on node ${node}${status.slice('failed'.length)}`);
     await delay(pollIntervalMs, undefined, { ref: false });
   }
 }

@@ -1,12 +1,21 @@
-// Serves the farm server's requests for `farm job`, `farm power` and the web UI, one per stream. The link admits no other caller.
+// Serves the farm server's requests for `farm job`, `farm power` and the web UI, one per stream. The link admits no
+// other caller.
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import { encodeFailure } from '../../cluster/link/calls.ts';
 import { encodeFrame } from '../../cluster/link/frames.ts';
 import type { Link } from '../../cluster/link/link.ts';
-import { type JobList, type JobListed, type JobRequest, jobPurpose, maxListedJobs, type CheckpointSummary, readJobRequest } from '../../cluster/messages/server/jobs.ts';
+import {
+  type CheckpointSummary,
+  type JobList,
+  type JobListed,
+  type JobRequest,
+  jobPurpose,
+  maxListedJobs,
+  readJobRequest,
+} from '../../cluster/messages/server/jobs.ts';
 import { type AgentPowerRequest, powerPurpose, readAgentPowerRequest } from '../../cluster/messages/server/power.ts';
 
 export interface ServerRequestsOptions {
@@ -28,11 +37,19 @@ export interface ServerRequestsOptions {
 }
 
 export function serveJobRequests(options: ServerRequestsOptions): void {
-  options.link.serve(jobPurpose, (_from, header, stream) => void respond(stream, () => handleJobRequest(readJobRequest(header), options), options.log));
+  options.link.serve(
+    jobPurpose,
+    (_from, header, stream) =>
+      void respond(stream, () => handleJobRequest(readJobRequest(header), options), options.log),
+  );
 }
 
 /** Serves `farm power`. Replies without waiting for the command, which terminates this agent. */
-export function servePowerRequests(link: Pick<Link, 'serve'>, run: (program: AgentPowerRequest['program']) => Promise<unknown>, log: Log): void {
+export function servePowerRequests(
+  link: Pick<Link, 'serve'>,
+  run: (program: AgentPowerRequest['program']) => Promise<unknown>,
+  log: Log,
+): void {
   const execute = (header: unknown): object => {
     const { program } = readAgentPowerRequest(header);
     log('info', 'power.ordered', { program });
@@ -49,12 +66,16 @@ async function respond(stream: Duplex, work: () => unknown, log: Log): Promise<v
     stream.end(encodeFrame({ ok: true, value: await work() }));
   } catch (error) {
     // Other errors are checkpoint storage failures or bugs.
-    if (!(error instanceof FarmError || error instanceof WireError)) log('error', 'job.fault', { reason: errorMessage(error) });
+    if (!(error instanceof FarmError || error instanceof WireError))
+      log('error', 'job.fault', { reason: errorMessage(error) });
     stream.end(encodeFailure(error));
   }
 }
 
-async function handleJobRequest(request: JobRequest, { list, checkpoint, back, adopt, move, why, signal }: ServerRequestsOptions): Promise<unknown> {
+async function handleJobRequest(
+  request: JobRequest,
+  { list, checkpoint, back, adopt, move, why, signal }: ServerRequestsOptions,
+): Promise<unknown> {
   switch (request.ask) {
     case 'list': {
       const end = request.from + maxListedJobs;
@@ -79,6 +100,7 @@ async function handleJobRequest(request: JobRequest, { list, checkpoint, back, a
 }
 
 function signalOf(name: string): NodeJS.Signals {
-  if (!/^SIG[A-Z0-9]{2,8}$/.test(name)) throw new FarmError('job.signal', `"${name.replace(/[^\x20-\x7e]/g, '?')}" is not a signal`);
+  if (!/^SIG[A-Z0-9]{2,8}$/.test(name))
+    throw new FarmError('job.signal', `"${name.replace(/[^\x20-\x7e]/g, '?')}" is not a signal`);
   return name as NodeJS.Signals;
 }

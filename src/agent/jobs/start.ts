@@ -5,7 +5,7 @@ import { freemem, hostname, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { run } from '../../base/processes.ts';
 import { viewsOf } from '../../cluster/balancing/node-view.ts';
@@ -21,28 +21,28 @@ import type { MigrationSource } from '../hpc-source.ts';
 import type { Sampler } from '../machine/sample.ts';
 import { mfsMountPoint } from '../mfs/server.ts';
 import { parseMounts, whyRootIsHidden } from '../mfs/shown-mounts.ts';
-import type { AgentState } from '../settings/persistent-state.ts';
 import type { AdoptMode } from '../settings/openmosix-config.ts';
+import type { AgentState } from '../settings/persistent-state.ts';
 import { explainJob } from '../tools/why.ts';
 import { settleAdoptions } from './adoption/adopt.ts';
 import { startAdoptions } from './adoption/adoptions.ts';
 import { startBalancer } from './balancing/balancing.ts';
-import { parseCallTimes } from './balancing/nfs-waits.ts';
 import type { MachineSnapshot } from './balancing/local-node.ts';
+import { parseCallTimes } from './balancing/nfs-waits.ts';
 import { startCheckpoints } from './checkpoints/service.ts';
-import { holdersCgroupName } from './criu/job-resources.ts';
 import { startJobEngine } from './criu/engine.ts';
+import { holdersCgroupName } from './criu/job-resources.ts';
 import type { PassLocks } from './criu/lock-handover.ts';
 import { isForegroundStopped, treeStats } from './criu/processes.ts';
 import { rootsDirectory } from './criu/root.ts';
 import type { GuestEviction } from './guest-eviction.ts';
 import { jobMounts } from './home/caller.ts';
 import { adoptedDirectory, Deputies, deputiesDirectory } from './home/deputies.ts';
-import { trackJobs } from './home/job-tracker.ts';
-import { resumeRecoveredJobs } from './home/recovered-jobs.ts';
 import { openHome } from './home/home.ts';
-import { isGone, createLostJobDetector } from './home/lost-jobs.ts';
+import { trackJobs } from './home/job-tracker.ts';
+import { createLostJobDetector, isGone } from './home/lost-jobs.ts';
 import { writeNoJobsReason } from './home/no-jobs.ts';
+import { resumeRecoveredJobs } from './home/recovered-jobs.ts';
 import type { HomeFacts } from './home/specification.ts';
 import type { HostedJob } from './job/hosted.ts';
 import { Hosting } from './job/hosting.ts';
@@ -107,7 +107,10 @@ export interface Migration {
   movableGuests(): number;
   /** Clears guests' cached blockers and backoff for a last attempt. */
   reconsiderGuests(): void;
-  /** Silently kills jobs whose locks only an agent can release. They could not exit later, and would delay shutdown for minutes. */
+  /**
+   * Silently kills jobs whose locks only an agent can release. They could not exit later, and would delay shutdown for
+   * minutes.
+   */
   killLockHolders(): Promise<void>;
   hasJobs(): boolean;
   reportedJobs(): readonly JobReported[];
@@ -131,14 +134,26 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const self = options.self.id;
   const shutdown = new AbortController();
   const node = await thisNode(options, shutdown.signal);
-  const nodes = () => [...options.map().addresses].map(([id, address]) => ({ id, address, name: options.names().get(address) ?? address }));
+  const nodes = () =>
+    [...options.map().addresses].map(([id, address]) => ({
+      id,
+      address,
+      name: options.names().get(address) ?? address,
+    }));
   const facts = (): HomeFacts => ({ home: self, hostname: hostname(), mounts: mountsOf(image), image });
   const machine = () => machineOf(options);
-  const isOwn = (spec: JobSpec, mount: string): boolean => mount === mfsMountPoint || (mount === programsDirectory && image !== '' && spec.image === image);
+  const isOwn = (spec: JobSpec, mount: string): boolean =>
+    mount === mfsMountPoint || (mount === programsDirectory && image !== '' && spec.image === image);
 
-  const passLocks: PassLocks = async (to, handover) => void (await link.call(to, lockHandoverCall.name, stringifyBigInts(handover)));
+  const passLocks: PassLocks = async (to, handover) =>
+    void (await link.call(to, lockHandoverCall.name, stringifyBigInts(handover)));
   const engine = await startJobEngine({ log, self, rootOf: options.rootOf, passLocks, isOwn });
-  const locks = new HomeLocks({ directory: locksDirectory, cgroup: join(engine.places.cgroups, holdersCgroupName), locate: options.locate, log });
+  const locks = new HomeLocks({
+    directory: locksDirectory,
+    cgroup: join(engine.places.cgroups, holdersCgroupName),
+    locate: options.locate,
+    log,
+  });
   serveLocks(node, { locks, boot: bootId(), isGone: (id, heardAt) => id !== self && isGone(node, id, heardAt) });
   shutdown.signal.addEventListener('abort', () => locks.close());
   const adopting = { engine, deputies: adoptedDirectory(), log };
@@ -154,7 +169,14 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const plain =
     options.adopt === 'off'
       ? undefined
-      : startAdoptions(node, { ...adopting, which: options.adopt, hosting, table: home.table, facts, free: () => machine().memory.free });
+      : startAdoptions(node, {
+          ...adopting,
+          which: options.adopt,
+          hosting,
+          table: home.table,
+          facts,
+          free: () => machine().memory.free,
+        });
   const balancer = startBalancer(node, hosting, {
     incarnation: options.incarnation,
     machine,
@@ -164,7 +186,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
   });
   const { place } = balancer;
-  const checkpoints = startCheckpoints(node, hosting, home, { server: options.server, homeLost: options.homeLost, place });
+  const checkpoints = startCheckpoints(node, hosting, home, {
+    server: options.server,
+    homeLost: options.homeLost,
+    place,
+  });
   let deputies: Deputies;
   try {
     deputies = new Deputies(node, home, {
@@ -180,7 +206,13 @@ async function start(options: MigrationOptions): Promise<Migration> {
     await Promise.all([balancer.close(), hosting.leave()]);
     throw error;
   }
-  const findLost = createLostJobDetector(node, { home, hosting, members: table, returns: checkpoints.returns, nodeLost: checkpoints.restoreOrphans });
+  const findLost = createLostJobDetector(node, {
+    home,
+    hosting,
+    members: table,
+    returns: checkpoints.returns,
+    nodeLost: checkpoints.restoreOrphans,
+  });
   const round = async (): Promise<void> => {
     findLost();
     tracker.recall();
@@ -215,29 +247,39 @@ async function start(options: MigrationOptions): Promise<Migration> {
       return explainJob(job, flags, (at) => nodes().find((each) => each.id === at)?.name ?? 'unknown');
     },
   });
-  const savable = () => hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
-  const withTimeout = (timeoutMs: number, work: Promise<unknown>) => Promise.race([work, delay(timeoutMs, undefined, { ref: false })]);
+  const savable = () =>
+    hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
+  const withTimeout = (timeoutMs: number, work: Promise<unknown>) =>
+    Promise.race([work, delay(timeoutMs, undefined, { ref: false })]);
 
   log('info', 'migration.started', { criu: node.versions.criu, kernel: node.versions.kernel });
   void checkCriu(log);
   return {
     source: createMigrationSource(self, { table: home.table, following: tracker, hosting, balancer, adoptions: plain }),
     guests,
-    movableGuests: () => balancer.arriving() + savable().filter(({ obstacles: blockers }) => blockers.length === 0).length,
+    movableGuests: () =>
+      balancer.arriving() + savable().filter(({ obstacles: blockers }) => blockers.length === 0).length,
     reconsiderGuests() {
-      for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 }); // blockers are rechecked before each offer
+      // Blockers are rechecked before each offer.
+      for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 });
     },
     async killLockHolders() {
       const end = async (hosted: HostedJob) => (await hosted.job.hasKeptLocks?.()) && hosting.discard(hosted);
       const failed = (error: unknown) => log('warn', 'job.unended', { reason: errorMessage(error) });
-      await withTimeout(lockReleaseTimeoutMs, Promise.all(hosting.attached().map((hosted) => end(hosted).catch(failed))));
+      await withTimeout(
+        lockReleaseTimeoutMs,
+        Promise.all(hosting.attached().map((hosted) => end(hosted).catch(failed))),
+      );
     },
     hasJobs: () => hosting.attached().length + balancer.arriving() > 0,
     reportedJobs: () => homeJobs().slice(0, maxReportedJobs).map(toReportedJob),
     homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {
       shutdown.abort();
-      await Promise.all([withTimeout(migrationDrainMs, Promise.all([plain?.close(), balancer.close()])), withTimeout(checkpointDrainMs, checkpoints.idle())]);
+      await Promise.all([
+        withTimeout(migrationDrainMs, Promise.all([plain?.close(), balancer.close()])),
+        withTimeout(checkpointDrainMs, checkpoints.idle()),
+      ]);
       deputies.stop();
       await hosting.leave(); // first, so that local jobs stop sending to their deputies
       await deputies.leave();
@@ -246,7 +288,10 @@ async function start(options: MigrationOptions): Promise<Migration> {
 }
 
 /** `ended` cancels all `after` timers and thus all periodic tasks. */
-async function thisNode({ self: { id: self }, link, log, table, image }: MigrationOptions, ended: AbortSignal): Promise<ThisNode> {
+async function thisNode(
+  { self: { id: self }, link, log, table, image }: MigrationOptions,
+  ended: AbortSignal,
+): Promise<ThisNode> {
   return {
     self,
     link,
@@ -255,14 +300,22 @@ async function thisNode({ self: { id: self }, link, log, table, image }: Migrati
     member: (id) => table.members.get(id),
     versions: await ownVersions(await criuVersion(), image),
     whyJobsStay: whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
-    others: () => [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
+    others: () =>
+      [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
     after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),
   };
 }
 
 function machineOf({ measures, state, sampler, eviction }: MigrationOptions): MachineSnapshot {
   const { memory = { total: totalmem(), free: freemem() }, pressure } = measures() ?? {};
-  return { flags: eviction.flags(), cpus: sampler.cpus(), speed: state.get().speed?.value ?? 1, ...sampler.work(), memory, memoryPressure: pressure?.memory ?? 0 };
+  return {
+    flags: eviction.flags(),
+    cpus: sampler.cpus(),
+    speed: state.get().speed?.value ?? 1,
+    ...sampler.work(),
+    memory,
+    memoryPressure: pressure?.memory ?? 0,
+  };
 }
 
 /** Returns the mounts of this node that a job sees. */
@@ -276,11 +329,19 @@ async function criuVersion(): Promise<string> {
     const output = await run('criu', ['--version'], { signal: AbortSignal.timeout(criuTimeoutMs) });
     return /^Version: (\S+)/m.exec(output.toString())?.[1] ?? 'unknown';
   } catch (error) {
-    throw new FarmError('migration.absent', `criu does not run on this node: ${errorMessage(error)}`, 'build the image with criu: packages: [criu]', error);
+    throw new FarmError(
+      'migration.absent',
+      `criu does not run on this node: ${errorMessage(error)}`,
+      'build the image with criu: packages: [criu]',
+      error,
+    );
   }
 }
 
-/** Warms up CRIU. Its first run is loaded over NFS, probes the kernel, loads modules and writes /run/criu.kdat. That takes 15 s on a busy node, and would otherwise prolong the first migration's freeze. */
+/**
+ * Warms up CRIU. Its first run is loaded over NFS, probes the kernel, loads modules and writes /run/criu.kdat. That
+ * takes 15 s on a busy node, and would otherwise prolong the first migration's freeze.
+ */
 async function checkCriu(log: Log): Promise<void> {
   try {
     await run('criu', ['check'], { signal: AbortSignal.timeout(criuTimeoutMs) });

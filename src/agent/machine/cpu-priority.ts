@@ -1,4 +1,6 @@
-// Sets the CPU priority of jobs and the agent. With autogroups (sched(7)), a process's nice value counts only within its session, and sessions compete by their own nice values; each job and the agent is a session. Once systemd enables the cpu controller, at the first desktop login, cgroup weights apply instead.
+// Sets the CPU priority of jobs and the agent. With autogroups (sched(7)), a process's nice value counts only within
+// its session, and sessions compete by their own nice values; each job and the agent is a session. Once systemd enables
+// the cpu controller, at the first desktop login, cgroup weights apply instead.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +25,10 @@ export function raiseAgentPriority(): void {
   }
 }
 
-/** Sets the nice value (-20 to 19) of these processes' sessions, except the agent's, in which CRIU runs. Ignores errors: processes may exit, and missing permissions were logged at startup. */
+/**
+ * Sets the nice value (-20 to 19) of these processes' sessions, except the agent's, in which CRIU runs. Ignores errors:
+ * processes may exit, and missing permissions were logged at startup.
+ */
 export function setSessionNice(pids: readonly number[], nice: number): void {
   for (const pid of pids) {
     try {

@@ -1,4 +1,5 @@
-// Reads a cgroup's CPU use and wait time from cpu.stat and cpu.pressure. See Documentation/admin-guide/cgroup-v2.rst and accounting/psi.rst.
+// Reads a cgroup's CPU use and wait time from cpu.stat and cpu.pressure. See Documentation/admin-guide/cgroup-v2.rst
+// and accounting/psi.rst.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
@@ -14,7 +15,10 @@ export interface CgroupCpuUsage {
 
 /** Throws read errors, e.g. for a removed cgroup. */
 export function readCgroupCpuUsage(cgroup: string): CgroupCpuUsage {
-  return { used: parseCpuTime(readFileSync(join(cgroup, 'cpu.stat'), 'utf8')), waited: parseStalled(readKernelFile(join(cgroup, 'cpu.pressure')) ?? '') };
+  return {
+    used: parseCpuTime(readFileSync(join(cgroup, 'cpu.stat'), 'utf8')),
+    waited: parseStalled(readKernelFile(join(cgroup, 'cpu.pressure')) ?? ''),
+  };
 }
 
 /** Reads a file of the kernel; undefined if the kernel was built or booted (`psi=0`) without it. */

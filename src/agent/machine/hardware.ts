@@ -18,9 +18,11 @@ export function ownHardware(): Hardware {
 /** Rounds down on hybrid CPUs, where only some cores have two threads, so that the batch queue does not overcommit. */
 export function hardwareOf(cpuinfo: string, memoryBytes: number): Hardware {
   const cpus = cpuinfo.split('\n\n').filter((text) => /^processor\s*:/m.test(text));
-  const value = (text: string, key: string): string | undefined => new RegExp(`^${key}\\s*: (.*)$`, 'm').exec(text)?.[1];
+  const value = (text: string, key: string): string | undefined =>
+    new RegExp(`^${key}\\s*: (.*)$`, 'm').exec(text)?.[1];
   const sockets = new Set(cpus.map((text) => value(text, 'physical id'))).size;
-  const cores = new Set(cpus.map((text, index) => `${value(text, 'physical id')} ${value(text, 'core id') ?? index}`)).size;
+  const cores = new Set(cpus.map((text, index) => `${value(text, 'physical id')} ${value(text, 'core id') ?? index}`))
+    .size;
   const vendor = vendors.get(value(cpuinfo, 'vendor_id') ?? '');
   const flags = value(cpuinfo, 'flags')?.split(' ') ?? [];
   return {

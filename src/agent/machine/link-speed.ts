@@ -6,7 +6,8 @@ import { systemCode } from '../../base/errors.ts';
 
 /** Returns the Mbit/s of the NIC with this address; undefined if unreported, as with virtual NICs. */
 export function linkSpeed(address: string, top = '/sys/class/net'): number | undefined {
-  const [nic] = Object.entries(networkInterfaces()).find(([, all]) => all?.some((each) => each.address === address)) ?? [];
+  const [nic] =
+    Object.entries(networkInterfaces()).find(([, all]) => all?.some((each) => each.address === address)) ?? [];
   if (nic === undefined) return undefined;
   try {
     const speed = Number(readFileSync(join(top, nic, 'speed'), 'utf8'));

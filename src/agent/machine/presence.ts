@@ -1,4 +1,5 @@
-// Detects a user at this machine by recent keyboard, mouse or login activity. Reads only event types, never key codes. See Documentation/input/input.rst.
+// Detects a user at this machine by recent keyboard, mouse or login activity. Reads only event types, never key codes.
+// See Documentation/input/input.rst.
 import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
@@ -28,7 +29,10 @@ export interface Presence {
   close(): void;
 }
 
-export function watchPresence(rule: UserPriorityRule, { now, date = () => new Date(), devices = '/dev/input', people = loggedInUids }: PresenceOptions): Presence {
+export function watchPresence(
+  rule: UserPriorityRule,
+  { now, date = () => new Date(), devices = '/dev/input', people = loggedInUids }: PresenceOptions,
+): Presence {
   const open = new Map<string, number>();
   const events = Buffer.alloc(eventBytes * maxEvents);
   let before = people();
@@ -39,7 +43,9 @@ export function watchPresence(rule: UserPriorityRule, { now, date = () => new Da
       const fd = open.get(name) ?? openSync(join(devices, name), constants.O_RDONLY | constants.O_NONBLOCK);
       open.set(name, fd);
       const length = readSync(fd, events);
-      const types = Array.from({ length: Math.floor(length / eventBytes) }, (_, index) => events.readUInt16LE(index * eventBytes + typeOffset));
+      const types = Array.from({ length: Math.floor(length / eventBytes) }, (_, index) =>
+        events.readUInt16LE(index * eventBytes + typeOffset),
+      );
       events.fill(0, 0, length);
       return types.some((type) => userEventTypes.includes(type));
     } catch (error) {

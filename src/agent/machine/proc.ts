@@ -30,7 +30,10 @@ export function parseStat(text: string): CpuTimes {
   return { busy: total - idle - waiting, total, cpus, running: Number(/^procs_running (\d+)/m.exec(text)?.[1] ?? 0) };
 }
 
-/** Returns the total run queue wait in milliseconds: the eighth field per CPU in /proc/schedstat, in nanoseconds (Documentation/scheduler/sched-stats.rst). */
+/**
+ * Returns the total run queue wait in milliseconds: the eighth field per CPU in /proc/schedstat, in nanoseconds
+ * (Documentation/scheduler/sched-stats.rst).
+ */
 export function parseSchedstat(text: string): number {
   let waited = 0;
   for (const [, numbers = ''] of text.matchAll(/^cpu\d+ (.*)$/gm)) waited += Number(numbers.split(' ')[7] ?? 0);

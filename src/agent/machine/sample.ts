@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Measures } from '../../cluster/entry.ts';
 import { loadUnits, noLoad, type SmoothedLoad, smoothLoad, usableMemory } from '../../cluster/load.ts';
+import { type CgroupCpuUsage, ownCpuUsage, readKernelFile } from './cpu-usage.ts';
 import {
   type CpuTimes,
   type MemorySizes,
@@ -14,7 +15,6 @@ import {
   parseStat,
   parseUptime,
 } from './proc.ts';
-import { ownCpuUsage, readKernelFile, type CgroupCpuUsage } from './cpu-usage.ts';
 
 export interface ProcReading {
   /** Monotonic time in milliseconds. */
@@ -48,7 +48,10 @@ export interface Sampler {
   readonly sample: (now: number, speed: number) => Measures;
 }
 
-/** Returns the average number of runnable tasks: busy CPUs plus waiting tasks. Without schedstat, uses the current run queue length, excluding this process, if that is larger. */
+/**
+ * Returns the average number of runnable tasks: busy CPUs plus waiting tasks. Without schedstat, uses the current run
+ * queue length, excluding this process, if that is larger.
+ */
 export function runnable(before: ProcReading, now: ProcReading): number {
   const ticks = now.cpu.total - before.cpu.total;
   const working = ticks > 0 ? (now.cpu.cpus * (now.cpu.busy - before.cpu.busy)) / ticks : 0;
@@ -91,7 +94,10 @@ export function openSampler(now: number): Sampler {
       load = smoothLoad(load, wanted);
       const measures = measure(before, last, load.upper, speed);
       const elapsed = Math.max(1, last.at - before.at);
-      const agent = { working: (last.own.used - before.own.used) / elapsed, waiting: (last.own.waited - before.own.waited) / elapsed };
+      const agent = {
+        working: (last.own.used - before.own.used) / elapsed,
+        waiting: (last.own.waited - before.own.waited) / elapsed,
+      };
       work = { runnable: wanted, working: measures.utilization * last.cpu.cpus, agent };
       return measures;
     },

@@ -1,10 +1,14 @@
-// Measures the speed of this machine's processors when the agent first starts, and a few times more. docs/jobs/cluster.md.
+// Measures the speed of this machine's processors when the agent first starts, and a few times more.
+// docs/jobs/cluster.md.
 import type { Log } from '../../base/log.ts';
 import type { AgentState } from '../settings/persistent-state.ts';
 import { hardware } from './sample.ts';
 import { measureSpeed } from './yardstick.ts';
 
-/** Measurements err only on the low side: steal time looks like CPU time, and the first deflate loads its code over NFS. During a mass boot the result can be twenty times too low, which would keep all jobs away. */
+/**
+ * Measurements err only on the low side: steal time looks like CPU time, and the first deflate loads its code over NFS.
+ * During a mass boot the result can be twenty times too low, which would keep all jobs away.
+ */
 const remeasureAfterMs: readonly number[] = [2000, 5000, 10_000, 20_000, 40_000, 80_000];
 /** Smaller factors are noise. */
 const minImprovement = 1.05;
@@ -17,7 +21,10 @@ interface Options {
   readonly after?: (milliseconds: number, run: () => void) => () => void;
 }
 
-/** Measures at once if this CPU's speed is unknown. Never overrides an administrator's value. Returns a function that cancels the repeats. */
+/**
+ * Measures at once if this CPU's speed is unknown. Never overrides an administrator's value. Returns a function that
+ * cancels the repeats.
+ */
 export function followSpeed({ state, log, measure = measureSpeed, after = unreferenced }: Options): () => void {
   const here = hardware();
   const known = (): number | undefined => {

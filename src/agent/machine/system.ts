@@ -1,4 +1,5 @@
-// Tracks boot progress and failed units with systemctl(1), or OpenRC's state files. One --wait call catches the end of the boot; polling covers the rest.
+// Tracks boot progress and failed units with systemctl(1), or OpenRC's state files. One --wait call catches the end of
+// the boot; polling covers the rest.
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { maxFailedUnits, unitNamePattern } from '../../cluster/messages/server/report.ts';
@@ -57,15 +58,20 @@ export async function isStopping(): Promise<boolean> {
 /** Maps OpenRC's state to systemd's terms. */
 export function openrcState(directory = openrc): SystemState {
   const level = readFileSync(`${directory}/softlevel`, 'utf8').trim();
-  if (level === 'sysinit' || level === 'boot' || existsSync(`${directory}/rc.starting`)) return { word: 'starting', failedUnits: [] };
-  const failedUnits = existsSync(`${directory}/failed`) ? parseUnitNames(readdirSync(`${directory}/failed`).join('\n')) : [];
+  if (level === 'sysinit' || level === 'boot' || existsSync(`${directory}/rc.starting`))
+    return { word: 'starting', failedUnits: [] };
+  const failedUnits = existsSync(`${directory}/failed`)
+    ? parseUnitNames(readdirSync(`${directory}/failed`).join('\n'))
+    : [];
   return { word: failedUnits.length > 0 ? 'degraded' : 'running', failedUnits };
 }
 
 function listFailedUnits(signal: AbortSignal): Promise<readonly string[]> {
   return new Promise((resolve) => {
     const flags = ['--state=failed', '--all', '--full', '--plain', '--no-legend', '--no-pager'];
-    execFile('systemctl', ['list-units', ...flags], { signal, timeout: systemctlTimeoutMs }, (_error, stdout) => resolve(parseUnitNames(stdout)));
+    execFile('systemctl', ['list-units', ...flags], { signal, timeout: systemctlTimeoutMs }, (_error, stdout) =>
+      resolve(parseUnitNames(stdout)),
+    );
   });
 }
 

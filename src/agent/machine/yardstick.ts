@@ -1,4 +1,5 @@
-// Measures single-CPU speed by deflating a text. zlib branches, looks up tables and copies like typical workloads and, unlike cryptography, has no dedicated instructions.
+// Measures single-CPU speed by deflating a text. zlib branches, looks up tables and copies like typical workloads and,
+// unlike cryptography, has no dedicated instructions.
 import { deflateSync } from 'node:zlib';
 import { standardSpeed } from '../../cluster/load.ts';
 
@@ -12,7 +13,20 @@ const timeBudgetMs = 150;
 
 /** Generates a fixed text about as compressible as logs and source code. */
 export function yardstickText(): Buffer {
-  const words = ['node', 'farm', 'load', 'kernel', 'memory', 'process', 'migrate', 'cluster', 'guest', 'home', 'balance', 'gossip'];
+  const words = [
+    'node',
+    'farm',
+    'load',
+    'kernel',
+    'memory',
+    'process',
+    'migrate',
+    'cluster',
+    'guest',
+    'home',
+    'balance',
+    'gossip',
+  ];
   let state = 1;
   let text = '';
   while (text.length < textBytes) {

@@ -1,10 +1,10 @@
 // Reads the files that make a node part of its cluster: openmosix.map with /etc/hosts, and the farm key.
 import { readFile, stat } from 'node:fs/promises';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { maxKeyFileBytes, parseFarmKeys } from '../../cluster/key.ts';
 import { type Hosts, parseHosts } from '../../cluster/map/hosts.ts';
-import { maxMapBytes, mapPaths, parseMap } from '../../cluster/map/map.ts';
+import { mapPaths, maxMapBytes, parseMap } from '../../cluster/map/map.ts';
 import type { MapEntry, MapWarning } from '../../cluster/map/map-entry.ts';
 import { type ClusterMap, expandMap } from '../../cluster/map/nodes.ts';
 
@@ -28,7 +28,11 @@ export async function findMap(path: string | undefined): Promise<string> {
   for (const candidate of candidates) {
     if ((await fileStamp(candidate)) !== absentStamp) return candidate;
   }
-  throw new FarmError('map.missing', `there is no ${candidates.join(' or ')}`, 'the farm server writes it into the root of its nodes; or name one with --map');
+  throw new FarmError(
+    'map.missing',
+    `there is no ${candidates.join(' or ')}`,
+    'the farm server writes it into the root of its nodes; or name one with --map',
+  );
 }
 
 /** Reads the map at `path`. Throws the `FarmError`s of parseMap and expandMap, and `map.missing`. */
@@ -42,23 +46,30 @@ export async function readMapFile(path: string): Promise<MapFile> {
 
 /** A missing /etc/hosts counts as empty. */
 async function readHosts(): Promise<Hosts> {
-  return parseHosts((await fileStamp(hostsPath)) === absentStamp ? '' : await readBounded(hostsPath, maxHostsBytes, 'map.host'));
+  return parseHosts(
+    (await fileStamp(hostsPath)) === absentStamp ? '' : await readBounded(hostsPath, maxHostsBytes, 'map.host'),
+  );
 }
 
 function namesOf(hosts: Hosts): ReadonlyMap<Ipv4, string> {
   const names = new Map<Ipv4, string>();
-  for (const [name, addresses] of hosts) for (const address of addresses) if (!names.has(address)) names.set(address, name);
+  for (const [name, addresses] of hosts)
+    for (const address of addresses) if (!names.has(address)) names.set(address, name);
   return names;
 }
 
 /** Formats entries in map file syntax. */
 export function mapText(entries: readonly MapEntry[]): string {
-  return entries.map((entry) => `${entry.id} ${entry.host} ${entry.kind === 'range' ? entry.count : 'ALIAS'}\n`).join('');
+  return entries
+    .map((entry) => `${entry.id} ${entry.host} ${entry.kind === 'range' ? entry.count : 'ALIAS'}\n`)
+    .join('');
 }
 
 export const absentStamp = 'absent';
 
-/** Returns a change stamp for the map and /etc/hosts. They are polled because inotify misses changes on the NFS server. */
+/**
+ * Returns a change stamp for the map and /etc/hosts. They are polled because inotify misses changes on the NFS server.
+ */
 export async function mapStamp(path: string): Promise<string> {
   return `${await fileStamp(path)} ${await fileStamp(hostsPath)}`;
 }
@@ -69,7 +80,12 @@ export async function fileStamp(path: string): Promise<string> {
     return `${ino} ${size} ${mtimeMs}`;
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return absentStamp;
-    throw new FarmError('map.missing', `${path} cannot be accessed: ${errorMessage(error)}`, 'check its permissions', error);
+    throw new FarmError(
+      'map.missing',
+      `${path} cannot be accessed: ${errorMessage(error)}`,
+      'check its permissions',
+      error,
+    );
   }
 }
 
@@ -89,7 +105,12 @@ export async function readKeyFile(path: string): Promise<KeyFile> {
 async function readBounded(path: string, maxBytes: number, code: string): Promise<string> {
   try {
     const { size } = await stat(path);
-    if (size > maxBytes) throw new FarmError(code, `${path} has ${size} bytes, more than the ${maxBytes} it may have`, 'name the right file');
+    if (size > maxBytes)
+      throw new FarmError(
+        code,
+        `${path} has ${size} bytes, more than the ${maxBytes} it may have`,
+        'name the right file',
+      );
     return await readFile(path, 'utf8');
   } catch (error) {
     if (error instanceof FarmError) throw error;

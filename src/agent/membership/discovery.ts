@@ -1,23 +1,24 @@
-// Node discovery like omdiscd: sends hellos on each interface and to the seeds, and feeds replies to the discovery rules.
+// Node discovery like omdiscd: sends hellos on each interface and to the seeds, and feeds replies to the discovery
+// rules.
 import type { Socket } from 'node:dgram';
 import { createSocket } from 'node:dgram';
 import { type Ipv4, ipv4, ipv4FromPeer } from '../../base/addresses.ts';
-import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { openUdp } from '../../base/network/datagrams.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import { localAddresses } from '../../base/network/local-addresses.ts';
 import {
-  discoveryTick,
   composeHello,
   type Discovery,
-  discoveredNodes,
   type DiscoveryResult,
-  type OutgoingHello,
-  receiveHello,
+  discoveredNodes,
+  discoveryTick,
   helloIntervalMs,
   idOfAddress,
   newDiscovery,
+  type OutgoingHello,
+  receiveHello,
 } from '../../cluster/discovery.ts';
 import { decodeHello, encodeHello } from '../../cluster/hello.ts';
 import { helloKey } from '../../cluster/key.ts';
@@ -59,14 +60,24 @@ export interface RunningDiscovery {
   readonly stop: () => Promise<void>;
 }
 
-/** Throws `FarmError` `interface.absent`, `discovery.route` (no interface given and no default route), and the errors of openUdp. */
+/**
+ * Throws `FarmError` `interface.absent`, `discovery.route` (no interface given and no default route), and the errors of
+ * openUdp.
+ */
 export async function startDiscovery(options: DiscoveryOptions): Promise<RunningDiscovery> {
   const { log, port } = options;
-  const names = options.interfaces.length > 0 ? options.interfaces : [interfaceOf(options.booted) ?? defaultInterface()];
+  const names =
+    options.interfaces.length > 0 ? options.interfaces : [interfaceOf(options.booted) ?? defaultInterface()];
   const addresses = names.map(addressOf);
   const [first, ...aliases] = addresses;
-  if (first === undefined) throw new FarmError('discovery.route', 'there is no interface for discovery', 'name one with --interfaces');
-  const discovery: Discovery = newDiscovery(options.cluster, options.id ?? idOfAddress(first), [first, ...aliases], options.incarnation);
+  if (first === undefined)
+    throw new FarmError('discovery.route', 'there is no interface for discovery', 'name one with --interfaces');
+  const discovery: Discovery = newDiscovery(
+    options.cluster,
+    options.id ?? idOfAddress(first),
+    [first, ...aliases],
+    options.incarnation,
+  );
   const listener = await listen(port, addresses);
   // Routed multicast needs only one interface; otherwise each reaches different neighbours.
   const senders: Socket[] = [];
@@ -134,7 +145,14 @@ async function listen(port: number, addresses: readonly Ipv4[]): Promise<Socket>
   const socket = createSocket({ type: 'udp4', reuseAddr: true });
   await new Promise<void>((resolve, reject) => {
     socket.once('error', (error) =>
-      reject(new FarmError('port.taken', `UDP port ${port} cannot be opened: ${errorMessage(error)}`, 'choose another one with --hello-port', error)),
+      reject(
+        new FarmError(
+          'port.taken',
+          `UDP port ${port} cannot be opened: ${errorMessage(error)}`,
+          'choose another one with --hello-port',
+          error,
+        ),
+      ),
     );
     socket.bind({ port, address: '0.0.0.0', exclusive: true }, () => {
       socket.removeAllListeners('error');
@@ -160,7 +178,11 @@ async function listen(port: number, addresses: readonly Ipv4[]): Promise<Socket>
 function addressOf(name: string): Ipv4 {
   const address = localAddresses().find((each) => each.interface === name)?.address;
   if (address !== undefined) return address;
-  throw new FarmError('interface.absent', `the interface ${name} has no IPv4 address`, 'list them with: ip -4 -br address');
+  throw new FarmError(
+    'interface.absent',
+    `the interface ${name} has no IPv4 address`,
+    'list them with: ip -4 -br address',
+  );
 }
 
 function interfaceOf(address: Ipv4 | undefined): string | undefined {

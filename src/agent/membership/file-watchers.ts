@@ -3,7 +3,16 @@ import { FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { subnetWarnings } from '../../cluster/map/nodes.ts';
 import type { Settings } from '../settings/settings.ts';
-import { absentStamp, fileStamp, findMap, type KeyFile, type MapFile, mapStamp, readKeyFile, readMapFile } from './cluster-files.ts';
+import {
+  absentStamp,
+  fileStamp,
+  findMap,
+  type KeyFile,
+  type MapFile,
+  mapStamp,
+  readKeyFile,
+  readMapFile,
+} from './cluster-files.ts';
 import { tablePath } from './map-source.ts';
 import { identifySelf, localNetworks, type Self } from './own-node.ts';
 
@@ -73,7 +82,8 @@ export function watchMapFile(options: MapWatcherOptions): MapWatcher {
   async function poll(): Promise<void> {
     try {
       const isSet = (await fileStamp(tablePath(settings))) !== absentStamp;
-      if (!options.isDiscovering) await readIfChanged(isSet ? tablePath(settings) : await findMap(settings.mapPath), isSet);
+      if (!options.isDiscovering)
+        await readIfChanged(isSet ? tablePath(settings) : await findMap(settings.mapPath), isSet);
       else if (isSet || (settings.discovery === 'fallback' && (await hasMap()))) restart('there is a map now');
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;

@@ -5,7 +5,10 @@ import type { Log } from '../../base/log.ts';
 import type { Settings } from '../settings/settings.ts';
 import { absentStamp, fileStamp, findMap, type MapFile, readMapFile } from './cluster-files.ts';
 
-/** Errors after which the init script fell back to omdiscd. Excludes a map without this machine, since peers would reject it. */
+/**
+ * Errors after which the init script fell back to omdiscd. Excludes a map without this machine, since peers would
+ * reject it.
+ */
 const unusable = new Set(['map.missing', 'map.invalid', 'map.host', 'map.loopback']);
 
 /** Returns the path of the map set by setpe, which lasts until reboot. An empty map means no cluster. */
@@ -13,7 +16,10 @@ export function tablePath(settings: Settings): string {
   return `${settings.socketPath.replace(/\.sock$/, '')}.map`;
 }
 
-/** Returns the map to use; undefined if the other nodes have to be discovered. Throws the `FarmError`s of the map where discovery is not allowed. */
+/**
+ * Returns the map to use; undefined if the other nodes have to be discovered. Throws the `FarmError`s of the map where
+ * discovery is not allowed.
+ */
 export async function chooseMap(settings: Settings, log: Log): Promise<MapFile | undefined> {
   const table = tablePath(settings);
   if ((await fileStamp(table)) !== absentStamp) return readMapFile(table);

@@ -1,4 +1,5 @@
-// Makes this node a member of the cluster: passes datagrams and ticks to the rules in cluster/, and sends their answers.
+// Makes this node a member of the cluster: passes datagrams and ticks to the rules in cluster/, and sends their
+// answers.
 import type { Socket } from 'node:dgram';
 import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';
@@ -51,7 +52,15 @@ export interface Membership {
 export async function startMembership(options: MembershipOptions): Promise<Membership> {
   const { self, log } = options;
   const now = () => performance.now(); // monotonic
-  const table = newMemberTable(options.cluster, self.id, options.map().addresses.keys(), options.incarnation, options.facts(), options.interval, now());
+  const table = newMemberTable(
+    options.cluster,
+    self.id,
+    options.map().addresses.keys(),
+    options.incarnation,
+    options.facts(),
+    options.interval,
+    now(),
+  );
   const socket = await openUdp({ address: self.address, port: options.port });
   socket.on('error', (error) => log('error', 'cluster.socket', { reason: errorMessage(error) }));
   socket.on('message', (bytes, peer) => {
@@ -64,7 +73,11 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
       return;
     }
     const address = ipv4FromPeer(peer.address);
-    const refusal = apply({ kind: 'heard', gossip, from: address === undefined ? undefined : options.map().ids.get(address) });
+    const refusal = apply({
+      kind: 'heard',
+      gossip,
+      from: address === undefined ? undefined : options.map().ids.get(address),
+    });
     // A session mismatch is normal on first contact, when the peer's incarnation is unknown.
     if (refusal !== undefined && refusal !== 'session') {
       options.refuse(refusal, peer.address, `it says that it is node ${gossip.sender} of cluster ${gossip.cluster}`);
@@ -83,7 +96,10 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     const before = table.incarnation;
     const { send, changes, refusal } = step(table, event, now(), Math.random);
     if (table.incarnation !== before) {
-      log('warn', 'agent.outrun', { incarnation: table.incarnation, reason: `this clock went back, or another machine is node ${self.id} too` });
+      log('warn', 'agent.outrun', {
+        incarnation: table.incarnation,
+        reason: `this clock went back, or another machine is node ${self.id} too`,
+      });
     }
     for (const { id, to } of changes) log('info', `member.${to}`, { id, address: options.map().addresses.get(id) });
     if (changes.length > 0) options.onChange();

@@ -3,7 +3,10 @@ import type { ByteWriter } from '../../base/bytes.ts';
 import { type ErrorStatus, statusNumbers } from '../../nfs/status.ts';
 import type { Body } from '../../rpc/message.ts';
 
-/** Words after the status, by number of procedure from NULL to COMMIT: an absent post_op_attr takes one word, an absent wcc_data two. */
+/**
+ * Words after the status, by number of procedure from NULL to COMMIT: an absent post_op_attr takes one word, an absent
+ * wcc_data two.
+ */
 const paddingWords = [0, 0, 2, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 4, 3, 1, 1, 1, 1, 1, 2];
 
 export function refusedBody(procedure: number, status: ErrorStatus): Body {

@@ -2,7 +2,7 @@
 import { deserialize, serialize } from 'node:v8';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Fields, Level, Log } from '../../base/log.ts';
 import type { LocalFilesOptions } from './local-exports.ts';
 import { type LocalFiles, openLocalFiles } from './local-files.ts';
@@ -27,7 +27,10 @@ type WorkerReply =
 /** Identifies this worker's `workerData`. */
 const marker = 'farm mfs';
 
-/** Returns true in a thread that `ThreadedFiles` started. The program's main then calls `serveFilesThread` and nothing else. */
+/**
+ * Returns true in a thread that `ThreadedFiles` started. The program's main then calls `serveFilesThread` and nothing
+ * else.
+ */
 export function isFilesThread(): boolean {
   return !isMainThread && typeof workerData === 'object' && workerData !== null && workerData.marker === marker;
 }
@@ -36,7 +39,9 @@ export function serveFilesThread(): void {
   const port = parentPort;
   if (port === null) throw new Error('not in a thread');
   const { node, top, state } = workerData;
-  const files = openLocalFiles({ node, top, state }, (level, event, fields) => port.postMessage({ log: [level, event, fields] } satisfies WorkerReply));
+  const files = openLocalFiles({ node, top, state }, (level, event, fields) =>
+    port.postMessage({ log: [level, event, fields] } satisfies WorkerReply),
+  );
   const reply = (number: number, bytes: Buffer) => {
     // Copy first, because pooled Buffer memory cannot be transferred.
     const copy = Uint8Array.prototype.slice.call(bytes);
@@ -45,7 +50,10 @@ export function serveFilesThread(): void {
   const answer = async (request: WorkerRequest): Promise<Buffer> => {
     if ('away' in request) return files.root(request.away);
     if ('handle' in request) return serialize(await files.locate(Buffer.from(request.handle)));
-    return files.answer(request.from, Buffer.from(request.message.buffer, request.message.byteOffset, request.message.length));
+    return files.answer(
+      request.from,
+      Buffer.from(request.message.buffer, request.message.byteOffset, request.message.length),
+    );
   };
   port.on('message', (request: WorkerRequest | 'close') => {
     if (request === 'close') {
@@ -61,8 +69,9 @@ export function serveFilesThread(): void {
 }
 
 /**
- * Serves this node's files from a thread that runs while it is needed. `program` is the file of this program, whose main asks `isFilesThread`. `idleMs` is
- * the time without a call after which the thread ends, in milliseconds. A call that the thread cannot answer rejects with `FarmError` `mfs.fault`.
+ * Serves this node's files from a thread that runs while it is needed. `program` is the file of this program, whose
+ * main asks `isFilesThread`. `idleMs` is the time without a call after which the thread ends, in milliseconds. A call
+ * that the thread cannot answer rejects with `FarmError` `mfs.fault`.
  */
 export class ThreadedFiles implements LocalFiles {
   private readonly program: string | URL;
@@ -147,9 +156,20 @@ interface FilesThread {
 }
 
 /** Calls `onBroken` if the worker exits unexpectedly. */
-function openThread(program: string | URL, options: LocalFilesOptions, log: Log, onBroken: (why: string) => void): FilesThread {
-  const waiting = new Map<number, { readonly settle: (bytes: Buffer) => void; readonly refuse: (error: FarmError) => void }>();
-  const worker = new Worker(program, { workerData: { marker, ...options }, resourceLimits: { maxOldGenerationSizeMb: maxHeapMiB, maxYoungGenerationSizeMb: 4 } });
+function openThread(
+  program: string | URL,
+  options: LocalFilesOptions,
+  log: Log,
+  onBroken: (why: string) => void,
+): FilesThread {
+  const waiting = new Map<
+    number,
+    { readonly settle: (bytes: Buffer) => void; readonly refuse: (error: FarmError) => void }
+  >();
+  const worker = new Worker(program, {
+    workerData: { marker, ...options },
+    resourceLimits: { maxOldGenerationSizeMb: maxHeapMiB, maxYoungGenerationSizeMb: 4 },
+  });
   let number = 0;
   let why = 'it has ended';
   let isStopping = false;

@@ -1,6 +1,6 @@
 // Mounts /hpc or /mfs when the agent starts, and tries again for ten minutes if that fails.
 // A node that boots may be too busy to answer its own kernel in time.
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { mountLoopback, unmount } from './loopback-mount.ts';
 
@@ -19,7 +19,14 @@ export interface KeepMountedOptions {
 }
 
 /** Resolves after the first attempt. `end` stops retrying and unmounts. */
-export async function keepMounted({ service, at, port, path, options, log }: KeepMountedOptions): Promise<{ readonly end: () => Promise<void> }> {
+export async function keepMounted({
+  service,
+  at,
+  port,
+  path,
+  options,
+  log,
+}: KeepMountedOptions): Promise<{ readonly end: () => Promise<void> }> {
   let mounted = false;
   let timer: NodeJS.Timeout | undefined;
   let trying: Promise<void> = Promise.resolve();
@@ -29,7 +36,12 @@ export async function keepMounted({ service, at, port, path, options, log }: Kee
       mounted = true;
       log('info', `${service}.mounted`, { at });
     } catch (error) {
-      if (left === maxAttempts) log('warn', `${service}.not-mounted`, { at, reason: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
+      if (left === maxAttempts)
+        log('warn', `${service}.not-mounted`, {
+          at,
+          reason: errorMessage(error),
+          hint: error instanceof FarmError ? error.hint : undefined,
+        });
       if (left <= 1) return;
       timer = setTimeout(() => {
         trying = attempt(left - 1);
@@ -42,7 +54,10 @@ export async function keepMounted({ service, at, port, path, options, log }: Kee
       clearTimeout(timer);
       await trying;
       clearTimeout(timer);
-      if (mounted) await unmount(at).catch((error: unknown) => log('warn', `${service}.not-unmounted`, { at, reason: errorMessage(error) }));
+      if (mounted)
+        await unmount(at).catch((error: unknown) =>
+          log('warn', `${service}.not-unmounted`, { at, reason: errorMessage(error) }),
+        );
     },
   };
 }

@@ -2,7 +2,7 @@
 import { lstatSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage, systemCode, unlessGone } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, unlessGone } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { ExportView, NfsExports } from '../../nfs/exports.ts';
 import type { HandleFields } from '../../nfs/handles.ts';
@@ -12,7 +12,7 @@ import { openDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
 import { type Name, type Tree, TreeError } from '../../tree/tree.ts';
 
-import { mfsFsid, maxMounts, ownerNumber, ownerOf, topMount } from './owners.ts';
+import { maxMounts, mfsFsid, ownerNumber, ownerOf, topMount } from './owners.ts';
 import { parseSharedPaths, sharedPathsFile } from './shared-paths.ts';
 import { parseMounts, type ShownMount, shownMounts } from './shown-mounts.ts';
 import { usableAcls } from './usable-acls.ts';
@@ -53,7 +53,9 @@ interface ExportedMount {
 
 const mountsCacheMs = 1000;
 
-/** Generation of the empty directory shown for mounts such as proc. Constant, so that handles survive agent restarts. */
+/**
+ * Generation of the empty directory shown for mounts such as proc. Constant, so that handles survive agent restarts.
+ */
 const emptyGeneration = 1;
 
 export class LocalExports implements NfsExports {
@@ -85,7 +87,8 @@ export class LocalExports implements NfsExports {
   root(away: boolean): ExportView {
     const area = this.area(topMount);
     const view = area === undefined ? undefined : this.viewOf(area, away);
-    if (view === undefined) throw new FarmError('mfs.root', `${this.options.top} cannot be served`, 'farm-agent says why in its log');
+    if (view === undefined)
+      throw new FarmError('mfs.root', `${this.options.top} cannot be served`, 'farm-agent says why in its log');
     return view;
   }
 
@@ -141,13 +144,23 @@ export class LocalExports implements NfsExports {
     if (area.tree !== undefined || area.failed) return area.tree;
     const { clock, log, state } = this.options;
     const { at, content, unborn } = area.shown;
-    if (content === 'nothing') area.tree = new LiveTree({ kind: 'directory', names: () => [], child: () => undefined }, emptyGeneration, clock);
+    if (content === 'nothing')
+      area.tree = new LiveTree({ kind: 'directory', names: () => [], child: () => undefined }, emptyGeneration, clock);
     else {
       try {
         const mounted = (directory: Identity, name: Name) => this.mountAt(area, directory, name) !== undefined;
         const unprivileged = process.geteuid?.() !== 0; // only in tests, which then serve the user's own files
         const acls = usableAcls(area.shown, log);
-        area.disk = openDiskTree({ directory: at, state: join(state, String(area.mount)), clock, log, unborn, mounted, unprivileged, acls });
+        area.disk = openDiskTree({
+          directory: at,
+          state: join(state, String(area.mount)),
+          clock,
+          log,
+          unborn,
+          mounted,
+          unprivileged,
+          acls,
+        });
         area.tree = area.disk;
       } catch (error) {
         if (!(error instanceof FarmError)) throw error;
@@ -168,7 +181,12 @@ export class LocalExports implements NfsExports {
     const shared = unlessGone(() => readFileSync(file, 'latin1')) ?? '';
     if (mountinfo + shared === this.lastMountsText) return;
     this.lastMountsText = mountinfo + shared;
-    const onInvalidLine = (line: number) => this.options.log('warn', 'mfs.unread', { file, line, reason: 'expected SERVER:PATH none|root|all ANONUID ANONGID' });
+    const onInvalidLine = (line: number) =>
+      this.options.log('warn', 'mfs.unread', {
+        file,
+        line,
+        reason: 'expected SERVER:PATH none|root|all ANONUID ANONGID',
+      });
     this.applyMounts(shownMounts(parseMounts(mountinfo), this.options.top, parseSharedPaths(shared, onInvalidLine)));
   }
 
@@ -178,8 +196,14 @@ export class LocalExports implements NfsExports {
     const byIndex: (ExportedMount | undefined)[] = [];
     for (const mount of shown) {
       const old = before.get(mount.at);
-      const stays = old !== undefined && old.shown.stamp === mount.stamp && old.shown.content === mount.content && !areas.has(old.mount);
-      const area = stays ? { ...old, shown: mount } : { shown: mount, mount: allocateMountNumber(mount, areas), tree: undefined, disk: undefined, failed: false };
+      const stays =
+        old !== undefined &&
+        old.shown.stamp === mount.stamp &&
+        old.shown.content === mount.content &&
+        !areas.has(old.mount);
+      const area = stays
+        ? { ...old, shown: mount }
+        : { shown: mount, mount: allocateMountNumber(mount, areas), tree: undefined, disk: undefined, failed: false };
       if (stays) before.delete(mount.at);
       areas.set(area.mount, area);
       byIndex.push(area);
@@ -188,7 +212,11 @@ export class LocalExports implements NfsExports {
     this.mountPoints = new Map();
     for (const area of areas.values()) this.join(area, byIndex);
     for (const { disk, shown: gone } of before.values()) {
-      disk?.close().catch((error: unknown) => this.options.log('warn', 'mfs.unserved', { directory: gone.at, reason: errorMessage(error) }));
+      disk
+        ?.close()
+        .catch((error: unknown) =>
+          this.options.log('warn', 'mfs.unserved', { directory: gone.at, reason: errorMessage(error) }),
+        );
     }
   }
 

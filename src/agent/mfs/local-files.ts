@@ -15,7 +15,10 @@ import type { LocalFilesOptions } from './local-exports.ts';
 import { LocalExports, type LocatedFile } from './local-exports.ts';
 
 export interface LocalFiles {
-  /** Returns the reply to one call. `from` is the address of another node's agent, or of this one. Throws `WireError` for a message that is not a call. */
+  /**
+   * Returns the reply to one call. `from` is the address of another node's agent, or of this one. Throws `WireError`
+   * for a message that is not a call.
+   */
   answer(from: Ipv4, message: Buffer): Promise<Buffer>;
   /** Returns the root handle followed by its fattr3. Throws the `FarmError`s of `openDiskTree`. */
   root(away: boolean): Promise<Buffer>;
@@ -27,20 +30,27 @@ export interface LocalFiles {
 /** Shared by all nodes; about 700 bytes each. */
 const maxCachedReplies = 4096;
 
-/** Signs file handles on all nodes. Not secret, since only agents and root can send handles, and both can open any file anyway. Being fixed, it survives key rotation and lets pre-reboot handles be recognised as STALE. */
+/**
+ * Signs file handles on all nodes. Not secret, since only agents and root can send handles, and both can open any file
+ * anyway. Being fixed, it survives key rotation and lets pre-reboot handles be recognised as STALE.
+ */
 export const handleKey = Buffer.from('farm mfs');
 
 /** NFSv2 file ids are too small for multiple trees. */
 export function onlyNfsVersion3(programs: readonly Program[]): readonly Program[] {
   return programs.map((program) =>
-    program.number === nfsProgram ? { ...program, versions: new Map([...program.versions].filter(([version]) => version === 3)) } : program,
+    program.number === nfsProgram
+      ? { ...program, versions: new Map([...program.versions].filter(([version]) => version === 3)) }
+      : program,
   );
 }
 
 export function openLocalFiles(options: LocalFilesOptions, log: Log): LocalFiles {
   const files = new LocalExports({ ...options, clock: systemClock, log });
   const handles = new FileHandles(handleKey);
-  const programs = onlyNfsVersion3(nfsPrograms({ exports: files, key: handleKey, log })).filter(({ number }) => number === nfsProgram);
+  const programs = onlyNfsVersion3(nfsPrograms({ exports: files, key: handleKey, log })).filter(
+    ({ number }) => number === nfsProgram,
+  );
   const context: DispatchContext = {
     programs: new Map(programs.map((program) => [program.number, program])),
     replies: new ReplyCache(systemClock, maxCachedReplies),

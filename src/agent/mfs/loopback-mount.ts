@@ -1,6 +1,6 @@
 // Mounts and unmounts the agent's NFS exports on 127.0.0.1. See mount(8), umount(8), nfs(5).
 import { mkdir, readFile } from 'node:fs/promises';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 
 /** Ample, since the server is this process. */
@@ -11,7 +11,8 @@ export async function mountLoopback(at: string, port: number, path: string, opti
   try {
     if (isNfsMount(await readFile('/proc/self/mountinfo', 'utf8'), at)) await unmount(at);
     await mkdir(at, { recursive: true });
-    // -i keeps mount(8) from running mount.nfs, which is in nfs-common and missing on nodes; the kernel calls MOUNT itself.
+    // -i keeps mount(8) from running mount.nfs, which is in nfs-common and missing on nodes; the kernel calls MOUNT
+    // itself.
     const args = ['-i', '-t', 'nfs', '-o', `${options},port=${port},mountport=${port}`, `127.0.0.1:${path}`, at];
     await run('mount', args, { signal: AbortSignal.timeout(commandTimeoutMs) });
   } catch (error) {
@@ -20,7 +21,12 @@ export async function mountLoopback(at: string, port: number, path: string, opti
 }
 
 export function mountError(at: string, error: unknown): FarmError {
-  return new FarmError('hpc.mount', `${at} cannot be mounted: ${errorMessage(error)}`, 'it needs root and a kernel with an NFS client: modprobe nfsv3', error);
+  return new FarmError(
+    'hpc.mount',
+    `${at} cannot be mounted: ${errorMessage(error)}`,
+    'it needs root and a kernel with an NFS client: modprobe nfsv3',
+    error,
+  );
 }
 
 /** -l (lazy) succeeds even if the mount is busy. -c skips path canonicalization, which hangs on a dead server. */

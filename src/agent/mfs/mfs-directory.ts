@@ -5,23 +5,34 @@ import type { LiveDirectory } from '../../tree/live-tree.ts';
 export interface MfsMember {
   readonly id: number;
   readonly isUp: boolean;
-  /** The node has been away for so long that its jobs are given up (agent/jobs/home/lost-jobs.ts): no call waits for it any more. */
+  /**
+   * The node has been away for so long that its jobs are given up (agent/jobs/home/lost-jobs.ts): no call waits for it
+   * any more.
+   */
   readonly isLost: boolean;
   readonly nomfs: boolean;
 }
 
-/** The descriptor on which a process holds its selected node's directory. Like openMosix's /proc/self/selected, it survives fork(2) and execve(2). Below the default limit of 1024, but too high to be used by accident. */
+/**
+ * The descriptor on which a process holds its selected node's directory. Like openMosix's /proc/self/selected, it
+ * survives fork(2) and execve(2). Below the default limit of 1024, but too high to be used by accident.
+ */
 const selectedDescriptor = 511;
 
-/** Target of `lastexec`, which explains in `ls -l` why the name does not work. The target does not exist: opening fails with ENOENT, creating with EPERM. */
+/**
+ * Target of `lastexec`, which explains in `ls -l` why the name does not work. The target does not exist: opening fails
+ * with ENOENT, creating with EPERM.
+ */
 const lastexecReason = 'unknown: Linux tells no file system which process asks, docs mfs.md';
 
 /** Returns the directory. `self` is this node's id; `members` returns all nodes of the map, this one included. */
 export function mfsDirectory(self: number, members: () => readonly MfsMember[]): LiveDirectory {
   const links: Readonly<Record<string, string>> = {
-    // `here` is the node where the process runs. Each node has its own /mfs, and a job that moves sees that of its new node.
+    // `here` is the node where the process runs. Each node has its own /mfs, and a job that moves sees that of its new
+    // node.
     here: String(self),
-    // `home` is the root of the process. A job has the root of its home node, wherever it runs; other processes have this node's.
+    // `home` is the root of the process. A job has the root of its home node, wherever it runs; other processes have
+    // this node's.
     home: '/',
     // `magic` creates files on the node where the process runs.
     magic: String(self),
@@ -32,11 +43,16 @@ export function mfsDirectory(self: number, members: () => readonly MfsMember[]):
   return {
     kind: 'directory',
     // List only available nodes, so that `ls -l /mfs` does not hang.
-    names: () => [...Object.keys(links), ...members().flatMap(({ id, isUp, nomfs }) => (id === self || (isUp && !nomfs) ? [String(id)] : []))],
+    names: () => [
+      ...Object.keys(links),
+      ...members().flatMap(({ id, isUp, nomfs }) => (id === self || (isUp && !nomfs) ? [String(id)] : [])),
+    ],
     child(name) {
       const target = Object.hasOwn(links, name) ? links[name] : undefined;
       if (target !== undefined) return { kind: 'symlink', target };
-      return members().some(({ id }) => String(id) === name) ? { kind: 'directory', names: () => [], child: () => undefined } : undefined;
+      return members().some(({ id }) => String(id) === name)
+        ? { kind: 'directory', names: () => [], child: () => undefined }
+        : undefined;
     },
   };
 }

@@ -4,13 +4,13 @@ import { FarmError } from '../../base/errors.ts';
 import { handleBytes, handleOwner } from '../../nfs/handles.ts';
 import { claimedOwner, mountedPath, nfsProgram } from '../../nfs/routing.ts';
 import { type ErrorStatus, statusNumbers } from '../../nfs/status.ts';
-import { readLink, readDirOpArgs, readRename } from '../../nfs/v3/arguments.ts';
+import { readDirOpArgs, readLink, readRename } from '../../nfs/v3/arguments.ts';
 import { attributeBytes } from '../../nfs/v3/attributes.ts';
 import type { Body, Call, Reply } from '../../rpc/message.ts';
 import type { CallForwarder } from '../../rpc/program.ts';
 import { writeFixedOpaque, writeOpaque } from '../../rpc/xdr.ts';
-import { ownerOf } from './owners.ts';
 import { refusedBody, refusedMount } from './error-replies.ts';
+import { ownerOf } from './owners.ts';
 
 /** MOUNT path prefix for job roots: `/root/3` is node 3's root. */
 export const rootsPath = '/root/';
@@ -25,8 +25,8 @@ export function nodeNumber(name: string): number | undefined {
 
 interface RelayTargets {
   /**
-   * Sends a call to a node and returns the reply. Rejects with `FarmError` `mfs.unreachable`, `mfs.refused` if the node does not share its files, or
-   * `mfs.busy` if too many calls wait for it.
+   * Sends a call to a node and returns the reply. Rejects with `FarmError` `mfs.unreachable`, `mfs.refused` if the node
+   * does not share its files, or `mfs.busy` if too many calls wait for it.
    */
   readonly forward: (node: number, away: boolean, message: Buffer) => Promise<Buffer>;
   /** Returns the handle of a node's root, followed by its attributes. Rejects as `forward` does. */
@@ -41,11 +41,13 @@ export function createNodeRelay(to: RelayTargets): CallForwarder {
   return (_peer, call, args, message) => {
     const { xid } = call;
     const path = mountedPath(call, new ByteReader(args.bytes, args.offset));
-    if (path !== undefined) return path.startsWith(rootsPath) ? mountRoot(to, xid, path.slice(rootsPath.length)) : undefined;
+    if (path !== undefined)
+      return path.startsWith(rootsPath) ? mountRoot(to, xid, path.slice(rootsPath.length)) : undefined;
     const owner = claimedOwner(call, new ByteReader(args.bytes, args.offset));
     if (owner === undefined) return undefined;
     const { node, away } = ownerOf(owner);
-    if (isCrossNode(call, new ByteReader(args.bytes, args.offset), node)) return Promise.resolve(success(xid, refusedBody(call.procedure, 'XDEV')));
+    if (isCrossNode(call, new ByteReader(args.bytes, args.offset), node))
+      return Promise.resolve(success(xid, refusedBody(call.procedure, 'XDEV')));
     if (node !== 0) return relayReply(xid, to.forward(node, away, message), call.procedure);
     if (call.program !== nfsProgram || call.procedure !== procedures.lookup) return undefined;
     const target = nodeNumber(readDirOpArgs(args).name);
@@ -109,7 +111,8 @@ async function lookUpNode(to: RelayTargets, xid: number, node: number): Promise<
 async function mountRoot(to: RelayTargets, xid: number, name: string): Promise<Reply> {
   const node = nodeNumber(name);
   const root = node === undefined || !to.isKnown(node) ? 'NOENT' : await rootOf(to, node, true);
-  if (typeof root === 'string') return success(xid, refusedMount(root === 'JUKEBOX' ? 'IO' : root)); // MOUNT has no JUKEBOX
+  // MOUNT has no JUKEBOX.
+  if (typeof root === 'string') return success(xid, refusedMount(root === 'JUKEBOX' ? 'IO' : root));
   return success(xid, {
     encode(writer) {
       writer.u32(statusNumbers.OK);

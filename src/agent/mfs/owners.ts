@@ -1,4 +1,5 @@
-// Packs node, mount and usage into the 32-bit owner field of /mfs file handles (nfs/handles.ts). It also forms the upper half of file ids.
+// Packs node, mount and usage into the 32-bit owner field of /mfs file handles (nfs/handles.ts). It also forms the
+// upper half of file ids.
 
 interface FilesOwner {
   /** openMosix id, 1 to 65535; 0 is the local /mfs directory. */

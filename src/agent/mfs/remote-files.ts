@@ -1,7 +1,8 @@
-// Multiplexes NFS calls over the link between two agents. Each record (RFC 5531 11) holds a request number and a message.
+// Multiplexes NFS calls over the link between two agents. Each record (RFC 5531 11) holds a request number and a
+// message.
 import type { Duplex } from 'node:stream';
 import { ByteWriter } from '../../base/bytes.ts';
-import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
 import { lastFragment, RecordReader } from '../../rpc/record.ts';
 
 /** Fits a WRITE, a READ reply or the largest listing, with headers. */
@@ -31,7 +32,11 @@ function send(stream: Duplex, number: number, message: Buffer): boolean {
 }
 
 /** Calls `onMessage` for each record. Pauses while `full` returns true; call `pump` to resume. */
-function onMessages(stream: Duplex, onMessage: (number: number, message: Buffer) => void, full: () => boolean): { readonly pump: () => void } {
+function onMessages(
+  stream: Duplex,
+  onMessage: (number: number, message: Buffer) => void,
+  full: () => boolean,
+): { readonly pump: () => void } {
   const records = new RecordReader(maxRecordBytes);
   const pump = () => {
     try {
@@ -95,11 +100,17 @@ interface PendingCall {
 interface Timeouts {
   /** Reply timeout. */
   readonly call: number;
-  /** After this long without any reply, calls beyond `maxInFlight` are rejected, so that they do not starve calls to other nodes. */
+  /**
+   * After this long without any reply, calls beyond `maxInFlight` are rejected, so that they do not starve calls to
+   * other nodes.
+   */
   readonly silence: number;
 }
 
-/** Client for another node's files; connects on first use. After a reconnect, pending calls are retransmitted byte for byte, so that the peer's reply cache executes each once. */
+/**
+ * Client for another node's files; connects on first use. After a reconnect, pending calls are retransmitted byte for
+ * byte, so that the peer's reply cache executes each once.
+ */
 export class RemoteFiles {
   private readonly open: () => Promise<Duplex>;
   private readonly timeoutMs: Timeouts;
@@ -125,8 +136,8 @@ export class RemoteFiles {
   }
 
   /**
-   * Sends a call and returns the reply. Rejects with `FarmError` `mfs.unreachable`, or with `mfs.busy` if the call was never sent and may be tried again
-   * later.
+   * Sends a call and returns the reply. Rejects with `FarmError` `mfs.unreachable`, or with `mfs.busy` if the call was
+   * never sent and may be tried again later.
    */
   ask(message: Buffer): Promise<Buffer> {
     if (this.closed) return Promise.reject(new FarmError('mfs.unreachable', 'the agent is ending'));
@@ -163,7 +174,9 @@ export class RemoteFiles {
     if (this.waiting.size <= maxInFlight) return;
     const left = this.lastReplyAt + this.timeoutMs.silence - performance.now();
     if (left > 0) this.silenceTimer = setTimeout(() => this.shedQueuedCalls(), left).unref();
-    else for (const number of [...this.waiting.keys()].slice(maxInFlight)) this.refuse(number, new FarmError('mfs.busy', 'too many calls are waiting for this node'));
+    else
+      for (const number of [...this.waiting.keys()].slice(maxInFlight))
+        this.refuse(number, new FarmError('mfs.busy', 'too many calls are waiting for this node'));
   }
 
   close(): void {
@@ -174,7 +187,10 @@ export class RemoteFiles {
     this.stream?.destroy();
   }
 
-  private refuse(number: number, error = new FarmError('mfs.unreachable', `the node's files cannot be reached: ${this.lastError}`)): void {
+  private refuse(
+    number: number,
+    error = new FarmError('mfs.unreachable', `the node's files cannot be reached: ${this.lastError}`),
+  ): void {
     const pending = this.waiting.get(number);
     if (pending === undefined) return;
     this.waiting.delete(number);

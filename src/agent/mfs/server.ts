@@ -17,14 +17,14 @@ import { defaultLimits } from '../../rpc/limits.ts';
 import { decodeCall, encodeReply } from '../../rpc/message.ts';
 import { type RpcServerOptions, startRpcServer } from '../../rpc/server.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
+import { refusedBody } from './error-replies.ts';
 import { ThreadedFiles } from './files-thread.ts';
 import { keepMounted } from './keep-mounted.ts';
-import { handleKey, type LocalFiles, openLocalFiles, onlyNfsVersion3 } from './local-files.ts';
+import { handleKey, type LocalFiles, onlyNfsVersion3, openLocalFiles } from './local-files.ts';
 import { type MfsMember, mfsDirectory } from './mfs-directory.ts';
 import { mfsOptions } from './mount-options.ts';
 import { createNodeRelay } from './node-relay.ts';
 import { mfsFsid, ownerOf } from './owners.ts';
-import { refusedBody } from './error-replies.ts';
 import { RemoteFiles, serveCalls } from './remote-files.ts';
 
 /** Port of the NFS server on 127.0.0.1, next to 4661 of /hpc. Other machines cannot reach it. */
@@ -40,7 +40,10 @@ const topOwner = 0;
 /** Constant, so that the mount survives agent restarts. */
 const layoutGeneration = 1;
 
-/** `mfs` applies to /mfs and outlasts a farm server restart; `away` applies to job roots. For `silence` see remote-files.ts. */
+/**
+ * `mfs` applies to /mfs and outlasts a farm server restart; `away` applies to job roots. For `silence` see
+ * remote-files.ts.
+ */
 const defaultTimeoutsMs = { mfs: 15_000, away: 60_000, silence: 3000 };
 
 /** Shared by all mounts. 64 calls of 128 KiB fit a small machine and leave headroom while some nodes are silent. */
@@ -60,13 +63,18 @@ interface MfsOptions {
   readonly cacheSeconds?: number;
   /** Port of the NFS server on 127.0.0.1; 0 takes any free one. Default 4662. */
   readonly port?: number;
-  /** Entry file for the worker thread; it must call `serveFilesThread` if `isFilesThread`. If absent, no thread is used. */
+  /**
+   * Entry file for the worker thread; it must call `serveFilesThread` if `isFilesThread`. If absent, no thread is used.
+   */
   readonly program?: string | URL | undefined;
   /** Directory that other nodes see as this node's root. Default `/`. */
   readonly top?: string;
   /** Directory for the numbers of objects, on a tmpfs. Default /run/farm-agent/mfs. */
   readonly state?: string;
-  /** Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false. Default true. */
+  /**
+   * Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false.
+   * Default true.
+   */
   readonly privileged?: boolean;
   /** Overrides for tests. */
   readonly timeoutMs?: Partial<typeof defaultTimeoutsMs>;
@@ -85,7 +93,8 @@ export interface MfsService extends Service {
 export async function startMfs(options: MfsOptions): Promise<MfsService> {
   const { self, link, members, log, mountPoint } = options;
   const settings = { node: self, top: options.top ?? '/', state: options.state ?? defaultState };
-  const files = options.program === undefined ? openLocalFiles(settings, log) : new ThreadedFiles(options.program, settings, log);
+  const files =
+    options.program === undefined ? openLocalFiles(settings, log) : new ThreadedFiles(options.program, settings, log);
   link.serve(filesPurpose, (from, header, stream) => {
     const { away } = readFilesHeader(header);
     serveCalls(stream, (message) => servePeerCall(files, options.nomfs, from, away, message));
@@ -93,34 +102,58 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
   const peers = createPeerClients(options);
   const tree = new LiveTree(mfsDirectory(self, members), layoutGeneration, systemClock);
   const plain = { tree, access: openAccess, joined: mfsFsid };
-  // Treat node names as mount points, so that READDIRPLUS omits their handles. Only the relayed LOOKUP returns the right ones.
+  // Treat node names as mount points, so that READDIRPLUS omits their handles. Only the relayed LOOKUP returns the
+  // right ones.
   const isNode = (name: string): boolean => members().some(({ id }) => String(id) === name);
-  const served: ServedTree = { ...plain, mountedOn: (_top, name) => (isNode(name) ? { ...plain, owner: topOwner } : undefined) };
+  const served: ServedTree = {
+    ...plain,
+    mountedOn: (_top, name) => (isNode(name) ? { ...plain, owner: topOwner } : undefined),
+  };
   const exports: NfsExports = {
     mount: (client, path) => (client === loopback && path === exportPath ? { ...served, owner: topOwner } : undefined),
-    view: (owner, generation, client) => (owner === topOwner && generation === layoutGeneration && client === loopback ? served : undefined),
+    view: (owner, generation, client) =>
+      owner === topOwner && generation === layoutGeneration && client === loopback ? served : undefined,
     paths: () => [exportPath],
   };
   const parts: MfsService['nfs'] = {
     programs: onlyNfsVersion3(nfsPrograms({ exports, key: handleKey, log })),
     passOn: createNodeRelay({
-      forward: (node, away, message) => (node === self ? files.answer(loopback, message) : peers.ask(node, away, message)),
+      forward: (node, away, message) =>
+        node === self ? files.answer(loopback, message) : peers.ask(node, away, message),
       root: (node, away) => (node === self ? files.root(away) : peers.root(node, away)),
       isKnown: (node) => members().some(({ id }) => id === node),
       writeTop: (writer) =>
-        writePostAttributes(writer, { fsid: { owner: topOwner, generation: layoutGeneration, joined: mfsFsid }, attributes: tree.attributes(tree.root) }),
+        writePostAttributes(writer, {
+          fsid: { owner: topOwner, generation: layoutGeneration, joined: mfsFsid },
+          attributes: tree.attributes(tree.root),
+        }),
     }),
     limits,
   };
   const { port = defaultMfsPort, privileged = true } = options;
-  const nfs = await startRpcServer({ ...parts, name: 'mfs', address: loopback, port, transports: ['tcp'], privileged, log }).catch(async (error: unknown) => {
+  const nfs = await startRpcServer({
+    ...parts,
+    name: 'mfs',
+    address: loopback,
+    port,
+    transports: ['tcp'],
+    privileged,
+    log,
+  }).catch(async (error: unknown) => {
     await files.close();
     throw error;
   });
   const mount =
     mountPoint === undefined
       ? undefined
-      : await keepMounted({ service: 'mfs', at: mountPoint, port: nfs.port, path: exportPath, options: mfsOptions(options.cacheSeconds ?? 0), log });
+      : await keepMounted({
+          service: 'mfs',
+          at: mountPoint,
+          port: nfs.port,
+          path: exportPath,
+          options: mfsOptions(options.cacheSeconds ?? 0),
+          log,
+        });
   let closing: Promise<void> | undefined;
   const close = async () => {
     // Unmount while the NFS server can still reply.
@@ -155,16 +188,22 @@ function createPeerClients({ link, members, timeoutMs: given }: MfsOptions): Pee
   const ask = (node: number, away: boolean, message: Buffer): Promise<Buffer> => {
     const member = members().find(({ id }) => id === node);
     const name = `${node} ${away}`;
-    // Jobs wait until their home node is declared lost, since its agent may be restarting. Other /mfs accesses fail at once.
+    // Jobs wait until their home node is declared lost, since its agent may be restarting. Other /mfs accesses fail at
+    // once.
     if (member === undefined || (away ? member.isLost : !member.isUp)) {
       clients.get(name)?.close();
       clients.delete(name);
-      return Promise.reject(new FarmError('mfs.unreachable', `node ${node} is ${member === undefined ? 'no longer in the map' : 'not up'}`));
+      return Promise.reject(
+        new FarmError('mfs.unreachable', `node ${node} is ${member === undefined ? 'no longer in the map' : 'not up'}`),
+      );
     }
     if (member.nomfs && !away) return Promise.reject(refusal(node));
     let calls = clients.get(name);
     if (calls === undefined) {
-      calls = new RemoteFiles(() => link.open(node, filesPurpose, { away } satisfies FilesHeader), { call: away ? jobTimeoutMs : mfs, silence });
+      calls = new RemoteFiles(() => link.open(node, filesPurpose, { away } satisfies FilesHeader), {
+        call: away ? jobTimeoutMs : mfs,
+        silence,
+      });
       clients.set(name, calls);
     }
     return calls.ask(message);
@@ -174,7 +213,9 @@ function createPeerClients({ link, members, timeoutMs: given }: MfsOptions): Pee
     async root(node, away) {
       const root = await ask(node, away, Buffer.alloc(0));
       if (root.length === 4)
-        throw root.readUInt32BE(0) === statusNumbers.ACCES ? refusal(node) : new FarmError('mfs.unreachable', `node ${node} cannot serve its files`);
+        throw root.readUInt32BE(0) === statusNumbers.ACCES
+          ? refusal(node)
+          : new FarmError('mfs.unreachable', `node ${node} cannot serve its files`);
       return root;
     },
     close() {
@@ -189,7 +230,13 @@ function refusal(node: number): FarmError {
 }
 
 /** Rejects, closing the stream, if the message is not a call or the files are unavailable. */
-async function servePeerCall(files: LocalFiles, nomfs: () => boolean, from: number, away: boolean, message: Buffer): Promise<Buffer> {
+async function servePeerCall(
+  files: LocalFiles,
+  nomfs: () => boolean,
+  from: number,
+  away: boolean,
+  message: Buffer,
+): Promise<Buffer> {
   const refuses = !away && nomfs();
   if (message.length === 0) return refuses ? statusWord('ACCES') : files.root(away).catch(() => statusWord('IO'));
   const args = new ByteReader(message);
@@ -197,7 +244,8 @@ async function servePeerCall(files: LocalFiles, nomfs: () => boolean, from: numb
   if (call.kind === 'denied') throw new WireError('mfs.call', 0, 'no call of NFS');
   const owner = claimedOwner(call, args);
   // The handle's kind must match the stream's, or job root handles could bypass `nomfs`.
-  if (!refuses && (owner === undefined || ownerOf(owner).away === away)) return files.answer(ipv4FromNumber(from), message);
+  if (!refuses && (owner === undefined || ownerOf(owner).away === away))
+    return files.answer(ipv4FromNumber(from), message);
   const writer = new ByteWriter();
   encodeReply(writer, { kind: 'success', xid: call.xid, body: refusedBody(call.procedure, 'ACCES') });
   return writer.bytes();

@@ -38,18 +38,60 @@ export interface ShownMount {
 }
 
 /** Other types are kernel views (proc, sysfs, cgroup2), may hang on a helper (fuse, autofs), or are untested. */
-const exportedFsTypes: readonly string[] = ['btrfs', 'erofs', 'ext2', 'ext3', 'ext4', 'f2fs', 'iso9660', 'overlay', 'ramfs', 'rootfs', 'squashfs', 'tmpfs', 'xfs'];
+const exportedFsTypes: readonly string[] = [
+  'btrfs',
+  'erofs',
+  'ext2',
+  'ext3',
+  'ext4',
+  'f2fs',
+  'iso9660',
+  'overlay',
+  'ramfs',
+  'rootfs',
+  'squashfs',
+  'tmpfs',
+  'xfs',
+];
 
 /** These never reuse inode numbers: they are read-only or allocate sequentially. */
-const stableInodeFsTypes: readonly string[] = ['erofs', 'iso9660', 'nfs', 'overlay', 'ramfs', 'rootfs', 'squashfs', 'tmpfs'];
+const stableInodeFsTypes: readonly string[] = [
+  'erofs',
+  'iso9660',
+  'nfs',
+  'overlay',
+  'ramfs',
+  'rootfs',
+  'squashfs',
+  'tmpfs',
+];
 
 export function parseMounts(mountinfo: string): readonly Mount[] {
   return mountinfo.split('\n').flatMap((line) => {
     const [before = '', after = ''] = line.split(' - ');
     const [id, parent, device, root, at] = before.split(' ');
     const [type, source, options] = after.split(' ');
-    if (id === undefined || parent === undefined || device === undefined || root === undefined || at === undefined || type === undefined) return [];
-    return [{ id: Number(id), parent: Number(parent), device, root: unescapePath(root), at: unescapePath(at), type, source: unescapePath(source ?? ''), options: options ?? '' }];
+    if (
+      id === undefined ||
+      parent === undefined ||
+      device === undefined ||
+      root === undefined ||
+      at === undefined ||
+      type === undefined
+    )
+      return [];
+    return [
+      {
+        id: Number(id),
+        parent: Number(parent),
+        device,
+        root: unescapePath(root),
+        at: unescapePath(at),
+        type,
+        source: unescapePath(source ?? ''),
+        options: options ?? '',
+      },
+    ];
   });
 }
 
@@ -67,7 +109,9 @@ function visible(mounts: readonly Mount[]): readonly Mount[] {
   const covered = (mount: Mount): boolean =>
     mounts.some(
       (other) =>
-        other.id !== mount.id && ((other.parent === mount.id && other.at === mount.at) || (other.parent === mount.parent && isBelow(mount.at, other.at))),
+        other.id !== mount.id &&
+        ((other.parent === mount.id && other.at === mount.at) ||
+          (other.parent === mount.parent && isBelow(mount.at, other.at))),
     );
   const byId = new Map(mounts.map((mount) => [mount.id, mount]));
   const hidden = (mount: Mount, depth = 0): boolean => {
@@ -86,23 +130,42 @@ export function whyRootIsHidden(mounts: readonly Mount[]): string | undefined {
   return 'its home has `root: ram` and an old image, whose files other nodes cannot see: run farm image build, and boot that node again';
 }
 
-/** Returns the mounts to export below `top`, parents first. NFS mounts qualify only as shared paths or if from the root's server, since the farm server never reuses file ids. That excludes the agent's own `/mfs`, `/hpc` and job roots. */
-export function shownMounts(mounts: readonly Mount[], top: string, shared: SharedPaths = new Map()): readonly ShownMount[] {
+/**
+ * Returns the mounts to export below `top`, parents first. NFS mounts qualify only as shared paths or if from the
+ * root's server, since the farm server never reuses file ids. That excludes the agent's own `/mfs`, `/hpc` and job
+ * roots.
+ */
+export function shownMounts(
+  mounts: readonly Mount[],
+  top: string,
+  shared: SharedPaths = new Map(),
+): readonly ShownMount[] {
   const seen = visible(mounts);
   const root = seen.find(({ at }) => at === '/');
   const server = root?.type === 'nfs' ? addressOf(root) : undefined;
   const rulesOf = ({ source }: Mount) => [...shared].find(([path]) => source === path || isBelow(source, path))?.[1];
-  const isFromFarmServer = (mount: Mount): boolean => rulesOf(mount) !== undefined || (server !== undefined && addressOf(mount) === server);
-  const isForFiles = (mount: Mount): boolean => exportedFsTypes.includes(mount.type) || (mount.type === 'nfs' && isFromFarmServer(mount));
+  const isFromFarmServer = (mount: Mount): boolean =>
+    rulesOf(mount) !== undefined || (server !== undefined && addressOf(mount) === server);
+  const isForFiles = (mount: Mount): boolean =>
+    exportedFsTypes.includes(mount.type) || (mount.type === 'nfs' && isFromFarmServer(mount));
   // A node's private root has no ACLs.
-  const aclsOf = ({ type, device }: Mount): ShownMount['acls'] => (type !== 'nfs' ? 'local' : device === root?.device ? 'none' : 'remote');
+  const aclsOf = ({ type, device }: Mount): ShownMount['acls'] =>
+    type !== 'nfs' ? 'local' : device === root?.device ? 'none' : 'remote';
   const holder = seen
     .filter(({ at }) => at === top || isBelow(top, at))
-    .reduce<Mount | undefined>((best, next) => (best === undefined || next.at.length > best.at.length ? next : best), undefined);
+    .reduce<Mount | undefined>(
+      (best, next) => (best === undefined || next.at.length > best.at.length ? next : best),
+      undefined,
+    );
   if (holder === undefined) return [];
-  const shown: ShownMount[] = [{ at: top, parent: undefined, content: 'files', access: openAccess, acls: aclsOf(holder), ...traitsOf(holder) }];
+  const shown: ShownMount[] = [
+    { at: top, parent: undefined, content: 'files', access: openAccess, acls: aclsOf(holder), ...traitsOf(holder) },
+  ];
   for (const mount of seen.filter(({ at }) => isBelow(at, top)).sort((a, b) => (a.at < b.at ? -1 : 1))) {
-    const parent = shown.reduce((best, { at }, index) => (isBelow(mount.at, at) && at.length >= (shown[best]?.at.length ?? 0) ? index : best), 0);
+    const parent = shown.reduce(
+      (best, { at }, index) => (isBelow(mount.at, at) && at.length >= (shown[best]?.at.length ?? 0) ? index : best),
+      0,
+    );
     if (shown[parent]?.content !== 'files') continue;
     shown.push({
       at: mount.at,
@@ -120,7 +183,14 @@ function addressOf({ options }: Mount): string | undefined {
   return /(?:^|,)addr=([^,]+)/.exec(options)?.[1];
 }
 
-function traitsOf({ id, device, root, type, options }: Mount): Pick<ShownMount, 'unborn' | 'hasOneKindOfLock' | 'stamp'> {
-  const hasOneKindOfLock = type === 'nfs' && options.split(',').includes('local_lock=none') && !options.split(',').includes('nolock');
+function traitsOf({
+  id,
+  device,
+  root,
+  type,
+  options,
+}: Mount): Pick<ShownMount, 'unborn' | 'hasOneKindOfLock' | 'stamp'> {
+  const hasOneKindOfLock =
+    type === 'nfs' && options.split(',').includes('local_lock=none') && !options.split(',').includes('nolock');
   return { unborn: stableInodeFsTypes.includes(type), hasOneKindOfLock, stamp: `${id} ${device} ${type} ${root}` };
 }

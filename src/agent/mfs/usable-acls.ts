@@ -8,7 +8,9 @@ import type { ShownMount } from './shown-mounts.ts';
 /** Returns the source of a mount's ACLs, or `none` with a warning: otherwise users could reach no file of this node. */
 export function usableAcls({ at, acls }: Pick<ShownMount, 'at' | 'acls'>, log: Log | undefined): ShownMount['acls'] {
   if (acls === 'none') return acls;
-  const hasPerl = (process.env['PATH'] ?? '/usr/bin:/bin').split(':').some((directory) => existsSync(join(directory, 'perl')));
+  const hasPerl = (process.env['PATH'] ?? '/usr/bin:/bin')
+    .split(':')
+    .some((directory) => existsSync(join(directory, 'perl')));
   const [major = 0, minor = 0] = release().split('.').map(Number);
   const hasFaccessat2 = major > 5 || (major === 5 && minor >= 8);
   if (hasPerl && (acls === 'local' || hasFaccessat2)) return acls;

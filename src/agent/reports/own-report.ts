@@ -1,9 +1,10 @@
 // Builds this node's reports to the server: its own state and its view of the cluster.
-import type { Measures } from '../../cluster/entry.ts';
+
 import { dispatchFeaturesIn } from '../../cluster/cpu-features.ts';
+import type { Measures } from '../../cluster/entry.ts';
+import { reportMembers, reportSeen } from '../../cluster/member-reports.ts';
 import type { MemberTable } from '../../cluster/members.ts';
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
-import { reportMembers, reportSeen } from '../../cluster/member-reports.ts';
 import { ownFeatures } from '../jobs/job/versions.ts';
 import { ownHardware } from '../machine/hardware.ts';
 import { uptime } from '../machine/sample.ts';
@@ -11,11 +12,23 @@ import { uptime } from '../machine/sample.ts';
 /** The parts of a report that only the agent knows. */
 export type OwnPart = Pick<
   AgentReport,
-  'name' | 'id' | 'stage' | 'system' | 'failedUnits' | 'linkSpeed' | 'takesJobs' | 'people' | 'jobs' | 'cpus' | 'version'
+  | 'name'
+  | 'id'
+  | 'stage'
+  | 'system'
+  | 'failedUnits'
+  | 'linkSpeed'
+  | 'takesJobs'
+  | 'people'
+  | 'jobs'
+  | 'cpus'
+  | 'version'
 >;
 
 /** Returns a report builder. Members that do not fit are continued in the next report. */
-export function reportComposer(now: () => number): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {
+export function reportComposer(
+  now: () => number,
+): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {
   let lastSeen = 0;
   const hardware = ownHardware();
   const instructions = process.arch === 'x64' && { instructions: dispatchFeaturesIn(ownFeatures()) };
@@ -23,7 +36,13 @@ export function reportComposer(now: () => number): (own: OwnPart, measures: Meas
     const { free = 0, total = 0 } = measures?.memory ?? {};
     const seen = reportSeen(table, lastSeen, now());
     lastSeen = seen.length > 1 ? (seen.at(-1)?.id ?? 0) : 0;
-    const machine = { load: measures?.load ?? 0, memory: { total, available: free }, uptime: uptime(), hardware, ...instructions };
+    const machine = {
+      load: measures?.load ?? 0,
+      memory: { total, available: free },
+      uptime: uptime(),
+      hardware,
+      ...instructions,
+    };
     return { ...own, ...machine, incarnation: table.incarnation, ...reportMembers(table, now()), seen };
   };
 }

@@ -27,7 +27,9 @@ export interface ReporterOptions {
 
 /** Returns a capped exponential delay in milliseconds. `random` (0 to 1) subtracts up to half as jitter. */
 export function backOff(failures: number, interval: number, random: number): number {
-  return Math.min((interval / coalesceDivisor) * 2 ** (failures - 1), interval * maxBackoffIntervals) * (1 - random / 2);
+  return (
+    Math.min((interval / coalesceDivisor) * 2 ** (failures - 1), interval * maxBackoffIntervals) * (1 - random / 2)
+  );
 }
 
 /** Reports at once, then periodically until `sendFinal`. */
@@ -53,7 +55,8 @@ export class Reporter {
   /** Reports soon, because something has changed. */
   poke(): void {
     this.hasChanges = true;
-    if (this.inFlight === undefined && this.failures === 0) this.schedule(Math.max(0, this.sentAt + this.coalesceMs - performance.now()));
+    if (this.inFlight === undefined && this.failures === 0)
+      this.schedule(Math.max(0, this.sentAt + this.coalesceMs - performance.now()));
   }
 
   /** Stops reporting after one last report, waiting at most `timeout` milliseconds. */
@@ -64,11 +67,17 @@ export class Reporter {
     try {
       await this.deliver(timeout, undefined);
     } catch (error) {
-      this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: errorMessage(error) });
+      this.options.log('warn', 'report.failed', {
+        server: `${this.options.server}:${this.options.port}`,
+        reason: errorMessage(error),
+      });
     }
   }
 
-  /** Sends a report, and settles when the server has accepted it. The first one after a start of either side is sent twice. */
+  /**
+   * Sends a report, and settles when the server has accepted it. The first one after a start of either side is sent
+   * twice.
+   */
   private async deliver(timeout: number, signal: AbortSignal | undefined): Promise<void> {
     let response = await post(this.options, this.nonce, timeout, signal);
     if (response.status === staleNonceStatus) response = await post(this.options, response.nonce, timeout, signal);
@@ -94,10 +103,19 @@ export class Reporter {
     } catch (error) {
       this.failures += 1;
       if (this.failures === 1 && !this.isStopped)
-        this.options.log('warn', 'report.failed', { server: `${this.options.server}:${this.options.port}`, reason: errorMessage(error) });
+        this.options.log('warn', 'report.failed', {
+          server: `${this.options.server}:${this.options.port}`,
+          reason: errorMessage(error),
+        });
     }
     this.inFlight = undefined;
-    this.schedule(this.failures > 0 ? backOff(this.failures, this.options.interval, Math.random()) : this.hasChanges ? this.coalesceMs : this.options.interval);
+    this.schedule(
+      this.failures > 0
+        ? backOff(this.failures, this.options.interval, Math.random())
+        : this.hasChanges
+          ? this.coalesceMs
+          : this.options.interval,
+    );
   }
 }
 
@@ -107,8 +125,16 @@ interface ReportResponse {
   readonly text: string;
 }
 
-/** Posts a signed report on a connection of its own: 1,000 open ones would cost the server more than 200 new ones a second. */
-function post(options: ReporterOptions, nonce: string, timeout: number, signal: AbortSignal | undefined): Promise<ReportResponse> {
+/**
+ * Posts a signed report on a connection of its own: 1,000 open ones would cost the server more than 200 new ones a
+ * second.
+ */
+function post(
+  options: ReporterOptions,
+  nonce: string,
+  timeout: number,
+  signal: AbortSignal | undefined,
+): Promise<ReportResponse> {
   const body = Buffer.from(JSON.stringify(options.report()));
   const headers = {
     'content-type': 'application/json',
@@ -119,16 +145,31 @@ function post(options: ReporterOptions, nonce: string, timeout: number, signal: 
   const limit = AbortSignal.timeout(timeout);
   const either = signal === undefined ? limit : AbortSignal.any([limit, signal]);
   return new Promise((resolve, reject) => {
-    const call = request({ host: options.server, port: options.port, path: reportPath, method: 'POST', headers, agent: false, signal: either }, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > maxCommandsBytes) response.destroy(new Error('the response is too long'));
-      });
-      response.on('error', reject);
-      response.on('end', () => resolve({ status: response.statusCode ?? 0, nonce: String(response.headers[nonceHeader] ?? ''), text }));
-    });
-    call.on('error', (error) => reject(systemCode(error) === 'ABORT_ERR' ? new Error(`no answer within ${timeout} ms`) : error));
+    const call = request(
+      {
+        host: options.server,
+        port: options.port,
+        path: reportPath,
+        method: 'POST',
+        headers,
+        agent: false,
+        signal: either,
+      },
+      (response) => {
+        let text = '';
+        response.setEncoding('utf8').on('data', (chunk: string) => {
+          text += chunk;
+          if (text.length > maxCommandsBytes) response.destroy(new Error('the response is too long'));
+        });
+        response.on('error', reject);
+        response.on('end', () =>
+          resolve({ status: response.statusCode ?? 0, nonce: String(response.headers[nonceHeader] ?? ''), text }),
+        );
+      },
+    );
+    call.on('error', (error) =>
+      reject(systemCode(error) === 'ABORT_ERR' ? new Error(`no answer within ${timeout} ms`) : error),
+    );
     call.end(body);
   });
 }

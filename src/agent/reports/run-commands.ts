@@ -5,7 +5,15 @@ import { dirname, join } from 'node:path';
 import { errorMessage, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { commandKey } from '../../cluster/key.ts';
-import { decodeCommands, encodeResults, type CtlCommand, type CtlCommandResult, resultsPath, type CommandCursor, acceptCommands } from '../../cluster/messages/server/ctl-commands.ts';
+import {
+  acceptCommands,
+  type CommandCursor,
+  type CtlCommand,
+  type CtlCommandResult,
+  decodeCommands,
+  encodeResults,
+  resultsPath,
+} from '../../cluster/messages/server/ctl-commands.ts';
 
 /** Only `expel` can take this long, and remote callers do not wait for it. */
 const commandTimeoutMs = 30_000;
@@ -47,7 +55,11 @@ export function createCommandRunner(options: CommandRunnerOptions): (body: strin
   };
 }
 
-async function runCommands(commands: readonly CtlCommand[], incarnation: number, options: CommandRunnerOptions): Promise<void> {
+async function runCommands(
+  commands: readonly CtlCommand[],
+  incarnation: number,
+  options: CommandRunnerOptions,
+): Promise<void> {
   const { node, log } = options;
   const results: CtlCommandResult[] = [];
   for (const command of commands) {
@@ -61,12 +73,20 @@ async function runCommands(commands: readonly CtlCommand[], incarnation: number,
   );
 }
 
-function mosctl({ number, words }: CtlCommand, { hpc, tools = join(dirname(process.argv[1] ?? ''), 'farm-tools.mjs') }: CommandRunnerOptions): Promise<CtlCommandResult> {
+function mosctl(
+  { number, words }: CtlCommand,
+  { hpc, tools = join(dirname(process.argv[1] ?? ''), 'farm-tools.mjs') }: CommandRunnerOptions,
+): Promise<CtlCommandResult> {
   return new Promise((resolve) => {
     const env = { ...process.env, FARM_HPC: hpc };
-    const child = execFile(process.execPath, [...snapshotFlags(), tools, 'mosctl', ...words], { env, timeout: commandTimeoutMs }, (_error, out, errorText) => {
-      resolve({ number, status: child.exitCode ?? killedStatus, out, complaint: errorText });
-    });
+    const child = execFile(
+      process.execPath,
+      [...snapshotFlags(), tools, 'mosctl', ...words],
+      { env, timeout: commandTimeoutMs },
+      (_error, out, errorText) => {
+        resolve({ number, status: child.exitCode ?? killedStatus, out, complaint: errorText });
+      },
+    );
   });
 }
 
@@ -80,12 +100,15 @@ function post({ server, port }: CommandRunnerOptions, body: string): Promise<voi
   const headers = { 'content-type': 'text/plain', 'content-length': Buffer.byteLength(body) };
   return new Promise((resolve, reject) => {
     const signal = AbortSignal.timeout(responseTimeoutMs);
-    const call = request({ host: server, port, path: resultsPath, method: 'POST', headers, agent: false, signal }, (response) => {
-      response.resume();
-      response.on('error', reject);
-      if (response.statusCode === 200) resolve();
-      else reject(new Error(`the server answered ${response.statusCode}`));
-    });
+    const call = request(
+      { host: server, port, path: resultsPath, method: 'POST', headers, agent: false, signal },
+      (response) => {
+        response.resume();
+        response.on('error', reject);
+        if (response.statusCode === 200) resolve();
+        else reject(new Error(`the server answered ${response.statusCode}`));
+      },
+    );
     call.on('error', reject);
     call.end(body);
   });

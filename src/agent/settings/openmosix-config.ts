@@ -1,7 +1,7 @@
 // Parses a node's initial settings from /etc/openmosix/openmosix.config. See docs/reference/openmosix.md 1.7.
 import { FarmError } from '../../base/errors.ts';
 import { noFlags } from '../../cluster/entry.ts';
-import { maxAwayMinutes, hoursPattern } from '../../cluster/formats/openmosix-config.ts';
+import { hoursPattern, maxAwayMinutes } from '../../cluster/formats/openmosix-config.ts';
 import { maxNodeId } from '../../cluster/map/map.ts';
 import { maxMfsCacheSeconds } from '../mfs/mount-options.ts';
 import type { Configured } from './persistent-state.ts';
@@ -39,7 +39,12 @@ export function readNodeConfig(config: ReadonlyMap<string, string>): NodeConfig 
   const equals = (name: string, word: string) => config.get(name)?.toLowerCase() === word;
   const speed = number(config, 'NODESPEED', 0xffffffff);
   const gateways = number(config, 'MOSGATES', 2) ?? 0;
-  const flags = { ...noFlags, stay: equals('MIGRATE', 'no'), block: equals('BLOCK', 'yes'), nomfs: equals('MFS', 'no') };
+  const flags = {
+    ...noFlags,
+    stay: equals('MIGRATE', 'no'),
+    block: equals('BLOCK', 'yes'),
+    nomfs: equals('MFS', 'no'),
+  };
   return {
     id: number(config, 'MYOMID', maxNodeId),
     mfsCache: number(config, 'MFSCACHE', maxMfsCacheSeconds) ?? 0,
@@ -62,7 +67,12 @@ function peopleFirst(config: ReadonlyMap<string, string>): UserPriorityRule | un
   if (text === '' || text === 'no') return undefined;
   if (text === 'yes') return { hours: undefined, awayAfter };
   const match = hoursPattern.exec(text);
-  if (match === null) throw new FarmError('config.invalid', `openmosix.config: PEOPLEFIRST is "${text}"`, 'give yes, no, or hours such as 07:30-16:00');
+  if (match === null)
+    throw new FarmError(
+      'config.invalid',
+      `openmosix.config: PEOPLEFIRST is "${text}"`,
+      'give yes, no, or hours such as 07:30-16:00',
+    );
   const minutes = (at: number): number => Number(match[at]) * 60 + Number(match[at + 1]);
   return { hours: { from: minutes(1), to: minutes(3) }, awayAfter };
 }

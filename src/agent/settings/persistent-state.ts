@@ -1,14 +1,18 @@
-// Persists the agent's incarnation, measured speed and administrator settings in one atomically replaced JSON file in the node's private tree.
+// Persists the agent's incarnation, measured speed and administrator settings in one atomically replaced JSON file in
+// the node's private tree.
 import { randomInt } from 'node:crypto';
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode, WireError } from '../../base/errors.ts';
-import { type Fields, fields, optionalField, text, integer } from '../../base/fields.ts';
+import { errorMessage, FarmError, systemCode, WireError } from '../../base/errors.ts';
+import { type Fields, fields, integer, optionalField, text } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import { type AdminFlags, flagsWhere, noFlags } from '../../cluster/entry.ts';
 import { maxNodeId } from '../../cluster/map/map.ts';
 
-/** Appended to the start time in seconds, so that incarnations stay unique even if the clock is set back and the file lost. */
+/**
+ * Appended to the start time in seconds, so that incarnations stay unique even if the clock is set back and the file
+ * lost.
+ */
 const randomBits = 20;
 
 export interface PersistentState {
@@ -42,7 +46,10 @@ export function nextIncarnation(last: number, now: number): number {
   return Math.max(last + 1, Math.floor(now / 1000) * 2 ** randomBits + randomInt(2 ** randomBits));
 }
 
-/** Loads the state, applies changes to openmosix.config since the last start, and starts a new incarnation. An unreadable or invalid file is logged and reset. */
+/**
+ * Loads the state, applies changes to openmosix.config since the last start, and starts a new incarnation. An
+ * unreadable or invalid file is logged and reset.
+ */
 export async function openState(directory: string, configured: Configured, log: Log): Promise<AgentState> {
   const path = join(directory, 'state.json');
   const { kept, before } = (await readState(path, log)) ?? { kept: initialState, before: unconfigured };
@@ -110,7 +117,10 @@ function parseFile(json: unknown): StateFile {
   try {
     const before = fields(json, 'the state').get('configured');
     // Early agents neither wrote `configured` nor reread openmosix.config, so treat all its values as changed.
-    return { kept: parseState(json), before: before === undefined ? unconfigured : parseConfigured(fields(before, 'configured')) };
+    return {
+      kept: parseState(json),
+      before: before === undefined ? unconfigured : parseConfigured(fields(before, 'configured')),
+    };
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     const message = `the agent's state file is invalid: ${error.message}`;
@@ -121,7 +131,11 @@ function parseFile(json: unknown): StateFile {
 /** Reads the state without the values of openmosix.config. Throws `WireError` `shape`. */
 export function parseState(json: unknown): PersistentState {
   const state = fields(json, 'the state');
-  return { ...parseConfigured(state), incarnation: integer(state, 'incarnation'), discoveredId: optionalField(state, 'discoveredId', wholeId) };
+  return {
+    ...parseConfigured(state),
+    incarnation: integer(state, 'incarnation'),
+    discoveredId: optionalField(state, 'discoveredId', wholeId),
+  };
 }
 
 function wholeId(from: Fields, name: string): number {
@@ -130,12 +144,20 @@ function wholeId(from: Fields, name: string): number {
 
 function parseConfigured(from: Fields): Configured {
   const flags = fields(from.get('flags'), 'flags');
-  return { speed: optionalField(from, 'speed', parseSpeed), flags: flagsWhere((name) => flags.get(name) === true), gateways: integer(from, 'gateways', 0, 2) };
+  return {
+    speed: optionalField(from, 'speed', parseSpeed),
+    flags: flagsWhere((name) => flags.get(name) === true),
+    gateways: integer(from, 'gateways', 0, 2),
+  };
 }
 
 function parseSpeed(from: Fields, name: string): Configured['speed'] {
   const speed = fields(from.get(name), name);
-  return { value: integer(speed, 'value', 0, 0xffffffff), hardware: text(speed, 'hardware'), set: speed.get('set') === true };
+  return {
+    value: integer(speed, 'value', 0, 0xffffffff),
+    hardware: text(speed, 'hardware'),
+    set: speed.get('set') === true,
+  };
 }
 
 async function replaceFile(directory: string, path: string, text: string): Promise<void> {

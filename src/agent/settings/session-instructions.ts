@@ -1,4 +1,5 @@
-// Restricts login sessions, through pam_env.conf(5), to the instructions common to all nodes, so that their programs can migrate anywhere. Does nothing if all CPUs are alike.
+// Restricts login sessions, through pam_env.conf(5), to the instructions common to all nodes, so that their programs
+// can migrate anywhere. Does nothing if all CPUs are alike.
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
@@ -14,7 +15,11 @@ export interface SessionOptions {
 }
 
 /** Returns a handler that updates the file from each report response. It never rejects. */
-export function sessionInstructions({ isAdopting, log, path = '/etc/security/pam_env.conf' }: SessionOptions): (response: string) => Promise<void> {
+export function sessionInstructions({
+  isAdopting,
+  log,
+  path = '/etc/security/pam_env.conf',
+}: SessionOptions): (response: string) => Promise<void> {
   let written: string | undefined;
   let writing = Promise.resolve();
 
@@ -36,7 +41,9 @@ export function sessionInstructions({ isAdopting, log, path = '/etc/security/pam
     written = lines;
     writing = writing
       .then(() => write(lines))
-      .catch((error: unknown) => log(lines === '' ? 'debug' : 'warn', 'sessions.unchanged', { file: path, reason: errorMessage(error) }));
+      .catch((error: unknown) =>
+        log(lines === '' ? 'debug' : 'warn', 'sessions.unchanged', { file: path, reason: errorMessage(error) }),
+      );
     return writing;
   };
 }
@@ -44,5 +51,7 @@ export function sessionInstructions({ isAdopting, log, path = '/etc/security/pam
 /** Replaces the agent's lines, placing them first so that the administrator's take precedence. */
 function withLines(text: string, lines: string): string {
   const at = text.indexOf(mark);
-  return lines + (at < 0 ? text : text.slice(0, at) + text.slice(at + mark.length).replace(/^GLIBC_TUNABLES .*\n?/, ''));
+  return (
+    lines + (at < 0 ? text : text.slice(0, at) + text.slice(at + mark.length).replace(/^GLIBC_TUNABLES .*\n?/, ''))
+  );
 }

@@ -52,7 +52,12 @@ export interface Settings {
   /** Use of discovery to find the other nodes: `fallback` means only if there is no valid map. */
   readonly discovery: 'always' | 'fallback' | 'never';
   /** Discovery options, as in omdiscd. The default interface is the boot interface, else that of the default route. */
-  readonly discover: { readonly interfaces: readonly string[]; readonly ttl: number | undefined; readonly seeds: readonly Ipv4[]; readonly port: number };
+  readonly discover: {
+    readonly interfaces: readonly string[];
+    readonly ttl: number | undefined;
+    readonly seeds: readonly Ipv4[];
+    readonly port: number;
+  };
   /** Where /hpc is mounted; undefined disables it. */
   readonly hpc: { readonly mountPoint: string; readonly port: number | undefined } | undefined;
   /** Host name of this node. */
@@ -109,7 +114,9 @@ const options = {
   'hpc-port': { type: 'string' },
 } as const;
 
-/** Reads the agent's arguments. Throws `FarmError` `agent.settings`, or the error of parseArgs for an unknown option. */
+/**
+ * Reads the agent's arguments. Throws `FarmError` `agent.settings`, or the error of parseArgs for an unknown option.
+ */
 export function readSettings(args: readonly string[]): Settings {
   const { values } = parseArgs({ args: [...args], options, strict: true, allowPositionals: false });
   const boot = readEnvironment(values['boot-env']);
@@ -117,15 +124,27 @@ export function readSettings(args: readonly string[]): Settings {
   const discover = values.discover || config.get('AUTODISC') === '1';
   const server = values.server ?? boot.get('FARM_SERVER');
   if (server === undefined || server === '') {
-    throw new FarmError('agent.settings', `there is no FARM_SERVER in ${values['boot-env']}`, 'name the server with --server ADDRESS[:PORT]');
+    throw new FarmError(
+      'agent.settings',
+      `there is no FARM_SERVER in ${values['boot-env']}`,
+      'name the server with --server ADDRESS[:PORT]',
+    );
   }
   const [, serverHost, serverPort] = /^([\w.-]{1,253})(?::(\d+))?$/.exec(server) ?? [];
   if (serverHost === undefined) {
-    throw new FarmError('agent.settings', `"${server}" is not a server's address`, 'write it as ADDRESS or ADDRESS:PORT, e.g. 10.11.0.1:80');
+    throw new FarmError(
+      'agent.settings',
+      `"${server}" is not a server's address`,
+      'write it as ADDRESS or ADDRESS:PORT, e.g. 10.11.0.1:80',
+    );
   }
   const cluster = values.cluster ?? boot.get('FARM_CLUSTER') ?? defaultCluster;
   if (!isClusterName(cluster)) {
-    throw new FarmError('agent.settings', `"${cluster}" cannot be a cluster's name`, 'use 1 to 32 letters, digits, dots and hyphens');
+    throw new FarmError(
+      'agent.settings',
+      `"${cluster}" cannot be a cluster's name`,
+      'use 1 to 32 letters, digits, dots and hyphens',
+    );
   }
   return {
     mapPath: values.map,
@@ -146,14 +165,23 @@ export function readSettings(args: readonly string[]): Settings {
     discovery: discover ? 'always' : values.map === undefined ? 'fallback' : 'never',
     discover: {
       interfaces: interfaceList(values.interfaces ?? config.get('AUTODISCIF') ?? ''),
-      ttl: values['multicast-ttl'] === undefined ? undefined : parsePositiveInteger('--multicast-ttl', values['multicast-ttl'], 255),
+      ttl:
+        values['multicast-ttl'] === undefined
+          ? undefined
+          : parsePositiveInteger('--multicast-ttl', values['multicast-ttl'], 255),
       seeds: (values.seed ?? '').split(',').flatMap((word) => (word === '' ? [] : [ipv4(word)])),
       port: parsePositiveInteger('--hello-port', values['hello-port'], 65535),
     },
     hpc:
       values.hpc === 'none'
         ? undefined
-        : { mountPoint: values.hpc, port: values['hpc-port'] === undefined ? undefined : parsePositiveInteger('--hpc-port', values['hpc-port'], 65535) },
+        : {
+            mountPoint: values.hpc,
+            port:
+              values['hpc-port'] === undefined
+                ? undefined
+                : parsePositiveInteger('--hpc-port', values['hpc-port'], 65535),
+          },
     name: hostname(),
   };
 }
@@ -176,7 +204,12 @@ function readEnvironment(path: string): ReadonlyMap<string, string> {
   } catch (error) {
     // Both files are optional. Missing required settings are reported later.
     if (systemCode(error) === 'ENOENT') return new Map();
-    throw new FarmError('agent.settings', `${path} cannot be read: ${systemCode(error)}`, 'check its permissions', error);
+    throw new FarmError(
+      'agent.settings',
+      `${path} cannot be read: ${systemCode(error)}`,
+      'check its permissions',
+      error,
+    );
   }
 }
 

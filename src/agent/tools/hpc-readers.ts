@@ -1,5 +1,16 @@
 // Reads the lines of /hpc/info, each of which is a node or a job as JSON.
-import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, text, texts, integer } from '../../base/fields.ts';
+import {
+  type Fields,
+  fields,
+  flag,
+  integer,
+  list,
+  nonNegative,
+  oneOf,
+  optionalField,
+  text,
+  texts,
+} from '../../base/fields.ts';
 import { flagsWhere } from '../../cluster/entry.ts';
 import { readMeasures } from '../../cluster/messages/server/facts.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -65,7 +76,11 @@ export function readJob(value: unknown): HpcJob {
 
 function readBlocker(value: unknown): HpcJob['obstacles'][number] {
   const from = fields(value, 'an obstacle');
-  return { code: text(from, 'code'), message: text(from, 'message', maxMessageLength), remedy: text(from, 'remedy', maxMessageLength) };
+  return {
+    code: text(from, 'code'),
+    message: text(from, 'message', maxMessageLength),
+    remedy: text(from, 'remedy', maxMessageLength),
+  };
 }
 
 function readMessages(from: Fields, name: string): readonly string[] {

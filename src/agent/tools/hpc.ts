@@ -1,7 +1,7 @@
 // Reads and writes /hpc (or $FARM_HPC), the tools' only interface to the cluster.
 import { closeSync, constants, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { nodeNamed } from '../../cluster/map/node-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -72,7 +72,9 @@ export function openHpc(at: string, files: TextFiles = realFiles): Hpc {
 /** Builds an error from `info/refused`, unless another writer's refusal has replaced ours. */
 function refusal(path: string, text: string): FarmError {
   const [reason = '', hint] = text.split('\n');
-  const own = reason.startsWith(`${path}: `) ? reason.slice(path.length + 2) : `the agent refused what was written to ${path}`;
+  const own = reason.startsWith(`${path}: `)
+    ? reason.slice(path.length + 2)
+    : `the agent refused what was written to ${path}`;
   return new FarmError('hpc.refused', own, hint?.trim() ?? 'see why with: journalctl -u farm-agent');
 }
 
@@ -85,14 +87,23 @@ function accessError(at: string, path: string, error: unknown): FarmError {
       error,
     );
   }
-  return new FarmError('hpc.unreadable', `${join(at, path)} cannot be used: ${errorMessage(error)}`, 'does the agent run? systemctl status farm-agent', error);
+  return new FarmError(
+    'hpc.unreadable',
+    `${join(at, path)} cannot be used: ${errorMessage(error)}`,
+    'does the agent run? systemctl status farm-agent',
+    error,
+  );
 }
 
 /** Returns this node. Throws `FarmError` `hpc.unconfigured` if it has no map. */
 export function selfNode(hpc: Hpc): SelfNode {
   const self = readAndParse(hpc, 'info/self', (text) => readJson(text, readSelf));
   if (self.id !== 0) return self;
-  throw new FarmError('hpc.unconfigured', 'this node is not configured', 'give it a map: setpe -w -f /etc/openmosix.map');
+  throw new FarmError(
+    'hpc.unconfigured',
+    'this node is not configured',
+    'give it a map: setpe -w -f /etc/openmosix.map',
+  );
 }
 
 /** Returns every node of the map, in the order of their ids. */
@@ -105,7 +116,9 @@ export function homeJobs(hpc: Hpc): readonly HpcJob[] {
   return readAndParse(hpc, 'info/jobs', (text) => readLines(text, readJob));
 }
 
-/** Returns one job of this node, or a plain process that may become one; undefined if /hpc has neither with this pid. */
+/**
+ * Returns one job of this node, or a plain process that may become one; undefined if /hpc has neither with this pid.
+ */
 export function jobOrProcess(hpc: Hpc, pid: number): HpcJob | undefined {
   try {
     return readAndParse(hpc, `jobs/${pid}/info`, (text) => readJson(text, readJob));
@@ -128,7 +141,13 @@ function readAndParse<Value>(hpc: Hpc, path: string, parse: (text: string) => Va
       return parse(hpc.read(path));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      if (tries === maxReadAttempts) throw new FarmError('hpc.unreadable', `${join(hpc.at, path)} is not what the agent writes`, 'is FARM_HPC right?', error);
+      if (tries === maxReadAttempts)
+        throw new FarmError(
+          'hpc.unreadable',
+          `${join(hpc.at, path)} is not what the agent writes`,
+          'is FARM_HPC right?',
+          error,
+        );
     }
   }
 }
@@ -137,5 +156,9 @@ function readAndParse<Value>(hpc: Hpc, path: string, parse: (text: string) => Va
 export function findNode(nodes: readonly HpcNode[], which: string): HpcNode {
   const found = nodes.find(({ id }) => which === String(id)) ?? nodeNamed(nodes, which);
   if (found !== undefined) return found;
-  throw new FarmError('node.unknown', `no node of the map is ${which.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}`, 'setpe -r lists the map');
+  throw new FarmError(
+    'node.unknown',
+    `no node of the map is ${which.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}`,
+    'setpe -r lists the map',
+  );
 }

@@ -1,4 +1,5 @@
-// Maps a pid to its job. The agent identifies jobs by mosrun's pid; the job's own processes are recognized by their cgroup (cgroups(7)).
+// Maps a pid to its job. The agent identifies jobs by mosrun's pid; the job's own processes are recognized by their
+// cgroup (cgroups(7)).
 import { FarmError } from '../../base/errors.ts';
 import { mosrunNames } from '../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -19,7 +20,8 @@ export interface JobCgroup {
 
 /** Returns the job's cgroup; undefined for a process that is in no job, or has ended. */
 export function jobCgroup(pid: string, { readText }: ToolEnvironment): JobCgroup | undefined {
-  const [, path = '', home, deputy] = /^0::(\/farm-jobs\/(\d+)-(\d+)-\d+)$/m.exec(readOrEmpty(readText, `/proc/${pid}/cgroup`)) ?? [];
+  const [, path = '', home, deputy] =
+    /^0::(\/farm-jobs\/(\d+)-(\d+)-\d+)$/m.exec(readOrEmpty(readText, `/proc/${pid}/cgroup`)) ?? [];
   return path === '' ? undefined : { path, home: Number(home), deputy: Number(deputy) };
 }
 
@@ -37,7 +39,11 @@ export async function findStartedJob(pid: string, self: number, env: ToolEnviron
     const job = homeJob(pid, self, env);
     if (job !== undefined || !isMosrun(pid, env)) return job;
     if (waited >= startTimeoutMs || (await env.pause(pollIntervalMs))) {
-      throw new FarmError('job.starting', `process ${pid} is still being started as a job`, 'try again in a few seconds');
+      throw new FarmError(
+        'job.starting',
+        `process ${pid} is still being started as a job`,
+        'try again in a few seconds',
+      );
     }
   }
 }

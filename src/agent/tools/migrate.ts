@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import { allNodes, findNode, type Hpc, homeJobs, jobOrProcess, selfNode } from './hpc.ts';
 import { findStartedJob, jobCgroup, processesOf } from './job-of-process.ts';
-import { exitOk, toolUsageError, exitNo, type Tool, type ToolEnvironment } from './tool.ts';
+import { exitNo, exitOk, type Tool, type ToolEnvironment, toolUsageError } from './tool.ts';
 
 export const usage = 'migrate PID ID|IP|NAME|home|balance';
 
@@ -27,9 +27,15 @@ export const migrate: Tool = async (args, env) => {
     hpc.write(`remote/${guest}/migrate`, `${target}\n`);
     return exitOk;
   }
-  if (jobOrProcess(hpc, Number(pid)) !== undefined) return ['0', String(self.id)].includes(target) ? exitOk : await send(Number(pid));
-  if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`, 'mps ax lists them');
-  throw new FarmError('process.immovable', `process ${pid} is not a job: it was not started with mosrun`, `start it with: mosrun COMMAND; why ${pid} says more`);
+  if (jobOrProcess(hpc, Number(pid)) !== undefined)
+    return ['0', String(self.id)].includes(target) ? exitOk : await send(Number(pid));
+  if (!existsSync(`/proc/${pid}`))
+    throw new FarmError('process.unknown', `there is no process ${pid}`, 'mps ax lists them');
+  throw new FarmError(
+    'process.immovable',
+    `process ${pid} is not a job: it was not started with mosrun`,
+    `start it with: mosrun COMMAND; why ${pid} says more`,
+  );
 };
 
 function isGuest(hpc: Hpc, pid: string): boolean {

@@ -5,7 +5,7 @@ import { standardSpeed } from '../../cluster/load.ts';
 import { isPresumedUp, utilizability } from '../../cluster/status-bits.ts';
 import type { HpcNode } from '../hpc/source.ts';
 import { allNodes, findNode, selfNode } from './hpc.ts';
-import { exitOk, toolUsageError, exitNo, type Tool, type ToolEnvironment } from './tool.ts';
+import { exitNo, exitOk, type Tool, type ToolEnvironment, toolUsageError } from './tool.ts';
 
 export const usage = `mosctl stay|nostay|lstay|nolstay|block|noblock|quiet|noquiet|mfs|nomfs
 mosctl expel|bring
@@ -60,7 +60,11 @@ const commands: Readonly<Record<string, Command>> = {
     );
   },
   gettune: () => {
-    throw new FarmError('tune.measured', 'migration costs are measured, not set', 'journalctl -u farm-agent has each: move.done');
+    throw new FarmError(
+      'tune.measured',
+      'migration costs are measured, not set',
+      'journalctl -u farm-agent has each: move.done',
+    );
   },
   getdecay: (operands, { out }) => {
     assertNoOperands(operands);
@@ -68,14 +72,19 @@ const commands: Readonly<Record<string, Command>> = {
     return exitOk;
   },
   setdecay: () => {
-    throw new FarmError('decay.fixed', "job statistics decay at openMosix's fixed rates on all nodes", 'mosrun -s, -f and -n choose among them for a job');
+    throw new FarmError(
+      'decay.fixed',
+      "job statistics decay at openMosix's fixed rates on all nodes",
+      'mosrun -s, -f and -n choose among them for a job',
+    );
   },
 };
 
 export const mosctl: Tool = (args, env) => {
   const [name = '', ...operands] = args;
   const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
-  if (command === undefined) throw toolUsageError(name === '' ? 'specify a command' : `"${name}" is not a command of mosctl`, usage);
+  if (command === undefined)
+    throw toolUsageError(name === '' ? 'specify a command' : `"${name}" is not a command of mosctl`, usage);
   return command(operands, env);
 };
 
@@ -103,7 +112,8 @@ function evacuationCommand(action: 'expel' | 'bring'): Command {
       const { guests, abroad } = selfNode(hpc);
       const left = action === 'bring' ? abroad : guests;
       if (left === 0) return exitOk;
-      const what = action === 'bring' ? ['job is abroad', 'jobs are abroad'] : ['guest is leaving', 'guests are leaving'];
+      const what =
+        action === 'bring' ? ['job is abroad', 'jobs are abroad'] : ['guest is leaving', 'guests are leaving'];
       out(`${left} ${left === 1 ? what[0] : what[1]}\n`);
       if (await env.pause(pollIntervalMs)) return exitNo;
     }
@@ -120,7 +130,8 @@ function selectNode(operands: readonly string[], { hpc }: ToolEnvironment): HpcN
 function queryCommand(text: (node: HpcNode) => string): Command {
   return (operands, env) => {
     const node = selectNode(operands, env);
-    if (!isPresumedUp(node.status)) throw new FarmError('node.down', `node ${node.id} is ${node.status}`, 'mosctl isup asks without failing');
+    if (!isPresumedUp(node.status))
+      throw new FarmError('node.down', `node ${node.id} is ${node.status}`, 'mosctl isup asks without failing');
     env.out(`${text(node)}\n`);
     return exitOk;
   };
@@ -128,15 +139,26 @@ function queryCommand(text: (node: HpcNode) => string): Command {
 
 function whois(operands: readonly string[], env: ToolEnvironment): number {
   const { id, name, address } = selectNode(operands, env);
-  env.out(`${operands.length === 0 ? 'This is ' : ''}openMosix #${id}${operands.length === 0 ? ',' : ' is'} ${name} at ${address}\n`);
+  env.out(
+    `${operands.length === 0 ? 'This is ' : ''}openMosix #${id}${operands.length === 0 ? ',' : ' is'} ${name} at ${address}\n`,
+  );
   return exitOk;
 }
 
-const flagLabels = { stay: 'stay', lstay: 'lstay', block: 'block', quiet: 'quiet', nomfs: 'nomfs', expel: 'expelling' } as const;
+const flagLabels = {
+  stay: 'stay',
+  lstay: 'lstay',
+  block: 'block',
+  quiet: 'quiet',
+  nomfs: 'nomfs',
+  expel: 'expelling',
+} as const;
 
 function status(operands: readonly string[], env: ToolEnvironment): number {
   const node = selectNode(operands, env);
-  const on = Object.entries(flagLabels).flatMap(([flag, word]) => (node.flags[flag as keyof typeof flagLabels] ? [word] : []));
+  const on = Object.entries(flagLabels).flatMap(([flag, word]) =>
+    node.flags[flag as keyof typeof flagLabels] ? [word] : [],
+  );
   env.out(`${[node.status, ...(isPresumedUp(node.status) ? on : [])].join(' ')}\n`);
   return exitOk;
 }
@@ -150,7 +172,8 @@ function isup(operands: readonly string[], env: ToolEnvironment): number {
 function setspeed(operands: readonly string[], { hpc }: ToolEnvironment): number {
   const [speed] = operands;
   assertNoOperands(operands.slice(1));
-  if (speed === undefined || !/^\d{1,8}$/.test(speed)) throw toolUsageError(`expected a speed, got ${speed === undefined ? 'nothing' : `"${speed}"`}`, usage);
+  if (speed === undefined || !/^\d{1,8}$/.test(speed))
+    throw toolUsageError(`expected a speed, got ${speed === undefined ? 'nothing' : `"${speed}"`}`, usage);
   selfNode(hpc);
   hpc.write('admin/speed', `${Number(speed)}\n`);
   return exitOk;

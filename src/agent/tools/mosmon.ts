@@ -1,8 +1,8 @@
 // mosmon: shows the cluster as a bar chart in a terminal. openMosix mosmon(1), docs/reference/openmosix.md 3.4.
-import { defaultMonitorView, helpLines, type MonitorView, handleMonitorKey } from '../../cluster/monitor.ts';
+import { defaultMonitorView, handleMonitorKey, helpLines, type MonitorView } from '../../cluster/monitor.ts';
 import { watch } from '../../cluster/monitor-terminal.ts';
 import { allNodes, findNode, selfNode } from './hpc.ts';
-import { exitOk, toolUsageError, type Tool } from './tool.ts';
+import { exitOk, type Tool, toolUsageError } from './tool.ts';
 
 export const usage = 'mosmon [-w|-v|-V|-a] [-s|-m|-r|-u|-l|-L] [-d] [-t] [-h] [+NODE]';
 

@@ -2,7 +2,7 @@
 import { FarmError } from '../../base/errors.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import { type Hpc, homeJobs, selfNode } from './hpc.ts';
-import { exitOk, toolUsageError, exitNo, type Tool } from './tool.ts';
+import { exitNo, exitOk, type Tool, toolUsageError } from './tool.ts';
 
 export const usage = 'mps [a] [x] [r] [-e] [[-p] PID...] [--ominfo|--ominfol]';
 
@@ -31,7 +31,8 @@ export const mps: Tool = async (args, { hpc, out, ps }) => {
   if (bad !== undefined) throw toolUsageError(`"${bad}" is not an option of mps`, usage);
   // If no process matches, ps prints the heading alone.
   const listed = await ps(['o', 'pid,tty,stat,time,args', ...selection.flatMap(toPsSelection)]);
-  if (!/^ *PID /.test(listed)) throw new FarmError('ps.failed', `ps does not list the processes: ${listed.trim().split('\n')[0]}`);
+  if (!/^ *PID /.test(listed))
+    throw new FarmError('ps.failed', `ps does not list the processes: ${listed.trim().split('\n')[0]}`);
   out(formatProcessTable(listed, createProcessLocator(hpc), info));
   return /\n./.test(listed) ? exitOk : exitNo;
 };
@@ -43,28 +44,37 @@ function toPsSelection(word: string): readonly string[] {
   return [...(chosen === '' ? [] : [chosen]), ...(pids === undefined ? [] : [`-p${pids}`])];
 }
 
-/** Adds the node to ps output. TIME is the job's, not its idle mosrun's. NMIGS, LOCK and CANTMOVE are `-` for non-jobs. */
+/**
+ * Adds the node to ps output. TIME is the job's, not its idle mosrun's. NMIGS, LOCK and CANTMOVE are `-` for non-jobs.
+ */
 export function formatProcessTable(ps: string, locate: ProcessLocator, info: string | undefined): string {
   const [, ...lines] = ps.trimEnd().split('\n');
   const rows = lines.flatMap((line) => {
-    const [, pid = '', tty = '', stat = '', time = '', command = ''] = /^\s*(\d+)\s+(\S+)\s+(\S+)\s+(\S+)\s?(.*)$/.exec(line) ?? [];
+    const [, pid = '', tty = '', stat = '', time = '', command = ''] =
+      /^\s*(\d+)\s+(\S+)\s+(\S+)\s+(\S+)\s?(.*)$/.exec(line) ?? [];
     const { job } = locate(pid);
     return pid === '' ? [] : [{ pid, tty, stat, time: job === undefined ? time : formatPsTime(job.used), command }];
   });
   const node = (pid: string): string => String(locate(pid).node).padStart(4);
   if (info === undefined) {
     const body = rows.map(
-      ({ pid, tty, stat, time, command }) => `${pid.padStart(7)} ${tty.padEnd(8)} ${node(pid)} ${stat.padEnd(4)} ${time.padStart(8)} ${command}`,
+      ({ pid, tty, stat, time, command }) =>
+        `${pid.padStart(7)} ${tty.padEnd(8)} ${node(pid)} ${stat.padEnd(4)} ${time.padStart(8)} ${command}`,
     );
-    return [`${'PID'.padStart(7)} ${'TTY'.padEnd(8)} NODE STAT ${'TIME'.padStart(8)} COMMAND`, ...body].map((line) => `${line}\n`).join('');
+    return [`${'PID'.padStart(7)} ${'TTY'.padEnd(8)} NODE STAT ${'TIME'.padStart(8)} COMMAND`, ...body]
+      .map((line) => `${line}\n`)
+      .join('');
   }
   const long = info === '--ominfol';
   const body = rows.map(({ pid, tty, command }) => {
     const { job } = locate(pid);
-    const [nmigs, lock, cantmove] = job === undefined ? ['-', '-', '-'] : [String(job.moves), job.locked ? '1' : '0', job.obstacles[0]?.code ?? '-'];
+    const [nmigs, lock, cantmove] =
+      job === undefined ? ['-', '-', '-'] : [String(job.moves), job.locked ? '1' : '0', job.obstacles[0]?.code ?? '-'];
     return `${pid.padStart(7)} ${node(pid)} ${nmigs.padStart(5)} ${lock.padEnd(4)} ${cantmove.padEnd(8)} ${long ? `${tty.padEnd(8)} ` : ''}${command}`;
   });
-  return [`${'PID'.padStart(7)} NODE NMIGS LOCK CANTMOVE ${long ? `${'TTY'.padEnd(8)} ` : ''}COMMAND`, ...body].map((line) => `${line}\n`).join('');
+  return [`${'PID'.padStart(7)} NODE NMIGS LOCK CANTMOVE ${long ? `${'TTY'.padEnd(8)} ` : ''}COMMAND`, ...body]
+    .map((line) => `${line}\n`)
+    .join('');
 }
 
 /** [DD-]hh:mm:ss, like ps. */

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { FarmError } from '../../base/errors.ts';
 import { openFullScreen } from '../../base/full-screen.ts';
-import { type ProcessLocator, createProcessLocator } from './mps.ts';
-import { exitOk, toolUsageError, readOptions, type Tool, exitError } from './tool.ts';
+import { createProcessLocator, type ProcessLocator } from './mps.ts';
+import { exitError, exitOk, readOptions, type Tool, toolUsageError } from './tool.ts';
 
 export const usage = 'mtop [-d SECONDS] [-n TIMES] [-c] [-S] [-i]    keys: q, c, S, i';
 
@@ -24,7 +24,11 @@ export const mtop: Tool = async (args, { hpc }) => {
   const { stdin, stdout } = process;
   // With -n, print plain text, since the alternate screen vanishes on exit.
   if (options.times !== undefined || !stdout.isTTY || !stdin.isTTY) {
-    return startTop(options, stdout.columns ?? maxWidth, (frame) => void stdout.write(`${withNodes(frame, createProcessLocator(hpc)).join('\n')}\n`)).ended;
+    return startTop(
+      options,
+      stdout.columns ?? maxWidth,
+      (frame) => void stdout.write(`${withNodes(frame, createProcessLocator(hpc)).join('\n')}\n`),
+    ).ended;
   }
   let running: TopProcess | undefined;
   let quit = false;
@@ -43,7 +47,9 @@ export const mtop: Tool = async (args, { hpc }) => {
     // Restart top when a switch or the terminal size changes.
     while (!quit) {
       const { columns, rows } = screen.size();
-      running = startTop(options, columns, (frame) => screen.draw(fitted(withNodes(frame, createProcessLocator(hpc)), columns, rows)));
+      running = startTop(options, columns, (frame) =>
+        screen.draw(fitted(withNodes(frame, createProcessLocator(hpc)), columns, rows)),
+      );
       const status = await running.ended;
       if (!running.stopped) return status;
     }
@@ -61,7 +67,8 @@ function parse(args: readonly string[]): MtopOptions {
       if (/[cSi]/.test(letter)) options.switches.add(letter);
       continue;
     }
-    if (!/^\d{1,6}(\.\d{1,2})?$/.test(value) || Number(value) === 0) throw toolUsageError(`-${letter} needs a number`, usage);
+    if (!/^\d{1,6}(\.\d{1,2})?$/.test(value) || Number(value) === 0)
+      throw toolUsageError(`-${letter} needs a number`, usage);
     if (letter === 'd') options.delay = value;
     else options.times = value;
   }
@@ -75,8 +82,19 @@ interface TopProcess {
 }
 
 /** Runs top and emits each frame when the next one starts or output pauses. */
-function startTop({ delay, times, switches }: MtopOptions, columns: number, onFrame: (frame: string) => void): TopProcess {
-  const args = ['-b', '-d', delay, '-w', String(Math.min(maxWidth, Math.max(columns - 3, 40))), ...[...switches].map((letter) => `-${letter}`)];
+function startTop(
+  { delay, times, switches }: MtopOptions,
+  columns: number,
+  onFrame: (frame: string) => void,
+): TopProcess {
+  const args = [
+    '-b',
+    '-d',
+    delay,
+    '-w',
+    String(Math.min(maxWidth, Math.max(columns - 3, 40))),
+    ...[...switches].map((letter) => `-${letter}`),
+  ];
   if (times !== undefined) args.push('-n', times);
   const child = spawn('top', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let text = '';
@@ -119,11 +137,13 @@ export function withNodes(frame: string, locate: ProcessLocator): readonly strin
   const heading = lines[at];
   if (heading === undefined) return lines;
   const [pidEnd, cpuEnd, timeEnd] = [endOf(heading, 'PID'), endOf(heading, '%CPU'), endOf(heading, 'TIME+')];
-  const withColumn = (line: string, text: string): string => `${line.slice(0, pidEnd)} ${text.padStart(2)}${line.slice(pidEnd)}`;
+  const withColumn = (line: string, text: string): string =>
+    `${line.slice(0, pidEnd)} ${text.padStart(2)}${line.slice(pidEnd)}`;
   const busy = (line: string): number => Number(/\S*$/.exec(line.slice(0, cpuEnd))?.[0].replace(',', '.')) || 0;
   const rows = lines.slice(at + 1).map((line) => {
     const { node, job } = locate(/\d+/.exec(line)?.[0] ?? '');
-    const jobLine = job === undefined ? line : withCell(withCell(line, cpuEnd, percentOf(job.cpu)), timeEnd, minutesOf(job.used));
+    const jobLine =
+      job === undefined ? line : withCell(withCell(line, cpuEnd, percentOf(job.cpu)), timeEnd, minutesOf(job.used));
     return { busy: busy(jobLine), line: withColumn(jobLine, String(node)) };
   });
   const sorted = rows.sort((one, other) => other.busy - one.busy).map(({ line }) => line);

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { localAddresses } from '../../base/network/local-addresses.ts';
 import type { Hpc } from './hpc.ts';
 import type { ToolEnvironment } from './tool.ts';

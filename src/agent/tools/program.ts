@@ -1,14 +1,15 @@
-// Multi-call program for the node tools, selected by invocation name or first argument. Loading this module must have no side effects or I/O, because the startup snapshot is built on another machine.
+// Multi-call program for the node tools, selected by invocation name or first argument. Loading this module must have
+// no side effects or I/O, because the startup snapshot is built on another machine.
 import { basename } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { quickTools } from './tool-server.ts';
 import { hpcMountPoint, openHpc } from './hpc.ts';
 import { mosmon, usage as mosmonUsage } from './mosmon.ts';
 import { mtop, usage as mtopUsage } from './mtop.ts';
 import { processToolEnvironment } from './process-environment.ts';
 import { setpe, usage as setpeUsage } from './setpe.ts';
 import { showmap, usage as showmapUsage } from './showmap.ts';
-import { formatToolError, exitOk, type NamedTool, runNamedTool, exitError } from './tool.ts';
+import { exitError, exitOk, formatToolError, type NamedTool, runNamedTool } from './tool.ts';
+import { quickTools } from './tool-server.ts';
 
 const tools: Readonly<Record<string, NamedTool>> = {
   setpe: { run: setpe, usage: setpeUsage },
@@ -26,7 +27,18 @@ export async function runTool(): Promise<void> {
   const [name, args] = Object.hasOwn(tools, called) ? [called, process.argv.slice(2)] : [first, rest];
   const tool = Object.hasOwn(tools, name) ? tools[name] : undefined;
   if (tool === undefined) {
-    process.stderr.write(formatToolError('farm-tools', new FarmError('usage', `"${name}" is none of the tools`, `they are ${Object.keys(tools).join(', ')}`)));
+    process.stderr.write(
+      formatToolError(
+        'farm-tools',
+        new FarmError('usage', `"${name}" is none of the tools`, `they are ${Object.keys(tools).join(', ')}`),
+      ),
+    );
     process.exitCode = exitError;
-  } else process.exitCode = await runNamedTool(name, tool, args, processToolEnvironment(openHpc(process.env['FARM_HPC'] ?? hpcMountPoint)));
+  } else
+    process.exitCode = await runNamedTool(
+      name,
+      tool,
+      args,
+      processToolEnvironment(openHpc(process.env['FARM_HPC'] ?? hpcMountPoint)),
+    );
 }

@@ -5,7 +5,7 @@ import { type Hosts, parseHosts } from '../../cluster/map/hosts.ts';
 import { parseMap } from '../../cluster/map/map.ts';
 import { type ClusterMap, expandMap, ownId } from '../../cluster/map/nodes.ts';
 import { selfNode } from './hpc.ts';
-import { exitOk, toolUsageError, exitNo, readOptions, type Tool, type ToolEnvironment } from './tool.ts';
+import { exitNo, exitOk, readOptions, type Tool, type ToolEnvironment, toolUsageError } from './tool.ts';
 
 export const usage = `setpe -w|-W [-n inet] [-c] [-p ID] [-g 0|1|2] [-f FILE|-]
 setpe -r [-f FILE|-]
@@ -58,11 +58,18 @@ function parse(args: readonly string[]): SetpeRequest {
     usage,
   );
   const values = new Map(options.map(({ letter, value }) => [`-${letter}`, value]));
-  const actions = ['-w', '-W', '-r', '-off'].filter((action) => values.has(action) || (action === '-off' && args.includes(action)));
+  const actions = ['-w', '-W', '-r', '-off'].filter(
+    (action) => values.has(action) || (action === '-off' && args.includes(action)),
+  );
   if (actions.length > 1) throw toolUsageError(`${actions.join(' and ')} cannot be combined`, usage);
   const net = values.get('-n');
-  if (net !== undefined && net !== 'inet') throw toolUsageError(`"${net}" is not a supported network type: only inet is`, usage);
-  const common = { id: number(values.get('-p'), '-p', 1, 65_535), gateways: number(values.get('-g'), '-g', 0, 2), file: values.get('-f') };
+  if (net !== undefined && net !== 'inet')
+    throw toolUsageError(`"${net}" is not a supported network type: only inet is`, usage);
+  const common = {
+    id: number(values.get('-p'), '-p', 1, 65_535),
+    gateways: number(values.get('-g'), '-g', 0, 2),
+    file: values.get('-f'),
+  };
   const [action] = actions;
   if (action === '-r') return { action: 'read', ...common };
   if (action === '-off') return { action: 'off', ...common };
@@ -80,11 +87,17 @@ function number(text: string | undefined, option: string, min: number, max: numb
 }
 
 /** Validates the table for this machine before it is sent to the agent. */
-function check(text: string, source: string, request: SetpeRequest, env: ToolEnvironment): { readonly id: number; readonly map: ClusterMap } {
+function check(
+  text: string,
+  source: string,
+  request: SetpeRequest,
+  env: ToolEnvironment,
+): { readonly id: number; readonly map: ClusterMap } {
   const { entries, warnings } = parseMap(text, source);
   const hosts = parseHosts(env.readText('/etc/hosts'));
   const map = expandMap(entries, hosts, source);
-  for (const { line, message } of warnings) env.stderr(`setpe: warning: ${source}${line === undefined ? '' : ` line ${line}`}: ${message}\n`);
+  for (const { line, message } of warnings)
+    env.stderr(`setpe: warning: ${source}${line === undefined ? '' : ` line ${line}`}: ${message}\n`);
   const local = env.addresses();
   const id = ownNumber(
     map,
@@ -97,21 +110,35 @@ function check(text: string, source: string, request: SetpeRequest, env: ToolEnv
   return { id, map };
 }
 
-/** Finds this machine's id by trying all its addresses; the host name appears only in messages. openMosix resolved the host name, and usually failed on 127.0.0.1 in /etc/hosts. */
-function ownNumber(map: ClusterMap, local: readonly Ipv4[], wanted: number | undefined, source: string, env: ToolEnvironment, hosts: Hosts): number {
+/**
+ * Finds this machine's id by trying all its addresses; the host name appears only in messages. openMosix resolved the
+ * host name, and usually failed on 127.0.0.1 in /etc/hosts.
+ */
+function ownNumber(
+  map: ClusterMap,
+  local: readonly Ipv4[],
+  wanted: number | undefined,
+  source: string,
+  env: ToolEnvironment,
+  hosts: Hosts,
+): number {
   const named = hosts.get(env.hostname.toLowerCase()) ?? [];
   const isLoopbackName = named.length > 0 && named.every((address) => address.startsWith('127.'));
   if (wanted !== undefined) return verifyRequestedId(map, local, wanted, source);
   try {
     const id = ownId(map, local, source);
     if (isLoopbackName)
-      env.stderr(`setpe: note: ${env.hostname} is ${named[0]} in /etc/hosts; took ${map.addresses.get(id) ?? 'an address'} of an interface instead\n`);
+      env.stderr(
+        `setpe: note: ${env.hostname} is ${named[0]} in /etc/hosts; took ${map.addresses.get(id) ?? 'an address'} of an interface instead\n`,
+      );
     return id;
   } catch (error) {
     if (!(error instanceof FarmError) || error.code !== 'map.self') throw error;
     const mine = named[0] ?? local.find((address) => !address.startsWith('127.')) ?? parseIpv4('127.0.0.1');
     const interfaces = env.addresses().map((each) => `${each.interface} ${each.address}`);
-    const fix = isLoopbackName ? `In /etc/hosts, move ${env.hostname} from the line of ${named[0]} to one with its network address, or add` : 'Add';
+    const fix = isLoopbackName
+      ? `In /etc/hosts, move ${env.hostname} from the line of ${named[0]} to one with its network address, or add`
+      : 'Add';
     throw new FarmError(
       'map.self',
       `the supplied table is well-formed, but my IP address (${mine}) is not there; this machine has: ${interfaces.join(', ')}`,
@@ -127,7 +154,9 @@ function verifyRequestedId(map: ClusterMap, local: readonly Ipv4[], wanted: numb
   const address = map.addresses.get(wanted);
   throw new FarmError(
     'map.self',
-    address === undefined ? `${source} has no node ${wanted}` : `node ${wanted} has the address ${address} in ${source}, which this machine does not have`,
+    address === undefined
+      ? `${source} has no node ${wanted}`
+      : `node ${wanted} has the address ${address} in ${source}, which this machine does not have`,
     'a node is identified by its address: correct the table or the address',
   );
 }

@@ -2,7 +2,7 @@
 import { parseMap } from '../../cluster/map/map.ts';
 import type { MapEntry } from '../../cluster/map/map-entry.ts';
 import { selfNode } from './hpc.ts';
-import { exitOk, toolUsageError, type Tool } from './tool.ts';
+import { exitOk, type Tool, toolUsageError } from './tool.ts';
 
 export const usage = 'showmap';
 

@@ -1,14 +1,15 @@
-// Runs simple tools inside the agent, saving /usr/lib/farm/start a Node.js startup (docs/decisions/hpc.md). The script writes its arguments to a file named by its pid, reads replies on descriptor 3 and supplies ps output on 4.
-// Line prefixes: `t` accepted, `1` stdout, `2` stderr, `p` arguments for ps, `x` exit status, `n` fall back to Node.js.
+// Runs simple tools inside the agent, saving /usr/lib/farm/start a Node.js startup (docs/decisions/hpc.md). The script
+// writes its arguments to a file named by its pid, reads replies on descriptor 3 and supplies ps output on 4. Line
+// prefixes: `t` accepted, `1` stdout, `2` stderr, `p` arguments for ps, `x` exit status, `n` fall back to Node.js.
 import { closeSync, constants, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { O_PATH } from '../../tree/disk/descriptors.ts';
 import type { Tree } from '../../tree/tree.ts';
-import { statOf, readTextOrEmpty } from '../jobs/criu/processes.ts';
+import { readTextOrEmpty, statOf } from '../jobs/criu/processes.ts';
 import { createDeputiesDirectory, removeEntry, watchDeputies } from '../jobs/home/deputies-directory.ts';
 import { isResourceError } from '../jobs/home/deputy-files.ts';
 import { reopen } from '../jobs/streams/pipes.ts';
@@ -42,7 +43,10 @@ interface Request {
   readonly args: readonly string[];
 }
 
-/** Serves requests in `directory` from the /hpc tree and returns a stop function. Throws if the directory cannot be created. */
+/**
+ * Serves requests in `directory` from the /hpc tree and returns a stop function. Throws if the directory cannot be
+ * created.
+ */
 export function startToolServer(tree: Tree, log: Log, directory = '/run/farm-agent/tools'): () => void {
   /** The uid of each running tool, by reply pipe. */
   const running = new Map<Socket, number>();
@@ -54,10 +58,12 @@ export function startToolServer(tree: Tree, log: Log, directory = '/run/farm-age
       const request = readRequestFile(path, Number(pid));
       if (request === undefined) return;
       const tool = Object.hasOwn(quickTools, request.name) ? quickTools[request.name] : undefined;
-      if (tool === undefined || readTextOrEmpty(`/proc/${pid}/comm`) !== `${request.name}\n`) throw new FarmError('tool.refused', 'its process is not a tool');
+      if (tool === undefined || readTextOrEmpty(`/proc/${pid}/comm`) !== `${request.name}\n`)
+        throw new FarmError('tool.refused', 'its process is not a tool');
       const lines = pipeOf(request, pipes.lines, 'write');
       removeEntry(path);
-      if (isClosed || [...running.values()].filter((uid) => uid === request.uid).length >= maxToolsPerUser) lines.end('n\n');
+      if (isClosed || [...running.values()].filter((uid) => uid === request.uid).length >= maxToolsPerUser)
+        lines.end('n\n');
       else await serve(request, tool, lines);
     } catch (error) {
       // inotify also reports our own deletion. Resource shortages are retried on the next poll.
@@ -75,7 +81,10 @@ export function startToolServer(tree: Tree, log: Log, directory = '/run/farm-age
     if (lines.writable) lines.end(`x${status}\n`);
   }
 
-  const found = (pid: string): void => void handleRequest(pid).catch((error: unknown) => log('warn', 'tool.refused', { file: directory, reason: errorMessage(error) }));
+  const found = (pid: string): void =>
+    void handleRequest(pid).catch((error: unknown) =>
+      log('warn', 'tool.refused', { file: directory, reason: errorMessage(error) }),
+    );
   createDeputiesDirectory(directory);
   const unwatch = watchDeputies(directory, log, found);
   return () => {
@@ -92,7 +101,8 @@ function readRequestFile(path: string, pid: number): Request | undefined {
   const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     const stat = fstatSync(fd);
-    if (!stat.isFile() || stat.nlink !== 1 || stat.size > maxRequestBytes) throw new FarmError('tool.refused', 'this is not a request');
+    if (!stat.isFile() || stat.nlink !== 1 || stat.size > maxRequestBytes)
+      throw new FarmError('tool.refused', 'this is not a request');
     const bytes = Buffer.alloc(stat.size);
     const [name = '', ...args] = bytes.toString('utf8', 0, readSync(fd, bytes)).split('\0');
     if (args.pop() === '\n') return { pid, uid: stat.uid, name, args };
@@ -108,7 +118,8 @@ function pipeOf({ pid, uid }: Request, fd: number, side: 'read' | 'write'): Sock
   const held = openSync(`/proc/${pid}/fd/${fd}`, O_PATH);
   try {
     const stat = fstatSync(held);
-    if (!stat.isFIFO() || stat.uid !== uid) throw new FarmError('tool.refused', `descriptor ${fd} is not a pipe of user ${uid}`);
+    if (!stat.isFIFO() || stat.uid !== uid)
+      throw new FarmError('tool.refused', `descriptor ${fd} is not a pipe of user ${uid}`);
     const pipe = new Socket({ fd: reopen('self', held, side), readable: side === 'read', writable: side === 'write' });
     return pipe.on('error', () => pipe.destroy()); // the client has exited
   } finally {

@@ -1,7 +1,7 @@
 // The common interface of the node tools. Exit status: 0 success, 1 negative result, 2 error.
-import { FarmError, errorMessage } from '../../base/errors.ts';
-import { type Option, parseShortOptions } from '../../base/short-options.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { LocalAddress } from '../../base/network/local-addresses.ts';
+import { type Option, parseShortOptions } from '../../base/short-options.ts';
 import type { Hpc } from './hpc.ts';
 
 /** All of a tool's I/O. */
@@ -33,7 +33,12 @@ export const exitNo = 1;
 export const exitError = 2;
 
 /** Runs a tool or shows its usage, and returns the exit status. Errors go to stderr. */
-export async function runNamedTool(name: string, { run, usage }: NamedTool, args: readonly string[], env: ToolEnvironment): Promise<number> {
+export async function runNamedTool(
+  name: string,
+  { run, usage }: NamedTool,
+  args: readonly string[],
+  env: ToolEnvironment,
+): Promise<number> {
   try {
     if (!args.includes('--help')) return await run(args, env);
     env.out(`usage: ${usage.replaceAll('\n', '\n       ')}\n`);
@@ -49,13 +54,22 @@ export function formatToolError(name: string, error: unknown): string {
   return `${name}: ${errorMessage(error)}\n${hint === undefined ? '' : `  ${hint}\n`}`;
 }
 
-/** Parses an options-only command line: flags in `plain`, options with values in `valued`. Throws `FarmError` `usage`. */
-export function readOptions(args: readonly string[], tool: string, plain: string, valued: string, usage: string): readonly Option[] {
+/**
+ * Parses an options-only command line: flags in `plain`, options with values in `valued`. Throws `FarmError` `usage`.
+ */
+export function readOptions(
+  args: readonly string[],
+  tool: string,
+  plain: string,
+  valued: string,
+  usage: string,
+): readonly Option[] {
   const found: Option[] = [];
   const rest = [...args];
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
     const options = arg.startsWith('-') ? parseShortOptions(arg, rest, (letter) => valued.includes(letter)) : [];
-    if (options.length === 0 || options.some(({ letter }) => !(plain + valued).includes(letter))) throw toolUsageError(`"${arg}" is not an option of ${tool}`, usage);
+    if (options.length === 0 || options.some(({ letter }) => !(plain + valued).includes(letter)))
+      throw toolUsageError(`"${arg}" is not an option of ${tool}`, usage);
     const missing = options.find(({ letter, value }) => value === undefined && valued.includes(letter));
     if (missing !== undefined) throw toolUsageError(`-${missing.letter} needs a value`, usage);
     found.push(...options);

@@ -1,11 +1,12 @@
-// why: shows where a job runs, what blocks its migration, and the balancer's decision. Replaces openMosix's /proc/PID/cantmove.
+// why: shows where a job runs, what blocks its migration, and the balancer's decision. Replaces openMosix's
+// /proc/PID/cantmove.
 import { existsSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import type { AdminFlags } from '../../cluster/entry.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
 import { allNodes, jobOrProcess, selfNode } from './hpc.ts';
 import { findStartedJob, jobCgroup } from './job-of-process.ts';
-import { exitOk, toolUsageError, exitNo, type Tool } from './tool.ts';
+import { exitNo, exitOk, type Tool, toolUsageError } from './tool.ts';
 
 export const usage = 'why PID';
 
@@ -17,13 +18,17 @@ export const why: Tool = async (args, env) => {
   const nodes = new Map(allNodes(hpc).map((node) => [node.id, node]));
   const name = (id: number): string => nodes.get(id)?.name ?? 'unknown';
   const guest = jobCgroup(pid, env);
-  const job = (await findStartedJob(pid, self.id, env)) ?? (guest === undefined ? jobOrProcess(hpc, Number(pid)) : undefined);
+  const job =
+    (await findStartedJob(pid, self.id, env)) ?? (guest === undefined ? jobOrProcess(hpc, Number(pid)) : undefined);
   if (job === undefined) {
     if (guest !== undefined) {
-      out(`process ${pid} belongs to job ${guest.deputy} of node ${guest.home} (${name(guest.home)})\n  there: why ${guest.deputy}\n`);
+      out(
+        `process ${pid} belongs to job ${guest.deputy} of node ${guest.home} (${name(guest.home)})\n  there: why ${guest.deputy}\n`,
+      );
       return exitNo;
     }
-    if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`, 'mps ax lists them');
+    if (!existsSync(`/proc/${pid}`))
+      throw new FarmError('process.unknown', `there is no process ${pid}`, 'mps ax lists them');
     out(
       `process ${pid} is not a job: it was not started with mosrun, so it stays on this node\n  start it with: mosrun COMMAND\n  or let all programs move: openmosix: { adopt: users } in farm.yaml\n`,
     );
@@ -38,18 +43,28 @@ export const why: Tool = async (args, env) => {
 };
 
 /** Returns the output lines, with hints indented below their reasons. `flags`: those of the job's node, if known. */
-export function explainJob(job: HpcJob, flags: AdminFlags | undefined, name: (id: number) => string): readonly string[] {
+export function explainJob(
+  job: HpcJob,
+  flags: AdminFlags | undefined,
+  name: (id: number) => string,
+): readonly string[] {
   const { pid, command, node, atHome, moves, goingTo, obstacles: blockers, locked, holds, thinks, asked, saved } = job;
   const where = atHome ? 'at home' : `on node ${node} (${name(node)})`;
   const history = moves === 0 ? 'where it began' : moves === 1 ? 'after 1 move' : `after ${moves} moves`;
-  const lines = [job.isPlain ? `process ${pid} (${command}) runs here; it is adopted when it is to move` : `job ${pid} (${command}) runs ${where}, ${history}`];
+  const lines = [
+    job.isPlain
+      ? `process ${pid} (${command}) runs here; it is adopted when it is to move`
+      : `job ${pid} (${command}) runs ${where}, ${history}`,
+  ];
   if (goingTo !== undefined) lines.push(`it is on its way to node ${goingTo} (${name(goingTo)})`);
   for (const { message, remedy } of blockers) lines.push(`it cannot move: ${message}`, `  ${remedy}`);
   if (locked) lines.push('it is locked: the balancer leaves it where it is', `  echo 0 > /hpc/jobs/${pid}/lock`);
   for (const hold of holds) lines.push(`it stays for now: ${hold}`);
   if (flags?.stay && atHome) lines.push('this node has stay set: no job leaves it by itself', '  mosctl nostay');
-  else if (flags?.stay) lines.push(`node ${node} (${name(node)}) has stay set: no job leaves it by itself`, '  there: mosctl nostay');
-  else if (flags?.lstay && atHome) lines.push('this node has lstay set: its own jobs do not leave it by themselves', '  mosctl nolstay');
+  else if (flags?.stay)
+    lines.push(`node ${node} (${name(node)}) has stay set: no job leaves it by itself`, '  there: mosctl nostay');
+  else if (flags?.lstay && atHome)
+    lines.push('this node has lstay set: its own jobs do not leave it by themselves', '  mosctl nolstay');
   if (asked.startsWith('failed') && !job.isPlain) lines.push(`the last request failed${asked.slice('failed'.length)}`);
   if (lines.length === 1) lines.push('nothing holds it');
   lines.push(...saved);

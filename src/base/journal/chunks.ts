@@ -15,7 +15,10 @@ export interface JournalChunk {
   readonly line: number;
 }
 
-/** Yields the lines present when reading starts, except a torn last line. A missing file is empty. Safe while another process appends. */
+/**
+ * Yields the lines present when reading starts, except a torn last line. A missing file is empty. Safe while another
+ * process appends.
+ */
 export function* readJournalChunks(path: string): Iterable<JournalChunk> {
   const fd = openIfExists(path);
   if (fd === undefined) return;
@@ -51,7 +54,10 @@ function openIfExists(path: string): number | undefined {
   }
 }
 
-/** Returns the size of the file without a torn last line. Searches from the end, so that a torn line of any length takes no memory. */
+/**
+ * Returns the size of the file without a torn last line. Searches from the end, so that a torn line of any length takes
+ * no memory.
+ */
 function intactSize(fd: number): number {
   const { size } = fstatSync(fd);
   const buffer = Buffer.allocUnsafeSlow(Math.min(searchBytes, size));

@@ -1,20 +1,48 @@
 // Keeps state across crashes, in an append-only file of JSON lines that is synced and compacted.
 
-import { close, closeSync, fdatasync, fstatSync, fsync, fsyncSync, ftruncateSync, open, openSync, renameSync, rmSync, statSync } from 'node:fs';
+import {
+  close,
+  closeSync,
+  fdatasync,
+  fstatSync,
+  fsync,
+  fsyncSync,
+  ftruncateSync,
+  open,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
-import { FarmError, errorMessage } from '../errors.ts';
-import { type DamageHandler, encodeEntry, encodeEntries, parse, replayAll, type ReplacementFile, slices, write, writeAll, writePending } from './lines.ts';
-import { readJournalChunks } from './chunks.ts';
+import { errorMessage, FarmError } from '../errors.ts';
 import { chownToDirectoryOwner } from '../owner.ts';
-import { runToCompletion, runCooperatively, type Steps } from '../steps.ts';
+import { runCooperatively, runToCompletion, type Steps } from '../steps.ts';
+import { readJournalChunks } from './chunks.ts';
+import {
+  type DamageHandler,
+  encodeEntries,
+  encodeEntry,
+  parse,
+  type ReplacementFile,
+  replayAll,
+  slices,
+  write,
+  writeAll,
+  writePending,
+} from './lines.ts';
 
 const fdatasyncAsync = promisify(fdatasync);
 const fsyncAsync = promisify(fsync);
 const openAsync = promisify(open);
 const closeAsync = promisify(close);
 
-/** Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn last line is truncated on open. `append` does not sync: `stable()` resolves when all earlier entries are on disk. After a failed sync, `stable()` rejects until `compact` replaces the file. */
+/**
+ * Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn last line is truncated on open.
+ * `append` does not sync: `stable()` resolves when all earlier entries are on disk. After a failed sync, `stable()`
+ * rejects until `compact` replaces the file.
+ */
 export class Journal<Entry> {
   private readonly path: string;
   private fd: number;
@@ -24,7 +52,10 @@ export class Journal<Entry> {
   private syncing: Promise<void> | undefined;
   private queued: Promise<void> | undefined;
   private closed = false;
-  /** Set after a failed sync. The kernel may have dropped the dirty pages, which a second fdatasync(2) would not report, so the file must be rewritten. */
+  /**
+   * Set after a failed sync. The kernel may have dropped the dirty pages, which a second fdatasync(2) would not report,
+   * so the file must be rewritten.
+   */
   private lost = false;
   private compacting: Promise<boolean> | undefined;
   private successor: ReplacementFile | undefined;
@@ -39,7 +70,10 @@ export class Journal<Entry> {
     this.size = size;
   }
 
-  /** Opens or creates the file and replays its entries, oldest first. Throws `journal.damaged` unless a `damaged` handler is given; then damaged lines are skipped, including those `replay` rejects with that code. */
+  /**
+   * Opens or creates the file and replays its entries, oldest first. Throws `journal.damaged` unless a `damaged`
+   * handler is given; then damaged lines are skipped, including those `replay` rejects with that code.
+   */
   static open<Entry>(path: string, replay: (entry: Entry) => void, damaged?: DamageHandler): Journal<Entry> {
     return runToCompletion(Journal.opening(path, replay, damaged));
   }
@@ -71,7 +105,10 @@ export class Journal<Entry> {
     this.appendAll([entry]);
   }
 
-  /** Appends all entries in one write(2). On error none is in the file, but a running `compactIncrementally` still includes them. */
+  /**
+   * Appends all entries in one write(2). On error none is in the file, but a running `compactIncrementally` still
+   * includes them.
+   */
   appendAll(entries: readonly Entry[]): void {
     const lines = entries.map(encodeEntry).join('');
     this.successor?.later.push(lines);
@@ -91,7 +128,13 @@ export class Journal<Entry> {
     const { takeover } = this;
     if (takeover !== undefined) return takeover.then(() => this.stable());
     if (this.lost && this.syncing === undefined)
-      return Promise.reject(new FarmError('journal.sync', `${this.path} has lost lines that could not be written to disk`, 'check the disk'));
+      return Promise.reject(
+        new FarmError(
+          'journal.sync',
+          `${this.path} has lost lines that could not be written to disk`,
+          'check the disk',
+        ),
+      );
     if (!this.dirty && this.syncing === undefined) return Promise.resolve();
     if (this.syncing === undefined) return this.sync();
     this.queued ??= this.syncing.then(
@@ -121,13 +164,21 @@ export class Journal<Entry> {
     } catch (error) {
       this.dirty = true; // later callers must not assume the data is on disk
       if (fd === this.fd) this.lost = true;
-      throw new FarmError('journal.sync', `${this.path} could not be written to disk: ${errorMessage(error)}`, 'check the disk', error);
+      throw new FarmError(
+        'journal.sync',
+        `${this.path} could not be written to disk: ${errorMessage(error)}`,
+        'check the disk',
+        error,
+      );
     } finally {
       this.syncing = undefined;
     }
   }
 
-  /** Synchronously replaces the file with `entries` (write, sync, rename). On error either the old file remains, or the new one is in use and `stable` syncs its directory entry. Cancels a running `compactIncrementally`. */
+  /**
+   * Synchronously replaces the file with `entries` (write, sync, rename). On error either the old file remains, or the
+   * new one is in use and `stable` syncs its directory entry. Cancels a running `compactIncrementally`.
+   */
   compact(entries: Iterable<Entry>): void {
     this.stopCompacting();
     const tempPath = `${this.path}.new`;
@@ -163,7 +214,11 @@ export class Journal<Entry> {
     else void this.syncing.then(release, release);
   }
 
-  /** Like `compact`, but yields to the event loop between slices and delays `stable` only at the very end. `entries` is consumed lazily; concurrent appends follow it, even if it already includes them. The old file remains on error, or if `stopCompacting` cancels this (returns false). */
+  /**
+   * Like `compact`, but yields to the event loop between slices and delays `stable` only at the very end. `entries` is
+   * consumed lazily; concurrent appends follow it, even if it already includes them. The old file remains on error, or
+   * if `stopCompacting` cancels this (returns false).
+   */
   compactIncrementally(entries: Iterable<Entry>): Promise<boolean> {
     this.compacting ??= this.replace(entries).finally(() => {
       this.compacting = undefined;
@@ -192,7 +247,8 @@ export class Journal<Entry> {
     try {
       await writeInTurns(encodeEntries(entries));
       await writeInTurns(successor.later.splice(0));
-      await writeInTurns(successor.later.splice(0)); // each pass leaves fewer lines for the last one, which cannot yield
+      // Each pass leaves fewer lines for the last one, which cannot yield.
+      await writeInTurns(successor.later.splice(0));
       await turn(fsyncAsync(successor.fd)); // sync the bulk before blocking `stable`
       this.takeover = new Promise((resolve) => {
         finishTakeover = resolve;
@@ -231,7 +287,8 @@ export class Journal<Entry> {
     try {
       await this.stable();
     } catch (error) {
-      // Lines that failed to sync are still readable. Rewrite them, or the next process would append after a hole on disk.
+      // Lines that failed to sync are still readable. Rewrite them, or the next process would append after a hole on
+      // disk.
       if (this.isInPlace()) this.compact(readJournal<Entry>(this.path));
       throw error;
     } finally {
@@ -250,7 +307,8 @@ function openFile(path: string): number {
 
 /** Replays a journal that another process may be writing, skipping damaged lines. */
 export function replayUndamaged<Entry>(path: string, replay: (entry: Entry) => void, damaged: DamageHandler): void {
-  for (const { text, line } of readJournalChunks(path)) replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
+  for (const { text, line } of readJournalChunks(path))
+    replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
 }
 
 /** Reads every whole entry of a journal that another process may be writing; none if there is no such file. */

@@ -59,7 +59,12 @@ function rethrow(error: FarmError): never {
 }
 
 /** Parses complete lines, numbered from `first`. Passes `journal.damaged` errors to `damaged`. */
-export function* parse<Entry>(path: string, text: Buffer, first: number, damaged: DamageHandler = rethrow): Iterable<Entry> {
+export function* parse<Entry>(
+  path: string,
+  text: Buffer,
+  first: number,
+  damaged: DamageHandler = rethrow,
+): Iterable<Entry> {
   let at = 0;
   for (let line = first; ; line++) {
     const end = text.indexOf(0x0a, at);
@@ -81,7 +86,11 @@ function parseEntry<Entry>(text: string, place: string): Entry | FarmError {
 }
 
 /** Replays the entries, passing `journal.damaged` errors to `damaged`. */
-export function replayAll<Entry>(entries: Iterable<Entry>, replay: (entry: Entry) => void, damaged?: DamageHandler): void {
+export function replayAll<Entry>(
+  entries: Iterable<Entry>,
+  replay: (entry: Entry) => void,
+  damaged?: DamageHandler,
+): void {
   for (const entry of entries) {
     try {
       replay(entry);

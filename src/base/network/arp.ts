@@ -1,7 +1,7 @@
 // Detects address conflicts with ARP probes (RFC 5227 2.1.1), which host firewalls do not drop.
 import { type Ipv4, ipv4Bytes, ipv4FromBytes, type Mac, macBytes, macFromBytes } from '../addresses.ts';
 import { type FilterInstruction, openFrameSocket } from './ethernet-frames.ts';
-import { PendingProbes, type AddressProber, type ProberOptions } from './probe.ts';
+import { type AddressProber, PendingProbes, type ProberOptions } from './probe.ts';
 
 const etherTypeArp = 0x0806;
 const frameBytes = 42;
@@ -18,7 +18,11 @@ const repliesOnly: readonly FilterInstruction[] = [
 ];
 
 /** Never throws: errors go to `onLost`, and the socket is opened again. */
-export function openArp({ interface: name, onOpen, onLost }: ProberOptions & { readonly interface: string }): AddressProber {
+export function openArp({
+  interface: name,
+  onOpen,
+  onLost,
+}: ProberOptions & { readonly interface: string }): AddressProber {
   let ownMac: Mac | undefined;
   const probes = new PendingProbes((address) => ownMac !== undefined && socket.send(arpProbe(ownMac, address)));
   const socket = openFrameSocket({
@@ -69,6 +73,7 @@ export function arpProbe(ownMac: Mac, address: Ipv4): Buffer {
 
 /** Returns the sender of an ARP reply, or undefined for any other frame. */
 export function arpSender(frame: Buffer): { readonly address: Ipv4; readonly mac: Mac } | undefined {
-  if (frame.length < frameBytes || !frame.subarray(14, 20).equals(arpHeader) || frame.readUInt16BE(20) !== 2) return undefined;
+  if (frame.length < frameBytes || !frame.subarray(14, 20).equals(arpHeader) || frame.readUInt16BE(20) !== 2)
+    return undefined;
   return { mac: macFromBytes(frame.subarray(22, 28)), address: ipv4FromBytes(frame.subarray(28, 32)) };
 }

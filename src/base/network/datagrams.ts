@@ -6,13 +6,16 @@ import { constants } from 'node:os';
 import bindDevice from '../../helpers/udp-bind-device.pl' with { type: 'text' };
 import probePort from '../../helpers/udp-probe-port.pl' with { type: 'text' };
 import type { Ipv4 } from '../addresses.ts';
-import { FarmError, errorMessage, systemCode } from '../errors.ts';
+import { errorMessage, FarmError, systemCode } from '../errors.ts';
 import { perlProgram } from '../perl.ts';
 import { interfaceNameError } from './interface-name.ts';
 import { claimPassedSocket } from './passed-sockets.ts';
 
 export interface UdpOptions {
-  /** Listen address. Use `0.0.0.0` to receive broadcasts: Linux does not deliver 255.255.255.255 to a socket bound to a unicast address. */
+  /**
+   * Listen address. Use `0.0.0.0` to receive broadcasts: Linux does not deliver 255.255.255.255 to a socket bound to a
+   * unicast address.
+   */
   readonly address: Ipv4;
   /** Port to listen on; 0 lets the system choose. */
   readonly port: number;
@@ -20,17 +23,24 @@ export interface UdpOptions {
   readonly interface?: string | undefined;
   /** Allows sending to broadcast addresses. */
   readonly broadcast?: boolean;
-  /** Receive buffer in bytes, including kernel overhead. Capped at net.core.rmem_max unless `interface` is set and the process has CAP_NET_ADMIN. */
+  /**
+   * Receive buffer in bytes, including kernel overhead. Capped at net.core.rmem_max unless `interface` is set and the
+   * process has CAP_NET_ADMIN.
+   */
   readonly receiveBuffer?: number;
 }
 
-/** Binds a UDP/IPv4 socket. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `interface.absent`, `interface.bind`. Datagrams arriving before SO_BINDTODEVICE is set are dropped, since no listener exists yet. */
+/**
+ * Binds a UDP/IPv4 socket. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `interface.absent`,
+ * `interface.bind`. Datagrams arriving before SO_BINDTODEVICE is set are dropped, since no listener exists yet.
+ */
 export async function openUdp(options: UdpOptions): Promise<Socket> {
   const { interface: name } = options;
   const passed = claimPassedSocket({ transport: 'udp', ...options });
   if (passed !== undefined) return adoptUdp(passed, options);
   if (name !== undefined) {
-    // Our port 67 sockets need SO_REUSEADDR to coexist until each is bound to its interface. That would hide another server on the same interface, so probe without it first.
+    // Our port 67 sockets need SO_REUSEADDR to coexist until each is bound to its interface. That would hide another
+    // server on the same interface, so probe without it first.
     await runPerlHelper(options, name, probePort, [name, options.address, String(options.port)]);
   }
   const socket = unboundUdp(name !== undefined);
@@ -39,7 +49,8 @@ export async function openUdp(options: UdpOptions): Promise<Socket> {
     if (options.broadcast === true) socket.setBroadcast(true);
     const { receiveBuffer } = options;
     if (receiveBuffer !== undefined) socket.setRecvBufferSize(receiveBuffer);
-    if (name !== undefined) await runPerlHelper(options, name, bindDevice, [name, String(receiveBuffer ?? 0)], descriptor(socket, name));
+    if (name !== undefined)
+      await runPerlHelper(options, name, bindDevice, [name, String(receiveBuffer ?? 0)], descriptor(socket, name));
     return socket;
   } catch (error) {
     socket.close();
@@ -79,7 +90,10 @@ async function adoptUdp(fd: number, options: UdpOptions): Promise<Socket> {
   return socket;
 }
 
-/** Returns the socket's descriptor, for which Node has no public API. `_handle` exists in Node 20, 22 and 24 but is deprecated without replacement (DEP0112), so the warning is suppressed. */
+/**
+ * Returns the socket's descriptor, for which Node has no public API. `_handle` exists in Node 20, 22 and 24 but is
+ * deprecated without replacement (DEP0112), so the warning is suppressed.
+ */
 function descriptor(socket: Socket, name: string): number {
   const { noDeprecation } = process;
   process.noDeprecation = true;
@@ -96,15 +110,28 @@ function descriptor(socket: Socket, name: string): number {
 }
 
 /** Runs a Perl helper with `fd` as descriptor 3. Throws if it exits with an errno. */
-async function runPerlHelper(options: UdpOptions, name: string, program: string, args: readonly string[], fd?: number): Promise<void> {
+async function runPerlHelper(
+  options: UdpOptions,
+  name: string,
+  program: string,
+  args: readonly string[],
+  fd?: number,
+): Promise<void> {
   const refusal = interfaceNameError(name);
   if (refusal !== undefined) throw refusal;
   const status = await new Promise<number | string>((resolve, reject) => {
     // Descriptor 3, not 0 to 2: libuv would clear O_NONBLOCK on those, which the open file shares with our event loop.
-    const child = spawn('perl', ['-e', perlProgram(program), ...args], { stdio: ['ignore', 'ignore', 'ignore', fd ?? 'ignore'] });
+    const child = spawn('perl', ['-e', perlProgram(program), ...args], {
+      stdio: ['ignore', 'ignore', 'ignore', fd ?? 'ignore'],
+    });
     child.once('error', (error) => {
       reject(
-        new FarmError('interface.bind', `cannot bind a socket to ${name}: perl did not start (${errorMessage(error)})`, 'apt-get install perl-base', error),
+        new FarmError(
+          'interface.bind',
+          `cannot bind a socket to ${name}: perl did not start (${errorMessage(error)})`,
+          'apt-get install perl-base',
+          error,
+        ),
       );
     });
     child.once('exit', (code, signal) => resolve(code ?? signal ?? 'nothing'));
@@ -122,7 +149,12 @@ function bindError(options: UdpOptions, code: string, cause?: unknown): FarmErro
   const where = `UDP port ${port}${name === undefined ? ` of ${address}` : ` on ${name}`}`;
   switch (code) {
     case 'EADDRINUSE':
-      return new FarmError('port.taken', `${where} is used by another program`, `find it with: ss -lunp 'sport = :${port}'`, cause);
+      return new FarmError(
+        'port.taken',
+        `${where} is used by another program`,
+        `find it with: ss -lunp 'sport = :${port}'`,
+        cause,
+      );
     case 'EACCES':
     case 'EPERM':
       return new FarmError(
@@ -132,7 +164,12 @@ function bindError(options: UdpOptions, code: string, cause?: unknown): FarmErro
         cause,
       );
     case 'EADDRNOTAVAIL':
-      return new FarmError('address.absent', `${where}: this machine does not have the address ${address}`, 'list its addresses with: ip -br address', cause);
+      return new FarmError(
+        'address.absent',
+        `${where}: this machine does not have the address ${address}`,
+        'list its addresses with: ip -br address',
+        cause,
+      );
     default:
       return new FarmError('interface.bind', `${where} cannot be opened: ${code}`, undefined, cause);
   }

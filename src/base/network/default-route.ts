@@ -18,5 +18,7 @@ export function defaultRoutesIn(table: string): readonly string[] {
     .split('\n')
     .slice(1)
     .map((line) => line.split('\t'))
-    .flatMap(([name, target, , , , , , mask]) => (name !== undefined && target === '00000000' && mask === '00000000' ? [name] : []));
+    .flatMap(([name, target, , , , , , mask]) =>
+      name !== undefined && target === '00000000' && mask === '00000000' ? [name] : [],
+    );
 }

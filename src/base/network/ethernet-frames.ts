@@ -3,11 +3,13 @@
 import packetSocket from '../../helpers/packet-socket.pl' with { type: 'text' };
 import { type Mac, macFromBytes } from '../addresses.ts';
 import { FarmError } from '../errors.ts';
-import { SupervisedChild } from '../supervised-child.ts';
 import { perlProgram } from '../perl.ts';
+import { SupervisedChild } from '../supervised-child.ts';
 import { interfaceNameError } from './interface-name.ts';
 
-/** An instruction of a socket filter (struct sock_filter of linux/filter.h): code, jump if true, jump if false, operand. */
+/**
+ * An instruction of a socket filter (struct sock_filter of linux/filter.h): code, jump if true, jump if false, operand.
+ */
 export type FilterInstruction = readonly [code: number, jt: number, jf: number, k: number];
 
 export interface FrameOptions {
@@ -29,7 +31,10 @@ export interface FrameOptions {
 export interface FrameSocket {
   /** Settles after the first try, when `onOpen` or `onLost` has been called. */
   readonly tried: Promise<void>;
-  /** Sends a frame including its Ethernet header. Returns false if it was dropped because the socket is closed or the queue is full. */
+  /**
+   * Sends a frame including its Ethernet header. Returns false if it was dropped because the socket is closed or the
+   * queue is full.
+   */
   send(frame: Buffer): boolean;
   /** The interface's own address while the socket is open. */
   readonly address: Mac | undefined;
@@ -40,7 +45,9 @@ export interface FrameSocket {
 /** Frames beyond this backlog are dropped, as by a full transmit queue. */
 const sendQueueBytes = 1 << 20;
 
-/** Never throws: errors go to `onLost`, and the socket is opened again. No callback runs before this function returns. */
+/**
+ * Never throws: errors go to `onLost`, and the socket is opened again. No callback runs before this function returns.
+ */
 export function openFrameSocket(options: FrameOptions): FrameSocket {
   const { interface: name, etherType, filter, groups, onFrame, onOpen, onLost } = options;
   let ownMac: Mac | undefined;
@@ -116,7 +123,11 @@ function frameError(name: string, code: string): FarmError {
     case 'ENXIO':
       return new FarmError('interface.absent', `there is no network interface ${name}`, 'list them with: ip -br link');
     case 'ENETDOWN':
-      return new FarmError('interface.down', `the network interface ${name} is down`, `bring it up with: ip link set ${name} up`);
+      return new FarmError(
+        'interface.down',
+        `the network interface ${name} is down`,
+        `bring it up with: ip link set ${name} up`,
+      );
     case 'EACCES':
     case 'EPERM':
       return new FarmError(

@@ -4,7 +4,10 @@ import { type Cidr, parseCidr } from '../addresses.ts';
 import { isInstalled } from '../processes.ts';
 import { localAddresses } from './local-addresses.ts';
 
-/** Returns a lookup from interface to addresses. If ip is missing (`farm doctor` reports that), it covers only interfaces with carrier. */
+/**
+ * Returns a lookup from interface to addresses. If ip is missing (`farm doctor` reports that), it covers only
+ * interfaces with carrier.
+ */
 export function interfaceAddresses(): (nic: string) => readonly Cidr[] {
   const all = isInstalled('ip') ? listedByIp() : localAddresses();
   return (nic) => all.flatMap((each) => (each.interface === nic ? (each.network ?? []) : []));
@@ -14,5 +17,8 @@ function listedByIp(): readonly { readonly interface: string; readonly network: 
   const text = execFileSync('ip', ['-o', '-4', 'address'], { encoding: 'utf8' });
   // The address of a point-to-point link has no prefix length of its own.
   const lines = text.matchAll(/^\d+: (\S+) +inet ([\d.]+)(\/\d+)?/gm);
-  return [...lines].map(([, name = '', address, prefix = '/32']) => ({ interface: name, network: parseCidr(`${address}${prefix}`) }));
+  return [...lines].map(([, name = '', address, prefix = '/32']) => ({
+    interface: name,
+    network: parseCidr(`${address}${prefix}`),
+  }));
 }

@@ -4,5 +4,9 @@ import { FarmError } from '../errors.ts';
 /** Returns an `interface.absent` error if `name` is invalid. */
 export function interfaceNameError(name: string): FarmError | undefined {
   if (/^[^\s/\0]{1,15}$/.test(name)) return undefined;
-  return new FarmError('interface.absent', `"${name}" cannot be the name of a network interface`, 'list the names with: ip -br link');
+  return new FarmError(
+    'interface.absent',
+    `"${name}" cannot be the name of a network interface`,
+    'list the names with: ip -br link',
+  );
 }

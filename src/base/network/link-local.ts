@@ -1,4 +1,5 @@
-// Finds an interface's IPv6 link-local address in /proc/net/if_inet6 (RFC 4862). os.networkInterfaces() omits interfaces without carrier and does not flag tentative addresses.
+// Finds an interface's IPv6 link-local address in /proc/net/if_inet6 (RFC 4862). os.networkInterfaces() omits
+// interfaces without carrier and does not flag tentative addresses.
 import { readFileSync } from 'node:fs';
 import { systemCode } from '../errors.ts';
 
@@ -33,7 +34,8 @@ export function linkLocalIn(table: string, name: string): LinkLocal {
     if (device !== name || Number.parseInt(scope, 16) !== linkScope || !/^[0-9a-f]{32}$/.test(address)) continue;
     const state = Number.parseInt(flags, 16);
     if ((state & flag.duplicate) !== 0) continue;
-    if ((state & flag.tentative) === 0 || (state & flag.optimistic) !== 0) return { kind: 'address', address: Buffer.from(address, 'hex') };
+    if ((state & flag.tentative) === 0 || (state & flag.optimistic) !== 0)
+      return { kind: 'address', address: Buffer.from(address, 'hex') };
     found = { kind: 'tentative' };
   }
   return found;

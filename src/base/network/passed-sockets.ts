@@ -1,4 +1,5 @@
-// systemd socket activation (sd_listen_fds(3)). A socket's address comes from /proc/net, its interface from its name. Services prefer a passed socket, since they may lack the privilege to bind one.
+// systemd socket activation (sd_listen_fds(3)). A socket's address comes from /proc/net, its interface from its name.
+// Services prefer a passed socket, since they may lack the privilege to bind one.
 import { readFileSync, readlinkSync } from 'node:fs';
 import { endianness } from 'node:os';
 import { type Ipv4, ipv4FromBytes } from '../addresses.ts';
@@ -27,20 +28,29 @@ export const boundSocketPrefix = 'card.';
 
 const hint = 'regenerate the units: farm unit --sockets';
 
-/** Returns the sockets passed by systemd. Throws `FarmError` `sockets.passed` unless each is a bound IPv4 TCP or UDP socket. */
+/**
+ * Returns the sockets passed by systemd. Throws `FarmError` `sockets.passed` unless each is a bound IPv4 TCP or UDP
+ * socket.
+ */
 export function passedSockets(environment: NodeJS.ProcessEnv, pid: number): readonly PassedSocket[] {
   const { LISTEN_PID, LISTEN_FDS, LISTEN_FDNAMES } = environment;
   if (LISTEN_PID !== String(pid) || LISTEN_FDS === undefined) return [];
   const count = Number(LISTEN_FDS);
-  if (!/^\d+$/.test(LISTEN_FDS) || count > maxDescriptors) throw new FarmError('sockets.passed', `LISTEN_FDS is "${LISTEN_FDS}"`, hint);
+  if (!/^\d+$/.test(LISTEN_FDS) || count > maxDescriptors)
+    throw new FarmError('sockets.passed', `LISTEN_FDS is "${LISTEN_FDS}"`, hint);
   const names = LISTEN_FDNAMES?.split(':') ?? [];
   const bound = boundSockets((transport) => readFileSync(`/proc/self/net/${transport}`, 'latin1'));
   return Array.from({ length: count }, (_, index) => {
     const descriptor = firstDescriptor + index;
     const name = names[index] ?? '';
     const endpoint = bound.get(inodeOf(descriptor));
-    if (endpoint === undefined) throw new FarmError('sockets.passed', `socket ${name} passed by systemd is not an IPv4 TCP or UDP socket`, hint);
-    return { ...endpoint, descriptor, ...(name.startsWith(boundSocketPrefix) ? { interface: name.slice(boundSocketPrefix.length) } : {}) };
+    if (endpoint === undefined)
+      throw new FarmError('sockets.passed', `socket ${name} passed by systemd is not an IPv4 TCP or UDP socket`, hint);
+    return {
+      ...endpoint,
+      descriptor,
+      ...(name.startsWith(boundSocketPrefix) ? { interface: name.slice(boundSocketPrefix.length) } : {}),
+    };
   });
 }
 
@@ -48,12 +58,22 @@ function inodeOf(descriptor: number): string {
   try {
     return /^socket:\[(\d+)\]$/.exec(readlinkSync(`/proc/self/fd/${descriptor}`))?.[1] ?? '';
   } catch (error) {
-    throw new FarmError('sockets.passed', `there is no descriptor ${descriptor}, which LISTEN_FDS promises`, hint, error);
+    throw new FarmError(
+      'sockets.passed',
+      `there is no descriptor ${descriptor}, which LISTEN_FDS promises`,
+      hint,
+      error,
+    );
   }
 }
 
-/** Returns the sockets in /proc/net by inode. Column 2 is the address (host byte order) and port in hex; column 10 is the inode. */
-export function boundSockets(table: (transport: SocketEndpoint['transport']) => string): ReadonlyMap<string, SocketEndpoint> {
+/**
+ * Returns the sockets in /proc/net by inode. Column 2 is the address (host byte order) and port in hex; column 10 is
+ * the inode.
+ */
+export function boundSockets(
+  table: (transport: SocketEndpoint['transport']) => string,
+): ReadonlyMap<string, SocketEndpoint> {
   const found = new Map<string, SocketEndpoint>();
   for (const transport of ['tcp', 'udp'] as const) {
     for (const line of table(transport).split('\n').slice(1)) {
@@ -62,7 +82,11 @@ export function boundSockets(table: (transport: SocketEndpoint['transport']) => 
       const inode = columns[9];
       if (address === undefined || port === undefined || inode === undefined || inode === '0') continue;
       const bytes = Buffer.from(address, 'hex');
-      found.set(inode, { transport, address: ipv4FromBytes(endianness() === 'LE' ? bytes.reverse() : bytes), port: Number.parseInt(port, 16) });
+      found.set(inode, {
+        transport,
+        address: ipv4FromBytes(endianness() === 'LE' ? bytes.reverse() : bytes),
+        port: Number.parseInt(port, 16),
+      });
     }
   }
   return found;
@@ -83,10 +107,18 @@ export function claimPassedSocket(endpoint: SocketEndpoint): number | undefined 
 }
 
 function sameEndpoint(one: SocketEndpoint, other: SocketEndpoint): boolean {
-  return one.transport === other.transport && one.address === other.address && one.port === other.port && one.interface === other.interface;
+  return (
+    one.transport === other.transport &&
+    one.address === other.address &&
+    one.port === other.port &&
+    one.interface === other.interface
+  );
 }
 
 /** Describes the unclaimed sockets: `udp 0.0.0.0:67 on eth1`. */
 export function unclaimedSockets(): readonly string[] {
-  return unclaimed.map(({ transport, address, port, interface: nic }) => `${transport} ${address}:${port}${nic === undefined ? '' : ` on ${nic}`}`);
+  return unclaimed.map(
+    ({ transport, address, port, interface: nic }) =>
+      `${transport} ${address}:${port}${nic === undefined ? '' : ` on ${nic}`}`,
+  );
 }

@@ -24,7 +24,10 @@ export interface AddressProber {
   close(): Promise<void>;
 }
 
-/** Per attempt; there are two in case a frame is lost. A LAN host replies in milliseconds, a sleeping one in a few hundred. */
+/**
+ * Per attempt; there are two in case a frame is lost. A LAN host replies in milliseconds, a sleeping one in a few
+ * hundred.
+ */
 const replyTimeoutMs = 250;
 
 interface PendingProbe {

@@ -3,7 +3,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 
 /** Each is a path or PEM text. The certificate may be followed by its issuer chain. */
@@ -32,7 +32,10 @@ const expiryWarningMs = 14 * 86_400_000;
 
 const warningIntervalMs = 86_400_000;
 
-/** Reads certificate and key and checks both. Throws `FarmError`: `tls.absent`, `tls.unreadable`, `tls.certificate`, `tls.key`, `tls.mismatch`. */
+/**
+ * Reads certificate and key and checks both. Throws `FarmError`: `tls.absent`, `tls.unreadable`, `tls.certificate`,
+ * `tls.key`, `tls.mismatch`.
+ */
 export function readTls(files: TlsFiles): TlsMaterial {
   const cert = readPem(files.certificate, 'certificate');
   const key = readPem(files.key, 'key');
@@ -69,9 +72,19 @@ function readPem(source: string, what: string): string {
     return readFileSync(source, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT') {
-      throw new FarmError('tls.absent', `the TLS ${what} ${source} does not exist`, `put it there, or correct tls.${what} in farm.yaml`, error);
+      throw new FarmError(
+        'tls.absent',
+        `the TLS ${what} ${source} does not exist`,
+        `put it there, or correct tls.${what} in farm.yaml`,
+        error,
+      );
     }
-    throw new FarmError('tls.unreadable', `the TLS ${what} ${source} cannot be read: ${errorMessage(error)}`, 'give the server read permission', error);
+    throw new FarmError(
+      'tls.unreadable',
+      `the TLS ${what} ${source} cannot be read: ${errorMessage(error)}`,
+      'give the server read permission',
+      error,
+    );
   }
 }
 
@@ -95,8 +108,12 @@ function parseKey(key: string, source: string): KeyObject {
     const isLocked = /ENCRYPTED/.test(key);
     throw new FarmError(
       'tls.key',
-      isLocked ? `the key ${describeSource(source)} has a passphrase, which the server cannot prompt for` : `${describeSource(source)} is not a PEM private key: ${errorMessage(error)}`,
-      isLocked ? `take it off with: openssl pkey -in ${describeSource(source)} -out FILE` : 'it begins with -----BEGIN PRIVATE KEY----- or names its kind there',
+      isLocked
+        ? `the key ${describeSource(source)} has a passphrase, which the server cannot prompt for`
+        : `${describeSource(source)} is not a PEM private key: ${errorMessage(error)}`,
+      isLocked
+        ? `take it off with: openssl pkey -in ${describeSource(source)} -out FILE`
+        : 'it begins with -----BEGIN PRIVATE KEY----- or names its kind there',
       error,
     );
   }
@@ -107,20 +124,35 @@ function describeSource(source: string): string {
 }
 
 /** Returns a warning if the certificate is expired, not yet valid or about to expire. */
-export function validityWarning({ subject, validFrom, validTo }: TlsMaterial, now: number): { readonly reason: string; readonly hint: string } | undefined {
+export function validityWarning(
+  { subject, validFrom, validTo }: TlsMaterial,
+  now: number,
+): { readonly reason: string; readonly hint: string } | undefined {
   const day = (time: number) => new Date(time).toISOString().slice(0, 10);
   if (now > validTo)
-    return { reason: `the certificate of ${subject} expired on ${day(validTo)}: clients refuse it`, hint: 'renew it; it is reloaded without a restart' };
+    return {
+      reason: `the certificate of ${subject} expired on ${day(validTo)}: clients refuse it`,
+      hint: 'renew it; it is reloaded without a restart',
+    };
   if (now < validFrom)
-    return { reason: `the certificate of ${subject} is valid from ${day(validFrom)} on: clients refuse it`, hint: 'look at the clock of this machine' };
+    return {
+      reason: `the certificate of ${subject} is valid from ${day(validFrom)} on: clients refuse it`,
+      hint: 'look at the clock of this machine',
+    };
   if (validTo - now < expiryWarningMs)
-    return { reason: `the certificate of ${subject} expires on ${day(validTo)}`, hint: 'renew it; it is reloaded without a restart' };
+    return {
+      reason: `the certificate of ${subject} expires on ${day(validTo)}`,
+      hint: 'renew it; it is reloaded without a restart',
+    };
   return undefined;
 }
 
 function logValidityWarning(material: TlsMaterial, log: Log, clock: Clock): void {
   const found = validityWarning(material, clock.now());
-  if (found !== undefined) log(clock.now() > material.validTo || clock.now() < material.validFrom ? 'error' : 'warn', 'tls.doubtful', { ...found });
+  if (found !== undefined)
+    log(clock.now() > material.validTo || clock.now() < material.validFrom ? 'error' : 'warn', 'tls.doubtful', {
+      ...found,
+    });
 }
 
 export interface TlsWatch {
@@ -135,7 +167,11 @@ export interface TlsWatch {
   readonly every?: number | undefined;
 }
 
-/** Reloads renewed files; an invalid pair is logged and ignored. Validity warnings are logged at start, on renewal and daily. Polls, because the path is often a symlink chain into a directory that gets replaced. Returns a function that stops watching. */
+/**
+ * Reloads renewed files; an invalid pair is logged and ignored. Validity warnings are logged at start, on renewal and
+ * daily. Polls, because the path is often a symlink chain into a directory that gets replaced. Returns a function that
+ * stops watching.
+ */
 export function watchTls({ files, served, renewed, log, clock, every = pollIntervalMs }: TlsWatch): () => void {
   let current = served;
   let lastChecked = `${served.cert}\0${served.key}`;

@@ -15,7 +15,12 @@ export interface ConnectionLimits {
 const busyLogIntervalMs = 1000;
 
 /** Returns a `connection` handler. With `behindProxy`, loopback is exempt from the per-client limit. */
-export function limitConnections(limits: ConnectionLimits, behindProxy: boolean, log: Log, clock: Clock): (socket: Socket) => void {
+export function limitConnections(
+  limits: ConnectionLimits,
+  behindProxy: boolean,
+  log: Log,
+  clock: Clock,
+): (socket: Socket) => void {
   const ofClient = new Map<string, number>();
   let connections = 0;
   let turnedAway = 0;
@@ -23,7 +28,8 @@ export function limitConnections(limits: ConnectionLimits, behindProxy: boolean,
   return (socket) => {
     const client = socket.remoteAddress ?? 'local';
     const before = ofClient.get(client) ?? 0;
-    const maxForClient = behindProxy && isLoopback(ipv4FromPeer(client)) ? limits.connections : limits.connectionsPerClient;
+    const maxForClient =
+      behindProxy && isLoopback(ipv4FromPeer(client)) ? limits.connections : limits.connectionsPerClient;
     if (connections >= limits.connections || before >= maxForClient) {
       socket.destroy();
       turnedAway += 1;

@@ -1,16 +1,16 @@
 // Handles and logs one HTTP request.
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { type SendContext, type HttpResponse, writeResponse } from './responses.ts';
-import { originOf, type RequestOrigin } from './forwarded.ts';
-import { isTooSlow } from './slow-transfers.ts';
+import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { ChunkCache } from './chunk-cache.ts';
+import { originOf, type RequestOrigin } from './forwarded.ts';
 import { requestTarget } from './request-target.ts';
+import { type HttpResponse, type SendContext, writeResponse } from './responses.ts';
 import type { SendScheduler } from './send-scheduler.ts';
+import { isTooSlow } from './slow-transfers.ts';
 import { receiveUpload, type UploadTo } from './upload.ts';
 
 export interface HttpRequest {
@@ -109,7 +109,9 @@ export class HttpExchanges {
   async answer(request: IncomingMessage, response: ServerResponse, isControl: boolean): Promise<void> {
     const { clock, isRoutine, proxySecret } = this.options;
     const startedAt = clock.now();
-    const origin = isControl ? ({ kind: 'peer', client: undefined } as const) : originOf(request.socket.remoteAddress, request.headers, proxySecret);
+    const origin = isControl
+      ? ({ kind: 'peer', client: undefined } as const)
+      : originOf(request.socket.remoteAddress, request.headers, proxySecret);
     const client = origin.kind === 'unnamed' ? undefined : origin.client;
     const path = requestTarget(request.url ?? '')?.path;
     const logFields = { client, method: request.method, path: printable(path ?? request.url ?? '') };
@@ -132,11 +134,20 @@ export class HttpExchanges {
           : await this.route(exchange, isControl, cameEncrypted(request, origin));
       if (chosen !== undefined) bytes = await writeResponse(chosen, request, response, sending);
     } catch (error) {
-      const stack = error instanceof FarmError || systemCode(error) !== undefined || !(error instanceof Error) ? undefined : error.stack;
+      const stack =
+        error instanceof FarmError || systemCode(error) !== undefined || !(error instanceof Error)
+          ? undefined
+          : error.stack;
       const hint = error instanceof FarmError ? error.hint : undefined;
       this.options.log('error', 'http.failed', { ...logFields, reason: errorMessage(error), hint, stack });
       if (response.headersSent) response.destroy();
-      else bytes = await writeResponse({ kind: 'error', status: 500, message: 'The server could not answer this; see its log' }, request, response, sending);
+      else
+        bytes = await writeResponse(
+          { kind: 'error', status: 500, message: 'The server could not answer this; see its log' },
+          request,
+          response,
+          sending,
+        );
     }
     await closed;
     this.active.delete(exchange);
@@ -173,7 +184,15 @@ export class HttpExchanges {
         ? { kind: 'error', status: 413, message: `A body may have ${this.limits.body} bytes` }
         : { kind: 'error', status: 408, message: 'The body did not come in time' };
     }
-    const found = await this.options.routes({ method, path: target.path, query: target.query, client, headers: request.headers, isEncrypted, body });
+    const found = await this.options.routes({
+      method,
+      path: target.path,
+      query: target.query,
+      client,
+      headers: request.headers,
+      isEncrypted,
+      body,
+    });
     return found ?? { kind: 'error', status: 404, message: `There is nothing at ${printable(target.path)}` };
   }
 
@@ -200,7 +219,10 @@ function cameEncrypted({ headers, socket }: IncomingMessage, origin: RequestOrig
 }
 
 /** Uses events, because leaving a `for await` early would close the connection before the error response. */
-function readBody(request: IncomingMessage, limits: ExchangeLimits): Promise<Buffer | 'too large' | 'too slow' | 'gone'> {
+function readBody(
+  request: IncomingMessage,
+  limits: ExchangeLimits,
+): Promise<Buffer | 'too large' | 'too slow' | 'gone'> {
   return new Promise((resolve) => {
     const late = setTimeout(() => resolve('too slow'), limits.request);
     request.once('close', () => clearTimeout(late));

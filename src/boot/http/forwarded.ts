@@ -1,4 +1,5 @@
-// Determines the client address behind an nginx reverse proxy. Forwarding headers are trusted only with the secret from the generated configuration.
+// Determines the client address behind an nginx reverse proxy. Forwarding headers are trusted only with the secret from
+// the generated configuration.
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { type Ipv4, ipv4FromPeer, parseIpv4 } from '../../base/addresses.ts';
 
@@ -16,7 +17,10 @@ export type RequestOrigin =
   /** The proxy sent no valid client address. */
   | { readonly kind: 'unnamed' };
 
-/** Returns the X-Forwarded-For address for a loopback request with the right secret, otherwise `peer`. Without `secret`, no proxy is trusted. */
+/**
+ * Returns the X-Forwarded-For address for a loopback request with the right secret, otherwise `peer`. Without `secret`,
+ * no proxy is trusted.
+ */
 export function originOf(
   peer: string | undefined,
   headers: Readonly<Record<string, string | readonly string[] | undefined>>,
@@ -24,7 +28,13 @@ export function originOf(
 ): RequestOrigin {
   const client = ipv4FromPeer(peer ?? '');
   const presentedSecret = headers[proxyHeader.toLowerCase()];
-  if (secret === undefined || typeof presentedSecret !== 'string' || !isLoopback(client) || !constantTimeEquals(presentedSecret, secret)) return { kind: 'peer', client };
+  if (
+    secret === undefined ||
+    typeof presentedSecret !== 'string' ||
+    !isLoopback(client) ||
+    !constantTimeEquals(presentedSecret, secret)
+  )
+    return { kind: 'peer', client };
   const forwarded = headers['x-forwarded-for'];
   const named = typeof forwarded === 'string' ? parseIpv4(forwarded) : undefined;
   return named === undefined ? { kind: 'unnamed' } : { kind: 'forwarded', client: named };

@@ -3,7 +3,7 @@ import { chmod, lstat, unlink } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { claimPassedSocket } from '../../base/network/passed-sockets.ts';
 import { chownToDirectoryOwner } from '../../base/owner.ts';
 
@@ -39,15 +39,30 @@ export async function listen(server: Server, endpoint: HttpEndpoint): Promise<vo
 function bindError(endpoint: HttpEndpoint, error: unknown): FarmError {
   const code = systemCode(error);
   if ('socketPath' in endpoint) {
-    return new FarmError('port.failed', `the control socket ${endpoint.socketPath} cannot be made: ${errorMessage(error)}`, 'check its directory', error);
+    return new FarmError(
+      'port.failed',
+      `the control socket ${endpoint.socketPath} cannot be made: ${errorMessage(error)}`,
+      'check its directory',
+      error,
+    );
   }
   const where = `TCP port ${endpoint.port} of ${endpoint.address}`;
   switch (code) {
     case 'EADDRINUSE':
-      return new FarmError('port.taken', `${where} is used by another program`, `find it with: ss -ltnp 'sport = :${endpoint.port}'`, error);
+      return new FarmError(
+        'port.taken',
+        `${where} is used by another program`,
+        `find it with: ss -ltnp 'sport = :${endpoint.port}'`,
+        error,
+      );
     case 'EACCES':
     case 'EPERM':
-      return new FarmError('port.privilege', `${where} may not be opened by this user`, 'run as root, or choose a port above 1023', error);
+      return new FarmError(
+        'port.privilege',
+        `${where} may not be opened by this user`,
+        'run as root, or choose a port above 1023',
+        error,
+      );
     case 'EADDRNOTAVAIL':
       return new FarmError(
         'address.absent',
@@ -67,7 +82,8 @@ async function removeStale(path: string): Promise<void> {
     throw bindError({ socketPath: path }, error);
   });
   if (stats === undefined) return;
-  if (!stats.isSocket()) throw new FarmError('port.taken', `${path} is in the way of the control socket`, 'move it away');
+  if (!stats.isSocket())
+    throw new FarmError('port.taken', `${path} is in the way of the control socket`, 'move it away');
   const refused = await new Promise<boolean>((resolve) => {
     const probe = connect(path, () => {
       probe.destroy();

@@ -19,24 +19,33 @@ export interface NginxValues {
   readonly directory: string;
 }
 
-/** Pattern of the large files that nodes fetch: `images/NAME/VERSION/` and one of these names. The rest of an image is not served. */
-const largeFile = '^/images/[a-z0-9][a-z0-9._-]*/[0-9a-f]{12}/(kernel|kernel\\.nbi|initramfs|root\\.squashfs|loaders/[A-Za-z0-9_][A-Za-z0-9_.-]*)$';
+/**
+ * Pattern of the large files that nodes fetch: `images/NAME/VERSION/` and one of these names. The rest of an image is
+ * not served.
+ */
+const largeFile =
+  '^/images/[a-z0-9][a-z0-9._-]*/[0-9a-f]{12}/(kernel|kernel\\.nbi|initramfs|root\\.squashfs|loaders/[A-Za-z0-9_][A-Za-z0-9_.-]*)$';
 
 /**
- * Returns the text of a file for nginx's `http` block, such as /etc/nginx/conf.d/farm.conf, for nginx 1.18 and later with its usual modules. The text
- * contains the secret. Throws `nginx.path` for a path that cannot be written there.
+ * Returns the text of a file for nginx's `http` block, such as /etc/nginx/conf.d/farm.conf, for nginx 1.18 and later
+ * with its usual modules. The text contains the secret. Throws `nginx.path` for a path that cannot be written there.
  */
 export function nginxConfiguration(values: NginxValues): string {
   const { name, addresses, port, tls, backend, secret, directory } = values;
   const id = `farm_${name.replace(/[^A-Za-z0-9]/g, '_')}`;
-  const listens = addresses.flatMap((address) => [`listen ${address}:${port};`, ...(tls === undefined ? [] : [`listen ${address}:${tls.port} ssl;`])]);
-  const certificate = tls === undefined ? [] : [`ssl_certificate ${quoted(tls.certificate)};`, `ssl_certificate_key ${quoted(tls.key)};`];
+  const listens = addresses.flatMap((address) => [
+    `listen ${address}:${port};`,
+    ...(tls === undefined ? [] : [`listen ${address}:${tls.port} ssl;`]),
+  ]);
+  const certificate =
+    tls === undefined ? [] : [`ssl_certificate ${quoted(tls.certificate)};`, `ssl_certificate_key ${quoted(tls.key)};`];
   const forward = [
     'proxy_http_version 1.1;',
     'proxy_set_header Connection "";',
     'proxy_set_header Host $http_host;',
     'proxy_set_header X-Forwarded-Proto $scheme;',
-    'proxy_set_header X-Forwarded-For $remote_addr;', // $proxy_add_x_forwarded_for would include untrusted client values
+    // $proxy_add_x_forwarded_for would include untrusted client values.
+    'proxy_set_header X-Forwarded-For $remote_addr;',
     `proxy_set_header ${proxyHeader} ${quoted(secret)};`,
   ];
   return `# nginx in front of the farm ${name}, made by: farm nginx
@@ -110,7 +119,11 @@ function indented(blanks: number, lines: readonly string[]): string {
 /** Puts a value in quotes. nginx has no way to write a dollar sign in a value that may contain variables. */
 function quoted(text: string): string {
   if (/[$\p{Cc}]/u.test(text)) {
-    throw new FarmError('nginx.path', `the path ${JSON.stringify(text)} cannot be used in an nginx configuration`, 'use a path without dollar signs and control characters');
+    throw new FarmError(
+      'nginx.path',
+      `the path ${JSON.stringify(text)} cannot be used in an nginx configuration`,
+      'use a path without dollar signs and control characters',
+    );
   }
   return `"${text.replace(/["\\]/g, '\\$&')}"`;
 }

@@ -23,7 +23,10 @@ export type Selection =
   | { readonly status: 304 }
   | { readonly status: 416 };
 
-/** Decides which part of `of` a request with these headers gets, in the order of RFC 9110 13.2.2. Conditions are for GET and HEAD, ranges for GET. */
+/**
+ * Decides which part of `of` a request with these headers gets, in the order of RFC 9110 13.2.2. Conditions are for GET
+ * and HEAD, ranges for GET.
+ */
 export function select(method: string | undefined, headers: ConditionalHeaders, of: Representation): Selection {
   if (method !== 'GET' && method !== 'HEAD') return { status: 200 };
   const noneMatch = headers['if-none-match'];
@@ -33,7 +36,9 @@ export function select(method: string | undefined, headers: ConditionalHeaders, 
     return { status: 304 };
   }
   const { range } = headers;
-  return range === undefined || method === 'HEAD' || !mayResume(headers['if-range'], of) ? { status: 200 } : selectRange(range, of.size);
+  return range === undefined || method === 'HEAD' || !mayResume(headers['if-range'], of)
+    ? { status: 200 }
+    : selectRange(range, of.size);
 }
 
 function matchesAny(list: string, etag: string): boolean {
@@ -55,7 +60,10 @@ function mayResume(condition: string | undefined, of: Representation): boolean {
   return of.modified !== undefined && Date.parse(condition) === Math.floor(of.modified / 1000) * 1000;
 }
 
-/** Selects a byte range. A header that is not understood, or that has several ranges, is ignored, as RFC 9110 14.2 allows. */
+/**
+ * Selects a byte range. A header that is not understood, or that has several ranges, is ignored, as RFC 9110 14.2
+ * allows.
+ */
 function selectRange(range: string, size: number): Selection {
   const match = /^bytes=[ \t]*(\d{0,15})-(\d{0,15})[ \t]*$/i.exec(range);
   const [from, to] = [match?.[1] ?? '', match?.[2] ?? ''];

@@ -8,7 +8,10 @@ export interface RequestTarget {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 
-/** Returns undefined for `*`, NUL, invalid UTF-8 or a path that escapes the root. Collapses `//`, because UEFI clients do not follow redirects. A `%` without two hex digits is literal. */
+/**
+ * Returns undefined for `*`, NUL, invalid UTF-8 or a path that escapes the root. Collapses `//`, because UEFI clients
+ * do not follow redirects. A `%` without two hex digits is literal.
+ */
 export function requestTarget(url: string): RequestTarget | undefined {
   const local = url.replace(/^https?:\/\/[^/?#]*/i, ''); // servers must accept the absolute form (RFC 9112 3.2.2)
   const [wanted = ''] = local.split('#', 1);
@@ -30,9 +33,14 @@ export function requestTarget(url: string): RequestTarget | undefined {
   return { path: `/${parts.join('/')}${tail}`, query };
 }
 
-/** Decodes a path. Node hands over each byte of the request line as a character; some clients send UTF-8 without encoding it. */
+/**
+ * Decodes a path. Node hands over each byte of the request line as a character; some clients send UTF-8 without
+ * encoding it.
+ */
 function decoded(text: string): string | undefined {
-  const bytes = text.replace(/%([0-9a-f]{2})/gi, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
+  const bytes = text.replace(/%([0-9a-f]{2})/gi, (_, digits: string) =>
+    String.fromCharCode(Number.parseInt(digits, 16)),
+  );
   try {
     return utf8.decode(Buffer.from(bytes, 'latin1'));
   } catch {

@@ -1,9 +1,10 @@
-// Writes HTTP responses. All but event streams have a Content-Length and are not chunked, as UEFI clients require (edk2#9920).
+// Writes HTTP responses. All but event streams have a Content-Length and are not chunked, as UEFI clients require
+// (edk2#9920).
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { openBelow } from '../../base/open-below.ts';
-import { type EventSource, sendEvents } from './events.ts';
 import { type ChunkCache, chunkBytes } from './chunk-cache.ts';
+import { type EventSource, sendEvents } from './events.ts';
 import { type Representation, select } from './ranges.ts';
 import type { SendScheduler } from './send-scheduler.ts';
 
@@ -29,7 +30,10 @@ export interface SendContext {
 
 const plainText = 'text/plain; charset=utf-8';
 
-/** Content types by file extension. EDK2 uses them to recognize programs and disk images when the name is inconclusive (UEFI 2.10, 24.7.3). */
+/**
+ * Content types by file extension. EDK2 uses them to recognize programs and disk images when the name is inconclusive
+ * (UEFI 2.10, 24.7.3).
+ */
 const contentTypes: Readonly<Record<string, string>> = {
   cfg: plainText,
   css: 'text/css; charset=utf-8',
@@ -44,21 +48,38 @@ const contentTypes: Readonly<Record<string, string>> = {
   txt: plainText,
 };
 
-/** Writes the response and returns the body length. On a read error, closes the connection and throws. A client disconnect is not an error. */
-export async function writeResponse(answer: HttpResponse, request: IncomingMessage, response: ServerResponse, sending: SendContext): Promise<number> {
+/**
+ * Writes the response and returns the body length. On a read error, closes the connection and throws. A client
+ * disconnect is not an error.
+ */
+export async function writeResponse(
+  answer: HttpResponse,
+  request: IncomingMessage,
+  response: ServerResponse,
+  sending: SendContext,
+): Promise<number> {
   for (const [name, value] of Object.entries(answer.headers ?? {})) response.setHeader(name, value);
   switch (answer.kind) {
     case 'events':
       return sendEvents(answer.source, request, response);
     case 'file': {
       const found = await openBelow(answer.directory, answer.path);
-      if (found === undefined) return writeResponse({ kind: 'error', status: 404, message: 'There is no such file' }, request, response, sending);
+      if (found === undefined)
+        return writeResponse(
+          { kind: 'error', status: 404, message: 'There is no such file' },
+          request,
+          response,
+          sending,
+        );
       const { handle, stats } = found;
       try {
         const etag = `"${stats.size.toString(16)}-${stats.mtimeMs.toString(16)}-${stats.ino.toString(16)}"`;
-        const type = answer.type ?? contentTypes[answer.path.split('.').at(-1)?.toLowerCase() ?? ''] ?? 'application/octet-stream';
+        const type =
+          answer.type ?? contentTypes[answer.path.split('.').at(-1)?.toLowerCase() ?? ''] ?? 'application/octet-stream';
         const part = writeHeaders(request, response, { size: stats.size, etag, modified: stats.mtimeMs }, type);
-        return part === undefined ? finish(response) : await send((index) => sending.chunks.get(found, index), part, response, sending);
+        return part === undefined
+          ? finish(response)
+          : await send((index) => sending.chunks.get(found, index), part, response, sending);
       } finally {
         await handle.close();
       }
@@ -75,11 +96,23 @@ export async function writeResponse(answer: HttpResponse, request: IncomingMessa
     case 'json':
       return sendText(request, response, answer.status ?? 200, 'application/json', `${JSON.stringify(answer.value)}\n`);
     case 'error':
-      return sendText(request, response, answer.status, plainText, [answer.message, answer.hint, ''].filter((line) => line !== undefined).join('\n'));
+      return sendText(
+        request,
+        response,
+        answer.status,
+        plainText,
+        [answer.message, answer.hint, ''].filter((line) => line !== undefined).join('\n'),
+      );
   }
 }
 
-function sendText(request: IncomingMessage, response: ServerResponse, status: number, type: string, text: string): number {
+function sendText(
+  request: IncomingMessage,
+  response: ServerResponse,
+  status: number,
+  type: string,
+  text: string,
+): number {
   const body = Buffer.from(text);
   response.writeHead(status, { 'Content-Type': type, 'Content-Length': body.length });
   return finish(response, request.method === 'HEAD' ? undefined : body);
@@ -97,7 +130,12 @@ interface ByteRange {
 }
 
 /** Returns the byte range to send after the headers, if any. */
-function writeHeaders(request: IncomingMessage, response: ServerResponse, of: Representation, type: string): ByteRange | undefined {
+function writeHeaders(
+  request: IncomingMessage,
+  response: ServerResponse,
+  of: Representation,
+  type: string,
+): ByteRange | undefined {
   const commonHeaders = {
     ETag: of.etag,
     'Accept-Ranges': 'bytes',
@@ -114,12 +152,22 @@ function writeHeaders(request: IncomingMessage, response: ServerResponse, of: Re
   }
   const { first, last } = selection.status === 206 ? selection : { first: 0, last: of.size - 1 };
   const range = selection.status === 206 ? { 'Content-Range': `bytes ${first}-${last}/${of.size}` } : {};
-  response.writeHead(selection.status, { ...commonHeaders, ...range, 'Content-Type': type, 'Content-Length': last - first + 1 });
+  response.writeHead(selection.status, {
+    ...commonHeaders,
+    ...range,
+    'Content-Type': type,
+    'Content-Length': last - first + 1,
+  });
   return request.method === 'HEAD' || of.size === 0 ? undefined : { first, last };
 }
 
 /** Sends `part` one chunk at a time, waiting for each to be flushed. Returns the bytes sent. */
-async function send(getChunk: (index: number) => Buffer | Promise<Buffer>, part: ByteRange, response: ServerResponse, sending: SendContext): Promise<number> {
+async function send(
+  getChunk: (index: number) => Buffer | Promise<Buffer>,
+  part: ByteRange,
+  response: ServerResponse,
+  sending: SendContext,
+): Promise<number> {
   const { turns, progress } = sending;
   let at = part.first;
   progress(0);

@@ -10,7 +10,10 @@ const maxInFlightBytes = 33_554_432;
 const maxWriteBytes = 1_048_576;
 const minWriteBytes = 65_536;
 
-/** A FIFO of senders that yields to the event loop between turns. Otherwise a fast socket would monopolize the loop; 64 of them block it for half a second. */
+/**
+ * A FIFO of senders that yields to the event loop between turns. Otherwise a fast socket would monopolize the loop; 64
+ * of them block it for half a second.
+ */
 export class SendScheduler {
   private senders = 0;
   private waiting: ((bytes: number) => void)[] = [];

@@ -6,12 +6,12 @@ import { ipv4FromPeer } from '../../base/addresses.ts';
 import { errorMessage, systemCode } from '../../base/errors.ts';
 import type { Service } from '../../base/service.ts';
 import { readTls, type TlsFiles, type TlsMaterial, watchTls } from './certificate.ts';
+import { ChunkCache } from './chunk-cache.ts';
 import { type ConnectionLimits, limitConnections } from './connection-limits.ts';
 import { type ExchangeLimits, type ExchangeOptions, HttpExchanges } from './exchange.ts';
 import { type HttpEndpoint, listen, socketName } from './listen.ts';
-import { minBytesPerCheck, progressCheckIntervalMs } from './slow-transfers.ts';
-import { ChunkCache } from './chunk-cache.ts';
 import { SendScheduler } from './send-scheduler.ts';
+import { minBytesPerCheck, progressCheckIntervalMs } from './slow-transfers.ts';
 
 export type { HttpRequest, HttpRoutes } from './exchange.ts';
 
@@ -64,8 +64,9 @@ export type HttpServerOptions = HttpEndpoint &
   };
 
 /**
- * Starts the server. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `port.failed`, and with `tls` also `tls.absent`, `tls.unreadable`,
- * `tls.certificate`, `tls.key`, `tls.mismatch`. An expired certificate is served, and logged as an error.
+ * Starts the server. Throws `FarmError`: `port.taken`, `port.privilege`, `address.absent`, `port.failed`, and with
+ * `tls` also `tls.absent`, `tls.unreadable`, `tls.certificate`, `tls.key`, `tls.mismatch`. An expired certificate is
+ * served, and logged as an error.
  */
 export async function startHttpServer(options: HttpServerOptions): Promise<Service> {
   const { log, clock } = options;
@@ -87,7 +88,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Servi
     server.on('request', queue);
     server.on('clientError', (error, socket: Socket) => {
       const rateLimitedLog = exchanges.logOf(ipv4FromPeer(socket.remoteAddress ?? ''));
-      if (systemCode(error) !== 'ECONNRESET') rateLimitedLog('debug', 'http.malformed', { reason: errorMessage(error) });
+      if (systemCode(error) !== 'ECONNRESET')
+        rateLimitedLog('debug', 'http.malformed', { reason: errorMessage(error) });
       refuse(error, socket);
     });
     await listen(server, endpoint);
@@ -149,10 +151,14 @@ function pair({ cert, key }: TlsMaterial) {
   return { cert, key };
 }
 
-/** Rejects a malformed request and closes the connection. After a TLS error (ERR_SSL_, ERR_TLS_) no response is possible. */
+/**
+ * Rejects a malformed request and closes the connection. After a TLS error (ERR_SSL_, ERR_TLS_) no response is
+ * possible.
+ */
 function refuse(error: Error, socket: Socket): void {
   const isHttp = /^(HPE_|ERR_HTTP_)/.test(systemCode(error) ?? '');
-  if (isHttp && socket.writable) socket.end(`HTTP/1.1 ${malformedStatus(error)}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
+  if (isHttp && socket.writable)
+    socket.end(`HTTP/1.1 ${malformedStatus(error)}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
   else socket.destroy();
 }
 
@@ -167,8 +173,14 @@ function malformedStatus(error: Error): string {
   }
 }
 
-/** Handles each connection's requests in sequence (RFC 9112 9.3.2). node:http emits pipelined requests all at once, and each would hold a file open. Clients exceeding `maxPipelined` are disconnected. */
-function serializeRequests(maxPipelined: number, answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>) {
+/**
+ * Handles each connection's requests in sequence (RFC 9112 9.3.2). node:http emits pipelined requests all at once, and
+ * each would hold a file open. Clients exceeding `maxPipelined` are disconnected.
+ */
+function serializeRequests(
+  maxPipelined: number,
+  answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>,
+) {
   const queues = new WeakMap<StreamServer | Socket, { tail: Promise<void>; length: number }>();
   return (request: IncomingMessage, response: ServerResponse): void => {
     const { socket } = request;

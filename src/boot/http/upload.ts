@@ -20,22 +20,48 @@ const resource = /^\/uploads\/([\w+][\w.+-]{0,199})$/;
  * Stores the body of a PUT of `path`. `progress` is called with the bytes so far. Throws `upload.failed` when the file
  * cannot be written.
  */
-export async function receiveUpload(destination: UploadDirectory | undefined, path: string, request: IncomingMessage, progress: (bytes: number) => void): Promise<UploadResult> {
-  if (destination === undefined) return { kind: 'refused', status: 403, message: 'This server does not accept uploads from you' };
+export async function receiveUpload(
+  destination: UploadDirectory | undefined,
+  path: string,
+  request: IncomingMessage,
+  progress: (bytes: number) => void,
+): Promise<UploadResult> {
+  if (destination === undefined)
+    return { kind: 'refused', status: 403, message: 'This server does not accept uploads from you' };
   const name = resource.exec(path)?.[1];
-  if (name === undefined) return { kind: 'refused', status: 400, message: 'Send it to /uploads/NAME, with letters, digits, dots and dashes in NAME' };
+  if (name === undefined)
+    return {
+      kind: 'refused',
+      status: 400,
+      message: 'Send it to /uploads/NAME, with letters, digits, dots and dashes in NAME',
+    };
   try {
     return await receive(destination, name, request, progress);
   } catch (error) {
-    if (error instanceof FarmError && error.code === 'upload.full') return { kind: 'refused', status: 413, message: error.message };
-    if (error instanceof FarmError && error.code === 'upload.exists') return { kind: 'refused', status: 409, message: error.message };
+    if (error instanceof FarmError && error.code === 'upload.full')
+      return { kind: 'refused', status: 413, message: error.message };
+    if (error instanceof FarmError && error.code === 'upload.exists')
+      return { kind: 'refused', status: 409, message: error.message };
     const reason = systemCode(error) ?? 'see cause';
-    throw new FarmError('upload.failed', `${destination.directory}/${name} cannot be written: ${reason}`, 'free some disk space, or fix the permissions', error);
+    throw new FarmError(
+      'upload.failed',
+      `${destination.directory}/${name} cannot be written: ${reason}`,
+      'free some disk space, or fix the permissions',
+      error,
+    );
   }
 }
 
-async function receive(destination: UploadDirectory, name: string, request: IncomingMessage, progress: (bytes: number) => void): Promise<UploadResult> {
-  const file = await openUpload({ ...destination, name, replace: destination.replace ?? true }, Number(request.headers['content-length'] ?? 0));
+async function receive(
+  destination: UploadDirectory,
+  name: string,
+  request: IncomingMessage,
+  progress: (bytes: number) => void,
+): Promise<UploadResult> {
+  const file = await openUpload(
+    { ...destination, name, replace: destination.replace ?? true },
+    Number(request.headers['content-length'] ?? 0),
+  );
   let bytes = 0;
   try {
     for await (const chunk of request.iterator({ destroyOnReturn: false })) {

@@ -7,11 +7,21 @@ import { commandPath } from '../package.ts';
 export function spawnBatchServer(directory: string, options: readonly string[], log: Log): () => Promise<void> {
   const args = ['--pdeathsig', 'TERM', process.execPath, commandPath, '-C', directory, 'batch', 'serve', ...options];
   const child = spawn('setpriv', args, { stdio: ['ignore', 'inherit', 'inherit'] });
-  child.on('error', ({ message }) => log('error', 'batch.failed', { step: 'start farm batch serve', error: message, hint: 'apt-get install util-linux' }));
+  child.on('error', ({ message }) =>
+    log('error', 'batch.failed', {
+      step: 'start farm batch serve',
+      error: message,
+      hint: 'apt-get install util-linux',
+    }),
+  );
   const ended = new Promise<void>((resolve) => child.on('close', () => resolve()));
   child.on('exit', (status, signal) => {
     if (status === 0) return;
-    log('error', 'batch.failed', { step: 'run farm batch serve', error: `it exited with ${signal ?? status}`, hint: 'start it again: farm batch serve' });
+    log('error', 'batch.failed', {
+      step: 'run farm batch serve',
+      error: `it exited with ${signal ?? status}`,
+      hint: 'start it again: farm batch serve',
+    });
   });
   return () => {
     child.kill('SIGTERM');

@@ -19,7 +19,10 @@ import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
 
 export function batchCommand(): Command {
-  return new Command('batch').description('manage the batch queue (`batch: slurm`)').addCommand(batchServe()).addCommand(batchAccept());
+  return new Command('batch')
+    .description('manage the batch queue (`batch: slurm`)')
+    .addCommand(batchServe())
+    .addCommand(batchAccept());
 }
 
 function batchServe(): Command {
@@ -27,19 +30,42 @@ function batchServe(): Command {
     .description('run slurmctld in the foreground and keep its node list current (started by farm serve)')
     .addOption(new Option('--log-format <format>', 'log output format').choices(['pretty', 'json']).default('pretty'))
     .option('-v, --verbose', 'log all slurmctld output')
-    .action(async ({ logFormat, verbose }: { readonly logFormat: LogFormat; readonly verbose?: boolean }, command: Command) => {
-      const directory = realpathSync(farmDirectory(command));
-      const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was interrupted'));
-      const power = async ({ order, nodes }: BatchPowerRequest): Promise<void> => {
-        await run(process.execPath, [commandPath, '-C', directory, 'power', order, ...nodes, ...(order === 'off' ? ['--soft'] : [])]);
-      };
-      const log = openLog(logFormat, process.stdout, verbose === true ? 'debug' : 'info');
-      await serveBatch({ directory, status: () => fetchStatus(directory), power, log, signal: interrupts.signal }).finally(interrupts.close);
-    });
+    .action(
+      async (
+        { logFormat, verbose }: { readonly logFormat: LogFormat; readonly verbose?: boolean },
+        command: Command,
+      ) => {
+        const directory = realpathSync(farmDirectory(command));
+        const interrupts = openInterrupts(new FarmError('batch.interrupted', 'the queue was interrupted'));
+        const power = async ({ order, nodes }: BatchPowerRequest): Promise<void> => {
+          await run(process.execPath, [
+            commandPath,
+            '-C',
+            directory,
+            'power',
+            order,
+            ...nodes,
+            ...(order === 'off' ? ['--soft'] : []),
+          ]);
+        };
+        const log = openLog(logFormat, process.stdout, verbose === true ? 'debug' : 'info');
+        await serveBatch({
+          directory,
+          status: () => fetchStatus(directory),
+          power,
+          log,
+          signal: interrupts.signal,
+        }).finally(interrupts.close);
+      },
+    );
 }
 
 function batchAccept(): Command {
-  return withExclude(new Command('accept').description('accept the current hardware of nodes that lost memory or CPUs, so they run jobs again'))
+  return withExclude(
+    new Command('accept').description(
+      'accept the current hardware of nodes that lost memory or CPUs, so they run jobs again',
+    ),
+  )
     .argument('<nodes...>', nodesArgument)
     .action(async (sets: string[], options: ExcludeOption, command: Command) => {
       const directory = farmDirectory(command);
@@ -48,7 +74,12 @@ function batchAccept(): Command {
       const nodes = chosenNodes(options, sets)(farm);
       const reported = new Map((await fetchStatus(directory)).nodes.map(({ name, agent }) => [name, agent?.hardware]));
       const unreported = nodes.map(({ name }) => name).filter((name) => reported.get(name) === undefined);
-      if (unreported.length > 0) throw new FarmError('batch.unreported', `the hardware of ${foldNames(unreported)} is not reported now`, 'the nodes must be running: farm status');
+      if (unreported.length > 0)
+        throw new FarmError(
+          'batch.unreported',
+          `the hardware of ${foldNames(unreported)} is not reported now`,
+          'the nodes must be running: farm status',
+        );
       await changeKnownHardware(batchPaths(directory).hardware, nodes, ({ name }) => reported.get(name));
       for (const { name } of nodes) {
         const hardware = reported.get(name);

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { shellWord } from '../../batch/commands.ts';
 import { sbatchArguments } from '../../batch/jsdl.ts';
@@ -23,7 +23,8 @@ export function jobSubmit(): Command {
       const directory = farmDirectory(command);
       requireBatch(loadFarm(directory));
       const sbatch = join(batchPaths(directory).commands, 'sbatch');
-      if (!existsSync(sbatch)) throw new FarmError('batch.absent', 'the queue of this farm has never run', 'start it: farm serve');
+      if (!existsSync(sbatch))
+        throw new FarmError('batch.absent', 'the queue of this farm has never run', 'start it: farm serve');
       process.stdout.write(await run(sbatch, args));
     });
 }
@@ -32,6 +33,11 @@ function read(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    throw new FarmError('jsdl.unreadable', `${file} cannot be read: ${errorMessage(error)}`, 'name a file with a job description in JSDL', error);
+    throw new FarmError(
+      'jsdl.unreadable',
+      `${file} cannot be read: ${errorMessage(error)}`,
+      'name a file with a job description in JSDL',
+      error,
+    );
   }
 }

@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import type { ExplainedObject, ExplainedVersion } from '../../farm/explain/explain-layers.ts';
 import { explainNode } from '../../farm/explain/explain-node.ts';
-import type { PathExplanation, ExplainedComponent } from '../../farm/explain/explain-path.ts';
+import type { ExplainedComponent, PathExplanation } from '../../farm/explain/explain-path.ts';
 import { LiveFarm } from '../../farm/published/live.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
@@ -38,13 +38,18 @@ export function explainCommand(): Command {
 
 /** Builds the credentials for the lookup. An omitted uid or gid matches nothing. */
 function userOf({ uid, gid }: ExplainOptions) {
-  return uid === undefined && gid === undefined ? {} : { user: { uid: uid ?? -1, gids: gid === undefined ? [] : [gid] } };
+  return uid === undefined && gid === undefined
+    ? {}
+    : { user: { uid: uid ?? -1, gids: gid === undefined ? [] : [gid] } };
 }
 
 /** Formats the explanation as text. */
 export function pathText({ node, path, image, leads, object, missing, components, notes }: PathExplanation): string {
   const reason = missing?.startsWith(`${path}: `) === true ? missing.slice(path.length + 2) : missing;
-  const head = object === undefined ? `${node} finds nothing at ${path}: ${reason}` : `${node} gets ${path} from ${source(object, image)}`;
+  const head =
+    object === undefined
+      ? `${node} finds nothing at ${path}: ${reason}`
+      : `${node} gets ${path} from ${source(object, image)}`;
   const further = leads !== undefined && leads !== path ? [`  it leads to ${leads}`] : [];
   const what = object === undefined ? [] : [`  ${objectText(object)}`];
   const rows = components.flatMap(rowsOf);
@@ -52,7 +57,12 @@ export function pathText({ node, path, image, leads, object, missing, components
 }
 
 function source({ layer, stored, from }: ExplainedObject, image: string): string {
-  const where = { private: 'its private tree', overlay: 'the overlays', image: `image ${image}`, shared: 'the shared tree' }[layer];
+  const where = {
+    private: 'its private tree',
+    overlay: 'the overlays',
+    image: `image ${image}`,
+    shared: 'the shared tree',
+  }[layer];
   return `${where}: ${stored === '' ? '/' : stored}${from === undefined ? '' : `, made of ${from}`}`;
 }
 
@@ -63,14 +73,20 @@ function objectText({ kind, mode, uid, gid, size, at }: ExplainedObject): string
 function rowsOf({ path, versions, target, says }: ExplainedComponent): readonly (readonly string[])[] {
   const mine = versions.filter(({ verdict }) => verdict !== 'other');
   const others = versions.filter(({ verdict }) => verdict === 'other');
-  const more = others.length > maxOtherVersions ? [['', '', `and ${others.length - maxOtherVersions} more versions`, 'not for this node']] : [];
+  const more =
+    others.length > maxOtherVersions
+      ? [['', '', `and ${others.length - maxOtherVersions} more versions`, 'not for this node']]
+      : [];
   const rows = [
     ...(says === undefined ? [] : [['shared', '', says]]),
     ...[...mine, ...others.slice(0, maxOtherVersions)].map(versionRow),
     ...more.map((row) => row.slice(1)),
     ...(target === undefined ? [] : [['', '', `a symlink to ${target}`]]),
   ];
-  return (rows.length === 0 ? [['', '', 'no layer has it']] : rows).map((row, index) => [`  ${index === 0 ? path : ''}`, ...row]);
+  return (rows.length === 0 ? [['', '', 'no layer has it']] : rows).map((row, index) => [
+    `  ${index === 0 ? path : ''}`,
+    ...row,
+  ]);
 }
 
 function versionRow({ layer, stored, verdict, says, from }: ExplainedVersion): readonly string[] {

@@ -9,7 +9,13 @@ import { type Node, tagClient } from '../../farm/config/farm.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
 import { hostKeys } from '../../farm/published/host-keys.ts';
-import { findTemplate, effectiveSource, type OverlayTemplate, overlayTemplates, plainPath } from '../../farm/published/overlay-templates.ts';
+import {
+  effectiveSource,
+  findTemplate,
+  type OverlayTemplate,
+  overlayTemplates,
+  plainPath,
+} from '../../farm/published/overlay-templates.ts';
 import { effectiveMap } from '../../farm/published/own-map.ts';
 import { templateValues } from '../../farm/published/values.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
@@ -57,24 +63,39 @@ export function overlayDiff(): Command {
       const directory = farmDirectory(command);
       const own = overlayDirectory(directory);
       const templates = overlayTemplates(builtinOverlay, own);
-      const chosen = file === 'all' ? templates.filter((template) => template.own !== undefined) : [findTemplate(templates, file)];
+      const chosen =
+        file === 'all' ? templates.filter((template) => template.own !== undefined) : [findTemplate(templates, file)];
       process.stdout.write(name === undefined ? chosen.map(sourceDiff).join('') : nodeDiff(directory, name, chosen));
     });
 }
 
 /** Renders overlays for one node. `seen` returns its files from the given directories; later ones take precedence. */
-function nodeRenderer(directory: string, name: string): { node: Node; seen: (directories: readonly string[]) => ReadonlyMap<string, OverlayFile> } {
+function nodeRenderer(
+  directory: string,
+  name: string,
+): { node: Node; seen: (directories: readonly string[]) => ReadonlyMap<string, OverlayFile> } {
   const farm = withAccounts(loadFarm(directory));
   const [node, ...more] = selectNodes(farm, [name], []);
-  if (node === undefined || more.length > 0) throw new FarmError('nodes.one', `${name} is not one node`, 'name a single one');
+  if (node === undefined || more.length > 0)
+    throw new FarmError('nodes.one', `${name} is not one node`, 'name a single one');
   const key = readKey(directory);
   const context = templateValues(farm, key, effectiveMap(farm, directory).text, hostKeys(directory, key).of);
-  return { node, seen: (directories) => filesOfClient(renderOverlay(readOverlaySources(directories), context), tagClient(farm, node)) };
+  return {
+    node,
+    seen: (directories) =>
+      filesOfClient(renderOverlay(readOverlaySources(directories), context), tagClient(farm, node)),
+  };
 }
 
 function sourceDiff({ path, own, builtin }: OverlayTemplate): string {
   if (own === undefined) return '';
-  return unifiedDiff(path, builtin === undefined ? undefined : sourceBytes(builtin), sourceBytes(own), 'built-in', 'farm');
+  return unifiedDiff(
+    path,
+    builtin === undefined ? undefined : sourceBytes(builtin),
+    sourceBytes(own),
+    'built-in',
+    'farm',
+  );
 }
 
 function nodeDiff(directory: string, name: string, chosen: readonly OverlayTemplate[]): string {
@@ -87,18 +108,34 @@ function nodeDiff(directory: string, name: string, chosen: readonly OverlayTempl
     .map((path) => {
       const [was, is] = [before.get(path), after.get(path)];
       const modes =
-        was !== undefined && is !== undefined && was.mode !== is.mode ? `mode of ${path}: ${was.mode.toString(8)}, now ${is.mode.toString(8)}\n` : '';
+        was !== undefined && is !== undefined && was.mode !== is.mode
+          ? `mode of ${path}: ${was.mode.toString(8)}, now ${is.mode.toString(8)}\n`
+          : '';
       return `${modes}${unifiedDiff(path, was === undefined ? undefined : fileBytes(was), is === undefined ? undefined : fileBytes(is), 'without', 'with')}`;
     })
     .join('');
 }
 
 /** Returns a unified diff, or an empty text if nothing differs. */
-export function unifiedDiff(path: string, before: Buffer | undefined, after: Buffer | undefined, was: string, is: string): string {
+export function unifiedDiff(
+  path: string,
+  before: Buffer | undefined,
+  after: Buffer | undefined,
+  was: string,
+  is: string,
+): string {
   if (before === after || (before !== undefined && after?.equals(before) === true)) return '';
   if ([before, after].some((bytes) => bytes?.includes(0) === true)) return `${path}: binary files differ\n`;
   const name = (bytes: Buffer | undefined): string => (bytes === undefined ? '/dev/null' : path);
-  const patch = createTwoFilesPatch(name(before), name(after), before?.toString() ?? '', after?.toString() ?? '', was, is, { context: 3 });
+  const patch = createTwoFilesPatch(
+    name(before),
+    name(after),
+    before?.toString() ?? '',
+    after?.toString() ?? '',
+    was,
+    is,
+    { context: 3 },
+  );
   return patch.slice(patch.indexOf('---'));
 }
 

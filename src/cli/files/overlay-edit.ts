@@ -3,13 +3,13 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, copyFileSync, lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 import { tagClient } from '../../farm/config/farm.ts';
 import { explainNode, nodeRoot } from '../../farm/explain/explain-node.ts';
 import { lookupProvisionedFile, type NodeFile } from '../../farm/explain/node-file.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
-import { overlayPath, type OverlayTarget, writeOverlayFile } from '../../farm/own-overlay.ts';
+import { type OverlayTarget, overlayPath, writeOverlayFile } from '../../farm/own-overlay.ts';
 import { imagesOf, type NamedOwner, namedOwnerOf } from '../../farm/published/file-owners.ts';
 import { LiveFarm, type Published } from '../../farm/published/live.ts';
 import { findTemplate, type OverlayTemplate, overlayTemplates } from '../../farm/published/overlay-templates.ts';
@@ -40,12 +40,20 @@ export function overlayEdit(): Command {
       const before = created === undefined ? undefined : readFileSync(path);
       // The editor may be a command with arguments, as with git.
       const { status, error } = spawnSync('sh', ['-c', `${editor} "$@"`, editor, path], { stdio: 'inherit' });
-      if (before !== undefined && lstatSync(path, { throwIfNoEntry: false })?.isFile() === true && readFileSync(path).equals(before)) {
+      if (
+        before !== undefined &&
+        lstatSync(path, { throwIfNoEntry: false })?.isFile() === true &&
+        readFileSync(path).equals(before)
+      ) {
         rmSync(path);
         console.log('nothing was written: there is no new file');
       }
       if (error !== undefined || status !== 0) {
-        throw new FarmError('editor.failed', `${editor} exited with ${error === undefined ? `status ${status}` : errorMessage(error)}`, 'set EDITOR to another editor');
+        throw new FarmError(
+          'editor.failed',
+          `${editor} exited with ${error === undefined ? `status ${status}` : errorMessage(error)}`,
+          'set EDITOR to another editor',
+        );
       }
       // Report rendering errors now; a running server keeps serving the previous files.
       assertOverlaysValid(openFarm(directory));
@@ -64,7 +72,12 @@ export function openFarm(directory: string): LiveFarm {
   return new LiveFarm({ directory, builtinOverlay, programFiles: programFiles(), log: () => {} });
 }
 
-function findExistingTemplate(overlays: string, file: string, target: OverlayTarget, directory: string): OverlayTemplate | undefined {
+function findExistingTemplate(
+  overlays: string,
+  file: string,
+  target: OverlayTarget,
+  directory: string,
+): OverlayTemplate | undefined {
   const templates = overlayTemplates(builtinOverlay, overlays);
   if (target.node !== undefined || target.profile !== undefined) {
     const path = overlayPath(openFarm(directory).published.farm, file.replace(/\.hbs$/, ''), target);
@@ -87,17 +100,27 @@ function newFile(directory: string, file: string, target: OverlayTarget): string
   const plain = file.replace(/\.hbs$/, '');
   const path = overlayPath(published.farm, plain, target);
   const { seen, owner } = currentFile(published, plain, target);
-  if (seen?.kind === 'directory') throw new FarmError('overlay.path', `${file} is a directory on the nodes`, 'name a file in it');
-  const content = seen?.kind === 'file' ? seen : { kind: 'file' as const, mode: 0o644, target: undefined, bytes: () => Buffer.alloc(0) };
+  if (seen?.kind === 'directory')
+    throw new FarmError('overlay.path', `${file} is a directory on the nodes`, 'name a file in it');
+  const content =
+    seen?.kind === 'file'
+      ? seen
+      : { kind: 'file' as const, mode: 0o644, target: undefined, bytes: () => Buffer.alloc(0) };
   return writeOverlayFile(overlayDirectory(directory), path, { ...content, owner, isTemplate: plain !== file });
 }
 
 const rootOwner: NamedOwner = { owner: 'root', group: 'root' };
 
 /** Returns the file as the first target node sees it, or no file if the image is not built. */
-function currentFile(published: Published, file: string, { node, profile }: OverlayTarget): { readonly seen: NodeFile | undefined; readonly owner: NamedOwner } {
+function currentFile(
+  published: Published,
+  file: string,
+  { node, profile }: OverlayTarget,
+): { readonly seen: NodeFile | undefined; readonly owner: NamedOwner } {
   const { farm } = published;
-  const sample = farm.nodes.find((each) => (node === undefined ? profile === undefined || tagClient(farm, each).groups.includes(profile) : each.name === node));
+  const sample = farm.nodes.find((each) =>
+    node === undefined ? profile === undefined || tagClient(farm, each).groups.includes(profile) : each.name === node,
+  );
   if (sample === undefined) return { seen: undefined, owner: rootOwner };
   try {
     const { layers, version } = nodeRoot(farm.directory, published, sample.name);

@@ -30,7 +30,8 @@ export function overlayTake(): Command {
       const { files, others } = changesOf(openFarm(directory).published, builtinOverlay, from, path, target);
       process.stdout.write(files.map(formatChange).join(''));
       for (const other of others) process.stderr.write(`not taken: ${printable(other)}\n`);
-      if (files.length === 0) throw new FarmError('overlay.unchanged', `${from} has no changed file in ${path} that an overlay can have`);
+      if (files.length === 0)
+        throw new FarmError('overlay.unchanged', `${from} has no changed file in ${path} that an overlay can have`);
       await confirm(`Take ${files.length === 1 ? 'this file' : `these ${files.length} files`} into the overlays?`, yes);
       const overlays = overlayDirectory(directory);
       for (const { to, after, owner, replaced } of files) {
@@ -53,7 +54,9 @@ function formatChange({ path, before, after, owner }: Takeable): string {
     ...(after.kind === 'file' && before?.kind === 'file' && before.mode !== after.mode
       ? [`mode of ${path}: ${before.mode.toString(8)}, now ${after.mode.toString(8)}`]
       : []),
-    ...((before?.uid ?? 0) === after.uid && (before?.gid ?? 0) === after.gid ? [] : [`owner of ${path}: now ${owner.owner}:${owner.group}`]),
+    ...((before?.uid ?? 0) === after.uid && (before?.gid ?? 0) === after.gid
+      ? []
+      : [`owner of ${path}: now ${owner.owner}:${owner.group}`]),
     ...unifiedDiff(path, before && contentOf(before), contentOf(after), 'now', 'on the node').split('\n'),
   ];
   // A node's file may contain terminal escape sequences.

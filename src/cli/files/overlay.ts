@@ -3,7 +3,13 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
-import { type Audience, audience, effectiveSource, type OverlayTemplate, overlayTemplates } from '../../farm/published/overlay-templates.ts';
+import {
+  type Audience,
+  audience,
+  effectiveSource,
+  type OverlayTemplate,
+  overlayTemplates,
+} from '../../farm/published/overlay-templates.ts';
 import { effectiveMap } from '../../farm/published/own-map.ts';
 import { templateValues } from '../../farm/published/values.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
@@ -16,7 +22,8 @@ import { overlayTake } from './overlay-take.ts';
 
 export function overlayCommand(): Command {
   const command = new Command('overlay').description('manage overlays: files layered over the node image');
-  for (const part of [overlayList(), overlayShow(), overlayEdit(), overlayTake(), overlayDiff()]) command.addCommand(part);
+  for (const part of [overlayList(), overlayShow(), overlayEdit(), overlayTake(), overlayDiff()])
+    command.addCommand(part);
   return command;
 }
 
@@ -30,20 +37,36 @@ function overlayList(): Command {
       const context = templateValues(farm, readKey(directory), effectiveMap(farm, directory).text);
       const rows = overlayTemplates(builtinOverlay, overlayDirectory(directory)).map((template) => {
         const source = effectiveSource(template);
-        return { path: template.path, from: from(template), source: source.origin, kind: source.body.kind, audience: audience(source, farm, context) };
+        return {
+          path: template.path,
+          from: from(template),
+          source: source.origin,
+          kind: source.body.kind,
+          audience: audience(source, farm, context),
+        };
       });
       if (options.json === true) console.log(JSON.stringify(rows, undefined, 2));
       else
         process.stdout.write(
           table([
             ['FILE', 'FROM', 'KIND', 'NODES'],
-            ...rows.map(({ path, from: whose, kind, audience: whom }) => [path, whose, kindLabels[kind], formatAudience(whom)]),
+            ...rows.map(({ path, from: whose, kind, audience: whom }) => [
+              path,
+              whose,
+              kindLabels[kind],
+              formatAudience(whom),
+            ]),
           ]),
         );
     });
 }
 
-const kindLabels: Readonly<Record<OverlaySource['body']['kind'], string>> = { template: 'template', bytes: 'file', file: 'file', symlink: 'link' };
+const kindLabels: Readonly<Record<OverlaySource['body']['kind'], string>> = {
+  template: 'template',
+  bytes: 'file',
+  file: 'file',
+  symlink: 'link',
+};
 
 function from({ own, builtin }: OverlayTemplate): string {
   if (own === undefined) return 'built-in';

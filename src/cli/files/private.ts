@@ -43,8 +43,14 @@ export function privateCommand(): Command {
     .argument('<nodes...>', treesArgument)
     .option('--yes', 'do not prompt for confirmation')
     .option('--force', 'also wipe running nodes; they lose their root file system and must be rebooted')
-    .action((nodes: readonly string[], options: WipeOptions, command: Command) => wipeTrees(farmDirectory(command), nodes, options));
-  return new Command('private').description('manage private trees: files written by nodes').addCommand(list).addCommand(diff).addCommand(wipe);
+    .action((nodes: readonly string[], options: WipeOptions, command: Command) =>
+      wipeTrees(farmDirectory(command), nodes, options),
+    );
+  return new Command('private')
+    .description('manage private trees: files written by nodes')
+    .addCommand(list)
+    .addCommand(diff)
+    .addCommand(wipe);
 }
 
 interface WipeOptions extends ExcludeOption {
@@ -55,7 +61,12 @@ interface WipeOptions extends ExcludeOption {
 const treesArgument = `${nodesArgument}; also removed nodes that left files`;
 
 /** Resolves node sets, also accepting removed nodes that still have a private tree. */
-function chosenTrees(farm: Farm, existing: readonly string[], args: readonly string[], exclude: readonly string[]): readonly string[] {
+function chosenTrees(
+  farm: Farm,
+  existing: readonly string[],
+  args: readonly string[],
+  exclude: readonly string[],
+): readonly string[] {
   const nodes = new Set(farm.nodes.map(({ name }) => name));
   const orphans = new Set(existing.filter((name) => !nodes.has(name)));
   const others = (all: readonly string[]): readonly string[] => all.filter((word) => !orphans.has(word));
@@ -78,14 +89,22 @@ function showList(directory: string, wanted: readonly string[], exclude: readonl
   const byName = new Map(farm.nodes.map((node) => [node.name, node]));
   const existing = privateTrees(directory);
   const without = new Set(chosenTrees(farm, existing, exclude, []));
-  const names = wanted.length === 0 ? existing.filter((name) => !without.has(name)) : chosenTrees(farm, existing, wanted, exclude);
+  const names =
+    wanted.length === 0 ? existing.filter((name) => !without.has(name)) : chosenTrees(farm, existing, wanted, exclude);
   const images = new Images(directory, []);
   const rows = names.map((name): TreeRow => {
     const { version, changed, ...tree } = privateTree(directory, name);
     const node = byName.get(name);
     const imageThere = version !== undefined && images.base(version) !== undefined;
     const when = changed === 0 ? undefined : new Date(changed).toISOString();
-    return { ...tree, orphan: node === undefined, image: version, imageThere, quota: node && finiteLimits(node.profile.quota), changed: when };
+    return {
+      ...tree,
+      orphan: node === undefined,
+      image: version,
+      imageThere,
+      quota: node && finiteLimits(node.profile.quota),
+      changed: when,
+    };
   });
   if (json) console.log(JSON.stringify(rows, undefined, 2));
   else if (rows.length === 0) console.log('No node has written anything yet.');
@@ -93,7 +112,10 @@ function showList(directory: string, wanted: readonly string[], exclude: readonl
 }
 
 function row({ node, bytes, objects, quota, image, imageThere, orphan, changed }: TreeRow): readonly string[] {
-  const limits = [...(quota?.bytes === undefined ? [] : [sizeText(quota.bytes)]), ...(quota?.objects === undefined ? [] : [`${quota.objects} objects`])];
+  const limits = [
+    ...(quota?.bytes === undefined ? [] : [sizeText(quota.bytes)]),
+    ...(quota?.objects === undefined ? [] : [`${quota.objects} objects`]),
+  ];
   return [
     node,
     sizeText(bytes),
@@ -120,7 +142,10 @@ function showDifferences(directory: string, name: string, path: string | undefin
     const hint = `restart ${name}: what it wrote is carried over to the current image; or put images/${version} back, or wipe the tree`;
     throw new FarmError('private.version-gone', `the image ${version} that ${name} has booted is gone`, hint);
   }
-  const all = base === undefined ? [] : differences(state, base, node === undefined ? orphanTagClient(name) : tagClient(farm, node));
+  const all =
+    base === undefined
+      ? []
+      : differences(state, base, node === undefined ? orphanTagClient(name) : tagClient(farm, node));
   const top =
     path === undefined
       ? ''
@@ -130,7 +155,10 @@ function showDifferences(directory: string, name: string, path: string | undefin
           .join('/')}`.replace(/^\/$/, '');
   const found = all.filter((one) => decodedPath(one.path) === top || decodedPath(one.path).startsWith(`${top}/`));
   if (json) console.log(JSON.stringify(found.map(record), undefined, 2));
-  else process.stdout.write(found.length === 0 ? `${name} has changed nothing${top === '' ? '' : ` in ${top}`}.\n` : table(found.map(line)));
+  else
+    process.stdout.write(
+      found.length === 0 ? `${name} has changed nothing${top === '' ? '' : ` in ${top}`}.\n` : table(found.map(line)),
+    );
 }
 
 /** Tags for a node no longer in farm.yaml; only its name can match. */
@@ -139,22 +167,40 @@ function orphanTagClient(name: string): TagClient {
 }
 
 function record(difference: Difference): Difference {
-  return { ...difference, path: decodedPath(difference.path), ...(difference.from === undefined ? {} : { from: decodedPath(difference.from) }) };
+  return {
+    ...difference,
+    path: decodedPath(difference.path),
+    ...(difference.from === undefined ? {} : { from: decodedPath(difference.from) }),
+  };
 }
 
 function line({ path, change, kind, from, size, sizeBelow, what = [] }: Difference): readonly string[] {
-  const sizes = size === undefined ? '' : sizeBelow === undefined || sizeBelow === size ? sizeText(size) : `${sizeText(sizeBelow)} -> ${sizeText(size)}`;
+  const sizes =
+    size === undefined
+      ? ''
+      : sizeBelow === undefined || sizeBelow === size
+        ? sizeText(size)
+        : `${sizeText(sizeBelow)} -> ${sizeText(size)}`;
   return [
     change,
     kind,
     printable(decodedPath(path)),
-    [...(from === undefined ? [] : [`from ${printable(decodedPath(from))}`]), ...what, ...(sizes === '' ? [] : [sizes])].join(', '),
+    [
+      ...(from === undefined ? [] : [`from ${printable(decodedPath(from))}`]),
+      ...what,
+      ...(sizes === '' ? [] : [sizes]),
+    ].join(', '),
   ];
 }
 
-async function wipeTrees(directory: string, args: readonly string[], { yes = false, force = false, exclude }: WipeOptions): Promise<void> {
+async function wipeTrees(
+  directory: string,
+  args: readonly string[],
+  { yes = false, force = false, exclude }: WipeOptions,
+): Promise<void> {
   const nodes = chosenTrees(loadFarm(directory), privateTrees(directory), args, exclude);
-  if (nodes.length === 0) throw new FarmError('nodes.none', 'no node is left', 'list the private trees with: farm private list');
+  if (nodes.length === 0)
+    throw new FarmError('nodes.none', 'no node is left', 'list the private trees with: farm private list');
   await assertNotRunning(directory, nodes, force);
   if (!yes) {
     if (!process.stdin.isTTY) throw new FarmError('private.unconfirmed', 'this cannot be undone', 'say --yes');
@@ -169,5 +215,10 @@ async function wipeTrees(directory: string, args: readonly string[], { yes = fal
 
 function assertKnownNodes(wanted: readonly string[], known: readonly string[]): void {
   const unknown = wanted.filter((name) => !known.includes(name));
-  if (unknown.length > 0) throw new FarmError('node.missing', `unknown node: ${unknown.join(', ')}`, 'list the private trees with: farm private list');
+  if (unknown.length > 0)
+    throw new FarmError(
+      'node.missing',
+      `unknown node: ${unknown.join(', ')}`,
+      'list the private trees with: farm private list',
+    );
 }

@@ -18,12 +18,19 @@ interface RenderOptions extends ExcludeOption {
 }
 
 export function renderCommand(): Command {
-  return withExclude(new Command('render').description('render the overlays as tagged files for a ClusterNFS-style server'))
+  return withExclude(
+    new Command('render').description('render the overlays as tagged files for a ClusterNFS-style server'),
+  )
     .argument('[nodes...]', nodesArgument)
     .option('--out <dir>', 'write the files to this directory instead of listing them')
     .option('--json', 'output as JSON')
     .action((sets: string[], { out, json, ...exclude }: RenderOptions, command: Command) => {
-      const live = new LiveFarm({ directory: farmDirectory(command), builtinOverlay, programFiles: programFiles(), log: () => {} });
+      const live = new LiveFarm({
+        directory: farmDirectory(command),
+        builtinOverlay,
+        programFiles: programFiles(),
+        log: () => {},
+      });
       live.assertOverlaysValid();
       const { farm, overlay } = live.published;
       const nodes = chosenNodes(exclude, sets.length === 0 ? ['all'] : sets)(farm);
@@ -33,11 +40,16 @@ export function renderCommand(): Command {
       );
       if (out !== undefined) {
         writeRendered(out, files);
-        if (json !== true) console.log(`${files.length} files for ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'} in ${out}`);
+        if (json !== true)
+          console.log(`${files.length} files for ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'} in ${out}`);
       }
       if (json === true) console.log(JSON.stringify(files.map(describeFile), undefined, 2));
       else if (out === undefined)
-        process.stdout.write(table(files.map(describeFile).map(({ path, mode, size, target }) => [mode, String(size), `${path}${target}`])));
+        process.stdout.write(
+          table(
+            files.map(describeFile).map(({ path, mode, size, target }) => [mode, String(size), `${path}${target}`]),
+          ),
+        );
     });
 }
 

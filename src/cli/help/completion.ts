@@ -32,16 +32,32 @@ type Shell = keyof typeof scripts;
 export function completionCommand(): Command {
   return new Command('completion')
     .description('print a shell completion script')
-    .addArgument(new Argument('<shell>', 'shell name; for bash, add eval "$(farm completion bash)" to ~/.bashrc').choices(['bash', 'zsh', 'fish', 'words']))
+    .addArgument(
+      new Argument('<shell>', 'shell name; for bash, add eval "$(farm completion bash)" to ~/.bashrc').choices([
+        'bash',
+        'zsh',
+        'fish',
+        'words',
+      ]),
+    )
     .argument('[words...]', 'command line to complete (used by the scripts, with `words`)')
     .action(async (shell: Shell | 'words', words: string[], _options: unknown, command: Command) => {
       if (shell !== 'words') process.stdout.write(scripts[shell]);
-      else for (const word of await completions(rootCommand(command), words, () => farmDirectory(command))) console.log(word);
+      else
+        for (const word of await completions(rootCommand(command), words, () => farmDirectory(command)))
+          console.log(word);
     });
 }
 
-/** Returns the completions of the last word; none for files or free text. Calls `directory` only when farm names are needed. */
-export async function completions(program: Command, words: readonly string[], directory: () => string): Promise<readonly string[]> {
+/**
+ * Returns the completions of the last word; none for files or free text. Calls `directory` only when farm names are
+ * needed.
+ */
+export async function completions(
+  program: Command,
+  words: readonly string[],
+  directory: () => string,
+): Promise<readonly string[]> {
   const word = words.at(-1) ?? '';
   let command = program;
   let position = 0;
@@ -60,8 +76,15 @@ export async function completions(program: Command, words: readonly string[], di
 }
 
 /** Returns the candidates for a position, or the kind of farm name expected there. */
-function candidatesFor(command: Command, before: string | undefined, position: number, word: string): readonly string[] | NameKind {
-  const pendingOption = command.options.find(({ long, short, required }) => required && before !== undefined && (before === long || before === short));
+function candidatesFor(
+  command: Command,
+  before: string | undefined,
+  position: number,
+  word: string,
+): readonly string[] | NameKind {
+  const pendingOption = command.options.find(
+    ({ long, short, required }) => required && before !== undefined && (before === long || before === short),
+  );
   if (pendingOption !== undefined) return pendingOption.argChoices ?? optionNames(pendingOption.flags);
   if (word.startsWith('-')) return command.options.flatMap(({ long }) => long ?? []);
   if (command.commands.length > 0) return command.commands.map((subcommand) => subcommand.name());
@@ -79,6 +102,7 @@ function optionNames(flags: string): NameKind | readonly [] {
 /** Infers the kind of name from the argument's name and parent command. */
 function argumentNames(name: string, parentName: string | undefined, word: string): NameKind | readonly [] {
   if (/^(?:nodes|node|words)$/.test(name)) return 'nodes';
-  if (parentName === 'image' && /^(?:images?|version|old|new)$/.test(name)) return word.includes('/') ? 'versions' : 'images';
+  if (parentName === 'image' && /^(?:images?|version|old|new)$/.test(name))
+    return word.includes('/') ? 'versions' : 'images';
   return parentName === 'overlay' && name === 'file' ? 'overlay files' : [];
 }

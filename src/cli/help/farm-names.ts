@@ -24,7 +24,9 @@ export async function farmNames(kind: NameKind, word: string, directory: () => s
 async function namesIn(directory: string, kind: NameKind, word: string): Promise<readonly string[]> {
   if (kind === 'images' || kind === 'versions') {
     const { storedImages } = await import('../../farm/images/stored-images.ts');
-    return storedImages(directory).flatMap(({ name, versions }) => (kind === 'images' ? [name] : versions.map(({ version }) => `${name}/${version}`)));
+    return storedImages(directory).flatMap(({ name, versions }) =>
+      kind === 'images' ? [name] : versions.map(({ version }) => `${name}/${version}`),
+    );
   }
   if (kind === 'overlay files') {
     const { overlayTemplates, plainPath } = await import('../../farm/published/overlay-templates.ts');
@@ -45,5 +47,10 @@ async function namesIn(directory: string, kind: NameKind, word: string): Promise
 /** Returns the node selectors: names, tags and profiles. */
 function nodeSets({ nodes, profiles }: Farm): readonly string[] {
   const tags = new Set(nodes.flatMap((node) => node.tags));
-  return ['all', ...nodes.map(({ name }) => name), ...[...tags].map((tag) => `@${tag}`), ...profiles.map(({ name }) => `%${name}`)];
+  return [
+    'all',
+    ...nodes.map(({ name }) => name),
+    ...[...tags].map((tag) => `@${tag}`),
+    ...profiles.map(({ name }) => `%${name}`),
+  ];
 }

@@ -29,7 +29,9 @@ function manPage(command: Command, version: string): ManPage {
     escapeRoff(command.usage()),
     ...section(
       'ARGUMENTS',
-      help.visibleArguments(command).map((argument): Entry => [help.argumentTerm(argument), help.argumentDescription(argument)]),
+      help
+        .visibleArguments(command)
+        .map((argument): Entry => [help.argumentTerm(argument), help.argumentDescription(argument)]),
     ),
     ...section(
       'COMMANDS',
@@ -42,7 +44,12 @@ function manPage(command: Command, version: string): ManPage {
     ...(command.parent === null ? [] : section('GENERAL OPTIONS', globalOptions(command, help))),
     '.SH EXIT STATUS',
     ...section('', exitStatuses),
-    ...(related.length === 0 ? [] : ['.SH SEE ALSO', ...related.map((name, index) => `.BR ${escapeRoff(name)} (1)${index < related.length - 1 ? ',' : ''}`)]),
+    ...(related.length === 0
+      ? []
+      : [
+          '.SH SEE ALSO',
+          ...related.map((name, index) => `.BR ${escapeRoff(name)} (1)${index < related.length - 1 ? ',' : ''}`),
+        ]),
   ].join('\n');
   return { file: `${page}.1`, text: `${text}\n` };
 }
@@ -64,7 +71,9 @@ function globalOptions(command: Command, help: Help): readonly Entry[] {
   return help
     .visibleOptions(root)
     .flatMap((option): readonly Entry[] =>
-      option.long === '--help' || option.long === '--version' ? [] : [[help.optionTerm(option), help.optionDescription(option)]],
+      option.long === '--help' || option.long === '--version'
+        ? []
+        : [[help.optionTerm(option), help.optionDescription(option)]],
     );
 }
 
@@ -77,7 +86,10 @@ function section(title: string, entries: readonly Entry[]): readonly string[] {
   ];
 }
 
-/** Escapes text for one line of roff: no request at its beginning, no escape inside, hyphens that can be copied. groff_char(7) */
+/**
+ * Escapes text for one line of roff: no request at its beginning, no escape inside, hyphens that can be copied.
+ * groff_char(7)
+ */
 export function escapeRoff(text: string): string {
   const line = text
     .replace(/\s+/g, ' ')

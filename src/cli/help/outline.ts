@@ -1,6 +1,6 @@
 // Command outlines, generated at build time so that --help and completion need not load the commands.
 import { Argument, Command, Option } from 'commander';
-import { type Fields, fields, list, optionalField, omitUndefined, text, texts } from '../../base/fields.ts';
+import { type Fields, fields, list, omitUndefined, optionalField, text, texts } from '../../base/fields.ts';
 import { outlinesFile, readProgramFile } from '../package.ts';
 
 /** Syntax of a command and its subcommands. */
@@ -25,7 +25,10 @@ export function outlineOf(command: Command): Outline {
   return {
     name: command.name(),
     description: command.description(),
-    arguments: command.registeredArguments.map((argument) => ({ text: argumentText(argument), choices: argument.argChoices })),
+    arguments: command.registeredArguments.map((argument) => ({
+      text: argumentText(argument),
+      choices: argument.argChoices,
+    })),
     options: command.options.map(({ flags, argChoices }) => ({ text: flags, choices: argChoices })),
     commands: command.commands.map(outlineOf),
   };
@@ -56,14 +59,19 @@ function outlinesIn(from: Fields, name: string): readonly Outline[] {
 
 function readParameter(value: unknown): Parameter {
   const from = fields(value, 'a word');
-  return { text: text(from, 'text'), ...omitUndefined({ choices: optionalField(from, 'choices', (word, name) => texts(word, name, maxEntries)) }) };
+  return {
+    text: text(from, 'text'),
+    ...omitUndefined({ choices: optionalField(from, 'choices', (word, name) => texts(word, name, maxEntries)) }),
+  };
 }
 
 /** Builds a command without an action. */
 export function stubCommand(outline: Outline): Command {
   const command = new Command(outline.name).description(outline.description);
-  for (const { text, choices } of outline.arguments) command.addArgument(choices === undefined ? new Argument(text) : new Argument(text).choices(choices));
-  for (const { text, choices } of outline.options) command.addOption(choices === undefined ? new Option(text) : new Option(text).choices(choices));
+  for (const { text, choices } of outline.arguments)
+    command.addArgument(choices === undefined ? new Argument(text) : new Argument(text).choices(choices));
+  for (const { text, choices } of outline.options)
+    command.addOption(choices === undefined ? new Option(text) : new Option(text).choices(choices));
   for (const subcommand of outline.commands) command.addCommand(stubCommand(subcommand));
   return command;
 }

@@ -4,8 +4,16 @@ import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
-import { collectGarbage, copyVersion, removeImage, removeVersion, renameImage, rollBack, useVersion } from '../../farm/images/change-images.ts';
-import { bootsNext, profilesUsingImage, planRetention } from '../../farm/images/image-uses.ts';
+import {
+  collectGarbage,
+  copyVersion,
+  removeImage,
+  removeVersion,
+  renameImage,
+  rollBack,
+  useVersion,
+} from '../../farm/images/change-images.ts';
+import { bootsNext, planRetention, profilesUsingImage } from '../../farm/images/image-uses.ts';
 import { type StoredImage, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
 import { blobStoreName, emptyBlobStore, storedBytes } from '../../image/oci/blob-store.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
@@ -31,12 +39,17 @@ export function imageRollback(): Command {
     });
 }
 
-function reportSwitch(directory: string, { version, before }: { readonly version: StoredVersion; readonly before: string | undefined }): void {
+function reportSwitch(
+  directory: string,
+  { version, before }: { readonly version: StoredVersion; readonly before: string | undefined },
+): void {
   const { image } = version;
   if (before === undefined) console.log(`image ${image}: ${version.version} is current already`);
   else {
     const nodes = bootsNext(loadFarm(directory), image);
-    console.log(`image ${image}: ${version.version} instead of ${before}${nodes.length === 0 ? '' : `; ${foldNames(nodes)} get it at their next boot`}`);
+    console.log(
+      `image ${image}: ${version.version} instead of ${before}${nodes.length === 0 ? '' : `; ${foldNames(nodes)} get it at their next boot`}`,
+    );
   }
 }
 
@@ -49,24 +62,38 @@ export function imageGc(): Command {
     .option('--keep <n>', 'always keep the newest n versions of each image', numberArgument(0, 1000), defaultKeepCount)
     .option('--dry-run', 'show what would be removed without removing it')
     .option('--json', 'output as JSON')
-    .action(async ({ keep, dryRun = false, json = false }: { keep: number; dryRun?: boolean; json?: boolean }, command: Command) => {
-      const directory = farmDirectory(command);
-      const uses = await fetchImageUses(directory);
-      const outcomes = storedImages(directory).map((image): Outcome => {
-        const { name, busy, abandoned } = image;
-        if (busy !== undefined) return { image: name, busy, left: 0, versions: [] };
-        const sorted = dryRun ? planRetention(image, uses, keep) : collectGarbage(directory, name, uses, keep);
-        return { image: name, left: abandoned.length, versions: sorted.map(({ version, why }) => ({ version, removed: why.length === 0, why })) };
-      });
-      const store = join(imagesDirectory(directory), blobStoreName);
-      const blobs = storedBytes(store);
-      if (!dryRun) emptyBlobStore(store);
-      if (json) console.log(JSON.stringify(outcomes, undefined, 2));
-      else {
-        process.stdout.write(outcomes.map((outcome) => outcomeText(outcome, dryRun)).join('') || 'There are no images.\n');
-        if (blobs > 0) console.log(`layers of pulled images, ${Math.ceil(blobs / 1e6)} MB: ${dryRun ? 'would remove' : 'removed'}`);
-      }
-    });
+    .action(
+      async (
+        { keep, dryRun = false, json = false }: { keep: number; dryRun?: boolean; json?: boolean },
+        command: Command,
+      ) => {
+        const directory = farmDirectory(command);
+        const uses = await fetchImageUses(directory);
+        const outcomes = storedImages(directory).map((image): Outcome => {
+          const { name, busy, abandoned } = image;
+          if (busy !== undefined) return { image: name, busy, left: 0, versions: [] };
+          const sorted = dryRun ? planRetention(image, uses, keep) : collectGarbage(directory, name, uses, keep);
+          return {
+            image: name,
+            left: abandoned.length,
+            versions: sorted.map(({ version, why }) => ({ version, removed: why.length === 0, why })),
+          };
+        });
+        const store = join(imagesDirectory(directory), blobStoreName);
+        const blobs = storedBytes(store);
+        if (!dryRun) emptyBlobStore(store);
+        if (json) console.log(JSON.stringify(outcomes, undefined, 2));
+        else {
+          process.stdout.write(
+            outcomes.map((outcome) => outcomeText(outcome, dryRun)).join('') || 'There are no images.\n',
+          );
+          if (blobs > 0)
+            console.log(
+              `layers of pulled images, ${Math.ceil(blobs / 1e6)} MB: ${dryRun ? 'would remove' : 'removed'}`,
+            );
+        }
+      },
+    );
 }
 
 interface Outcome {
@@ -75,15 +102,23 @@ interface Outcome {
   readonly busy?: string;
   /** Number of leftovers of interrupted builds. */
   readonly left: number;
-  readonly versions: readonly { readonly version: string; readonly removed: boolean; readonly why: readonly string[] }[];
+  readonly versions: readonly {
+    readonly version: string;
+    readonly removed: boolean;
+    readonly why: readonly string[];
+  }[];
 }
 
 function outcomeText({ image, busy, left, versions }: Outcome, dryRun: boolean): string {
   if (busy !== undefined) return `${image}: nothing removed, because process ${busy} is building or changing it\n`;
   const remove = dryRun ? 'would remove' : 'removed';
   return [
-    ...versions.map(({ version, removed, why }) => (removed ? `${image}/${version}: ${remove}\n` : `${image}/${version}: kept, ${why.join('; ')}\n`)),
-    ...(left === 0 ? [] : [`${image}: ${remove} what ${left === 1 ? 'an interrupted build' : `${left} interrupted builds`} left\n`]),
+    ...versions.map(({ version, removed, why }) =>
+      removed ? `${image}/${version}: ${remove}\n` : `${image}/${version}: kept, ${why.join('; ')}\n`,
+    ),
+    ...(left === 0
+      ? []
+      : [`${image}: ${remove} what ${left === 1 ? 'an interrupted build' : `${left} interrupted builds`} left\n`]),
   ].join('');
 }
 
@@ -106,7 +141,14 @@ export function imageRename(): Command {
     .option('--force', 'remove even if in use; running nodes lose their root file system and must be rebooted')
     .action(async (image: string, name: string, { force = false }: { force?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      renameImage(directory, image, name, profilesUsingImage(loadFarm(directory), image), await fetchImageUses(directory), force);
+      renameImage(
+        directory,
+        image,
+        name,
+        profilesUsingImage(loadFarm(directory), image),
+        await fetchImageUses(directory),
+        force,
+      );
       console.log(`image ${image} is ${name} now`);
     });
 }

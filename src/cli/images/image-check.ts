@@ -3,7 +3,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { FarmError, WireError } from '../../base/errors.ts';
-import { findImage, findVersion, manifestOf, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
+import {
+  findImage,
+  findVersion,
+  manifestOf,
+  type StoredVersion,
+  storedImages,
+} from '../../farm/images/stored-images.ts';
 import { type PackageChange, type PathChange, packageChanges, pathChanges } from '../../image/difference.ts';
 import { type ManifestEntry, parseMtree } from '../../image/formats/mtree.ts';
 import type { OnProgress } from '../../image/progress.ts';
@@ -20,17 +26,28 @@ export function imageVerify(): Command {
     .action((reference: string | undefined, { json = false }: { json?: boolean }, command: Command) => {
       const versions = versionsOf(farmDirectory(command), reference);
       const progress = json ? undefined : openProgress(process.stderr);
-      const outcomes = versions.map((version) => ({ image: version.image, version: version.version, faults: verifyStoredVersion(version, progress?.show) }));
+      const outcomes = versions.map((version) => ({
+        image: version.image,
+        version: version.version,
+        faults: verifyStoredVersion(version, progress?.show),
+      }));
       progress?.close();
       if (json)
         console.log(
           JSON.stringify(
-            outcomes.map(({ faults, ...of }) => ({ ...of, faults: faults.map(({ path, says }) => ({ path: decodedPath(path), says })) })),
+            outcomes.map(({ faults, ...of }) => ({
+              ...of,
+              faults: faults.map(({ path, says }) => ({ path: decodedPath(path), says })),
+            })),
             undefined,
             2,
           ),
         );
-      else process.stdout.write(outcomes.map(({ image, version, faults }) => formatMismatches(`${image}/${version}`, faults)).join('') || 'There are no images.\n');
+      else
+        process.stdout.write(
+          outcomes.map(({ image, version, faults }) => formatMismatches(`${image}/${version}`, faults)).join('') ||
+            'There are no images.\n',
+        );
       if (outcomes.some(({ faults }) => faults.length > 0)) process.exitCode = 1;
     });
 }
@@ -40,10 +57,16 @@ function versionsOf(directory: string, reference: string | undefined): readonly 
   return reference.includes('/') ? [findVersion(directory, reference)] : findImage(directory, reference).versions;
 }
 
-function verifyStoredVersion({ image, version, directory, manifest }: StoredVersion, show?: OnProgress): readonly FileMismatch[] {
-  if (manifest === undefined) return [{ path: 'manifest.json', says: 'is missing or invalid: nothing else can be compared' }];
+function verifyStoredVersion(
+  { image, version, directory, manifest }: StoredVersion,
+  show?: OnProgress,
+): readonly FileMismatch[] {
+  if (manifest === undefined)
+    return [{ path: 'manifest.json', says: 'is missing or invalid: nothing else can be compared' }];
   const total = Object.values(manifest.contents).reduce((sum, { size }) => sum + size, manifest.root.bytes);
-  return verifyVersion(directory, version, manifest, (bytes) => show?.(`${image}/${version}`, undefined, Math.min(1, bytes / Math.max(1, total))));
+  return verifyVersion(directory, version, manifest, (bytes) =>
+    show?.(`${image}/${version}`, undefined, Math.min(1, bytes / Math.max(1, total))),
+  );
 }
 
 function formatMismatches(name: string, faults: readonly FileMismatch[]): string {
@@ -66,9 +89,17 @@ export function imageDiff(): Command {
       const files = options.packages === true ? [] : pathChanges(rootOf(before), rootOf(after));
       if (options.json === true) {
         const kernels = { before: manifestOf(before).kernel.release, after: manifestOf(after).kernel.release };
-        console.log(JSON.stringify({ kernel: kernels, packages, files: files.map((file) => ({ ...file, path: decodedPath(file.path) })) }, undefined, 2));
+        console.log(
+          JSON.stringify(
+            { kernel: kernels, packages, files: files.map((file) => ({ ...file, path: decodedPath(file.path) })) },
+            undefined,
+            2,
+          ),
+        );
       } else if (packages.length + files.length === 0)
-        console.log(`${nameOf(before)} and ${nameOf(after)} have the same packages${options.packages === true ? '' : ' and files'}`);
+        console.log(
+          `${nameOf(before)} and ${nameOf(after)} have the same packages${options.packages === true ? '' : ' and files'}`,
+        );
       else process.stdout.write(`${table(packages.map(packageRow))}${files.map(fileLine).join('')}`);
     });
 }
@@ -93,7 +124,9 @@ function rootOf({ image, version, directory }: StoredVersion): readonly Manifest
 
 function packageRow({ name, before, after }: PackageChange): readonly string[] {
   if (before === undefined) return ['added', 'package', name, after ?? ''];
-  return after === undefined ? ['removed', 'package', name, before] : ['changed', 'package', name, `${before} -> ${after}`];
+  return after === undefined
+    ? ['removed', 'package', name, before]
+    : ['changed', 'package', name, `${before} -> ${after}`];
 }
 
 function fileLine({ path, change, what }: PathChange): string {

@@ -6,7 +6,7 @@ import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
 import { findVersion, manifestOf } from '../../farm/images/stored-images.ts';
 import { translateImageError } from '../../image/failure.ts';
-import { prepareCommit, commitChanges } from '../../image/making/commit-changes.ts';
+import { commitChanges, prepareCommit } from '../../image/making/commit-changes.ts';
 import { hasChanges, openChroot, requireRoot, runInChroot } from '../../image/making/enter.ts';
 import { openBuildDirectory, removeTree } from '../../image/publish.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
@@ -29,7 +29,12 @@ function enterCommand(name: string, description: string): Command {
 export function imageShell(): Command {
   return enterCommand('shell', 'open a shell in an image and save the changes as a new version').action(
     async (version: string, options: EnterOptions, command: Command) =>
-      enter(farmDirectory(command), version, ['/bin/sh', '-c', 'cd; if [ -x /bin/bash ]; then exec bash; else exec sh; fi'], options),
+      enter(
+        farmDirectory(command),
+        version,
+        ['/bin/sh', '-c', 'cd; if [ -x /bin/bash ]; then exec bash; else exec sh; fi'],
+        options,
+      ),
   );
 }
 
@@ -47,13 +52,16 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
   const { image, version, directory } = findVersion(farm, reference);
   const imageDirectory = join(imagesDirectory(farm), image);
   const building = openBuildDirectory(imageDirectory);
-  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { signals: ['SIGINT', 'SIGTERM', 'SIGHUP'] });
+  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), {
+    signals: ['SIGINT', 'SIGTERM', 'SIGHUP'],
+  });
   // Keep stdout for the command's own output.
   const progress = openProgress(process.stderr);
   try {
     // Look the version up again: it may have been removed before the lock was taken.
     const from = { version, directory, manifest: manifestOf(findVersion(farm, `${image}/${version}`)) };
-    const signingKey = options.discard === true ? undefined : await prepareCommit(image, from, join(farm, imageKeyFile));
+    const signingKey =
+      options.discard === true ? undefined : await prepareCommit(image, from, join(farm, imageKeyFile));
     const inside = openChroot(image, directory, join(building, 'inside'));
     const status = await runInChroot(inside, argv, interrupts.signal);
     process.exitCode = status;
@@ -64,9 +72,16 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
     if (status !== 0 && !(await confirmKeepChanges(image, status))) return;
     const close = (): void => removeTree(inside.work);
     const { show: onProgress } = progress;
-    const sealed = await commitChanges({ inside, from, building, imageDirectory, signingKey, onProgress, signal: interrupts.signal }, close);
+    const sealed = await commitChanges(
+      { inside, from, building, imageDirectory, signingKey, onProgress, signal: interrupts.signal },
+      close,
+    );
     progress.close();
-    printNote(sealed.version === version ? `image ${image}: nothing was changed` : `image ${image} ${sealed.version}, based on ${version}, is current`);
+    printNote(
+      sealed.version === version
+        ? `image ${image}: nothing was changed`
+        : `image ${image} ${sealed.version}, based on ${version}, is current`,
+    );
   } catch (error) {
     throw translateImageError(error, imageDirectory);
   } finally {
@@ -80,7 +95,10 @@ function printNote(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
-/** A failed command's changes are discarded. On a terminal, prompt instead, because a shell exits with the status of its last command. */
+/**
+ * A failed command's changes are discarded. On a terminal, prompt instead, because a shell exits with the status of its
+ * last command.
+ */
 async function confirmKeepChanges(image: string, status: number): Promise<boolean> {
   const note = `image ${image}: the command exited with ${status}`;
   if (!process.stdin.isTTY || !process.stderr.isTTY) {

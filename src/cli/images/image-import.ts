@@ -4,7 +4,13 @@ import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
-import { findVersion, manifestOf, newImageName, type StoredVersion, storedImages } from '../../farm/images/stored-images.ts';
+import {
+  findVersion,
+  manifestOf,
+  newImageName,
+  type StoredVersion,
+  storedImages,
+} from '../../farm/images/stored-images.ts';
 import { importImage } from '../../image/making/import.ts';
 import { resolveImportSource } from '../../image/oci/import-source.ts';
 import { parsePlatform } from '../../image/oci/select.ts';
@@ -29,14 +35,25 @@ export function imageImport(): Command {
   return new Command('import')
     .description('import a root directory, tar archive or container image and make it current')
     .argument('<image>', 'image name; an existing image gets a new version')
-    .argument('<source>', 'directory, tar archive (optionally compressed), OCI layout or archive, docker save archive, or REGISTRY/NAME:TAG')
+    .argument(
+      '<source>',
+      'directory, tar archive (optionally compressed), OCI layout or archive, docker save archive, or REGISTRY/NAME:TAG',
+    )
     .option('--kernel <release>', "kernel to use from the source's /boot (default: the newest)")
-    .addOption(new Option('--kernel-from <version>', 'use the kernel, modules and initramfs of this image (NAME or NAME/VERSION)').conflicts('kernel'))
+    .addOption(
+      new Option(
+        '--kernel-from <version>',
+        'use the kernel, modules and initramfs of this image (NAME or NAME/VERSION)',
+      ).conflicts('kernel'),
+    )
     .option('--platform <os/architecture>', 'platform to select from a multi-platform container image', 'linux/amd64')
     .option('--tag <name>', 'image to select from a layout or archive')
     .option('--insecure', 'use plain HTTP for the registry (same as an http:// prefix)', false)
     .option('--max-size <GB>', 'maximum unpacked size of an archive or container image', '64')
-    .option('--loaders <version>', 'use the boot loaders of this image, NAME or NAME/VERSION (default: the --kernel-from image, or the first that has loaders)')
+    .option(
+      '--loaders <version>',
+      'use the boot loaders of this image, NAME or NAME/VERSION (default: the --kernel-from image, or the first that has loaders)',
+    )
     .option('--busybox <file>', 'statically linked busybox for the initramfs', '/bin/busybox')
     .action(async (name: string, source: string, options: ImportOptions, command: Command) =>
       importWithProgress(farmDirectory(command), name, source, options),
@@ -48,16 +65,23 @@ async function importWithProgress(farm: string, name: string, source: string, op
   const kernelSource = kernelFrom === undefined ? undefined : findVersion(farm, kernelFrom);
   const from = loaders === undefined ? firstWithLoaders(farm, kernelSource) : findVersion(farm, loaders);
   if (kernelSource === undefined && !existsSync(busybox))
-    throw new FarmError('image.busybox', `there is no ${busybox}`, 'apt-get install busybox-static, or name another with --busybox');
+    throw new FarmError(
+      'image.busybox',
+      `there is no ${busybox}`,
+      'apt-get install busybox-static, or name another with --busybox',
+    );
   const about = { platform: parsePlatform(options.platform), tag, maxBytes: parseGigabytes(options.maxSize) };
-  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), { exitOnSecondSignal: true });
+  const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), {
+    exitOnSecondSignal: true,
+  });
   const progress = openProgress(process.stdout);
   try {
     const image = await importImage({
       imageDirectory: join(imagesDirectory(farm), newImageName(name)),
       name,
       source: await resolveImportSource(source, insecure, about, interrupts.signal),
-      kernel: kernelSource === undefined ? kernel : { directory: kernelSource.directory, manifest: manifestOf(kernelSource) },
+      kernel:
+        kernelSource === undefined ? kernel : { directory: kernelSource.directory, manifest: manifestOf(kernelSource) },
       busybox,
       loaders: { directory: from.directory, manifest: manifestOf(from) },
       signingKey: readImageKey(join(farm, imageKeyFile)),
@@ -88,13 +112,25 @@ async function importWithProgress(farm: string, name: string, source: string, op
 function parseGigabytes(text: string): number {
   const value = /^\d{1,6}(\.\d{1,3})?$/.test(text) ? Number(text) : 0;
   if (value > 0) return value * 1e9;
-  throw new FarmError('image.size', `${JSON.stringify(text)} is not a valid size`, 'write gigabytes, e.g. --max-size 100');
+  throw new FarmError(
+    'image.size',
+    `${JSON.stringify(text)} is not a valid size`,
+    'write gigabytes, e.g. --max-size 100',
+  );
 }
 
 function firstWithLoaders(farm: string, kernelSource: StoredVersion | undefined): StoredVersion {
   if (kernelSource !== undefined && existsSync(join(kernelSource.directory, 'loaders'))) return kernelSource;
-  const current = storedImages(farm).flatMap(({ versions, current }) => versions.filter(({ version }) => version === current));
-  const found = current.find(({ directory, manifest }) => manifest !== undefined && existsSync(join(directory, 'loaders')));
+  const current = storedImages(farm).flatMap(({ versions, current }) =>
+    versions.filter(({ version }) => version === current),
+  );
+  const found = current.find(
+    ({ directory, manifest }) => manifest !== undefined && existsSync(join(directory, 'loaders')),
+  );
   if (found !== undefined) return found;
-  throw new FarmError('image.loader', 'there is no image yet to copy boot loaders from', 'build one first: farm image build');
+  throw new FarmError(
+    'image.loader',
+    'there is no image yet to copy boot loaders from',
+    'build one first: farm image build',
+  );
 }

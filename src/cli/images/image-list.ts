@@ -19,7 +19,9 @@ export function imageList(): Command {
       const farm = loadFarm(directory);
       const images = names.length === 0 ? storedImages(directory) : names.map((name) => findImage(directory, name));
       const uses = await fetchImageUses(directory);
-      const rows = images.flatMap((image) => image.versions.map((version) => describeVersion(image, version, farm, uses)));
+      const rows = images.flatMap((image) =>
+        image.versions.map((version) => describeVersion(image, version, farm, uses)),
+      );
       if (options.json === true) console.log(JSON.stringify(rows, undefined, 2));
       else process.stdout.write(listText(images, rows, farm, names.length === 0));
     });
@@ -39,7 +41,12 @@ interface VersionRow extends VersionUses {
   readonly boots: readonly string[];
 }
 
-function describeVersion({ name, current, previous }: StoredImage, { version, manifest, built }: StoredVersion, farm: Farm, uses: ImageUses): VersionRow {
+function describeVersion(
+  { name, current, previous }: StoredImage,
+  { version, manifest, built }: StoredVersion,
+  farm: Farm,
+  uses: ImageUses,
+): VersionRow {
   return {
     image: name,
     version,
@@ -54,24 +61,54 @@ function describeVersion({ name, current, previous }: StoredImage, { version, ma
 }
 
 function listText(images: readonly StoredImage[], rows: readonly VersionRow[], farm: Farm, all: boolean): string {
-  const lines = rows.length === 0 ? 'No image yet. Build one with: farm image build\n' : table([heading, ...rows.map(row)]);
+  const lines =
+    rows.length === 0 ? 'No image yet. Build one with: farm image build\n' : table([heading, ...rows.map(row)]);
   const wanted = new Set(farm.nodes.map(({ profile }) => profile.image));
   const notes = [
-    ...images.flatMap(({ name, busy }) => (busy === undefined ? [] : [`${name}: process ${busy} is building or changing it`])),
-    ...images.flatMap(({ name, abandoned }) => (abandoned.length === 0 ? [] : [`${name}: an interrupted build left something; farm image gc removes it`])),
+    ...images.flatMap(({ name, busy }) =>
+      busy === undefined ? [] : [`${name}: process ${busy} is building or changing it`],
+    ),
+    ...images.flatMap(({ name, abandoned }) =>
+      abandoned.length === 0 ? [] : [`${name}: an interrupted build left something; farm image gc removes it`],
+    ),
     ...images.flatMap(({ name, current }) =>
-      current === undefined && wanted.has(name) ? [`${name}: no version is current: farm image use ${name}/VERSION`] : [],
+      current === undefined && wanted.has(name)
+        ? [`${name}: no version is current: farm image use ${name}/VERSION`]
+        : [],
     ),
     ...[...wanted]
       .filter((name) => all && rows.length > 0 && !images.some((image) => image.name === name))
-      .map((name) => `${name}: not built, and ${foldNames(bootsNext(farm, name))} would boot it: farm image build ${name}`),
+      .map(
+        (name) => `${name}: not built, and ${foldNames(bootsNext(farm, name))} would boot it: farm image build ${name}`,
+      ),
   ];
   return `${lines}${notes.length === 0 ? '' : `\n${notes.join('\n')}\n`}`;
 }
 
-const heading = ['IMAGE', 'VERSION', 'STATE', 'SIZE', 'KERNEL', 'BUILT', 'RUN IT', 'BOOT IT NEXT', 'WROTE OVER IT'] as const;
+const heading = [
+  'IMAGE',
+  'VERSION',
+  'STATE',
+  'SIZE',
+  'KERNEL',
+  'BUILT',
+  'RUN IT',
+  'BOOT IT NEXT',
+  'WROTE OVER IT',
+] as const;
 
-function row({ image, version, state, damaged, bytes, kernel, built, running, boots, written }: VersionRow): readonly string[] {
+function row({
+  image,
+  version,
+  state,
+  damaged,
+  bytes,
+  kernel,
+  built,
+  running,
+  boots,
+  written,
+}: VersionRow): readonly string[] {
   return [
     image,
     version,

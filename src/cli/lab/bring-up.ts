@@ -6,11 +6,18 @@ import type { Mac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
-import { macsOf, type Farm } from '../../farm/config/farm.ts';
+import { type Farm, macsOf } from '../../farm/config/farm.ts';
 import { addNodes } from '../../farm/edit/add-nodes.ts';
 import { chooseAccelerator } from '../../lab/accelerator.ts';
 import { type Lab, labKernelArgs, startLab } from '../../lab/lab.ts';
-import { type Accelerator, accelerators, type NicModel, type Firmware, type Rom, type ServeCommand } from '../../lab/lab-plan.ts';
+import {
+  type Accelerator,
+  accelerators,
+  type Firmware,
+  type NicModel,
+  type Rom,
+  type ServeCommand,
+} from '../../lab/lab-plan.ts';
 import { findSocketDirectory, machineSockets } from '../../lab/socket-paths.ts';
 import { commandName, commandPath } from '../package.ts';
 import { table } from '../text.ts';
@@ -32,9 +39,18 @@ export interface LabUpOptions {
 export async function bringUpLab(directory: string, count: number | undefined, choice: LabUpOptions): Promise<Lab> {
   const farm = await ensureNodes(directory, count);
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
-  if (network === undefined) throw new FarmError('config.invalid', "the farm has no network on this server's interfaces", 'add one to farm.yaml');
+  if (network === undefined)
+    throw new FarmError(
+      'config.invalid',
+      "the farm has no network on this server's interfaces",
+      'add one to farm.yaml',
+    );
   const { keep, signal, accel, ...chosen } = choice;
-  const hardware = { firmware: 'bios' as const, ...chosen, accelerator: await announceAccelerator(directory, farm, accel) };
+  const hardware = {
+    firmware: 'bios' as const,
+    ...chosen,
+    accelerator: await announceAccelerator(directory, farm, accel),
+  };
   return startLab({
     directory: labDirectory(directory),
     farmDirectory: directory,
@@ -49,10 +65,16 @@ export async function bringUpLab(directory: string, count: number | undefined, c
 }
 
 export function accelOption(): Option {
-  return new Option('--accel <kind>', 'QEMU accelerator; auto uses KVM if a test boot succeeds').choices(['auto', ...accelerators]).default('auto');
+  return new Option('--accel <kind>', 'QEMU accelerator; auto uses KVM if a test boot succeeds')
+    .choices(['auto', ...accelerators])
+    .default('auto');
 }
 
-async function announceAccelerator(directory: string, farm: Farm, requested: LabUpOptions['accel']): Promise<Accelerator> {
+async function announceAccelerator(
+  directory: string,
+  farm: Farm,
+  requested: LabUpOptions['accel'],
+): Promise<Accelerator> {
   const kernels = farm.nodes.map(({ profile }) => join(imagesDirectory(directory), profile.image, 'current', 'kernel'));
   const { accelerator, kvmFailure } = await chooseAccelerator(requested, kernels.find(existsSync));
   const name = accelerator === 'kvm' ? 'KVM' : 'TCG (software emulation, slow)';
@@ -63,7 +85,10 @@ async function announceAccelerator(directory: string, farm: Farm, requested: Lab
 /** Returns the command that starts the server in a lab. */
 export function serveCommand(farm: string): ServeCommand {
   // The machines' consoles are serial ports here; the last console named is /dev/console.
-  return { command: process.execPath, args: [commandPath, '-C', farm, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs] };
+  return {
+    command: process.execPath,
+    args: [commandPath, '-C', farm, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],
+  };
 }
 
 /** Returns the nodes that have a MAC address. */
@@ -80,7 +105,8 @@ async function ensureNodes(directory: string, count: number | undefined): Promis
   const macs: Mac[] = [];
   for (let number = 1; macs.length < missing; number++) {
     // QEMU's prefix; the fourth byte avoids its auto-assigned addresses.
-    const mac = `52:54:00:fa:${(number >> 8).toString(16).padStart(2, '0')}:${(number & 255).toString(16).padStart(2, '0')}` as Mac;
+    const mac =
+      `52:54:00:fa:${(number >> 8).toString(16).padStart(2, '0')}:${(number & 255).toString(16).padStart(2, '0')}` as Mac;
     if (!taken.has(mac)) macs.push(mac);
   }
   const { added } = await addNodes(
@@ -108,5 +134,10 @@ export function labUsageHints(directory: string, lab: Lab): string {
 /** Lists the commands that show the screens of a lab's machines. */
 export function vncHints({ directory, machines }: Lab): string {
   const sockets = findSocketDirectory(directory) ?? directory;
-  return table(machines.map((name) => [`  vncviewer ${machineSockets(sockets, name).screen}`, `view the screen of ${name} (TigerVNC)`]));
+  return table(
+    machines.map((name) => [
+      `  vncviewer ${machineSockets(sockets, name).screen}`,
+      `view the screen of ${name} (TigerVNC)`,
+    ]),
+  );
 }

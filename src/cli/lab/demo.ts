@@ -18,7 +18,7 @@ import { fetchStatus } from '../farm-status.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { numberArgument } from '../options.ts';
 import { table } from '../text.ts';
-import { accelOption, bringUpLab, labUsageHints, type LabUpOptions } from './bring-up.ts';
+import { accelOption, bringUpLab, type LabUpOptions, labUsageHints } from './bring-up.ts';
 
 interface DemoOptions {
   readonly directory: string;
@@ -58,7 +58,12 @@ async function demo(options: DemoOptions): Promise<void> {
   }
   const { signal } = openInterrupts(new FarmError('demo.interrupted', 'interrupted', 'everything was taken down'));
   console.log(`Switching on ${options.machines} machines without disks. Only farm answers in their network.`);
-  const lab = await bringUpLab(directory, options.machines, { memoryMiB: 512, accel: options.accel, keep: options.keep ?? false, signal });
+  const lab = await bringUpLab(directory, options.machines, {
+    memoryMiB: 512,
+    accel: options.accel,
+    keep: options.keep ?? false,
+    signal,
+  });
   try {
     const status = await watch(directory, lab, signal);
     console.log(`\n${clusterText(status)}`);
@@ -80,10 +85,15 @@ async function demo(options: DemoOptions): Promise<void> {
 function prepareFarm(directory: string): void {
   const path = join(directory, configFile);
   if (existsSync(path)) {
-    for (const name of ['private', 'observed']) rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
+    for (const name of ['private', 'observed'])
+      rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
     return;
   }
-  initFarm(directory, { name: 'demo', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' }, []);
+  initFarm(
+    directory,
+    { name: 'demo', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' },
+    [],
+  );
   const text = readFileSync(path, 'utf8');
   replaceFile(path, text.replace('    # console_login: true', '    console_login: true'));
 }
@@ -103,16 +113,25 @@ async function watch(directory: string, lab: Lab, signal: AbortSignal): Promise<
       view.update(nodes.map((node) => machineStage(node, poweredOnAt.get(node.name) ?? 0, nodes.length)));
       const failed = nodes.find(({ stage }) => stage === 'failed');
       if (failed !== undefined)
-        throw new FarmError('demo.failed', `${failed.name} cannot boot: ${failed.detail}`, `its console: ${lab.consoleLog(failed.name)}`);
+        throw new FarmError(
+          'demo.failed',
+          `${failed.name} cannot boot: ${failed.detail}`,
+          `its console: ${lab.consoleLog(failed.name)}`,
+        );
       if (nodes.every((node) => isComplete(node, nodes.length))) return { ...status, nodes };
       const now = JSON.stringify(nodes.map(({ stage, detail }) => [stage, detail]));
       if (now !== before) lastProgressAt = Date.now();
       before = now;
       const late = nodes.find(({ stage }) => stage !== 'up');
       if (Date.now() - lastProgressAt > stallTimeoutMs && late !== undefined) {
-        throw new FarmError('demo.stuck', `${late.name} has stayed at ${late.stage} for ${stallTimeoutMs / 1000} s`, `its console: ${lab.consoleLog(late.name)}`);
+        throw new FarmError(
+          'demo.stuck',
+          `${late.name} has stayed at ${late.stage} for ${stallTimeoutMs / 1000} s`,
+          `its console: ${lab.consoleLog(late.name)}`,
+        );
       }
-      await delay(pollIntervalMs, undefined, { signal }).catch(() => undefined); // the next iteration throws the abort reason
+      // The next iteration throws the abort reason.
+      await delay(pollIntervalMs, undefined, { signal }).catch(() => undefined);
     }
   } finally {
     view.close();
@@ -155,8 +174,18 @@ function machineStage(node: NodeStatus, since: number, nodes: number): MachineSt
 /** Formats the nodes' reports as a table. */
 function clusterText(status: FarmStatus): string {
   const rows = status.nodes.map(({ name, agent, id, address, stage, reached, bootedAt }) => {
-    const seconds = reached?.up === undefined || bootedAt === undefined ? '' : `${Math.round((reached.up - bootedAt) / 1000)} s after its first DHCP message`;
-    return [agent?.hostname ?? name, String(agent?.id ?? id), address, stage, `${agent?.counts.alive ?? 0} alive`, seconds];
+    const seconds =
+      reached?.up === undefined || bootedAt === undefined
+        ? ''
+        : `${Math.round((reached.up - bootedAt) / 1000)} s after its first DHCP message`;
+    return [
+      agent?.hostname ?? name,
+      String(agent?.id ?? id),
+      address,
+      stage,
+      `${agent?.counts.alive ?? 0} alive`,
+      seconds,
+    ];
   });
   return table([['HOSTNAME', 'NODE ID', 'ADDRESS', 'STAGE', 'OTHERS', 'UP'], ...rows]);
 }

@@ -6,11 +6,11 @@ import { FarmError } from '../../base/errors.ts';
 import { labDirectory } from '../../farm/config/directory.ts';
 import { attachConsole } from '../../lab/console.ts';
 import { findLab, type Lab } from '../../lab/lab.ts';
-import { type NicModel, type Firmware, firmwares, type Rom } from '../../lab/lab-plan.ts';
+import { type Firmware, firmwares, type NicModel, type Rom } from '../../lab/lab-plan.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { commandName } from '../package.ts';
 import { table } from '../text.ts';
-import { accelOption, bringUpLab, labUsageHints, vncHints, type LabUpOptions, serveCommand } from './bring-up.ts';
+import { accelOption, bringUpLab, type LabUpOptions, labUsageHints, serveCommand, vncHints } from './bring-up.ts';
 import { resumeLab, saveLab } from './save.ts';
 
 export function labCommand(): Command {
@@ -21,9 +21,15 @@ export function labCommand(): Command {
     .addCommand(
       new Command('up')
         .description('start farm serve and the nodes as virtual machines in a separate network namespace')
-        .argument('[machines]', 'number of machines; missing nodes are added to the farm (default: all nodes, or 2)', numberArgument(1, 64))
+        .argument(
+          '[machines]',
+          'number of machines; missing nodes are added to the farm (default: all nodes, or 2)',
+          numberArgument(1, 64),
+        )
         .option('--memory <MiB>', 'memory per machine', numberArgument(64, 65_536), 512)
-        .addOption(new Option('--nic, --card <model>', 'NIC model of each machine').choices(['e1000', 'virtio-net-pci']))
+        .addOption(
+          new Option('--nic, --card <model>', 'NIC model of each machine').choices(['e1000', 'virtio-net-pci']),
+        )
         .addOption(accelOption())
         .addOption(new Option('--firmware <kind>', 'firmware to boot').choices(firmwares).default('bios'))
         .option('--rom <file>', "NIC boot ROM to use instead of QEMU's, or none", romArgument)
@@ -38,11 +44,15 @@ export function labCommand(): Command {
         }),
     )
     .addCommand(
-      new Command('status').description('show the state of the machines').action(async (_options: unknown, command: Command) => {
-        const { machines, serve } = await runningLab(directory(command)).status();
-        process.stdout.write(table([['MACHINE', 'STATE', 'CONSOLE LOG'], ...machines.map(({ name, state, log }) => [name, state, log])]));
-        console.log(`farm serve: ${serve.state}, log ${serve.log}`);
-      }),
+      new Command('status')
+        .description('show the state of the machines')
+        .action(async (_options: unknown, command: Command) => {
+          const { machines, serve } = await runningLab(directory(command)).status();
+          process.stdout.write(
+            table([['MACHINE', 'STATE', 'CONSOLE LOG'], ...machines.map(({ name, state, log }) => [name, state, log])]),
+          );
+          console.log(`farm serve: ${serve.state}, log ${serve.log}`);
+        }),
     )
     .addCommand(
       new Command('console')
@@ -61,7 +71,11 @@ export function labCommand(): Command {
         .argument('<action>', 'on, off, reset or shutdown')
         .action(async (node: string, action: string, _options: unknown, command: Command) => {
           if (action !== 'on' && action !== 'off' && action !== 'reset' && action !== 'shutdown') {
-            throw new FarmError('usage', `there is no power action ${action}`, 'actions are on, off, reset and shutdown');
+            throw new FarmError(
+              'usage',
+              `there is no power action ${action}`,
+              'actions are on, off, reset and shutdown',
+            );
           }
           await runningLab(directory(command)).power(node, action);
         }),
@@ -104,10 +118,12 @@ export function labCommand(): Command {
         }),
     )
     .addCommand(
-      new Command('down').description('stop all machines and remove the lab').action(async (_options: unknown, command: Command) => {
-        await runningLab(directory(command)).down();
-        console.log('the lab is down');
-      }),
+      new Command('down')
+        .description('stop all machines and remove the lab')
+        .action(async (_options: unknown, command: Command) => {
+          await runningLab(directory(command)).down();
+          console.log('the lab is down');
+        }),
     );
 }
 

@@ -1,7 +1,7 @@
 // farm lab save and resume: snapshots of a running lab and its farm.
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import { copyFarm, linkImages } from '../../farm/copy-farm.ts';
 import { type Lab, type LabOptions, startLab } from '../../lab/lab.ts';
@@ -16,11 +16,18 @@ function savedFarm(saved: string): string {
 
 const isSavedLab = (directory: string): boolean => existsSync(savedFile(directory));
 
-/** Saves the farm and lab to the new directory `to`; the lab keeps running. On failure, cleans up and throws `FarmError` (`lab.*`). */
+/**
+ * Saves the farm and lab to the new directory `to`; the lab keeps running. On failure, cleans up and throws `FarmError`
+ * (`lab.*`).
+ */
 export async function saveLab(lab: Pick<Lab, 'save'>, farm: string, to: string): Promise<void> {
   const within = relative(farm, resolve(to));
   if (!within.startsWith('../') && within.includes('/')) {
-    throw new FarmError('lab.directory', `${resolve(to)} is in a directory of the farm`, `name one in ${farm} itself, or elsewhere`);
+    throw new FarmError(
+      'lab.directory',
+      `${resolve(to)} is in a directory of the farm`,
+      `name one in ${farm} itself, or elsewhere`,
+    );
   }
   await populateNewDirectory(resolve(to), farm, async (saved) => {
     await linkImages(farm, savedFarm(saved));
@@ -42,7 +49,15 @@ export async function resumeLab(saved: string, to: string, { serve, ...options }
     await copyFarm(savedFarm(saved), farm, isSavedLab);
   });
   try {
-    return await startLab({ ...options, directory: labDirectory(farm), farmDirectory: farm, network, machines, saved, serve: serve(farm) });
+    return await startLab({
+      ...options,
+      directory: labDirectory(farm),
+      farmDirectory: farm,
+      network,
+      machines,
+      saved,
+      serve: serve(farm),
+    });
   } catch (error) {
     // After other errors the lab's logs are needed.
     if (error instanceof FarmError && error.code === 'lab.memory') rmSync(farm, { recursive: true, force: true });
@@ -51,11 +66,18 @@ export async function resumeLab(saved: string, to: string, { serve, ...options }
 }
 
 /** Creates a directory on the same file system as the farm's images and calls `fill`. Removes it on failure. */
-async function populateNewDirectory(directory: string, farm: string, fill: (directory: string) => Promise<void>): Promise<void> {
+async function populateNewDirectory(
+  directory: string,
+  farm: string,
+  fill: (directory: string) => Promise<void>,
+): Promise<void> {
   try {
     mkdirSync(directory, { mode: 0o700 }); // the nodes' memory has secrets
   } catch (error) {
-    const why = systemCode(error) === 'EEXIST' ? `${directory} exists already` : `${directory} cannot be created: ${errorMessage(error)}`;
+    const why =
+      systemCode(error) === 'EEXIST'
+        ? `${directory} exists already`
+        : `${directory} cannot be created: ${errorMessage(error)}`;
     throw new FarmError('lab.directory', why, 'name a new directory', error);
   }
   try {

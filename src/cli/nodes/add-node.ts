@@ -9,7 +9,14 @@ import type { NewNode } from '../../farm/edit/node-allocator.ts';
 import { operatingSystem } from '../../farm/machines/boot-tracker.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { fetchStatus } from '../farm-status.ts';
-import { clientIdArgument, farmDirectory, ipv4Argument, numberArgument, collectRepeated, uuidArgument } from '../options.ts';
+import {
+  clientIdArgument,
+  collectRepeated,
+  farmDirectory,
+  ipv4Argument,
+  numberArgument,
+  uuidArgument,
+} from '../options.ts';
 import { printAdded } from './added-nodes.ts';
 
 interface AddNodeOptions {
@@ -28,17 +35,28 @@ interface AddNodeOptions {
 export function addNodeCommand(): Command {
   return new Command('add-node')
     .description('add nodes by MAC address, assigning the next free name, IP address and ID')
-    .argument('[mac...]', '52:54:00:12:34:56, 52-54-00-12-34-56, 5254.0012.3456 or 525400123456; A,B for a machine with two NICs')
+    .argument(
+      '[mac...]',
+      '52:54:00:12:34:56, 52-54-00-12-34-56, 5254.0012.3456 or 525400123456; A,B for a machine with two NICs',
+    )
     .option('--name <name>', 'host name')
     .option('--ip <address>', 'address', ipv4Argument)
     .option('--id <id>', 'openMosix node id, 1 to 65535', numberArgument(1, 65_535))
     .option('--uuid <guid>', 'identify the machine by GUID, with or without a MAC address', uuidArgument)
-    .option('--client-id <id>', 'identify the machine by DHCP client ID (hex or text:NAME), with or without a MAC address', clientIdArgument)
+    .option(
+      '--client-id <id>',
+      'identify the machine by DHCP client ID (hex or text:NAME), with or without a MAC address',
+      clientIdArgument,
+    )
     .option('--network <network>', 'network to allocate the address from (default: the first with a free address)')
     .option('--profile <profile>', 'profile to assign (default: default)')
     .option('--tag <tag>', 'add a tag (repeatable)', collectRepeated, [])
     .option(...dryRunOption)
-    .option('--discover <count>', 'wait for this many unknown machines and add them in the order they boot', numberArgument(1, 65_535))
+    .option(
+      '--discover <count>',
+      'wait for this many unknown machines and add them in the order they boot',
+      numberArgument(1, 65_535),
+    )
     .action(async (args: string[], options: AddNodeOptions, command: Command) => {
       // Boot ROMs print a MAC address with spaces, so it may arrive as six arguments.
       const macs = parseMac(args.join(' ')) === undefined ? args : [args.join(' ')];
@@ -53,12 +71,23 @@ export function addNodeCommand(): Command {
 /** A boot ROM retries DHCP for tens of seconds and gets its address on the next attempt. */
 const pollIntervalMs = 500;
 
-async function discover(directory: string, macs: readonly string[], options: AddNodeOptions, count: number): Promise<void> {
+async function discover(
+  directory: string,
+  macs: readonly string[],
+  options: AddNodeOptions,
+  count: number,
+): Promise<void> {
   if (macs.length > 0 || hasSingleNodeOptions(options) || options.dryRun === true) {
-    throw new FarmError('usage', '--discover finds the machines itself, and names them', 'combine it only with --profile, --network and --tag');
+    throw new FarmError(
+      'usage',
+      '--discover finds the machines itself, and names them',
+      'combine it only with --profile, --network and --tag',
+    );
   }
   const since = Date.now();
-  process.stderr.write(`waiting for ${count} machines: switch them on one after the other, in the order of their names\n`);
+  process.stderr.write(
+    `waiting for ${count} machines: switch them on one after the other, in the order of their names\n`,
+  );
   process.stderr.write('if a machine that boots from the network does not appear here: Ctrl-C, and farm doctor\n');
   for (let left = count; left > 0; ) {
     const { serving, unknown } = await fetchStatus(directory);
@@ -68,9 +97,12 @@ async function discover(directory: string, macs: readonly string[], options: Add
         'farm serve is not running, so new machines cannot be discovered',
         'start it in another terminal, or: systemctl start farm',
       );
-    const found = unknown.filter(({ lastSeen, detail }) => lastSeen >= since && detail !== operatingSystem).slice(-left);
+    const found = unknown
+      .filter(({ lastSeen, detail }) => lastSeen >= since && detail !== operatingSystem)
+      .slice(-left);
     // `unknown` is newest first; reverse it to get power-on order.
-    for (const { mac: nic } of [...found].reverse()) printAdded(directory, await addNodes(directory, newNodes([nic], options)));
+    for (const { mac: nic } of [...found].reverse())
+      printAdded(directory, await addNodes(directory, newNodes([nic], options)));
     left -= found.length;
     if (left > 0) await setTimeout(pollIntervalMs);
   }
@@ -83,10 +115,18 @@ function hasSingleNodeOptions({ name, ip, id, uuid, clientId }: AddNodeOptions):
 function newNodes(macs: readonly string[], options: AddNodeOptions): readonly NewNode[] {
   const { name, ip, id, uuid, clientId, network, profile, tag } = options;
   if (macs.length > 1 && hasSingleNodeOptions(options)) {
-    throw new FarmError('usage', '--name, --ip, --id, --uuid and --client-id are for one machine at a time', 'add the machines one by one, or let farm choose');
+    throw new FarmError(
+      'usage',
+      '--name, --ip, --id, --uuid and --client-id are for one machine at a time',
+      'add the machines one by one, or let farm choose',
+    );
   }
   if (macs.length === 0 && uuid === undefined && clientId === undefined) {
-    throw new FarmError('usage', 'no machine specified', 'give its MAC address, e.g. farm add-node 52:54:00:12:34:56, or --uuid or --client-id');
+    throw new FarmError(
+      'usage',
+      'no machine specified',
+      'give its MAC address, e.g. farm add-node 52:54:00:12:34:56, or --uuid or --client-id',
+    );
   }
   const common = {
     name,
@@ -98,5 +138,7 @@ function newNodes(macs: readonly string[], options: AddNodeOptions): readonly Ne
     ...(uuid === undefined ? {} : { uuid }),
     ...(clientId === undefined ? {} : { clientId }),
   };
-  return macs.length === 0 ? [common] : macs.map((text) => ({ ...common, ...identityFromMacs(text.split(',').map(mac)) }));
+  return macs.length === 0
+    ? [common]
+    : macs.map((text) => ({ ...common, ...identityFromMacs(text.split(',').map(mac)) }));
 }

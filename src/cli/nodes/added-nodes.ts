@@ -12,5 +12,7 @@ export function printAdded(directory: string, edited: AddedNodes): void {
   warnOfOverlayErrors(directory, edited);
   if (inheriting.length === 0) return;
   const names = foldNames(inheriting);
-  process.stderr.write(`${names}: inherits the files of a former node of this name; if it is another machine: farm private wipe ${names}\n`);
+  process.stderr.write(
+    `${names}: inherits the files of a former node of this name; if it is another machine: farm private wipe ${names}\n`,
+  );
 }

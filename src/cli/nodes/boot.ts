@@ -7,7 +7,7 @@ import { FarmError } from '../../base/errors.ts';
 import { actionNow, bootActions, noRequestedActions } from '../../farm/config/actions.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { identityText } from '../../farm/config/farm.ts';
-import { submitActionCommand, listActions } from '../../farm/machines/action-commands.ts';
+import { listActions, submitActionCommand } from '../../farm/machines/action-commands.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { reinstallFile } from '../../server/node-files.ts';
 import { type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
@@ -20,18 +20,40 @@ export function bootCommand(): Command {
     .argument('[nodes...]', `nodes (${nodesArgument}), then the action; "default" clears an earlier action`)
     .option('--once', 'apply to the next boot only')
     .option('--json', 'output as JSON')
-    .action(async (args: readonly string[], options: ExcludeOption & { once?: boolean; json?: boolean }, command: Command) => {
-      const directory = farmDirectory(command);
-      if (args.length === 0) await showBootActions(directory, options.json === true);
-      else await setBootAction(directory, args.slice(0, -1), args.at(-1) ?? '', options.once === true, options.exclude);
-    });
+    .action(
+      async (
+        args: readonly string[],
+        options: ExcludeOption & { once?: boolean; json?: boolean },
+        command: Command,
+      ) => {
+        const directory = farmDirectory(command);
+        if (args.length === 0) await showBootActions(directory, options.json === true);
+        else
+          await setBootAction(directory, args.slice(0, -1), args.at(-1) ?? '', options.once === true, options.exclude);
+      },
+    );
 }
 
-async function setBootAction(directory: string, nodes: readonly string[], actionName: string, once: boolean, exclude: readonly string[]): Promise<void> {
+async function setBootAction(
+  directory: string,
+  nodes: readonly string[],
+  actionName: string,
+  once: boolean,
+  exclude: readonly string[],
+): Promise<void> {
   const action = bootActions.find((candidate) => candidate === actionName);
   if (action === undefined)
-    throw new FarmError('usage', `there is no boot action ${actionName}`, `actions are ${bootActions.join(', ')}; put the action after the nodes`);
-  if (nodes.length === 0) throw new FarmError('usage', `no nodes specified for boot action ${action}`, `write them before it: farm boot n1 n2 ${action}`);
+    throw new FarmError(
+      'usage',
+      `there is no boot action ${actionName}`,
+      `actions are ${bootActions.join(', ')}; put the action after the nodes`,
+    );
+  if (nodes.length === 0)
+    throw new FarmError(
+      'usage',
+      `no nodes specified for boot action ${action}`,
+      `write them before it: farm boot n1 n2 ${action}`,
+    );
   const chosen = selectNodes(loadFarm(directory), nodes, exclude).map(identityText);
   if (action === 'reinstall' && !existsSync(join(directory, reinstallFile))) {
     throw new FarmError(
@@ -48,11 +70,19 @@ async function showBootActions(directory: string, json: boolean): Promise<void> 
   const now = Date.now();
   const nodes = loadFarm(directory).nodes.map((node) => {
     const { standing, once, attempt } = actions[identityText(node)] ?? noRequestedActions;
-    return { node: node.name, action: standing ?? node.profile.boot, once, booting: attempt === undefined ? undefined : actionNow({ attempt }, now) };
+    return {
+      node: node.name,
+      action: standing ?? node.profile.boot,
+      once,
+      booting: attempt === undefined ? undefined : actionNow({ attempt }, now),
+    };
   });
   if (json) console.log(JSON.stringify(nodes, undefined, 2));
   else
     process.stdout.write(
-      table([['NODE', 'EVERY BOOT', 'NEXT BOOT', 'THIS BOOT'], ...nodes.map(({ node, action, once, booting }) => [node, action, once ?? '', booting ?? ''])]),
+      table([
+        ['NODE', 'EVERY BOOT', 'NEXT BOOT', 'THIS BOOT'],
+        ...nodes.map(({ node, action, once, booting }) => [node, action, once ?? '', booting ?? '']),
+      ]),
     );
 }

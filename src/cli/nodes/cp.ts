@@ -19,7 +19,9 @@ interface CpOptions extends SshCommonOptions {
 const maxLinesPerNode = 100;
 
 export function cpCommand(): Command {
-  const command = withExclude(new Command('cp').description('copy files to nodes (FILE... NODES:PATH) or from nodes (NODES:PATH... DIR)'))
+  const command = withExclude(
+    new Command('cp').description('copy files to nodes (FILE... NODES:PATH) or from nodes (NODES:PATH... DIR)'),
+  )
     .argument('<paths...>', 'sources, followed by the destination')
     .option('-r, --recursive', 'copy directories recursively');
   return withSshOptions(command)
@@ -32,7 +34,8 @@ export function cpCommand(): Command {
       const lines = new Map(nodes.map(({ name }): [string, SshLine[]] => [name, []]));
       const keep = (node: string, line: SshLine): void => {
         const buffered = lines.get(node);
-        if (buffered !== undefined && buffered.length < maxLinesPerNode) buffered.push({ ...line, text: line.text.trimEnd() });
+        if (buffered !== undefined && buffered.length < maxLinesPerNode)
+          buffered.push({ ...line, text: line.text.trimEnd() });
       };
       await withKnownHosts(directory, nodes, async (knownHosts) => {
         const places = copy.kind === 'from' ? nodes.map((node) => nodeDirectory(copy, node)) : [];

@@ -16,16 +16,28 @@ export function ctlCommand(): Command {
     .argument('<nodes>', nodesArgument)
     .argument('<words...>', 'mosctl command and arguments')
     .option('--json', 'output as JSON')
-    .action(async (nodes: string, words: readonly string[], options: ExcludeOption & { json?: boolean }, command: Command) => {
-      const usageError = validateCtlArgs(words);
-      if (usageError !== undefined) throw new FarmError('usage', usageError, 'farm ctl NODES status');
-      const directory = farmDirectory(command);
-      const names = chosenNodes(options, [nodes])(loadFarm(directory)).map(({ name }) => name);
-      const replies = await sendCtlRequest(directory, { nodes: names, words });
-      if (options.json === true) console.log(JSON.stringify(replies, undefined, 2));
-      else for (const reply of replies) printReply(reply, replies.length > 1);
-      process.exitCode = Math.max(0, ...replies.map(({ outcome }) => (outcome.kind === 'silent' || outcome.status > exitNegative ? exitError : outcome.status)));
-    });
+    .action(
+      async (
+        nodes: string,
+        words: readonly string[],
+        options: ExcludeOption & { json?: boolean },
+        command: Command,
+      ) => {
+        const usageError = validateCtlArgs(words);
+        if (usageError !== undefined) throw new FarmError('usage', usageError, 'farm ctl NODES status');
+        const directory = farmDirectory(command);
+        const names = chosenNodes(options, [nodes])(loadFarm(directory)).map(({ name }) => name);
+        const replies = await sendCtlRequest(directory, { nodes: names, words });
+        if (options.json === true) console.log(JSON.stringify(replies, undefined, 2));
+        else for (const reply of replies) printReply(reply, replies.length > 1);
+        process.exitCode = Math.max(
+          0,
+          ...replies.map(({ outcome }) =>
+            outcome.kind === 'silent' || outcome.status > exitNegative ? exitError : outcome.status,
+          ),
+        );
+      },
+    );
 }
 
 function printReply({ node, outcome }: CtlReply, named: boolean): void {
@@ -33,7 +45,8 @@ function printReply({ node, outcome }: CtlReply, named: boolean): void {
     process.stderr.write(`${node}: no answer; it may be off, or has not reported since: farm status\n`);
     return;
   }
-  const prefixed = (text: string) => (named && text !== '' ? text.trimEnd().replace(/^/gm, `${node}: `).concat('\n') : text);
+  const prefixed = (text: string) =>
+    named && text !== '' ? text.trimEnd().replace(/^/gm, `${node}: `).concat('\n') : text;
   process.stdout.write(prefixed(outcome.out));
   process.stderr.write(prefixed(outcome.complaint));
 }

@@ -10,19 +10,19 @@ import { callServer, parseControlResponse } from '../../farm/edit/control-client
 import {
   actionTimeoutMs,
   findJob,
-  type UnlistedJob,
   type JobCommand,
   type JobOverview,
   jobsPath,
   readJobKilled,
+  readJobOverview,
   readJobReply,
   readJobRestarted,
   readJobSaved,
-  readJobOverview,
+  type UnlistedJob,
 } from '../../farm/jobs/jobs.ts';
 import { jobSubmit } from '../batch/submit.ts';
 import { farmDirectory } from '../options.ts';
-import { printable, formatDuration, table } from '../text.ts';
+import { formatDuration, printable, table } from '../text.ts';
 
 const exitError = 2;
 const idArgument = 'job ID or unique prefix, e.g. 3-1042';
@@ -33,7 +33,8 @@ interface JsonOption {
 
 export function jobCommand(): Command {
   const command = new Command('job').description('manage cluster jobs and submit batch jobs');
-  for (const part of [jobList(), jobShow(), jobCheckpoint(), jobRestart(), jobKill(), jobSubmit()]) command.addCommand(part);
+  for (const part of [jobList(), jobShow(), jobCheckpoint(), jobRestart(), jobKill(), jobSubmit()])
+    command.addCommand(part);
   return command;
 }
 
@@ -73,7 +74,11 @@ function jobCheckpoint(): Command {
     .option('--json', 'output as JSON')
     .action(async (id: string, { json }: JsonOption, command: Command) => {
       const result = await sendJobRequest(farmDirectory(command), { ask: 'checkpoint', job: id }, readJobSaved);
-      console.log(json === true ? JSON.stringify(result, undefined, 2) : `job ${result.job}: checkpoint ${result.number}, ${megabytes(result.bytes)} MB`);
+      console.log(
+        json === true
+          ? JSON.stringify(result, undefined, 2)
+          : `job ${result.job}: checkpoint ${result.number}, ${megabytes(result.bytes)} MB`,
+      );
     });
 }
 
@@ -85,7 +90,9 @@ function jobRestart(): Command {
     .option('--json', 'output as JSON')
     .action(async (id: string, { node, json }: JsonOption & { readonly node?: string }, command: Command) => {
       const result = await sendJobRequest(farmDirectory(command), { ask: 'restart', job: id, node }, readJobRestarted);
-      console.log(json === true ? JSON.stringify(result, undefined, 2) : `job ${result.job} restarted on ${result.node}`);
+      console.log(
+        json === true ? JSON.stringify(result, undefined, 2) : `job ${result.job} restarted on ${result.node}`,
+      );
     });
 }
 
@@ -115,12 +122,27 @@ function listText(farm: Farm, { jobs, left }: JobOverview, now: number): string 
   const name = namesOf(farm);
   const rows = jobs.map((job) => {
     const { id, home, node, uid, command, cpu, memory, moves, state, checkpoint } = job;
-    return [id, name(home), name(node), userOf(farm, uid), command, cpu.toFixed(2), megabytes(memory), String(moves), state, age(checkpoint?.at, now)];
+    return [
+      id,
+      name(home),
+      name(node),
+      userOf(farm, uid),
+      command,
+      cpu.toFixed(2),
+      megabytes(memory),
+      String(moves),
+      state,
+      age(checkpoint?.at, now),
+    ];
   });
   const others = left.map(({ id, home, uid, args: [program = '-'], state, checkpoint }) => [
     ...[id, name(home), '-', userOf(farm, uid), basename(program), '-', '-', '-', state, age(checkpoint?.at, now)],
   ]);
-  return table([['JOB', 'HOME', 'NODE', 'USER', 'COMMAND', 'CPU', 'MB', 'MOVES', 'STATE', 'CHECKPOINT'], ...rows, ...others]);
+  return table([
+    ['JOB', 'HOME', 'NODE', 'USER', 'COMMAND', 'CPU', 'MB', 'MOVES', 'STATE', 'CHECKPOINT'],
+    ...rows,
+    ...others,
+  ]);
 }
 
 function showText(farm: Farm, job: JobListed | UnlistedJob, now: number): string {
@@ -134,9 +156,20 @@ function showText(farm: Farm, job: JobListed | UnlistedJob, now: number): string
     ['state', job.state === 'ended' && 'status' in job ? `ended with status ${job.status}` : job.state],
   ];
   if ('node' in job) {
-    lines.push(['node', job.goingTo === undefined ? name(job.node) : `${name(job.node)}, migrating to ${name(job.goingTo)}`]);
-    lines.push(['pid at home', String(job.pid)], ['directory', job.directory], ['began', age(job.began, now)], ['moves', String(job.moves)]);
-    lines.push(['cpu', `${job.cpu.toFixed(2)}, ${Math.round(job.used / 1000)} s used`], ['memory', `${megabytes(job.memory)} MB`]);
+    lines.push([
+      'node',
+      job.goingTo === undefined ? name(job.node) : `${name(job.node)}, migrating to ${name(job.goingTo)}`,
+    ]);
+    lines.push(
+      ['pid at home', String(job.pid)],
+      ['directory', job.directory],
+      ['began', age(job.began, now)],
+      ['moves', String(job.moves)],
+    );
+    lines.push(
+      ['cpu', `${job.cpu.toFixed(2)}, ${Math.round(job.used / 1000)} s used`],
+      ['memory', `${megabytes(job.memory)} MB`],
+    );
     if (job.locked) lines.push(['locked', 'the balancer leaves it where it is']);
     for (const why of job.cannotMove) lines.push(['cannot move', why]);
     if (job.every !== undefined) lines.push(['checkpoints', `every ${job.every} min`]);
@@ -144,7 +177,10 @@ function showText(farm: Farm, job: JobListed | UnlistedJob, now: number): string
   } else if (job.output !== undefined) lines.push(['output', job.output]);
   const { checkpoint } = job;
   if (checkpoint !== undefined) {
-    lines.push(['checkpoint', `number ${checkpoint.number}, ${age(checkpoint.at, now)}, ${megabytes(checkpoint.bytes)} MB, made on ${name(checkpoint.node)}`]);
+    lines.push([
+      'checkpoint',
+      `number ${checkpoint.number}, ${age(checkpoint.at, now)}, ${megabytes(checkpoint.bytes)} MB, made on ${name(checkpoint.node)}`,
+    ]);
   }
   return table(lines.map(([key, value]) => [key, printable(value)]));
 }
@@ -175,11 +211,24 @@ function reportUnreachable({ silent }: JobOverview, json: boolean): void {
 }
 
 /** Throws `FarmError` `serve.absent`, `serve.answer`, or an error from the server or an agent. */
-async function sendJobRequest<Answer>(directory: string, request: JobCommand, read: (value: unknown) => Answer): Promise<Answer> {
+async function sendJobRequest<Answer>(
+  directory: string,
+  request: JobCommand,
+  read: (value: unknown) => Answer,
+): Promise<Answer> {
   const response = await callServer(directory, jobsPath, 2 * actionTimeoutMs, JSON.stringify(request));
-  if (response === undefined) throw new FarmError('serve.absent', 'farm serve is not running, so nodes cannot be queried', 'start it: farm serve');
+  if (response === undefined)
+    throw new FarmError(
+      'serve.absent',
+      'farm serve is not running, so nodes cannot be queried',
+      'start it: farm serve',
+    );
   if (response.status !== 200)
-    throw new FarmError('job.refused', `the running server rejected the request: ${response.text.trim()}`, 'it may be a different version: restart farm serve');
+    throw new FarmError(
+      'job.refused',
+      `the running server rejected the request: ${response.text.trim()}`,
+      'it may be a different version: restart farm serve',
+    );
   const parsed = parseControlResponse(response, (value) => readJobReply(value, read));
   if ('ok' in parsed) return parsed.ok;
   const { error: reply } = parsed;

@@ -12,14 +12,14 @@ import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
 import { type KnownNode, mergeNodes, newNames } from '../../farm/edit/merge-nodes.ts';
 import { nodesAsWritten } from '../../farm/edit/nodes-text.ts';
-import { sortRefusals, type Refusal, refusalError, refusalLines } from '../../farm/edit/refusal.ts';
+import { type Refusal, refusalError, refusalLines, sortRefusals } from '../../farm/edit/refusal.ts';
 import { csvColumns } from '../../farm/import/columns.ts';
 import { csvLine } from '../../farm/import/csv-rows.ts';
 import { formatOf, type ImportFormat, importFormats, importNodes } from '../../farm/import/formats.ts';
 import { includesOf, noIncludes } from '../../farm/import/includes.ts';
 import { listText } from '../../farm/import/list-text.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
-import { type ExcludeOption, nodesArgument, chosenOrAllNodes, withExclude } from '../node-sets.ts';
+import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printAdded } from './added-nodes.ts';
 import { warnOfOldNames } from './old-names.ts';
@@ -43,42 +43,55 @@ export function nodeImport(): Command {
     .option('--no-keep-addresses', 'ignore the addresses in the file and allocate new ones')
     .option('--skip', 'skip nodes that cannot be added instead of failing')
     .option(...dryRunOption)
-    .action(async (file: string, { format, profile, network, keepAddresses, skip = false, dryRun = false }: ImportOptions, command: Command) => {
-      const source = file === '-' ? 'standard input' : basename(file);
-      const text = listText(readFileSync(file === '-' ? 0 : file), source);
-      const read = format ?? formatOf(text);
-      let networks: readonly Network[] | undefined;
-      // Load the farm lazily; that is slow with many nodes.
-      const fits = (address: Ipv4): boolean => {
-        networks ??= loadFarm(farmDirectory(command)).networks;
-        return networks.some(({ subnet }) => inNetwork(subnet, address));
-      };
-      const { nodes, ignored, notes, refused } = importNodes(text, source, read, file === '-' ? noIncludes : includesOf(file), fits);
-      for (const note of notes) process.stderr.write(`${note}\n`);
-      for (const what of ignored) process.stderr.write(`not imported: ${what}\n`);
-      if (nodes.length + refused.length === 0)
-        throw new FarmError(
-          'import.empty',
-          `no machine was found in ${source}`,
-          `it was read as ${read}; name another format with --format: ${importFormats.join(', ')}`,
+    .action(
+      async (
+        file: string,
+        { format, profile, network, keepAddresses, skip = false, dryRun = false }: ImportOptions,
+        command: Command,
+      ) => {
+        const source = file === '-' ? 'standard input' : basename(file);
+        const text = listText(readFileSync(file === '-' ? 0 : file), source);
+        const read = format ?? formatOf(text);
+        let networks: readonly Network[] | undefined;
+        // Load the farm lazily; that is slow with many nodes.
+        const fits = (address: Ipv4): boolean => {
+          networks ??= loadFarm(farmDirectory(command)).networks;
+          return networks.some(({ subnet }) => inNetwork(subnet, address));
+        };
+        const { nodes, ignored, notes, refused } = importNodes(
+          text,
+          source,
+          read,
+          file === '-' ? noIncludes : includesOf(file),
+          fits,
         );
-      const wanted = nodes.map((node) => ({
-        ...node,
-        profile: node.profile ?? profile,
-        ...(keepAddresses ? {} : { address: undefined }),
-        network: node.address === undefined || !keepAddresses ? network : undefined,
-      }));
-      const directory = farmDirectory(command);
-      const edited = await mergeNodes(directory, wanted, dryRun, (unfit) => {
-        const all = [...refused, ...unfit];
-        if (all.length > 0 && (!skip || unfit.length === nodes.length)) throw refusalError(all, nodes.length - unfit.length);
-      });
-      printSkipped([...refused, ...edited.refused]);
-      if (dryRun) return printConfigDiff(edited);
-      printKnown(edited.known);
-      warnOfOldNames(directory, newNames(edited.known));
-      printAdded(directory, edited);
-    });
+        for (const note of notes) process.stderr.write(`${note}\n`);
+        for (const what of ignored) process.stderr.write(`not imported: ${what}\n`);
+        if (nodes.length + refused.length === 0)
+          throw new FarmError(
+            'import.empty',
+            `no machine was found in ${source}`,
+            `it was read as ${read}; name another format with --format: ${importFormats.join(', ')}`,
+          );
+        const wanted = nodes.map((node) => ({
+          ...node,
+          profile: node.profile ?? profile,
+          ...(keepAddresses ? {} : { address: undefined }),
+          network: node.address === undefined || !keepAddresses ? network : undefined,
+        }));
+        const directory = farmDirectory(command);
+        const edited = await mergeNodes(directory, wanted, dryRun, (unfit) => {
+          const all = [...refused, ...unfit];
+          if (all.length > 0 && (!skip || unfit.length === nodes.length))
+            throw refusalError(all, nodes.length - unfit.length);
+        });
+        printSkipped([...refused, ...edited.refused]);
+        if (dryRun) return printConfigDiff(edited);
+        printKnown(edited.known);
+        warnOfOldNames(directory, newNames(edited.known));
+        printAdded(directory, edited);
+      },
+    );
 }
 
 function printKnown(known: readonly KnownNode[]): void {
@@ -104,12 +117,21 @@ interface ExportOptions extends ExcludeOption {
 }
 
 export function nodeExport(): Command {
-  return withExclude(new Command('export').description('export nodes in a format that farm node import accepts').argument('[nodes...]', nodesArgument))
-    .addOption(new Option('--format <format>', 'output format; csv omits DHCP options and some other keys').choices(['csv', 'yaml', 'json']).default('yaml'))
+  return withExclude(
+    new Command('export')
+      .description('export nodes in a format that farm node import accepts')
+      .argument('[nodes...]', nodesArgument),
+  )
+    .addOption(
+      new Option('--format <format>', 'output format; csv omits DHCP options and some other keys')
+        .choices(['csv', 'yaml', 'json'])
+        .default('yaml'),
+    )
     .action((sets: string[], { format, ...exclude }: ExportOptions, command: Command) => {
       const directory = farmDirectory(command);
       const nodes = chosenOrAllNodes(exclude, sets)(loadFarm(directory));
-      if (format === 'csv') process.stdout.write([csvLine(csvColumns), ...nodes.map((node) => csvLine(csvCells(node)))].join(''));
+      if (format === 'csv')
+        process.stdout.write([csvLine(csvColumns), ...nodes.map((node) => csvLine(csvCells(node)))].join(''));
       else {
         const written = nodesAsWritten(readFileSync(join(directory, configFile), 'utf8'));
         const data = { nodes: Object.fromEntries(nodes.map(({ name }) => [name, written[name]])) };
@@ -121,5 +143,14 @@ export function nodeExport(): Command {
 function csvCells({ name, id, address, profile, tags, uuid, clientId, ...nics }: Node): readonly string[] {
   const own = tags.filter((tag) => !profile.tags.includes(tag));
   const shownProfile = profile.name === 'default' ? '' : profile.name;
-  return [name, String(id), macsOf(nics).join('|'), address, shownProfile, own.join(' '), uuid ?? '', clientId === undefined ? '' : clientIdText(clientId)];
+  return [
+    name,
+    String(id),
+    macsOf(nics).join('|'),
+    address,
+    shownProfile,
+    own.join(' '),
+    uuid ?? '',
+    clientId === undefined ? '' : clientIdText(clientId),
+  ];
 }

@@ -1,12 +1,12 @@
 // farm node list and show: the machines in farm.yaml, and where each of their values comes from.
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
-import { macsOf, identityText, type Node } from '../../farm/config/farm.ts';
+import { identityText, macsOf, type Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { clientIdText } from '../../farm/config/identifiers.ts';
 import { openmosixLines } from '../../farm/config/openmosix-setting.ts';
 import { mergeVars } from '../../farm/config/vars.ts';
-import { chosenNodes, type ExcludeOption, nodesArgument, chosenOrAllNodes, withExclude } from '../node-sets.ts';
+import { chosenNodes, chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, table } from '../text.ts';
 
@@ -24,7 +24,8 @@ export function nodeList(): Command {
       if (options.json === true) console.log(JSON.stringify(nodes.map(summary), undefined, 2));
       else if (options.fold === true) console.log(foldNames(nodes.map(({ name }) => name)));
       else if (nodes.length === 0) console.log('No nodes yet. Add one with: farm add-node <mac>');
-      else process.stdout.write(table([['NODE', 'ID', 'ADDRESS', 'MACHINE', 'PROFILE', 'TAGS'], ...nodes.map(listRow)]));
+      else
+        process.stdout.write(table([['NODE', 'ID', 'ADDRESS', 'MACHINE', 'PROFILE', 'TAGS'], ...nodes.map(listRow)]));
     });
 }
 
@@ -49,7 +50,9 @@ function summary({ name, id, mac, otherMacs, uuid, clientId, address, network, p
 
 export function nodeShow(): Command {
   return withExclude(
-    new Command('show').description('show node settings and their source: node, profile or default').argument('<nodes...>', nodesArgument),
+    new Command('show')
+      .description('show node settings and their source: node, profile or default')
+      .argument('<nodes...>', nodesArgument),
   )
     .option('--json', 'output as JSON')
     .action((sets: string[], options: ListOptions, command: Command) => {
@@ -64,7 +67,12 @@ export function nodeShow(): Command {
         );
       else
         console.log(
-          nodes.map((node) => `${node.name}\n${table(valuesOf(node).map(({ key, value, from }) => [`  ${key}`, formatValue(value), from]))}`).join('\n'),
+          nodes
+            .map(
+              (node) =>
+                `${node.name}\n${table(valuesOf(node).map(({ key, value, from }) => [`  ${key}`, formatValue(value), from]))}`,
+            )
+            .join('\n'),
         );
     });
 }
@@ -78,7 +86,8 @@ interface Value {
 function valuesOf(node: Node): readonly Value[] {
   const { name, profile, network, tags } = node;
   const own = `node ${name}`;
-  const ownValue = (key: string, value: unknown): readonly Value[] => (value === undefined ? [] : [{ key, value, from: own }]);
+  const ownValue = (key: string, value: unknown): readonly Value[] =>
+    value === undefined ? [] : [{ key, value, from: own }];
   const booted = {
     image: profile.image,
     root: profile.root,
@@ -98,11 +107,19 @@ function valuesOf(node: Node): readonly Value[] {
     ...ownValue('ip', node.address),
     { key: 'network', value: network.name, from: `ip ${node.address}` },
     { key: 'profile', value: [profile.name, ...profile.ancestors].join(' <- '), from: own },
-    ...tags.map((tag) => ({ key: 'tag', value: tag, from: profile.tags.includes(tag) ? `profile ${profile.name}` : own })),
+    ...tags.map((tag) => ({
+      key: 'tag',
+      value: tag,
+      from: profile.tags.includes(tag) ? `profile ${profile.name}` : own,
+    })),
     ...Object.entries(booted).map(([key, value]) => ({ key, value, from: profile.origins[key] ?? 'default' })),
     ...mergeVars(node.vars).said,
     ...node.options.map((option) => ({ key: `option ${option.name}`, value: option.code, from: own })),
-    ...profile.options.map((option) => ({ key: `option ${option.name}`, value: option.code, from: `profile ${profile.name}` })),
+    ...profile.options.map((option) => ({
+      key: `option ${option.name}`,
+      value: option.code,
+      from: `profile ${profile.name}`,
+    })),
   ];
 }
 

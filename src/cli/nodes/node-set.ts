@@ -2,11 +2,11 @@
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
-import { nameNodes, setNodes, deleteNodes } from '../../farm/edit/change-nodes.ts';
+import { deleteNodes, nameNodes, setNodes } from '../../farm/edit/change-nodes.ts';
 import { type NodeChange, valueFromText } from '../../farm/edit/nodes-text.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
-import { farmDirectory, collectRepeated } from '../options.ts';
+import { collectRepeated, farmDirectory } from '../options.ts';
 import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { table } from '../text.ts';
 import { warnOfOldNames } from './old-names.ts';
@@ -33,9 +33,18 @@ export function nodeSet(): Command {
       const isAssignment = (arg: string): boolean => /^(?:[a-z_]+|vars(?:\.[\w-]+)+)=/.test(arg);
       const sets = args.filter((arg) => !isAssignment(arg));
       const values = parseAssignments(args.filter(isAssignment));
-      if (sets.length === 0) throw new FarmError('usage', 'no nodes specified', 'write them before the values: farm node set n[1-4] profile=gpu');
+      if (sets.length === 0)
+        throw new FarmError(
+          'usage',
+          'no nodes specified',
+          'write them before the values: farm node set n[1-4] profile=gpu',
+        );
       if (Object.keys(values).length + tag.length + untag.length === 0) {
-        throw new FarmError('usage', 'no settings specified', 'write key=value as in farm.yaml, e.g. profile=gpu, or --tag TAG');
+        throw new FarmError(
+          'usage',
+          'no settings specified',
+          'write key=value as in farm.yaml, e.g. profile=gpu, or --tag TAG',
+        );
       }
       const directory = farmDirectory(command);
       const edited = await setNodes(directory, chosenNodes(exclude, sets), { values, tag, untag }, dryRun === true);
@@ -51,14 +60,17 @@ function parseAssignments(args: readonly string[]): NodeChange {
       const at = arg.indexOf('=');
       const key = arg.slice(0, at);
       const text = arg.slice(at + 1);
-      if (key === 'name') throw new FarmError('usage', 'the name cannot be changed with set', 'farm node rename OLD NEW');
+      if (key === 'name')
+        throw new FarmError('usage', 'the name cannot be changed with set', 'farm node rename OLD NEW');
       return [key, text === '' ? undefined : valueFromText(key.replace(/\..*/, ''), text)];
     }),
   );
 }
 
 export function nodeRename(): Command {
-  return withExclude(new Command('rename').description('rename nodes, keeping their private trees').argument('<nodes>', nodesArgument))
+  return withExclude(
+    new Command('rename').description('rename nodes, keeping their private trees').argument('<nodes>', nodesArgument),
+  )
     .argument('<names>', 'new name, or one per node: rack1n[1-20]')
     .option(...dryRunOption)
     .action(async (set: string, to: string, { dryRun, ...exclude }: ChangeOptions, command: Command) => {
@@ -73,7 +85,9 @@ export function nodeRename(): Command {
 
 export function nodeRemove(): Command {
   return withExclude(
-    new Command('remove').description('remove nodes from farm.yaml, keeping their private trees').argument('<nodes...>', nodesArgument),
+    new Command('remove')
+      .description('remove nodes from farm.yaml, keeping their private trees')
+      .argument('<nodes...>', nodesArgument),
   )
     .option(...dryRunOption)
     .action(async (sets: string[], { dryRun, ...exclude }: ChangeOptions, command: Command) => {

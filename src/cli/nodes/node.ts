@@ -6,6 +6,7 @@ import { nodeRemove, nodeRename, nodeSet } from './node-set.ts';
 
 export function nodeCommand(): Command {
   const command = new Command('node').description('manage nodes');
-  for (const part of [nodeList(), nodeShow(), nodeSet(), nodeRename(), nodeRemove(), nodeImport(), nodeExport()]) command.addCommand(part);
+  for (const part of [nodeList(), nodeShow(), nodeSet(), nodeRename(), nodeRemove(), nodeImport(), nodeExport()])
+    command.addCommand(part);
   return command;
 }

@@ -7,7 +7,7 @@ import { macsOf } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
 import { callAgent } from '../../farm/jobs/agent-call.ts';
 import { nodesKey } from '../../farm/published/values.ts';
-import { runPowerCommand, type PowerResult } from '../../power/power.ts';
+import { type PowerResult, runPowerCommand } from '../../power/power.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
@@ -23,13 +23,18 @@ const powerActions = ['on', 'off', 'cycle', 'restart', 'status'] as const;
 const agentTimeoutMs = 30_000;
 
 export function powerCommand(): Command {
-  return withExclude(new Command('power').description('control node power by Wake-on-LAN, IPMI or Redfish (`power` in farm.yaml)'))
-    .addArgument(new Argument('<order>', 'power action; restart reboots through the operating system').choices(powerActions))
+  return withExclude(
+    new Command('power').description('control node power by Wake-on-LAN, IPMI or Redfish (`power` in farm.yaml)'),
+  )
+    .addArgument(
+      new Argument('<order>', 'power action; restart reboots through the operating system').choices(powerActions),
+    )
     .argument('<nodes...>', nodesArgument)
     .option('--soft', 'with off: shut down gracefully')
     .option('--json', 'output as JSON')
     .action(async (action: (typeof powerActions)[number], sets: string[], options: PowerOptions, command: Command) => {
-      if (options.soft === true && action !== 'off') throw new FarmError('usage', '--soft is for off only', 'farm power off NODES --soft');
+      if (options.soft === true && action !== 'off')
+        throw new FarmError('usage', '--soft is for off only', 'farm power off NODES --soft');
       const order = options.soft === true ? 'shutdown' : action;
       const directory = farmDirectory(command);
       const nodes = chosenNodes(options, sets)(loadFarm(directory));
@@ -39,7 +44,8 @@ export function powerCommand(): Command {
         return {
           cards: node.mac === undefined && last !== undefined ? [mac(last)] : macsOf(node),
           reports: stage === 'agent' || stage === 'up',
-          runOnAgent: (program) => callAgent(node, nodesKey(readKey(directory)), { ask: 'power', program }, agentTimeoutMs),
+          runOnAgent: (program) =>
+            callAgent(node, nodesKey(readKey(directory)), { ask: 'power', program }, agentTimeoutMs),
         };
       });
       if (options.json === true) console.log(JSON.stringify(results, undefined, 2));
@@ -50,7 +56,13 @@ export function powerCommand(): Command {
 
 /** Prints results to stdout and failures to stderr, each distinct hint once. */
 function printResults(results: readonly PowerResult[]): void {
-  process.stdout.write(table(results.flatMap(({ node, by, outcome }) => (outcome.kind === 'failed' ? [] : [[node, by, ...outcomeCells(outcome)]]))));
+  process.stdout.write(
+    table(
+      results.flatMap(({ node, by, outcome }) =>
+        outcome.kind === 'failed' ? [] : [[node, by, ...outcomeCells(outcome)]],
+      ),
+    ),
+  );
   const hints = new Set<string>();
   for (const { node, outcome } of results) {
     if (outcome.kind !== 'failed') continue;

@@ -11,7 +11,9 @@ export interface SshCommonOptions extends ExcludeOption {
 }
 
 export function withSshOptions(command: Command): Command {
-  return command.option('-l, --user <name>', 'user to log in as', 'root').option('--parallel <number>', 'maximum number of concurrent connections', numberArgument(1, 1024), 32);
+  return command
+    .option('-l, --user <name>', 'user to log in as', 'root')
+    .option('--parallel <number>', 'maximum number of concurrent connections', numberArgument(1, 1024), 32);
 }
 
 /** Runs `action` with a signal that aborts on SIGTERM, SIGINT or SIGHUP. */

@@ -16,7 +16,9 @@ interface SshOptions extends SshCommonOptions {
 const maxBufferedChars = 4 << 20;
 
 export function sshCommand(): Command {
-  const command = withExclude(new Command('ssh').description('run a command on nodes in parallel and exit with the highest status'))
+  const command = withExclude(
+    new Command('ssh').description('run a command on nodes in parallel and exit with the highest status'),
+  )
     .argument('<nodes>', nodesArgument)
     .argument('<words...>', "command for each node's shell, after --: farm ssh NODES -- COMMAND")
     .option('--fold', 'wait for all nodes and group identical output: n[1-4]: ...');
@@ -27,14 +29,19 @@ export function sshCommand(): Command {
       const nodes = chosenNodes(options, [set])(loadFarm(directory));
       const buffers = new Map(nodes.map(({ name }) => [name, new OutputBuffer()]));
       const isBuffered = options.fold === true || options.json === true;
-      const onLine = (node: string, line: SshLine): void => (isBuffered ? buffers.get(node)?.add(line) : print(node, line));
+      const onLine = (node: string, line: SshLine): void =>
+        isBuffered ? buffers.get(node)?.add(line) : print(node, line);
       const { ends, known } = await withKnownHosts(directory, nodes, async (knownHosts) => {
         const call = withNodeAccess(directory, options.user, knownHosts, (login) => sshCall(argv, login));
-        return { ends: await withAbortOnSignal((signal) => runOnNodes(nodes, call, options.parallel, onLine, signal)), known: knownHosts };
+        return {
+          ends: await withAbortOnSignal((signal) => runOnNodes(nodes, call, options.parallel, onLine, signal)),
+          known: knownHosts,
+        };
       });
       const outputs = ends.map((end): NodeOutput => ({ ...end, lines: buffers.get(end.node)?.lines ?? [] }));
       if (options.json === true) console.log(JSON.stringify(outputs, undefined, 2));
-      else if (options.fold === true) for (const { name, lines } of foldOutputs(outputs)) for (const line of lines) print(name, line);
+      else if (options.fold === true)
+        for (const { name, lines } of foldOutputs(outputs)) for (const line of lines) print(name, line);
       if (options.json !== true) printFailures(outputs, known);
       process.exitCode = Math.max(...ends.map(({ status }) => status));
     });
@@ -47,7 +54,11 @@ class OutputBuffer {
   add(line: SshLine): void {
     if (this.size > maxBufferedChars) return;
     this.size += line.text.length + 1;
-    this.lines.push(this.size > maxBufferedChars ? { stream: 'stderr', text: `(more than ${maxBufferedChars} characters: the rest is left out)` } : line);
+    this.lines.push(
+      this.size > maxBufferedChars
+        ? { stream: 'stderr', text: `(more than ${maxBufferedChars} characters: the rest is left out)` }
+        : line,
+    );
   }
 }
 
@@ -57,6 +68,7 @@ function print(name: string, { stream, text }: SshLine): void {
 
 function printFailures(outputs: readonly NodeOutput[], known: KnownHosts): void {
   const failed = foldOutputs(outputs.filter(({ status }) => status !== 0).map((output) => ({ ...output, lines: [] })));
-  for (const { name, status } of failed) process.stderr.write(`${name}: ${status === unreachable ? 'ssh failed' : `ended with ${status}`}\n`);
+  for (const { name, status } of failed)
+    process.stderr.write(`${name}: ${status === unreachable ? 'ssh failed' : `ended with ${status}`}\n`);
   if (failed.some(({ status }) => status === unreachable)) process.stderr.write(unreachableHint(known));
 }

@@ -15,7 +15,10 @@ export interface StatusWatch {
   readonly json: boolean;
 }
 
-/** Resolves when the user quits. Only the first poll throws; later errors are displayed, since the server may be restarting or farm.yaml half edited. */
+/**
+ * Resolves when the user quits. Only the first poll throws; later errors are displayed, since the server may be
+ * restarting or farm.yaml half edited.
+ */
 export async function watchStatus({ ask, text, json }: StatusWatch): Promise<void> {
   const { stdin, stdout } = process;
   const onScreen = stdin.isTTY && stdout.isTTY && !json;
@@ -26,12 +29,16 @@ export async function watchStatus({ ask, text, json }: StatusWatch): Promise<voi
     function draw(): void {
       if (full === undefined) return;
       const { columns, rows } = full.size();
-      full.draw(screenLines(`${lastError === undefined ? '' : `${lastError}\n\n`}${text(status, Date.now())}`, columns, rows));
+      full.draw(
+        screenLines(`${lastError === undefined ? '' : `${lastError}\n\n`}${text(status, Date.now())}`, columns, rows),
+      );
     }
     const printChanges = (before: FarmStatus | undefined): void => {
       const time = new Date().toISOString();
       for (const change of statusChanges(before, status)) {
-        stdout.write(json ? `${JSON.stringify({ time, ...change })}\n` : `${time.slice(0, 19)}Z  ${changeText(change)}\n`);
+        stdout.write(
+          json ? `${JSON.stringify({ time, ...change })}\n` : `${time.slice(0, 19)}Z  ${changeText(change)}\n`,
+        );
       }
     };
     const end = (): void => {
@@ -74,6 +81,7 @@ function isQuitKey(key: string): boolean {
 /** Returns as many lines as the screen has; the last one counts the lines that do not fit. */
 export function screenLines(text: string, columns: number, rows: number): readonly string[] {
   const lines = text.trimEnd().split('\n');
-  const shown = lines.length <= rows ? lines : [...lines.slice(0, rows - 1), `... ${lines.length - rows + 1} more lines; q quits`];
+  const shown =
+    lines.length <= rows ? lines : [...lines.slice(0, rows - 1), `... ${lines.length - rows + 1} more lines; q quits`];
   return [...shown.map((line) => line.slice(0, columns)), ...Array.from({ length: rows - shown.length }, () => '')];
 }

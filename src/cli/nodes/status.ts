@@ -4,7 +4,7 @@ import { flagNames } from '../../cluster/entry.ts';
 import type { FarmStatus, NodeStatus } from '../../farm/machines/status.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
-import { formatOverlayError, formatDuration, table } from '../text.ts';
+import { formatDuration, formatOverlayError, table } from '../text.ts';
 import { watchStatus } from './status-watch.ts';
 
 const mebibyte = 2 ** 20;
@@ -16,7 +16,8 @@ export function statusCommand(): Command {
     .option('--json', 'output as JSON')
     .action(async (options: { watch?: boolean; json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
-      if (options.watch === true) return watchStatus({ ask: () => fetchStatus(directory), text: statusText, json: options.json === true });
+      if (options.watch === true)
+        return watchStatus({ ask: () => fetchStatus(directory), text: statusText, json: options.json === true });
       const status = await fetchStatus(directory);
       if (options.json === true) console.log(JSON.stringify(status, undefined, 2));
       else process.stdout.write(statusText(status, Date.now()));
@@ -27,21 +28,34 @@ function statusText(status: FarmStatus, now: number): string {
   const lines: string[] = [];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   const [damaged, ...more] = status.damaged ?? [];
-  if (damaged !== undefined) lines.push(`Left out: ${damaged}${more.length > 0 ? ` (and ${more.length} more lines)` : ''}\n\n`);
+  if (damaged !== undefined)
+    lines.push(`Left out: ${damaged}${more.length > 0 ? ` (and ${more.length} more lines)` : ''}\n\n`);
   if (status.nodes.length === 0) lines.push('No nodes yet. Add one with: farm add-node <mac>\n');
   else {
     const rows = status.nodes.map((node) => {
       const { name, id, address, mac = '', stage, lastSeen, detail = '' } = node;
       return [name, String(id), address, mac, stage, ...loadCells(node), age(lastSeen, now), detail];
     });
-    lines.push(table([['NODE', 'ID', 'ADDRESS', 'MAC', 'STAGE', 'LOAD', 'FREE MB', 'FLAGS', 'LAST SEEN', 'DETAIL'], ...rows]));
+    lines.push(
+      table([['NODE', 'ID', 'ADDRESS', 'MAC', 'STAGE', 'LOAD', 'FREE MB', 'FLAGS', 'LAST SEEN', 'DETAIL'], ...rows]),
+    );
   }
   if (status.unknown.length > 0) {
     lines.push('\nSeen, but not in this farm:\n');
-    lines.push(table(status.unknown.map(({ mac, detail, lastSeen }) => [mac, age(lastSeen, now), detail ?? '', `farm add-node ${mac}`])));
+    lines.push(
+      table(
+        status.unknown.map(({ mac, detail, lastSeen }) => [
+          mac,
+          age(lastSeen, now),
+          detail ?? '',
+          `farm add-node ${mac}`,
+        ]),
+      ),
+    );
   }
   const faults = status.faults ?? [];
-  if (faults.length > 0) lines.push('\nFiles of the overlays that cannot be used:\n', ...faults.map(formatOverlayError));
+  if (faults.length > 0)
+    lines.push('\nFiles of the overlays that cannot be used:\n', ...faults.map(formatOverlayError));
   const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
   if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
@@ -49,12 +63,19 @@ function statusText(status: FarmStatus, now: number): string {
 
 /** Returns a node's load (1 = one standard CPU), free and total memory, and administrative flags. */
 function loadCells({ stage, cluster, agent }: NodeStatus): readonly [string, string, string] {
-  if (cluster === undefined || cluster.state !== 'alive' || stage === 'off' || stage === 'silent') return ['-', '-', '-'];
+  if (cluster === undefined || cluster.state !== 'alive' || stage === 'off' || stage === 'silent')
+    return ['-', '-', '-'];
   const { measures, flags } = cluster.facts;
-  const flagText = [...flagNames.filter((name) => flags[name]), ...(agent?.takesJobs === false ? ['nojobs'] : [])].join(',');
+  const flagText = [...flagNames.filter((name) => flags[name]), ...(agent?.takesJobs === false ? ['nojobs'] : [])].join(
+    ',',
+  );
   if (measures === undefined) return ['-', '-', flagText];
   const { usable, total } = measures.memory;
-  return [(measures.load / 100).toFixed(2), `${Math.round(usable / mebibyte)}/${Math.round(total / mebibyte)}`, flagText === '' ? '-' : flagText];
+  return [
+    (measures.load / 100).toFixed(2),
+    `${Math.round(usable / mebibyte)}/${Math.round(total / mebibyte)}`,
+    flagText === '' ? '-' : flagText,
+  ];
 }
 
 function age(at: number | undefined, now: number): string {

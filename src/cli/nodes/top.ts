@@ -8,11 +8,19 @@ import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 
 export function topCommand(): Command {
-  return new Command('top').description('monitor node load interactively (h for help)').action(async (_options: unknown, command: Command) => {
-    const directory = farmDirectory(command);
-    const nodes = async () => (await fetchStatus(directory)).nodes.map((node) => monitorNode(node.id, node.cluster, isReporting(node)));
-    await watch({ view: { ...defaultMonitorView, dead: true, totals: true }, nodes, input: process.stdin, output: process.stdout });
-  });
+  return new Command('top')
+    .description('monitor node load interactively (h for help)')
+    .action(async (_options: unknown, command: Command) => {
+      const directory = farmDirectory(command);
+      const nodes = async () =>
+        (await fetchStatus(directory)).nodes.map((node) => monitorNode(node.id, node.cluster, isReporting(node)));
+      await watch({
+        view: { ...defaultMonitorView, dead: true, totals: true },
+        nodes,
+        input: process.stdin,
+        output: process.stdout,
+      });
+    });
 }
 
 function isReporting({ stage }: NodeStatus): boolean {

@@ -12,7 +12,10 @@ import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
 import { printable, sizeText, table } from '../text.ts';
 
-const toOption = ['--to <place>', 'backup location: a directory or sftp:USER@HOST:/DIR (default: `backup.to` in farm.yaml)'] as const;
+const toOption = [
+  '--to <place>',
+  'backup location: a directory or sftp:USER@HOST:/DIR (default: `backup.to` in farm.yaml)',
+] as const;
 
 interface BackupOptions {
   readonly to?: string;
@@ -27,7 +30,9 @@ export function backupCommand(): Command {
     .option('--json', 'output as JSON')
     .action(async (_options: unknown, command: Command) => showList(farmDirectory(command), command.optsWithGlobals()));
   return new Command('backup')
-    .description('create an encrypted, incremental backup of images, shared files, state and private trees while nodes run')
+    .description(
+      'create an encrypted, incremental backup of images, shared files, state and private trees while nodes run',
+    )
     .option(...toOption)
     .option('--init', 'reinitialize a location whose earlier backups are gone, e.g. a new disk')
     .option('--forget-disks', 'no longer expect disks that were mounted in the farm during earlier backups')
@@ -40,23 +45,40 @@ async function makeBackup(directory: string, { to, init = false, forgetDisks = f
   const repository = repositoryOf(farm, to);
   const { passwordFile } = farm.backup;
   if (makePassword(passwordFile)) {
-    console.log(`${passwordFile} has the password of the backups. Keep a copy of it elsewhere: nobody can read them without it.`);
+    console.log(
+      `${passwordFile} has the password of the backups. Keep a copy of it elsewhere: nobody can read them without it.`,
+    );
   }
-  const interrupts = openInterrupts(new FarmError('backup.interrupted', 'interrupted', 'run it again: what was stored need not be stored again'));
+  const interrupts = openInterrupts(
+    new FarmError('backup.interrupted', 'interrupted', 'run it again: what was stored need not be stored again'),
+  );
   const progress = openProgress(process.stdout);
   const { signal } = interrupts;
   try {
-    const report = await backUp({ farm, repository, init, forgetDisks, clock: systemClock, onProgress: progress.show, signal });
-    progress.done(`backup ${report.id}: ${report.files} files, ${sizeText(report.totalBytes)}, of which ${sizeText(report.addedBytes)} are new`);
+    const report = await backUp({
+      farm,
+      repository,
+      init,
+      forgetDisks,
+      clock: systemClock,
+      onProgress: progress.show,
+      signal,
+    });
+    progress.done(
+      `backup ${report.id}: ${report.files} files, ${sizeText(report.totalBytes)}, of which ${sizeText(report.addedBytes)} are new`,
+    );
     printChangedFiles(report, progress.done);
-    for (const { path, target } of report.keptLinks) progress.done(printable(`${path} is stored as a symlink: ${target} is not in the backup`));
-    for (const path of report.empty) progress.done(printable(`${path} is empty: if its files are on another disk, that is not mounted`));
+    for (const { path, target } of report.keptLinks)
+      progress.done(printable(`${path} is stored as a symlink: ${target} is not in the backup`));
+    for (const path of report.empty)
+      progress.done(printable(`${path} is empty: if its files are on another disk, that is not mounted`));
     progress.show('remove old backups');
     const removed = await prune(repository, farm.name, farm.backup.keep, signal);
     if (removed > 0) progress.done(`${removed} old ${removed === 1 ? 'backup' : 'backups'} removed`);
     if (report.unmounted.length > 0) {
       const names = [...report.unmounted, ...report.unread.slice(0, maxShownPaths)].map(printable).join('\n  ');
-      const hint = 'mount the disk and run it again; if the disk is gone for good, remove it from /etc/fstab and add --forget-disks';
+      const hint =
+        'mount the disk and run it again; if the disk is gone for good, remove it from /etc/fstab and add --forget-disks';
       throw new FarmError('backup.unmounted', `the backup lacks the files of:\n  ${names}`, hint);
     }
     if (report.unread.length > 0) {
@@ -88,7 +110,11 @@ async function showList(directory: string, { to, json }: { to?: string; json?: b
   if (json === true)
     console.log(
       JSON.stringify(
-        backups.map(({ id, time, isComplete }) => ({ id, time: new Date(time).toISOString(), incomplete: isComplete ? undefined : true })),
+        backups.map(({ id, time, isComplete }) => ({
+          id,
+          time: new Date(time).toISOString(),
+          incomplete: isComplete ? undefined : true,
+        })),
         undefined,
         2,
       ),
@@ -96,6 +122,12 @@ async function showList(directory: string, { to, json }: { to?: string; json?: b
   else if (backups.length === 0) console.log('There is no backup yet.');
   else
     process.stdout.write(
-      table([['ID', 'TIME (UTC)'], ...backups.map(({ id, time, isComplete }) => [id.slice(0, 8), `${timeText(time)}${isComplete ? '' : '  incomplete'}`])]),
+      table([
+        ['ID', 'TIME (UTC)'],
+        ...backups.map(({ id, time, isComplete }) => [
+          id.slice(0, 8),
+          `${timeText(time)}${isComplete ? '' : '  incomplete'}`,
+        ]),
+      ]),
     );
 }

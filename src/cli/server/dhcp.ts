@@ -10,16 +10,23 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { stateDirectory } from '../../farm/config/directory.ts';
 import { identityText, type Node } from '../../farm/config/farm.ts';
 import { indexFarm } from '../../farm/config/registry.ts';
-import { type DhcpQuery, type DhcpExplanation, explainDhcp } from '../../farm/explain/explain-dhcp.ts';
+import { type DhcpExplanation, type DhcpQuery, explainDhcp } from '../../farm/explain/explain-dhcp.ts';
 import { Images } from '../../farm/images/images.ts';
 import { readActions } from '../../farm/machines/action-store.ts';
-import { LastNics } from '../../farm/machines/last-nics.ts';
 import { readObserved } from '../../farm/machines/boot-state-store.ts';
+import { LastNics } from '../../farm/machines/last-nics.ts';
 import { bootPlan, createDhcpCallbacks } from '../../farm/planning.ts';
 import { clientIdArgument, farmDirectory, ipv4Argument, relayIdArgument, uuidArgument } from '../options.ts';
 import { table } from '../text.ts';
 
-const firmwares = ['bios', 'efi-x64', 'efi-ia32', 'efi-arm64', 'uboot-arm64', 'rpi'] as const satisfies readonly DiscoveringFirmware[];
+const firmwares = [
+  'bios',
+  'efi-x64',
+  'efi-ia32',
+  'efi-arm64',
+  'uboot-arm64',
+  'rpi',
+] as const satisfies readonly DiscoveringFirmware[];
 
 interface WhyOptions {
   readonly uuid?: string;
@@ -41,7 +48,9 @@ export function dhcpCommand(): Command {
       .option('--relay <address>', 'address of the relay agent', ipv4Argument)
       .option('--circuit <id>', 'relay circuit ID (option 82.1), as text or hex:...', relayIdArgument)
       .option('--remote <id>', 'relay remote ID (option 82.2)', relayIdArgument)
-      .addOption(new Option('--arch <firmware>', 'show the boot file for this firmware only (default: all)').choices(firmwares))
+      .addOption(
+        new Option('--arch <firmware>', 'show the boot file for this firmware only (default: all)').choices(firmwares),
+      )
       .option('--json', 'output as JSON')
       .action((text: string, options: WhyOptions, command: Command) => {
         const why = explain(farmDirectory(command), text, options);
@@ -52,7 +61,11 @@ export function dhcpCommand(): Command {
   );
 }
 
-function explain(directory: string, text: string, { uuid, clientId, relay, circuit, remote, arch }: WhyOptions): DhcpExplanation {
+function explain(
+  directory: string,
+  text: string,
+  { uuid, clientId, relay, circuit, remote, arch }: WhyOptions,
+): DhcpExplanation {
   const farm = loadFarm(directory);
   const images = new Images(directory, []);
   const actions = readActions(directory);
@@ -78,7 +91,12 @@ function explain(directory: string, text: string, { uuid, clientId, relay, circu
   const leases = copyLeases(join(stateDirectory(directory), leasesFile), Date.now());
   const registry = indexFarm(farm);
   // Only the running server knows whether registration is still open, so assume it is.
-  const questions = createDhcpCallbacks({ published: { ...registry, farm } }, plan, () => ({ reason: 'registering', detail: '' }), nicInUse);
+  const questions = createDhcpCallbacks(
+    { published: { ...registry, farm } },
+    plan,
+    () => ({ reason: 'registering', detail: '' }),
+    nicInUse,
+  );
   return explainDhcp({ farm, registry, callbacks: questions, plan, leases }, request);
 }
 
@@ -93,7 +111,12 @@ function whyText({ verdict, node, steps, options, boot }: DhcpExplanation): stri
     ...steps.map(({ about, says }) => [about, says]),
     ...options.map(({ name, value, from, always, missing, notForUefi }) => {
       const sent = always ? ', even if not asked for' : '';
-      const note = missing !== undefined ? `, not sent: ${missing}` : notForUefi === undefined ? sent : `${sent}, not sent to UEFI firmware: ${notForUefi}`;
+      const note =
+        missing !== undefined
+          ? `, not sent: ${missing}`
+          : notForUefi === undefined
+            ? sent
+            : `${sent}, not sent to UEFI firmware: ${notForUefi}`;
       return ['option', `${name} ${value}, ${from}${note}`];
     }),
     ...boot.map(({ client, file, how }) => ['boot', `${client}: ${file === undefined ? how : `${file} ${how}`}`]),

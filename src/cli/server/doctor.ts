@@ -38,7 +38,12 @@ export function doctorCommand(): Command {
       const findings = [
         programFinding(),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
-        ...trial.warnings.map((says) => ({ check: 'templates', state: 'warn' as const, says, remedy: 'edit the first line: farm overlay edit FILE' })),
+        ...trial.warnings.map((says) => ({
+          check: 'templates',
+          state: 'warn' as const,
+          says,
+          remedy: 'edit the first line: farm overlay edit FILE',
+        })),
         ...ofNodes,
         ...homes,
         ...queue,
@@ -47,7 +52,9 @@ export function doctorCommand(): Command {
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
         process.stdout.write(table(findings.map(({ check, state, says }) => [marks[state], check, says])));
-        const hints = findings.flatMap(({ check, remedy }) => (remedy === undefined ? [] : [`  ${check}: ${remedy}\n`]));
+        const hints = findings.flatMap(({ check, remedy }) =>
+          remedy === undefined ? [] : [`  ${check}: ${remedy}\n`],
+        );
         if (hints.length > 0) process.stdout.write(`\nto do:\n${hints.join('')}`);
       }
       if (findings.some(({ state }) => state === 'bad')) process.exitCode = 1;

@@ -3,16 +3,22 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
 import { cidrText, type Farm } from '../../farm/config/farm.ts';
 import { assignedAddresses, type LocalInterface } from '../../farm/edit/init-farm.ts';
-import { temporaryAddressCommands, setPersistentAddress } from '../../farm/host/persistent-address.ts';
 import { localNics } from '../../farm/host/local-nics.ts';
+import { setPersistentAddress, temporaryAddressCommands } from '../../farm/host/persistent-address.ts';
 import { failureText } from '../failure-text.ts';
 import { installService } from './unit.ts';
 
 /** Polled every 100 ms, because systemd-networkd assigns the address asynchronously. */
 const maxAddressPolls = 200;
 
-/** Runs the confirmed steps and returns commands for the rest. A failure is reported and sets the exit status, but the farm remains. */
-export async function setUpServer(farm: Farm, confirm: (question: string) => Promise<boolean>): Promise<readonly string[]> {
+/**
+ * Runs the confirmed steps and returns commands for the rest. A failure is reported and sets the exit status, but the
+ * farm remains.
+ */
+export async function setUpServer(
+  farm: Farm,
+  confirm: (question: string) => Promise<boolean>,
+): Promise<readonly string[]> {
   const [network] = farm.networks;
   if (network === undefined) return [];
   const name = network.link.interface;
@@ -30,14 +36,24 @@ export async function setUpServer(farm: Farm, confirm: (question: string) => Pro
       (await succeeds(async () => {
         const place = await setPersistentAddress(name, address);
         for (let poll = 0; poll < maxAddressPolls && !isSet(); poll++) await delay(100);
-        if (!isSet()) throw new FarmError('address.unset', `the address is configured, but ${name} does not have it yet`, 'check the cable and the switch');
+        if (!isSet())
+          throw new FarmError(
+            'address.unset',
+            `the address is configured, but ${name} does not have it yet`,
+            'check the cable and the switch',
+          );
         console.log(place);
       }));
-    if (!isAssigned) return [`${temporaryAddressCommands(name, address)}   # also add it to this machine's network settings to make it permanent`, service];
+    if (!isAssigned)
+      return [
+        `${temporaryAddressCommands(name, address)}   # also add it to this machine's network settings to make it permanent`,
+        service,
+      ];
   }
   // A second DHCP server would disrupt the uplink network.
   if (found?.hasDefaultRoute === true) return ['farm doctor   # finds the other DHCP server of this network', service];
-  const isServed = (await confirm('Start the server, now and at every boot?')) && (await succeeds(() => installService(farm)));
+  const isServed =
+    (await confirm('Start the server, now and at every boot?')) && (await succeeds(() => installService(farm)));
   return isServed ? [] : [service];
 }
 

@@ -1,8 +1,8 @@
 // farm init: creates a farm directory and offers to configure this machine as its server.
 import { Command } from 'commander';
-import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
-import { defaultImage, type InitOptions, initFarm, assertNoFarm } from '../../farm/edit/init-farm.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
+import { assertNoFarm, defaultImage, type InitOptions, initFarm } from '../../farm/edit/init-farm.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
 import { describeNic, localNics } from '../../farm/host/local-nics.ts';
 import { recipeNames } from '../../image/recipe.ts';
@@ -12,7 +12,9 @@ import { setUpServer } from './init-setup.ts';
 
 export function initCommand(): Command {
   return new Command('init')
-    .description('create a farm directory and farm.yaml; as root on a terminal, also offer to set up the interface and service')
+    .description(
+      'create a farm directory and farm.yaml; as root on a terminal, also offer to set up the interface and service',
+    )
     .argument('[dir]', 'directory to create the farm in', '.')
     .option('--name <name>', 'farm name (default: the directory name)')
     .option('--interface <if>', 'server interface connected to the nodes')
@@ -28,7 +30,10 @@ export function initCommand(): Command {
     .action(init);
 }
 
-async function init(directory: string, { yes = false, ...options }: InitOptions & { readonly yes?: boolean }): Promise<void> {
+async function init(
+  directory: string,
+  { yes = false, ...options }: InitOptions & { readonly yes?: boolean },
+): Promise<void> {
   assertNoFarm(directory);
   const { image = defaultImage } = options;
   if (!recipeNames().includes(image)) {
@@ -36,7 +41,8 @@ async function init(directory: string, { yes = false, ...options }: InitOptions 
     throw new FarmError('recipe.missing', `there is no recipe ${image}${didYouMean(image, recipeNames())}`, hint);
   }
   const isRoot = process.geteuid?.() === 0;
-  if (yes && !isRoot) throw new FarmError('usage', '--yes changes system settings and requires root', 'run it with sudo');
+  if (yes && !isRoot)
+    throw new FarmError('usage', '--yes changes system settings and requires root', 'run it with sudo');
   const interactive = !yes && isRoot && process.stdin.isTTY && process.stdout.isTTY;
   const nic = options.interface ?? (yes || interactive ? await chooseInterface(interactive) : undefined);
   const local = localNics(nic);
@@ -46,7 +52,10 @@ async function init(directory: string, { yes = false, ...options }: InitOptions 
   const { farm, proposals } = initFarm(directory, { ...options, interface: nic }, local);
   for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
   console.log(`farm ${farm.name} created in ${farm.directory}`);
-  const remaining = await setUpServer(farm, async (question) => yes || (interactive && (await promptYesNo(question, process.stdout))));
+  const remaining = await setUpServer(
+    farm,
+    async (question) => yes || (interactive && (await promptYesNo(question, process.stdout))),
+  );
   printNextSteps(image, remaining);
 }
 
@@ -54,17 +63,28 @@ async function init(directory: string, { yes = false, ...options }: InitOptions 
 async function chooseInterface(interactive: boolean): Promise<string | undefined> {
   const names = localNics(undefined).flatMap(({ name, hasDefaultRoute }) => (hasDefaultRoute ? [] : [name]));
   if (names.length < 2) return undefined;
-  if (!interactive) throw new FarmError('usage', `any of ${names.join(', ')} could lead to the PCs`, 'name one with --interface; nothing was created');
+  if (!interactive)
+    throw new FarmError(
+      'usage',
+      `any of ${names.join(', ')} could lead to the PCs`,
+      'name one with --interface; nothing was created',
+    );
   for (const name of names) console.log(`  ${name}: ${describeNic(name)}`);
   const answer = await promptLine('Which interface is connected to the PCs?', process.stdout);
   if (names.includes(answer)) return answer;
-  throw new FarmError('usage', `${JSON.stringify(answer)} is none of ${names.join(', ')}`, 'type the name of one; nothing was created');
+  throw new FarmError(
+    'usage',
+    `${JSON.stringify(answer)} is none of ${names.join(', ')}`,
+    'type the name of one; nothing was created',
+  );
 }
 
 /** `remaining` lists the commands that complete the host setup. */
 function printNextSteps(image: string, remaining: readonly string[]): void {
   const { remedy: install } = programFinding();
   const first = [...(install === undefined ? [] : [install]), ...remaining];
-  console.log(`next: farm image build${image === defaultImage ? '' : ` ${image}`}, farm add-node <mac>; both in the farm's directory`);
+  console.log(
+    `next: farm image build${image === defaultImage ? '' : ` ${image}`}, farm add-node <mac>; both in the farm's directory`,
+  );
   if (first.length > 0) console.log(`and to serve real PCs:\n${first.map((line) => `  ${line}`).join('\n')}`);
 }

@@ -20,13 +20,32 @@ export function leasesCommand(): Command {
 }
 
 /** JSON form of a lease. Times are epoch milliseconds; `end` is null for an infinite lease. */
-function leaseRecord({ address, network, state, mac, key, hostName, since, until }: LeaseView): Readonly<Record<string, unknown>> {
+function leaseRecord({
+  address,
+  network,
+  state,
+  mac,
+  key,
+  hostName,
+  since,
+  until,
+}: LeaseView): Readonly<Record<string, unknown>> {
   const start = since === undefined ? undefined : Math.round(since);
-  return { address, network, state, mac, clientId: key, hostName, start, end: Number.isFinite(until) ? Math.round(until) : null };
+  return {
+    address,
+    network,
+    state,
+    mac,
+    clientId: key,
+    hostName,
+    start,
+    end: Number.isFinite(until) ? Math.round(until) : null,
+  };
 }
 
 export function leasesText(leases: readonly LeaseView[], now: number): string {
-  if (leases.length === 0) return 'No dynamic leases. Machines that are not in farm.yaml get some where a network has `dynamic` and `unknown: lease`.\n';
+  if (leases.length === 0)
+    return 'No dynamic leases. Machines that are not in farm.yaml get some where a network has `dynamic` and `unknown: lease`.\n';
   const rows = leases.map((lease) => [
     lease.address,
     lease.network,

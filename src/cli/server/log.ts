@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { Command } from 'commander';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { linesAbout } from '../../farm/machines/log-lines.ts';
-import { type ExcludeOption, nodesArgument, chosenOrAllNodes, withExclude } from '../node-sets.ts';
+import { chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 
 interface LogOptions extends ExcludeOption {
@@ -21,14 +21,21 @@ interface LogOptions extends ExcludeOption {
 const followBacklogLines = 10_000;
 
 export function logCommand(): Command {
-  return withExclude(new Command('log').description('show the server log, optionally filtered by node').argument('[nodes...]', nodesArgument))
+  return withExclude(
+    new Command('log')
+      .description('show the server log, optionally filtered by node')
+      .argument('[nodes...]', nodesArgument),
+  )
     .option('-f, --follow', 'keep printing new log lines')
     .option('-n, --lines <number>', 'number of recent lines to show', numberArgument(1, 1_000_000), 100)
     .option('--since <time>', 'show entries since this time, in journalctl syntax: "1 hour ago", 10:30')
     .option('--unit <name>', 'systemd unit that runs farm serve', 'farm')
     .action(async (sets: string[], options: LogOptions, command: Command) => {
       const farm = loadFarm(farmDirectory(command));
-      const isWanted = sets.length === 0 && options.exclude.length === 0 ? undefined : linesAbout(chosenOrAllNodes(options, sets)(farm));
+      const isWanted =
+        sets.length === 0 && options.exclude.length === 0
+          ? undefined
+          : linesAbout(chosenOrAllNodes(options, sets)(farm));
       await requireUnit(options.unit);
       await showJournal(options, isWanted);
     });
@@ -41,15 +48,33 @@ async function requireUnit(unit: string): Promise<void> {
   try {
     state = (await run('systemctl', ['show', '--property=LoadState', '--value', '--', unit])).toString().trim();
   } catch (error) {
-    throw new FarmError('log.nowhere', `systemd cannot be asked for the unit ${unit}: ${errorMessage(error)}`, hint, error);
+    throw new FarmError(
+      'log.nowhere',
+      `systemd cannot be asked for the unit ${unit}: ${errorMessage(error)}`,
+      hint,
+      error,
+    );
   }
   if (state !== 'loaded') throw new FarmError('log.nowhere', `systemd has no unit ${unit} (${state})`, hint);
 }
 
-async function showJournal({ unit, lines, since, follow }: LogOptions, isWanted: ((line: string) => boolean) | undefined): Promise<void> {
-  const limit = isWanted === undefined ? [`--lines=${lines}`] : follow === true ? [`--lines=${followBacklogLines}`] : [];
-  const args = ['--no-pager', '--quiet', '--output=cat', `--unit=${unit}`, ...limit, ...(since === undefined ? [] : [`--since=${since}`])];
-  const journal = spawn('journalctl', follow === true ? [...args, '--follow'] : args, { stdio: ['ignore', 'pipe', 'inherit'] });
+async function showJournal(
+  { unit, lines, since, follow }: LogOptions,
+  isWanted: ((line: string) => boolean) | undefined,
+): Promise<void> {
+  const limit =
+    isWanted === undefined ? [`--lines=${lines}`] : follow === true ? [`--lines=${followBacklogLines}`] : [];
+  const args = [
+    '--no-pager',
+    '--quiet',
+    '--output=cat',
+    `--unit=${unit}`,
+    ...limit,
+    ...(since === undefined ? [] : [`--since=${since}`]),
+  ];
+  const journal = spawn('journalctl', follow === true ? [...args, '--follow'] : args, {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   const closed = once(journal, 'close');
   const newest: string[] = [];
   const reading = (async () => {
@@ -60,7 +85,9 @@ async function showJournal({ unit, lines, since, follow }: LogOptions, isWanted:
     }
   })();
   const [[code, signal]] = await Promise.all([closed, reading]).catch((error: unknown) => {
-    throw systemCode(error) === 'ENOENT' ? new FarmError('program.missing', 'journalctl is not installed', 'it is part of systemd', error) : error;
+    throw systemCode(error) === 'ENOENT'
+      ? new FarmError('program.missing', 'journalctl is not installed', 'it is part of systemd', error)
+      : error;
   });
   process.stdout.write(newest.map((line) => `${line}\n`).join(''));
   if (code !== 0)

@@ -1,11 +1,11 @@
 // farm map: prints the farm's openmosix.map, checks a map, or converts one.
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { MapWarning } from '../../cluster/map/map-entry.ts';
 import { importMap } from '../../cluster/map/map-import.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { checkMap, farmMap, effectiveMap } from '../../farm/published/own-map.ts';
+import { checkMap, effectiveMap, farmMap } from '../../farm/published/own-map.ts';
 import { farmDirectory } from '../options.ts';
 
 interface MapOptions {
@@ -50,5 +50,6 @@ function read(path: string): string {
 }
 
 function warn(warnings: readonly MapWarning[], source: string): void {
-  for (const { line, message } of warnings) process.stderr.write(`farm: warning: ${source}${line === undefined ? '' : ` line ${line}`}: ${message}\n`);
+  for (const { line, message } of warnings)
+    process.stderr.write(`farm: warning: ${source}${line === undefined ? '' : ` line ${line}`}: ${message}\n`);
 }

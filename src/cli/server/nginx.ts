@@ -10,8 +10,8 @@ import { imagesDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
 import { ensureSelfSignedCertificate } from '../../server/own-certificate.ts';
-import { unprivilegedUser, firstInaccessible } from '../path-access.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
+import { firstInaccessible, unprivilegedUser } from '../path-access.ts';
 
 export function nginxCommand(): Command {
   return new Command('nginx')
@@ -51,7 +51,9 @@ function configuration(farm: Farm, directory: string, backend: number): string {
 function nextSteps(directory: string, out: string, backend: number): readonly string[] {
   const closed = firstInaccessible(imagesDirectory(directory), unprivilegedUser);
   return [
-    ...(closed === undefined ? [] : [`nginx's own user may not enter ${closed}, so farm would have to serve everything: chmod o+x ${closed}`]),
+    ...(closed === undefined
+      ? []
+      : [`nginx's own user may not enter ${closed}, so farm would have to serve everything: chmod o+x ${closed}`]),
     `${out} is written. It has a secret in it: only root may read it.`,
     `next: farm serve --behind-nginx ${backend}, then nginx -t and a reload of nginx`,
   ];

@@ -24,11 +24,19 @@ export function pageCommand(): Command {
     .description('create a token for the web UI or for API bearer authentication')
     .option('--hours <hours>', 'token lifetime in hours', numberArgument(1, 87_600), defaultHours)
     .option('--json', 'output as JSON')
-    .action(({ hours, json }: { hours: number; json?: boolean }, command: Command) => printToken(farmDirectory(command), hours, json === true));
-  const revoke = new Command('revoke').description('revoke all tokens and sessions').action((_options: unknown, command: Command) => {
-    console.log(`tokens and sessions revoked: ${new Tokens(farmDirectory(command)).removeAll(Date.now())}`);
-  });
-  return new Command('page').description('open the web UI and manage its tokens').addCommand(open).addCommand(token).addCommand(revoke);
+    .action(({ hours, json }: { hours: number; json?: boolean }, command: Command) =>
+      printToken(farmDirectory(command), hours, json === true),
+    );
+  const revoke = new Command('revoke')
+    .description('revoke all tokens and sessions')
+    .action((_options: unknown, command: Command) => {
+      console.log(`tokens and sessions revoked: ${new Tokens(farmDirectory(command)).removeAll(Date.now())}`);
+    });
+  return new Command('page')
+    .description('open the web UI and manage its tokens')
+    .addCommand(open)
+    .addCommand(token)
+    .addCommand(revoke);
 }
 
 function newToken(directory: string, until: number): string {
@@ -40,13 +48,20 @@ function printToken(directory: string, hours: number, json: boolean): void {
   const until = Date.now() + hours * hourMs;
   const token = newToken(directory, until);
   const links =
-    tls === undefined ? [] : [...new Set(networks.map(({ server }) => `https://${server}${tls.port === 443 ? '' : `:${tls.port}`}/#token=${token}`))];
+    tls === undefined
+      ? []
+      : [
+          ...new Set(
+            networks.map(({ server }) => `https://${server}${tls.port === 443 ? '' : `:${tls.port}`}/#token=${token}`),
+          ),
+        ];
   if (json) {
     console.log(JSON.stringify({ token, until, links }, undefined, 2));
     return;
   }
   console.log(token);
-  const lines = links.length > 0 ? links : ['other machines can log in once farm.yaml has `tls: {}`; on this one: farm page open'];
+  const lines =
+    links.length > 0 ? links : ['other machines can log in once farm.yaml has `tls: {}`; on this one: farm page open'];
   process.stderr.write(lines.map((line) => `${line}\n`).join(''));
 }
 
@@ -64,10 +79,14 @@ async function forwardWebUi(directory: string, port: number): Promise<void> {
   });
   probe.destroy();
   // An error closes both connections; the browser reports it.
-  const server = createServer({ allowHalfOpen: true }, (browser: Socket) => pipeline(browser, connect({ path, allowHalfOpen: true }), browser, () => {}));
+  const server = createServer({ allowHalfOpen: true }, (browser: Socket) =>
+    pipeline(browser, connect({ path, allowHalfOpen: true }), browser, () => {}),
+  );
   const endpoint = { address: ipv4('127.0.0.1'), port };
   await listen(server, endpoint);
   const bound = server.address() as AddressInfo;
-  console.log(`http://${endpoint.address}:${bound.port}/#token=${newToken(directory, Date.now() + defaultHours * hourMs)}`);
+  console.log(
+    `http://${endpoint.address}:${bound.port}/#token=${newToken(directory, Date.now() + defaultHours * hourMs)}`,
+  );
   process.stderr.write('Open this link in a browser. Ctrl-C closes the port.\n');
 }

@@ -21,7 +21,12 @@ export function replaceKeysCommand(): Command {
     .action(async ({ yes }: { yes?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const lock = await lockServer(directory, 'the keys are being replaced', { now: Date.now });
-      if (lock === undefined) throw new FarmError('key.in-use', 'the server runs with the present keys', 'shut the nodes down, and then stop the server');
+      if (lock === undefined)
+        throw new FarmError(
+          'key.in-use',
+          'the server runs with the present keys',
+          'shut the nodes down, and then stop the server',
+        );
       try {
         if (yes !== true && !(await confirm())) {
           process.exitCode = 1;
@@ -36,6 +41,7 @@ export function replaceKeysCommand(): Command {
 }
 
 function confirm(): Promise<boolean> {
-  if (!process.stdin.isTTY) throw new FarmError('usage', `with new keys, ${consequence}`, 'shut them down, and confirm with --yes');
+  if (!process.stdin.isTTY)
+    throw new FarmError('usage', `with new keys, ${consequence}`, 'shut them down, and confirm with --yes');
   return promptYesNo(`With new keys, ${consequence}. Replace the keys?`, process.stderr);
 }

@@ -4,7 +4,14 @@ import { Command, Option } from 'commander';
 import { chooseBackup } from '../../backup/choose.ts';
 import { locationOf, repositoryOf, resolveLocation } from '../../backup/repository.ts';
 import type { Repository } from '../../backup/restic.ts';
-import { restoreDestination, type RestoreSettings, restoreFarm, restoreNode, restorePath, timeText } from '../../backup/restore.ts';
+import {
+  type RestoreSettings,
+  restoreDestination,
+  restoreFarm,
+  restoreNode,
+  restorePath,
+  timeText,
+} from '../../backup/restore.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
@@ -28,10 +35,18 @@ interface RestoreOptions {
 export function restoreCommand(): Command {
   return new Command('restore')
     .description("restore a path, a node's private tree or the whole farm from a backup")
-    .argument('[path]', 'shared path as nodes see it (/home/ann) or path in the farm directory (overlays); without it or --node, restore the whole farm to --to')
-    .option('--at <time>', 'backup to use: 2026-12-20, "2026-12-20 14:30" (UTC) or an ID from farm backup list (default: the latest)')
+    .argument(
+      '[path]',
+      'shared path as nodes see it (/home/ann) or path in the farm directory (overlays); without it or --node, restore the whole farm to --to',
+    )
+    .option(
+      '--at <time>',
+      'backup to use: 2026-12-20, "2026-12-20 14:30" (UTC) or an ID from farm backup list (default: the latest)',
+    )
     .option('--to <dir>', 'destination (default for a path: its original location, which must not exist)')
-    .addOption(new Option('--node <name>', "replace this node's private tree with the one in the backup").conflicts('to'))
+    .addOption(
+      new Option('--node <name>', "replace this node's private tree with the one in the backup").conflicts('to'),
+    )
     .option('--force', 'with --node: restore even if the node is running; reboot it afterwards')
     .option('--from <place>', 'backup location: a directory or sftp:USER@HOST:/DIR (default: `backup.to` in farm.yaml)')
     .option('--password-file <file>', 'read the backup password from this file (for a machine without the farm)')
@@ -48,19 +63,31 @@ async function restore(path: string | undefined, options: RestoreOptions, comman
   if (node === undefined) {
     const inner = pathInFarm(directory, path ?? '');
     const destination = to === undefined ? join(directory, inner) : restoreDestination(inner, resolve(to));
-    return runRestore(destination, repository, options.farm ?? farm.name, at, (context) => restorePath(context, farm, inner, destination));
+    return runRestore(destination, repository, options.farm ?? farm.name, at, (context) =>
+      restorePath(context, farm, inner, destination),
+    );
   }
-  if (path !== undefined) throw new FarmError('usage', 'a path and a node cannot be restored together', 'leave out one of them');
-  if (!hostLabelPattern.test(node)) throw new FarmError('usage', `${node} is not a valid node name`, 'farm private list shows who has written something');
+  if (path !== undefined)
+    throw new FarmError('usage', 'a path and a node cannot be restored together', 'leave out one of them');
+  if (!hostLabelPattern.test(node))
+    throw new FarmError(
+      'usage',
+      `${node} is not a valid node name`,
+      'farm private list shows who has written something',
+    );
   await assertNotRunning(directory, [node], force);
-  return runRestore(`what ${node} has written`, repository, options.farm ?? farm.name, at, (context) => restoreNode(context, directory, node, systemClock));
+  return runRestore(`what ${node} has written`, repository, options.farm ?? farm.name, at, (context) =>
+    restoreNode(context, directory, node, systemClock),
+  );
 }
 
 /** With `from`, no farm needs to exist on this machine. */
 async function restoreWhole({ from, to, at, farm, passwordFile }: RestoreOptions, command: Command): Promise<void> {
-  if (to === undefined) throw new FarmError('usage', 'what is to be restored?', 'a path, or --node NAME; or the whole farm, with --to DIR');
+  if (to === undefined)
+    throw new FarmError('usage', 'what is to be restored?', 'a path, or --node NAME; or the whole farm, with --to DIR');
   const here = from === undefined ? loadFarm(farmDirectory(command)) : undefined;
-  const repository = here === undefined ? standaloneRepository(from ?? '', passwordFile) : repositoryOf(here, undefined, passwordFile);
+  const repository =
+    here === undefined ? standaloneRepository(from ?? '', passwordFile) : repositoryOf(here, undefined, passwordFile);
   const destination = resolve(to);
   await runRestore(destination, repository, farm ?? here?.name, at, (context) => restoreFarm(context, destination));
   console.log(`start its server with: farm -C ${destination} serve`);
@@ -74,11 +101,14 @@ async function runRestore(
   at: string | undefined,
   work: (context: RestoreSettings) => Promise<readonly string[]>,
 ): Promise<void> {
-  const interrupts = openInterrupts(new FarmError('restore.interrupted', 'interrupted; nothing has changed', 'run it again'));
+  const interrupts = openInterrupts(
+    new FarmError('restore.interrupted', 'interrupted; nothing has changed', 'run it again'),
+  );
   const progress = openProgress(process.stdout);
   try {
     const backup = await chooseBackup(repository, farm, at);
-    if (!backup.isComplete) progress.done(`warning: backup ${backup.id.slice(0, 8)} is incomplete; farm backup list shows others for --at`);
+    if (!backup.isComplete)
+      progress.done(`warning: backup ${backup.id.slice(0, 8)} is incomplete; farm backup list shows others for --at`);
     const errors = await work({ repository, backup, onProgress: progress.show, signal: interrupts.signal });
     if (errors.length === 0) return progress.done(`${what} is as it was at ${timeText(backup.time)} UTC`);
     const names = errors.map(printable).join('\n  ');
@@ -95,21 +125,40 @@ async function runRestore(
 
 /** Returns the repository on a machine without the farm. */
 function standaloneRepository(from: string, passwordFile: string | undefined): Repository {
-  if (passwordFile === undefined && process.env['RESTIC_PASSWORD'] === undefined && process.env['RESTIC_PASSWORD_FILE'] === undefined) {
+  if (
+    passwordFile === undefined &&
+    process.env['RESTIC_PASSWORD'] === undefined &&
+    process.env['RESTIC_PASSWORD_FILE'] === undefined
+  ) {
     throw new FarmError(
       'backup.password',
       'the backups are encrypted',
       'name the file with their password: --password-file FILE (it was state/backup-password)',
     );
   }
-  return { location: locationOf(resolveLocation(from), '/'), passwordFile: passwordFile === undefined ? undefined : resolve(passwordFile), cache: undefined };
+  return {
+    location: locationOf(resolveLocation(from), '/'),
+    passwordFile: passwordFile === undefined ? undefined : resolve(passwordFile),
+    cache: undefined,
+  };
 }
 
-/** Returns a path relative to the farm's directory. An absolute one is a shared path as nodes see it, unless it is in that directory. */
+/**
+ * Returns a path relative to the farm's directory. An absolute one is a shared path as nodes see it, unless it is in
+ * that directory.
+ */
 function pathInFarm(directory: string, path: string): string {
-  const inner = path.startsWith('/') ? (isBelow(directory, path) ? relative(directory, path) : join('shared', path)) : join(path);
+  const inner = path.startsWith('/')
+    ? isBelow(directory, path)
+      ? relative(directory, path)
+      : join('shared', path)
+    : join(path);
   if (inner !== '.' && !inner.startsWith('..')) return inner.replace(/\/$/, '');
-  throw new FarmError('usage', `${path} is not in the farm directory`, 'write it as nodes see it, such as /home/ann, or from there, such as overlays/root');
+  throw new FarmError(
+    'usage',
+    `${path} is not in the farm directory`,
+    'write it as nodes see it, such as /home/ann, or from there, such as overlays/root',
+  );
 }
 
 function isBelow(directory: string, path: string): boolean {

@@ -3,7 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { type LogFormat, openLog } from '../../base/log.ts';
-import { registerPassedSockets, passedSockets, unclaimedSockets } from '../../base/network/passed-sockets.ts';
+import { passedSockets, registerPassedSockets, unclaimedSockets } from '../../base/network/passed-sockets.ts';
 import { notifyReady } from '../../base/notify.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { openPage } from '../../page/page.ts';
@@ -27,15 +27,25 @@ interface ServeOptions {
 export function serveCommand(): Command {
   return new Command('serve')
     .description('serve DHCP/BOOTP, TFTP, HTTP and NFS in the foreground')
-    .addOption(new Option('--only <services>', `run only these services, comma-separated: ${serviceNames.join(', ')}`).argParser(parseServices).default(serviceNames, 'all'))
+    .addOption(
+      new Option('--only <services>', `run only these services, comma-separated: ${serviceNames.join(', ')}`)
+        .argParser(parseServices)
+        .default(serviceNames, 'all'),
+    )
     .addOption(new Option('--log-format <format>', 'log output format').choices(['pretty', 'json']).default('pretty'))
     .option('--kernel-args <args>', "append to every node's kernel command line")
-    .option('--behind-nginx <port>', 'serve HTTP on this port of 127.0.0.1, behind nginx (see farm nginx)', numberArgument(1, 65_535))
+    .option(
+      '--behind-nginx <port>',
+      'serve HTTP on this port of 127.0.0.1, behind nginx (see farm nginx)',
+      numberArgument(1, 65_535),
+    )
     .option('--no-batch', 'do not start the batch queue; run farm batch serve separately')
     .option('-v, --verbose', 'enable debug logging')
     .action(async (options: ServeOptions, command: Command) => {
       const recentLog = new RecentLog();
-      const log = recentLog.tee(openLog(options.logFormat, process.stdout, options.verbose === true ? 'debug' : 'info'));
+      const log = recentLog.tee(
+        openLog(options.logFormat, process.stdout, options.verbose === true ? 'debug' : 'info'),
+      );
       registerPassedSockets(passedSockets(process.env, process.pid));
       // Child processes must not inherit these variables.
       const { NOTIFY_SOCKET, PATH } = process.env;
@@ -50,18 +60,25 @@ export function serveCommand(): Command {
         programFiles: programFiles(),
         scriptTemplate: scriptTemplate(),
         kernelArgs: options.kernelArgs?.split(/\s+/).filter((arg) => arg !== '') ?? [],
-        openPage: (parts) => openPage(parts, { files: pageDirectory, command: commandPath, recentLog, log, clock: systemClock }),
+        openPage: (parts) =>
+          openPage(parts, { files: pageDirectory, command: commandPath, recentLog, log, clock: systemClock }),
         log,
         clock: systemClock,
       });
       const end = waitForShutdownSignal();
       const unclaimed = unclaimedSockets();
-      if (unclaimed.length > 0) log('warn', 'serve.sockets-untaken', { sockets: unclaimed, remedy: 'regenerate the units: farm unit --sockets' });
+      if (unclaimed.length > 0)
+        log('warn', 'serve.sockets-untaken', {
+          sockets: unclaimed,
+          remedy: 'regenerate the units: farm unit --sockets',
+        });
       log('info', 'serve.ready', { sockets: server.sockets, pid: process.pid });
-      await notifyReady({ NOTIFY_SOCKET, PATH }, `ready, on ${server.sockets.length} sockets`).catch(async (error: unknown) => {
-        await server.close(); // otherwise it would keep serving and ignore signals
-        throw error;
-      });
+      await notifyReady({ NOTIFY_SOCKET, PATH }, `ready, on ${server.sockets.length} sockets`).catch(
+        async (error: unknown) => {
+          await server.close(); // otherwise it would keep serving and ignore signals
+          throw error;
+        },
+      );
       const logOptions = ['--log-format', options.logFormat, ...(options.verbose === true ? ['--verbose'] : [])];
       const stopQueue = hasQueue ? spawnBatchServer(directory, logOptions, log) : undefined;
       const signal = await end;

@@ -11,9 +11,9 @@ import { backupUnits } from '../../farm/systemd/backup-units.ts';
 import { socketUnits, type UnitFile } from '../../farm/systemd/socket-units.ts';
 import { unitText } from '../../farm/systemd/unit.ts';
 import { installUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
-import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
 import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
+import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
 
 interface UnitOptions {
   readonly user?: string;
@@ -26,9 +26,18 @@ interface UnitOptions {
 export function unitCommand(): Command {
   return new Command('unit')
     .description('print or install the systemd service for this farm')
-    .option('--user <name>', 'run as this user with the required capabilities; the user must own the farm directory', userArgument)
-    .option('--sockets', 'add socket units, so systemd binds the ports and the server runs unprivileged (default user: farm)')
-    .addOption(new Option('--backup', 'generate a daily backup timer and service instead').conflicts(['user', 'sockets']))
+    .option(
+      '--user <name>',
+      'run as this user with the required capabilities; the user must own the farm directory',
+      userArgument,
+    )
+    .option(
+      '--sockets',
+      'add socket units, so systemd binds the ports and the server runs unprivileged (default user: farm)',
+    )
+    .addOption(
+      new Option('--backup', 'generate a daily backup timer and service instead').conflicts(['user', 'sockets']),
+    )
     .option('--out <dir>', 'write the units to this directory, e.g. /etc/systemd/system')
     .option('--install', `install the units in ${unitsDirectory}, then enable and start them`)
     .action(async (options: UnitOptions, command: Command) => {
@@ -57,7 +66,10 @@ export async function installService({ directory }: Farm): Promise<void> {
   await install(farm, serverUnits(farm, farmCommandLine(), {}), {});
 }
 
-/** Returns the service of `farm serve`, its socket units if wanted, and the service of its batch queue. Throws `unit.closed`, `unit.user`. */
+/**
+ * Returns the service of `farm serve`, its socket units if wanted, and the service of its batch queue. Throws
+ * `unit.closed`, `unit.user`.
+ */
 function serverUnits(farm: Farm, program: readonly string[], options: UnitOptions): readonly UnitFile[] {
   const sockets = options.sockets === true ? socketUnits(farm) : [];
   const user = options.user ?? (options.sockets === true ? 'farm' : undefined);
@@ -65,7 +77,14 @@ function serverUnits(farm: Farm, program: readonly string[], options: UnitOption
   if (user !== undefined) assertUserHasAccess(user, program, farm.directory);
   const queue = farm.batch === undefined ? [] : [batchUnit(farm, program)];
   const hasShadowGroup = /^shadow:/m.test(readFileSync('/etc/group', 'utf8'));
-  return [{ name: 'farm.service', text: unitText(farm, { program, user, hasShadowGroup, sockets: sockets.map(({ name }) => name) }) }, ...sockets, ...queue];
+  return [
+    {
+      name: 'farm.service',
+      text: unitText(farm, { program, user, hasShadowGroup, sockets: sockets.map(({ name }) => name) }),
+    },
+    ...sockets,
+    ...queue,
+  ];
 }
 
 async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
@@ -79,26 +98,41 @@ async function install({ directory }: Farm, units: readonly UnitFile[], options:
 function assertUserOwnsFarm(user: string, farm: string): void {
   const { uid } = lookUpUserIds(user);
   const chownHint = `in the farm's directory: chown ${user}: . && chown -R ${user}: farm.yaml images overlays state`;
-  if (uid === undefined) throw new FarmError('unit.user', `this machine has no user ${user}`, `useradd --system ${user}, and then ${chownHint}`);
+  if (uid === undefined)
+    throw new FarmError(
+      'unit.user',
+      `this machine has no user ${user}`,
+      `useradd --system ${user}, and then ${chownHint}`,
+    );
   const foreign = [farm, stateDirectory(farm)].find((path) => uid !== 0 && statSync(path).uid !== uid);
   if (foreign !== undefined) throw new FarmError('unit.user', `${foreign} does not belong to ${user}`, chownHint);
 }
 
-/** Throws unless the user can reach the program and the farm's parent directory. The farm itself may be chowned later. */
+/**
+ * Throws unless the user can reach the program and the farm's parent directory. The farm itself may be chowned later.
+ */
 function assertUserHasAccess(user: string, program: readonly string[], farm: string): void {
   const who = lookUpUserIds(user);
   const requiredPaths: readonly (readonly [string, string])[] = [
-    ...program.map((path) => [path, 'install it system-wide: from source in /opt, from the npm pack tarball, or as the Debian package'] as const),
+    ...program.map(
+      (path) =>
+        [
+          path,
+          'install it system-wide: from source in /opt, from the npm pack tarball, or as the Debian package',
+        ] as const,
+    ),
     [dirname(farm), 'move the farm to a world-accessible directory, such as /srv'],
   ];
   for (const [path, hint] of requiredPaths) {
     const closed = firstInaccessible(path, who);
-    if (closed !== undefined) throw new FarmError('unit.closed', `${user} may not enter ${closed}, and so not reach ${path}`, hint);
+    if (closed !== undefined)
+      throw new FarmError('unit.closed', `${user} may not enter ${closed}, and so not reach ${path}`, hint);
   }
 }
 
 /** Reads the name of a user, in the form that useradd(8) allows. */
 function userArgument(text: string): string {
-  if (!/^[a-z_][a-z0-9_.-]{0,31}$/i.test(text)) throw new InvalidArgumentError('Write the name of a user of this machine.');
+  if (!/^[a-z_][a-z0-9_.-]{0,31}$/i.test(text))
+    throw new InvalidArgumentError('Write the name of a user of this machine.');
   return text;
 }

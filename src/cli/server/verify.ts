@@ -15,7 +15,9 @@ export function verifyCommand(): Command {
     .description('read all backup data and report any damage')
     .option('--from <place>', 'backup location (default: `backup.to` in farm.yaml)')
     .option('--json', 'output as JSON')
-    .action(async ({ from, json }: { from?: string; json?: boolean }, command: Command) => verifyBackups(farmDirectory(command), from, json === true));
+    .action(async ({ from, json }: { from?: string; json?: boolean }, command: Command) =>
+      verifyBackups(farmDirectory(command), from, json === true),
+    );
 }
 
 async function verifyBackups(directory: string, from: string | undefined, json: boolean): Promise<void> {
@@ -31,9 +33,12 @@ async function verifyBackups(directory: string, from: string | undefined, json: 
     else if (isIntact) console.log(`Everything in ${repository.location} can be read.`);
     else {
       console.log(`${repository.location} is damaged.`);
-      if (verdict.files.length > 0) console.log(`These files have data in the damaged part:\n${verdict.files.map(fileText).join('')}`);
+      if (verdict.files.length > 0)
+        console.log(`These files have data in the damaged part:\n${verdict.files.map(fileText).join('')}`);
       console.log(`restic says:\n${verdict.complaints.map((line) => `  ${printable(line)}\n`).join('')}`);
-      console.log('to do: check that disk, and start a new backup elsewhere: farm backup --to DIR. All other files can still be restored from here.');
+      console.log(
+        'to do: check that disk, and start a new backup elsewhere: farm backup --to DIR. All other files can still be restored from here.',
+      );
     }
   } finally {
     progress.close();

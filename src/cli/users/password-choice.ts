@@ -21,19 +21,25 @@ export interface ChosenPassword {
 
 export function withPasswordOptions(command: Command): Command {
   return command
-    .addOption(new Option('--make-password', 'generate a password and print it once instead of prompting').conflicts('password'))
+    .addOption(
+      new Option('--make-password', 'generate a password and print it once instead of prompting').conflicts('password'),
+    )
     .option('--no-password', 'disable password login; allow ssh keys only');
 }
 
 /** A dry run does not prompt; it uses a throwaway password. Throws `password.invalid`. */
-export async function choosePassword(login: string, { password, makePassword: generate, dryRun }: PasswordOptions): Promise<ChosenPassword> {
+export async function choosePassword(
+  login: string,
+  { password, makePassword: generate, dryRun }: PasswordOptions,
+): Promise<ChosenPassword> {
   if (!password) return { secret: { kind: 'none' } };
   if (generate !== true && dryRun !== true) return { secret: { kind: 'plain', text: await promptPassword(login) } };
   const text = makePassword();
   return { secret: { kind: 'plain', text }, ...(dryRun !== true && { made: text }) };
 }
 
-const passwordHint = 'type it at a terminal, pass it on standard input, or use --make-password or --no-password; nothing was changed';
+const passwordHint =
+  'type it at a terminal, pass it on standard input, or use --make-password or --no-password; nothing was changed';
 
 /** Asks twice at a terminal; reads the first line of any other input. */
 async function promptPassword(login: string): Promise<string> {

@@ -4,14 +4,23 @@ import { basename } from 'node:path';
 import { Command, Option } from 'commander';
 import { listText } from '../../farm/import/list-text.ts';
 import { addUsers } from '../../farm/users/add-users.ts';
-import { type UserListFormat, userListFormats, readUserList } from '../../farm/users/lists.ts';
+import { readUserList, type UserListFormat, userListFormats } from '../../farm/users/lists.ts';
 import type { NamedText } from '../../farm/users/passwd-list.ts';
 import type { Person } from '../../farm/users/person.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
 import { warnOfOverlayErrors } from '../overlay-warnings.ts';
 import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
-import { jsonOption, printJson, printSlips, printNotice, printNextSteps, userJson, userLines, usersNamed } from './user-output.ts';
+import {
+  jsonOption,
+  printJson,
+  printNextSteps,
+  printNotice,
+  printSlips,
+  userJson,
+  userLines,
+  usersNamed,
+} from './user-output.ts';
 
 interface CommonOptions extends PasswordOptions {
   readonly groups?: readonly string[];
@@ -29,10 +38,9 @@ interface ImportOptions extends CommonOptions {
 }
 
 const groupsOption = (): Option =>
-  new Option('--groups <names>', 'supplementary groups from farm.yaml or the image, e.g. video,audio').argParser((text, earlier: readonly string[] = []) => [
-    ...earlier,
-    ...text.split(','),
-  ]);
+  new Option('--groups <names>', 'supplementary groups from farm.yaml or the image, e.g. video,audio').argParser(
+    (text, earlier: readonly string[] = []) => [...earlier, ...text.split(',')],
+  );
 
 export function userAdd(): Command {
   const command = new Command('add')
@@ -63,7 +71,11 @@ export function userImport(): Command {
     .action(async (file: string, options: ImportOptions, command: Command) => {
       const { format, shadow, groups = [] } = options;
       const directory = farmDirectory(command);
-      const { people, notes } = readUserList(namedText(file), format, shadow === undefined ? undefined : namedText(shadow));
+      const { people, notes } = readUserList(
+        namedText(file),
+        format,
+        shadow === undefined ? undefined : namedText(shadow),
+      );
       const grouped = people.map((person) => ({ ...person, groups: [...(person.groups ?? []), ...groups] }));
       await add(directory, grouped, { ...options, makePassword: true }, notes);
     });
@@ -74,7 +86,12 @@ function namedText(file: string): NamedText {
   return { source, text: listText(readFileSync(file === '-' ? 0 : file), source) };
 }
 
-async function add(directory: string, people: readonly Person[], options: CommonOptions, listNotes: readonly string[] = []): Promise<void> {
+async function add(
+  directory: string,
+  people: readonly Person[],
+  options: CommonOptions,
+  listNotes: readonly string[] = [],
+): Promise<void> {
   const { dryRun = false, json = false } = options;
   const passwords = new Map<Person, string>();
   const secretOf = async (person: Person) => {

@@ -12,7 +12,7 @@ import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, table } from '../text.ts';
 import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
-import { jsonOption, printJson, printSlips, printNotice, userJson, usersNamed } from './user-output.ts';
+import { jsonOption, printJson, printNotice, printSlips, userJson, usersNamed } from './user-output.ts';
 
 interface ChangeOptions {
   readonly dryRun?: boolean;
@@ -31,9 +31,15 @@ export function userList(): Command {
       if (json === true) return printJson(users.map((user) => ({ ...userJson(user), from: from(user.name) })));
       if (users.length === 0) return printNotice('no users yet: farm user add LOGIN, or farm user import FILE');
       const rows = users.map(({ name, uid, password, locked, home, groups, fullName = '' }) =>
-        [name, String(uid), locked === true ? 'locked' : password === undefined ? 'no' : 'yes', home, groups.join(',') || '-', from(name), fullName].map(
-          printable,
-        ),
+        [
+          name,
+          String(uid),
+          locked === true ? 'locked' : password === undefined ? 'no' : 'yes',
+          home,
+          groups.join(',') || '-',
+          from(name),
+          fullName,
+        ].map(printable),
       );
       process.stdout.write(table([['LOGIN', 'UID', 'PASSWORD', 'HOME', 'GROUPS', 'FROM', 'NAME'], ...rows]));
     });
@@ -46,13 +52,18 @@ export function userPasswd(): Command {
     .action(async (given: readonly string[], options: ChangeOptions & PasswordOptions, command: Command) => {
       const logins = [...new Set(given)];
       if (logins.length > 1 && options.password && options.makePassword !== true) {
-        throw new FarmError('usage', 'a typed password is for one user', 'name one user, or use --make-password to generate one for each');
+        throw new FarmError(
+          'usage',
+          'a typed password is for one user',
+          'name one user, or use --make-password to generate one for each',
+        );
       }
       const directory = farmDirectory(command);
       const { hashes, made } = await newPasswords(directory, logins, options);
       const edited = await editConfig(directory, (text) => setPasswords(text, hashes), options.dryRun);
       for (const user of usersNamed(edited.farm, logins)) warnIfDisabled(user);
-      if (options.json === true) printJson(usersNamed(edited.farm, logins).map((user) => userJson(user, made.get(user.name))));
+      if (options.json === true)
+        printJson(usersNamed(edited.farm, logins).map((user) => userJson(user, made.get(user.name))));
       else if (options.dryRun === true) printConfigDiff(edited);
       else if (made.size > 0) printSlips(edited.farm, made);
       else for (const login of logins) console.log(`${login}: ${options.password ? 'new password' : 'no password'}`);
@@ -62,7 +73,8 @@ export function userPasswd(): Command {
 /** A new password does not enable a locked or expired account. */
 function warnIfDisabled({ name, locked, expires }: UserAccount): void {
   if (locked === true) printNotice(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
-  else if (expires !== undefined && Date.parse(expires) <= Date.now()) printNotice(`${name} cannot log in until you change \`expires\` in farm.yaml`);
+  else if (expires !== undefined && Date.parse(expires) <= Date.now())
+    printNotice(`${name} cannot log in until you change \`expires\` in farm.yaml`);
 }
 
 /** New hashes and generated passwords, by login. */
@@ -71,7 +83,11 @@ interface NewPasswords {
   readonly made: ReadonlyMap<string, string>;
 }
 
-async function newPasswords(directory: string, logins: readonly string[], options: PasswordOptions): Promise<NewPasswords> {
+async function newPasswords(
+  directory: string,
+  logins: readonly string[],
+  options: PasswordOptions,
+): Promise<NewPasswords> {
   const hashes = new Map<string, string | undefined>(logins.map((login) => [login, undefined]));
   // Reject unknown logins before prompting.
   await editConfig(directory, (text) => setPasswords(text, hashes), true);
@@ -98,6 +114,9 @@ export function userRemove(): Command {
       if (json === true) return printJson(users.map((user) => userJson(user)));
       if (dryRun === true) return printConfigDiff(edited);
       const shared = new Set(sharedHomes(before).map(({ user }) => user));
-      for (const user of users) console.log(`${user.name}: removed; files stay in ${shared.has(user) ? `shared${user.home}` : `${user.home} of each node`}`);
+      for (const user of users)
+        console.log(
+          `${user.name}: removed; files stay in ${shared.has(user) ? `shared${user.home}` : `${user.home} of each node`}`,
+        );
     });
 }

@@ -10,8 +10,23 @@ import { printable, table } from '../text.ts';
 export const jsonOption = ['--json', 'output as JSON'] as const;
 
 /** Returns a user for `--json`, without the hash but with a newly generated password. */
-export function userJson({ name, uid, gid, fullName, home, shell, groups, password, locked, expires }: UserAccount, generated?: string): object {
-  return { name, uid, gid, fullName, home, shell, groups, locked, expires, hasPassword: password !== undefined, password: generated };
+export function userJson(
+  { name, uid, gid, fullName, home, shell, groups, password, locked, expires }: UserAccount,
+  generated?: string,
+): object {
+  return {
+    name,
+    uid,
+    gid,
+    fullName,
+    home,
+    shell,
+    groups,
+    locked,
+    expires,
+    hasPassword: password !== undefined,
+    password: generated,
+  };
 }
 
 export function printJson(value: unknown): void {
@@ -33,7 +48,8 @@ const cutLine = `${'- '.repeat(20).trimEnd()}\n`;
 export function printSlips(farm: Farm, generated: ReadonlyMap<string, string>): void {
   if (generated.size === 0) return;
   const slips = usersNamed(farm, [...generated.keys()]).map(
-    ({ name, fullName = name }) => `\n  ${printable(fullName)}\n  login:     ${name}\n  password:  ${generated.get(name)}\n\n`,
+    ({ name, fullName = name }) =>
+      `\n  ${printable(fullName)}\n  login:     ${name}\n  password:  ${generated.get(name)}\n\n`,
   );
   process.stdout.write(`${cutLine}${slips.join(cutLine)}${cutLine}`);
   printNotice('passwords are shown only this once; for a lost one: farm user passwd NAME');
@@ -46,10 +62,12 @@ export function printNotice(text: string): void {
 /** Prints setup hints after a farm's first users or passwords are added. */
 export function printNextSteps(farm: Farm, changed: readonly UserAccount[]): void {
   const path = join(farm.directory, configFile);
-  const hashed = (users: readonly UserAccount[]): number => users.filter(({ password }) => password !== undefined).length;
+  const hashed = (users: readonly UserAccount[]): number =>
+    users.filter(({ password }) => password !== undefined).length;
   if (hashed(changed) > 0 && hashed(changed) === hashed(farm.users) && (statSync(path).mode & 0o004) !== 0) {
     printNotice(`everybody on this server can read the hashes of the passwords: chmod o-r ${path}`);
   }
   if (changed.length < farm.users.length) return;
-  for (const profile of unsharedProfiles(farm)) printNotice(`for the same files on every node, write \`shared: [/home]\` in profile ${profile} of farm.yaml`);
+  for (const profile of unsharedProfiles(farm))
+    printNotice(`for the same files on every node, write \`shared: [/home]\` in profile ${profile} of farm.yaml`);
 }

@@ -29,7 +29,8 @@ export function userUsage(): Command {
         const directory = sharedDirectory(farm.directory, path);
         if (isMissing(directory)) continue;
         const used = await countUsage(directory);
-        for (const { name, uid } of farm.users) if (used.has(uid)) rows.push({ name, path, bytes: used.get(uid) ?? 0, quota: quotas.get(uid) });
+        for (const { name, uid } of farm.users)
+          if (used.has(uid)) rows.push({ name, path, bytes: used.get(uid) ?? 0, quota: quotas.get(uid) });
       }
       rows.sort((one, other) => other.bytes - one.bytes);
       if (json === true) return printJson(rows);
@@ -44,5 +45,10 @@ function isMissing(directory: string): boolean {
 }
 
 function cells({ name, path, bytes, quota }: Usage): readonly string[] {
-  return [name, path, sizeText(bytes), quota === undefined ? '-' : `${sizeText(quota)} (${Math.floor((100 * bytes) / quota)} %)`];
+  return [
+    name,
+    path,
+    sizeText(bytes),
+    quota === undefined ? '-' : `${sizeText(quota)} (${Math.floor((100 * bytes) / quota)} %)`,
+  ];
 }

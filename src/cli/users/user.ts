@@ -6,6 +6,7 @@ import { userUsage } from './user-usage.ts';
 
 export function userCommand(): Command {
   const command = new Command('user').description('manage user accounts and passwords for the nodes');
-  for (const part of [userAdd(), userImport(), userPasswd(), userList(), userUsage(), userRemove()]) command.addCommand(part);
+  for (const part of [userAdd(), userImport(), userPasswd(), userList(), userUsage(), userRemove()])
+    command.addCommand(part);
   return command;
 }

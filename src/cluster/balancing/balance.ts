@@ -1,22 +1,41 @@
 // Decides which job leaves this node next, and to which node: openMosix's balancing without a master.
-// Each node runs these rules once a round about its own jobs, with the facts that gossip has brought. docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir
-// et al.); docs/jobs/balancing.md for people, docs/decisions/balancing.md for the reasons.
+// Each node runs these rules once a round about its own jobs, with the facts that gossip has brought.
+// docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir et al.); docs/jobs/balancing.md for people,
+// docs/decisions/balancing.md for the reasons.
 
-import { type Demand, type Machine, marginalCost, removeDemand, addDemand, releasedCost, type CostScale, scaleOf } from './cost.ts';
+import {
+  addDemand,
+  type CostScale,
+  type Demand,
+  type Machine,
+  marginalCost,
+  releasedCost,
+  removeDemand,
+  scaleOf,
+} from './cost.ts';
 import { isTransientGuest, type Job, residencyOf } from './job.ts';
 import { estimateMigrationTime } from './migration-time.ts';
 import type { NodeView } from './node-view.ts';
 import type { Decision, LocalNode, PendingMigrations } from './situation.ts';
-import { recentlyLeft, acceptsJob, busyPeers, type Situation, type Target, targetsOf } from './situation.ts';
-import { requiredMemory, memoryShortage, usher } from './ushering.ts';
+import { acceptsJob, busyPeers, recentlyLeft, type Situation, type Target, targetsOf } from './situation.ts';
+import { memoryShortage, requiredMemory, usher } from './ushering.ts';
 
 /** Extra weight of a job on the target node, to prevent oscillation (Kerrighed's 1.30). */
 export const stabilityFactor = 1.3;
-/** Extra CPU demand per unit of traffic when a job is away from its partner node: local calls become messages on both sides. */
+/**
+ * Extra CPU demand per unit of traffic when a job is away from its partner node: local calls become messages on both
+ * sides.
+ */
 const remotePenalty = 1;
 
 /** Starts at most one migration per round, and one at a time per node pair. `now` is in milliseconds. */
-export function decideMigration(own: LocalNode, jobs: readonly Job[], views: readonly NodeView[], underWay: PendingMigrations, now: number): Decision {
+export function decideMigration(
+  own: LocalNode,
+  jobs: readonly Job[],
+  views: readonly NodeView[],
+  underWay: PendingMigrations,
+  now: number,
+): Decision {
   const leaving = new Set(underWay.leaving.map(({ job }) => job));
   const here = jobs.filter(({ id }) => !leaving.has(id));
   const movable = here.filter((job) => job.cantMove.length === 0);
@@ -33,12 +52,20 @@ export function decideMigration(own: LocalNode, jobs: readonly Job[], views: rea
   if (targets.length === 0) return { kind: 'stay', why: 'no-node' };
   const rest = { ...situation, movable: free };
   // Memory ushering excludes load balancing, which would compete with it for the network.
-  if (memoryShortage(own, jobs, leaving) > 0) return usher(rest, memoryShortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
+  if (memoryShortage(own, jobs, leaving) > 0)
+    return usher(rest, memoryShortage(own, jobs, leaving)) ?? { kind: 'stay', why: 'no-node' };
   // Do not displace a job from its home node for a guest that may soon leave.
-  const alone = movable.filter((job) => isTransientGuest(job, own.id, now)).reduce((machine, job) => removeDemand(machine, demandAt(job, own.id)), self);
+  const alone = movable
+    .filter((job) => isTransientGuest(job, own.id, now))
+    .reduce((machine, job) => removeDemand(machine, demandAt(job, own.id)), self);
   const guests = { ...rest, movable: free.filter(({ home }) => home !== own.id) };
   const atHome = { ...rest, self: alone, movable: free.filter(({ home }) => home === own.id) };
-  return clearForOwner(rest) ?? returnIoBoundGuest(rest) ?? reduceCost(guests) ?? reduceCost(atHome) ?? { kind: 'stay', why: 'settled' };
+  return (
+    clearForOwner(rest) ??
+    returnIoBoundGuest(rest) ??
+    reduceCost(guests) ??
+    reduceCost(atHome) ?? { kind: 'stay', why: 'settled' }
+  );
 }
 
 /** Returns false if the job arrived too recently or is held by lstay. */
@@ -50,7 +77,10 @@ function mayMove(job: Job, own: LocalNode, now: number): boolean {
 /** Sends recalled jobs home regardless of cost. The home node runs the deputy and cannot refuse. */
 function bring({ own, movable, underWay, now }: Situation): Decision | undefined {
   const busy = busyPeers(underWay);
-  const job = movable.find(({ recalled, home }) => recalled && home !== own.id && !busy.has(home) && now >= (underWay.refused.get(home) ?? now));
+  const job = movable.find(
+    ({ recalled, home }) =>
+      recalled && home !== own.id && !busy.has(home) && now >= (underWay.refused.get(home) ?? now),
+  );
   return job && { kind: 'move', job: job.id, to: job.home, reason: 'bring' };
 }
 
@@ -61,7 +91,8 @@ function expel(situation: Situation): Decision | undefined {
   const busy = busyPeers(underWay);
   for (const job of movable.filter(({ home }) => home !== own.id)) {
     const to = (job.locked ? undefined : cheapestTarget(job, situation, 1)?.view.id) ?? job.home;
-    if (!busy.has(to) && now >= (underWay.refused.get(to) ?? now)) return { kind: 'move', job: job.id, to, reason: 'expel' };
+    if (!busy.has(to) && now >= (underWay.refused.get(to) ?? now))
+      return { kind: 'move', job: job.id, to, reason: 'expel' };
   }
   return undefined;
 }
@@ -74,12 +105,16 @@ function clearForOwner(situation: Situation): Decision | undefined {
     const best = cheapestTarget(job, situation, 1);
     const home = targets.find(({ view }) => view.id === job.home && !recentlyLeft(job, view.id, now));
     const to = best !== undefined && gain(job, best, situation, 1) > 0 ? best : home;
-    if (to !== undefined && to.machine.memory.usable >= requiredMemory(job, 'owner')) return { kind: 'move', job: job.id, to: to.view.id, reason: 'owner' };
+    if (to !== undefined && to.machine.memory.usable >= requiredMemory(job, 'owner'))
+      return { kind: 'move', job: job.id, to: to.view.id, reason: 'owner' };
   }
   return undefined;
 }
 
-/** Fraction of time a guest waits for files on its home node: the threshold for sending it home, and a cap on the measurement. */
+/**
+ * Fraction of time a guest waits for files on its home node: the threshold for sending it home, and a cap on the
+ * measurement.
+ */
 const ioWaitLimits = { least: 0.25, most: 0.95 };
 
 /** Sends a guest home if remote file I/O makes it faster there despite the load, even if it just came from there. */
@@ -88,7 +123,8 @@ function returnIoBoundGuest({ own, self, movable, targets }: Situation): Decisio
     // Wait time is split evenly among a home node's guests, but cannot overlap a job's CPU time.
     const waits = Math.min(job.traffic.ratio, 1 - job.cpu, ioWaitLimits.most);
     const home = targets.find(({ view }) => view.id === job.home)?.machine;
-    if (waits < ioWaitLimits.least || home === undefined || home.memory.usable < requiredMemory(job, 'memory')) continue;
+    if (waits < ioWaitLimits.least || home === undefined || home.memory.usable < requiredMemory(job, 'memory'))
+      continue;
     // Waiting uses no CPU, so subtract the job's traffic from this node's load.
     const here = self.speed * Math.min(1, self.cpus / (self.wanted - job.traffic.ratio * remotePenalty)) * (1 - waits);
     const there = effectiveSpeed(job, addDemand(home, { cpu: Math.max(1, job.cpu), memory: 0 }));
@@ -97,15 +133,24 @@ function returnIoBoundGuest({ own, self, movable, targets }: Situation): Decisio
   return undefined;
 }
 
-/** Finds a migration that lowers the cluster's cost. Tries the second busiest job first, since the busiest would only move the overload (Kerrighed). */
+/**
+ * Finds a migration that lowers the cluster's cost. Tries the second busiest job first, since the busiest would only
+ * move the overload (Kerrighed).
+ */
 function reduceCost(situation: Situation): Decision | undefined {
   const { own, self } = situation;
-  const movable = situation.movable.filter((job) => expectedRuntimeMs(job, own, self) >= estimateMigrationTime(job, own.rates).frozen);
+  const movable = situation.movable.filter(
+    (job) => expectedRuntimeMs(job, own, self) >= estimateMigrationTime(job, own.rates).frozen,
+  );
   let evaluated = 0;
   for (const job of secondFirst(movable).slice(0, maxJobsTried)) {
     const best = cheapestTarget(job, situation, stabilityFactor);
     if (best === undefined) continue; // this job has nowhere to go, which says little about the others
-    if (paysOff(job, best, situation) && improvesSpeed(job, best, situation) && gain(job, best, situation, stabilityFactor) > 0) {
+    if (
+      paysOff(job, best, situation) &&
+      improvesSpeed(job, best, situation) &&
+      gain(job, best, situation, stabilityFactor) > 0
+    ) {
       return { kind: 'move', job: job.id, to: best.view.id, reason: 'cost' };
     }
     evaluated += 1;
@@ -114,7 +159,9 @@ function reduceCost(situation: Situation): Decision | undefined {
   return undefined;
 }
 
-/** Returns true if this node is overloaded or the job is faster on the target. Otherwise a lower cost speeds nothing up. */
+/**
+ * Returns true if this node is overloaded or the job is faster on the target. Otherwise a lower cost speeds nothing up.
+ */
 function improvesSpeed(job: Job, { machine }: Target, { own, self }: Situation): boolean {
   const there = addDemand(machine, demandAt(job, machine.id));
   return self.wanted > own.cpus || effectiveSpeed(job, there) > effectiveSpeed(job, self);
@@ -136,10 +183,18 @@ function secondFirst(jobs: readonly Job[]): readonly Job[] {
   return [second, first, ...others].filter((job) => job !== undefined);
 }
 
-/** Returns true if migrating is worth the freeze time. A job's expected remaining CPU time equals what it has used (Harchol-Balter and Downey, ACM TOCS 15(3), 1997). It must either finish sooner on the target, freeze included, or (when others benefit) have run at least as long as the freeze. Both tests agree for two jobs on one CPU. */
+/**
+ * Returns true if migrating is worth the freeze time. A job's expected remaining CPU time equals what it has used
+ * (Harchol-Balter and Downey, ACM TOCS 15(3), 1997). It must either finish sooner on the target, freeze included, or
+ * (when others benefit) have run at least as long as the freeze. Both tests agree for two jobs on one CPU.
+ */
 function paysOff(job: Job, { machine }: Target, { own, self }: Situation): boolean {
   const { frozen } = estimateMigrationTime(job, own.rates);
-  return job.used >= frozen || expectedRuntimeMs(job, own, self) >= frozen + expectedRuntimeMs(job, own, addDemand(machine, demandAt(job, machine.id)));
+  return (
+    job.used >= frozen ||
+    expectedRuntimeMs(job, own, self) >=
+      frozen + expectedRuntimeMs(job, own, addDemand(machine, demandAt(job, machine.id)))
+  );
 }
 
 /** Time to repeat the job's work so far on `machine`, whose `wanted` includes the job. */
@@ -154,7 +209,8 @@ function cheapestTarget(job: Job, { targets, scale, now }: Situation, margin: nu
   for (const target of targets) {
     if (!acceptsJob(job, target) || recentlyLeft(job, target.view.id, now)) continue;
     const price = priceAt(job, target.machine, scale, margin);
-    if (price < least || (price === least && best !== undefined && target.view.age < best.view.age)) [best, least] = [target, price];
+    if (price < least || (price === least && best !== undefined && target.view.age < best.view.age))
+      [best, least] = [target, price];
   }
   return best;
 }
@@ -183,5 +239,8 @@ export function ownMachine({ id, cpus, speed, background, memory }: LocalNode, j
 }
 
 function sum(demands: readonly Demand[]): Demand {
-  return demands.reduce((total, { cpu, memory }) => ({ cpu: total.cpu + cpu, memory: total.memory + memory }), { cpu: 0, memory: 0 });
+  return demands.reduce((total, { cpu, memory }) => ({ cpu: total.cpu + cpu, memory: total.memory + memory }), {
+    cpu: 0,
+    memory: 0,
+  });
 }

@@ -1,4 +1,7 @@
-// Combines CPU and memory use into one cost per machine. Amir, Awerbuch, Barak, Borgstrom, Keren: "An Opportunity Cost Approach for Job Assignment in a Scalable Computing Cluster", IEEE TPDS 11(7), 2000. With n machines, each resource costs n^(used / max). We also weight the CPU term by relative capacity; otherwise two jobs would share a fast machine while a slow one idles.
+// Combines CPU and memory use into one cost per machine. Amir, Awerbuch, Barak, Borgstrom, Keren: "An Opportunity Cost
+// Approach for Job Assignment in a Scalable Computing Cluster", IEEE TPDS 11(7), 2000. With n machines, each resource
+// costs n^(used / max). We also weight the CPU term by relative capacity; otherwise two jobs would share a fast machine
+// while a slow one idles.
 import { loadUnits, standardSpeed } from '../load.ts';
 
 export interface Machine {
@@ -41,10 +44,15 @@ function capacity({ cpus, speed }: Machine): number {
 
 /** Computes the scale for `machines`, of which there is at least one. */
 export function scaleOf(nodes: number, machines: readonly Machine[]): CostScale {
-  // The scale starts at 100 units, one job on the standard machine, so that idle machines are compared as if the first job had come.
+  // The scale starts at 100 units, one job on the standard machine, so that idle machines are compared as if the first
+  // job had come.
   const largest = machines.reduce((most, machine) => Math.max(most, load(machine)), 100);
   const all = machines.reduce((total, machine) => total + capacity(machine), 0);
-  return { nodes: Math.max(2, nodes), maxLoad: 2 ** (Math.floor(Math.log2(largest)) + 1), meanCapacity: all / machines.length };
+  return {
+    nodes: Math.max(2, nodes),
+    maxLoad: 2 ** (Math.floor(Math.log2(largest)) + 1),
+    meanCapacity: all / machines.length,
+  };
 }
 
 /** Returns the machine's cost; Infinity if its memory does not suffice. */
@@ -74,7 +82,10 @@ export function marginalCost(machine: Machine, demand: Demand, scale: CostScale)
   return cost(addDemand(machine, demand), scale) - cost(machine, scale);
 }
 
-/** Returns how much less the machine costs without a job that runs on it. The gain stays finite for a machine that is short of memory. */
+/**
+ * Returns how much less the machine costs without a job that runs on it. The gain stays finite for a machine that is
+ * short of memory.
+ */
 export function releasedCost(machine: Machine, demand: Demand, scale: CostScale): number {
   const here = { ...machine, memory: { ...machine.memory, usable: Math.max(0, machine.memory.usable) } };
   return cost(here, scale) - cost(removeDemand(here, demand), scale);

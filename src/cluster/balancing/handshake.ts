@@ -1,5 +1,6 @@
 // Rules by which two nodes agree that a job changes hands, over a network that loses, doubles and reorders messages.
-// Exactly one of the two nodes runs the job at any time, and at every time one of them keeps a copy. The image itself travels on a connection of its own.
+// Exactly one of the two nodes runs the job at any time, and at every time one of them keeps a copy. The image itself
+// travels on a connection of its own.
 //
 //   source                        target
 //   offer        ->               admit: accept or refuse
@@ -31,7 +32,9 @@ interface Outgoing {
   readonly at: number;
 }
 
-/** `over`: refused or dropped. `returned`: could not be run. Finished entries are retained to reply to late messages. */
+/**
+ * `over`: refused or dropped. `returned`: could not be run. Finished entries are retained to reply to late messages.
+ */
 interface Incoming {
   readonly state: 'granted' | 'begun' | 'stored' | 'running' | 'returned' | 'over';
   readonly move: MoveId;
@@ -52,7 +55,12 @@ export interface HandshakeState {
 
 export type MoveEvent =
   | { readonly kind: 'offer'; readonly to: number; readonly offered: JobOffer }
-  | { readonly kind: 'heard'; readonly from: number; readonly message: MoveMessage; readonly verdict: (offered: JobOffer) => RefusalReason | undefined }
+  | {
+      readonly kind: 'heard';
+      readonly from: number;
+      readonly message: MoveMessage;
+      readonly verdict: (offered: JobOffer) => RefusalReason | undefined;
+    }
   /** From the target's driver: the transfer connected, completed or failed. */
   | { readonly kind: 'begun' | 'complete' | 'broken'; readonly from: number }
   /** `run` failed: the job never ran on the target, and its copy is deleted. */
@@ -88,7 +96,10 @@ export function initialHandshakeState(self: number, incarnation: number): Handsh
   return { self, incarnation, serial: 0, outgoing: new Map(), incoming: new Map(), refused: new Map() };
 }
 
-/** Applies one event. Send `tick` once a second to drive retransmission. Messages must come from members authenticated by gossip. */
+/**
+ * Applies one event. Send `tick` once a second to drive retransmission. Messages must come from members authenticated
+ * by gossip.
+ */
 export function advanceHandshake(moves: HandshakeState, event: MoveEvent, now: number): HandshakeStep {
   if (event.kind === 'offer') return offer(moves, event.to, event.offered, now);
   if (event.kind === 'tick') return tick(moves, now);
@@ -99,13 +110,20 @@ export function advanceHandshake(moves: HandshakeState, event: MoveEvent, now: n
   }
   if (event.kind === 'heard') {
     const { from, message } = event;
-    return message.move.from === moves.self ? receiveAsSource(moves, from, message, now) : receiveAsTarget(moves, from, message, event.verdict, now);
+    return message.move.from === moves.self
+      ? receiveAsSource(moves, from, message, now)
+      : receiveAsTarget(moves, from, message, event.verdict, now);
   }
   return handleDriverEvent(moves, event.kind, event.from, now);
 }
 
 function offer(moves: HandshakeState, to: number, offered: JobOffer, now: number): HandshakeStep {
-  if (to === moves.self || busyWith(moves, to) || [...moves.outgoing.values()].some((out) => out.offered.job.id === offered.job.id)) return noEffects(moves);
+  if (
+    to === moves.self ||
+    busyWith(moves, to) ||
+    [...moves.outgoing.values()].some((out) => out.offered.job.id === offered.job.id)
+  )
+    return noEffects(moves);
   const serial = moves.serial + 1;
   const move: MoveId = { from: moves.self, incarnation: moves.incarnation, serial };
   const outgoing = new Map(moves.outgoing).set(to, { state: 'offered', move, offered, at: now });
@@ -127,29 +145,47 @@ function receiveAsSource(moves: HandshakeState, from: number, message: MoveMessa
     return kind === 'stored' || kind === 'accept' ? reply(moves, from, { kind: 'withdraw', move }) : noEffects(moves);
   const job = out.offered.job.id;
   if (kind === 'accept' && out.state === 'offered')
-    return { moves: setOutgoing(moves, from, { ...out, state: 'sending', at: now }), effects: [{ kind: 'transfer', to: from, job }] };
+    return {
+      moves: setOutgoing(moves, from, { ...out, state: 'sending', at: now }),
+      effects: [{ kind: 'transfer', to: from, job }],
+    };
   if (kind === 'refuse' && out.state !== 'given') {
     const refused = new Map(moves.refused).set(from, now + refusalBackoffMs);
     return { moves: setOutgoing({ ...moves, refused }, from, undefined), effects: [{ kind: 'keep', to: from, job }] };
   }
-  if (kind === 'stored' && out.state !== 'offered') return reply(setOutgoing(moves, from, { ...out, state: 'given' }), from, { kind: 'yours', move });
-  if (kind === 'returned' && out.state === 'given') return { moves: setOutgoing(moves, from, undefined), effects: [{ kind: 'keep', to: from, job }] };
-  if (kind === 'running' && out.state === 'given') return { moves: setOutgoing(moves, from, undefined), effects: [{ kind: 'discard', to: from, job }] };
+  if (kind === 'stored' && out.state !== 'offered')
+    return reply(setOutgoing(moves, from, { ...out, state: 'given' }), from, { kind: 'yours', move });
+  if (kind === 'returned' && out.state === 'given')
+    return { moves: setOutgoing(moves, from, undefined), effects: [{ kind: 'keep', to: from, job }] };
+  if (kind === 'running' && out.state === 'given')
+    return { moves: setOutgoing(moves, from, undefined), effects: [{ kind: 'discard', to: from, job }] };
   return noEffects(moves);
 }
 
-function receiveAsTarget(moves: HandshakeState, from: number, message: MoveMessage, verdict: (offered: JobOffer) => RefusalReason | undefined, now: number): HandshakeStep {
+function receiveAsTarget(
+  moves: HandshakeState,
+  from: number,
+  message: MoveMessage,
+  verdict: (offered: JobOffer) => RefusalReason | undefined,
+  now: number,
+): HandshakeStep {
   const { kind, move } = message;
   if (move.from !== from) return noEffects(moves);
   const known = moves.incoming.get(from);
   if (kind === 'offer') return receiveOffer(moves, from, message, known, verdict, now);
-  if (known === undefined || known.move.serial !== move.serial || known.move.incarnation !== move.incarnation) return noEffects(moves);
+  if (known === undefined || known.move.serial !== move.serial || known.move.incarnation !== move.incarnation)
+    return noEffects(moves);
   const job = known.offered.job.id;
   if (kind === 'yours' && known.state === 'stored') {
-    return { moves: setIncoming(moves, from, { ...known, state: 'running' }), effects: [{ kind: 'run', from, job }, send(from, { kind: 'running', move })] };
+    return {
+      moves: setIncoming(moves, from, { ...known, state: 'running' }),
+      effects: [{ kind: 'run', from, job }, send(from, { kind: 'running', move })],
+    };
   }
-  if (kind === 'yours' && (known.state === 'running' || known.state === 'returned')) return reply(moves, from, { kind: known.state, move });
-  if (kind === 'withdraw' && isArriving(known)) return { moves: setIncoming(moves, from, { ...known, state: 'over' }), effects: [{ kind: 'drop', from, job }] };
+  if (kind === 'yours' && (known.state === 'running' || known.state === 'returned'))
+    return reply(moves, from, { kind: known.state, move });
+  if (kind === 'withdraw' && isArriving(known))
+    return { moves: setIncoming(moves, from, { ...known, state: 'over' }), effects: [{ kind: 'drop', from, job }] };
   return noEffects(moves);
 }
 
@@ -162,32 +198,46 @@ function receiveOffer(
   now: number,
 ): HandshakeStep {
   if (known !== undefined && known.move.incarnation === move.incarnation) {
-    if (known.move.serial === move.serial && known.state === 'granted') return reply(moves, from, { kind: 'accept', move });
-    if (known.move.serial === move.serial && known.state === 'over') return reply(moves, from, { kind: 'refuse', move, why: 'late' });
+    if (known.move.serial === move.serial && known.state === 'granted')
+      return reply(moves, from, { kind: 'accept', move });
+    if (known.move.serial === move.serial && known.state === 'over')
+      return reply(moves, from, { kind: 'refuse', move, why: 'late' });
     if (known.move.serial >= move.serial) return noEffects(moves);
   }
   // The offer is from an older incarnation, or we still hold a job from this peer (cleared by `handlePeerGone`).
-  if (known !== undefined && (known.move.incarnation > move.incarnation || isArriving(known))) return reply(moves, from, { kind: 'refuse', move, why: 'pair' });
+  if (known !== undefined && (known.move.incarnation > move.incarnation || isArriving(known)))
+    return reply(moves, from, { kind: 'refuse', move, why: 'pair' });
   const why = moves.outgoing.has(from) ? 'pair' : verdict(offered);
   const state = why === undefined ? 'granted' : 'over';
   const message: MoveMessage = why === undefined ? { kind: 'accept', move } : { kind: 'refuse', move, why };
   return reply(setIncoming(moves, from, { state, move, offered, at: now }), from, message);
 }
 
-function handleDriverEvent(moves: HandshakeState, kind: 'begun' | 'complete' | 'broken' | 'unrun', from: number, now: number): HandshakeStep {
+function handleDriverEvent(
+  moves: HandshakeState,
+  kind: 'begun' | 'complete' | 'broken' | 'unrun',
+  from: number,
+  now: number,
+): HandshakeStep {
   const known = moves.incoming.get(from);
   if (known === undefined) return noEffects(moves);
   const { move, state } = known;
-  if (kind === 'begun' && state === 'granted') return noEffects(setIncoming(moves, from, { ...known, state: 'begun', at: now }));
-  if (kind === 'complete' && state === 'begun') return reply(setIncoming(moves, from, { ...known, state: 'stored', at: now }), from, { kind: 'stored', move });
-  if (kind === 'unrun' && state === 'running') return reply(setIncoming(moves, from, { ...known, state: 'returned' }), from, { kind: 'returned', move });
+  if (kind === 'begun' && state === 'granted')
+    return noEffects(setIncoming(moves, from, { ...known, state: 'begun', at: now }));
+  if (kind === 'complete' && state === 'begun')
+    return reply(setIncoming(moves, from, { ...known, state: 'stored', at: now }), from, { kind: 'stored', move });
+  if (kind === 'unrun' && state === 'running')
+    return reply(setIncoming(moves, from, { ...known, state: 'returned' }), from, { kind: 'returned', move });
   if (kind === 'broken' && (state === 'granted' || state === 'begun')) return expireGrant(moves, from, known);
   return noEffects(moves);
 }
 
 function expireGrant(moves: HandshakeState, from: number, known: Incoming): HandshakeStep {
   const { move, offered } = known;
-  const effects: readonly MoveEffect[] = [{ kind: 'drop', from, job: offered.job.id }, send(from, { kind: 'refuse', move, why: 'late' })];
+  const effects: readonly MoveEffect[] = [
+    { kind: 'drop', from, job: offered.job.id },
+    send(from, { kind: 'refuse', move, why: 'late' }),
+  ];
   return { moves: setIncoming(moves, from, { ...known, state: 'over' }), effects };
 }
 
@@ -207,7 +257,8 @@ function tick(moves: HandshakeState, now: number): HandshakeStep {
   for (const [from, known] of moves.incoming) {
     if (known.state === 'granted' && now - known.at >= grantTimeoutMs) then(expireGrant(next, from, known));
     // Prompts a source that gave up to resend `withdraw`; an outage may have lost both that and the transfer's close.
-    if (known.state === 'begun' && now - known.at >= offerTimeoutMs) then(reply(next, from, { kind: 'accept', move: known.move }));
+    if (known.state === 'begun' && now - known.at >= offerTimeoutMs)
+      then(reply(next, from, { kind: 'accept', move: known.move }));
     if (known.state === 'stored') then(reply(next, from, { kind: 'stored', move: known.move }));
   }
   return { moves: next, effects };
@@ -215,7 +266,10 @@ function tick(moves: HandshakeState, now: number): HandshakeStep {
 
 function abort(moves: HandshakeState, to: number, { move, offered }: Outgoing, now: number): HandshakeStep {
   const refused = new Map(moves.refused).set(to, now + refusalBackoffMs);
-  return { moves: setOutgoing({ ...moves, refused }, to, undefined), effects: [{ kind: 'keep', to, job: offered.job.id }, send(to, { kind: 'withdraw', move })] };
+  return {
+    moves: setOutgoing({ ...moves, refused }, to, undefined),
+    effects: [{ kind: 'keep', to, job: offered.job.id }, send(to, { kind: 'withdraw', move })],
+  };
 }
 
 function handlePeerGone(moves: HandshakeState, node: number, now: number): HandshakeStep {
@@ -223,11 +277,22 @@ function handlePeerGone(moves: HandshakeState, node: number, now: number): Hands
   const known = moves.incoming.get(node);
   const effects: MoveEffect[] = [];
   if (out !== undefined)
-    effects.push(out.state === 'given' ? { kind: 'orphaned', node, job: out.offered.job.id } : { kind: 'keep', to: node, job: out.offered.job.id });
+    effects.push(
+      out.state === 'given'
+        ? { kind: 'orphaned', node, job: out.offered.job.id }
+        : { kind: 'keep', to: node, job: out.offered.job.id },
+    );
   if (known !== undefined && isArriving(known)) {
-    effects.push(known.state === 'stored' ? { kind: 'orphaned', node, job: known.offered.job.id } : { kind: 'drop', from: node, job: known.offered.job.id });
+    effects.push(
+      known.state === 'stored'
+        ? { kind: 'orphaned', node, job: known.offered.job.id }
+        : { kind: 'drop', from: node, job: known.offered.job.id },
+    );
   }
-  const over = known === undefined ? moves : setIncoming(moves, node, { ...known, state: known.state === 'running' ? 'running' : 'over' });
+  const over =
+    known === undefined
+      ? moves
+      : setIncoming(moves, node, { ...known, state: known.state === 'running' ? 'running' : 'over' });
   // Back off, or a job that can only go to this node would be retried immediately and starve the others.
   const refused = out === undefined ? moves.refused : new Map(moves.refused).set(node, now + refusalBackoffMs);
   return { moves: setOutgoing({ ...over, refused }, node, undefined), effects };

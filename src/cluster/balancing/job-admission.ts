@@ -1,8 +1,9 @@
-// Admission control for offered jobs. Uses this node's current state rather than the sender's stale view, so jobs do not flock to one node.
+// Admission control for offered jobs. Uses this node's current state rather than the sender's stale view, so jobs do
+// not flock to one node.
 import { demandAt, ownMachine, stabilityFactor } from './balance.ts';
-import { type Machine, marginalCost, addDemand, releasedCost, scaleOf } from './cost.ts';
+import { addDemand, type Machine, marginalCost, releasedCost, scaleOf } from './cost.ts';
 import type { Job } from './job.ts';
-import { type MoveReason, noPendingMigrations, type LocalNode, type PendingMigrations } from './situation.ts';
+import { type LocalNode, type MoveReason, noPendingMigrations, type PendingMigrations } from './situation.ts';
 import { requiredMemory } from './ushering.ts';
 
 /** `source` still includes the job's load. */
@@ -16,18 +17,31 @@ export interface JobOffer {
 
 export const refusalReasons = ['blocked', 'pair', 'full', 'memory', 'owner', 'load', 'late', 'version'] as const;
 
-/** `pair`: the two nodes already have a migration in progress. `full`: too many arriving jobs. `late`: the migration is finished or unknown, or the agent is stopping. `version`: this node's software cannot restore the job. */
+/**
+ * `pair`: the two nodes already have a migration in progress. `full`: too many arriving jobs. `late`: the migration is
+ * finished or unknown, or the agent is stopping. `version`: this node's software cannot restore the job.
+ */
 export type RefusalReason = (typeof refusalReasons)[number];
 
 /** Each arriving job consumes bandwidth and free memory. */
 const maxArriving = 4;
 
-/** Returns the reason to refuse a job, or undefined to accept. A job forced home is accepted regardless of flags and load, because its deputy is here. */
-export function admit(own: LocalNode, jobs: readonly Job[], underWay: PendingMigrations, from: number, { job, source, reason, nodes }: JobOffer): RefusalReason | undefined {
+/**
+ * Returns the reason to refuse a job, or undefined to accept. A job forced home is accepted regardless of flags and
+ * load, because its deputy is here.
+ */
+export function admit(
+  own: LocalNode,
+  jobs: readonly Job[],
+  underWay: PendingMigrations,
+  from: number,
+  { job, source, reason, nodes }: JobOffer,
+): RefusalReason | undefined {
   const { leaving, arriving } = underWay;
   if (leaving.some(({ to }) => to === from) || arriving.some((one) => one.from === from)) return 'pair';
   const atHome = job.home === own.id;
-  if (atHome && (reason === 'bring' || reason === 'expel' || reason === 'owner' || reason === 'asked')) return undefined;
+  if (atHome && (reason === 'bring' || reason === 'expel' || reason === 'owner' || reason === 'asked'))
+    return undefined;
   if (!atHome && (own.flags.block || own.flags.expel)) return 'blocked';
   if (arriving.length >= maxArriving) return 'full';
   const machine = projectedMachine(own, jobs, underWay);
@@ -44,7 +58,11 @@ function isCheaperHere(machine: Machine, source: Machine, job: JobOffer['job'], 
 }
 
 /** Models this node after all pending migrations complete. */
-export function projectedMachine(own: LocalNode, jobs: readonly Job[], { leaving, arriving } = noPendingMigrations): Machine {
+export function projectedMachine(
+  own: LocalNode,
+  jobs: readonly Job[],
+  { leaving, arriving } = noPendingMigrations,
+): Machine {
   const gone = new Set(leaving.map(({ job }) => job));
   const staying = ownMachine(
     own,

@@ -1,4 +1,5 @@
-// The balancer's view of a job: resource demand, constraints and migration cost (docs/reference/openmosix.md 5.3 to 5.6).
+// The balancer's view of a job: resource demand, constraints and migration cost (docs/reference/openmosix.md 5.3 to
+// 5.6).
 
 /** The node with which a job exchanges most messages: its home, or the node whose files it reads. */
 export interface Traffic {
@@ -24,7 +25,10 @@ export interface Job {
   /** When the job started or arrived here, in milliseconds on the local clock. */
   readonly since: number;
   readonly moves: number;
-  /** Previous nodes and departure times (local clock, ms). The driver converts the times on arrival and drops old entries. */
+  /**
+   * Previous nodes and departure times (local clock, ms). The driver converts the times on arrival and drops old
+   * entries.
+   */
   readonly left: readonly { readonly node: number; readonly at: number }[];
   /** Manual migration only. Set by mosrun -L, nomig or the job's `lock` file. */
   readonly locked: boolean;

@@ -28,7 +28,15 @@ export function viewsOf(table: MemberTable, now: number): readonly NodeView[] {
   for (const { id, state, facts, madeAt } of table.members.values()) {
     if (state !== 'alive' || facts?.measures === undefined) continue;
     const { flags, speed, cpus, measures } = facts;
-    views.push({ id, age: Math.max(0, now - madeAt), flags, speed, cpus, load: measures.load, memory: measures.memory });
+    views.push({
+      id,
+      age: Math.max(0, now - madeAt),
+      flags,
+      speed,
+      cpus,
+      load: measures.load,
+      memory: measures.memory,
+    });
   }
   return views;
 }
@@ -36,10 +44,19 @@ export function viewsOf(table: MemberTable, now: number): readonly NodeView[] {
 /** An entry's weight decays because jobs start, exit and migrate. */
 const halfLifeMs = 15_000;
 
-/** Estimates a node's current state. With age, a low load drifts up to the mean and usable memory shrinks, so stale idle nodes do not beat freshly measured ones. */
+/**
+ * Estimates a node's current state. With age, a low load drifts up to the mean and usable memory shrinks, so stale idle
+ * nodes do not beat freshly measured ones.
+ */
 export function machineOf(view: NodeView, meanLoad: number): Machine {
   const { id, cpus, speed, memory } = view;
   const weight = 2 ** -(view.age / halfLifeMs);
   const estimatedLoad = view.load >= meanLoad ? view.load : meanLoad - (meanLoad - view.load) * weight;
-  return { id, cpus, speed, wanted: (estimatedLoad * cpus * speed) / (100 * standardSpeed), memory: { total: memory.total, usable: memory.usable * weight } };
+  return {
+    id,
+    cpus,
+    speed,
+    wanted: (estimatedLoad * cpus * speed) / (100 * standardSpeed),
+    memory: { total: memory.total, usable: memory.usable * weight },
+  };
 }

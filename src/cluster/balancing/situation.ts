@@ -1,10 +1,10 @@
 // Inputs to a balancing decision: local jobs and candidate target nodes.
 
 import type { AdminFlags } from '../entry.ts';
-import type { Demand, Machine, CostScale } from './cost.ts';
+import type { CostScale, Demand, Machine } from './cost.ts';
 import type { Job } from './job.ts';
 import type { MoveRates } from './migration-time.ts';
-import { machineOf, type NodeView, maxViewAgeMs } from './node-view.ts';
+import { machineOf, maxViewAgeMs, type NodeView } from './node-view.ts';
 
 /** This node's own measurements. */
 export interface LocalNode {
@@ -62,11 +62,19 @@ export interface Target {
 }
 
 /** Returns nodes with fresh gossip, no recent refusal and no migration in progress with this node. */
-export function targetsOf(own: LocalNode, views: readonly NodeView[], underWay: PendingMigrations, now: number): readonly Target[] {
+export function targetsOf(
+  own: LocalNode,
+  views: readonly NodeView[],
+  underWay: PendingMigrations,
+  now: number,
+): readonly Target[] {
   const busy = busyPeers(underWay);
   const meanLoad = views.reduce((total, view) => total + view.load, 0) / Math.max(1, views.length);
   return views
-    .filter(({ id, age }) => id !== own.id && age <= maxViewAgeMs && !busy.has(id) && now >= (underWay.refused.get(id) ?? now))
+    .filter(
+      ({ id, age }) =>
+        id !== own.id && age <= maxViewAgeMs && !busy.has(id) && now >= (underWay.refused.get(id) ?? now),
+    )
     .map((view) => ({ view, machine: machineOf(view, meanLoad) }));
 }
 

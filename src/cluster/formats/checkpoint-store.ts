@@ -1,15 +1,16 @@
-// Stores checkpoints in a shared directory, one subdirectory per job. Each is written under a temporary name, synced and renamed.
-// Before restoring a job, a node claims generation N by creating `life.N` with the new spec. Only one succeeds, because rename(2) onto a non-empty directory fails, even over NFS.
+// Stores checkpoints in a shared directory, one subdirectory per job. Each is written under a temporary name, synced
+// and renamed. Before restoring a job, a node claims generation N by creating `life.N` with the new spec. Only one
+// succeeds, because rename(2) onto a non-empty directory fails, even over NFS.
 
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, ignoreGone, errorMessage, systemCode, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, ignoreGone, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { isJobId, type JobId } from '../job-id.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
-import { inner, optional, objectSchema, integerIn } from '../messages/schema.ts';
-import { type Checkpoint, formatCheckpoint, checkpointKeyOf, readCheckpoint } from './checkpoint.ts';
+import { inner, integerIn, objectSchema, optional } from '../messages/schema.ts';
+import { type Checkpoint, checkpointKeyOf, formatCheckpoint, readCheckpoint } from './checkpoint.ts';
 
 const recordName = 'checkpoint.json';
 /** The older one is a fallback if the newest is unreadable. */
@@ -34,7 +35,11 @@ export interface StoredCheckpoint extends Checkpoint {
 export type CheckpointStore = ReturnType<typeof openCheckpointStore>;
 
 export function noCheckpoint(id: JobId): FarmError {
-  return new FarmError('checkpoint.none', `there is no checkpoint of job ${id}`, 'create one with farm job checkpoint, or periodically with mosrun -A MINUTES');
+  return new FarmError(
+    'checkpoint.none',
+    `there is no checkpoint of job ${id}`,
+    'create one with farm job checkpoint, or periodically with mosrun -A MINUTES',
+  );
 }
 
 /** `ready` returns the mounted directory. All methods propagate its errors and system errors. */
@@ -61,7 +66,8 @@ export function openCheckpointStore(ready: () => Promise<string>) {
     const jobDirectory = await jobDirectoryOf(key);
     const generations = (await namesIn(jobDirectory)).map((name) => Number(/^life\.(\d{1,9})$/.exec(name)?.[1] ?? 0));
     const last = Math.max(0, ...generations);
-    const text = last > 0 ? await readTextIfExists(join(jobDirectory, `${generationPrefix}${last}`, specName)) : undefined;
+    const text =
+      last > 0 ? await readTextIfExists(join(jobDirectory, `${generationPrefix}${last}`, specName)) : undefined;
     return text === undefined ? (await checkpoints(key))[0]?.spec : readJson(text, readSpec);
   }
 
@@ -78,7 +84,9 @@ export function openCheckpointStore(ready: () => Promise<string>) {
       if (newest === undefined) throw noCheckpoint(spec.id);
       return newest;
     },
-    /** Starts a checkpoint for a job of `memory` bytes and removes stale drafts. Throws `FarmError` `checkpoint.full`. */
+    /**
+     * Starts a checkpoint for a job of `memory` bytes and removes stale drafts. Throws `FarmError` `checkpoint.full`.
+     */
     async begin(key: string, memory: number): Promise<CheckpointDraft> {
       const top = await ready();
       const { bavail, bsize } = await statfs(top);
@@ -131,7 +139,8 @@ export function openCheckpointStore(ready: () => Promise<string>) {
       }
     },
     /** Releases a claim after a failed restore, so that another node can try. */
-    release: async (key: string, generation: number): Promise<void> => remove(await jobDirectoryOf(key), `${generationPrefix}${generation}`),
+    release: async (key: string, generation: number): Promise<void> =>
+      remove(await jobDirectoryOf(key), `${generationPrefix}${generation}`),
     /** Finds a job by its current or original id. */
     async find(id: JobId): Promise<{ readonly key: string; readonly spec: JobSpec } | undefined> {
       for (const key of new Set([id, ...(await keys())])) {
@@ -141,7 +150,8 @@ export function openCheckpointStore(ready: () => Promise<string>) {
       return undefined;
     },
     /** Returns true if a later generation than `spec` has been claimed. */
-    isSuperseded: async (spec: JobSpec): Promise<boolean> => ((await current(checkpointKeyOf(spec)))?.life ?? 0) > (spec.life ?? 0),
+    isSuperseded: async (spec: JobSpec): Promise<boolean> =>
+      ((await current(checkpointKeyOf(spec)))?.life ?? 0) > (spec.life ?? 0),
     /** Removes a finished job's checkpoints. A detached job's output and exit status are retained for its user. */
     async ended(key: string, status: number): Promise<void> {
       const jobDirectory = await jobDirectoryOf(key);
@@ -155,10 +165,15 @@ export function openCheckpointStore(ready: () => Promise<string>) {
       for (const name of names) if (name !== outputName && name !== statusName) await remove(jobDirectory, name);
     },
     remove: async (key: string): Promise<void> => remove(await jobDirectoryOf(key)),
-    /** Returns the milliseconds since the job's files last changed. Uses the server's clock, since a node's RTC may have no battery. */
+    /**
+     * Returns the milliseconds since the job's files last changed. Uses the server's clock, since a node's RTC may have
+     * no battery.
+     */
     async idle(key: string): Promise<number> {
       const jobDirectory = await jobDirectoryOf(key);
-      const mtimes = await Promise.all([jobDirectory, ...(await namesIn(jobDirectory)).map((name) => join(jobDirectory, name))].map(changedAt));
+      const mtimes = await Promise.all(
+        [jobDirectory, ...(await namesIn(jobDirectory)).map((name) => join(jobDirectory, name))].map(changedAt),
+      );
       const clock = join(await ready(), clockName);
       await rm(clock, { force: true });
       await writeFile(clock, '', { mode: 0o600 }); // a new file gets the server's time
@@ -184,7 +199,11 @@ export function openCheckpointStore(ready: () => Promise<string>) {
       return join(jobDirectory, outputName);
     },
     /** Returns a detached job's output path and, once it has exited, its spec and status. */
-    async endOf(key: string): Promise<{ readonly output: string; readonly spec: JobSpec | undefined; readonly status: number | undefined } | undefined> {
+    async endOf(
+      key: string,
+    ): Promise<
+      { readonly output: string; readonly spec: JobSpec | undefined; readonly status: number | undefined } | undefined
+    > {
       const jobDirectory = await jobDirectoryOf(key);
       const names = await namesIn(jobDirectory);
       if (!names.includes(outputName)) return undefined;
@@ -241,7 +260,12 @@ async function readRecord(directory: string): Promise<Checkpoint | undefined> {
     return readJson(await readFile(path, 'utf8'), readCheckpoint);
   } catch (error) {
     if (error instanceof WireError || systemCode(error) === 'ENOENT') return undefined;
-    throw new FarmError('checkpoint.unreadable', `${directory} cannot be read: ${errorMessage(error)}`, undefined, error);
+    throw new FarmError(
+      'checkpoint.unreadable',
+      `${directory} cannot be read: ${errorMessage(error)}`,
+      undefined,
+      error,
+    );
   }
 }
 

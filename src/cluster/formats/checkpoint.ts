@@ -1,9 +1,9 @@
 // The format of `checkpoint.json`: the metadata another node needs to restore a job from a checkpoint's images.
 
-import { fields, malformed, integer } from '../../base/fields.ts';
-import { type JobSpec, readSpec } from '../messages/job-spec.ts';
+import { fields, integer, malformed } from '../../base/fields.ts';
 import { readJobMetadata, readPositions, readVersions } from '../messages/job-metadata.ts';
-import { inner, objectSchema, integerIn } from '../messages/schema.ts';
+import { type JobSpec, readSpec } from '../messages/job-spec.ts';
+import { inner, integerIn, objectSchema } from '../messages/schema.ts';
 
 const readFields = objectSchema({
   /** Per-job sequence number, from 1. */

@@ -1,11 +1,12 @@
-// RPC between agents, over one persistent stream per peer. A TLS handshake per request would take seconds on old machines.
+// RPC between agents, over one persistent stream per peer. A TLS handshake per request would take seconds on old
+// machines.
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
 import { type LinkReply, type LinkRequest, readReplyFrame, readRequestFrame } from '../messages/envelope.ts';
-import { LinkRpcClient, pingCallName } from './rpc-client.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame, frameReader } from './frames.ts';
 import type { Link } from './link.ts';
+import { LinkRpcClient, pingCallName } from './rpc-client.ts';
 
 /** Per peer; further requests wait in the stream. Requests and replies are at most 1 MiB each. */
 const maxConcurrentRequests = 512;
@@ -74,7 +75,12 @@ export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: 
   async function respond(from: number, { number, name, body }: LinkRequest): Promise<Buffer> {
     try {
       const handle = handlers.get(name);
-      if (handle === undefined) throw new FarmError('link.refused', `node ${from} sent a request that this node does not support`, 'do both run the same version?');
+      if (handle === undefined)
+        throw new FarmError(
+          'link.refused',
+          `node ${from} sent a request that this node does not support`,
+          'do both run the same version?',
+        );
       return encodeFrame({ number, ok: true, value: await handle(from, body) });
     } catch (error) {
       if (!(error instanceof FarmError || error instanceof WireError)) onError(name, error);
@@ -93,14 +99,20 @@ export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: 
       if (streams.get(node) === known) streams.delete(node);
       if (attempt === 2) break;
     }
-    throw new FarmError('link.down', `node ${node} cannot be reached: its streams break`, 'mosctl status says whether it is up');
+    throw new FarmError(
+      'link.down',
+      `node ${node} cannot be reached: its streams break`,
+      'mosctl status says whether it is up',
+    );
   }
 
   function connect(node: number): Promise<LinkRpcClient> {
     const forget = () => {
       if (streams.get(node)?.made === made) streams.delete(node);
     };
-    const made: Promise<LinkRpcClient> = open(node, purpose, {}).then((stream) => new LinkRpcClient(stream, node, timeoutMs, forget));
+    const made: Promise<LinkRpcClient> = open(node, purpose, {}).then(
+      (stream) => new LinkRpcClient(stream, node, timeoutMs, forget),
+    );
     made.catch(forget);
     streams.set(node, { address: addressOf(node), made });
     return made;
@@ -123,7 +135,10 @@ export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: 
 }
 
 function failure(error: unknown): object {
-  const { code, hint } = error instanceof FarmError ? error : { code: error instanceof WireError ? error.code : 'link.fault', hint: undefined };
+  const { code, hint } =
+    error instanceof FarmError
+      ? error
+      : { code: error instanceof WireError ? error.code : 'link.fault', hint: undefined };
   return { code, message: errorMessage(error).slice(0, 4096), hint };
 }
 
@@ -138,7 +153,12 @@ export async function waitForAccept(stream: Duplex, node: number, timeoutMs: num
     answer = readReplyFrame(await firstFrame(stream, timeoutMs));
   } catch (error) {
     stream.on('error', () => {}).destroy();
-    throw new FarmError('link.cut', `the connection to node ${node} broke before it answered: ${errorMessage(error)}`, 'is the node up? mosctl status', error);
+    throw new FarmError(
+      'link.cut',
+      `the connection to node ${node} broke before it answered: ${errorMessage(error)}`,
+      'is the node up? mosctl status',
+      error,
+    );
   }
   if (!('code' in answer)) return;
   stream.on('error', () => {}).destroy();

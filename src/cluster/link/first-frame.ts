@@ -2,13 +2,18 @@
 import type { Duplex } from 'node:stream';
 import { decodeFrame } from './frames.ts';
 
-/** Returns the decoded frame. Rejects with `WireError`, a stream error or a timeout, after which the stream is unusable. */
+/**
+ * Returns the decoded frame. Rejects with `WireError`, a stream error or a timeout, after which the stream is unusable.
+ */
 export function firstFrame(stream: Duplex, timeoutMs: number): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let length = 0;
     let wanted = 4;
-    const timer = setTimeout(() => finish(() => reject(new Error(`nothing was received for ${timeoutMs} ms`))), timeoutMs);
+    const timer = setTimeout(
+      () => finish(() => reject(new Error(`nothing was received for ${timeoutMs} ms`))),
+      timeoutMs,
+    );
     const finish = (settle: () => void) => {
       clearTimeout(timer);
       stream.off('readable', onReadable).off('error', failed).off('close', closed).off('end', closed);

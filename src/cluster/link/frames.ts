@@ -1,4 +1,5 @@
-// Link framing: a 4-byte length, then JSON. The first frame opens a stream and the second accepts it; the rest is application data.
+// Link framing: a 4-byte length, then JSON. The first frame opens a stream and the second accepts it; the rest is
+// application data.
 import { FarmError, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 
@@ -22,7 +23,10 @@ export function encodeFrame(value: unknown): Buffer {
   return bytes;
 }
 
-/** Decodes the first frame and returns it with the remaining bytes; undefined if incomplete. Throws `WireError` `link.large`, `link.json`. */
+/**
+ * Decodes the first frame and returns it with the remaining bytes; undefined if incomplete. Throws `WireError`
+ * `link.large`, `link.json`.
+ */
 export function decodeFrame(bytes: Buffer): { readonly value: unknown; readonly rest: Buffer } | undefined {
   if (bytes.length < lengthBytes) return undefined;
   const length = bytes.readUInt32BE();

@@ -21,7 +21,9 @@ export function parseIdentity(text: string): LinkIdentity | undefined {
   const [, from, to, key] = /^farm (\d{1,5}) (\d{1,5}) ([0-9a-f]{16})$/.exec(text) ?? [];
   if (from === undefined || to === undefined || key === undefined) return undefined;
   const isNode = (id: number) => id >= 1 && id <= maxNodeId;
-  return (isNode(Number(from)) || Number(from) === serverId) && isNode(Number(to)) ? { from: Number(from), to: Number(to), key } : undefined;
+  return (isNode(Number(from)) || Number(from) === serverId) && isNode(Number(to))
+    ? { from: Number(from), to: Number(to), key }
+    : undefined;
 }
 
 /** Returns an identifier that reveals nothing about the key. */
@@ -29,9 +31,18 @@ export function keyName(farmKey: Buffer): string {
   return createHmac('sha256', linkKey(farmKey)).update('name').digest('hex').slice(0, 16);
 }
 
-/** Returns the pre-shared key, or undefined to reject the caller. The identity must name the node mapped to the caller's address, this node and a current key. */
-export function pskForCaller(identity: LinkIdentity | undefined, self: number, nodeAtAddress: number | undefined, farmKeys: readonly Buffer[]): Buffer | undefined {
-  if (identity === undefined || identity.to !== self || identity.from !== nodeAtAddress || identity.from === self) return undefined;
+/**
+ * Returns the pre-shared key, or undefined to reject the caller. The identity must name the node mapped to the caller's
+ * address, this node and a current key.
+ */
+export function pskForCaller(
+  identity: LinkIdentity | undefined,
+  self: number,
+  nodeAtAddress: number | undefined,
+  farmKeys: readonly Buffer[],
+): Buffer | undefined {
+  if (identity === undefined || identity.to !== self || identity.from !== nodeAtAddress || identity.from === self)
+    return undefined;
   const farmKey = farmKeys.find((key) => keyName(key) === identity.key);
   return farmKey === undefined ? undefined : linkKey(farmKey);
 }

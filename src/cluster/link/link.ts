@@ -5,18 +5,31 @@ import type { Call } from '../messages/envelope.ts';
 /** Mutually authenticated, encrypted streams between agents. */
 export interface Link {
   readonly self: number;
-  /** Opens a stream to `node`, which may be this one, and sends `header`: JSON of at most 1 MiB. Throws FarmError `link.down`, `link.refused`. */
+  /**
+   * Opens a stream to `node`, which may be this one, and sends `header`: JSON of at most 1 MiB. Throws FarmError
+   * `link.down`, `link.refused`.
+   */
   open(node: number, purpose: string, header: unknown): Promise<Duplex>;
   /** Registers the handler for streams with this purpose. */
   serve(purpose: string, handler: (from: number, header: unknown, stream: Duplex) => void): void;
-  /** Untyped RPC with JSON of at most 1 MiB each way; `callNode` adds validation. Remote errors become a FarmError with the same code. */
+  /**
+   * Untyped RPC with JSON of at most 1 MiB each way; `callNode` adds validation. Remote errors become a FarmError with
+   * the same code.
+   */
   call(node: number, name: string, body: unknown): Promise<unknown>;
   /** Registers an untyped request handler; `serveCall` adds validation. */
   answer(name: string, handler: (from: number, body: unknown) => Promise<unknown>): void;
 }
 
-/** Sends a typed request. Throws the remote error, `FarmError` `link.*`, or `WireError` `shape` for an invalid reply. */
-export async function callNode<Question, Reply>(link: Pick<Link, 'call'>, node: number, call: Call<Question, Reply>, request: Question): Promise<Reply> {
+/**
+ * Sends a typed request. Throws the remote error, `FarmError` `link.*`, or `WireError` `shape` for an invalid reply.
+ */
+export async function callNode<Question, Reply>(
+  link: Pick<Link, 'call'>,
+  node: number,
+  call: Call<Question, Reply>,
+  request: Question,
+): Promise<Reply> {
   return call.readReply(await link.call(node, call.name, request));
 }
 

@@ -1,6 +1,6 @@
 // Multiplexes numbered requests to another agent over one stream. Replies may arrive in any order.
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage, type WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, type WireError } from '../../base/errors.ts';
 import { readReplyFrame } from '../messages/envelope.ts';
 import { encodeFrame, frameReader } from './frames.ts';
 
@@ -9,7 +9,9 @@ export const pingCallName = 'link.here';
 const replyTimeoutMs = 3600_000;
 /** Applies while replies are outstanding. */
 const pingIntervalMs = 30_000;
-/** After this much silence, ping before sending a request: the outcome of a request to a dead node would be ambiguous. */
+/**
+ * After this much silence, ping before sending a request: the outcome of a request to a dead node would be ambiguous.
+ */
 const livenessTtlMs = 2000;
 const idleTimeoutMs = 60_000;
 const maxPendingRequests = 1024;
@@ -19,8 +21,8 @@ interface PendingRequest {
 }
 
 /**
- * `stream`: a stream that the other side has accepted. `pingTimeoutMs`: time in which a node that is there answers, in milliseconds. `onClosed`: called when no more
- * questions can go over the stream.
+ * `stream`: a stream that the other side has accepted. `pingTimeoutMs`: time in which a node that is there answers, in
+ * milliseconds. `onClosed`: called when no more questions can go over the stream.
  */
 export class LinkRpcClient {
   private readonly stream: Duplex;
@@ -42,7 +44,10 @@ export class LinkRpcClient {
     this.pingTimeoutMs = pingTimeoutMs;
     this.onClosed = onClosed;
     this.idleTimer = setTimeout(() => this.disconnect('it was idle'), idleTimeoutMs).unref();
-    this.pingTimer = setInterval(() => (this.pending.size > 0 ? void this.isAlive() : undefined), pingIntervalMs).unref();
+    this.pingTimer = setInterval(
+      () => (this.pending.size > 0 ? void this.isAlive() : undefined),
+      pingIntervalMs,
+    ).unref();
     stream.on('error', (error) => this.disconnect(errorMessage(error)));
     stream.on('end', () => this.disconnect('the connection was closed'));
     stream.on('close', () => this.disconnect('the connection was closed'));
@@ -57,7 +62,10 @@ export class LinkRpcClient {
     if (stream.destroyed) this.disconnect('the connection was closed');
   }
 
-  /** Sends a request. Throws the remote error, `FarmError` `link.down` if it was not sent, or `link.cut` if its outcome is unknown. */
+  /**
+   * Sends a request. Throws the remote error, `FarmError` `link.down` if it was not sent, or `link.cut` if its outcome
+   * is unknown.
+   */
   ask(name: string, body: unknown): Promise<unknown> {
     return this.request(name, body, replyTimeoutMs);
   }
@@ -93,25 +101,43 @@ export class LinkRpcClient {
   }
 
   private throwDisconnected(why: string): never {
-    throw new FarmError('link.cut', `the connection to node ${this.node} broke before it answered: ${why}`, 'is the node up? mosctl status');
+    throw new FarmError(
+      'link.cut',
+      `the connection to node ${this.node} broke before it answered: ${why}`,
+      'is the node up? mosctl status',
+    );
   }
 
   private request(name: string, body: unknown, timeoutMs: number): Promise<unknown> {
     if (this.isClosed)
       return Promise.reject(
-        new FarmError('link.down', `node ${this.node} cannot be reached: the connection was closed`, 'mosctl status says whether it is up'),
+        new FarmError(
+          'link.down',
+          `node ${this.node} cannot be reached: the connection was closed`,
+          'mosctl status says whether it is up',
+        ),
       );
     if (this.pending.size >= maxPendingRequests)
-      return Promise.reject(new FarmError('link.refused', `node ${this.node} has ${maxPendingRequests} questions to answer`, 'try again later'));
+      return Promise.reject(
+        new FarmError(
+          'link.refused',
+          `node ${this.node} has ${maxPendingRequests} questions to answer`,
+          'try again later',
+        ),
+      );
     this.lastRequestNumber += 1;
     const number = this.lastRequestNumber;
     const bytes = encodeFrame({ number, name, body });
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.pending.get(number)?.settle(() => this.throwDisconnected(`no answer in ${timeoutMs} ms`)), timeoutMs);
+      const timer = setTimeout(
+        () => this.pending.get(number)?.settle(() => this.throwDisconnected(`no answer in ${timeoutMs} ms`)),
+        timeoutMs,
+      );
       const settle = (reply: () => unknown) => {
         clearTimeout(timer);
         this.pending.delete(number);
-        if (this.pending.size === 0 && !this.isClosed) this.idleTimer = setTimeout(() => this.disconnect('it was idle'), idleTimeoutMs).unref();
+        if (this.pending.size === 0 && !this.isClosed)
+          this.idleTimer = setTimeout(() => this.disconnect('it was idle'), idleTimeoutMs).unref();
         try {
           resolve(reply());
         } catch (error) {

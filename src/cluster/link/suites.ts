@@ -1,4 +1,5 @@
-// Chooses the cipher suite (RFC 8446 B.4) that suits the weaker CPU, since encryption dominates a migration. Without AES instructions, AES-128-GCM takes three times as long as ChaCha20-Poly1305; with them, both are fast.
+// Chooses the cipher suite (RFC 8446 B.4) that suits the weaker CPU, since encryption dominates a migration. Without
+// AES instructions, AES-128-GCM takes three times as long as ChaCha20-Poly1305; with them, both are fast.
 import { createCipheriv } from 'node:crypto';
 
 const aes = { suite: 'TLS_AES_128_GCM_SHA256', cipher: 'aes-128-gcm', keyBytes: 16 } as const;
@@ -32,7 +33,9 @@ export function isChachaFaster(now: () => number = () => performance.now()): boo
     for (let round = 0; round < rounds; round += 1) {
       const startedAt = now();
       // Node's types have one signature for each cipher; the length of the tag is the same for both.
-      const encryption = createCipheriv(cipher as 'chacha20-poly1305', Buffer.alloc(keyBytes), Buffer.alloc(12), { authTagLength: 16 });
+      const encryption = createCipheriv(cipher as 'chacha20-poly1305', Buffer.alloc(keyBytes), Buffer.alloc(12), {
+        authTagLength: 16,
+      });
       encryption.update(record);
       encryption.final();
       found = Math.min(found, now() - startedAt);

@@ -1,11 +1,18 @@
-// Implements the link with one TLS 1.3 connection per stream. Uses pre-shared keys derived from the farm's key, with ephemeral Diffie-Hellman (RFC 8446 2.2).
+// Implements the link with one TLS 1.3 connection per stream. Uses pre-shared keys derived from the farm's key, with
+// ephemeral Diffie-Hellman (RFC 8446 2.2).
 import { once } from 'node:events';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { connect as connectTls, createServer as createTlsServer, type PSKCallbackNegotation, type TLSSocket, type TLSSocketOptions } from 'node:tls';
+import {
+  connect as connectTls,
+  createServer as createTlsServer,
+  type PSKCallbackNegotation,
+  type TLSSocket,
+  type TLSSocketOptions,
+} from 'node:tls';
 import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
 import { duplexPair } from '../../base/duplex-pair.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { linkKey } from '../key.ts';
 import type { ClusterMap } from '../map/nodes.ts';
@@ -13,7 +20,7 @@ import { readOpening } from '../messages/envelope.ts';
 import { createLinkCalls, encodeFailure, waitForAccept } from './calls.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame } from './frames.ts';
-import { pskForCaller, formatIdentity, keyName, parseIdentity, serverId } from './identity.ts';
+import { formatIdentity, keyName, parseIdentity, pskForCaller, serverId } from './identity.ts';
 import type { Link } from './link.ts';
 import { isChachaFaster, tlsSuites } from './suites.ts';
 
@@ -35,7 +42,10 @@ export interface LinkOptions {
   /** Called for each connection that is not accepted. */
   readonly refuse: (reason: string, from: string, detail: string) => void;
   readonly log: Log;
-  /** Returns the server's address, if any. Purposes starting with `farm.` are reserved for the server, which may use no others. */
+  /**
+   * Returns the server's address, if any. Purposes starting with `farm.` are reserved for the server, which may use no
+   * others.
+   */
   readonly server?: () => Ipv4 | undefined;
   readonly timeoutMs?: number;
   readonly maxConnections?: number;
@@ -53,11 +63,23 @@ const serverPurposePrefix = 'farm.';
 
 type Handler = (from: number, header: unknown, stream: Duplex) => void;
 
-export const baseTlsOptions = { minVersion: 'TLSv1.3', ciphers: tlsSuites(false).ciphers, allowHalfOpen: true } as const;
+export const baseTlsOptions = {
+  minVersion: 'TLSv1.3',
+  ciphers: tlsSuites(false).ciphers,
+  allowHalfOpen: true,
+} as const;
 
 /** Listens on this node's address. Throws `FarmError` `link.port`. */
 export async function startLink(options: LinkOptions): Promise<RunningLink> {
-  const { self, keys, refuse, log, timeoutMs = defaultTimeoutMs, maxConnections = defaultMaxConnections, prefersChacha = isChachaFaster() } = options;
+  const {
+    self,
+    keys,
+    refuse,
+    log,
+    timeoutMs = defaultTimeoutMs,
+    maxConnections = defaultMaxConnections,
+    prefersChacha = isChachaFaster(),
+  } = options;
   const handlers = new Map<string, Handler>();
   const streams = new Set<Socket>();
   const counts = new Map<number, number>();
@@ -78,7 +100,11 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
       const identity = parseIdentity(text);
       const key = pskForCaller(identity, self.id, nodeAt(socket.remoteAddress), keys());
       if (key === undefined || identity === undefined) {
-        refuse('link.identity', socket.remoteAddress ?? '', `it says that it is "${text.replace(/[^\x20-\x7e]/g, '?').slice(0, 80)}"`);
+        refuse(
+          'link.identity',
+          socket.remoteAddress ?? '',
+          `it says that it is "${text.replace(/[^\x20-\x7e]/g, '?').slice(0, 80)}"`,
+        );
         return null;
       }
       identities.set(socket, identity.from);
@@ -95,20 +121,27 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
     if (from === undefined) socket.destroy();
     else void receive(from, socket);
   });
-  const server = createServer({ allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs, noDelay: true }, (raw) => {
-    const from = nodeAt(raw.remoteAddress);
-    const count = from === undefined ? 0 : (counts.get(from) ?? 0);
-    raw.on('error', () => raw.destroy());
-    if (from === undefined || isClosed || streams.size >= maxConnections || count >= maxConnectionsPerNode) {
-      refuse(from === undefined ? 'link.stranger' : 'link.many', raw.remoteAddress ?? '', 'its connection was closed');
-      raw.destroy();
-      return;
-    }
-    track(raw);
-    counts.set(from, count + 1);
-    raw.once('close', () => counts.set(from, (counts.get(from) ?? 1) - 1));
-    secure.emit('connection', raw);
-  });
+  const server = createServer(
+    { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs, noDelay: true },
+    (raw) => {
+      const from = nodeAt(raw.remoteAddress);
+      const count = from === undefined ? 0 : (counts.get(from) ?? 0);
+      raw.on('error', () => raw.destroy());
+      if (from === undefined || isClosed || streams.size >= maxConnections || count >= maxConnectionsPerNode) {
+        refuse(
+          from === undefined ? 'link.stranger' : 'link.many',
+          raw.remoteAddress ?? '',
+          'its connection was closed',
+        );
+        raw.destroy();
+        return;
+      }
+      track(raw);
+      counts.set(from, count + 1);
+      raw.once('close', () => counts.set(from, (counts.get(from) ?? 1) - 1));
+      secure.emit('connection', raw);
+    },
+  );
   server.on('error', (error) => log('error', 'link.socket', { reason: errorMessage(error) }));
   await listen(server, self.address, options.port ?? defaultLinkPort);
 
@@ -123,7 +156,9 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
       const handler = handlers.get(purpose);
       if (handler === undefined || isClosed || (from === serverId) !== purpose.startsWith(serverPurposePrefix)) {
         const hint = isClosed ? 'its agent is stopping' : 'do both nodes run the same version?';
-        stream.end(encodeFailure(new FarmError('link.refused', `node ${self.id} takes no stream for ${purpose}`, hint)));
+        stream.end(
+          encodeFailure(new FarmError('link.refused', `node ${self.id} takes no stream for ${purpose}`, hint)),
+        );
         return;
       }
       stream.write(encodeFrame({ ok: true }));
@@ -156,10 +191,18 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
   async function connect(node: number): Promise<Duplex> {
     const address = options.map().addresses.get(node);
     const down = (why: string, cause?: unknown) =>
-      new FarmError('link.down', `node ${node} cannot be reached: ${why}`, 'mosctl status says whether it is up', cause);
+      new FarmError(
+        'link.down',
+        `node ${node} cannot be reached: ${why}`,
+        'mosctl status says whether it is up',
+        cause,
+      );
     if (address === undefined || isIP(address) === 0) throw down('the map does not have it');
     const [key] = keys();
-    const credentials: PSKCallbackNegotation = { psk: linkKey(key), identity: formatIdentity({ from: self.id, to: node, key: keyName(key) }) };
+    const credentials: PSKCallbackNegotation = {
+      psk: linkKey(key),
+      identity: formatIdentity({ from: self.id, to: node, key: keyName(key) }),
+    };
     const tcp = { host: address, port: options.port ?? defaultLinkPort, localAddress: self.address };
     const socket = connectTls({
       ...baseTlsOptions,
@@ -173,7 +216,10 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
       await once(socket, 'secureConnect', { signal: AbortSignal.timeout(timeoutMs) });
     } catch (error) {
       socket.on('error', () => {}).destroy();
-      throw down(error instanceof Error && error.name === 'AbortError' ? `no answer in ${timeoutMs} ms` : errorMessage(error), error);
+      throw down(
+        error instanceof Error && error.name === 'AbortError' ? `no answer in ${timeoutMs} ms` : errorMessage(error),
+        error,
+      );
     }
     socket.on('error', () => socket.destroy());
     // tls.connect ignores these options. They avoid 40 ms delayed-ACK stalls and detect dead peers on idle streams.
@@ -216,6 +262,11 @@ async function listen(server: Server, address: Ipv4, port: number): Promise<void
   const listening = once(server, 'listening');
   server.listen({ host: address, port });
   await listening.catch((error: unknown) => {
-    throw new FarmError('link.port', `TCP ${address}:${port} cannot be listened to: ${errorMessage(error)}`, 'is another agent running? ss -ltnp', error);
+    throw new FarmError(
+      'link.port',
+      `TCP ${address}:${port} cannot be listened to: ${errorMessage(error)}`,
+      'is another agent running? ss -ltnp',
+      error,
+    );
   });
 }

@@ -6,8 +6,21 @@ const maxOpenMosixLines = 256;
 
 /** A map line. `address` is undefined for a host name. An alias is an additional address of node `id`. */
 export type MapEntry =
-  | { readonly kind: 'range'; readonly line: number; readonly id: number; readonly host: string; readonly address: Ipv4 | undefined; readonly count: number }
-  | { readonly kind: 'alias'; readonly line: number; readonly id: number; readonly host: string; readonly address: Ipv4 | undefined };
+  | {
+      readonly kind: 'range';
+      readonly line: number;
+      readonly id: number;
+      readonly host: string;
+      readonly address: Ipv4 | undefined;
+      readonly count: number;
+    }
+  | {
+      readonly kind: 'alias';
+      readonly line: number;
+      readonly id: number;
+      readonly host: string;
+      readonly address: Ipv4 | undefined;
+    };
 
 export interface MapWarning {
   /** Number of the line, counted from 1; undefined for the file as a whole. */
@@ -27,7 +40,9 @@ export function relationProblems(entries: readonly MapEntry[]): MapProblem[] {
 }
 
 function idOverlaps(entries: readonly MapEntry[]): MapProblem[] {
-  const spans = entries.flatMap((entry) => (entry.kind === 'range' ? [{ line: entry.line, first: entry.id, last: entry.id + entry.count - 1 }] : []));
+  const spans = entries.flatMap((entry) =>
+    entry.kind === 'range' ? [{ line: entry.line, first: entry.id, last: entry.id + entry.count - 1 }] : [],
+  );
   return overlaps(spans).map(([earlier, later]) => ({
     line: later.line,
     message: `${later.first === later.last ? `id ${later.first} overlaps` : `ids ${later.first} to ${later.last} overlap`} line ${earlier.line}`,
@@ -59,7 +74,8 @@ function overlaps(spans: readonly Span[]): [Span, Span][] {
   const pairs: [Span, Span][] = [];
   let widest: Span | undefined;
   for (const span of [...spans].sort((a, b) => a.first - b.first || a.line - b.line)) {
-    if (widest !== undefined && span.first <= widest.last) pairs.push(span.line > widest.line ? [widest, span] : [span, widest]);
+    if (widest !== undefined && span.first <= widest.last)
+      pairs.push(span.line > widest.line ? [widest, span] : [span, widest]);
     if (widest === undefined || span.last > widest.last) widest = span;
   }
   return pairs;
@@ -76,7 +92,13 @@ function strayAliases(entries: readonly MapEntry[]): MapProblem[] {
   }
   return entries.flatMap((entry) => {
     if (entry.kind === 'range' || nodes.has(entry.id)) return [];
-    return [{ line: entry.line, message: `ALIAS for node ${entry.id}, which no line defines`, hint: `add a line for node ${entry.id} itself` }];
+    return [
+      {
+        line: entry.line,
+        message: `ALIAS for node ${entry.id}, which no line defines`,
+        hint: `add a line for node ${entry.id} itself`,
+      },
+    ];
   });
 }
 
@@ -84,10 +106,14 @@ function strayAliases(entries: readonly MapEntry[]): MapProblem[] {
 export function mapWarnings(entries: readonly MapEntry[]): MapWarning[] {
   const found: MapWarning[] = [];
   if (entries.length > maxOpenMosixLines) {
-    found.push({ line: undefined, message: `${entries.length} lines: openMosix's own tools stop at ${maxOpenMosixLines}` });
+    found.push({
+      line: undefined,
+      message: `${entries.length} lines: openMosix's own tools stop at ${maxOpenMosixLines}`,
+    });
   }
   for (const entry of entries) {
-    if (entry.address?.startsWith('127.')) found.push({ line: entry.line, message: `${entry.address} can be reached from its own machine only` });
+    if (entry.address?.startsWith('127.'))
+      found.push({ line: entry.line, message: `${entry.address} can be reached from its own machine only` });
   }
   return found;
 }

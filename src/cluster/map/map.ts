@@ -21,10 +21,17 @@ export interface ParsedMap {
   readonly warnings: readonly MapWarning[];
 }
 
-/** Parses a map. Throws `FarmError` `map.invalid`, listing up to eight bad lines with a hint for the first. `source` is used in messages. */
+/**
+ * Parses a map. Throws `FarmError` `map.invalid`, listing up to eight bad lines with a hint for the first. `source` is
+ * used in messages.
+ */
 export function parseMap(text: string, source = 'openmosix.map'): ParsedMap {
   if (text.length > maxMapBytes) {
-    throw new FarmError('map.invalid', `${source} has ${text.length} characters, too many for an openmosix.map`, 'name the right file');
+    throw new FarmError(
+      'map.invalid',
+      `${source} has ${text.length} characters, too many for an openmosix.map`,
+      'name the right file',
+    );
   }
   const entries: MapEntry[] = [];
   const problems: MapProblem[] = [];
@@ -54,18 +61,30 @@ function parseEntry(tokens: readonly string[], line: number): MapEntry | MapProb
   const [idWord = '', host = '', countWord = ''] = tokens;
   if (tokens.length !== 3) {
     const count = tokens.length === 1 ? '1 field' : `${tokens.length} fields`;
-    return { line, message: `"${printable(tokens.join(' '))}" has ${count}, not 3`, hint: 'write ID ADDRESS COUNT, e.g. "4 10.11.0.4 1"' };
+    return {
+      line,
+      message: `"${printable(tokens.join(' '))}" has ${count}, not 3`,
+      hint: 'write ID ADDRESS COUNT, e.g. "4 10.11.0.4 1"',
+    };
   }
   const id = decimal(idWord);
   if (id === undefined || id < 1 || id > maxNodeId) {
-    return { line, message: `"${printable(idWord)}" is not a node id`, hint: `node ids are the numbers 1 to ${maxNodeId}` };
+    return {
+      line,
+      message: `"${printable(idWord)}" is not a node id`,
+      hint: `node ids are the numbers 1 to ${maxNodeId}`,
+    };
   }
   const address = parseIpv4(host);
   const hostProblem = address === undefined ? nameProblem(host) : addressProblem(address);
   if (hostProblem !== undefined) return { line, ...hostProblem };
   const count = /^alias$/i.test(countWord) ? 0 : decimal(countWord);
   if (count === undefined) {
-    return { line, message: `"${printable(countWord)}" is not a count`, hint: 'the third field is how many nodes the line stands for, or ALIAS' };
+    return {
+      line,
+      message: `"${printable(countWord)}" is not a count`,
+      hint: 'the third field is how many nodes the line stands for, or ALIAS',
+    };
   }
   if (count === 0) return { kind: 'alias', line, id, host, address };
   const problem = rangeProblem(id, address, host, count);
@@ -85,23 +104,41 @@ function printable(text: string): string {
 function nameProblem(host: string): Omit<MapProblem, 'line'> | undefined {
   const quoted = printable(host);
   if (/^[\d.]+$/.test(host)) {
-    return { message: `"${quoted}" is not an IPv4 address`, hint: 'write four numbers from 0 to 255 without leading zeros, e.g. 10.11.0.7' };
+    return {
+      message: `"${quoted}" is not an IPv4 address`,
+      hint: 'write four numbers from 0 to 255 without leading zeros, e.g. 10.11.0.7',
+    };
   }
   if (host.includes(':')) {
-    return { message: `"${quoted}" is not an IPv4 address or a host name`, hint: 'the map holds IPv4 addresses; write the one that this node has' };
+    return {
+      message: `"${quoted}" is not an IPv4 address or a host name`,
+      hint: 'the map holds IPv4 addresses; write the one that this node has',
+    };
   }
   const labels = host.split('.');
-  if (host.length <= 253 && labels.every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label))) return undefined;
-  return { message: `"${quoted}" is neither an IPv4 address nor a host name`, hint: 'a host name has letters, digits, hyphens and dots only' };
+  if (host.length <= 253 && labels.every((label) => /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i.test(label)))
+    return undefined;
+  return {
+    message: `"${quoted}" is neither an IPv4 address nor a host name`,
+    hint: 'a host name has letters, digits, hyphens and dots only',
+  };
 }
 
 function addressProblem(address: Ipv4): Omit<MapProblem, 'line'> | undefined {
   const first = ipv4Number(address) >>> 24;
   if (first !== 0 && first < 224) return undefined;
-  return { message: `${address} cannot be a machine's address`, hint: 'write the address of the node in the cluster network' };
+  return {
+    message: `${address} cannot be a machine's address`,
+    hint: 'write the address of the node in the cluster network',
+  };
 }
 
-function rangeProblem(id: number, address: Ipv4 | undefined, host: string, count: number): Omit<MapProblem, 'line'> | undefined {
+function rangeProblem(
+  id: number,
+  address: Ipv4 | undefined,
+  host: string,
+  count: number,
+): Omit<MapProblem, 'line'> | undefined {
   if (id + count - 1 > maxNodeId) {
     return {
       message: `${count} ids from ${id} on reach ${id + count - 1}`,
@@ -110,16 +147,25 @@ function rangeProblem(id: number, address: Ipv4 | undefined, host: string, count
   }
   if (count === 1) return undefined;
   if (address === undefined) {
-    return { message: `a range of ${count} nodes begins at the name ${host}`, hint: 'a line for more than one node needs the address of its first node' };
+    return {
+      message: `a range of ${count} nodes begins at the name ${host}`,
+      hint: 'a line for more than one node needs the address of its first node',
+    };
   }
   const last = ipv4Number(address) + count - 1;
   if (last >= 2 ** 32 || last >>> 24 >= 224) {
-    return { message: `${count} addresses from ${address} on leave the unicast addresses`, hint: 'make the range shorter' };
+    return {
+      message: `${count} addresses from ${address} on leave the unicast addresses`,
+      hint: 'make the range shorter',
+    };
   }
   return undefined;
 }
 
-/** Formats a map canonically: sorted by id, aliases after their node by address, single spaces, adjacent ranges merged, no comments. Parsing and reformatting the result does not change it. */
+/**
+ * Formats a map canonically: sorted by id, aliases after their node by address, single spaces, adjacent ranges merged,
+ * no comments. Parsing and reformatting the result does not change it.
+ */
 export function formatEntries(entries: readonly MapEntry[]): string {
   const ranges = entries.flatMap((entry) => (entry.kind === 'range' ? [{ ...entry }] : [])).sort((a, b) => a.id - b.id);
   const folded: { id: number; readonly host: string; readonly address: Ipv4 | undefined; count: number }[] = [];
@@ -132,7 +178,9 @@ export function formatEntries(entries: readonly MapEntry[]): string {
   aliases.sort((a, b) => a.id - b.id || (a.host < b.host ? -1 : 1));
   const lines = folded.flatMap(({ id, host, count }) => [
     `${id} ${host} ${count}`,
-    ...aliases.filter((alias) => alias.id >= id && alias.id < id + count).map((alias) => `${alias.id} ${alias.host} ALIAS`),
+    ...aliases
+      .filter((alias) => alias.id >= id && alias.id < id + count)
+      .map((alias) => `${alias.id} ${alias.host} ALIAS`),
   ]);
   return lines.map((line) => `${line}\n`).join('');
 }
@@ -159,8 +207,9 @@ interface Run {
 }
 
 /**
- * Returns the map of `nodes`, which may come in any order: one line for each run of consecutive ids with consecutive addresses, each under a comment with its
- * names. `header` becomes comment lines. Throws `FarmError` `map.duplicate` or `map.node`.
+ * Returns the map of `nodes`, which may come in any order: one line for each run of consecutive ids with consecutive
+ * addresses, each under a comment with its names. `header` becomes comment lines. Throws `FarmError` `map.duplicate` or
+ * `map.node`.
  */
 export function formatMap(nodes: readonly MapNode[], header: string): string {
   const runs: Run[] = [];
@@ -169,12 +218,22 @@ export function formatMap(nodes: readonly MapNode[], header: string): string {
     checkNode(node);
     const run = runs.at(-1);
     const duplicate = addresses.get(node.address);
-    if (run?.last.id === node.id) throw new FarmError('map.duplicate', `two nodes have the id ${node.id}`, 'give one of them another id');
+    if (run?.last.id === node.id)
+      throw new FarmError('map.duplicate', `two nodes have the id ${node.id}`, 'give one of them another id');
     if (duplicate !== undefined) {
-      throw new FarmError('map.duplicate', `nodes ${duplicate} and ${node.id} have the address ${node.address}`, 'give one of them another address');
+      throw new FarmError(
+        'map.duplicate',
+        `nodes ${duplicate} and ${node.id} have the address ${node.address}`,
+        'give one of them another address',
+      );
     }
     addresses.set(node.address, node.id);
-    if (run !== undefined && run.last.id + 1 === node.id && ipv4Number(run.last.address) + 1 === ipv4Number(node.address)) run.last = node;
+    if (
+      run !== undefined &&
+      run.last.id + 1 === node.id &&
+      ipv4Number(run.last.address) + 1 === ipv4Number(node.address)
+    )
+      run.last = node;
     else runs.push({ first: node, last: node });
   }
   const lines = header === '' ? [] : header.trimEnd().split(/\r?\n/).map(comment);
@@ -195,6 +254,10 @@ function checkNode({ id, name }: MapNode): void {
     throw new FarmError('map.node', `${id} is not a node id`, `node ids are the numbers 1 to ${maxNodeId}`);
   }
   if (name !== undefined && !/^[\w.-]{1,253}$/.test(name)) {
-    throw new FarmError('map.node', `node ${id} has an invalid host name`, 'a host name has letters, digits, hyphens and dots only');
+    throw new FarmError(
+      'map.node',
+      `node ${id} has an invalid host name`,
+      'a host name has letters, digits, hyphens and dots only',
+    );
   }
 }

@@ -1,5 +1,13 @@
 // Looks up which node of a map has which address, and which node this machine is.
-import { broadcastAddress, type Cidr, type Ipv4, inNetwork, ipv4FromNumber, ipv4Number, networkAddress } from '../../base/addresses.ts';
+import {
+  broadcastAddress,
+  type Cidr,
+  type Ipv4,
+  inNetwork,
+  ipv4FromNumber,
+  ipv4Number,
+  networkAddress,
+} from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import type { Hosts } from './hosts.ts';
 import type { MapEntry, MapWarning } from './map-entry.ts';
@@ -12,8 +20,9 @@ export interface ClusterMap {
 }
 
 /**
- * Expands ranges, and looks host names up in `hosts`. Throws `FarmError`: `map.host` (a name that /etc/hosts does not have), `map.loopback` (a name that has
- * only 127.x addresses), `map.invalid` (a name leads to an address that another line has). `source` is for messages.
+ * Expands ranges, and looks host names up in `hosts`. Throws `FarmError`: `map.host` (a name that /etc/hosts does not
+ * have), `map.loopback` (a name that has only 127.x addresses), `map.invalid` (a name leads to an address that another
+ * line has). `source` is for messages.
  */
 export function expandMap(entries: readonly MapEntry[], hosts: Hosts, source = 'openmosix.map'): ClusterMap {
   const addresses = new Map<number, Ipv4>();
@@ -38,7 +47,10 @@ export function expandMap(entries: readonly MapEntry[], hosts: Hosts, source = '
   return { addresses, ids };
 }
 
-/** Resolves a host name, skipping 127.x addresses. openMosix took the first address and failed, the most common problem in its HOWTO. */
+/**
+ * Resolves a host name, skipping 127.x addresses. openMosix took the first address and failed, the most common problem
+ * in its HOWTO.
+ */
 function lookUp(entry: MapEntry, hosts: Hosts, source: string): Ipv4 {
   const found = hosts.get(entry.host.toLowerCase());
   const [first] = found ?? [];
@@ -63,8 +75,9 @@ function isLoopback(address: Ipv4): boolean {
 }
 
 /**
- * Returns the id under which the map has one of this machine's addresses, aliases included. 127.x counts only if the machine has no other address, because
- * every machine has it. Throws `FarmError`: `map.self` (the map has none of them), `map.ambiguous` (two ids claim this machine).
+ * Returns the id under which the map has one of this machine's addresses, aliases included. 127.x counts only if the
+ * machine has no other address, because every machine has it. Throws `FarmError`: `map.self` (the map has none of
+ * them), `map.ambiguous` (two ids claim this machine).
  */
 export function ownId(map: ClusterMap, local: readonly Ipv4[], source = 'openmosix.map'): number {
   const outside = local.filter((address) => !isLoopback(address));
@@ -100,8 +113,10 @@ export function subnetWarnings(map: ClusterMap, subnets: readonly Cidr[]): MapWa
     // /31 and /32 have neither of them (RFC 3021).
     const subnet = subnets.find((candidate) => candidate.prefix < 31 && inNetwork(candidate, address));
     if (subnet === undefined) continue;
-    const role = address === networkAddress(subnet) ? 'network' : address === broadcastAddress(subnet) ? 'broadcast' : undefined;
-    if (role !== undefined) found.push({ line: undefined, message: `node ${id} has ${address}, the ${role} address of a local network` });
+    const role =
+      address === networkAddress(subnet) ? 'network' : address === broadcastAddress(subnet) ? 'broadcast' : undefined;
+    if (role !== undefined)
+      found.push({ line: undefined, message: `node ${id} has ${address}, the ${role} address of a local network` });
   }
   return found;
 }

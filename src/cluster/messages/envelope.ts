@@ -1,7 +1,7 @@
 // Envelopes for streams and RPCs between agents, and the type that defines an RPC.
 
-import { fields, text, integer } from '../../base/fields.ts';
-import { anything, optional, objectSchema, textUpTo } from './schema.ts';
+import { fields, integer, text } from '../../base/fields.ts';
+import { anything, objectSchema, optional, textUpTo } from './schema.ts';
 
 /** A named RPC. The callee validates the request and the caller the reply. */
 export interface Call<LinkRequest, LinkReply> {
@@ -10,7 +10,11 @@ export interface Call<LinkRequest, LinkReply> {
   readonly readReply: (value: unknown) => LinkReply;
 }
 
-export function defineCall<LinkRequest, LinkReply>(name: string, readRequest: (value: unknown) => LinkRequest, readReply: (value: unknown) => LinkReply): Call<LinkRequest, LinkReply> {
+export function defineCall<LinkRequest, LinkReply>(
+  name: string,
+  readRequest: (value: unknown) => LinkRequest,
+  readReply: (value: unknown) => LinkReply,
+): Call<LinkRequest, LinkReply> {
   return { name, readRequest, readReply };
 }
 

@@ -1,9 +1,9 @@
 // Job metadata for migrations and checkpoints: history, mosrun options, stream offsets, versions.
 
-import { nonNegative, flag, integer } from '../../base/fields.ts';
+import { flag, integer, nonNegative } from '../../base/fields.ts';
 import { maxNodeId } from '../map/map.ts';
 import { nodeId } from './job-spec.ts';
-import { inner, listOf, optional, objectSchema, textUpTo, integerIn, enumOf } from './schema.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional, textUpTo } from './schema.ts';
 
 export const readJobOptions = objectSchema({
   /** mosrun -L, nomig, or the file `lock`: the balancer does not move the job. */
@@ -59,14 +59,21 @@ export function initialJobMetadata(jobOptions: JobOptions): JobMetadata {
   return { moves: 0, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: jobOptions, recalled: false };
 }
 
-export const readPositions = objectSchema({ input: integer, inputEnded: flag, output: integer, errors: integer, control: optional(integer), events: optional(integer) });
+export const readPositions = objectSchema({
+  input: integer,
+  inputEnded: flag,
+  output: integer,
+  errors: integer,
+  control: optional(integer),
+  events: optional(integer),
+});
 
 /** Bytes passed through each channel since the job started; 0 if absent. */
 export type StreamPositions = ReturnType<typeof readPositions>;
 
 /**
- * `agent`: the number of the job protocol, not the agent's version. `kernel`: as `uname -r` prints it. `criu`: empty on a node without criu.
- * `image`: the farm's image that the node has booted; empty if that is not known.
+ * `agent`: the number of the job protocol, not the agent's version. `kernel`: as `uname -r` prints it. `criu`: empty on
+ * a node without criu. `image`: the farm's image that the node has booted; empty if that is not known.
  */
 export const readVersions = objectSchema({ agent: version, kernel: version, criu: version, image: version, features });
 

@@ -1,9 +1,10 @@
-// The job spec: program, credentials and mounts. Sent with every start and migration, and fully validated because the engine executes it.
+// The job spec: program, credentials and mounts. Sent with every start and migration, and fully validated because the
+// engine executes it.
 
-import { flag, malformed, signed, text, integer } from '../../base/fields.ts';
+import { flag, integer, malformed, signed, text } from '../../base/fields.ts';
 import { readJobId } from '../job-id.ts';
 import { maxNodeId } from '../map/map.ts';
-import { inner, listOf, optional, objectSchema, refined, textUpTo, integerIn, enumOf } from './schema.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from './schema.ts';
 
 export const nodeId = integerIn(1, maxNodeId);
 
@@ -12,13 +13,21 @@ export const readWindow = objectSchema({ columns: integerIn(0, 0xffff), rows: in
 export type Window = ReturnType<typeof readWindow>;
 
 /** Parses a resource limit named as in prlimit(1). An absent value means unlimited. */
-const readLimit = objectSchema({ resource: refined(text, (name) => /^[a-z]{1,32}$/.test(name), 'no name of a limit'), soft: optional(integer), hard: optional(integer) });
+const readLimit = objectSchema({
+  resource: refined(text, (name) => /^[a-z]{1,32}$/.test(name), 'no name of a limit'),
+  soft: optional(integer),
+  hard: optional(integer),
+});
 export type Limit = ReturnType<typeof readLimit>;
 
 /** Effectively limited by the 1 MiB stream header. */
 const stringList = listOf(2 ** 20, textUpTo(2 ** 20));
 const userId = integerIn(0, 0xffffffff);
-const path = refined(text, (value) => value.startsWith('/') && !value.includes('\0') && !value.split('/').includes('..'), 'no absolute path');
+const path = refined(
+  text,
+  (value) => value.startsWith('/') && !value.includes('\0') && !value.split('/').includes('..'),
+  'no absolute path',
+);
 
 const readFields = objectSchema({
   id: readJobId,
@@ -53,7 +62,9 @@ const readFields = objectSchema({
   life: optional(integer),
   /** The original id and checkpoint key, if the job was restored for another home node. */
   origin: optional(readJobId),
-  /** The job was a plain process, which is its deputy now. Its streams carry the frames of helpers/adoption/frames.pl. */
+  /**
+   * The job was a plain process, which is its deputy now. Its streams carry the frames of helpers/adoption/frames.pl.
+   */
   adopted: optional(flag),
   /** mosrun --portable: the job uses only baseline x86-64 instructions. */
   portable: optional(flag),

@@ -1,19 +1,26 @@
 // RPCs about a job between its home node, its current node and nodes that may have a copy.
 
-import { nonNegative, fields, flag, text, integer } from '../../base/fields.ts';
+import { fields, flag, integer, nonNegative, text } from '../../base/fields.ts';
 import { readJobId } from '../job-id.ts';
 import { defineCall, readNothing } from './envelope.ts';
-import { readSpec } from './job-spec.ts';
 import type { StreamPositions } from './job-metadata.ts';
-import { readPositions, readJobOptions } from './job-metadata.ts';
-import { readCheckpointSummary } from './server/jobs.ts';
+import { readJobOptions, readPositions } from './job-metadata.ts';
+import { readSpec } from './job-spec.ts';
 import type { FieldReader } from './schema.ts';
-import { inner, listOf, optional, objectSchema, integerIn, enumOf } from './schema.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional } from './schema.ts';
+import { readCheckpointSummary } from './server/jobs.ts';
 
 const readJobRef = objectSchema({ job: readJobId });
 
-/** Queries a node's copy of a job. `runs`: running. `stands`: may run soon. `given`: frozen and handed over; resumes only if the target has no copy. After `none`, the caller may run its own copy. */
-export const holdsCall = defineCall('job.holds', readJobRef, objectSchema({ holds: enumOf(['runs', 'stands', 'given', 'none']) }));
+/**
+ * Queries a node's copy of a job. `runs`: running. `stands`: may run soon. `given`: frozen and handed over; resumes
+ * only if the target has no copy. After `none`, the caller may run its own copy.
+ */
+export const holdsCall = defineCall(
+  'job.holds',
+  readJobRef,
+  objectSchema({ holds: enumOf(['runs', 'stands', 'given', 'none']) }),
+);
 export type JobPresence = ReturnType<typeof holdsCall.readReply>['holds'];
 
 /** Asks the home node whether a deputy awaits the job, and for its last known node. */
@@ -23,7 +30,11 @@ export const homeCall = defineCall('job.home', readJobRef, objectSchema({ known:
 export type HomePositions = StreamPositions | { readonly input?: never };
 
 /** Asks the home node for the job's stream offsets. */
-export const positionsCall = defineCall('job.positions', readJobRef, (value): HomePositions => (fields(value, 'an answer').size === 0 ? {} : readPositions(value)));
+export const positionsCall = defineCall(
+  'job.positions',
+  readJobRef,
+  (value): HomePositions => (fields(value, 'an answer').size === 0 ? {} : readPositions(value)),
+);
 
 /** Parses a migration blocker with its hint (`remedy`). `code`: socket, device, mlock, realtime... */
 const readBlocker = objectSchema({ code: text, message: text, remedy: text });
@@ -66,12 +77,21 @@ const readJobStatus = objectSchema({
 export type JobStatusReport = ReturnType<typeof readJobStatus>;
 
 /** Reports job status to a home node. The reply lists the jobs it does not know. */
-export const jobStatusCall = defineCall('job.news', objectSchema({ jobs: listOf(maxJobsPerReport, inner(readJobStatus)) }), objectSchema({ unknown: listOf(maxJobsPerReport, text) }));
+export const jobStatusCall = defineCall(
+  'job.news',
+  objectSchema({ jobs: listOf(maxJobsPerReport, inner(readJobStatus)) }),
+  objectSchema({ unknown: listOf(maxJobsPerReport, text) }),
+);
 
-const target: FieldReader<number | 'balance'> = (from, name) => (from.get(name) === 'balance' ? 'balance' : integer(from, name, 1));
+const target: FieldReader<number | 'balance'> = (from, name) =>
+  from.get(name) === 'balance' ? 'balance' : integer(from, name, 1);
 
 /** Requests migration to a node or the balancer's choice. `settled`: why none was needed. */
-export const migrateCall = defineCall('job.go', objectSchema({ job: readJobId, to: target }), objectSchema({ settled: optional(text) }));
+export const migrateCall = defineCall(
+  'job.go',
+  objectSchema({ job: readJobId, to: target }),
+  objectSchema({ settled: optional(text) }),
+);
 
 /** Recalls a job to its home node. */
 export const recallCall = defineCall('job.recall', readJobRef, readNothing);
@@ -80,7 +100,11 @@ export const recallCall = defineCall('job.recall', readJobRef, readNothing);
 export const lockCall = defineCall('job.lock', objectSchema({ job: readJobId, locked: flag }), readNothing);
 
 /** The home asks a node to start a new job. */
-export const startCall = defineCall('job.start', objectSchema({ spec: inner(readSpec), options: inner(readJobOptions) }), readNothing);
+export const startCall = defineCall(
+  'job.start',
+  objectSchema({ spec: inner(readSpec), options: inner(readJobOptions) }),
+  readNothing,
+);
 
 /** The home asks a node to restore a job from its last checkpoint. */
 export const restoreCall = defineCall('job.restore', objectSchema({ spec: inner(readSpec) }), readNothing);

@@ -1,8 +1,17 @@
 // File lock RPCs between a job's node and its home node, which holds the locks. See docs/decisions/job-locks.md.
 
-import { flag, text, integer, matchingText } from '../../base/fields.ts';
+import { flag, integer, matchingText, text } from '../../base/fields.ts';
 import { defineCall, readNothing } from './envelope.ts';
-import { type FieldReader, inner, listOf, optional, type InferSchema, objectSchema, refined, enumOf } from './schema.ts';
+import {
+  enumOf,
+  type FieldReader,
+  type InferSchema,
+  inner,
+  listOf,
+  objectSchema,
+  optional,
+  refined,
+} from './schema.ts';
 
 /** Parses a 64-bit number encoded as a string. */
 const digits: FieldReader<bigint> = (from, name) => BigInt(matchingText(from, name, /^\d{1,20}$/));
@@ -18,7 +27,9 @@ export const readRange = objectSchema(range);
 export function stringifyBigInts(value: unknown): unknown {
   if (typeof value === 'bigint') return String(value);
   if (Array.isArray(value)) return value.map(stringifyBigInts);
-  return typeof value === 'object' && value !== null ? Object.fromEntries(Object.entries(value).map(([name, each]) => [name, stringifyBigInts(each)])) : value;
+  return typeof value === 'object' && value !== null
+    ? Object.fromEntries(Object.entries(value).map(([name, each]) => [name, stringifyBigInts(each)]))
+    : value;
 }
 
 /** Identifies a lock owner by boot id, root mount address and the kernel's id for the process or open file. */
@@ -34,7 +45,10 @@ const request = {
 export type LockRequest = InferSchema<typeof request>;
 
 /** `stale`: the file is gone. `failed`: the home node cannot take the lock. `conflict`: the lock found by a test. */
-const readOutcome = objectSchema({ outcome: enumOf(['granted', 'denied', 'stale', 'failed']), conflict: optional(inner(range)) });
+const readOutcome = objectSchema({
+  outcome: enumOf(['granted', 'denied', 'stale', 'failed']),
+  conflict: optional(inner(range)),
+});
 export type LockOutcome = ReturnType<typeof readOutcome>;
 
 /** Takes, releases or tests a lock. Non-blocking and idempotent. */

@@ -1,22 +1,34 @@
 // Migration messages: the handshake RPC (rules in cluster/balancing/handshake.ts) and the `move` and `pages` streams.
 
-import { nonNegative, fields, flag, oneOf, signed, text, integer } from '../../base/fields.ts';
+import { fields, flag, integer, nonNegative, oneOf, signed, text } from '../../base/fields.ts';
 import type { MoveMessage } from '../balancing/handshake.ts';
 import { refusalReasons } from '../balancing/job-admission.ts';
 import { moveReasons } from '../balancing/situation.ts';
 import { readJobId } from '../job-id.ts';
 import { defineCall, readNothing } from './envelope.ts';
-import { nodeId, readSpec } from './job-spec.ts';
 import { readJobMetadata, readPositions, readVersions } from './job-metadata.ts';
-import { inner, listOf, optional, objectSchema, refined, textUpTo, integerIn, withDefault, enumOf } from './schema.ts';
+import { nodeId, readSpec } from './job-spec.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo, withDefault } from './schema.ts';
 
 const [maxMessageLength, maxCodeLength] = [1000, 64];
 
 const move = inner({ from: nodeId, incarnation: integer, serial: integerIn(1) });
 
 const offered = inner({
-  job: inner({ id: readJobId, home: nodeId, cpu: nonNegative, memory: nonNegative, traffic: inner({ node: nodeId, ratio: nonNegative }) }),
-  source: inner({ id: nodeId, cpus: integerIn(1), speed: nonNegative, wanted: nonNegative, memory: inner({ total: nonNegative, usable: signed }) }),
+  job: inner({
+    id: readJobId,
+    home: nodeId,
+    cpu: nonNegative,
+    memory: nonNegative,
+    traffic: inner({ node: nodeId, ratio: nonNegative }),
+  }),
+  source: inner({
+    id: nodeId,
+    cpus: integerIn(1),
+    speed: nonNegative,
+    wanted: nonNegative,
+    memory: inner({ total: nonNegative, usable: signed }),
+  }),
   reason: enumOf(moveReasons),
   nodes: nodeId,
 });
@@ -25,13 +37,19 @@ function readMessage(value: unknown): MoveMessage {
   const from = fields(value, 'message');
   const kind = oneOf(from, 'kind', ['offer', 'refuse', 'accept', 'withdraw', 'stored', 'yours', 'running', 'returned']);
   if (kind === 'offer') return { kind, move: move(from, 'move'), offered: offered(from, 'offered') };
-  return kind === 'refuse' ? { kind, move: move(from, 'move'), why: oneOf(from, 'why', refusalReasons) } : { kind, move: move(from, 'move') };
+  return kind === 'refuse'
+    ? { kind, move: move(from, 'move'), why: oneOf(from, 'why', refusalReasons) }
+    : { kind, move: move(from, 'move') };
 }
 
 /** Sends one handshake step. An offer carries the source's `versions`; a refusal may carry a `detail`. */
 export const moveCall = defineCall(
   'move',
-  objectSchema({ message: inner(readMessage), versions: optional(inner(readVersions)), detail: optional(textUpTo(maxMessageLength)) }),
+  objectSchema({
+    message: inner(readMessage),
+    versions: optional(inner(readVersions)),
+    detail: optional(textUpTo(maxMessageLength)),
+  }),
   readNothing,
 );
 
@@ -61,7 +79,10 @@ export const readImagesHead = objectSchema({
   /** Length of the input that the job had not read, in bytes. A pipe holds 64 KiB, and 1 MiB at most (pipe(7)). */
   unread: integerIn(0, 2 * 2 ** 20),
   /** Images streamed individually afterwards. The line length limits their number. */
-  large: withDefault(listOf(500, inner({ name: refined(text, isImageName, 'no name of an image'), bytes: integer })), []),
+  large: withDefault(
+    listOf(500, inner({ name: refined(text, isImageName, 'no name of an image'), bytes: integer })),
+    [],
+  ),
 });
 export type ImagesHead = ReturnType<typeof readImagesHead>;
 

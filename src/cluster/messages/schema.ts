@@ -1,5 +1,6 @@
-// Minimal JSON schemas built from field readers (base/fields.ts), giving both a validator and a type. The server uses zod, but the agent may have no dependencies (docs/decisions/dependencies.md).
-import { type Fields, fields, list, malformed, oneOf, optionalField, text, integer } from '../../base/fields.ts';
+// Minimal JSON schemas built from field readers (base/fields.ts), giving both a validator and a type. The server uses
+// zod, but the agent may have no dependencies (docs/decisions/dependencies.md).
+import { type Fields, fields, integer, list, malformed, oneOf, optionalField, text } from '../../base/fields.ts';
 
 /** Returns the value of a field. Throws `WireError` `objectSchema`. */
 export type FieldReader<Value> = (from: Fields, name: string) => Value;
@@ -7,7 +8,9 @@ export type FieldReader<Value> = (from: Fields, name: string) => Value;
 type Readers = Readonly<Record<string, FieldReader<unknown>>>;
 
 /** The parsed type. A field is optional if its reader may return undefined. */
-export type InferSchema<All extends Readers> = { readonly [Name in keyof All as undefined extends ReturnType<All[Name]> ? never : Name]: ReturnType<All[Name]> } & {
+export type InferSchema<All extends Readers> = {
+  readonly [Name in keyof All as undefined extends ReturnType<All[Name]> ? never : Name]: ReturnType<All[Name]>;
+} & {
   readonly [Name in keyof All as undefined extends ReturnType<All[Name]> ? Name : never]?: ReturnType<All[Name]>;
 };
 
@@ -57,7 +60,11 @@ export function listOf<Item>(max: number, read: FieldReader<Item>): FieldReader<
 }
 
 /** Adds a predicate to a reader, failing with `message`. */
-export function refined<Value>(read: FieldReader<Value>, isValid: (value: Value) => boolean, message: string): FieldReader<Value> {
+export function refined<Value>(
+  read: FieldReader<Value>,
+  isValid: (value: Value) => boolean,
+  message: string,
+): FieldReader<Value> {
   return (from, name) => {
     const value = read(from, name);
     if (isValid(value)) return value;

@@ -27,7 +27,10 @@ export function encodeStreamFrame(frame: StreamFrame): Buffer {
   head.writeUInt8(kinds.indexOf(frame.kind), 0);
   head.writeUInt8(frame.kind === 'unknown' ? 0 : channelNames.indexOf(frame.channel), 1);
   head.writeUInt32BE(bytes.length, 2);
-  head.writeDoubleBE(frame.kind === 'data' || frame.kind === 'end' ? frame.offset : frame.kind === 'have' ? frame.received : 0, 6);
+  head.writeDoubleBE(
+    frame.kind === 'data' || frame.kind === 'end' ? frame.offset : frame.kind === 'have' ? frame.received : 0,
+    6,
+  );
   if (frame.kind === 'have') bytes.writeDoubleBE(frame.used);
   return Buffer.concat([head, bytes]);
 }
@@ -53,7 +56,11 @@ function readFrame(bytes: Buffer, length: number): StreamFrame {
   const kind = kinds[bytes.readUInt8(0)];
   const channel = channelNames[bytes.readUInt8(1)];
   const body = bytes.subarray(headBytes, headBytes + length);
-  if (kind === undefined || channel === undefined || (kind === 'have' ? length !== 8 : kind !== 'data' && length !== 0)) {
+  if (
+    kind === undefined ||
+    channel === undefined ||
+    (kind === 'have' ? length !== 8 : kind !== 'data' && length !== 0)
+  ) {
     throw new WireError('job.frame', 0, 'a frame of no known kind');
   }
   const offset = readOffset(bytes, 6);

@@ -1,10 +1,10 @@
 // The header, control messages and events of a job's stream connection.
 
-import { nonNegative, fields, flag, integer, matchingText } from '../../base/fields.ts';
+import { fields, flag, integer, matchingText, nonNegative } from '../../base/fields.ts';
 import { readJobId } from '../job-id.ts';
 import type { Window } from './job-spec.ts';
 import { readWindow } from './job-spec.ts';
-import { inner, objectSchema, refined, textUpTo, integerIn, withDefault } from './schema.ts';
+import { inner, integerIn, objectSchema, refined, textUpTo, withDefault } from './schema.ts';
 
 export const streamsPurpose = 'job.streams';
 
@@ -17,7 +17,10 @@ export const readStreamsHeader = objectSchema({
   /** True for a newly started job. */
   begins: flag,
   at: inner({ input: integer, control: integer, output: integer, errors: integer, events: integer }),
-  /** Bytes received beyond `at` but not yet delivered to the job. A crashed home agent has lost them, and needs them if the job migrates. */
+  /**
+   * Bytes received beyond `at` but not yet delivered to the job. A crashed home agent has lost them, and needs them if
+   * the job migrates.
+   */
   unused: withDefault(inner({ input: base64, control: base64 }), { input: '', control: '' }),
   inputEnded: flag,
   /** This copy's generation, as in JobSpec. */
@@ -32,7 +35,9 @@ const size = refined(inner(readWindow), ({ columns, rows }) => columns > 0 && ro
 
 export function readControl(value: unknown): Control {
   const from = fields(value, 'an order');
-  return from.has('signal') ? { signal: matchingText(from, 'signal', /^SIG[A-Z0-9]{2,8}$/) as NodeJS.Signals } : { window: size(from, 'window') };
+  return from.has('signal')
+    ? { signal: matchingText(from, 'signal', /^SIG[A-Z0-9]{2,8}$/) as NodeJS.Signals }
+    : { window: size(from, 'window') };
 }
 
 /** Parses a job's exit. `status` is 128 + signal if it was killed; `cpuTime` is in milliseconds. */

@@ -2,7 +2,17 @@
 import { ipv4Number } from '../../base/addresses.ts';
 import type { Pool } from '../callbacks.ts';
 import type { LeaseEntry } from './lease-entry.ts';
-import { busyUntil, type LeaseView, leaseLine, leaseView, clearOffer, type Owner, PoolAddresses, type Slot, type Slots } from './lease-pool.ts';
+import {
+  busyUntil,
+  clearOffer,
+  type LeaseView,
+  leaseLine,
+  leaseView,
+  type Owner,
+  PoolAddresses,
+  type Slot,
+  type Slots,
+} from './lease-pool.ts';
 
 export class LeaseBook {
   readonly slots: Slots = new Map();
@@ -50,12 +60,16 @@ export class LeaseBook {
     this.assign(pool.claim(ipv4Number(lease)), pool, owner, end ?? Number.POSITIVE_INFINITY, at);
   }
 
-  /** Yields a compacted journal. Concurrent changes are safe: they are appended later, and each entry holds an address's full state. */
+  /**
+   * Yields a compacted journal. Concurrent changes are safe: they are appended later, and each entry holds an address's
+   * full state.
+   */
   *lines(now: number): Iterable<LeaseEntry> {
     for (const slot of this.slots.values()) {
       const { owner, address, pool, avoid, avoidUntil } = slot;
       if (owner !== undefined) yield leaseLine(slot, owner);
-      else if (avoid === 'declined' && avoidUntil > now) yield { declined: address, net: pool.name, at: now, end: avoidUntil };
+      else if (avoid === 'declined' && avoidUntil > now)
+        yield { declined: address, net: pool.name, at: now, end: avoidUntil };
     }
   }
 

@@ -79,7 +79,10 @@ export function isHeldForOther(slot: Slot, key: string, now: number): boolean {
   return slot.heldUntil > now && slot.heldBy !== key;
 }
 
-export function leaseLine({ address, pool, leaseEnd }: Slot, { key, mac, hostName, since, released }: Owner): LeaseLine {
+export function leaseLine(
+  { address, pool, leaseEnd }: Slot,
+  { key, mac, hostName, since, released }: Owner,
+): LeaseLine {
   return {
     lease: address,
     net: pool.name,
@@ -109,7 +112,14 @@ export interface LeaseView {
 
 export function leaseView(slot: Slot, now: number): LeaseView {
   const { address, pool, owner, leaseEnd, avoid, avoidUntil } = slot;
-  const common = { address, network: pool.name, key: owner?.key, mac: owner?.mac, hostName: owner?.hostName, since: owner?.since };
+  const common = {
+    address,
+    network: pool.name,
+    key: owner?.key,
+    mac: owner?.mac,
+    hostName: owner?.hostName,
+    since: owner?.since,
+  };
   if (isLeased(slot, now)) return { ...common, state: 'leased', until: leaseEnd };
   if (avoid !== undefined && avoidUntil > now) return { ...common, state: avoid, until: avoidUntil };
   return { ...common, state: owner?.released === true ? 'released' : 'expired', until: leaseEnd };
@@ -171,7 +181,8 @@ export class PoolAddresses {
   configure(pool: Pool, now: number): void {
     const old = this.pool;
     this.pool = pool;
-    if (old !== undefined && old.first === pool.first && old.last === pool.last && old.isReserved === pool.isReserved) return;
+    if (old !== undefined && old.first === pool.first && old.last === pool.last && old.isReserved === pool.isReserved)
+      return;
     this.low = ipv4Number(pool.first);
     this.high = ipv4Number(pool.last);
     this.cursor = this.low;
@@ -188,7 +199,10 @@ export class PoolAddresses {
     return slot;
   }
 
-  /** Moves a slot from another pool after a range change. The lease stays valid; its owner is rekeyed if it already has an address here. */
+  /**
+   * Moves a slot from another pool after a range change. The lease stays valid; its owner is rekeyed if it already has
+   * an address here.
+   */
   private adopt(slot: Slot): void {
     const { pool: before, owner } = slot;
     if (before === this) return;
@@ -279,7 +293,8 @@ export class PoolAddresses {
 
   /** Takes the least recently used free address outside `clean`. */
   takeFree(now: number): Slot | undefined {
-    for (let slot = this.held.first(); slot !== undefined && slot.heldUntil <= now; slot = this.held.first()) this.requeue(slot, now);
+    for (let slot = this.held.first(); slot !== undefined && slot.heldUntil <= now; slot = this.held.first())
+      this.requeue(slot, now);
     for (let slot = this.free.first(); slot !== undefined && slot.rank <= now; slot = this.free.first()) {
       const untouched = slot.rank < 0 ? undefined : this.takeUntouched();
       if (untouched !== undefined) return untouched;
@@ -291,7 +306,12 @@ export class PoolAddresses {
   private takeUntouched(): Slot | undefined {
     while (this.cursor <= this.high && this.size < maxSlots) {
       const number = this.cursor++;
-      if (!this.slots.has(number) && this.isAllocatable(number) && this.pool?.isReserved(ipv4FromNumber(number)) === false) return this.open(number);
+      if (
+        !this.slots.has(number) &&
+        this.isAllocatable(number) &&
+        this.pool?.isReserved(ipv4FromNumber(number)) === false
+      )
+        return this.open(number);
     }
     return undefined;
   }

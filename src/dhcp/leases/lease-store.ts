@@ -1,10 +1,10 @@
 // Crash-safe lease storage: wraps lease-table.ts with a journal, a clock and probes. See docs/decisions/leases.md.
 import type { Ipv4 } from '../../base/addresses.ts';
-import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { Journal, readJournal } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
+import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { LeaseClaim, LeaseGrant, LeaseOffer, Leases, Pool } from '../callbacks.ts';
 import { type LeaseEntry, parseLeaseEntry } from './lease-entry.ts';
 import type { LeaseView } from './lease-pool.ts';
@@ -75,7 +75,9 @@ export class LeaseStore implements Leases {
     this.lines = lines;
   }
 
-  /** Registers a pool and probes ahead, so the first client need not wait. Call at startup and when farm.yaml changes. */
+  /**
+   * Registers a pool and probes ahead, so the first client need not wait. Call at startup and when farm.yaml changes.
+   */
   async prepare(pool: Pool): Promise<void> {
     await this.options.prober?.open(pool.name);
     if (!this.isClosed) this.applyRule((now) => this.table.prepare(pool, now));
@@ -105,7 +107,10 @@ export class LeaseStore implements Leases {
     this.applyRule((now) => this.table.recordForeignLease(address, server, now));
   }
 
-  /** Resolves once all granted leases are on disk; only then may an ACK be sent. Rejects with `leases.unwritten` or `journal.sync`. */
+  /**
+   * Resolves once all granted leases are on disk; only then may an ACK be sent. Rejects with `leases.unwritten` or
+   * `journal.sync`.
+   */
   stable(): Promise<void> {
     this.flush();
     if (!this.isBehind) return this.journal.stable();
@@ -175,18 +180,21 @@ export class LeaseStore implements Leases {
     const { pending: entries, journal } = this;
     if (entries.length === 0) return;
     this.pending = [];
-    if (this.isBehind && this.rewriting === undefined) return; // the file will be rewritten from memory, which has these changes already
+    // The file will be rewritten from memory, which has these changes already.
+    if (this.isBehind && this.rewriting === undefined) return;
     const now = leaseNow(this.time);
     try {
       journal.appendAll(entries);
       this.lines += entries.length;
     } catch (error) {
-      if (!this.isBehind) this.options.log('error', 'lease.unwritten', { path: this.options.path, error: errorMessage(error) });
+      if (!this.isBehind)
+        this.options.log('error', 'lease.unwritten', { path: this.options.path, error: errorMessage(error) });
       this.isBehind = true;
       this.retryAt = now + retryDelayMs;
       return;
     }
-    if (journal.size > minCompactBytes && this.lines > compactGrowth * this.table.book.owned && now >= this.retryAt) void this.rewrite();
+    if (journal.size > minCompactBytes && this.lines > compactGrowth * this.table.book.owned && now >= this.retryAt)
+      void this.rewrite();
   }
 
   /** Rewrites the journal from memory, keeping the old one on failure. Never rejects. */
@@ -247,7 +255,10 @@ function inClockTime(view: LeaseView, ahead: number): LeaseView {
   return { ...view, until: view.until - ahead, since: view.since === undefined ? undefined : view.since - ahead };
 }
 
-function replayer(path: string, canProbe: (pool: string) => boolean): { readonly take: (value: unknown) => void; readonly result: () => Replayed } {
+function replayer(
+  path: string,
+  canProbe: (pool: string) => boolean,
+): { readonly take: (value: unknown) => void; readonly result: () => Replayed } {
   const table = new LeaseTable(canProbe);
   let lines = 0;
   let last: number | undefined;
@@ -255,7 +266,8 @@ function replayer(path: string, canProbe: (pool: string) => boolean): { readonly
     lines++;
     const entry = parseLeaseEntry(value);
     if (entry === undefined) {
-      const hint = 'an editor or another program damaged it; restore the file, or delete the line to lose that lease only';
+      const hint =
+        'an editor or another program damaged it; restore the file, or delete the line to lose that lease only';
       throw new FarmError('leases.damaged', `${path} line ${lines} is not a valid lease`, hint);
     }
     const past = 'released' in entry ? entry.end : entry.at;

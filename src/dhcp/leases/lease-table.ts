@@ -11,7 +11,9 @@ import { LeaseProbing, type ProbeRequest } from './lease-probing.ts';
 /** A boot ROM collects offers for 4 s and retransmits a REQUEST after 4, 8 and 16 s (RFC 2131 4.1). */
 export const offerHoldMs = 30_000;
 
-/** How long a conflicting address is avoided. Short, so that a client declining everything cannot drain a pool for long. */
+/**
+ * How long a conflicting address is avoided. Short, so that a client declining everything cannot drain a pool for long.
+ */
 export const quarantineMs = 600_000;
 
 /** A REQUEST this soon after a grant gets the same reply without a journal write. */
@@ -33,7 +35,10 @@ export interface AddressConflict {
 
 type AddressClaim = LeaseClaim & { readonly address: Ipv4 };
 
-/** Lease state without I/O. `now` must be monotonic (lease-time.ts). After each call, collect the pending changes, probes and conflicts. */
+/**
+ * Lease state without I/O. `now` must be monotonic (lease-time.ts). After each call, collect the pending changes,
+ * probes and conflicts.
+ */
 export class LeaseTable implements Leases {
   readonly book = new LeaseBook();
   private readonly probing: LeaseProbing;
@@ -59,7 +64,10 @@ export class LeaseTable implements Leases {
     return this.conflicts.splice(0);
   }
 
-  /** Counts since the start: `offered`, `granted`, `repeated`, `refused`, `released`, `declined`, `overheard`, `answered`, `waited`, `unprobed`, `full`. */
+  /**
+   * Counts since the start: `offered`, `granted`, `repeated`, `refused`, `released`, `declined`, `overheard`,
+   * `answered`, `waited`, `unprobed`, `full`.
+   */
   counters(): ReadonlyMap<string, number> {
     return new Map(this.counts);
   }
@@ -81,7 +89,8 @@ export class LeaseTable implements Leases {
       if (slot !== undefined && isAvailableTo(slot, pool, key, now)) return this.offerSlot(slot, pool, claim, now);
     }
     const chosen = this.requestedSlot(pool, claim, now) ?? this.choose(pool, now);
-    if (chosen === undefined) return this.full(`every address of ${pool.name} from ${claim.pool.first} to ${claim.pool.last} is in use`);
+    if (chosen === undefined)
+      return this.full(`every address of ${pool.name} from ${claim.pool.first} to ${claim.pool.last} is in use`);
     if (chosen !== 'wait') return this.offerSlot(chosen, pool, claim, now);
     this.count('waited');
     return { kind: 'wait', why: 'the addresses that it could have are being probed' };
@@ -107,7 +116,8 @@ export class LeaseTable implements Leases {
 
   /** Returns the address requested in option 50, if available. */
   private requestedSlot(pool: PoolAddresses, { key, wanted }: LeaseClaim, now: number): Slot | 'wait' | undefined {
-    const slot = wanted === undefined || !pool.isAllocatable(ipv4Number(wanted)) ? undefined : pool.slot(ipv4Number(wanted));
+    const slot =
+      wanted === undefined || !pool.isAllocatable(ipv4Number(wanted)) ? undefined : pool.slot(ipv4Number(wanted));
     if (slot === undefined) return undefined;
     if (slot.isProbing) return 'wait';
     const verdict = isAvailableTo(slot, pool, key, now) && this.probing.check(slot, pool, now);
@@ -150,7 +160,8 @@ export class LeaseTable implements Leases {
       this.count('refused');
       return { kind: 'refused', why };
     }
-    if (slot === undefined || (slot !== pool.clients.get(claim.key) && slot !== pool.offered(claim.key))) return { kind: 'unknown' };
+    if (slot === undefined || (slot !== pool.clients.get(claim.key) && slot !== pool.offered(claim.key)))
+      return { kind: 'unknown' };
     return { kind: 'granted', address, seconds: this.lease(slot, pool, claim, now) };
   }
 
@@ -160,31 +171,54 @@ export class LeaseTable implements Leases {
   }
 
   /** Returns a known reason to NAK the address (RFC 2131 4.3.2). */
-  private refusalReason(pool: PoolAddresses, slot: Slot | undefined, { key, address, pool: asked }: AddressClaim, now: number): string | undefined {
+  private refusalReason(
+    pool: PoolAddresses,
+    slot: Slot | undefined,
+    { key, address, pool: asked }: AddressClaim,
+    now: number,
+  ): string | undefined {
     if (!inNetwork(asked.subnet, address)) return `${address} is not in the network ${pool.name}`;
     if (asked.isReserved(address)) return `${address} belongs to a registered machine`;
     const own = pool.clients.get(key);
     const offered = pool.offered(key);
-    if (slot !== undefined && isLeased(slot, now)) return slot === own ? undefined : `${address} is leased to another client`;
+    if (slot !== undefined && isLeased(slot, now))
+      return slot === own ? undefined : `${address} is leased to another client`;
     if (slot === undefined || (slot !== own && slot !== offered)) {
       const known = own ?? offered;
       return known === undefined ? undefined : `it was given ${known.address}`;
     }
     if (slot.avoidUntil > now) return `${address} is used by somebody else`;
-    if (slot !== offered && isHeldForOther(slot, key, now)) return `its lease has ended and ${address} is offered to another client`;
+    if (slot !== offered && isHeldForOther(slot, key, now))
+      return `its lease has ended and ${address} is offered to another client`;
     return undefined;
   }
 
   /** Makes `slot` the client's only lease in this pool. Returns the seconds of the lease. */
-  private lease(slot: Slot, pool: PoolAddresses, { key, mac, hostName, pool: { leaseSeconds } }: LeaseClaim, now: number): number {
+  private lease(
+    slot: Slot,
+    pool: PoolAddresses,
+    { key, mac, hostName, pool: { leaseSeconds } }: LeaseClaim,
+    now: number,
+  ): number {
     const { owner: before } = slot;
     const end = now + leaseSeconds * 1000;
-    if (before?.key === key && now - before.since < retransmitWindowMs && slot.leaseEnd === before.since + leaseSeconds * 1000 && isLeased(slot, now)) {
+    if (
+      before?.key === key &&
+      now - before.since < retransmitWindowMs &&
+      slot.leaseEnd === before.since + leaseSeconds * 1000 &&
+      isLeased(slot, now)
+    ) {
       this.count('repeated');
       return Math.floor((slot.leaseEnd - now) / 1000);
     }
     pool.dropOffer(key);
-    const owner: Owner = { key, mac, hostName: hostName === undefined ? undefined : printable(hostName), since: now, released: false };
+    const owner: Owner = {
+      key,
+      mac,
+      hostName: hostName === undefined ? undefined : printable(hostName),
+      since: now,
+      released: false,
+    };
     this.book.assign(slot, pool, owner, end, now);
     this.changes.push(leaseLine(slot, owner));
     this.count('granted');

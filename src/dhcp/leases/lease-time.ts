@@ -14,7 +14,10 @@ export function startLeaseTime(wall: number, elapsed: number, last: number | und
   return { wall, elapsed, ahead: last === undefined ? 0 : Math.max(0, last - wall) };
 }
 
-/** A backward clock step is added to `ahead`. A forward step first reduces `ahead`, since it usually corrects a backward one; the rest counts as elapsed time, as after a suspend. */
+/**
+ * A backward clock step is added to `ahead`. A forward step first reduces `ahead`, since it usually corrects a backward
+ * one; the rest counts as elapsed time, as after a suspend.
+ */
 export function advanceLeaseTime(time: LeaseTime, wall: number, elapsed: number): LeaseTime {
   const step = wall - time.wall - Math.max(0, elapsed - time.elapsed);
   return { wall, elapsed, ahead: Math.max(0, time.ahead - step) };

@@ -37,7 +37,13 @@ export function openProber({ interfaceOf, log }: ProberOptions): Prober {
       },
       onLost: (error: Parameters<Parameters<typeof openPing>[0]['onLost']>[0], retryMilliseconds: number) => {
         if (lastErrorCode !== error.code)
-          log('warn', 'lease.probing-lost', { interface: name, reason: errorMessage(error), hint: error.hint, retryMilliseconds, consequence });
+          log('warn', 'lease.probing-lost', {
+            interface: name,
+            reason: errorMessage(error),
+            hint: error.hint,
+            retryMilliseconds,
+            consequence,
+          });
         lastErrorCode = error.code;
       },
     };

@@ -25,4 +25,7 @@ export const sharedObjectSchema = z.strictObject({
   tags: z.boolean().default(false),
 });
 /** `/home`, or `{ path: /home, access: ro, ... }`. */
-export const sharedSchema = z.preprocess((value) => (typeof value === 'string' ? { path: value } : value), sharedObjectSchema);
+export const sharedSchema = z.preprocess(
+  (value) => (typeof value === 'string' ? { path: value } : value),
+  sharedObjectSchema,
+);

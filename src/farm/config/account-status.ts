@@ -22,7 +22,16 @@ export const dayMs = 86_400_000;
 const neverDay = 99_999;
 
 /** Names the fields of a line of shadow(5). */
-export function shadowFields([, hash = '', lastChange = '', , maxDays = '', , inactiveDays = '', expires = '']: readonly string[]): ShadowFields {
+export function shadowFields([
+  ,
+  hash = '',
+  lastChange = '',
+  ,
+  maxDays = '',
+  ,
+  inactiveDays = '',
+  expires = '',
+]: readonly string[]): ShadowFields {
   return { hash, lastChange, maxDays, inactiveDays, expires };
 }
 
@@ -35,7 +44,10 @@ export function shadowStatus(fields: ShadowFields, nowMs = Date.now()): AccountS
   return day >= neverDay ? {} : { expires: new Date(day * dayMs).toISOString().slice(0, 10) };
 }
 
-/** Recognizes the lock prefixes of `usermod -L`, Solaris and FreeBSD. A bare `!` or `*` only means no password; ssh keys still work. */
+/**
+ * Recognizes the lock prefixes of `usermod -L`, Solaris and FreeBSD. A bare `!` or `*` only means no password; ssh keys
+ * still work.
+ */
 function isLockedHash(hash: string): boolean {
   return /^(?:!+[^!*]|\*+\$|\*LK\*|\*LOCKED\*)/.test(hash);
 }

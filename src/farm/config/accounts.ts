@@ -1,6 +1,6 @@
 // Validates `users:` and `groups:` in farm.yaml. See docs/decisions/accounts.md.
 import * as z from 'zod';
-import { type ValidationIssue, didYouMean } from '../../base/validation-errors.ts';
+import { didYouMean, type ValidationIssue } from '../../base/validation-errors.ts';
 import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyProblem } from './ssh-keys.ts';
@@ -46,9 +46,14 @@ export const sshKeySchema = z.string().superRefine((line, context) => {
 
 /** Names that useradd(8) of Debian takes, without capitals, which mail and other systems fold. */
 const accountName = /^[a-z_][a-z0-9_.-]{0,30}$/;
-export const accountNameSchema = z.string().regex(accountName, 'expected an account name: small letters, digits, `.`, `-` and `_`, at most 31, a letter first');
+export const accountNameSchema = z
+  .string()
+  .regex(accountName, 'expected an account name: small letters, digits, `.`, `-` and `_`, at most 31, a letter first');
 
-/** The smallest user number: smaller ones belong to the image's own accounts. 60001 to 65535 are systemd's and `nobody` (systemd's UIDS-GIDS.md). */
+/**
+ * The smallest user number: smaller ones belong to the image's own accounts. 60001 to 65535 are systemd's and `nobody`
+ * (systemd's UIDS-GIDS.md).
+ */
 export const firstId = 1000;
 export const lastId = 2 ** 31 - 1;
 const idSchema = z
@@ -64,11 +69,13 @@ export const pathSchema = z
   .refine((path) => !/\/\.\.?(\/|$)/.test(path), 'expected a path without . and ..');
 
 const quotaMessage = 'expected a size such as 500m or 2g, or none';
-export const userQuotaSchema = z.union([z.string(), z.number()], { error: quotaMessage }).transform((value, context) => {
-  const bytes = value === 'none' ? Number.POSITIVE_INFINITY : parseSize(value);
-  if (bytes === undefined) context.addIssue({ code: 'custom', message: quotaMessage });
-  return bytes ?? z.NEVER;
-});
+export const userQuotaSchema = z
+  .union([z.string(), z.number()], { error: quotaMessage })
+  .transform((value, context) => {
+    const bytes = value === 'none' ? Number.POSITIVE_INFINITY : parseSize(value);
+    if (bytes === undefined) context.addIssue({ code: 'custom', message: quotaMessage });
+    return bytes ?? z.NEVER;
+  });
 
 /** Returns the bytes that users may have in each shared path, by uid, without the users who have no limit. */
 export function userQuotas({
@@ -78,7 +85,11 @@ export function userQuotas({
   readonly users: readonly UserAccount[];
   readonly userQuota: number | undefined;
 }): ReadonlyMap<number, number> {
-  return new Map(users.flatMap(({ uid, quota = userQuota }) => (quota !== undefined && Number.isFinite(quota) ? [[uid, quota]] : [])));
+  return new Map(
+    users.flatMap(({ uid, quota = userQuota }) =>
+      quota !== undefined && Number.isFinite(quota) ? [[uid, quota]] : [],
+    ),
+  );
 }
 
 export const userSchema = z.strictObject({
@@ -101,7 +112,10 @@ export const userSchema = z.strictObject({
     .optional(),
   password: z
     .string()
-    .regex(/^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/, 'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself')
+    .regex(
+      /^\$[0-9a-z]{1,8}\$[!-9;-~]{8,400}$/,
+      'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself',
+    )
     .optional(),
 });
 export const groupSchema = z.strictObject({ gid: idSchema });
@@ -135,11 +149,16 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
   for (const [name, text] of Object.entries(userTexts)) {
     const path = ['users', name];
     const other = uids.get(text.uid);
-    if (other !== undefined) errors.push({ path: [...path, 'uid'], message: `uid ${text.uid} belongs to ${other} already` });
+    if (other !== undefined)
+      errors.push({ path: [...path, 'uid'], message: `uid ${text.uid} belongs to ${other} already` });
     uids.set(text.uid, name);
-    const named = text.group === undefined ? undefined : Object.hasOwn(groupTexts, text.group) ? groupTexts[text.group] : undefined;
+    const named =
+      text.group === undefined ? undefined : Object.hasOwn(groupTexts, text.group) ? groupTexts[text.group] : undefined;
     if (text.group !== undefined && named === undefined) {
-      errors.push({ path: [...path, 'group'], message: `there is no group ${text.group} in \`groups\`${didYouMean(text.group, Object.keys(groupTexts))}` });
+      errors.push({
+        path: [...path, 'group'],
+        message: `there is no group ${text.group} in \`groups\`${didYouMean(text.group, Object.keys(groupTexts))}`,
+      });
     }
     if (text.group === undefined) groups.push({ name, gid: text.uid, path });
     users.push({
@@ -165,13 +184,21 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
   };
 }
 
-function duplicateGroupErrors(groups: readonly (Group & { readonly path: readonly string[] })[], key: 'name' | 'gid'): readonly ValidationIssue[] {
+function duplicateGroupErrors(
+  groups: readonly (Group & { readonly path: readonly string[] })[],
+  key: 'name' | 'gid',
+): readonly ValidationIssue[] {
   const holders = new Map<string | number, string>();
   return groups.flatMap(({ path, ...group }) => {
     const other = holders.get(group[key]);
     holders.set(group[key], group.name);
     if (other === undefined) return [];
     const own = path[0] === 'users' ? `, and ${group.name} has one of its own: name another with \`group\`` : '';
-    return [{ path, message: `${key === 'gid' ? `gid ${group.gid} belongs to group ${other} already` : `there is a group ${group.name}`}${own}` }];
+    return [
+      {
+        path,
+        message: `${key === 'gid' ? `gid ${group.gid} belongs to group ${other} already` : `there is a group ${group.name}`}${own}`,
+      },
+    ];
   });
 }

@@ -2,7 +2,13 @@
 import * as z from 'zod';
 import type { BootAction } from '../../boot/plan.ts';
 
-export const bootActions = ['default', 'local', 'memtest', 'shell', 'reinstall'] as const satisfies readonly BootAction[];
+export const bootActions = [
+  'default',
+  'local',
+  'memtest',
+  'shell',
+  'reinstall',
+] as const satisfies readonly BootAction[];
 
 /** A `farm boot` request for one machine. */
 export interface BootActionRequest {
@@ -30,7 +36,10 @@ export const requestedActionsSchema = z
     standing: actionSchema.exactOptional(),
     /** The action of the next boot that fetches its menu. */
     once: actionSchema.exactOptional(),
-    /** A one-shot action that a boot has been given. `seen`: when that boot last fetched its menu, in milliseconds since the epoch. */
+    /**
+     * A one-shot action that a boot has been given. `seen`: when that boot last fetched its menu, in milliseconds since
+     * the epoch.
+     */
     attempt: z.object({ action: actionSchema, seen: z.number() }).readonly().exactOptional(),
   })
   .readonly();
@@ -40,7 +49,10 @@ export type RequestedActions = z.infer<typeof requestedActionsSchema>;
 
 export const noRequestedActions: RequestedActions = {};
 
-/** A menu fetch after this much silence counts as a new boot. Boot starts are undetectable with another DHCP server or plain BOOTP ROMs. Failed loaders retry within seconds. */
+/**
+ * A menu fetch after this much silence counts as a new boot. Boot starts are undetectable with another DHCP server or
+ * plain BOOTP ROMs. Failed loaders retry within seconds.
+ */
 export const bootAttemptTimeoutMs = 600_000;
 
 /** Returns the action that the machine gets if it fetches its menu now; undefined if its profile decides. */
@@ -53,7 +65,11 @@ function isOver({ seen }: { readonly seen: number }, now: number): boolean {
   return now - seen > bootAttemptTimeoutMs;
 }
 
-/** Returns the state after `event`, or the same object if unchanged. A one-shot action lasts one boot attempt: from its first menu until the next boot or the booted system's report. Refetched menus repeat it. It is consumed even if power fails. */
+/**
+ * Returns the state after `event`, or the same object if unchanged. A one-shot action lasts one boot attempt: from its
+ * first menu until the next boot or the booted system's report. Refetched menus repeat it. It is consumed even if power
+ * fails.
+ */
 export function applyActionEvent(requested: RequestedActions, event: ActionEvent, now: number): RequestedActions {
   switch (event.kind) {
     case 'order': {

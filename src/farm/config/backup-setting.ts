@@ -16,11 +16,17 @@ export interface BackupSetting {
 }
 
 const countSchema = z.int().min(0).max(10_000);
-const keepSchema = z.strictObject({ daily: countSchema.default(7), weekly: countSchema.default(5), monthly: countSchema.default(12) });
+const keepSchema = z.strictObject({
+  daily: countSchema.default(7),
+  weekly: countSchema.default(5),
+  monthly: countSchema.default(12),
+});
 const backupObjectSchema = z.strictObject({
   to: z.string().min(1).optional(),
   password_file: z.string().min(1).default('state/backup-password'),
-  keep: keepSchema.refine(({ daily, weekly, monthly }) => daily + weekly + monthly > 0, 'expected at least one backup to keep').default(keepSchema.parse({})),
+  keep: keepSchema
+    .refine(({ daily, weekly, monthly }) => daily + weekly + monthly > 0, 'expected at least one backup to keep')
+    .default(keepSchema.parse({})),
 });
 
 export const backupSchema = backupObjectSchema

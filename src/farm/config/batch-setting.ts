@@ -30,5 +30,9 @@ export const batchSchema = z
 /** Throws `batch.off` for a farm without a queue. */
 export function requireBatch({ batch }: { readonly batch: BatchSetting | undefined }): BatchSetting {
   if (batch !== undefined) return batch;
-  throw new FarmError('batch.off', 'this farm has no batch queue', 'write `batch: slurm` into farm.yaml; docs/jobs/slurm.md has the rest');
+  throw new FarmError(
+    'batch.off',
+    'this farm has no batch queue',
+    'write `batch: slurm` into farm.yaml; docs/jobs/slurm.md has the rest',
+  );
 }

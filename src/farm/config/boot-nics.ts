@@ -1,7 +1,10 @@
 // Tracks the boot NIC of nodes identified only by GUID or client id.
 import type { Mac } from '../../base/addresses.ts';
 
-/** The ROM sends GUID and client id, but the booted system sends only its MAC address. In memory only, one entry per node. */
+/**
+ * The ROM sends GUID and client id, but the booted system sends only its MAC address. In memory only, one entry per
+ * node.
+ */
 export class BootNics {
   private readonly names = new Map<Mac, string>();
   private readonly macs = new Map<string, Mac>();

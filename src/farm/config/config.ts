@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { readYaml } from '../../base/yaml-file.ts';
-import { validateFarm } from './validate-farm.ts';
 import { configFile } from './directory.ts';
 import type { Farm } from './farm.ts';
 import { readNodeLines } from './node-lines.ts';
 import { plainNode } from './plain-nodes.ts';
 import type { NodeConfig } from './schema.ts';
+import { validateFarm } from './validate-farm.ts';
 import { keepVarsSpelling } from './vars.ts';
 
 /** A farm.yaml that is valid YAML but fails validation. */
@@ -22,7 +22,9 @@ export class InvalidConfigError extends FarmError {
   }
 }
 
-/** Reads and checks `<directory>/farm.yaml`. Throws `FarmError` `farm.missing`, `config.syntax` and `config.invalid`. */
+/**
+ * Reads and checks `<directory>/farm.yaml`. Throws `FarmError` `farm.missing`, `config.syntax` and `config.invalid`.
+ */
 export function loadFarm(directory: string): Farm {
   const path = join(directory, configFile);
   let text: string;
@@ -30,7 +32,12 @@ export function loadFarm(directory: string): Farm {
     text = readFileSync(path, 'utf8');
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;
-    throw new FarmError('farm.missing', `there is no ${configFile} in ${directory}`, 'make a farm there with: farm init', error);
+    throw new FarmError(
+      'farm.missing',
+      `there is no ${configFile} in ${directory}`,
+      'make a farm there with: farm init',
+      error,
+    );
   }
   return parseFarm(text, directory);
 }
@@ -41,11 +48,19 @@ export function parseFarm(text: string, directory: string): Farm {
   if (quick !== undefined) return quick;
   const file = readYaml(text, join(directory, configFile), (value) => validateFarm(value, directory), keepVarsSpelling);
   if (file.kind === 'data') return file.data;
-  if (file.kind === 'syntax') throw new FarmError('config.syntax', file.message, 'the file is YAML 1.2: check indentation, quotes and each `*name` there');
+  if (file.kind === 'syntax')
+    throw new FarmError(
+      'config.syntax',
+      file.message,
+      'the file is YAML 1.2: check indentation, quotes and each `*name` there',
+    );
   throw new InvalidConfigError(file.message, file.withoutPositions);
 }
 
-/** Fast path for one-line nodes. Returns undefined on any other form or error; the full parser then supplies error positions. */
+/**
+ * Fast path for one-line nodes. Returns undefined on any other form or error; the full parser then supplies error
+ * positions.
+ */
 function quickFarm(text: string, directory: string): Farm | undefined {
   const lines = readNodeLines(text);
   if (lines === undefined) return undefined;
@@ -57,7 +72,8 @@ function quickFarm(text: string, directory: string): Farm | undefined {
     else plain.set(name, node);
   }
   const check = (rest: unknown): ReturnType<typeof validateFarm> => {
-    const isWhole = typeof rest === 'object' && rest !== null && Reflect.get(rest, 'nodes') === null; // else `nodes:` was part of something else
+    // Else `nodes:` was part of something else.
+    const isWhole = typeof rest === 'object' && rest !== null && Reflect.get(rest, 'nodes') === null;
     return isWhole ? validateFarm({ ...rest, nodes: others }, directory, plain) : { complaints: [] };
   };
   const file = readYaml(lines.rest, configFile, check, keepVarsSpelling);

@@ -11,13 +11,21 @@ export function findFarmDirectory(explicit: string | undefined, environment: str
   if (named !== undefined && named !== '') {
     const directory = resolve(cwd, named);
     if (existsSync(join(directory, configFile))) return directory;
-    throw new FarmError('farm.missing', `there is no ${configFile} in ${directory}`, `make a farm there with: farm init ${named}`);
+    throw new FarmError(
+      'farm.missing',
+      `there is no ${configFile} in ${directory}`,
+      `make a farm there with: farm init ${named}`,
+    );
   }
   for (let at = resolve(cwd); ; at = dirname(at)) {
     if (existsSync(join(at, configFile))) return at;
     if (dirname(at) === at) break;
   }
-  throw new FarmError('farm.missing', `no ${configFile} here or in any directory above`, 'make a farm with: farm init, or name one with -C DIR or FARM_DIR');
+  throw new FarmError(
+    'farm.missing',
+    `no ${configFile} here or in any directory above`,
+    'make a farm with: farm init, or name one with -C DIR or FARM_DIR',
+  );
 }
 
 export function imagesDirectory(farm: string): string {

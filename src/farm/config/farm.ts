@@ -36,7 +36,10 @@ export type UnknownPolicy =
       readonly limit: number;
       readonly windowSeconds: number;
       readonly profile: Profile;
-      /** Name of the network that has this policy itself. Empty for the farm's policy: all networks without their own share its limit and window. */
+      /**
+       * Name of the network that has this policy itself. Empty for the farm's policy: all networks without their own
+       * share its limit and window.
+       */
       readonly scope: string;
     };
 
@@ -97,7 +100,10 @@ export interface Profile {
   readonly options: readonly FarmOption[];
 }
 
-/** The port of a relay agent on which a machine is: circuit id (option 82.1), remote id (82.2) or both. With `relay`, only the port of the relay that has this address. */
+/**
+ * The port of a relay agent on which a machine is: circuit id (option 82.1), remote id (82.2) or both. With `relay`,
+ * only the port of the relay that has this address.
+ */
 export interface RelayPort {
   readonly circuit?: Buffer;
   readonly remote?: Buffer;
@@ -112,7 +118,10 @@ export interface NodeIdentity {
   readonly otherMacs?: readonly Mac[];
   /** The DHCP client id (option 61), whole, with its type byte. */
   readonly clientId?: Buffer;
-  /** The GUID (option 97), in lower case, as the machine or its label has it: firmware differs in the order of the first three groups. */
+  /**
+   * The GUID (option 97), in lower case, as the machine or its label has it: firmware differs in the order of the first
+   * three groups.
+   */
   readonly uuid?: string;
   readonly relayPort?: RelayPort;
 }
@@ -168,7 +177,10 @@ export interface Farm {
   readonly sshKeys: readonly string[];
   /** Accounts that are on every node, sorted by number. */
   readonly users: readonly UserAccount[];
-  /** Bytes that users without a quota of their own may have in each shared path; undefined or infinite if there is no limit. */
+  /**
+   * Bytes that users without a quota of their own may have in each shared path; undefined or infinite if there is no
+   * limit.
+   */
   readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
   /** Selects server accounts to replicate to all nodes. */
@@ -196,7 +208,10 @@ export function fqdn(farm: Pick<Farm, 'domain'>, node: Pick<Node, 'name'>): stri
 }
 
 /** Returns the properties of a node that tagged file names can ask for. */
-export function tagClient(farm: Pick<Farm, 'domain'>, node: Pick<Node, 'name' | 'address' | 'mac' | 'otherMacs' | 'profile' | 'tags'>): TagClient {
+export function tagClient(
+  farm: Pick<Farm, 'domain'>,
+  node: Pick<Node, 'name' | 'address' | 'mac' | 'otherMacs' | 'profile' | 'tags'>,
+): TagClient {
   return {
     address: node.address,
     host: node.name,
@@ -257,7 +272,10 @@ export function cidrText({ address, prefix }: Cidr): string {
 }
 
 /** Returns the reason why no machine may have this address, or undefined if one may. */
-export function reservedAddressReason(network: Pick<Network, 'server' | 'subnet' | 'router'>, address: Ipv4): string | undefined {
+export function reservedAddressReason(
+  network: Pick<Network, 'server' | 'subnet' | 'router'>,
+  address: Ipv4,
+): string | undefined {
   const { subnet } = network;
   if (address === network.server) return "is the server's own address";
   if (address === network.router) return "is the router's address";

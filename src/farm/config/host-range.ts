@@ -4,7 +4,9 @@ import { FarmError } from '../../base/errors.ts';
 /** Limited by the number of node ids. */
 const maxNames = 65_536;
 
-/** Returns the names of `rack[1-2]n[01-04]`, in order. A name without brackets stands for itself. Throws `nodes.syntax`. */
+/**
+ * Returns the names of `rack[1-2]n[01-04]`, in order. A name without brackets stands for itself. Throws `nodes.syntax`.
+ */
 export function expandNames(pattern: string): readonly string[] {
   const open = pattern.indexOf('[');
   const close = pattern.indexOf(']');
@@ -45,14 +47,21 @@ interface Numbered {
   readonly digits: string;
 }
 
-/** Returns the shortest list of ranges for `names`: `n[1-3,5],server`. `expandNames` expands each part between commas outside brackets. */
+/**
+ * Returns the shortest list of ranges for `names`: `n[1-3,5],server`. `expandNames` expands each part between commas
+ * outside brackets.
+ */
 export function foldNames(names: Iterable<string>): string {
   const numbered = [...new Set(names)].map(numberedName);
   const padded = new Set(numbered.filter(({ digits }) => /^0\d/.test(digits)).map(widthKey));
   const groups = new Map<string, Numbered[]>();
   for (const name of numbered) {
     // Names with leading zeros go with names of the same width only: n08, n9 and n10 are n[08,10] and n9.
-    const key = padded.has(widthKey(name)) ? widthKey(name) : name.digits === '' ? `name ${name.name}` : `stem ${name.stem}`;
+    const key = padded.has(widthKey(name))
+      ? widthKey(name)
+      : name.digits === ''
+        ? `name ${name.name}`
+        : `stem ${name.stem}`;
     const group = groups.get(key);
     if (group === undefined) groups.set(key, [name]);
     else group.push(name);

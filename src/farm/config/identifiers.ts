@@ -17,14 +17,20 @@ function hexBytes(text: string): Buffer | undefined {
   return /^([0-9a-f]{2})+$/i.test(digits) ? Buffer.from(digits, 'hex') : undefined;
 }
 
-/** Returns a GUID in lower case with hyphens. Refuses all zeros and all ones, which boards without a GUID send: they would all be one machine. */
+/**
+ * Returns a GUID in lower case with hyphens. Refuses all zeros and all ones, which boards without a GUID send: they
+ * would all be one machine.
+ */
 export function parseUuid(text: string): string | undefined {
   const digits = uuidDigits(text);
   if (!/^[0-9a-f]{32}$/.test(digits) || /^(0{32}|f{32})$/.test(digits)) return undefined;
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 }
 
-/** GUIDs that factories gave to many boards, in either order of the first three groups: osquery's kPlaceholderHardwareUUIDList. */
+/**
+ * GUIDs that factories gave to many boards, in either order of the first three groups: osquery's
+ * kPlaceholderHardwareUUIDList.
+ */
 const factoryUuids: ReadonlySet<string> = new Set([
   '03000200040005000006000700080009',
   '00020003000400050006000700080009',
@@ -39,7 +45,10 @@ export function isFactoryUuid(text: string): boolean {
   return factoryUuids.has(uuidDigits(text));
 }
 
-/** Returns the digits of a GUID, which ROMs print with blanks, Windows in braces, and VMware with a blank between any two bytes. */
+/**
+ * Returns the digits of a GUID, which ROMs print with blanks, Windows in braces, and VMware with a blank between any
+ * two bytes.
+ */
 function uuidDigits(text: string): string {
   const word = text.trim().toLowerCase();
   return (/^\{(.*)\}$/.exec(word)?.[1] ?? word.replace(/^urn:uuid:/, '')).replace(/[\s-]/g, '');

@@ -34,7 +34,10 @@ interface Layer {
 }
 
 /** Resolves all profiles, reporting missing parents and cycles. */
-export function resolveProfiles(texts: FarmConfig['profiles']): { readonly profiles: readonly Profile[]; readonly complaints: readonly ValidationIssue[] } {
+export function resolveProfiles(texts: FarmConfig['profiles']): {
+  readonly profiles: readonly Profile[];
+  readonly complaints: readonly ValidationIssue[];
+} {
   const errors: ValidationIssue[] = [];
   const profiles: Profile[] = [];
   for (const name of Object.keys(texts)) {
@@ -51,7 +54,8 @@ function lineage(name: string, texts: FarmConfig['profiles']): readonly (readonl
   for (let at: string | undefined = name; at !== undefined; ) {
     const text: ProfileText | undefined = Object.hasOwn(texts, at) ? texts[at] : undefined;
     if (text === undefined) return `there is no profile ${at}${meant(at, Object.keys(texts))}`;
-    if (line.some(([known]) => known === at)) return `it inherits from itself: ${[...line.map(([known]) => known), at].join(' <- ')}`;
+    if (line.some(([known]) => known === at))
+      return `it inherits from itself: ${[...line.map(([known]) => known), at].join(' <- ')}`;
     line.push([at, text]);
     at = text.inherit;
   }
@@ -65,7 +69,12 @@ function profileOf(name: string, line: readonly (readonly [string, ProfileText])
     ancestors: line.slice(1).map(([each]) => each),
     tags: [...new Set(line.flatMap(([, text]) => text.tags))],
     options: nearestOptions(line.map(([, text]) => text.options)),
-    shared: (nearest(line, 'shared') ?? []).map(({ path, tags, ...access }) => ({ path, owner: sharedOwner(path), access: accessOf(access), tags })),
+    shared: (nearest(line, 'shared') ?? []).map(({ path, tags, ...access }) => ({
+      path,
+      owner: sharedOwner(path),
+      access: accessOf(access),
+      tags,
+    })),
     rootAccess: accessOf(nearest(line, 'root_access') ?? defaultRootAccess),
     ...valuesOf(layers),
   };
@@ -74,7 +83,10 @@ function profileOf(name: string, line: readonly (readonly [string, ProfileText])
 /** Without `root_access`, a node has full access to its root. */
 const defaultRootAccess = rootAccessSchema.parse({});
 
-function nearest<Key extends 'shared' | 'root_access'>(line: readonly (readonly [string, ProfileText])[], key: Key): ProfileText[Key] {
+function nearest<Key extends 'shared' | 'root_access'>(
+  line: readonly (readonly [string, ProfileText])[],
+  key: Key,
+): ProfileText[Key] {
   return line.find(([, text]) => text[key] !== undefined)?.[1][key];
 }
 
@@ -92,7 +104,10 @@ export function profileFor(node: string, text: BootText, profile: Profile, texts
   return { ...profile, ...valuesOf([{ where: `node ${node}`, text }, ...layers]) };
 }
 
-type Values = Pick<Profile, 'image' | 'kernelArgs' | 'consoleLogin' | 'root' | 'loader' | 'boot' | 'quota' | 'power' | 'openmosix' | 'origins'>;
+type Values = Pick<
+  Profile,
+  'image' | 'kernelArgs' | 'consoleLogin' | 'root' | 'loader' | 'boot' | 'quota' | 'power' | 'openmosix' | 'origins'
+>;
 
 function valuesOf(layers: readonly Layer[]): Values {
   const origins: Record<string, string> = {};
@@ -108,7 +123,10 @@ function valuesOf(layers: readonly Layer[]): Values {
   const loader = resolveKey('loader') ?? defaults.loader;
   const boot = resolveKey('boot') ?? defaults.boot;
   resolveKey('quota');
-  const quota: Quota = { bytes: quotaField(layers, 'bytes') ?? unlimited.bytes, objects: quotaField(layers, 'objects') ?? unlimited.objects };
+  const quota: Quota = {
+    bytes: quotaField(layers, 'bytes') ?? unlimited.bytes,
+    objects: quotaField(layers, 'objects') ?? unlimited.objects,
+  };
   resolveKey('power');
   const power = inheritedPower(layers.flatMap(({ text }) => text.power ?? []));
   resolveKey('openmosix');

@@ -3,5 +3,10 @@ import * as z from 'zod';
 import { maxCommandLineBytes } from '../../boot/plan.ts';
 
 export const kernelArgsSchema = z
-  .array(z.string().regex(/^[^\s\p{Cc}]+$/u, 'expected one kernel argument an entry, without blanks and control characters'))
-  .refine((args) => Buffer.byteLength(args.join(' ')) < maxCommandLineBytes, `expected less than ${maxCommandLineBytes} bytes together: Linux takes no more`);
+  .array(
+    z.string().regex(/^[^\s\p{Cc}]+$/u, 'expected one kernel argument an entry, without blanks and control characters'),
+  )
+  .refine(
+    (args) => Buffer.byteLength(args.join(' ')) < maxCommandLineBytes,
+    `expected less than ${maxCommandLineBytes} bytes together: Linux takes no more`,
+  );

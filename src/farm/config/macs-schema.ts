@@ -17,5 +17,7 @@ export const macsSchema = z.unknown().transform((value, context): readonly Mac[]
     }
   };
   if (!Array.isArray(value)) return read(value);
-  return value.length === 0 ? addError('expected the MAC address of at least one NIC') : [...new Set(value.flatMap((text, index) => read(text, index)))];
+  return value.length === 0
+    ? addError('expected the MAC address of at least one NIC')
+    : [...new Set(value.flatMap((text, index) => read(text, index)))];
 });

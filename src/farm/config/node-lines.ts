@@ -14,7 +14,9 @@ export interface NodeLines {
 }
 
 const heading = /^nodes:[ \t]*(?:#.*)?\r?$/gm;
-/** One node in one line. Names that begin with a digit are left to YAML, which may take them for numbers: 0x1f is 31. */
+/**
+ * One node in one line. Names that begin with a digit are left to YAML, which may take them for numbers: 0x1f is 31.
+ */
 const line = /^( +)(?!(?:true|false|null):)([a-z][a-z0-9-]*): \{ ([^{}#]*) \}[ \t]*(?: #.*)?\r?$/i;
 const field = /^(id|mac|ip|profile|uuid|client_id|image|root|loader|boot|tags): (?:"([^"\\\p{Cc}]*)"|\[(.*)\]|(\S+))$/u;
 /** Unquoted values that YAML parses as strings. */
@@ -26,7 +28,8 @@ const plainNumber = /^[1-9]\d{0,8}$/;
 /** Returns undefined if the section needs a full YAML parser. */
 export function readNodeLines(text: string): NodeLines | undefined {
   const [head, second] = [...text.matchAll(heading)];
-  if (head === undefined || second !== undefined || /^%/m.test(text)) return undefined; // %YAML 1.1 parses values differently
+  // %YAML 1.1 parses values differently.
+  if (head === undefined || second !== undefined || /^%/m.test(text)) return undefined;
   const nodes = new Map<string, Fields>();
   const places = new Map<string, { start: number; end: number }>();
   const start = head.index + head[0].length + 1;
@@ -49,12 +52,16 @@ export function readNodeLines(text: string): NodeLines | undefined {
     }
     at = stop + 1;
   }
-  return indent === undefined ? undefined : { nodes, places, rest: `${text.slice(0, start)}${text.slice(at)}`, indent, end };
+  return indent === undefined
+    ? undefined
+    : { nodes, places, rest: `${text.slice(0, start)}${text.slice(at)}`, indent, end };
 }
 
 type Fields = Readonly<Record<string, string | number | readonly string[]>>;
 
-function readLine(content: string): { readonly indent: string; readonly name: string; readonly fields: Fields } | undefined {
+function readLine(
+  content: string,
+): { readonly indent: string; readonly name: string; readonly fields: Fields } | undefined {
   const [, indent = '', name = '', inner] = line.exec(content) ?? [];
   if (inner === undefined || name === '') return undefined;
   const fields: Record<string, string | number | readonly string[]> = {};

@@ -1,6 +1,6 @@
 // The setting `openmosix:` of farm.yaml, and the lines of openmosix.config that nodes get for it.
 import * as z from 'zod';
-import { maxAwayMinutes, hoursPattern } from '../../cluster/formats/openmosix-config.ts';
+import { hoursPattern, maxAwayMinutes } from '../../cluster/formats/openmosix-config.ts';
 
 /** The schema of `openmosix:`. Each value is inherited separately. */
 export const openmosixSchema = z.strictObject({
@@ -21,9 +21,12 @@ export const openmosixSchema = z.strictObject({
   adopt: z.enum(['users', 'all', 'off']).optional(),
   /** Whether, or during which hours, console activity expels guests. */
   people_first: z
-    .custom<boolean | string>((value) => typeof value === 'boolean' || (typeof value === 'string' && hoursPattern.test(value)), {
-      message: 'write true, false, or hours such as 07:30-16:00',
-    })
+    .custom<boolean | string>(
+      (value) => typeof value === 'boolean' || (typeof value === 'string' && hoursPattern.test(value)),
+      {
+        message: 'write true, false, or hours such as 07:30-16:00',
+      },
+    )
     .optional(),
   /** Minutes without keyboard or mouse input before the console is idle. */
   away_after: z.int().min(1).max(maxAwayMinutes).optional(),
@@ -38,7 +41,10 @@ export function inheritedOpenmosix(settings: readonly OpenmosixSetting[]): Openm
 
 const yesNo = (value: boolean): string => (value ? 'yes' : 'no');
 
-/** Returns the lines of openmosix.config, which src/agent/settings/openmosix-config.ts reads. Values that are not set have no line. */
+/**
+ * Returns the lines of openmosix.config, which src/agent/settings/openmosix-config.ts reads. Values that are not set
+ * have no line.
+ */
 export function openmosixLines({
   migrate,
   block,
@@ -52,7 +58,8 @@ export function openmosixLines({
   people_first: peopleFirst,
   away_after: awayAfter,
 }: OpenmosixSetting): readonly { readonly key: string; readonly value: string }[] {
-  const line = (key: string, value: string | number | undefined) => (value === undefined ? [] : [{ key, value: String(value) }]);
+  const line = (key: string, value: string | number | undefined) =>
+    value === undefined ? [] : [{ key, value: String(value) }];
   return [
     ...line('MIGRATE', migrate === undefined ? undefined : yesNo(migrate)),
     ...line('BLOCK', block === undefined ? undefined : yesNo(block)),

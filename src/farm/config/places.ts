@@ -1,8 +1,8 @@
 // Maps a DHCP client to a configured node, a dynamic pool, or a refusal.
 
 import type { Ipv4, Mac } from '../../base/addresses.ts';
-import { startsFromMedium } from '../../dhcp/pxe.ts';
 import type { DhcpClientIdentity, DhcpHost, Placement, Pool } from '../../dhcp/callbacks.ts';
+import { startsFromMedium } from '../../dhcp/pxe.ts';
 import type { BootNics } from './boot-nics.ts';
 import { type Farm, type FarmOption, type Network, type Node, reservedAddressReason } from './farm.ts';
 import { isFactoryUuid } from './identifiers.ts';
@@ -18,12 +18,18 @@ export interface IdentifiedNode {
 
 type Identifiers = Pick<DhcpClientIdentity, 'mac' | 'clientId' | 'uuid' | 'circuitId' | 'remoteId' | 'relay'>;
 
-/** The MAC address takes precedence: client ids differ between ROM, loader and OS, boards share GUIDs (talos#7694), and any machine can use a relay port. Placeholder GUIDs are ignored if the node has a MAC address. */
+/**
+ * The MAC address takes precedence: client ids differ between ROM, loader and OS, boards share GUIDs (talos#7694), and
+ * any machine can use a relay port. Placeholder GUIDs are ignored if the node has a MAC address.
+ */
 export function identifyNode(registry: Registry, requester: Identifiers): IdentifiedNode | undefined {
   const { mac, clientId, uuid, relay } = requester;
   const byMac = mac === undefined ? undefined : registry.byMac.get(mac);
   if (byMac !== undefined) return { node: byMac, by: 'mac' };
-  const byClientId = clientId === undefined || registry.byClientId.size === 0 ? undefined : registry.byClientId.get(clientId.toString('hex'));
+  const byClientId =
+    clientId === undefined || registry.byClientId.size === 0
+      ? undefined
+      : registry.byClientId.get(clientId.toString('hex'));
   if (byClientId !== undefined) return { node: byClientId, by: 'client-id' };
   const byUuid = uuid === undefined ? undefined : registry.byUuid.get(uuid);
   const isPlaceholderUuid = byUuid?.mac !== undefined && isFactoryUuid(uuid ?? '');
@@ -68,32 +74,53 @@ export interface PlacementContext {
 /** Option 60 of the initramfs, which may switch NICs if the ROM's has no driver or link. */
 const initramfsClass = 'farm-initramfs';
 
-/** Returns the NIC holding the node's address when the OS requests it on another; a duplicate would break the root mount. ROM, loader and initramfs may use any NIC, as no root is mounted yet. */
+/**
+ * Returns the NIC holding the node's address when the OS requests it on another; a duplicate would break the root
+ * mount. ROM, loader and initramfs may use any NIC, as no root is mounted yet.
+ */
 function nicHoldingAddress(node: Node, { mac, client }: DhcpClientIdentity, nicInUse: NicInUse): Mac | undefined {
-  const boots = client.loader !== 'none' || client.bootp || client.vendorClass === initramfsClass || startsFromMedium(client);
+  const boots =
+    client.loader !== 'none' || client.bootp || client.vendorClass === initramfsClass || startsFromMedium(client);
   if (node.otherMacs === undefined || mac === undefined || boots) return undefined;
   const nic = nicInUse(node);
   return nic === mac ? undefined : nic;
 }
 
-/** Returns the node's address and options, the pool of dynamic addresses, or the reason why the machine gets nothing. */
-export function placeClient(requester: DhcpClientIdentity, { farm, registry, cards: bootNics, register, nicInUse }: PlacementContext): Placement {
+/**
+ * Returns the node's address and options, the pool of dynamic addresses, or the reason why the machine gets nothing.
+ */
+export function placeClient(
+  requester: DhcpClientIdentity,
+  { farm, registry, cards: bootNics, register, nicInUse }: PlacementContext,
+): Placement {
   const node = identifyNode(registry, requester)?.node ?? registry.byName.get(bootNics.nodeOf(requester.mac) ?? '');
   const other = node === undefined ? undefined : nicHoldingAddress(node, requester, nicInUse);
   if (node !== undefined && other === undefined) {
-    if (node.mac === undefined && node.relayPort === undefined && requester.mac !== undefined) bootNics.note(requester.mac, node.name);
+    if (node.mac === undefined && node.relayPort === undefined && requester.mac !== undefined)
+      bootNics.note(requester.mac, node.name);
     // If the node is on another network, the DHCP rules reject the address and report it.
     return { kind: 'host', host: nodeHost(farm, node) };
   }
   const network = registry.networkOf(requester.link);
-  if (network === undefined) return { kind: 'nobody', reason: 'no-network', detail: `${requester.link} is in none of the farm's networks` };
+  if (network === undefined)
+    return { kind: 'nobody', reason: 'no-network', detail: `${requester.link} is in none of the farm's networks` };
   const { unknown } = network;
   if (node !== undefined && (unknown.kind !== 'lease' || network.dhcp !== 'full')) {
-    return { kind: 'nobody', reason: 'second-card', detail: `${node.name} already has its address on NIC ${other}, and an operating system gets no other here` };
+    return {
+      kind: 'nobody',
+      reason: 'second-card',
+      detail: `${node.name} already has its address on NIC ${other}, and an operating system gets no other here`,
+    };
   }
-  if (unknown.kind === 'ignore' || network.dhcp !== 'full') return { kind: 'nobody', reason: 'unknown-machine', detail: unknownMachineText(requester) };
+  if (unknown.kind === 'ignore' || network.dhcp !== 'full')
+    return { kind: 'nobody', reason: 'unknown-machine', detail: unknownMachineText(requester) };
   if (unknown.kind === 'register') {
-    if (network.range === undefined) return { kind: 'nobody', reason: 'no-pool', detail: `network ${network.name} has no \`range\` to register machines in` };
+    if (network.range === undefined)
+      return {
+        kind: 'nobody',
+        reason: 'no-pool',
+        detail: `network ${network.name} has no \`range\` to register machines in`,
+      };
     return { kind: 'nobody', ...register(requester, network) };
   }
   const pool = networkPool(farm, registry, network);
@@ -143,7 +170,9 @@ function networkHost(farm: Farm, network: Network): Pool['host'] {
 }
 
 /** Merges option lists; the last option of each code wins. */
-function mergedOptions<Option extends Pick<FarmOption, 'code'>>(scopes: readonly (readonly Option[])[]): readonly Option[] {
+function mergedOptions<Option extends Pick<FarmOption, 'code'>>(
+  scopes: readonly (readonly Option[])[],
+): readonly Option[] {
   if (scopes.every((options) => options.length === 0)) return [];
   const merged = new Map<number, Option>();
   for (const option of scopes.flat()) merged.set(option.code, option);
@@ -156,14 +185,21 @@ export function networkPool(farm: Farm, registry: Registry, network: Network): P
   if (dynamic === undefined) return undefined;
   const known = pools.get(network);
   if (known?.registry === registry) return known.pool;
-  const others = new Set<Ipv4>(farm.networks.flatMap(({ server, router, nameServers }) => [server, ...(router === undefined ? [] : [router]), ...nameServers]));
+  const others = new Set<Ipv4>(
+    farm.networks.flatMap(({ server, router, nameServers }) => [
+      server,
+      ...(router === undefined ? [] : [router]),
+      ...nameServers,
+    ]),
+  );
   const pool: Pool = {
     name: network.name,
     first: dynamic.first,
     last: dynamic.last,
     subnet,
     leaseSeconds,
-    isReserved: (address) => registry.byAddress.has(address) || others.has(address) || reservedAddressReason(network, address) !== undefined,
+    isReserved: (address) =>
+      registry.byAddress.has(address) || others.has(address) || reservedAddressReason(network, address) !== undefined,
     host: networkHost(farm, network),
   };
   pools.set(network, { registry, pool });

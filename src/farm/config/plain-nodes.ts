@@ -12,10 +12,18 @@ export function plainNode(name: string, fields: Readonly<Record<string, unknown>
   for (const key of Object.keys(fields)) if (!knownKeys.has(key)) return undefined;
   const { id, mac, ip, profile = 'default', tags = [] } = fields;
   if (typeof id !== 'number' || !Number.isInteger(id) || id < 1 || id > idMax) return undefined;
-  if (typeof mac !== 'string' || !ownMac.test(mac) || typeof ip !== 'string' || typeof profile !== 'string') return undefined;
+  if (typeof mac !== 'string' || !ownMac.test(mac) || typeof ip !== 'string' || typeof profile !== 'string')
+    return undefined;
   const address = parseIpv4(ip);
   if (address === undefined || !areTags(tags)) return undefined;
-  return { id, mac: [mac as Mac], ip: address, profile, tags: tags.length === 0 ? none : [...new Set(tags)], options: none };
+  return {
+    id,
+    mac: [mac as Mac],
+    ip: address,
+    profile,
+    tags: tags.length === 0 ? none : [...new Set(tags)],
+    options: none,
+  };
 }
 
 const knownKeys: ReadonlySet<string> = new Set(['id', 'mac', 'ip', 'profile', 'tags']);

@@ -18,7 +18,11 @@ export function parseSize(value: string | number): number | undefined {
   return quantity(value, /^(\d+)\s*([kmgt]?)(?:i?b)?$/i, bytesOf);
 }
 
-function quantity(value: string | number, pattern: RegExp, units: Readonly<Record<string, number>>): number | undefined {
+function quantity(
+  value: string | number,
+  pattern: RegExp,
+  units: Readonly<Record<string, number>>,
+): number | undefined {
   const [, digits, unit = ''] = pattern.exec(String(value).trim()) ?? [];
   const product = Number(digits) * (units[unit.toLowerCase()] ?? Number.NaN);
   return Number.isSafeInteger(product) && product > 0 ? product : undefined;

@@ -1,6 +1,6 @@
 // Indexes nodes and networks for constant-time lookup by address, name or identifier.
 import { type Ipv4, ipv4Number, type Mac, prefixMask } from '../../base/addresses.ts';
-import { macsOf, type Farm, type Network, type Node, type RelayPort } from './farm.ts';
+import { type Farm, macsOf, type Network, type Node, type RelayPort } from './farm.ts';
 
 export interface Registry {
   readonly byMac: ReadonlyMap<Mac, Node>;
@@ -57,7 +57,10 @@ function masked(number: number, prefix: number): number {
   return (number & prefixMask(prefix)) >>> 0;
 }
 
-/** Returns a GUID with the bytes of its first three groups swapped. SMBIOS 2.6 has them little-endian and RFC 4578 says nothing: some firmware swaps them, some does not. */
+/**
+ * Returns a GUID with the bytes of its first three groups swapped. SMBIOS 2.6 has them little-endian and RFC 4578 says
+ * nothing: some firmware swaps them, some does not.
+ */
 export function swappedUuid(uuid: string): string {
   const swap = (group: string): string => group.replace(/../g, ' $&').trim().split(' ').reverse().join('');
   const [a = '', b = '', c = '', ...rest] = uuid.split('-');

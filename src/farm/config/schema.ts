@@ -1,23 +1,31 @@
-// The schema of farm.yaml: type, default and error message of every key. docs/reference/farm.yaml.md describes the keys.
+// The schema of farm.yaml: type, default and error message of every key. docs/reference/farm.yaml.md describes the
+// keys.
 import * as z from 'zod';
 import { type Ipv4, ipv4Number, parseCidr, parseIpv4 } from '../../base/addresses.ts';
-import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import type { LoaderChoice } from '../../boot/plan.ts';
 import { optionNames, parseCustomOption } from '../../dhcp/custom-options.ts';
 import { powerSchema, powerSchemasByPath } from '../../power/setting.ts';
-import { rootAccessSchema, sharedSchema, sharedObjectSchema } from './access-setting.ts';
+import { rootAccessSchema, sharedObjectSchema, sharedSchema } from './access-setting.ts';
 import { groupSchema, groupsSchema, sshKeySchema, userQuotaSchema, userSchema, usersSchema } from './accounts.ts';
 import { bootActions } from './actions.ts';
 import { backupSchema, backupSchemasByPath } from './backup-setting.ts';
-import { batchSchema, batchObjectSchema } from './batch-setting.ts';
-import { macsSchema } from './macs-schema.ts';
-import { identityFromMacs, type FarmOption, type NodeIdentity, hostLabelPattern, nfsProcessesMax, type RelayPort } from './farm.ts';
+import { batchObjectSchema, batchSchema } from './batch-setting.ts';
+import {
+  type FarmOption,
+  hostLabelPattern,
+  identityFromMacs,
+  type NodeIdentity,
+  nfsProcessesMax,
+  type RelayPort,
+} from './farm.ts';
 import { parseClientId, parseRelayId, parseUuid } from './identifiers.ts';
 import { kernelArgsSchema } from './kernel-args.ts';
+import { macsSchema } from './macs-schema.ts';
 import { openmosixSchema } from './openmosix-setting.ts';
 import { maxDurationSeconds, parseDuration, parseSize } from './quantities.ts';
-import { serverUsersSchema, serverUsersObjectSchema } from './server-accounts.ts';
+import { serverUsersObjectSchema, serverUsersSchema } from './server-accounts.ts';
 import { varsSchema } from './vars.ts';
 
 function issue(context: z.RefinementCtx, expected: string): never {
@@ -25,10 +33,18 @@ function issue(context: z.RefinementCtx, expected: string): never {
   return z.NEVER;
 }
 
-const nameSchema = z.string().regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens, at most 63');
+const nameSchema = z
+  .string()
+  .regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens, at most 63');
 const portSchema = z.int().min(1).max(65_535);
-const addressSchema = z.string().transform((text, context) => parseIpv4(text) ?? issue(context, 'an IPv4 address such as 10.11.0.7'));
-const cidrSchema = z.string().transform((text, context) => parseCidr(text) ?? issue(context, 'an address with prefix length such as 10.11.0.1/24'));
+const addressSchema = z
+  .string()
+  .transform((text, context) => parseIpv4(text) ?? issue(context, 'an IPv4 address such as 10.11.0.7'));
+const cidrSchema = z
+  .string()
+  .transform(
+    (text, context) => parseCidr(text) ?? issue(context, 'an address with prefix length such as 10.11.0.1/24'),
+  );
 const rangeSchema = z.string().transform((text, context): { first: Ipv4; last: Ipv4 } => {
   const [first, last, more] = text.split('-').map((part) => parseIpv4(part.trim()));
   if (first === undefined || last === undefined || more !== undefined || ipv4Number(first) > ipv4Number(last)) {
@@ -38,20 +54,34 @@ const rangeSchema = z.string().transform((text, context): { first: Ipv4; last: I
 });
 const durationSchema = z
   .union([z.string(), z.number()], { error: 'expected a time such as 90s, 30m, 12h, 7d or infinite' })
-  .transform((value, context) => parseDuration(value) ?? issue(context, `a time such as 90s, 30m, 12h, 7d or infinite, at most ${maxDurationSeconds} s`));
+  .transform(
+    (value, context) =>
+      parseDuration(value) ??
+      issue(context, `a time such as 90s, 30m, 12h, 7d or infinite, at most ${maxDurationSeconds} s`),
+  );
 const sizeSchema = z
   .union([z.string(), z.number()], { error: 'expected a size such as 64m or 1g' })
   .transform((value, context) => parseSize(value) ?? issue(context, 'a size such as 64m or 1g'));
 
 const clientIdSchema = z
   .string({ error: 'expected a client id as text: put it in quotes' })
-  .transform((text, context) => parseClientId(text) ?? issue(context, 'option 61 in hex, two bytes at least, such as 01:52:54:00:12:34:56, or text:NAME'));
+  .transform(
+    (text, context) =>
+      parseClientId(text) ??
+      issue(context, 'option 61 in hex, two bytes at least, such as 01:52:54:00:12:34:56, or text:NAME'),
+  );
 const relayIdSchema = z
   .string({ error: 'expected text, or hex: before hex digits, in quotes' })
-  .transform((text, context) => parseRelayId(text) ?? issue(context, 'text, or hex: before hex digits, 1 to 255 bytes'));
+  .transform(
+    (text, context) => parseRelayId(text) ?? issue(context, 'text, or hex: before hex digits, 1 to 255 bytes'),
+  );
 const uuidSchema = z
   .string({ error: 'expected a GUID as text: put it in quotes' })
-  .transform((text, context) => parseUuid(text) ?? issue(context, 'a GUID such as 4c4c4544-0035-3010-8054-b4c04f4e4431, not of zeros or ones only'));
+  .transform(
+    (text, context) =>
+      parseUuid(text) ??
+      issue(context, 'a GUID such as 4c4c4544-0035-3010-8054-b4c04f4e4431, not of zeros or ones only'),
+  );
 
 const optionsSchema = z
   .record(z.string(), z.unknown())
@@ -62,7 +92,12 @@ const optionsSchema = z
       const option = readOption(name, value, context);
       if (option === undefined) continue;
       const twin = options.find(({ code }) => code === option.code);
-      if (twin !== undefined) context.addIssue({ code: 'custom', path: [name], message: `option ${option.code} is here twice: ${twin.name} is the same` });
+      if (twin !== undefined)
+        context.addIssue({
+          code: 'custom',
+          path: [name],
+          message: `option ${option.code} is here twice: ${twin.name} is the same`,
+        });
       options.push(option);
     }
     return options;
@@ -97,7 +132,8 @@ const unknownSchema = z
   .superRefine((unknown, context) => {
     if (unknown.policy === 'register') return;
     for (const key of ['limit', 'window', 'profile'] as const) {
-      if (unknown[key] !== undefined) context.addIssue({ code: 'custom', path: [key], message: 'this key is for `policy: register` only' });
+      if (unknown[key] !== undefined)
+        context.addIssue({ code: 'custom', path: [key], message: 'this key is for `policy: register` only' });
     }
   });
 
@@ -118,11 +154,21 @@ const networkSchema = z.strictObject({
   options: optionsSchema,
 });
 
-const loaderSchema = z.enum(['auto', 'ipxe', 'ipxe-snp', 'pxelinux', 'grub', 'shim', 'nbi'] satisfies readonly LoaderChoice[]);
+const loaderSchema = z.enum([
+  'auto',
+  'ipxe',
+  'ipxe-snp',
+  'pxelinux',
+  'grub',
+  'shim',
+  'nbi',
+] satisfies readonly LoaderChoice[]);
 
 export const tagNamePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
 
-const tagSchema = z.string().regex(tagNamePattern, 'expected a tag: letters, digits, dots, hyphens and underscores, at most 63');
+const tagSchema = z
+  .string()
+  .regex(tagNamePattern, 'expected a tag: letters, digits, dots, hyphens and underscores, at most 63');
 
 const tagsSchema = z
   .array(tagSchema)
@@ -161,11 +207,18 @@ const profileSchema = z.strictObject({
 
 const relayPortObjectSchema = z.strictObject(
   { circuit: relayIdSchema.optional(), remote: relayIdSchema.optional(), relay: addressSchema.optional() },
-  { error: ({ code }) => (code === 'invalid_type' ? 'expected what the relay adds, such as { circuit: "eth0" }' : undefined) },
+  {
+    error: ({ code }) =>
+      code === 'invalid_type' ? 'expected what the relay adds, such as { circuit: "eth0" }' : undefined,
+  },
 );
 const relayPortSchema = relayPortObjectSchema.transform(({ circuit, remote, relay }, context): RelayPort => {
   if (circuit === undefined && remote === undefined) return issue(context, '`circuit` or `remote`, or both');
-  return { ...(circuit === undefined ? {} : { circuit }), ...(remote === undefined ? {} : { remote }), ...(relay === undefined ? {} : { relay }) };
+  return {
+    ...(circuit === undefined ? {} : { circuit }),
+    ...(remote === undefined ? {} : { remote }),
+    ...(relay === undefined ? {} : { relay }),
+  };
 });
 
 /** openMosix ids are 16 bits, 0 means "not a member". */
@@ -186,7 +239,11 @@ export const nodeSchema = z.strictObject({
 });
 
 const tlsSchema = z
-  .strictObject({ certificate: z.string().min(1).optional(), key: z.string().min(1).optional(), port: portSchema.default(443) })
+  .strictObject({
+    certificate: z.string().min(1).optional(),
+    key: z.string().min(1).optional(),
+    port: portSchema.default(443),
+  })
   .refine(
     ({ certificate, key }) => (certificate === undefined) === (key === undefined),
     'expected both `certificate` and `key`, or neither: then farm makes them',
@@ -239,7 +296,9 @@ export const farmSchema = z.strictObject({
   user_quota: userQuotaSchema.optional(),
   groups: groupsSchema,
   users_from_server: serverUsersSchema.optional(),
-  networks: z.record(nameSchema, networkSchema).refine((networks) => Object.keys(networks).length > 0, 'expected at least one network'),
+  networks: z
+    .record(nameSchema, networkSchema)
+    .refine((networks) => Object.keys(networks).length > 0, 'expected at least one network'),
   profiles: named(profileSchema).default({ default: profileSchema.parse({}) }),
   nodes: named(nodeSchema).default({}),
 });
@@ -275,18 +334,29 @@ export const schemasByPath: Readonly<Record<string, z.ZodObject>> = {
   'nodes.*.quota': quotaObjectSchema,
   'nodes.*.openmosix': openmosixSchema,
   'nodes.*.relay_port': relayPortObjectSchema,
-  ...Object.fromEntries(['profiles', 'nodes'].flatMap((of) => Object.entries(powerSchemasByPath).map(([path, shape]) => [`${of}.*.${path}`, shape]))),
+  ...Object.fromEntries(
+    ['profiles', 'nodes'].flatMap((of) =>
+      Object.entries(powerSchemasByPath).map(([path, shape]) => [`${of}.*.${path}`, shape]),
+    ),
+  ),
 };
 
 /** Returns the keys that the map at `path` may have. */
 export function keysAt(path: readonly PropertyKey[]): readonly string[] {
   const isNamed = ['tags', 'users', 'groups', 'networks', 'profiles', 'nodes'].includes(String(path[0]));
-  const pattern = path.map((key, index) => ((index === 1 && isNamed) || typeof key === 'number' ? '*' : String(key))).join('.');
+  const pattern = path
+    .map((key, index) => ((index === 1 && isNamed) || typeof key === 'number' ? '*' : String(key)))
+    .join('.');
   return Object.keys(schemasByPath[pattern]?.shape ?? {});
 }
 
 /** Returns the identities of a node of farm.yaml. */
-export function identityOf({ mac: macs = [], client_id: clientId, uuid, relay_port: relayPort }: NodeConfig): NodeIdentity {
+export function identityOf({
+  mac: macs = [],
+  client_id: clientId,
+  uuid,
+  relay_port: relayPort,
+}: NodeConfig): NodeIdentity {
   return {
     ...identityFromMacs(macs),
     ...(clientId === undefined ? {} : { clientId }),

@@ -1,22 +1,31 @@
 // Reads the server's passwd, group and shadow files for `users_from_server`. Accounts of LDAP and NIS are not in them.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Farm } from './farm.ts';
 import { type ServerAccounts, serverAccounts, withServerAccounts } from './server-accounts.ts';
 
 export const accountsDirectory = '/etc';
 export const accountFiles: readonly string[] = ['passwd', 'group', 'shadow'];
 
-/** Returns the server's accounts for nodes; undefined if farm.yaml has no `users_from_server`. Throws `FarmError` `users.unreadable`. */
-export function readServerAccounts({ usersFromServer: wanted }: Pick<Farm, 'usersFromServer'>, directory = accountsDirectory): ServerAccounts | undefined {
+/**
+ * Returns the server's accounts for nodes; undefined if farm.yaml has no `users_from_server`. Throws `FarmError`
+ * `users.unreadable`.
+ */
+export function readServerAccounts(
+  { usersFromServer: wanted }: Pick<Farm, 'usersFromServer'>,
+  directory = accountsDirectory,
+): ServerAccounts | undefined {
   if (wanted === undefined) return undefined;
   const read = (name: string): string => {
     const path = join(directory, name);
     try {
       return readFileSync(path, 'utf8');
     } catch (error) {
-      const hint = name === 'shadow' ? 'run it as root or as a user in the group shadow; or leave out `passwords` of `users_from_server`' : 'make it readable';
+      const hint =
+        name === 'shadow'
+          ? 'run it as root or as a user in the group shadow; or leave out `passwords` of `users_from_server`'
+          : 'make it readable';
       throw new FarmError('users.unreadable', `${path} cannot be read: ${errorMessage(error)}`, hint, error);
     }
   };
@@ -33,7 +42,9 @@ export function readServerAccounts({ usersFromServer: wanted }: Pick<Farm, 'user
   }
 }
 
-/** Returns the farm with the server's accounts for nodes added. Throws `FarmError` `users.conflict`, `users.unreadable`. */
+/**
+ * Returns the farm with the server's accounts for nodes added. Throws `FarmError` `users.conflict`, `users.unreadable`.
+ */
 export function withAccounts(farm: Farm, directory = accountsDirectory): Farm {
   const found = readServerAccounts(farm, directory);
   return found === undefined ? farm : withServerAccounts(farm, found);

@@ -10,7 +10,10 @@ const range = z.string({ error: 'expected numbers of users such as 1000-59999' }
   const [, first = '', last = ''] = /^(\d{1,10})-(\d{1,10})$/.exec(text) ?? [];
   const uids = { first: Number(first), last: Number(last) };
   if (first !== '' && uids.first >= firstId && uids.first <= uids.last && uids.last <= lastId) return uids;
-  context.addIssue({ code: 'custom', message: `expected two numbers of users, the lower first, such as 1000-59999, not below ${firstId}` });
+  context.addIssue({
+    code: 'custom',
+    message: `expected two numbers of users, the lower first, such as 1000-59999, not below ${firstId}`,
+  });
   return z.NEVER;
 });
 
@@ -52,10 +55,16 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
   const secrets = new Map(fields(shadow, 9).map((line) => [line[0], shadowFields(line)]));
   const [names, uids] = [new Set<string>(), new Set<number>()];
   const users: UserAccount[] = [];
-  for (const [name = '', hash = '', uidText = '', gidText = '', gecos = '', home = '', shell = ''] of fields(passwd, 7)) {
+  for (const [name = '', hash = '', uidText = '', gidText = '', gecos = '', home = '', shell = ''] of fields(
+    passwd,
+    7,
+  )) {
     const [uid, gid] = [uidText, gidText].map((text) => (/^\d{1,10}$/.test(text) ? Number(text) : Number.NaN));
     if (uid === undefined || gid === undefined || !inRange(uid) || wanted.except.includes(name)) continue;
-    const problem = names.has(name) || uids.has(uid) ? 'another account has its name or number' : accountProblem(name, gid, home, shell);
+    const problem =
+      names.has(name) || uids.has(uid)
+        ? 'another account has its name or number'
+        : accountProblem(name, gid, home, shell);
     if (problem !== undefined) {
       warnings.push(`${printable(name)} (uid ${uid}) is left out: ${problem}`);
       continue;
@@ -64,8 +73,12 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
     uids.add(uid);
     const secret = secrets.get(name);
     const status = shadowStatus(secret ?? shadowFields([name, hash]));
-    const password = wanted.passwords && status.locked !== true ? passwordOf(name, secret?.hash ?? '', warnings) : undefined;
-    const groups = groupLines.filter((each) => each.members.includes(name) && each.gid !== gid && (inRange(each.gid) || wanted.groups.includes(each.name)));
+    const password =
+      wanted.passwords && status.locked !== true ? passwordOf(name, secret?.hash ?? '', warnings) : undefined;
+    const groups = groupLines.filter(
+      (each) =>
+        each.members.includes(name) && each.gid !== gid && (inRange(each.gid) || wanted.groups.includes(each.name)),
+    );
     users.push({
       name,
       uid,
@@ -80,7 +93,9 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
     });
   }
   const primary = new Set(users.map(({ gid }) => gid));
-  const groups = groupLines.filter(({ gid }) => gid >= firstId && !isReservedId(gid) && (inRange(gid) || primary.has(gid)));
+  const groups = groupLines.filter(
+    ({ gid }) => gid >= firstId && !isReservedId(gid) && (inRange(gid) || primary.has(gid)),
+  );
   return { users: users.sort((a, b) => a.uid - b.uid), groups: validGroups(groups, warnings), warnings };
 }
 
@@ -93,10 +108,14 @@ function fields(text: string, count: number): readonly (readonly string[])[] {
 }
 
 function accountProblem(name: string, gid: number, home: string, shell: string): string | undefined {
-  if (!accountNameSchema.safeParse(name).success) return 'its name is not valid on nodes: lowercase letters, digits, `.`, `-` and `_`, at most 31';
-  if (!Number.isInteger(gid) || gid === 0 || gid > lastId || isReservedId(gid)) return `its group ${gid} is not a user group`;
+  if (!accountNameSchema.safeParse(name).success)
+    return 'its name is not valid on nodes: lowercase letters, digits, `.`, `-` and `_`, at most 31';
+  if (!Number.isInteger(gid) || gid === 0 || gid > lastId || isReservedId(gid))
+    return `its group ${gid} is not a user group`;
   if (!pathSchema.safeParse(home).success) return `its home ${printable(home)} is no plain path`;
-  return shell === '' || pathSchema.safeParse(shell).success ? undefined : `its shell ${printable(shell)} is no plain path`;
+  return shell === '' || pathSchema.safeParse(shell).success
+    ? undefined
+    : `its shell ${printable(shell)} is no plain path`;
 }
 
 function validGroups(lines: readonly Group[], warnings: string[]): readonly Group[] {
@@ -140,17 +159,26 @@ function printable(text: string): string {
 /** Merges in the server's accounts. Throws `FarmError` `users.conflict` on a duplicate name or id. */
 export function withServerAccounts(farm: Farm, { users, groups }: Pick<ServerAccounts, 'users' | 'groups'>): Farm {
   const conflicts: string[] = [];
-  const [byName, byUid] = [new Map(farm.users.map((user) => [user.name, user])), new Map(farm.users.map((user) => [user.uid, user]))];
+  const [byName, byUid] = [
+    new Map(farm.users.map((user) => [user.name, user])),
+    new Map(farm.users.map((user) => [user.uid, user])),
+  ];
   for (const { name, uid } of users) {
     const own = byName.get(name) ?? byUid.get(uid);
-    if (own !== undefined) conflicts.push(`user ${name} (uid ${uid}) of this server, and user ${own.name} (uid ${own.uid}) of farm.yaml`);
+    if (own !== undefined)
+      conflicts.push(`user ${name} (uid ${uid}) of this server, and user ${own.name} (uid ${own.uid}) of farm.yaml`);
   }
-  const [groupByName, groupByGid] = [new Map(farm.groups.map((group) => [group.name, group])), new Map(farm.groups.map((group) => [group.gid, group]))];
+  const [groupByName, groupByGid] = [
+    new Map(farm.groups.map((group) => [group.name, group])),
+    new Map(farm.groups.map((group) => [group.gid, group])),
+  ];
   const isOwn = ({ name, gid }: Group): boolean => groupByName.get(name)?.gid === gid;
   for (const group of groups) {
     const own = groupByName.get(group.name) ?? groupByGid.get(group.gid);
     if (own !== undefined && !isOwn(group))
-      conflicts.push(`group ${group.name} (gid ${group.gid}) of this server, and group ${own.name} (gid ${own.gid}) of farm.yaml`);
+      conflicts.push(
+        `group ${group.name} (gid ${group.gid}) of this server, and group ${own.name} (gid ${own.gid}) of farm.yaml`,
+      );
   }
   if (conflicts.length > 0) {
     const more = conflicts.length > 1 ? `, and ${conflicts.length - 1} more` : '';

@@ -1,4 +1,5 @@
-// Rules of shared paths, directories that several nodes have in common: which paths are allowed, and their file handles.
+// Rules of shared paths, directories that several nodes have in common: which paths are allowed, and their file
+// handles.
 import { createHash } from 'node:crypto';
 import type { ValidationIssue } from '../../base/validation-errors.ts';
 import { checkpointsPath } from '../../cluster/messages/server/jobs.ts';
@@ -25,7 +26,9 @@ const before = 'a node needs what is there before it mounts anything';
 const own = 'each node needs its own';
 const linux = 'Linux mounts its own there';
 
-/** Paths that cannot be shared, each with the reason. The directories above them and below them cannot be shared either. */
+/**
+ * Paths that cannot be shared, each with the reason. The directories above them and below them cannot be shared either.
+ */
 const unshareablePaths: Readonly<Record<string, string>> = {
   '/bin': before,
   '/boot': before,
@@ -58,7 +61,8 @@ export function sharedPathProblem(path: string): string | undefined {
   if (!pathPattern.test(path) || names.includes('.') || names.includes('..')) {
     return 'expected a path such as /home: from the root, of letters, digits and . _ + @ -, without `.`, `..` and a / at its end';
   }
-  if (path.length > pathMax || names.some((name) => name.length > nameMax)) return `expected at most ${pathMax} characters, ${nameMax} between two /`;
+  if (path.length > pathMax || names.some((name) => name.length > nameMax))
+    return `expected at most ${pathMax} characters, ${nameMax} between two /`;
   if (isWithin(exempt, path)) return undefined;
   for (const [other, why] of Object.entries(unshareablePaths)) {
     if (isWithin(other, path)) return `${path} cannot be shared: ${why}`;
@@ -74,7 +78,9 @@ function isWithin(outer: string, inner: string): boolean {
 /** The smallest owner of a shared tree in file handles. Owners of private trees are node ids of 16 bits. */
 export const firstSharedOwner = 0x8000_0000;
 
-/** Returns a shared tree's owner id in file handles. It depends only on the path, so handles survive profile changes. */
+/**
+ * Returns a shared tree's owner id in file handles. It depends only on the path, so handles survive profile changes.
+ */
 export function sharedOwner(path: string): number {
   return (createHash('sha256').update(path).digest().readUInt32BE(0) | firstSharedOwner) >>> 0;
 }
@@ -93,7 +99,10 @@ export function mountable({ shared }: { readonly shared: readonly SharedPath[] }
 }
 
 /** Returns the shared path containing `path`, if any, and the remainder. */
-export function findShared(shared: readonly SharedPath[], path: string): { readonly shared: SharedPath; readonly within: string } | undefined {
+export function findShared(
+  shared: readonly SharedPath[],
+  path: string,
+): { readonly shared: SharedPath; readonly within: string } | undefined {
   const normal = `/${path
     .split('/')
     .filter((name) => name !== '' && name !== '.')
@@ -112,13 +121,20 @@ export function sharedPathErrors(
   for (const [profile, { shared = [] }] of Object.entries(profiles)) {
     for (const [index, { path }] of shared.entries()) {
       const addError = (message: string) => errors.push({ path: ['profiles', profile, 'shared', index], message });
-      const nested = seen.find((other) => other.path !== path && (isWithin(other.path, path) || isWithin(path, other.path)));
+      const nested = seen.find(
+        (other) => other.path !== path && (isWithin(other.path, path) || isWithin(path, other.path)),
+      );
       const owner = owners.get(sharedOwner(path)) ?? path;
       if (isWithin(path, checkpointsPath) || isWithin(checkpointsPath, path)) {
         addError(`${path} cannot be shared: ${checkpointsPath} is the farm's own, for checkpoints of jobs`);
-      } else if (seen.some((other) => other.profile === profile && other.path === path)) addError(`${path} is here twice`);
-      else if (nested !== undefined) addError(`${path} and ${nested.path}, which profile ${nested.profile} shares, lie in one another: a tree has one place`);
-      else if (owner !== path) addError(`${path} and ${owner} have one number in file handles, by chance: name one of them differently`);
+      } else if (seen.some((other) => other.profile === profile && other.path === path))
+        addError(`${path} is here twice`);
+      else if (nested !== undefined)
+        addError(
+          `${path} and ${nested.path}, which profile ${nested.profile} shares, lie in one another: a tree has one place`,
+        );
+      else if (owner !== path)
+        addError(`${path} and ${owner} have one number in file handles, by chance: name one of them differently`);
       seen.push({ profile, path });
       owners.set(sharedOwner(path), owner);
     }

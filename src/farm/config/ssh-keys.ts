@@ -61,9 +61,23 @@ function lengthPrefixed(value: string | Buffer): Buffer {
 const blank = Buffer.alloc(32);
 const publicBlob = Buffer.concat([lengthPrefixed(ed25519), lengthPrefixed(blank)]);
 const publicBytes = publicBlob.length;
-const beforePublic = Buffer.concat([Buffer.from('openssh-key-v1\0'), lengthPrefixed('none'), lengthPrefixed('none'), lengthPrefixed(''), number(1), number(publicBytes)]);
-const secretPart = Buffer.concat([Buffer.alloc(8), publicBlob, lengthPrefixed(Buffer.concat([blank, blank])), lengthPrefixed('')]);
-const padding = Buffer.from(Array.from({ length: (blockBytes - (secretPart.length % blockBytes)) % blockBytes }, (_, index) => index + 1));
+const beforePublic = Buffer.concat([
+  Buffer.from('openssh-key-v1\0'),
+  lengthPrefixed('none'),
+  lengthPrefixed('none'),
+  lengthPrefixed(''),
+  number(1),
+  number(publicBytes),
+]);
+const secretPart = Buffer.concat([
+  Buffer.alloc(8),
+  publicBlob,
+  lengthPrefixed(Buffer.concat([blank, blank])),
+  lengthPrefixed(''),
+]);
+const padding = Buffer.from(
+  Array.from({ length: (blockBytes - (secretPart.length % blockBytes)) % blockBytes }, (_, index) => index + 1),
+);
 const blankKey = Buffer.concat([beforePublic, publicBlob, lengthPrefixed(Buffer.concat([secretPart, padding]))]);
 const publicAt = beforePublic.length;
 const secretAt = publicAt + publicBytes + 4;
@@ -88,9 +102,11 @@ export function publicKeyProblem(line: string): string | undefined {
   const wanted = 'a public key as in ~/.ssh/id_ed25519.pub';
   if (!keyTypes.includes(type)) return `${wanted}: it begins with ${keyTypes.join(', ')}`;
   const blob = Buffer.from(base64, 'base64');
-  if (blob.toString('base64') !== base64 || blob.length <= 4 + type.length) return `${wanted}: what follows ${type} is cut off or altered`;
+  if (blob.toString('base64') !== base64 || blob.length <= 4 + type.length)
+    return `${wanted}: what follows ${type} is cut off or altered`;
   // The key itself begins with the type, too, with the length before it.
-  if (!blob.subarray(0, 4 + type.length).equals(lengthPrefixed(type))) return `${wanted}: what follows ${type} is no such key`;
+  if (!blob.subarray(0, 4 + type.length).equals(lengthPrefixed(type)))
+    return `${wanted}: what follows ${type} is no such key`;
   for (let at = 0; at < blob.length; ) {
     const length = at + 4 <= blob.length ? blob.readUInt32BE(at) : blob.length;
     at += 4 + length;

@@ -2,23 +2,46 @@
 
 import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
-import { type ValidationIssue, toValidationIssues, describeZodIssue } from '../../base/validation-errors.ts';
+import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../../base/validation-errors.ts';
 import type { Checked } from '../../base/yaml-file.ts';
 import { accountsOf } from './accounts.ts';
+import {
+  farmPolicyErrors,
+  linkErrors,
+  networkErrors,
+  nodeValidator,
+  noProfile,
+  overlapErrors,
+  policyProfileErrors,
+} from './consistency.ts';
 import { ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
-import { farmPolicyErrors, linkErrors, networkErrors, nodeValidator, noProfile, overlapErrors, policyProfileErrors } from './consistency.ts';
 import { profileFor, resolveProfiles } from './inherit.ts';
 import { networkFinder } from './registry.ts';
-import { type FarmConfig, farmSchema, identityOf, keysAt, type NetworkConfig, type NodeConfig, type UnknownPolicyConfig } from './schema.ts';
+import {
+  type FarmConfig,
+  farmSchema,
+  identityOf,
+  keysAt,
+  type NetworkConfig,
+  type NodeConfig,
+  type UnknownPolicyConfig,
+} from './schema.ts';
 import { sharedPathErrors } from './shared.ts';
 import { varsLayers } from './vars.ts';
 
 /** By default, unknown machines are registered only during initial setup. */
 const registerDefaults = { limit: 32, windowSeconds: 1800 };
 
-/** Checks the plain `value` of a farm.yaml in `directory`. `plain` has the nodes that were read without YAML, which `value` lacks. */
-export function validateFarm(value: unknown, directory: string, plain: ReadonlyMap<string, NodeConfig> = new Map()): Checked<Farm> {
+/**
+ * Checks the plain `value` of a farm.yaml in `directory`. `plain` has the nodes that were read without YAML, which
+ * `value` lacks.
+ */
+export function validateFarm(
+  value: unknown,
+  directory: string,
+  plain: ReadonlyMap<string, NodeConfig> = new Map(),
+): Checked<Farm> {
   const parsed = farmSchema.safeParse(value, { error: describeZodIssue });
   if (!parsed.success) return { complaints: toValidationIssues(parsed.error.issues, keysAt) };
   const { data } = parsed;
@@ -34,21 +57,28 @@ export function validateFarm(value: unknown, directory: string, plain: ReadonlyM
   errors.push(...accountErrors);
   if (errors.length > 0) return { complaints: errors };
   const unknown = policyOf('', data.unknown, profiles);
-  const networks = Object.entries(data.networks).map(([name, network]) => networkOf(name, network, data, unknown, profiles));
+  const networks = Object.entries(data.networks).map(([name, network]) =>
+    networkOf(name, network, data, unknown, profiles),
+  );
   for (const network of networks) errors.push(...networkErrors(network, textOf(data.networks, network.name)));
   errors.push(...overlapErrors(networks), ...farmPolicyErrors(data, networks));
-  if (data.tls?.port === data.http_port) errors.push({ path: ['tls', 'port'], message: `${data.http_port} is \`http_port\` already` });
+  if (data.tls?.port === data.http_port)
+    errors.push({ path: ['tls', 'port'], message: `${data.http_port} is \`http_port\` already` });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
   if (errors.length > 0) return { complaints: errors };
   const { tls, upload } = data;
-  const pemPath = (given: string | undefined): string => (given === undefined ? ownCertificate(directory) : resolve(directory, given));
+  const pemPath = (given: string | undefined): string =>
+    given === undefined ? ownCertificate(directory) : resolve(directory, given);
   return {
     data: {
       directory,
       name: data.name,
       domain: data.domain,
       httpPort: data.http_port,
-      tls: tls === undefined ? undefined : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
+      tls:
+        tls === undefined
+          ? undefined
+          : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
       pageGroup: data.page?.group,
       tftp: { singlePort: data.tftp.single_port, largestBlock: data.tftp.largest_block },
       nfs: { processes: data.nfs.processes },
@@ -78,17 +108,30 @@ function textOf(networks: FarmConfig['networks'], name: string): NetworkConfig {
   return text;
 }
 
-function policies({ unknown, networks }: FarmConfig): readonly (readonly [readonly string[], UnknownPolicyConfig | undefined])[] {
-  return [[['unknown'], unknown], ...Object.entries(networks).map(([name, network]) => [['networks', name, 'unknown'], network.unknown] as const)];
+function policies({
+  unknown,
+  networks,
+}: FarmConfig): readonly (readonly [readonly string[], UnknownPolicyConfig | undefined])[] {
+  return [
+    [['unknown'], unknown],
+    ...Object.entries(networks).map(([name, network]) => [['networks', name, 'unknown'], network.unknown] as const),
+  ];
 }
 
-function networkOf(name: string, text: NetworkConfig, farm: FarmConfig, unknown: UnknownPolicy, profiles: readonly Profile[]): Network {
+function networkOf(
+  name: string,
+  text: NetworkConfig,
+  farm: FarmConfig,
+  unknown: UnknownPolicy,
+  profiles: readonly Profile[],
+): Network {
   const via = text.via === undefined ? undefined : textOf(farm.networks, text.via);
   const nic = via?.interface ?? text.interface;
   if (nic === undefined) throw new Error(`network ${name} has no link`);
   return {
     name,
-    link: text.via === undefined ? { kind: 'direct', interface: nic } : { kind: 'relayed', via: text.via, interface: nic },
+    link:
+      text.via === undefined ? { kind: 'direct', interface: nic } : { kind: 'relayed', via: text.via, interface: nic },
     server: (via ?? text).address.address,
     subnet: { address: networkAddress(text.address), prefix: text.address.prefix },
     range: text.range,
@@ -106,7 +149,13 @@ function policyOf(scope: string, text: UnknownPolicyConfig, profiles: readonly P
   if (text.policy !== 'register') return { kind: text.policy };
   const profile = profiles.find(({ name }) => name === (text.profile ?? 'default'));
   if (profile === undefined) throw new Error(`profile ${text.profile} was not checked`);
-  return { kind: 'register', limit: text.limit ?? registerDefaults.limit, windowSeconds: text.window ?? registerDefaults.windowSeconds, profile, scope };
+  return {
+    kind: 'register',
+    limit: text.limit ?? registerDefaults.limit,
+    windowSeconds: text.window ?? registerDefaults.windowSeconds,
+    profile,
+    scope,
+  };
 }
 
 /** Builds the nodes, sorted by id, and collects their validation errors. */
@@ -126,12 +175,23 @@ function nodesOf(
     const network = findNetwork(text.ip);
     const profile = byName.get(text.profile);
     errors.push(...validateNode(name, text, network));
-    if (profile === undefined) errors.push({ path: ['nodes', name, 'profile'], message: noProfile(text.profile, [...byName.keys()]) });
+    if (profile === undefined)
+      errors.push({ path: ['nodes', name, 'profile'], message: noProfile(text.profile, [...byName.keys()]) });
     if (network === undefined || profile === undefined) continue;
     const { id, ip, options } = text;
     const tags = text.tags.length === 0 ? profile.tags : [...new Set([...text.tags, ...profile.tags])];
     const vars = varsOf(name, text.vars, profile, tags);
-    nodes.push({ name, id, ...identityOf(text), address: ip, network, profile: profileFor(name, text, profile, farm.profiles), tags, vars, options });
+    nodes.push({
+      name,
+      id,
+      ...identityOf(text),
+      address: ip,
+      network,
+      profile: profileFor(name, text, profile, farm.profiles),
+      tags,
+      vars,
+      options,
+    });
   }
   return nodes.sort((a, b) => a.id - b.id);
 }

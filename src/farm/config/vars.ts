@@ -48,8 +48,14 @@ export function varsLayers({
   vars,
   profiles,
   tags,
-}: VarsText): (node: string, own: Vars | undefined, profile: Lineage, tagged: readonly string[]) => readonly VarsLayer[] {
-  const layer = (where: string, said: Vars | undefined): readonly VarsLayer[] => (said === undefined ? [] : [{ where, vars: said }]);
+}: VarsText): (
+  node: string,
+  own: Vars | undefined,
+  profile: Lineage,
+  tagged: readonly string[],
+) => readonly VarsLayer[] {
+  const layer = (where: string, said: Vars | undefined): readonly VarsLayer[] =>
+    said === undefined ? [] : [{ where, vars: said }];
   const known = new Map<string, readonly VarsLayer[]>();
   return (node, own, { name, ancestors }, tagged) => {
     const group = [name, ...tagged].join(' ');
@@ -88,7 +94,10 @@ export interface ResolvedVar {
 }
 
 /** Merges layers, most specific first. Maps merge recursively; otherwise the first value wins. */
-export function mergeVars(layers: readonly VarsLayer[]): { readonly vars: Vars; readonly said: readonly ResolvedVar[] } {
+export function mergeVars(layers: readonly VarsLayer[]): {
+  readonly vars: Vars;
+  readonly said: readonly ResolvedVar[];
+} {
   const said: ResolvedVar[] = [];
   const vars = mergeValues(
     layers.map(({ where, vars: value }) => ({ from: where, value })),
@@ -107,10 +116,14 @@ function mergeValues(values: readonly Omit<ResolvedVar, 'key'>[], key: string, s
   }
   // A non-map value hides all later layers.
   const end = values.findIndex(({ value }) => !isVars(value));
-  const maps = (end < 0 ? values : values.slice(0, end)).flatMap(({ from, value }) => (isVars(value) ? [{ from, value }] : []));
+  const maps = (end < 0 ? values : values.slice(0, end)).flatMap(({ from, value }) =>
+    isVars(value) ? [{ from, value }] : [],
+  );
   const names = new Set(maps.toReversed().flatMap(({ value }) => Object.keys(value)));
   const parts = [...names].map((name): [string, Var] => {
-    const given = maps.flatMap(({ from, value }) => (Object.hasOwn(value, name) ? [{ from, value: value[name] ?? null }] : []));
+    const given = maps.flatMap(({ from, value }) =>
+      Object.hasOwn(value, name) ? [{ from, value: value[name] ?? null }] : [],
+    );
     return [name, mergeValues(given, `${key}.${name}`, said)];
   });
   return Object.fromEntries(parts.filter(([, part]) => part !== null));

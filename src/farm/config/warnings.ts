@@ -11,9 +11,14 @@ export interface ConfigWarning {
   readonly remedy: string;
 }
 
-/** Returns the reason why no new node can have this name, or undefined. A farm of an earlier version may have such a node. */
+/**
+ * Returns the reason why no new node can have this name, or undefined. A farm of an earlier version may have such a
+ * node.
+ */
 export function ambiguousName(name: string): string | undefined {
-  return name.toLowerCase() === everyNode ? `${name} is the word for all nodes in every command: choose another name` : undefined;
+  return name.toLowerCase() === everyNode
+    ? `${name} is the word for all nodes in every command: choose another name`
+    : undefined;
 }
 
 export function configWarnings(farm: Pick<Farm, 'nodes' | 'httpPort'>): readonly ConfigWarning[] {
@@ -52,7 +57,10 @@ function commandLineWarnings({ nodes, httpPort }: Pick<Farm, 'nodes' | 'httpPort
 
 function planOf({ name, mac, address, network, profile }: Node, httpPort: number): BootPlan {
   const image = { name: profile.image, version: '0'.repeat(12) };
-  const root = profile.root === 'nfs' ? ({ kind: 'nfs' } as const) : ({ kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9 } as const);
+  const root =
+    profile.root === 'nfs'
+      ? ({ kind: 'nfs' } as const)
+      : ({ kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9 } as const);
   const { kernelArgs, loader, boot: action } = profile;
   return { node: name, mac, address, server: network.server, httpPort, image, kernelArgs, root, loader, action };
 }

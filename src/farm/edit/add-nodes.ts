@@ -1,15 +1,23 @@
-import { toValidationIssues, describeZodIssue, didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
+import { describeZodIssue, didYouMean, toValidationIssues } from '../../base/validation-errors.ts';
 import { parseFarm } from '../config/config.ts';
-import { ambiguousName } from '../config/warnings.ts';
-import { identityFromMacs, macsOf, type Farm, identityText, type Node, hostLabelPattern, serverName } from '../config/farm.ts';
 import { identitiesOf, nodeNameErrors } from '../config/consistency.ts';
+import {
+  type Farm,
+  hostLabelPattern,
+  identityFromMacs,
+  identityText,
+  macsOf,
+  type Node,
+  serverName,
+} from '../config/farm.ts';
 import { keysAt, nodeSchema, tagNamePattern } from '../config/schema.ts';
+import { ambiguousName } from '../config/warnings.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
-import { changeNodes, insertNodes, type NodeChange, type NodeEntry } from './nodes-text.ts';
-import type { Refusal } from './refusal.ts';
 import type { NewNode } from './node-allocator.ts';
 import { hasPrivateTree, NodeAllocator } from './node-allocator.ts';
+import { changeNodes, insertNodes, type NodeChange, type NodeEntry } from './nodes-text.ts';
+import type { Refusal } from './refusal.ts';
 
 export interface AddedNodes extends EditedConfig {
   readonly added: readonly Node[];
@@ -38,18 +46,27 @@ export interface Planned {
 
 export function insertPlanned(text: string, planned: readonly Planned[]): string {
   const entries = planned.map(({ entry }) => entry);
-  const extras = planned.flatMap(({ entry, machine: { extra } }) => (extra === undefined ? [] : [[entry.name, extra] as const]));
+  const extras = planned.flatMap(({ entry, machine: { extra } }) =>
+    extra === undefined ? [] : [[entry.name, extra] as const],
+  );
   return changeNodes(insertNodes(text, entries), new Map(extras));
 }
 
 export function addedNodes(directory: string, edited: EditedConfig, planned: readonly Planned[]): AddedNodes {
   const names = new Set(planned.map(({ entry }) => entry.name));
   const added = edited.farm.nodes.filter(({ name }) => names.has(name));
-  return { ...edited, added, inheriting: added.map(({ name }) => name).filter((name) => hasPrivateTree(directory, name)) };
+  return {
+    ...edited,
+    added,
+    inheriting: added.map(({ name }) => name).filter((name) => hasPrivateTree(directory, name)),
+  };
 }
 
 /** Reserves all explicit values before allocating, so that no machine gets a later entry's address. */
-export function planNodes(farm: Farm, machines: readonly NewNode[]): { readonly planned: readonly Planned[]; readonly refused: ReadonlyMap<NewNode, Refusal> } {
+export function planNodes(
+  farm: Farm,
+  machines: readonly NewNode[],
+): { readonly planned: readonly Planned[]; readonly refused: ReadonlyMap<NewNode, Refusal> } {
   const taken = new NodeAllocator(farm);
   const refused = new Map<NewNode, Refusal>();
   const refuse = (machine: NewNode, reasons: readonly FarmError[]): void => {
@@ -96,9 +113,17 @@ function validateMachine(farm: Farm, machine: NewNode): readonly FarmError[] {
   const { name, profile, network, tags = [], extra } = machine;
   const errors: FarmError[] = [];
   if (identitiesOf(machine).length === 0)
-    errors.push(new FarmError('node.identity', 'nothing says which machine it is', 'give its MAC address, client id, GUID or relay port'));
+    errors.push(
+      new FarmError(
+        'node.identity',
+        'nothing says which machine it is',
+        'give its MAC address, client id, GUID or relay port',
+      ),
+    );
   if (name !== undefined && !hostLabelPattern.test(name))
-    errors.push(new FarmError('node.name', `"${name}" is not a host name`, 'use letters, digits and inner hyphens, at most 63'));
+    errors.push(
+      new FarmError('node.name', `"${name}" is not a host name`, 'use letters, digits and inner hyphens, at most 63'),
+    );
   else if (name !== undefined) {
     const ambiguous = ambiguousName(name);
     if (ambiguous !== undefined) errors.push(new FarmError('node.name', ambiguous));
@@ -106,13 +131,31 @@ function validateMachine(farm: Farm, machine: NewNode): readonly FarmError[] {
   }
   const profiles = farm.profiles.map((known) => known.name);
   if (profile !== undefined && !profiles.includes(profile))
-    errors.push(new FarmError('node.profile', `there is no profile ${profile}${didYouMean(profile, profiles)}`, `profiles of farm.yaml: ${profiles.join(', ')}`));
+    errors.push(
+      new FarmError(
+        'node.profile',
+        `there is no profile ${profile}${didYouMean(profile, profiles)}`,
+        `profiles of farm.yaml: ${profiles.join(', ')}`,
+      ),
+    );
   const networks = farm.networks.map((known) => known.name);
   if (network !== undefined && !networks.includes(network))
-    errors.push(new FarmError('node.network', `there is no network ${network}${didYouMean(network, networks)}`, `networks of farm.yaml: ${networks.join(', ')}`));
+    errors.push(
+      new FarmError(
+        'node.network',
+        `there is no network ${network}${didYouMean(network, networks)}`,
+        `networks of farm.yaml: ${networks.join(', ')}`,
+      ),
+    );
   for (const tag of tags)
     if (!tagNamePattern.test(tag))
-      errors.push(new FarmError('node.value', `"${tag}" is not a tag`, 'use letters, digits, dots, hyphens and underscores, at most 63'));
+      errors.push(
+        new FarmError(
+          'node.value',
+          `"${tag}" is not a tag`,
+          'use letters, digits, dots, hyphens and underscores, at most 63',
+        ),
+      );
   for (const message of extra === undefined ? [] : extraKeyErrors(extra))
     errors.push(new FarmError('node.value', message, 'docs/reference/farm.yaml.md describes every key'));
   return errors;

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { InvalidConfigError, parseFarm } from '../config/config.ts';
 import { backupHolder, privateDirectory, uploadDirectory } from '../config/directory.ts';
-import { ambiguousName } from '../config/warnings.ts';
 import type { Farm, Node } from '../config/farm.ts';
 import { expandNames, foldNames } from '../config/host-range.ts';
-import { isServed } from './control-client.ts';
+import { ambiguousName } from '../config/warnings.ts';
 import { lockHolder } from './config-lock.ts';
+import { isServed } from './control-client.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
 
@@ -20,16 +20,26 @@ export interface WantedChange {
 }
 
 /** Updates the nodes that `chosen` selects under the lock. Throws `node.value` if the result is invalid. */
-export function setNodes(directory: string, chosen: (farm: Farm) => readonly Node[], change: WantedChange, dryRun: boolean): Promise<EditedConfig> {
+export function setNodes(
+  directory: string,
+  chosen: (farm: Farm) => readonly Node[],
+  change: WantedChange,
+  dryRun: boolean,
+): Promise<EditedConfig> {
   return edit(directory, dryRun, (text, farm) =>
     changeNodes(
       text,
       new Map(
         chosen(farm).map((node): [string, NodeChange] => {
           const set = change.values['tags'];
-          const own = Array.isArray(set) ? set.map(String) : 'tags' in change.values ? [] : node.tags.filter((tag) => !node.profile.tags.includes(tag));
+          const own = Array.isArray(set)
+            ? set.map(String)
+            : 'tags' in change.values
+              ? []
+              : node.tags.filter((tag) => !node.profile.tags.includes(tag));
           const tags = [...new Set([...own, ...change.tag])].filter((tag) => !change.untag.includes(tag));
-          const tagged = change.tag.length + change.untag.length === 0 ? {} : { tags: tags.length === 0 ? undefined : tags };
+          const tagged =
+            change.tag.length + change.untag.length === 0 ? {} : { tags: tags.length === 0 ? undefined : tags };
           return [node.name, { ...change.values, ...tagged }];
         }),
       ),
@@ -53,7 +63,10 @@ export async function deleteNodes(
   return { ...edited, removed };
 }
 
-/** Renames nodes to `to` (`rack1n[1-20]`) and moves their data. Throws `node.names` on a count mismatch, `node.serving` if the data is in use, and `node.kept` if the target exists. */
+/**
+ * Renames nodes to `to` (`rack1n[1-20]`) and moves their data. Throws `node.names` on a count mismatch, `node.serving`
+ * if the data is in use, and `node.kept` if the target exists.
+ */
 export async function nameNodes(
   directory: string,
   chosen: (farm: Farm) => readonly Node[],
@@ -87,8 +100,15 @@ function nodeDataPaths(directory: string, name: string): readonly string[] {
   return [privateDirectory(directory, name), join(uploadDirectory(directory), name)];
 }
 
-/** Throws if the files of `names` cannot move to their new names. `all` has every node that is renamed at the same time. */
-export function assertDataMovable(directory: string, names: ReadonlyMap<string, string>, served: boolean, all = names): void {
+/**
+ * Throws if the files of `names` cannot move to their new names. `all` has every node that is renamed at the same time.
+ */
+export function assertDataMovable(
+  directory: string,
+  names: ReadonlyMap<string, string>,
+  served: boolean,
+  all = names,
+): void {
   const hasData = (name: string): boolean => nodeDataPaths(directory, name).some(existsSync);
   const held = [...names.keys()].filter(hasData);
   if (held.length > 0 && served) {
@@ -100,7 +120,11 @@ export function assertDataMovable(directory: string, names: ReadonlyMap<string, 
   }
   const reader = lockHolder(backupHolder(directory));
   if (held.length > 0 && reader !== undefined) {
-    throw new FarmError('node.serving', `${reader} makes a backup of what ${foldNames(held)} has written`, 'rename when it has ended');
+    throw new FarmError(
+      'node.serving',
+      `${reader} makes a backup of what ${foldNames(held)} has written`,
+      'rename when it has ended',
+    );
   }
   const left = [...names.values()].filter((name) => !all.has(name) && hasData(name));
   if (left.length > 0) throw leftoverDataError(left);
@@ -108,25 +132,40 @@ export function assertDataMovable(directory: string, names: ReadonlyMap<string, 
 
 /** A renamed node must not inherit data left under its new name. */
 function leftoverDataError(names: readonly string[]): FarmError {
-  return new FarmError('node.kept', `something is kept under the name ${foldNames(names)} already, of a node that is gone`, 'wipe it first: farm private wipe');
+  return new FarmError(
+    'node.kept',
+    `something is kept under the name ${foldNames(names)} already, of a node that is gone`,
+    'wipe it first: farm private wipe',
+  );
 }
 
 /** Moves in two steps, because nodes may swap names. */
 export function moveNodeData(directory: string, names: ReadonlyMap<string, string>): void {
   const moves = [...names].flatMap(([from, to]) => {
     const targets = nodeDataPaths(directory, to);
-    return nodeDataPaths(directory, from).flatMap((path, index) => (existsSync(path) ? [{ path, beside: `${path}.renamed`, target: targets[index] ?? path }] : []));
+    return nodeDataPaths(directory, from).flatMap((path, index) =>
+      existsSync(path) ? [{ path, beside: `${path}.renamed`, target: targets[index] ?? path }] : [],
+    );
   });
   for (const { path, beside } of moves) renameSync(path, beside);
   for (const { beside, target } of moves) renameSync(beside, target);
 }
 
-async function edit(directory: string, dryRun: boolean, change: (text: string, farm: Farm) => string): Promise<EditedConfig> {
+async function edit(
+  directory: string,
+  dryRun: boolean,
+  change: (text: string, farm: Farm) => string,
+): Promise<EditedConfig> {
   try {
     return await editConfig(directory, (text) => change(text, parseFarm(text, directory)), dryRun);
   } catch (error) {
     if (!(error instanceof InvalidConfigError)) throw error;
     // Strip positions: they refer to text that was never written.
-    throw new FarmError('node.value', error.withoutPositions, 'nothing was changed; docs/reference/farm.yaml.md describes every key', error);
+    throw new FarmError(
+      'node.value',
+      error.withoutPositions,
+      'nothing was changed; docs/reference/farm.yaml.md describes every key',
+      error,
+    );
   }
 }

@@ -8,11 +8,21 @@ import { processStartTime } from '../../base/process-start.ts';
 /** Longer than any edit of a large farm. */
 const lockTimeoutMs = 10_000;
 const retryIntervalMs = 20;
-/** Milliseconds after which an unreadable lock is taken over. Version 0.1.0 makes an empty file first, and then writes its process id into that. */
+/**
+ * Milliseconds after which an unreadable lock is taken over. Version 0.1.0 makes an empty file first, and then writes
+ * its process id into that.
+ */
 const unreadableLockTimeoutMs = 500;
 
-/** Runs `change` under the lock `path`, waiting asynchronously. `change` is synchronous, so a process never meets its own lock. Throws `FarmError` `config.locked` after `lockTimeoutMs`. */
-export async function underLock<Result>(path: string, change: () => Result, work = 'changing farm.yaml'): Promise<Result> {
+/**
+ * Runs `change` under the lock `path`, waiting asynchronously. `change` is synchronous, so a process never meets its
+ * own lock. Throws `FarmError` `config.locked` after `lockTimeoutMs`.
+ */
+export async function underLock<Result>(
+  path: string,
+  change: () => Result,
+  work = 'changing farm.yaml',
+): Promise<Result> {
   for (let waited = 0; ; waited += retryIntervalMs) {
     const holder = takeLock(path, waited >= unreadableLockTimeoutMs);
     if (holder === undefined) {
@@ -23,7 +33,11 @@ export async function underLock<Result>(path: string, change: () => Result, work
       }
     }
     if (waited >= lockTimeoutMs) {
-      throw new FarmError('config.locked', `${holder} is ${work}`, `try again when it has ended; if it has ended, remove its lock: ${path}`);
+      throw new FarmError(
+        'config.locked',
+        `${holder} is ${work}`,
+        `try again when it has ended; if it has ended, remove its lock: ${path}`,
+      );
     }
     await delay(retryIntervalMs);
   }

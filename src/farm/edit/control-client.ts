@@ -14,8 +14,16 @@ export interface ControlResponse {
   readonly text: string;
 }
 
-/** Sends a GET, or a POST of `body`. Returns undefined if no server runs. Throws `FarmError` `serve.silent`, `serve.denied`. */
-export async function callServer(farm: string, path: string, timeoutMs: number, body?: string): Promise<ControlResponse | undefined> {
+/**
+ * Sends a GET, or a POST of `body`. Returns undefined if no server runs. Throws `FarmError` `serve.silent`,
+ * `serve.denied`.
+ */
+export async function callServer(
+  farm: string,
+  path: string,
+  timeoutMs: number,
+  body?: string,
+): Promise<ControlResponse | undefined> {
   const pending = new Promise<ControlResponse>((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST';
     const outgoing = request({ socketPath: controlSocket(farm), path, method, timeout: timeoutMs }, (response) => {
@@ -24,7 +32,11 @@ export async function callServer(farm: string, path: string, timeoutMs: number, 
       response.on('error', reject);
       response.on('end', () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }));
     });
-    const silent = new FarmError('serve.silent', 'farm serve runs, but does not answer', 'was it stopped with Ctrl-Z? resume it with fg, or restart it');
+    const silent = new FarmError(
+      'serve.silent',
+      'farm serve runs, but does not answer',
+      'was it stopped with Ctrl-Z? resume it with fg, or restart it',
+    );
     outgoing.on('timeout', () => outgoing.destroy(silent));
     outgoing.on('error', reject);
     outgoing.end(body);
@@ -39,7 +51,12 @@ export function parseControlResponse<Value>({ text }: ControlResponse, read: (va
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
     const hint = 'it may be of another version: restart farm serve';
-    throw new FarmError('serve.answer', `the running farm serve gave an answer that this command cannot read (${error.message})`, hint, error);
+    throw new FarmError(
+      'serve.answer',
+      `the running farm serve gave an answer that this command cannot read (${error.message})`,
+      hint,
+      error,
+    );
   }
 }
 
@@ -62,5 +79,10 @@ function rethrowUnlessAbsent(farm: string, error: unknown): undefined {
   const code = systemCode(error);
   if (code === 'ECONNREFUSED' || code === 'ENOENT' || code === 'EINVAL') return undefined;
   if (code !== 'EACCES') throw error;
-  throw new FarmError('serve.denied', `this user may not ask farm serve: ${stateDirectory(farm)} belongs to another`, runAsServerHint, error);
+  throw new FarmError(
+    'serve.denied',
+    `this user may not ask farm serve: ${stateDirectory(farm)} belongs to another`,
+    runAsServerHint,
+    error,
+  );
 }

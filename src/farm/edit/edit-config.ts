@@ -17,7 +17,7 @@ import {
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
-import { encodeLossless, decodeLossless } from '../../base/lossless-text.ts';
+import { decodeLossless, encodeLossless } from '../../base/lossless-text.ts';
 import { parseFarm } from '../config/config.ts';
 import { configFile } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
@@ -33,8 +33,15 @@ export interface EditedConfig {
   readonly after: string;
 }
 
-/** Applies `edit` to farm.yaml; `dryRun` skips the write. Throws `edit`'s errors, or `config.*` for an invalid result, leaving the file unchanged. */
-export async function editConfig(directory: string, edit: (text: string) => string, dryRun = false): Promise<EditedConfig> {
+/**
+ * Applies `edit` to farm.yaml; `dryRun` skips the write. Throws `edit`'s errors, or `config.*` for an invalid result,
+ * leaving the file unchanged.
+ */
+export async function editConfig(
+  directory: string,
+  edit: (text: string) => string,
+  dryRun = false,
+): Promise<EditedConfig> {
   const path = join(directory, configFile);
   const change = (): EditedConfig => {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {

@@ -1,7 +1,17 @@
 // Implements `farm init`: derives network defaults from the local NICs and writes a commented farm.yaml.
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { broadcastAddress, type Cidr, type Ipv4, inNetwork, ipv4FromNumber, ipv4Number, networkAddress, parseCidr, prefixMask } from '../../base/addresses.ts';
+import {
+  broadcastAddress,
+  type Cidr,
+  type Ipv4,
+  inNetwork,
+  ipv4FromNumber,
+  ipv4Number,
+  networkAddress,
+  parseCidr,
+  prefixMask,
+} from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/make-directory.ts';
 import { parseFarm } from '../config/config.ts';
@@ -35,7 +45,9 @@ export interface InitResult {
 }
 
 /** Rarely used RFC 1918 networks for a NIC without an address. The first without a conflict is used. */
-const fallbackAddresses = ['10.11.0.1', '172.22.11.1', '192.168.211.1'].map((address): Cidr => ({ address: address as Ipv4, prefix: 24 }));
+const fallbackAddresses = ['10.11.0.1', '172.22.11.1', '192.168.211.1'].map(
+  (address): Cidr => ({ address: address as Ipv4, prefix: 24 }),
+);
 
 /** Self-assigned addresses (RFC 3927), which may change on reboot. */
 const linkLocal: Cidr = { address: '169.254.0.0' as Ipv4, prefix: 16 };
@@ -51,7 +63,11 @@ export const defaultImage = 'debian-13';
 export function assertNoFarm(directory: string): void {
   const path = resolve(directory);
   if (existsSync(join(path, configFile))) {
-    throw new FarmError('farm.exists', `${path} is a farm already`, `edit ${join(path, configFile)}, or name another directory`);
+    throw new FarmError(
+      'farm.exists',
+      `${path} is a farm already`,
+      `edit ${join(path, configFile)}, or name another directory`,
+    );
   }
 }
 
@@ -78,9 +94,17 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
 
 function chooseInterface(options: InitOptions, local: readonly LocalInterface[], proposals: string[]): LocalInterface {
   if (options.interface !== undefined)
-    return local.find(({ name }) => name === options.interface) ?? { name: options.interface, addresses: [], hasDefaultRoute: false };
+    return (
+      local.find(({ name }) => name === options.interface) ?? {
+        name: options.interface,
+        addresses: [],
+        hasDefaultRoute: false,
+      }
+    );
   // The nodes are most likely on a NIC without the default route.
-  const spare = local.find((nic) => !nic.hasDefaultRoute && assignedAddresses(nic).length > 0) ?? local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
+  const spare =
+    local.find((nic) => !nic.hasDefaultRoute && assignedAddresses(nic).length > 0) ??
+    local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
   const chosen = spare ?? local[0];
   if (chosen === undefined) {
     proposals.push('interface eth0: this machine has no network card besides loopback');
@@ -98,19 +122,40 @@ function whyChosen(chosen: LocalInterface, local: readonly LocalInterface[]): st
   return `a NIC without the default route${others.length === 0 ? '' : `; there are others, for --interface: ${others.join(', ')}`}`;
 }
 
-function chooseAddress(options: InitOptions, chosen: LocalInterface, local: readonly LocalInterface[], proposals: string[]): Cidr {
+function chooseAddress(
+  options: InitOptions,
+  chosen: LocalInterface,
+  local: readonly LocalInterface[],
+  proposals: string[],
+): Cidr {
   if (options.address !== undefined) {
     const address = parseCidr(options.address);
-    if (address === undefined) throw new FarmError('address.cidr', `"${options.address}" is no address with prefix length`, 'write it as 10.11.0.1/24');
+    if (address === undefined)
+      throw new FarmError(
+        'address.cidr',
+        `"${options.address}" is no address with prefix length`,
+        'write it as 10.11.0.1/24',
+      );
     return address;
   }
   const [own] = assignedAddresses(chosen);
   const used = local.flatMap(({ addresses }) => addresses);
-  const address = own ?? fallbackAddresses.find((each) => !used.some((other) => inNetwork(other, each.address) || inNetwork(each, other.address)));
-  if (address === undefined) throw new FarmError('address.cidr', 'the networks that farm would suggest are in use here', 'name a free one with --address');
+  const address =
+    own ??
+    fallbackAddresses.find(
+      (each) => !used.some((other) => inNetwork(other, each.address) || inNetwork(each, other.address)),
+    );
+  if (address === undefined)
+    throw new FarmError(
+      'address.cidr',
+      'the networks that farm would suggest are in use here',
+      'name a free one with --address',
+    );
   const text = `${address.address}/${address.prefix}`;
   const lack = chosen.addresses.length === 0 ? 'has none yet' : 'has only a link-local one, which does not last';
-  proposals.push(own === undefined ? `address ${text}: ${chosen.name} ${lack}` : `address ${text}: what ${chosen.name} has`);
+  proposals.push(
+    own === undefined ? `address ${text}: ${chosen.name} ${lack}` : `address ${text}: what ${chosen.name} has`,
+  );
   return address;
 }
 
@@ -119,7 +164,12 @@ function defaultRange(address: Cidr, proposals: string[]): string {
   const network = ipv4Number(networkAddress(address));
   const broadcast = ipv4Number(broadcastAddress(address));
   const size = (~prefixMask(address.prefix) >>> 0) + 1;
-  if (size < 4) throw new FarmError('address.cidr', `/${address.prefix} has no room for nodes`, 'use a prefix length of 30 or less, such as /24');
+  if (size < 4)
+    throw new FarmError(
+      'address.cidr',
+      `/${address.prefix} has no room for nodes`,
+      'use a prefix length of 30 or less, such as /24',
+    );
   const first = network + Math.max(1, Math.min(10, Math.floor(size / 10)));
   const text = `${ipv4FromNumber(first)}-${ipv4FromNumber(broadcast - 1)}`;
   proposals.push(`range ${text}: node addresses come from here`);
@@ -143,7 +193,15 @@ function suggestedRouter(address: Cidr): Ipv4 {
   return first === address.address ? ipv4FromNumber(ipv4Number(broadcastAddress(address)) - 1) : first;
 }
 
-function configText(values: { name: string; domain: string; interface: string; address: Cidr; range: string; image: string; loginKey: string }): string {
+function configText(values: {
+  name: string;
+  domain: string;
+  interface: string;
+  address: Cidr;
+  range: string;
+  image: string;
+  loginKey: string;
+}): string {
   return `# A farm of diskless machines. Edit by hand as you like: commands that change this file keep your comments.
 # Every key is described in docs/reference/farm.yaml.md.
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { runAsServerHint } from './control-client.ts';
 import { replaceFile } from './edit-config.ts';
@@ -35,6 +35,7 @@ export function readKey(directory: string): Buffer {
     const hint = systemCode(error) === 'EACCES' ? runAsServerHint : 'farm init makes it; restore it from a backup';
     throw new FarmError('key.missing', `the farm's key ${path} cannot be read: ${errorMessage(error)}`, hint, error);
   }
-  if (!keyPattern.test(text)) throw new FarmError('key.invalid', `${path} holds no key`, 'it must be 64 hex digits; restore it from a backup');
+  if (!keyPattern.test(text))
+    throw new FarmError('key.invalid', `${path} holds no key`, 'it must be 64 hex digits; restore it from a backup');
   return Buffer.from(text, 'hex');
 }

@@ -1,10 +1,10 @@
 // Matches imported machines to existing nodes and computes the differences.
 import { isDeepStrictEqual } from 'node:util';
-import { identityFromMacs, macsOf, type Node } from '../config/farm.ts';
 import { identitiesOf } from '../config/consistency.ts';
+import { identityFromMacs, macsOf, type Node } from '../config/farm.ts';
 import { clientIdText } from '../config/identifiers.ts';
-import { type NodeChange, relayPortValue } from './nodes-text.ts';
 import type { NewNode } from './node-allocator.ts';
+import { type NodeChange, relayPortValue } from './nodes-text.ts';
 
 /** A value that a list changes, by its key in farm.yaml or `name`. */
 export interface Difference {
@@ -13,7 +13,10 @@ export interface Difference {
   readonly after: unknown;
 }
 
-/** Matches one-to-one by identifier, or by name and address (a replaced NIC). A name alone is not enough: another room may have its own pc1. */
+/**
+ * Matches one-to-one by identifier, or by name and address (a replaced NIC). A name alone is not enough: another room
+ * may have its own pc1.
+ */
 export function knownMachines(nodes: readonly Node[], machines: readonly NewNode[]): ReadonlyMap<NewNode, Node> {
   const identities = new Map(nodes.flatMap((node) => identitiesOf(node).map(({ word }) => [word, node] as const)));
   const names = new Map(nodes.map((node) => [node.name.toLowerCase(), node]));
@@ -21,7 +24,15 @@ export function knownMachines(nodes: readonly Node[], machines: readonly NewNode
     const named = names.get(machine.name?.toLowerCase() ?? '');
     const [identified] = identitiesOf(machine).flatMap(({ word }) => identities.get(word) ?? []);
     const byNameAndAddress = named?.address === machine.address ? named : undefined;
-    return { machine, bestFirst: [byNameAndAddress === identified ? byNameAndAddress : undefined, byNameAndAddress, named === identified ? named : undefined, identified] };
+    return {
+      machine,
+      bestFirst: [
+        byNameAndAddress === identified ? byNameAndAddress : undefined,
+        byNameAndAddress,
+        named === identified ? named : undefined,
+        identified,
+      ],
+    };
   });
   const known = new Map<NewNode, Node>();
   const free = new Set(nodes);
@@ -34,8 +45,15 @@ export function knownMachines(nodes: readonly Node[], machines: readonly NewNode
   return known;
 }
 
-/** Returns the node with the values that the list has for it, and how they differ. `written` is the node as farm.yaml has it. */
-export function updatedNode(node: Node, written: NodeChange, listed: NewNode): { readonly machine: NewNode; readonly differences: readonly Difference[] } {
+/**
+ * Returns the node with the values that the list has for it, and how they differ. `written` is the node as farm.yaml
+ * has it.
+ */
+export function updatedNode(
+  node: Node,
+  written: NodeChange,
+  listed: NewNode,
+): { readonly machine: NewNode; readonly differences: readonly Difference[] } {
   const { mac: _mac, otherMacs: _otherMacs, ...values } = listed;
   const { name, id, address, clientId, uuid, relayPort } = node;
   const present = {
@@ -54,7 +72,11 @@ export function updatedNode(node: Node, written: NodeChange, listed: NewNode): {
     address: listed.address ?? address,
     network: undefined,
   };
-  const before: NodeChange = { ...written, ...valuesOf({ ...node, profile: node.profile.name, network: undefined }), tags: written['tags'] };
+  const before: NodeChange = {
+    ...written,
+    ...valuesOf({ ...node, profile: node.profile.name, network: undefined }),
+    tags: written['tags'],
+  };
   const differences = Object.entries({ ...listed.extra, ...valuesOf(machine) })
     .filter(([key, after]) => after !== undefined && !isDeepStrictEqual(before[key], after))
     .map(([key, after]) => ({ key, before: before[key], after }));

@@ -1,4 +1,5 @@
-// Adds, changes and removes entries of a map in the text of farm.yaml, such as `nodes:`, and leaves everything else as it is.
+// Adds, changes and removes entries of a map in the text of farm.yaml, such as `nodes:`, and leaves everything else as
+// it is.
 import { type Document, isMap, isNode, isScalar, parseDocument } from 'yaml';
 
 /** Appends one-line entries to the map `key`, creating it if missing. */
@@ -8,7 +9,8 @@ export function insertEntries(text: string, key: string, lines: readonly string[
   const map = parseDocument(text, { uniqueKeys: false }).get(key, true);
   if (isMap(map) && map.range && map.items.length > 0) {
     const last = map.items.at(-1)?.value;
-    const end = text.slice(0, isNode(last) && last.range ? last.range[1] : map.range[1]).trimEnd().length; // a block map ends with a newline
+    // A block map ends with a newline.
+    const end = text.slice(0, isNode(last) && last.range ? last.range[1] : map.range[1]).trimEnd().length;
     if (map.flow) return `${text.slice(0, end)}, ${lines.join(', ')}${text.slice(end)}`;
     const indent = map.range[0] - 1 - text.lastIndexOf('\n', map.range[0] - 1);
     const at = lineEnd(text, end);
@@ -50,7 +52,10 @@ export function entrySpans(text: string, name: string): ReadonlyMap<string, Entr
       const first = isNode(key) && key.range ? key.range[0] : 0;
       // A block map's range includes its newline; the next entry's comments may follow.
       const last = isNode(value) && value.range ? text.slice(0, value.range[1]).trimEnd().length : first;
-      return [String(isScalar(key) ? key.value : key), { start: text.lastIndexOf('\n', first) + 1, end: lineEnd(text, last) }];
+      return [
+        String(isScalar(key) ? key.value : key),
+        { start: text.lastIndexOf('\n', first) + 1, end: lineEnd(text, last) },
+      ];
     }),
   );
 }
@@ -92,14 +97,17 @@ export function rewriteEntry(block: string, change: (document: Document) => void
   const document = parseDocument(block);
   change(document);
   const newline = block.includes('\r\n') ? '\r\n' : '\n';
-  return document
-    .toString({ lineWidth: 0, flowCollectionPadding: true, verifyAliasOrder: false }) // the anchor may be in another entry
-    .trimEnd()
-    .split('\n')
-    .map((line) => (line === '' ? line : indent + line))
-    .join(newline)
-    .replace(/\\udc([89a-f][0-9a-f])/g, (escaped, byte: string) =>
-      // The YAML library escapes non-UTF-8 bytes in double-quoted strings; restore them.
-      /\p{Surrogate}/u.test(block) ? String.fromCharCode(0xdc00 + Number.parseInt(byte, 16)) : escaped,
-    );
+  return (
+    document
+      // The anchor may be in another entry.
+      .toString({ lineWidth: 0, flowCollectionPadding: true, verifyAliasOrder: false })
+      .trimEnd()
+      .split('\n')
+      .map((line) => (line === '' ? line : indent + line))
+      .join(newline)
+      .replace(/\\udc([89a-f][0-9a-f])/g, (escaped, byte: string) =>
+        // The YAML library escapes non-UTF-8 bytes in double-quoted strings; restore them.
+        /\p{Surrogate}/u.test(block) ? String.fromCharCode(0xdc00 + Number.parseInt(byte, 16)) : escaped,
+      )
+  );
 }

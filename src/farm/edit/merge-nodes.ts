@@ -3,13 +3,13 @@ import { FarmError } from '../../base/errors.ts';
 import { parseFarm } from '../config/config.ts';
 import type { Farm } from '../config/farm.ts';
 import { type AddedNodes, addedNodes, insertPlanned, type Planned, planNodes } from './add-nodes.ts';
+import { assertDataMovable, moveNodeData } from './change-nodes.ts';
 import { isServed } from './control-client.ts';
-import { moveNodeData, assertDataMovable } from './change-nodes.ts';
 import { editConfig } from './edit-config.ts';
 import { type Difference, knownMachines, updatedNode } from './known-machines.ts';
+import type { NewNode } from './node-allocator.ts';
 import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
-import type { NewNode } from './node-allocator.ts';
 
 /** A node that the list has too, by its name before the import. */
 export interface KnownNode {
@@ -42,16 +42,27 @@ export async function mergeNodes(
   return { ...addedNodes(directory, edited, merge.planned), known: merge.known, refused: merge.refused };
 }
 
-/** Plans known machines as removed and re-added, so that they can swap addresses. A rejected one keeps its old values, which requires replanning. */
+/**
+ * Plans known machines as removed and re-added, so that they can swap addresses. A rejected one keeps its old values,
+ * which requires replanning.
+ */
 function planMerge(farm: Farm, text: string, machines: readonly NewNode[], served: boolean): Merge {
   const written = nodesAsWritten(text);
   const left = new Set(machines);
   const refused: Refusal[] = [];
   for (;;) {
     const nodes = knownMachines(farm.nodes, [...left]);
-    const known = [...nodes].map(([listed, node]) => ({ listed, name: node.name, ...updatedNode(node, Object(written[node.name]), listed) }));
+    const known = [...nodes].map(([listed, node]) => ({
+      listed,
+      name: node.name,
+      ...updatedNode(node, Object(written[node.name]), listed),
+    }));
     // Unchanged nodes go first, so that a conflict is blamed on the changed one.
-    const returning = new Set([...known].sort((a, b) => Number(changesUniqueKey(a)) - Number(changesUniqueKey(b))).map(({ machine }) => machine));
+    const returning = new Set(
+      [...known]
+        .sort((a, b) => Number(changesUniqueKey(a)) - Number(changesUniqueKey(b)))
+        .map(({ machine }) => machine),
+    );
     const away = new Set(nodes.values());
     const others = { ...farm, nodes: farm.nodes.filter((node) => !away.has(node)) };
     const plan = planNodes(others, [...returning, ...[...left].filter((machine) => !nodes.has(machine))]);
@@ -64,7 +75,11 @@ function planMerge(farm: Farm, text: string, machines: readonly NewNode[], serve
       left.delete(listed);
     }
     if (left.size < count) continue;
-    return { planned: plan.planned.filter(({ machine }) => !returning.has(machine)), known, refused: [...refused, ...plan.refused.values()] };
+    return {
+      planned: plan.planned.filter(({ machine }) => !returning.has(machine)),
+      known,
+      refused: [...refused, ...plan.refused.values()],
+    };
   }
 }
 
@@ -72,7 +87,12 @@ function changesUniqueKey({ differences }: KnownNode): boolean {
   return differences.some(({ key }) => ['name', 'id', 'ip', 'mac'].includes(key));
 }
 
-function renameErrors(directory: string, name: string, names: ReadonlyMap<string, string>, served: boolean): readonly FarmError[] {
+function renameErrors(
+  directory: string,
+  name: string,
+  names: ReadonlyMap<string, string>,
+  served: boolean,
+): readonly FarmError[] {
   const wanted = names.get(name);
   if (wanted === undefined) return [];
   try {
@@ -86,7 +106,11 @@ function renameErrors(directory: string, name: string, names: ReadonlyMap<string
 
 /** Returns the new names of nodes by their old ones. */
 export function newNames(known: readonly KnownNode[]): ReadonlyMap<string, string> {
-  return new Map(known.flatMap(({ name, differences }) => differences.filter(({ key }) => key === 'name').map(({ after }) => [name, String(after)])));
+  return new Map(
+    known.flatMap(({ name, differences }) =>
+      differences.filter(({ key }) => key === 'name').map(({ after }) => [name, String(after)]),
+    ),
+  );
 }
 
 function changedText(text: string, known: readonly KnownNode[]): string {

@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import { type Ipv4, ipv4FromNumber, ipv4Number, looksReserved } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
+import { identitiesOf, nodeAddressProblem } from '../config/consistency.ts';
 import { privateDirectory } from '../config/directory.ts';
 import type { NodeIdentity } from '../config/farm.ts';
 import { type Farm, identityText, type Network } from '../config/farm.ts';
-import { nodeAddressProblem, identitiesOf } from '../config/consistency.ts';
 import { networkFinder } from '../config/registry.ts';
 import { idMax } from '../config/schema.ts';
 import type { NodeChange } from './nodes-text.ts';
@@ -64,28 +64,40 @@ export class NodeAllocator {
   private addressError(address: Ipv4, network: string | undefined): FarmError | undefined {
     const found = this.findNetwork(address);
     if (found === undefined) {
-      const all = this.farm.networks.map((each) => `${each.name} ${each.subnet.address}/${each.subnet.prefix}`).join(', ');
+      const all = this.farm.networks
+        .map((each) => `${each.name} ${each.subnet.address}/${each.subnet.prefix}`)
+        .join(', ');
       return new FarmError('node.address', `${address} is in none of the farm's networks`, `networks: ${all}`);
     }
     if (network !== undefined && found.name !== network) {
-      return new FarmError('node.address', `${address} is in network ${found.name}, not in ${network}`, 'leave one of them out');
+      return new FarmError(
+        'node.address',
+        `${address} is in network ${found.name}, not in ${network}`,
+        'leave one of them out',
+      );
     }
     const why = nodeAddressProblem(found, address);
     if (why === undefined) return undefined;
     const { range } = found;
-    return new FarmError('node.address', `${address} ${why}`, range === undefined ? 'choose another' : `choose one of ${range.first}-${range.last}`);
+    return new FarmError(
+      'node.address',
+      `${address} ${why}`,
+      range === undefined ? 'choose another' : `choose one of ${range.first}-${range.last}`,
+    );
   }
 
   nextFreeId(): number {
     do this.lastId++;
     while (this.holders.has(`id ${this.lastId}`));
-    if (this.lastId > idMax) throw new FarmError('node.full', `all ${idMax} node ids are taken`, 'remove a node that no longer exists');
+    if (this.lastId > idMax)
+      throw new FarmError('node.full', `all ${idMax} node ids are taken`, 'remove a node that no longer exists');
     return this.lastId;
   }
 
   /** Returns `n` and the id, or `n` and the first free number if that name is taken. */
   nextFreeName(id: number): string {
-    const isFree = (name: string): boolean => !this.holders.has(`name ${name}`) && !hasPrivateTree(this.farm.directory, name);
+    const isFree = (name: string): boolean =>
+      !this.holders.has(`name ${name}`) && !hasPrivateTree(this.farm.directory, name);
     if (isFree(`n${id}`)) return `n${id}`;
     do this.lastNumber++;
     while (!isFree(`n${this.lastNumber}`));
@@ -94,7 +106,9 @@ export class NodeAllocator {
 
   /** Returns the first free address in the `range` of a network. */
   nextFreeAddress(networkName: string | undefined): Ipv4 {
-    const networks = this.farm.networks.filter(({ name, range }) => range !== undefined && (networkName === undefined || name === networkName));
+    const networks = this.farm.networks.filter(
+      ({ name, range }) => range !== undefined && (networkName === undefined || name === networkName),
+    );
     for (const network of networks) {
       const address = this.nextFreeIn(network);
       if (address !== undefined) return address;
@@ -125,7 +139,10 @@ export class NodeAllocator {
   }
 }
 
-/** Returns the values of a machine that no other node may have. `word` is equal for equal values, `text` is for messages. */
+/**
+ * Returns the values of a machine that no other node may have. `word` is equal for equal values, `text` is for
+ * messages.
+ */
 function claimsOf(machine: NewNode): readonly { readonly word: string; readonly text: string }[] {
   const { name, address, id } = machine;
   return [
@@ -139,9 +156,14 @@ function claimsOf(machine: NewNode): readonly { readonly word: string; readonly 
 function duplicateError(text: string, holder: NewNode): FarmError {
   const { name, id, address, place } = holder;
   if (place !== undefined) {
-    return new FarmError('node.duplicate', `${text} belongs to ${name ?? identityText(holder)} already (${place})`, 'change one of the two, or leave it out');
+    return new FarmError(
+      'node.duplicate',
+      `${text} belongs to ${name ?? identityText(holder)} already (${place})`,
+      'change one of the two, or leave it out',
+    );
   }
-  if (name === undefined || id === undefined || address === undefined) return new FarmError('node.duplicate', `${text} is here twice`, 'leave one out');
+  if (name === undefined || id === undefined || address === undefined)
+    return new FarmError('node.duplicate', `${text} is here twice`, 'leave one out');
   const held = `belongs to ${name} already (id ${id}, ${identityText(holder)}, ${address})`;
   return new FarmError('node.duplicate', `${text} ${held}`, 'choose another, or change that node in farm.yaml');
 }

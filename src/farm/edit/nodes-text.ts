@@ -7,7 +7,7 @@ import { macsOf, type NodeIdentity, type RelayPort } from '../config/farm.ts';
 import { bytesText, clientIdText } from '../config/identifiers.ts';
 import { readNodeLines } from '../config/node-lines.ts';
 import { keepVarsSpelling } from '../config/vars.ts';
-import { editEntries, entrySpans, insertEntries, keyOf, linesBelow, type EntrySpan, rewriteEntry } from './map-text.ts';
+import { type EntrySpan, editEntries, entrySpans, insertEntries, keyOf, linesBelow, rewriteEntry } from './map-text.ts';
 
 /** A new node, with all values that farm.yaml is to have for it. */
 export interface NodeEntry extends NodeIdentity {
@@ -28,8 +28,11 @@ export function insertNodes(text: string, entries: readonly NodeEntry[]): string
 }
 
 function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags = [], ...nics }: NodeEntry): string {
-  // Quotes are needed: YAML 1.1 readers take bare digits with colons for a number in base 60, and a GUID of digits and one e for a float.
-  const port = Object.entries(relayPort ?? {}).map(([key, value]) => `${key}: ${Buffer.isBuffer(value) ? JSON.stringify(bytesText(value)) : value}`);
+  // Quotes are needed: YAML 1.1 readers take bare digits with colons for a number in base 60, and a GUID of digits and
+  // one e for a float.
+  const port = Object.entries(relayPort ?? {}).map(
+    ([key, value]) => `${key}: ${Buffer.isBuffer(value) ? JSON.stringify(bytesText(value)) : value}`,
+  );
   const fields = [
     `id: ${id}`,
     ...(nics.mac === undefined ? [] : [`mac: ${macsText(macsOf(nics))}`]),
@@ -45,7 +48,9 @@ function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags
 
 /** Returns a port as the value of `relay_port`. */
 export function relayPortValue(port: RelayPort): NodeChange {
-  return Object.fromEntries(Object.entries(port).map(([key, value]) => [key, Buffer.isBuffer(value) ? bytesText(value) : value]));
+  return Object.fromEntries(
+    Object.entries(port).map(([key, value]) => [key, Buffer.isBuffer(value) ? bytesText(value) : value]),
+  );
 }
 
 function macsText(macs: readonly Mac[]): string {
@@ -58,9 +63,15 @@ export function yamlScalarText(word: string): string {
   return isPlainText(word) ? word : JSON.stringify(word);
 }
 
-/** Returns true for a word that stays text without quotes, in YAML 1.2 and for readers of YAML 1.1, which know more numbers: 1_000, 12:30. */
+/**
+ * Returns true for a word that stays text without quotes, in YAML 1.2 and for readers of YAML 1.1, which know more
+ * numbers: 1_000, 12:30.
+ */
 function isPlainText(word: string): boolean {
-  return /^[a-z][\w-]*\d$/i.test(word) || (['1.1', '1.2'] as const).every((version) => parse(word, { version, logLevel: 'silent' }) === word);
+  return (
+    /^[a-z][\w-]*\d$/i.test(word) ||
+    (['1.1', '1.2'] as const).every((version) => parse(word, { version, logLevel: 'silent' }) === word)
+  );
 }
 
 /** New values of a node by their keys in farm.yaml, or by paths such as `vars.room`; `undefined` removes the key. */
@@ -88,11 +99,18 @@ function requireMaps(document: Document, path: readonly unknown[]): void {
     const above = document.getIn(path.slice(0, length), true);
     if (above === undefined || isMap(above)) continue;
     const key = path.slice(1, length).join('.');
-    throw new FarmError('node.value', `${key} of ${path[0]} has no names of its own`, `set it as a whole: '${key}={ name: value }'`);
+    throw new FarmError(
+      'node.value',
+      `${key} of ${path[0]} has no names of its own`,
+      `set it as a whole: '${key}={ name: value }'`,
+    );
   }
 }
 
-/** Keys whose values need quotes: bare digits are a number to YAML, and digits with colons are a number in base 60 to YAML 1.1. */
+/**
+ * Keys whose values need quotes: bare digits are a number to YAML, and digits with colons are a number in base 60 to
+ * YAML 1.1.
+ */
 const quotedKeys: ReadonlySet<string> = new Set(['mac', 'client_id', 'uuid']);
 
 function nodeOf(document: Document, key: string, present: unknown, value: unknown): unknown {
@@ -111,7 +129,8 @@ function nodeOf(document: Document, key: string, present: unknown, value: unknow
 function quoteIfNeeded(scalar: Scalar, always: boolean): void {
   if (always) scalar.type = 'QUOTE_DOUBLE';
   // The YAML library already quotes spaces and special characters.
-  if (typeof scalar.value === 'string' && /^[\w.:+-]+$/.test(scalar.value) && !isPlainText(scalar.value)) scalar.type = 'QUOTE_DOUBLE';
+  if (typeof scalar.value === 'string' && /^[\w.:+-]+$/.test(scalar.value) && !isPlainText(scalar.value))
+    scalar.type = 'QUOTE_DOUBLE';
 }
 
 /** Returns `text` with other names for nodes. `names` has the new name by the present one. */
@@ -119,8 +138,10 @@ export function renameNodes(text: string, names: ReadonlyMap<string, string>): s
   return edited(text, [...names.keys()], (block, name) => {
     const wanted = names.get(name) ?? name;
     // Match by position: node 16 may be spelled 0x10.
-    return block.replace(/^(\s*)(?:(["'])[^"']*\2|[^\s:"']+)(?=\s*:)/, (_all, before: string, quote: string | undefined) =>
-      quote === undefined ? `${before}${yamlScalarText(wanted)}` : `${before}${quote}${wanted}${quote}`,
+    return block.replace(
+      /^(\s*)(?:(["'])[^"']*\2|[^\s:"']+)(?=\s*:)/,
+      (_all, before: string, quote: string | undefined) =>
+        quote === undefined ? `${before}${yamlScalarText(wanted)}` : `${before}${quote}${wanted}${quote}`,
     );
   });
 }
@@ -131,12 +152,17 @@ export function removeNodes(text: string, names: readonly string[]): string {
 }
 
 /** Replaces the lines of each node by the result of `edit`, or removes them if that is undefined. */
-function edited(text: string, names: readonly string[], edit: (block: string, name: string) => string | undefined): string {
+function edited(
+  text: string,
+  names: readonly string[],
+  edit: (block: string, name: string) => string | undefined,
+): string {
   if (names.length === 0) return text;
   const places = placesOf(text);
   const found = names.map((name) => {
     const place = places.get(name);
-    if (place === undefined) throw new FarmError('nodes.missing', `farm.yaml has no node ${name}`, 'farm node list shows all');
+    if (place === undefined)
+      throw new FarmError('nodes.missing', `farm.yaml has no node ${name}`, 'farm node list shows all');
     return { name, ...place };
   });
   return editEntries(text, found, edit);
@@ -162,7 +188,10 @@ const textKeys: ReadonlySet<string> = new Set(['image', 'profile', 'tags', 'kern
 /** Keys whose values have texts and numbers in them, such as a password and a port. */
 const wordKeys: ReadonlySet<string> = new Set(['options', 'power', 'vars']);
 
-/** Parses a command-line `key=` value as YAML: `[a, b]` is a list, and 7 a number unless text is expected. Throws `usage`. */
+/**
+ * Parses a command-line `key=` value as YAML: `[a, b]` is a list, and 7 a number unless text is expected. Throws
+ * `usage`.
+ */
 export function valueFromText(key: string, text: string): unknown {
   if (key === 'mac' && /[,[]/.test(text))
     return text

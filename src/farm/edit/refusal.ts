@@ -13,7 +13,9 @@ export interface Refusal {
 /** Returns one line per reason: location, machine, error and hint. */
 export function refusalLines({ place, machine, reasons }: Refusal): readonly string[] {
   return reasons.map(({ message, hint }) =>
-    [place, machine, hint === undefined ? message : `${message}; ${hint}`].filter((part) => part !== undefined && part !== '').join(': '),
+    [place, machine, hint === undefined ? message : `${message}; ${hint}`]
+      .filter((part) => part !== undefined && part !== '')
+      .join(': '),
   );
 }
 
@@ -21,8 +23,15 @@ export function refusalLines({ place, machine, reasons }: Refusal): readonly str
 export function refusalError(refusals: readonly Refusal[], acceptedCount: number): FarmError {
   const codes = new Set(refusals.flatMap(({ reasons }) => reasons.map(({ code }) => code)));
   const [code = 'import.invalid'] = codes;
-  const hint = acceptedCount === 0 ? 'correct the list, or name another --format' : `correct the list, or import the others (${acceptedCount}) with --skip`;
-  return new FarmError(codes.size === 1 ? code : 'import.invalid', sortRefusals(refusals).flatMap(refusalLines).join('\n'), `nothing was imported; ${hint}`);
+  const hint =
+    acceptedCount === 0
+      ? 'correct the list, or name another --format'
+      : `correct the list, or import the others (${acceptedCount}) with --skip`;
+  return new FarmError(
+    codes.size === 1 ? code : 'import.invalid',
+    sortRefusals(refusals).flatMap(refusalLines).join('\n'),
+    `nothing was imported; ${hint}`,
+  );
 }
 
 /** Sorts refusals by their files and lines. */

@@ -1,7 +1,7 @@
 // Adds and removes users in the text of farm.yaml, and sets their passwords. Everything else stays as it is.
 import { Scalar } from 'yaml';
-import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import type { AccountStatus } from '../config/account-status.ts';
 import { editEntries, entrySpans, insertEntries, keyOf, rewriteEntry } from './map-text.ts';
 import { yamlScalarText } from './nodes-text.ts';
@@ -25,7 +25,19 @@ export function insertUsers(text: string, users: readonly UserEntry[]): string {
   return users.length === 0 ? text : insertEntries(text, 'users', users.map(entryText));
 }
 
-function entryText({ name, uid, group, fullName, home, shell, groups, sshKeys, password, locked, expires }: UserEntry): string {
+function entryText({
+  name,
+  uid,
+  group,
+  fullName,
+  home,
+  shell,
+  groups,
+  sshKeys,
+  password,
+  locked,
+  expires,
+}: UserEntry): string {
   const fields = [
     `uid: ${uid}`,
     ...(locked === true ? ['locked: true'] : []),
@@ -49,7 +61,11 @@ export function setPasswords(text: string, hashes: ReadonlyMap<string, string | 
       const hash = hashes.get(name);
       if (hash === undefined) document.deleteIn(path);
       // Setting a plain value preserves existing quotes and comment.
-      else document.setIn(path, document.hasIn(path) ? hash : Object.assign(new Scalar(hash), { type: Scalar.QUOTE_DOUBLE }));
+      else
+        document.setIn(
+          path,
+          document.hasIn(path) ? hash : Object.assign(new Scalar(hash), { type: Scalar.QUOTE_DOUBLE }),
+        );
     }),
   );
 }
@@ -59,7 +75,8 @@ export function setStatuses(text: string, statuses: ReadonlyMap<string, AccountS
   if (statuses.size === 0) return text;
   return edited(text, [...statuses.keys()], (block, name) =>
     rewriteEntry(block, (document) => {
-      for (const [key, value] of Object.entries(statuses.get(name) ?? {})) document.setIn([keyOf(document) ?? name, key], value);
+      for (const [key, value] of Object.entries(statuses.get(name) ?? {}))
+        document.setIn([keyOf(document) ?? name, key], value);
     }),
   );
 }
@@ -69,7 +86,11 @@ export function removeUsers(text: string, names: readonly string[]): string {
   return edited(text, [...new Set(names)], () => undefined);
 }
 
-function edited(text: string, names: readonly string[], edit: (block: string, name: string) => string | undefined): string {
+function edited(
+  text: string,
+  names: readonly string[],
+  edit: (block: string, name: string) => string | undefined,
+): string {
   const places = entrySpans(text, 'users');
   if (places === undefined) {
     throw new FarmError(
@@ -80,8 +101,14 @@ function edited(text: string, names: readonly string[], edit: (block: string, na
   }
   const missing = names.filter((name) => !places.has(name));
   if (missing.length > 0) {
-    const lines = missing.map((name) => `farm.yaml has no user ${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}${didYouMean(name, [...places.keys()])}`);
-    throw new FarmError('users.missing', lines.join('\n'), 'nothing was changed; farm user list shows all, and users of this server are changed on it');
+    const lines = missing.map(
+      (name) => `farm.yaml has no user ${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}${didYouMean(name, [...places.keys()])}`,
+    );
+    throw new FarmError(
+      'users.missing',
+      lines.join('\n'),
+      'nothing was changed; farm user list shows all, and users of this server are changed on it',
+    );
   }
   const wanted = new Set(names);
   const found = [...places].filter(([name]) => wanted.has(name)).map(([name, place]) => ({ name, ...place }));

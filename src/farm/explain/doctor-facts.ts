@@ -10,16 +10,25 @@ import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/server-account-files.ts';
 import { withServerAccounts } from '../config/server-accounts.ts';
 import { Images } from '../images/images.ts';
-import type { DhcpProbe, ServerAccountsFact, ServerNic, ServerFacts } from './doctor.ts';
+import type { DhcpProbe, ServerAccountsFact, ServerFacts, ServerNic } from './doctor.ts';
 import { tryPorts } from './doctor-ports.ts';
 import { probeDhcp } from './other-dhcp.ts';
 
 const run = promisify(execFile);
 const programTimeoutMs = 5000;
 
-export async function gatherFacts(farm: Farm, serving: boolean, isRoot: boolean, overlayFaults: ServerFacts['overlayFaults']): Promise<ServerFacts> {
+export async function gatherFacts(
+  farm: Farm,
+  serving: boolean,
+  isRoot: boolean,
+  overlayFaults: ServerFacts['overlayFaults'],
+): Promise<ServerFacts> {
   const { directory } = farm;
-  const [otherServers, firewall, clockSynchronised] = await Promise.all([probes(farm, isRoot), firewallRules(), synchronised()]);
+  const [otherServers, firewall, clockSynchronised] = await Promise.all([
+    probes(farm, isRoot),
+    firewallRules(),
+    synchronised(),
+  ]);
   const { bavail, bsize } = statfsSync(imagesDirectory(directory));
   const images = new Images(directory, []);
   const wanted = new Set([...farm.profiles, ...farm.nodes.map(({ profile }) => profile)].map(({ image }) => image));
@@ -67,14 +76,25 @@ function keyMode(directory: string): number {
     return statSync(path).mode & 0o777;
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;
-    throw new FarmError('key.missing', `the farm's key ${path} is not there`, 'farm init makes it; restore it from a backup', error);
+    throw new FarmError(
+      'key.missing',
+      `the farm's key ${path} is not there`,
+      'farm init makes it; restore it from a backup',
+      error,
+    );
   }
 }
 
 async function probes(farm: Farm, isRoot: boolean): Promise<ReadonlyMap<string, DhcpProbe>> {
   if (!isRoot) return new Map();
-  const targets = farm.networks.flatMap(({ name, link, dhcp }) => (link.kind === 'direct' && dhcp !== 'off' ? [{ name, card: link.interface }] : []));
-  return new Map(await Promise.all(targets.map(async ({ name, card: nic }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(nic)])));
+  const targets = farm.networks.flatMap(({ name, link, dhcp }) =>
+    link.kind === 'direct' && dhcp !== 'off' ? [{ name, card: link.interface }] : [],
+  );
+  return new Map(
+    await Promise.all(
+      targets.map(async ({ name, card: nic }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(nic)]),
+    ),
+  );
 }
 
 /** Uses sysfs, which also lists NICs without an address. */

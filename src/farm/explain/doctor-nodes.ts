@@ -23,20 +23,37 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
     group.nodes.push(node.name);
     alike.set(problem.says, group);
   }
-  return [...alike.values()].map((group) => ({ ...group, check: 'nodes', state: 'warn', says: `${foldNames(group.nodes)}: ${group.says}` }));
+  return [...alike.values()].map((group) => ({
+    ...group,
+    check: 'nodes',
+    state: 'warn',
+    says: `${foldNames(group.nodes)}: ${group.says}`,
+  }));
 }
 
 function problemOf({ stage, detail = '', since = 0, agent }: NodeStatus, now: number): NodeProblem | undefined {
   if (stage === 'silent')
-    return { says: 'no more reports, and no shutdown', remedy: 'look at the network cable and the power; a frozen PC needs its reset button' };
+    return {
+      says: 'no more reports, and no shutdown',
+      remedy: 'look at the network cable and the power; a frozen PC needs its reset button',
+    };
   if (stage === 'failed') return { says: `the boot has failed: ${detail}`, remedy: 'the screen of the PC says more' };
   if ((stage === 'kernel' || stage === 'root') && now - since > stuckMinutes * 60_000) {
-    const likely = stage === 'kernel' ? 'the image may lack the driver or the firmware of its network card' : 'a firewall may close the NFS port';
-    return { says: `the boot has been stuck at stage ${stage} for more than ${stuckMinutes} minutes`, remedy: `look at the screen of the PC: ${likely}` };
+    const likely =
+      stage === 'kernel'
+        ? 'the image may lack the driver or the firmware of its network card'
+        : 'a firewall may close the NFS port';
+    return {
+      says: `the boot has been stuck at stage ${stage} for more than ${stuckMinutes} minutes`,
+      remedy: `look at the screen of the PC: ${likely}`,
+    };
   }
   if (stage !== 'up' || agent === undefined) return undefined;
   const [unit, ...more] = agent.failedUnits ?? [];
-  if (unit !== undefined) return { says: `failed units: ${[unit, ...more].join(', ')}`, remedy: `on the node: systemctl status ${unit}` };
+  if (unit !== undefined)
+    return { says: `failed units: ${[unit, ...more].join(', ')}`, remedy: `on the node: systemctl status ${unit}` };
   const slow = slowLinkWarning(agent);
-  return slow === undefined ? undefined : { says: slow, remedy: 'if NIC and switch support gigabit, try another cable or another port' };
+  return slow === undefined
+    ? undefined
+    : { says: slow, remedy: 'if NIC and switch support gigabit, try another cable or another port' };
 }

@@ -1,4 +1,5 @@
-// Finds port conflicts for `farm doctor` by binding each port as `farm serve` does. Listing sockets is not enough: DHCP on another NIC is harmless, and a socket on `::` may or may not accept IPv4.
+// Finds port conflicts for `farm doctor` by binding each port as `farm serve` does. Listing sockets is not enough: DHCP
+// on another NIC is harmless, and a socket on `::` may or may not accept IPv4.
 import { createServer } from 'node:net';
 import { ipv4Any } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
@@ -13,15 +14,20 @@ export async function tryPorts(farm: Farm): Promise<readonly TriedPort[]> {
   const tried: TriedPort[] = [];
   for (const wanted of wantedPorts(farm)) {
     const found = new Set<TriedPort['found']>();
-    for (const network of direct) if (!wanted.boundToNic || listensForDhcp(network, farm.networks)) found.add(await tryPort(wanted, network));
+    for (const network of direct)
+      if (!wanted.boundToNic || listensForDhcp(network, farm.networks)) found.add(await tryPort(wanted, network));
     tried.push({ ...wanted, found: found.has('taken') ? 'taken' : found.has('unknown') ? 'unknown' : 'free' });
   }
   return tried;
 }
 
-async function tryPort({ protocol, port, boundToNic }: WantedPort, { server: address, link }: Network): Promise<TriedPort['found']> {
+async function tryPort(
+  { protocol, port, boundToNic }: WantedPort,
+  { server: address, link }: Network,
+): Promise<TriedPort['found']> {
   try {
-    if (protocol === 'udp') (await openUdp(boundToNic ? { address: ipv4Any, port, interface: link.interface } : { address, port })).close();
+    if (protocol === 'udp')
+      (await openUdp(boundToNic ? { address: ipv4Any, port, interface: link.interface } : { address, port })).close();
     else {
       const server = createServer();
       await listen(server, { address, port });

@@ -16,5 +16,10 @@ export function programFinding(has: (program: string) => boolean = isInstalled):
   const missing = Object.entries(serverPrograms).filter(([program]) => !has(program));
   if (missing.length === 0) return { check: 'programs', state: 'ok', says: 'installed' };
   const says = `not installed: ${missing.map(([program]) => program).join(', ')}`;
-  return { check: 'programs', state: 'warn', says, remedy: `apt-get install ${missing.map(([, from]) => from).join(' ')}` };
+  return {
+    check: 'programs',
+    state: 'warn',
+    says,
+    remedy: `apt-get install ${missing.map(([, from]) => from).join(' ')}`,
+  };
 }

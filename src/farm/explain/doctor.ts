@@ -1,8 +1,8 @@
 // The `farm doctor` checks: turns server facts into findings with hints. Pure.
 import type { Cidr, Ipv4 } from '../../base/addresses.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
-import { configWarnings } from '../config/warnings.ts';
 import { cidrText, type Farm, type Network } from '../config/farm.ts';
+import { configWarnings } from '../config/warnings.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { optionFindings } from './doctor-options.ts';
 import type { Finding } from './finding.ts';
@@ -28,7 +28,9 @@ export interface TriedPort extends WantedPort {
 }
 
 /** The DHCP servers that replied, or why the probe failed. */
-export type DhcpProbe = { readonly kind: 'heard'; readonly servers: readonly Ipv4[] } | { readonly kind: 'unheard'; readonly why: string };
+export type DhcpProbe =
+  | { readonly kind: 'heard'; readonly servers: readonly Ipv4[] }
+  | { readonly kind: 'unheard'; readonly why: string };
 
 export type ServerAccountsFact =
   | { readonly kind: 'found'; readonly users: readonly string[]; readonly warnings: readonly string[] }
@@ -51,7 +53,9 @@ export interface ServerFacts {
   /** Names of images that were built. */
   readonly builtImages: ReadonlySet<string>;
   readonly damagedImages?: readonly DamagedImage[];
-  /** The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key. */
+  /**
+   * The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key.
+   */
   readonly serverAccounts: ServerAccountsFact | undefined;
   /** Files of the overlays that cannot be used, or not for all nodes. */
   readonly overlayFaults: readonly OverlayProblem[];
@@ -85,7 +89,12 @@ export function diagnose(farm: Farm, facts: ServerFacts): readonly Finding[] {
 function checkPrivileges({ isRoot, serving }: ServerFacts): readonly Finding[] {
   if (isRoot || serving) return [];
   return [
-    { check: 'rights', state: 'warn', says: 'this is not root: ports below 1024 and the probe for other DHCP servers need it', remedy: 'sudo farm doctor' },
+    {
+      check: 'rights',
+      state: 'warn',
+      says: 'this is not root: ports below 1024 and the probe for other DHCP servers need it',
+      remedy: 'sudo farm doctor',
+    },
   ];
 }
 
@@ -104,7 +113,8 @@ function checkNic({ name, link, server, subnet }: Network, { cards: nics }: Serv
       },
     ];
   }
-  if (!found.up) return [{ check, state: 'bad', says: `${link.interface} is down`, remedy: `ip link set ${link.interface} up` }];
+  if (!found.up)
+    return [{ check, state: 'bad', says: `${link.interface} is down`, remedy: `ip link set ${link.interface} up` }];
   if (!found.addresses.some(({ address }) => address === server)) {
     return [
       {
@@ -117,7 +127,14 @@ function checkNic({ name, link, server, subnet }: Network, { cards: nics }: Serv
   }
   const other = found.addresses.find(({ address, prefix }) => address === server && prefix !== subnet.prefix);
   if (other !== undefined) {
-    return [{ check, state: 'warn', says: `${link.interface} has ${cidrText(other)}, farm.yaml says ${wanted}`, remedy: 'make the prefix lengths equal' }];
+    return [
+      {
+        check,
+        state: 'warn',
+        says: `${link.interface} has ${cidrText(other)}, farm.yaml says ${wanted}`,
+        remedy: 'make the prefix lengths equal',
+      },
+    ];
   }
   if (found.carrier === false)
     return [
@@ -209,7 +226,12 @@ function images({ profiles, nodes: all }: Farm, { builtImages, damagedImages = [
     if (damage !== undefined) return { check: `image ${image}`, state: 'bad', says: damage.error, remedy: damage.hint };
     return builtImages.has(image)
       ? { check: `image ${image}`, state: 'ok', says: 'built' }
-      : { check: `image ${image}`, state: 'bad', says: 'not built: its nodes have nothing to boot', remedy: `farm image build ${image}` };
+      : {
+          check: `image ${image}`,
+          state: 'bad',
+          says: 'not built: its nodes have nothing to boot',
+          remedy: `farm image build ${image}`,
+        };
   });
 }
 
@@ -223,13 +245,17 @@ export function overlayFindings(errors: readonly OverlayProblem[]): readonly Fin
 }
 
 function nodes({ nodes: all, unknown }: Farm): readonly Finding[] {
-  if (all.length > 0 || unknown.kind === 'register') return [{ check: 'nodes', state: 'ok', says: `${all.length} in farm.yaml` }];
-  return [{ check: 'nodes', state: 'warn', says: 'none yet', remedy: 'farm add-node <mac>, or farm add-node --discover 10' }];
+  if (all.length > 0 || unknown.kind === 'register')
+    return [{ check: 'nodes', state: 'ok', says: `${all.length} in farm.yaml` }];
+  return [
+    { check: 'nodes', state: 'warn', says: 'none yet', remedy: 'farm add-node <mac>, or farm add-node --discover 10' },
+  ];
 }
 
 /** Beyond gc_thresh3 (arp(7)), sends fail with ENOBUFS. Reserves a tenth for other machines. */
 function checkArpTable({ nodes: all }: Farm, { maxNeighbours }: ServerFacts): readonly Finding[] {
-  const near = all.filter(({ network }) => network.link.kind === 'direct').length; // the others are reached through their router
+  // The others are reached through their router.
+  const near = all.filter(({ network }) => network.link.kind === 'direct').length;
   if (maxNeighbours === undefined || near <= 0.9 * maxNeighbours) return [];
   return [
     {
@@ -247,7 +273,8 @@ function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }
   if (fact.kind === 'failed') return [{ check, state: 'bad', says: fact.why, remedy: fact.remedy }];
   const { users, warnings } = fact;
   if (users.length === 0) {
-    const remedy = 'correct `uids` of `users_from_server`: getent passwd lists accounts, but those of LDAP and NIS are not taken';
+    const remedy =
+      'correct `uids` of `users_from_server`: getent passwd lists accounts, but those of LDAP and NIS are not taken';
     return [
       ...warnings.map((says): Finding => ({ check, state: 'warn', says })),
       { check, state: 'warn', says: `none from ${wanted.first} to ${wanted.last}`, remedy },
@@ -256,7 +283,14 @@ function serverUsers({ usersFromServer: wanted }: Farm, { serverAccounts: fact }
   const shown = users.slice(0, 8).join(', ');
   return [
     { check, state: 'ok', says: `${users.length} on nodes: ${shown}${users.length > 8 ? ', ...' : ''}` },
-    ...warnings.map((says): Finding => ({ check, state: 'warn', says, remedy: 'fix it on this server, or name the account under `except`' })),
+    ...warnings.map(
+      (says): Finding => ({
+        check,
+        state: 'warn',
+        says,
+        remedy: 'fix it on this server, or name the account under `except`',
+      }),
+    ),
   ];
 }
 
@@ -283,6 +317,15 @@ function checkKeyMode({ keyMode }: ServerFacts): Finding {
 
 function checkClock({ clockSynchronised }: ServerFacts): Finding {
   if (clockSynchronised !== false)
-    return { check: 'clock', state: 'ok', says: clockSynchronised === true ? 'synchronised' : 'synchronisation status unknown' };
-  return { check: 'clock', state: 'warn', says: "not synchronised: files that nodes write carry this server's time", remedy: 'timedatectl set-ntp true' };
+    return {
+      check: 'clock',
+      state: 'ok',
+      says: clockSynchronised === true ? 'synchronised' : 'synchronisation status unknown',
+    };
+  return {
+    check: 'clock',
+    state: 'warn',
+    says: "not synchronised: files that nodes write carry this server's time",
+    remedy: 'timedatectl set-ntp true',
+  };
 }

@@ -1,16 +1,21 @@
 // Explains the DHCP reply to a machine by running the server's own rules.
 import { type Ipv4, ipv4Any } from '../../base/addresses.ts';
 import type { BootPlan } from '../../boot/plan.ts';
-import { answerDhcp, type DhcpDecision, type DhcpContext } from '../../dhcp/answer.ts';
-import { composeDiscover, type DiscoveringFirmware, type DiscoveringLoader, type DiscoveringMachine } from '../../dhcp/discover.ts';
+import { answerDhcp, type DhcpContext, type DhcpDecision } from '../../dhcp/answer.ts';
+import type { DhcpCallbacks } from '../../dhcp/callbacks.ts';
+import {
+  composeDiscover,
+  type DiscoveringFirmware,
+  type DiscoveringLoader,
+  type DiscoveringMachine,
+} from '../../dhcp/discover.ts';
 import type { LeaseCopy } from '../../dhcp/leases/lease-store.ts';
 import { leaseNow } from '../../dhcp/leases/lease-time.ts';
-import type { DhcpCallbacks } from '../../dhcp/callbacks.ts';
 import { cidrText, type Farm, type Network, type Node } from '../config/farm.ts';
 import { type IdentityKind, identifyNode } from '../config/places.ts';
 import { durationText } from '../config/quantities.ts';
 import type { Registry } from '../config/registry.ts';
-import { bootKinds, bootRows, optionRows, type ExplainedBootFile, type ExplainedOption } from './explain-reply.ts';
+import { bootKinds, bootRows, type ExplainedBootFile, type ExplainedOption, optionRows } from './explain-reply.ts';
 
 /** A machine as described by the user. Without a relay, assumes its own network or the first directly attached one. */
 export interface DhcpQuery extends Omit<DiscoveringMachine, 'subnet'> {
@@ -35,7 +40,10 @@ export interface ExplanationStep {
 }
 
 export interface DhcpExplanation {
-  /** Outcome. `node`: a fixed address; `lease`: an address of the dynamic range; `register`: the machine becomes a node; `silence`: no answer. */
+  /**
+   * Outcome. `node`: a fixed address; `lease`: an address of the dynamic range; `register`: the machine becomes a node;
+   * `silence`: no answer.
+   */
   readonly verdict: 'node' | 'lease' | 'register' | 'silence';
   readonly node?: string | undefined;
   readonly network?: string | undefined;
@@ -54,10 +62,18 @@ export function explainDhcp(farmContext: ExplainContext, query: DhcpQuery): Dhcp
   const recognised = identifyNode(registry, query);
   const node = recognised?.node;
   const { network, says } = locateClient(farm, registry, query, node);
-  const ask = discoverer(farmContext, node === undefined ? withFormerClientId(farmContext, query, network) : query, network);
-  const answers = bootKinds(query.firmware).map((kind) => ({ client: kind.client, answer: ask(kind.firmware, kind.loader) }));
+  const ask = discoverer(
+    farmContext,
+    node === undefined ? withFormerClientId(farmContext, query, network) : query,
+    network,
+  );
+  const answers = bootKinds(query.firmware).map((kind) => ({
+    client: kind.client,
+    answer: ask(kind.firmware, kind.loader),
+  }));
   // In proxy mode only some client types get an offer; any one counts.
-  const decisive = answers.find(({ answer }) => answer.kind === 'reply')?.answer ?? ask(query.firmware ?? 'bios', 'rom');
+  const decisive =
+    answers.find(({ answer }) => answer.kind === 'reply')?.answer ?? ask(query.firmware ?? 'bios', 'rom');
   const { event, reason, host } = decisive.exchange;
   const common = {
     node: node?.name,
@@ -65,11 +81,16 @@ export function explainDhcp(farmContext: ExplainContext, query: DhcpQuery): Dhcp
     steps: [
       { about: 'network', says } as const,
       ...identitySteps(registry, query, recognised?.by),
-      ...(network === undefined ? [] : [...policySteps(farm, network, node), ...addressSteps(farmContext, query, network, node, decisive)]),
+      ...(network === undefined
+        ? []
+        : [...policySteps(farm, network, node), ...addressSteps(farmContext, query, network, node, decisive)]),
     ],
   };
   const system = ask(query.firmware ?? 'bios', 'system');
-  const boot = decisive.kind === 'reply' || reason === 'no-boot-file' ? bootRows(answers, node !== undefined && plan(node) === undefined) : [];
+  const boot =
+    decisive.kind === 'reply' || reason === 'no-boot-file'
+      ? bootRows(answers, node !== undefined && plan(node) === undefined)
+      : [];
   if (decisive.kind === 'silence' || host === undefined || network === undefined) {
     return { verdict: reason === 'registering' ? 'register' : 'silence', ...common, options: [], boot };
   }
@@ -78,7 +99,9 @@ export function explainDhcp(farmContext: ExplainContext, query: DhcpQuery): Dhcp
     ...common,
     steps: [...common.steps, ...secondNicSteps(node, system)],
     address: host.address,
-    ...(event === 'dhcp.proxy-offer' ? {} : { leaseSeconds: host.leaseSeconds === Number.POSITIVE_INFINITY ? null : host.leaseSeconds }),
+    ...(event === 'dhcp.proxy-offer'
+      ? {}
+      : { leaseSeconds: host.leaseSeconds === Number.POSITIVE_INFINITY ? null : host.leaseSeconds }),
     options: optionRows(farm, network, node, system),
     boot,
   };
@@ -94,14 +117,25 @@ function discoverer({ callbacks, leases }: ExplainContext, query: DhcpQuery, net
     now: leaseNow(leases.time),
     port: 67,
   };
-  const machine = query.relay === undefined && network !== undefined ? { ...query, subnet: network.subnet.address } : query;
-  return (firmware: DiscoveringFirmware, loader: DiscoveringLoader): DhcpDecision => answerDhcp(composeDiscover(machine, firmware, loader), context);
+  const machine =
+    query.relay === undefined && network !== undefined ? { ...query, subnet: network.subnet.address } : query;
+  return (firmware: DiscoveringFirmware, loader: DiscoveringLoader): DhcpDecision =>
+    answerDhcp(composeDiscover(machine, firmware, loader), context);
 }
 
-/** Defaults to the client id of the machine's last lease: leases are keyed by client id, which often differs from the MAC address. */
-function withFormerClientId({ registry, leases }: ExplainContext, query: DhcpQuery, network: Network | undefined): DhcpQuery {
+/**
+ * Defaults to the client id of the machine's last lease: leases are keyed by client id, which often differs from the
+ * MAC address.
+ */
+function withFormerClientId(
+  { registry, leases }: ExplainContext,
+  query: DhcpQuery,
+  network: Network | undefined,
+): DhcpQuery {
   if (query.clientId !== undefined) return query;
-  const known = leases.table.book.list(leaseNow(leases.time)).filter((lease) => lease.network === network?.name && lease.mac === query.mac);
+  const known = leases.table.book
+    .list(leaseNow(leases.time))
+    .filter((lease) => lease.network === network?.name && lease.mac === query.mac);
   const { key } = known.find(({ state }) => state === 'leased') ?? known.at(-1) ?? {};
   return key === undefined || registry.byClientId.has(key) ? query : { ...query, clientId: Buffer.from(key, 'hex') };
 }
@@ -111,15 +145,22 @@ function policySteps(farm: Farm, { name, dhcp, unknown }: Network, node: Node | 
   const policy = (says: string): ExplanationStep => ({ about: 'policy', says });
   if (dhcp === 'off') return [policy(`networks.${name}.dhcp is off: farm says nothing there`)];
   if (dhcp === 'proxy') {
-    const mode = policy(`networks.${name}.dhcp is proxy: another server gives the addresses, farm adds what is to be booted`);
+    const mode = policy(
+      `networks.${name}.dhcp is proxy: another server gives the addresses, farm adds what is to be booted`,
+    );
     return node === undefined ? [mode, policy('machines that are in no registry get nothing here')] : [mode];
   }
   if (node !== undefined) return [];
   const policyKey = unknown === farm.unknown ? 'unknown' : `networks.${name}.unknown`;
-  if (unknown.kind === 'ignore') return [policy(`${policyKey} is ignore: machines that are in no registry get no answer`)];
-  if (unknown.kind === 'lease') return [policy(`${policyKey} is lease: machines that are in no registry get an address for a time`)];
+  if (unknown.kind === 'ignore')
+    return [policy(`${policyKey} is ignore: machines that are in no registry get no answer`)];
+  if (unknown.kind === 'lease')
+    return [policy(`${policyKey} is lease: machines that are in no registry get an address for a time`)];
   const { limit, windowSeconds, profile } = unknown;
-  const time = windowSeconds === Number.POSITIVE_INFINITY ? 'as long as farm serve runs' : `${durationText(windowSeconds)} from the start of farm serve`;
+  const time =
+    windowSeconds === Number.POSITIVE_INFINITY
+      ? 'as long as farm serve runs'
+      : `${durationText(windowSeconds)} from the start of farm serve`;
   return [
     policy(
       `${policyKey} is register: machines that boot from the network become nodes of profile ${profile.name}, up to ${limit}, for ${time}; the log says register.closed when that is over`,
@@ -128,30 +169,50 @@ function policySteps(farm: Farm, { name, dhcp, unknown }: Network, node: Node | 
 }
 
 /** Explains the offered address and lease with their farm.yaml keys, or the refusal. */
-function addressSteps(farmContext: ExplainContext, query: DhcpQuery, network: Network, node: Node | undefined, decisive: DhcpDecision): readonly ExplanationStep[] {
+function addressSteps(
+  farmContext: ExplainContext,
+  query: DhcpQuery,
+  network: Network,
+  node: Node | undefined,
+  decisive: DhcpDecision,
+): readonly ExplanationStep[] {
   const address = (says: string): ExplanationStep => ({ about: 'address', says });
   const { event, reason, detail = '', host } = decisive.exchange;
   if (decisive.kind === 'silence' || host === undefined) {
     if (reason === 'registering') return [address(`the next free one of ${rangeText(network, 'range')}`)];
     // Already explained by earlier steps or the boot files.
-    return reason === 'off' || reason === 'unknown-machine' || reason === 'no-boot-file' ? [] : [address(`none: ${detail}`)];
+    return reason === 'off' || reason === 'unknown-machine' || reason === 'no-boot-file'
+      ? []
+      : [address(`none: ${detail}`)];
   }
   if (event === 'dhcp.proxy-offer') {
     const own = node?.network === network ? `it ${host.address}, nodes.${node.name}.ip` : 'it one';
     return [address(`none from farm: the other server has to give ${own}`)];
   }
   if (node !== undefined) {
-    return [address(`${host.address}, nodes.${node.name}.ip`), { about: 'lease', says: 'infinite: the address is reserved, and its root depends on it' }];
+    return [
+      address(`${host.address}, nodes.${node.name}.ip`),
+      { about: 'lease', says: 'infinite: the address is reserved, and its root depends on it' },
+    ];
   }
-  const origin = network.leaseSeconds === farmContext.farm.leaseSeconds ? 'lease_time' : `networks.${network.name}.lease_time`;
-  return [address(leaseText(farmContext.leases, query, network, host.address)), { about: 'lease', says: `${durationText(host.leaseSeconds)}, ${origin}` }];
+  const origin =
+    network.leaseSeconds === farmContext.farm.leaseSeconds ? 'lease_time' : `networks.${network.name}.lease_time`;
+  return [
+    address(leaseText(farmContext.leases, query, network, host.address)),
+    { about: 'lease', says: `${durationText(host.leaseSeconds)}, ${origin}` },
+  ];
 }
 
 /** Explains what the OS gets when another of the node's NICs holds the address. */
-function secondNicSteps(node: Node | undefined, { exchange: { reason, detail, host } }: DhcpDecision): readonly ExplanationStep[] {
+function secondNicSteps(
+  node: Node | undefined,
+  { exchange: { reason, detail, host } }: DhcpDecision,
+): readonly ExplanationStep[] {
   if (node === undefined || host?.name === node.name) return [];
   if (reason === 'second-card') return [{ about: 'address', says: `none for its operating system: ${detail}` }];
-  return host === undefined ? [] : [{ about: 'address', says: `${host.address} for its operating system: another of its NICs has ${node.address}` }];
+  return host === undefined
+    ? []
+    : [{ about: 'address', says: `${host.address} for its operating system: another of its NICs has ${node.address}` }];
 }
 
 function rangeText(network: Network, key: 'range' | 'dynamic'): string {
@@ -165,17 +226,27 @@ function leaseText({ table, time }: LeaseCopy, { mac, clientId }: DhcpQuery, net
   if (lease?.state === 'leased') return `${address}, leased to it (farm leases)`;
   const range = rangeText(network, 'dynamic');
   const isFormer = lease !== undefined && (lease.mac === mac || lease.key === clientId?.toString('hex'));
-  return isFormer ? `${address}, which it had, if it is free; else one of ${range}` : `${address}, if it is free; else one of ${range}`;
+  return isFormer
+    ? `${address}, which it had, if it is free; else one of ${range}`
+    : `${address}, if it is free; else one of ${range}`;
 }
 
-function locateClient(farm: Farm, registry: Registry, { relay }: DhcpQuery, node: Node | undefined): { readonly network?: Network; readonly says: string } {
+function locateClient(
+  farm: Farm,
+  registry: Registry,
+  { relay }: DhcpQuery,
+  node: Node | undefined,
+): { readonly network?: Network; readonly says: string } {
   if (relay !== undefined) {
     const network = registry.networkOf(relay);
     if (network === undefined) return { says: `none: the relay ${relay} is in none of the farm's networks` };
     return { network, says: `${networkText(network)}: the relay ${relay} is in it` };
   }
   if (node !== undefined) {
-    return { network: node.network, says: `${networkText(node.network)}: taken to be asking in its own network (--relay names another)` };
+    return {
+      network: node.network,
+      says: `${networkText(node.network)}: taken to be asking in its own network (--relay names another)`,
+    };
   }
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
   if (network === undefined) return { says: 'none: the farm has no network on a NIC of this server' };
@@ -197,7 +268,9 @@ function identitySteps(
     ['mac', `MAC address ${mac}`, { mac }],
     ...(clientId === undefined ? [] : [['client-id', `client id ${clientId.toString('hex')}`, { clientId }] as const]),
     ...(uuid === undefined ? [] : [['uuid', `GUID ${uuid}`, { uuid }] as const]),
-    ...(Object.keys(port).length === 0 ? [] : [['relay-port', 'relay port', relay === undefined ? port : { ...port, relay }] as const]),
+    ...(Object.keys(port).length === 0
+      ? []
+      : [['relay-port', 'relay port', relay === undefined ? port : { ...port, relay }] as const]),
   ];
   const last = tried.findIndex(([kind]) => kind === by);
   return tried.slice(0, last === -1 ? undefined : last + 1).map(([, text, identifier]) => {

@@ -4,7 +4,14 @@ import { type Base, type BaseObject, basePath, firstOverlayId, firstPrivateId } 
 import type { PrivateEntry } from '../../tree/private/private-names.ts';
 import type { PrivateState } from '../../tree/private/private-state.ts';
 import type { PrivateObject } from '../../tree/private/rows.ts';
-import { rankTag, isHiddenName, tagPrecedence, parseTaggedName, plainOf, type TagClient } from '../../tree/tags/tags.ts';
+import {
+  isHiddenName,
+  parseTaggedName,
+  plainOf,
+  rankTag,
+  type TagClient,
+  tagPrecedence,
+} from '../../tree/tags/tags.ts';
 import type { DirectoryEntry, Kind, Name, ObjectId } from '../../tree/tree.ts';
 
 export type LayerName = 'private' | 'overlay' | 'image' | 'shared';
@@ -94,12 +101,19 @@ function layerOf(id: ObjectId): LayerName {
   return id >= firstPrivateId ? 'private' : id >= firstOverlayId ? 'overlay' : 'image';
 }
 
-function contentPath({ contents }: Layers, own: PrivateObject | undefined, below: BaseObject | undefined): string | undefined {
+function contentPath(
+  { contents }: Layers,
+  own: PrivateObject | undefined,
+  below: BaseObject | undefined,
+): string | undefined {
   if (typeof own?.content === 'number') return `${contents}/${own.content.toString(16)}`;
   return below?.content?.kind === 'file' ? below.content.path.toString() : undefined;
 }
 
-/** Finds a name in the same order as the tree that serves the node: in the private tree first, then among the versions in overlays and image. */
+/**
+ * Finds a name in the same order as the tree that serves the node: in the private tree first, then among the versions
+ * in overlays and image.
+ */
 function findIn(layers: Layers, id: ObjectId, stored: string, seen: string, requested: Name): LayerLookup {
   const { written, base, client } = layers;
   const directory = id < firstPrivateId ? base.object(id)?.directory : undefined;
@@ -111,18 +125,28 @@ function findIn(layers: Layers, id: ObjectId, stored: string, seen: string, requ
   const name = plain !== undefined && below(plain) === below(requested) ? plain : requested;
   const own = written.names.get(id)?.get(name);
   const entry = own === undefined ? below(name) : undefined;
-  const candidates = bestFirst([...new Set([plainOf(name) ?? name, name].flatMap((each) => directory?.tags.candidates(each) ?? []))], client);
+  const candidates = bestFirst(
+    [...new Set([plainOf(name) ?? name, name].flatMap((each) => directory?.tags.candidates(each) ?? []))],
+    client,
+  );
   const isOnly = own === undefined && candidates.length === 1;
   const versions = [
     ...ownVersion(own, join(seen, name)),
     ...candidates.map((candidate) =>
-      version(layers, directory?.raw.get(candidate), join(stored, candidate), { isTaken: entry?.name === candidate, isOwn: own !== undefined, isOnly }),
+      version(layers, directory?.raw.get(candidate), join(stored, candidate), {
+        isTaken: entry?.name === candidate,
+        isOwn: own !== undefined,
+        isOnly,
+      }),
     ),
     ...candidates.flatMap((candidate) => hiddenByOverlay(layers, id, stored, candidate)),
   ];
-  if (own !== undefined && own !== 'whiteout') return { versions, place: layerObjectOf(layers, own.id, storedPath(layers, own.id), join(seen, name)) };
-  if (entry !== undefined) return { versions, place: layerObjectOf(layers, entry.id, join(stored, entry.name), join(seen, name)) };
-  const isRemoved = own === 'whiteout' || candidates.some((candidate) => written.dropped.has(directory?.raw.get(candidate)?.id ?? 0));
+  if (own !== undefined && own !== 'whiteout')
+    return { versions, place: layerObjectOf(layers, own.id, storedPath(layers, own.id), join(seen, name)) };
+  if (entry !== undefined)
+    return { versions, place: layerObjectOf(layers, entry.id, join(stored, entry.name), join(seen, name)) };
+  const isRemoved =
+    own === 'whiteout' || candidates.some((candidate) => written.dropped.has(directory?.raw.get(candidate)?.id ?? 0));
   return { versions, place: undefined, missing: isRemoved ? 'the node removed it' : whyMissing(requested, candidates) };
 }
 
@@ -135,7 +159,14 @@ function storedPath({ base }: Layers, id: ObjectId): string {
 function ownVersion(own: PrivateEntry | undefined, path: string): readonly ExplainedVersion[] {
   if (own === undefined) return [];
   const verdict = own === 'whiteout' ? 'other' : 'taken';
-  return [{ layer: 'private', stored: displayName(path), verdict, says: own === 'whiteout' ? 'the node removed this name' : 'the node made this name itself' }];
+  return [
+    {
+      layer: 'private',
+      stored: displayName(path),
+      verdict,
+      says: own === 'whiteout' ? 'the node removed this name' : 'the node made this name itself',
+    },
+  ];
 }
 
 function version(
@@ -150,8 +181,13 @@ function version(
   const rank = rankText(entry?.name ?? '', client);
   if (rank === undefined) return { ...common, verdict: 'other', says: 'not for this node' };
   const isPlain = isOnly && !isHiddenName(entry?.name ?? '');
-  if (isTaken) return { ...common, verdict: 'taken', says: `${isPlain ? 'the only one' : rank}${changed(written, id)}` };
-  const reason = written.dropped.has(id) ? 'the node removed it' : isOwn ? 'what the node did to this name goes first' : 'another goes first';
+  if (isTaken)
+    return { ...common, verdict: 'taken', says: `${isPlain ? 'the only one' : rank}${changed(written, id)}` };
+  const reason = written.dropped.has(id)
+    ? 'the node removed it'
+    : isOwn
+      ? 'what the node did to this name goes first'
+      : 'another goes first';
   return { ...common, verdict: 'lost', says: `${rank}; ${reason}` };
 }
 
@@ -159,7 +195,13 @@ function version(
 export function bestFirst(candidates: readonly Name[], client: TagClient): readonly Name[] {
   const ranked = candidates.map((name) => {
     const tag = parseTaggedName(name)?.tag;
-    return { name, fits: tag === undefined ? { row: tagPrecedence.length, within: 0 } : (rankTag(tag, client) ?? { row: tagPrecedence.length + 1, within: 0 }) };
+    return {
+      name,
+      fits:
+        tag === undefined
+          ? { row: tagPrecedence.length, within: 0 }
+          : (rankTag(tag, client) ?? { row: tagPrecedence.length + 1, within: 0 }),
+    };
   });
   ranked.sort((a, b) => a.fits.row - b.fits.row || a.fits.within - b.fits.within || (a.name < b.name ? -1 : 1));
   return ranked.map(({ name }) => name);
@@ -177,22 +219,40 @@ export function rankText(name: Name, client: TagClient): string | undefined {
 function changed({ objects }: PrivateState, id: ObjectId): string {
   const own = objects.get(id);
   if (own === undefined) return '';
-  return typeof own.content === 'number' ? '; the node has written to it and has a copy of its own' : '; the node has changed it';
+  return typeof own.content === 'number'
+    ? '; the node has written to it and has a copy of its own'
+    : '; the node has changed it';
 }
 
 /** Returns the image's file that an overlay hides by a file of the same name. */
-function hiddenByOverlay({ base, image }: Layers, id: ObjectId, stored: string, name: Name): readonly ExplainedVersion[] {
+function hiddenByOverlay(
+  { base, image }: Layers,
+  id: ObjectId,
+  stored: string,
+  name: Name,
+): readonly ExplainedVersion[] {
   const below = image.object(id)?.directory?.raw.get(name);
   const above = base.object(id)?.directory?.raw.get(name);
   if (below === undefined || above === undefined || below.id === above.id) return [];
-  return [{ layer: 'image', stored: displayName(join(stored, name)), verdict: 'lost', says: 'an overlay has a file of the same name' }];
+  return [
+    {
+      layer: 'image',
+      stored: displayName(join(stored, name)),
+      verdict: 'lost',
+      says: 'an overlay has a file of the same name',
+    },
+  ];
 }
 
-/** Returns the reason why a name is missing, also in a shared tree. `candidates` are the stored versions of the name. */
+/**
+ * Returns the reason why a name is missing, also in a shared tree. `candidates` are the stored versions of the name.
+ */
 export function whyMissing(requested: Name, candidates: readonly Name[]): string {
   if (isHiddenName(requested)) return 'a tagged name is never seen as it is stored: ask for the plain name';
   if (candidates.includes(requested)) return 'ALWAYS hides the plain file, and the node has no version of its own';
-  return candidates.length === 0 ? 'no layer has that name' : 'all versions are for other nodes, and there is no plain file';
+  return candidates.length === 0
+    ? 'no layer has that name'
+    : 'all versions are for other nodes, and there is no plain file';
 }
 
 export function join(path: string, name: string): string {

@@ -1,8 +1,8 @@
 // Implements `farm explain` from a node's image, overlays and private tree, without disturbing a running server.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError } from '../../base/errors.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { PrivateState } from '../../tree/private/private-state.ts';
 import { lastVersion, readPrivateOver } from '../../tree/private/read-private.ts';
 import type { TreeUser } from '../../tree/tree.ts';
@@ -11,7 +11,7 @@ import { type Node, tagClient } from '../config/farm.ts';
 import { Images, type ImageVersion } from '../images/images.ts';
 import type { Published } from '../published/live.ts';
 import { type Layers, rootLayerObject } from './explain-layers.ts';
-import { type MountLookup, explainPath, type PathExplanation } from './explain-path.ts';
+import { explainPath, type MountLookup, type PathExplanation } from './explain-path.ts';
 import { sharedLayerObject } from './explain-shared.ts';
 
 export interface PathQuery {
@@ -36,7 +36,10 @@ export interface NodeRoot {
   readonly current: ImageVersion | undefined;
 }
 
-/** Loads a node's root as seen by `user`. Throws `node.unknown`, `image.missing`, and image or journal corruption errors. */
+/**
+ * Loads a node's root as seen by `user`. Throws `node.unknown`, `image.missing`, and image or journal corruption
+ * errors.
+ */
 export function nodeRoot(
   directory: string,
   { farm, byName, overlay }: Pick<Published, 'farm' | 'byName' | 'overlay'>,
@@ -46,7 +49,11 @@ export function nodeRoot(
   const node = byName.get(name);
   if (node === undefined) {
     const names = [...byName.keys()];
-    throw new FarmError('node.unknown', `there is no node ${name}${didYouMean(name, names)}`, 'farm status lists the nodes');
+    throw new FarmError(
+      'node.unknown',
+      `there is no node ${name}${didYouMean(name, names)}`,
+      'farm status lists the nodes',
+    );
   }
   const images = new Images(directory, overlay);
   const home = privateDirectory(directory, node.name);
@@ -58,7 +65,11 @@ export function nodeRoot(
   const image = version === undefined ? undefined : images.image(version);
   if (version === undefined || base === undefined || image === undefined) {
     const missing = version ?? node.profile.image;
-    throw new FarmError('image.missing', `image ${missing} of ${node.name} is not there`, `build it: farm image build ${node.profile.image}`);
+    throw new FarmError(
+      'image.missing',
+      `image ${missing} of ${node.name} is not there`,
+      `build it: farm image build ${node.profile.image}`,
+    );
   }
   const client = { ...tagClient(farm, node), ...(user === undefined ? {} : { user }) };
   const written = inMemory ? emptyPrivateState : readPrivateOver(home, base);
@@ -75,13 +86,22 @@ export function explainNode(directory: string, published: Published, query: Path
     if (shared === undefined) return undefined;
     const place = sharedDirectory(directory, shared.path);
     const says = 'shared by all nodes of the profile';
-    if (!existsSync(place)) return { place: undefined, missing: 'it is shared, and made when the first node mounts it', says };
+    if (!existsSync(place))
+      return { place: undefined, missing: 'it is shared, and made when the first node mounts it', says };
     return { place: sharedLayerObject(Buffer.from(place).toString('latin1'), shared.tags ? client : undefined), says };
   };
   const why = explainPath(root, Buffer.from(query.path).toString('latin1'), crossing);
   const byUser = base.byUser && query.user === undefined;
-  const mounted = ownMounts.filter((name) => why.components.some(({ path }) => path === name || path.startsWith(`${name}/`)));
-  return { node: node.name, path: query.path, image: version, ...why, notes: notesOf(node, { version, booted, current, byUser, mounted }) };
+  const mounted = ownMounts.filter((name) =>
+    why.components.some(({ path }) => path === name || path.startsWith(`${name}/`)),
+  );
+  return {
+    node: node.name,
+    path: query.path,
+    image: version,
+    ...why,
+    notes: notesOf(node, { version, booted, current, byUser, mounted }),
+  };
 }
 
 interface NoteContext {
@@ -94,9 +114,16 @@ interface NoteContext {
 
 function notesOf({ profile }: Node, { version, booted, current, byUser, mounted }: NoteContext): readonly string[] {
   return [
-    ...(profile.root === 'ram' ? ['its root is in memory: this is what it fetches when it boots, and what it writes is not here'] : []),
-    ...(booted !== undefined && current !== undefined && current !== version ? [`it runs ${version}; its next boot is from ${current}`] : []),
-    ...mounted.map((name) => `a running node has a file system of its own on ${name}: what is below it there is not what this server has`),
+    ...(profile.root === 'ram'
+      ? ['its root is in memory: this is what it fetches when it boots, and what it writes is not here']
+      : []),
+    ...(booted !== undefined && current !== undefined && current !== version
+      ? [`it runs ${version}; its next boot is from ${current}`]
+      : []),
+    ...mounted.map(
+      (name) =>
+        `a running node has a file system of its own on ${name}: what is below it there is not what this server has`,
+    ),
     ...(byUser ? ['some names have versions for users or groups: --uid and --gid ask for theirs'] : []),
   ];
 }

@@ -1,6 +1,13 @@
 // Follows a path through a node's root, symlinks included, and explains every component of it: `farm explain`. Pure.
 import type { Name } from '../../tree/tree.ts';
-import { join, type LayerLookup, type LayerObject, displayName, type ExplainedObject, type ExplainedVersion } from './explain-layers.ts';
+import {
+  displayName,
+  type ExplainedObject,
+  type ExplainedVersion,
+  join,
+  type LayerLookup,
+  type LayerObject,
+} from './explain-layers.ts';
 
 export interface ExplainedComponent {
   /** The path of this component on the node. */
@@ -30,7 +37,9 @@ export interface PathExplanation {
 }
 
 /** Returns the tree that is mounted on a path of the node; undefined if none is. */
-export type MountLookup = (path: string) => { readonly place: LayerObject | undefined; readonly missing?: string; readonly says: string } | undefined;
+export type MountLookup = (
+  path: string,
+) => { readonly place: LayerObject | undefined; readonly missing?: string; readonly says: string } | undefined;
 
 /** The most symlinks that Linux follows in one path: path_resolution(7). */
 const symlinkLimit = 40;
@@ -89,7 +98,8 @@ class Walk {
     }
     const at = join(path, name);
     const crossed = this.mountAt(at);
-    const found: LayerLookup & { readonly says?: string } = crossed === undefined ? place.find(name) : { versions: [], ...crossed };
+    const found: LayerLookup & { readonly says?: string } =
+      crossed === undefined ? place.find(name) : { versions: [], ...crossed };
     const component = { path: `/${displayName(at)}`, versions: found.versions, says: found.says };
     if (found.place === undefined) {
       this.components.push(component);

@@ -1,11 +1,11 @@
 // Lists a DHCP reply's options, with their farm.yaml keys, and its boot files.
 import { ipv4FromBytes } from '../../base/addresses.ts';
 import type { DhcpDecision } from '../../dhcp/answer.ts';
+import type { CustomOption } from '../../dhcp/callbacks.ts';
 import type { DiscoveringFirmware, DiscoveringLoader } from '../../dhcp/discover.ts';
 import { uefiRejectionReason } from '../../dhcp/firmware-options.ts';
 import { knownOption, optionName, optionType } from '../../dhcp/known-options.ts';
 import { option } from '../../dhcp/options.ts';
-import type { CustomOption } from '../../dhcp/callbacks.ts';
 import type { Farm, FarmOption, Network, Node } from '../config/farm.ts';
 import { bytesText } from '../config/identifiers.ts';
 
@@ -42,7 +42,12 @@ function derivedOptions({ name }: Network, node: Node | undefined): ReadonlyMap<
 }
 
 /** Returns a reply's configured options, sorted by code. */
-export function optionRows(farm: Farm, network: Network, node: Node | undefined, reply: DhcpDecision): readonly ExplainedOption[] {
+export function optionRows(
+  farm: Farm,
+  network: Network,
+  node: Node | undefined,
+  reply: DhcpDecision,
+): readonly ExplainedOption[] {
   if (reply.kind === 'silence') return [];
   const written = reply.exchange.host?.options ?? [];
   const derived = derivedOptions(network, node);
@@ -72,7 +77,12 @@ export function optionRows(farm: Farm, network: Network, node: Node | undefined,
 }
 
 /** Finds an option's farm.yaml key by object identity. */
-function originOf(custom: CustomOption, farm: Farm, network: Network, node: Node | undefined): { readonly key: string; readonly name: string } | undefined {
+function originOf(
+  custom: CustomOption,
+  farm: Farm,
+  network: Network,
+  node: Node | undefined,
+): { readonly key: string; readonly name: string } | undefined {
   const scopes: readonly (readonly [string, readonly FarmOption[]])[] = [
     ['', farm.options],
     [`networks.${network.name}.`, network.options],
@@ -101,7 +111,8 @@ function valueText(code: number, value: Buffer): string {
   if ((type === 'ip' || type === 'ips') && value.length % 4 === 0) {
     return Array.from({ length: value.length / 4 }, (_, index) => ipv4FromBytes(value.subarray(index * 4))).join(', ');
   }
-  if ((type === 'u8' || type === 'u16' || type === 'u32') && value.length >= 1 && value.length <= 4) return String(value.readUIntBE(0, value.length));
+  if ((type === 'u8' || type === 'u16' || type === 'u32') && value.length >= 1 && value.length <= 4)
+    return String(value.readUIntBE(0, value.length));
   return bytesText(type === 'text' && value.at(-1) === 0 ? value.subarray(0, -1) : value);
 }
 
@@ -131,13 +142,18 @@ export function bootKinds(firmware: DiscoveringFirmware | undefined): readonly B
 }
 
 /** Returns each client type's boot file or refusal reason, as one row if all are equal. */
-export function bootRows(answers: readonly { readonly client: string; readonly answer: DhcpDecision }[], isUnbuilt: boolean): readonly ExplainedBootFile[] {
+export function bootRows(
+  answers: readonly { readonly client: string; readonly answer: DhcpDecision }[],
+  isUnbuilt: boolean,
+): readonly ExplainedBootFile[] {
   const rows = answers.map(({ client, answer }): ExplainedBootFile => {
     const { file, detail = 'nothing to boot' } = answer.exchange;
-    if (answer.kind === 'silence' || file === undefined) return { client, how: isUnbuilt ? `${detail} (farm image build)` : detail };
+    if (answer.kind === 'silence' || file === undefined)
+      return { client, how: isUnbuilt ? `${detail} (farm image build)` : detail };
     return { client, file, how: /^https?:/.test(file) ? 'by HTTP' : `by TFTP from ${answer.packet.siaddr}` };
   });
   const [first] = rows;
-  const isSame = first !== undefined && rows.length > 1 && rows.every(({ file, how }) => file === first.file && how === first.how);
+  const isSame =
+    first !== undefined && rows.length > 1 && rows.every(({ file, how }) => file === first.file && how === first.how);
   return isSame ? [{ ...first, client: 'any' }] : rows;
 }

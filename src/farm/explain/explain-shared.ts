@@ -3,9 +3,20 @@ import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
 import { TagIndex } from '../../tree/tags/tag-index.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
 import type { Kind, Name } from '../../tree/tree.ts';
-import { bestFirst, join, type LayerLookup, type LayerObject, rankText, displayName, whyMissing } from './explain-layers.ts';
+import {
+  bestFirst,
+  displayName,
+  join,
+  type LayerLookup,
+  type LayerObject,
+  rankText,
+  whyMissing,
+} from './explain-layers.ts';
 
-/** Returns the root of a shared tree. `directory` has one character for each byte. Without `client` names with tags are ordinary names. Throws errors of the file system. */
+/**
+ * Returns the root of a shared tree. `directory` has one character for each byte. Without `client` names with tags are
+ * ordinary names. Throws errors of the file system.
+ */
 export function sharedLayerObject(directory: string, client: TagClient | undefined): LayerObject {
   return layerObjectOf(directory, '', client);
 }
@@ -16,7 +27,16 @@ function layerObjectOf(directory: string, stored: string, client: TagClient | un
   const kind = kindOf(stat);
   const { uid, gid, size, mode } = stat;
   return {
-    object: { layer: 'shared', stored: displayName(stored), kind, mode: mode & 0o7777, uid, gid, size, ...(kind === 'file' ? { at: path.toString() } : {}) },
+    object: {
+      layer: 'shared',
+      stored: displayName(stored),
+      kind,
+      mode: mode & 0o7777,
+      uid,
+      gid,
+      size,
+      ...(kind === 'file' ? { at: path.toString() } : {}),
+    },
     target: kind === 'symlink' ? readlinkSync(path, 'latin1') : undefined,
     find: (name) => findIn(directory, stored, name, client),
   };
@@ -44,7 +64,10 @@ function plainName(directory: string, stored: string, name: Name): LayerLookup {
   const path = join(stored, name);
   const exists = readdirSync(Buffer.from(join(directory, stored), 'latin1'), 'latin1').includes(name);
   if (!exists) return { versions: [], place: undefined, missing: whyMissing(name, []) };
-  return { versions: [{ layer: 'shared', stored: displayName(path), verdict: 'taken', says: 'the only one' }], place: layerObjectOf(directory, path, undefined) };
+  return {
+    versions: [{ layer: 'shared', stored: displayName(path), verdict: 'taken', says: 'the only one' }],
+    place: layerObjectOf(directory, path, undefined),
+  };
 }
 
 function kindOf(stat: Stats): Kind {

@@ -22,7 +22,10 @@ export interface NodeFile {
 const emptyPrivateState = new PrivateState();
 
 /** Looks up a symlink-free `path` (one character per byte). */
-export function lookupNodeFile({ base, client, contents, written }: Omit<Layers, 'image'>, path: string): NodeFile | undefined {
+export function lookupNodeFile(
+  { base, client, contents, written }: Omit<Layers, 'image'>,
+  path: string,
+): NodeFile | undefined {
   let id: ObjectId = base.root;
   for (const name of path.split('/').filter((part) => part !== '')) {
     const own = written.names.get(id)?.get(name);
@@ -36,7 +39,10 @@ export function lookupNodeFile({ base, client, contents, written }: Omit<Layers,
   const object = own ?? below;
   if (object === undefined) return undefined;
   const { kind, mode, uid, gid, size, target } = object;
-  const bytes = (): Buffer => (typeof own?.content === 'number' ? writtenBytes(`${contents}/${own.content.toString(16)}`) : contentBytes(below?.content));
+  const bytes = (): Buffer =>
+    typeof own?.content === 'number'
+      ? writtenBytes(`${contents}/${own.content.toString(16)}`)
+      : contentBytes(below?.content);
   return { kind, mode, uid, gid, size, target, origin: own === undefined ? below?.origin : undefined, bytes };
 }
 

@@ -21,7 +21,8 @@ const serverPort = 67;
 const payloadAt = 42;
 const addressAt = 26;
 
-// The filter takes UDP (byte 23 of the frame is 17) to port 68 (bytes 36 and 37), in IPv4 headers without options, as DHCP servers send them.
+// The filter takes UDP (byte 23 of the frame is 17) to port 68 (bytes 36 and 37), in IPv4 headers without options, as
+// DHCP servers send them.
 const offersOnly: readonly FilterInstruction[] = [
   [0x30, 0, 0, 23],
   [0x15, 0, 3, 17],
@@ -31,7 +32,10 @@ const offersOnly: readonly FilterInstruction[] = [
   [0x06, 0, 0, 0],
 ];
 
-/** Returns the addresses of all servers that made an offer within three seconds, this farm's included. No lease is taken. */
+/**
+ * Returns the addresses of all servers that made an offer within three seconds, this farm's included. No lease is
+ * taken.
+ */
 export async function probeDhcp(nic: string): Promise<DhcpProbe> {
   const servers = new Set<Ipv4>();
   const xid = randomBytes(4).readUInt32BE(0);

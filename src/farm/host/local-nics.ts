@@ -1,8 +1,8 @@
 // Finds local NICs that can serve nodes, using sysfs-class-net.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
+import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
 import type { LocalInterface } from '../edit/init-farm.ts';
 
 const sysfs = '/sys/class/net';
@@ -14,7 +14,8 @@ export function localNics(named: string | undefined): readonly LocalInterface[] 
   const all = existsSync(sysfs) ? readdirSync(sysfs) : [];
   const real = physicalNics();
   // Containers have no physical NICs; use any unbridged Ethernet interface.
-  const names = real.length > 0 ? real : all.filter((name) => isEthernet(name) && !existsSync(join(sysfs, name, 'master')));
+  const names =
+    real.length > 0 ? real : all.filter((name) => isEthernet(name) && !existsSync(join(sysfs, name, 'master')));
   const exists = named !== undefined && (all.includes(named) || addressesOf(named).length > 0);
   return [...new Set([...names, ...(exists ? [named] : [])])].map((name) => ({
     name,
@@ -36,10 +37,14 @@ export function describeNic(name: string): string {
   return `${read('address')}, ${read('carrier') === '1' ? 'a cable is plugged in' : 'no cable'}`;
 }
 
-/** Returns physical NICs, even if down, and the VLANs, bridges and bonds on them (not Docker's bridge). Excludes bridge and bond members. Wireless NICs are a last resort, as PCs cannot boot over them. */
+/**
+ * Returns physical NICs, even if down, and the VLANs, bridges and bonds on them (not Docker's bridge). Excludes bridge
+ * and bond members. Wireless NICs are a last resort, as PCs cannot boot over them.
+ */
 export function physicalNics(top = sysfs): readonly string[] {
   const has = (name: string, file: string): boolean => existsSync(join(top, name, file));
-  const below = (name: string) => readdirSync(join(top, name)).flatMap((file) => (file.startsWith('lower_') ? [file.slice('lower_'.length)] : []));
+  const below = (name: string) =>
+    readdirSync(join(top, name)).flatMap((file) => (file.startsWith('lower_') ? [file.slice('lower_'.length)] : []));
   const isReal = (name: string): boolean => has(name, 'device') || (has(name, '.') && below(name).some(isReal));
   const real = (existsSync(top) ? readdirSync(top) : []).filter((name) => isReal(name) && !has(name, 'master'));
   const wired = real.filter((name) => !has(name, 'phy80211'));

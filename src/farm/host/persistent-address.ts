@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Cidr } from '../../base/addresses.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { cidrText } from '../config/farm.ts';
 
@@ -30,7 +30,8 @@ export function temporaryAddressCommands(nic: string, address: Cidr): string {
 /** Returns a message saying where the address is stored. On failure, rolls back and throws `address.unset`. */
 export async function setPersistentAddress(nic: string, address: Cidr): Promise<string> {
   const hint = `set it in this machine's network settings; until the next boot this will do: ${temporaryAddressCommands(nic, address)}`;
-  const failure = (why: string, cause?: unknown) => new FarmError('address.unset', `${nic} did not get its address: ${why}`, hint, cause);
+  const failure = (why: string, cause?: unknown) =>
+    new FarmError('address.unset', `${nic} did not get its address: ${why}`, hint, cause);
   const program = await runningProgram();
   if (program === undefined) throw failure(`none of ${programs.map(({ name }) => name).join(', ')} runs here`);
   try {
@@ -55,7 +56,16 @@ async function runningProgram(): Promise<NetworkProgram | undefined> {
 async function byNetworkManager(nic: string, address: string): Promise<string> {
   const name = `farm-${nic}`;
   // Outranks the "Wired connection" that NetworkManager creates per NIC.
-  const settings = ['ipv4.method', 'manual', 'ipv4.addresses', address, 'ipv6.method', 'link-local', 'connection.autoconnect-priority', '100'];
+  const settings = [
+    'ipv4.method',
+    'manual',
+    'ipv4.addresses',
+    address,
+    'ipv6.method',
+    'link-local',
+    'connection.autoconnect-priority',
+    '100',
+  ];
   const names = (await run('nmcli', ['-g', 'NAME', 'connection', 'show'])).toString().split('\n');
   if (names.includes(name)) throw new FarmError('address.unset', `there is a connection ${name} already`);
   await run('nmcli', ['connection', 'add', 'type', 'ethernet', 'con-name', name, 'ifname', nic, ...settings]);
@@ -77,7 +87,8 @@ function byNetworkd(nic: string, address: string): Promise<string> {
 function byIfupdown(nic: string, address: string): Promise<string> {
   const directory = `${interfacesFile}.d`;
   const others = existsSync(directory) ? readdirSync(directory).map((name) => join(directory, name)) : [];
-  const stanzas = (path: string) => [...readFileSync(path, 'utf8').matchAll(/^\s*iface\s+(\S+)\s+inet\s/gm)].map(([, name]) => name);
+  const stanzas = (path: string) =>
+    [...readFileSync(path, 'utf8').matchAll(/^\s*iface\s+(\S+)\s+inet\s/gm)].map(([, name]) => name);
   const taken = [interfacesFile, ...others].find((path) => statSync(path).isFile() && stanzas(path).includes(nic));
   if (taken !== undefined) throw new FarmError('address.unset', `${taken} has settings for ${nic} already`);
   if (!/^\s*source(-directory)?\s+\S*interfaces\.d\b/m.test(readFileSync(interfacesFile, 'utf8'))) {

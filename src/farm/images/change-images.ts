@@ -6,10 +6,13 @@ import { syncDirectory } from '../../base/journal/journal.ts';
 import { run } from '../../base/processes.ts';
 import { makeCurrent, openBuildDirectory, publish, removeTree } from '../../image/publish.ts';
 import { imagesDirectory } from '../config/directory.ts';
-import { type ImageUses, nodeReasons, type VersionRetention, planRetention, usesOf } from './image-uses.ts';
+import { type ImageUses, nodeReasons, planRetention, usesOf, type VersionRetention } from './image-uses.ts';
 import { findImage, findVersion, manifestOf, newImageName, type StoredVersion } from './stored-images.ts';
 
-/** Runs `change` holding the image's build directory, which excludes builds and is deleted afterwards. Changes use rename(2), so a running server keeps serving booted versions. Throws `image.busy`. */
+/**
+ * Runs `change` holding the image's build directory, which excludes builds and is deleted afterwards. Changes use
+ * rename(2), so a running server keeps serving booted versions. Throws `image.busy`.
+ */
 function withImageLock<Result>(directory: string, change: (trashDirectory: string) => Result): Result {
   const trashDirectory = openBuildDirectory(directory);
   try {
@@ -19,11 +22,21 @@ function withImageLock<Result>(directory: string, change: (trashDirectory: strin
   }
 }
 
-/** Makes a version the current one. Returns the version that was current before, or undefined if nothing changed. Throws `image.*`. */
-export function useVersion(farm: string, reference: string): { readonly version: StoredVersion; readonly before: string | undefined } {
+/**
+ * Makes a version the current one. Returns the version that was current before, or undefined if nothing changed. Throws
+ * `image.*`.
+ */
+export function useVersion(
+  farm: string,
+  reference: string,
+): { readonly version: StoredVersion; readonly before: string | undefined } {
   const { name, directory } = findImage(farm, reference.split('/')[0] ?? '');
   if (!reference.includes('/')) {
-    throw new FarmError('image.version', `${reference} names no version`, `say which: farm image use ${name}/VERSION; farm image list ${name} shows them`);
+    throw new FarmError(
+      'image.version',
+      `${reference} names no version`,
+      `say which: farm image use ${name}/VERSION; farm image list ${name} shows them`,
+    );
   }
   findVersion(farm, reference);
   return withImageLock(directory, () => {
@@ -37,14 +50,23 @@ export function useVersion(farm: string, reference: string): { readonly version:
 }
 
 /** Makes the previous version current again. Throws `image.previous` if there is none. */
-export function rollBack(farm: string, name: string): { readonly version: StoredVersion; readonly before: string | undefined } {
+export function rollBack(
+  farm: string,
+  name: string,
+): { readonly version: StoredVersion; readonly before: string | undefined } {
   const { previous, versions } = findImage(farm, name);
   if (previous !== undefined) return useVersion(farm, `${name}/${previous}`);
-  const hint = versions.length > 1 ? `say which: farm image use ${name}/VERSION; farm image list ${name} shows them` : 'it has one version only';
+  const hint =
+    versions.length > 1
+      ? `say which: farm image use ${name}/VERSION; farm image list ${name} shows them`
+      : 'it has one version only';
   throw new FarmError('image.previous', `no earlier version of image ${name} is known`, hint);
 }
 
-/** Removes unused versions and leftovers of interrupted builds. Returns each version's retention reasons. Throws `image.busy`. */
+/**
+ * Removes unused versions and leftovers of interrupted builds. Returns each version's retention reasons. Throws
+ * `image.busy`.
+ */
 export function collectGarbage(farm: string, name: string, uses: ImageUses, keep: number): readonly VersionRetention[] {
   return withImageLock(findImage(farm, name).directory, (trashDirectory) => {
     const sorted = planRetention(findImage(farm, name), uses, keep);
@@ -67,7 +89,11 @@ export function removeVersion(farm: string, reference: string, uses: ImageUses, 
     const found = findVersion(farm, reference);
     const { version } = found;
     if (findImage(farm, image).current === version) {
-      throw new FarmError('image.used', `${version} is the current version of image ${image}`, `make another current first: farm image use ${image}/VERSION`);
+      throw new FarmError(
+        'image.used',
+        `${version} is the current version of image ${image}`,
+        `make another current first: farm image use ${image}/VERSION`,
+      );
     }
     assertUnusedByNodes([`${image}/${version}`], uses, force);
     moveToTrash(farm, image, version, trashDirectory);
@@ -75,8 +101,17 @@ export function removeVersion(farm: string, reference: string, uses: ImageUses, 
   });
 }
 
-/** Removes an image with all versions. Throws `image.used` if a profile names it, or if nodes need it and `force` is false. */
-export function removeImage(farm: string, name: string, profiles: readonly string[], uses: ImageUses, force: boolean): void {
+/**
+ * Removes an image with all versions. Throws `image.used` if a profile names it, or if nodes need it and `force` is
+ * false.
+ */
+export function removeImage(
+  farm: string,
+  name: string,
+  profiles: readonly string[],
+  uses: ImageUses,
+  force: boolean,
+): void {
   const { directory } = findImage(farm, name);
   assertUnusedByProfiles(name, profiles, 'remove');
   withImageLock(directory, (trashDirectory) => {
@@ -93,12 +128,27 @@ export function removeImage(farm: string, name: string, profiles: readonly strin
     rmdirSync(directory);
   } catch (error) {
     if (systemCode(error) !== 'ENOTEMPTY') throw error;
-    throw new FarmError('image.rest', `the versions of image ${name} are removed, but ${directory} has other files`, 'look at them and remove them', error);
+    throw new FarmError(
+      'image.rest',
+      `the versions of image ${name} are removed, but ${directory} has other files`,
+      'look at them and remove them',
+      error,
+    );
   }
 }
 
-/** Gives an image another name. Throws `image.exists`, and `image.used` if a profile names it, or if nodes need it and `force` is false. */
-export function renameImage(farm: string, from: string, to: string, profiles: readonly string[], uses: ImageUses, force: boolean): void {
+/**
+ * Gives an image another name. Throws `image.exists`, and `image.used` if a profile names it, or if nodes need it and
+ * `force` is false.
+ */
+export function renameImage(
+  farm: string,
+  from: string,
+  to: string,
+  profiles: readonly string[],
+  uses: ImageUses,
+  force: boolean,
+): void {
   const { directory, versions } = findImage(farm, from);
   const target = join(imagesDirectory(farm), newImageName(to));
   assertUnusedByProfiles(from, profiles, 'rename');
@@ -125,7 +175,11 @@ export async function copyVersion(farm: string, reference: string, to: string): 
   manifestOf(from);
   const target = join(imagesDirectory(farm), newImageName(to));
   if (from.image === to)
-    throw new FarmError('image.exists', `${to} is the image itself`, `take another name, or make it current: farm image use ${to}/${from.version}`);
+    throw new FarmError(
+      'image.exists',
+      `${to} is the image itself`,
+      `take another name, or make it current: farm image use ${to}/${from.version}`,
+    );
   // Both images are locked: a version that is removed while cp(1) reads it would be copied in part.
   const source = openBuildDirectory(join(imagesDirectory(farm), from.image));
   const isNew = !existsSync(target);
@@ -147,7 +201,11 @@ export async function copyVersion(farm: string, reference: string, to: string): 
 function assertUnusedByProfiles(name: string, profiles: readonly string[], verb: string): void {
   if (profiles.length === 0) return;
   const hint = `give ${profiles.length === 1 ? 'it' : 'them'} another image in farm.yaml first${verb === 'rename' ? `, such as a copy: farm image copy ${name} NEW` : ''}`;
-  throw new FarmError('image.used', `image ${name} is that of profile ${profiles.join(', ')}: nodes that boot would not find it`, hint);
+  throw new FarmError(
+    'image.used',
+    `image ${name} is that of profile ${profiles.join(', ')}: nodes that boot would not find it`,
+    hint,
+  );
 }
 
 function assertUnusedByNodes(versions: readonly string[], uses: ImageUses, force: boolean): void {
@@ -155,7 +213,8 @@ function assertUnusedByNodes(versions: readonly string[], uses: ImageUses, force
   for (const version of versions) {
     const reasons = nodeReasons(usesOf(uses, version));
     if (reasons.length === 0) continue;
-    const hint = 'restart these nodes with another version, or wipe what they wrote: farm private wipe; or say --force: nodes that run lose their root';
+    const hint =
+      'restart these nodes with another version, or wipe what they wrote: farm private wipe; or say --force: nodes that run lose their root';
     throw new FarmError('image.used', `image ${version} is needed: ${reasons.join('; ')}`, hint);
   }
 }

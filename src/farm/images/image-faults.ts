@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { type DamagedImage, readManifest } from '../../image/manifest.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { imagesDirectory } from '../config/directory.ts';
@@ -35,11 +35,21 @@ export function imageFaults({ directory, names, overlay }: ImageCheck): ImagePro
         const file = made.origin ?? made.path;
         const error = `${file} has no place in image ${image}: ${why}`;
         const count = (misplaced.get(file)?.count ?? 0) + 1;
-        misplaced.set(file, { file, error, hint: 'give the file another path', count, kept: 'nothing of this file with that image' });
+        misplaced.set(file, {
+          file,
+          error,
+          hint: 'give the file another path',
+          count,
+          kept: 'nothing of this file with that image',
+        });
       }
     } catch (error) {
       if (systemCode(error) === undefined) throw error;
-      damaged.push({ image, error: errorMessage(error), hint: `build or import it again (farm image build ${image}), or go back: farm image rollback ${image}` });
+      damaged.push({
+        image,
+        error: errorMessage(error),
+        hint: `build or import it again (farm image build ${image}), or go back: farm image rollback ${image}`,
+      });
     }
   }
   return { damaged, misplaced: [...misplaced.values()] };
@@ -54,7 +64,9 @@ function checkFiles(directory: string, version: ImageVersion): void {
   for (const [name, { size, sha256 }] of Object.entries(manifest.contents)) {
     const path = join(directory, name);
     const found = statSync(path, { throwIfNoEntry: false })?.size;
-    if (found !== size) throw damage(found === undefined ? `${name} is missing` : `${name} has ${found} bytes instead of ${size}`);
-    if (name === 'root.mtree' && createHash('sha256').update(readFileSync(path)).digest('hex') !== sha256) throw damage(`${name} has been changed`);
+    if (found !== size)
+      throw damage(found === undefined ? `${name} is missing` : `${name} has ${found} bytes instead of ${size}`);
+    if (name === 'root.mtree' && createHash('sha256').update(readFileSync(path)).digest('hex') !== sha256)
+      throw damage(`${name} has been changed`);
   }
 }

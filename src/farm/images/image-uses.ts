@@ -21,8 +21,14 @@ export function usesOf(uses: ImageUses, version: ImageVersion): VersionUses {
   return uses.get(version) ?? noUses;
 }
 
-/** Returns the nodes that need each version. `recorded` has the version over which each node's private tree was last opened. */
-export function imageUses(recorded: ReadonlyMap<string, ImageVersion>, nodes: readonly Pick<NodeStatus, 'name' | 'stage'>[]): ImageUses {
+/**
+ * Returns the nodes that need each version. `recorded` has the version over which each node's private tree was last
+ * opened.
+ */
+export function imageUses(
+  recorded: ReadonlyMap<string, ImageVersion>,
+  nodes: readonly Pick<NodeStatus, 'name' | 'stage'>[],
+): ImageUses {
   const on = new Set(nodes.filter(({ stage }) => stage !== 'off' && stage !== 'silent').map(({ name }) => name));
   const uses = new Map<ImageVersion, { running: string[]; written: string[] }>();
   for (const [node, version] of recorded) {
@@ -57,7 +63,11 @@ export interface VersionRetention {
 }
 
 /** Returns each version's retention reasons. The newest `keep` are always kept. */
-export function planRetention(image: Pick<StoredImage, 'name' | 'versions' | 'current' | 'previous'>, uses: ImageUses, keep: number): readonly VersionRetention[] {
+export function planRetention(
+  image: Pick<StoredImage, 'name' | 'versions' | 'current' | 'previous'>,
+  uses: ImageUses,
+  keep: number,
+): readonly VersionRetention[] {
   return image.versions.map(({ version }, position) => ({
     version,
     why: [

@@ -2,10 +2,10 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { runToCompletion, runCooperatively, type Steps } from '../../base/steps.ts';
+import { runCooperatively, runToCompletion, type Steps } from '../../base/steps.ts';
 import { agentScripts, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
-import { squashfsFile } from '../../image/manifest.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
+import { squashfsFile } from '../../image/manifest.ts';
 import { fileBody } from '../../overlay/sources.ts';
 import type { Base } from '../../tree/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../../tree/graft.ts';
@@ -40,7 +40,9 @@ export class Images {
     this.overlay = overlay;
   }
 
-  /** Returns the version that nodes boot now; undefined if the image was never built, or if its `current` is no link. */
+  /**
+   * Returns the version that nodes boot now; undefined if the image was never built, or if its `current` is no link.
+   */
   current(name: string): ImageVersion | undefined {
     try {
       return `${name}/${readlinkSync(join(this.directory, name, 'current'))}`;
@@ -50,14 +52,17 @@ export class Images {
     }
   }
 
-  /** Returns the file that holds the whole root of a version; undefined if it was built without. Throws `image.damaged`. */
+  /**
+   * Returns the file that holds the whole root of a version; undefined if it was built without. Throws `image.damaged`.
+   */
   packedRoot(version: ImageVersion): PackedRoot | undefined {
     const known = this.packed.get(version);
     if (known !== undefined) return known.root;
     if (!versionPattern.test(version)) return undefined;
     const [image = '', id = ''] = version.split('/');
     const content = manifestOf(storedVersion(image, id, join(this.directory, version))).contents[squashfsFile];
-    const root = content === undefined ? undefined : { file: squashfsFile, sha256: content.sha256, bytes: content.size };
+    const root =
+      content === undefined ? undefined : { file: squashfsFile, sha256: content.sha256, bytes: content.size };
     this.packed.set(version, { root });
     return root;
   }
@@ -72,12 +77,16 @@ export class Images {
   /** Applies new overlays to the versions in use while still serving the old ones, then switches. */
   async prepareOverlay(overlay: readonly OverlayFile[]): Promise<void> {
     const grafted = new Map<ImageVersion, Grafted>();
-    for (const [version, image] of this.loaded) if (this.grafted.has(version)) grafted.set(version, await runCooperatively(this.grafting(image, overlay)));
+    for (const [version, image] of this.loaded)
+      if (this.grafted.has(version)) grafted.set(version, await runCooperatively(this.grafting(image, overlay)));
     this.overlay = overlay;
     this.grafted = grafted;
   }
 
-  /** Returns the tree of a version with the overlays over it; undefined if there is no such version. Throws `image.damaged`. */
+  /**
+   * Returns the tree of a version with the overlays over it; undefined if there is no such version. Throws
+   * `image.damaged`.
+   */
   base(version: ImageVersion): Grafted | undefined {
     const known = this.grafted.get(version);
     if (known !== undefined) return known;

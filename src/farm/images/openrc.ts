@@ -1,4 +1,5 @@
-// Starts the agent in images that have OpenRC in place of systemd, as Alpine's do. Other images get no such files: systemctl would take them for SysV's.
+// Starts the agent in images that have OpenRC in place of systemd, as Alpine's do. Other images get no such files:
+// systemctl would take them for SysV's.
 import { type Base, resolveBasePath } from '../../tree/base.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 

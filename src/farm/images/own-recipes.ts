@@ -3,7 +3,14 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
-import { imageNamePattern, isPackageName, isRecipePath, loadRecipe, parseRecipe, recipeNames } from '../../image/recipe.ts';
+import {
+  imageNamePattern,
+  isPackageName,
+  isRecipePath,
+  loadRecipe,
+  parseRecipe,
+  recipeNames,
+} from '../../image/recipe.ts';
 import { configFile } from '../config/directory.ts';
 import { replaceFile } from '../edit/edit-config.ts';
 
@@ -18,7 +25,12 @@ function isReserved(name: string): boolean {
 }
 
 /** Creates or extends a recipe and returns its path. Throws `recipe.*` before changing anything. */
-export function writeOwnRecipe(directory: string, name: string, from: string | undefined, packages: readonly string[]): string {
+export function writeOwnRecipe(
+  directory: string,
+  name: string,
+  from: string | undefined,
+  packages: readonly string[],
+): string {
   if (!imageNamePattern.test(name) || isRecipePath(name) || isReserved(name)) {
     const taken = ['farm', ...recipeNames()].join(', ');
     throw new FarmError(
@@ -37,7 +49,8 @@ export function writeOwnRecipe(directory: string, name: string, from: string | u
   }
   const path = resolve(directory, `${name}.yaml`);
   const exists = existsSync(path);
-  if (exists && from !== undefined) throw new FarmError('recipe.invalid', `${path} exists already`, 'leave out --from to add packages to it');
+  if (exists && from !== undefined)
+    throw new FarmError('recipe.invalid', `${path} exists already`, 'leave out --from to add packages to it');
   if (exists) loadRecipe(path);
   const document = parseDocument(exists ? readFileSync(path, 'utf8') : firstText(path, from ?? 'debian-13'));
   for (const each of packages) {
@@ -53,7 +66,9 @@ export function writeOwnRecipe(directory: string, name: string, from: string | u
 
 function firstText(path: string, from: string): string {
   const found = recipeIn(dirname(path), from);
-  const document = parseDocument("# A recipe of this farm. farm's images/debian-13.yaml explains every key.\nfrom: none\n");
+  const document = parseDocument(
+    "# A recipe of this farm. farm's images/debian-13.yaml explains every key.\nfrom: none\n",
+  );
   document.set('from', isRecipePath(found) ? `./${relative(dirname(path), resolve(found))}` : found);
   return String(document);
 }

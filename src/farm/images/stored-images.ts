@@ -1,10 +1,10 @@
 // Lists and resolves the versions in `images/<name>/<version>/` and their `current` and `previous` links.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { didYouMean } from '../../base/validation-errors.ts';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { type ImageManifest, readManifest } from '../../image/manifest.ts';
-import { linkedVersion, findUnfinishedBuilds } from '../../image/publish.ts';
+import { findUnfinishedBuilds, linkedVersion } from '../../image/publish.ts';
 import { imagesDirectory } from '../config/directory.ts';
 
 export interface StoredVersion {
@@ -14,7 +14,10 @@ export interface StoredVersion {
   readonly directory: string;
   /** The contents of manifest.json; undefined if the file is missing or damaged. */
   readonly manifest: ImageManifest | undefined;
-  /** Time at which the manifest, the last file of a build, was written, in milliseconds since the epoch; 0 without a manifest. */
+  /**
+   * Time at which the manifest, the last file of a build, was written, in milliseconds since the epoch; 0 without a
+   * manifest.
+   */
   readonly built: number;
 }
 
@@ -50,17 +53,33 @@ function storedImage(farm: string, name: string): StoredImage {
     .filter((version) => versionPattern.test(version))
     .map((version) => storedVersion(name, version, join(directory, version)))
     .sort((a, b) => b.built - a.built || (a.version < b.version ? -1 : 1));
-  const ifStored = (version: string | undefined): string | undefined => versions.find((each) => each.version === version)?.version;
+  const ifStored = (version: string | undefined): string | undefined =>
+    versions.find((each) => each.version === version)?.version;
   const current = ifStored(linkedVersion(directory, 'current'));
   const previous = ifStored(linkedVersion(directory, 'previous'));
   const { builder, abandoned } = findUnfinishedBuilds(directory);
-  return { name, directory, versions, current, previous: previous === current ? undefined : previous, busy: builder?.pid, abandoned };
+  return {
+    name,
+    directory,
+    versions,
+    current,
+    previous: previous === current ? undefined : previous,
+    busy: builder?.pid,
+    abandoned,
+  };
 }
 
 export function storedVersion(image: string, version: string, directory: string): StoredVersion {
-  // A version without a manifest is shown as damaged, and `farm image verify` says why: one bad image must not hide the others.
+  // A version without a manifest is shown as damaged, and `farm image verify` says why: one bad image must not hide the
+  // others.
   const manifest = readManifest(directory);
-  return { image, version, directory, manifest, built: manifest === undefined ? 0 : statSync(join(directory, 'manifest.json')).mtimeMs };
+  return {
+    image,
+    version,
+    directory,
+    manifest,
+    built: manifest === undefined ? 0 : statSync(join(directory, 'manifest.json')).mtimeMs,
+  };
 }
 
 /** Returns the names of the directories in `directory`; none if it does not exist. */
@@ -97,7 +116,8 @@ export function findVersion(farm: string, reference: string): StoredVersion {
     if (current === undefined) throw new FarmError('image.version', `image ${name} has no current version`, hint);
     return current;
   }
-  const found = wanted === '' || rest.length > 0 ? [] : image.versions.filter(({ version }) => version.startsWith(wanted));
+  const found =
+    wanted === '' || rest.length > 0 ? [] : image.versions.filter(({ version }) => version.startsWith(wanted));
   const [version] = found;
   if (version !== undefined && found.length === 1) return version;
   const guess = found.length === 0 ? didYouMean(wanted, known) : '';
@@ -123,5 +143,9 @@ export function manifestOf({ image, version, directory, manifest }: StoredVersio
   if (manifest !== undefined) return manifest;
   const path = join(directory, 'manifest.json');
   const why = existsSync(path) ? `${path} is no manifest` : `${path} is missing`;
-  throw new FarmError('image.damaged', `image ${image}/${version} is damaged: ${why}`, `see: farm image verify ${image}/${version}`);
+  throw new FarmError(
+    'image.damaged',
+    `image ${image}/${version} is damaged: ${why}`,
+    `see: farm image verify ${image}/${version}`,
+  );
 }

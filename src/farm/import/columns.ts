@@ -44,7 +44,9 @@ function vagueness(heading: string): number {
 export function columnsOf(cells: readonly string[]): readonly (Column | undefined)[] {
   const found = cells.map((cell) => ({ column: columnOf(cell), rank: vagueness(cell) }));
   const bestFirst = [...found].sort((a, b) => a.rank - b.rank);
-  return found.map((each) => (bestFirst.find(({ column }) => column === each.column) === each ? each.column : undefined));
+  return found.map((each) =>
+    bestFirst.find(({ column }) => column === each.column) === each ? each.column : undefined,
+  );
 }
 
 /** The line of the heading, counted from 0, and the character between the cells. */
@@ -56,12 +58,19 @@ export interface Heading {
 /** A title, blank lines and a date may precede the header. */
 const maxHeadingLines = 20;
 
-/** Finds the header, which must name an identifier column. Picks the line and separator yielding the most known columns, since a title may read "MAC addresses" and headings may contain other separators. */
+/**
+ * Finds the header, which must name an identifier column. Picks the line and separator yielding the most known columns,
+ * since a title may read "MAC addresses" and headings may contain other separators.
+ */
 export function findHeading(lines: readonly string[], separators: readonly string[]): Heading | undefined {
   const top = lines.slice(0, maxHeadingLines).map((line) => line.replaceAll('"', ''));
-  const end = top.findIndex((line) => !line.startsWith('#') && line.split(/[\s,;|]/).some((word) => parseMac(word) !== undefined));
+  const end = top.findIndex(
+    (line) => !line.startsWith('#') && line.split(/[\s,;|]/).some((word) => parseMac(word) !== undefined),
+  );
   const [best] = (end < 0 ? top : top.slice(0, end))
-    .flatMap((line, index) => separators.map((separator) => ({ index, separator, columns: line.split(separator).map(columnOf) })))
+    .flatMap((line, index) =>
+      separators.map((separator) => ({ index, separator, columns: line.split(separator).map(columnOf) })),
+    )
     .filter(({ columns }) => columns.some((column) => column === 'mac' || column === 'uuid' || column === 'client_id'))
     .filter(({ index, columns }) => columns.length > 1 || top[index]?.startsWith('#') !== true)
     .sort((a, b) => countKnown(b.columns) - countKnown(a.columns) || b.index - a.index);

@@ -7,9 +7,16 @@ export interface Row {
 }
 
 /** Parses CSV (RFC 4180 2). `index` is the number of preceding lines in the file. */
-export function csvRows(body: string, start: { readonly index: number; readonly separator: string }, source: string): readonly Row[] {
+export function csvRows(
+  body: string,
+  start: { readonly index: number; readonly separator: string },
+  source: string,
+): readonly Row[] {
   const { separator } = start;
-  const cellPattern = new RegExp(`(?:[ ]*"((?:[^"]|"")*)"[ ]*|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`, 'y');
+  const cellPattern = new RegExp(
+    `(?:[ ]*"((?:[^"]|"")*)"[ ]*|([^"\\${separator}\\r\\n][^\\${separator}\\r\\n]*)?)(\\${separator}|\\r?\\n|$)`,
+    'y',
+  );
   const rows: Row[] = [];
   let cells: string[] = [];
   let line = start.index + 1;

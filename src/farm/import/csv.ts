@@ -16,12 +16,16 @@ export function importCsv(text: string, source: string): Imported {
   const names = first?.cells.map((name) => name.trim()) ?? [];
   const columns = columnsOf(names);
   const list = new MachineList();
-  list.ignored.push(...names.filter((name, index) => columns[index] === undefined && name !== '').map((name) => `column ${name}`));
+  list.ignored.push(
+    ...names.filter((name, index) => columns[index] === undefined && name !== '').map((name) => `column ${name}`),
+  );
   // xCAT's `mac` table starts with this heading and can disable rows.
   const disable = names[0] === '#node' ? names.indexOf('disable') : -1;
   for (const row of rows.filter(hasValues)) {
-    if (row.cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) continue; // joined lists repeat their heading
-    if (/^(?:1|yes)$/i.test(row.cells[disable] ?? '')) list.ignored.push(`${source}:${row.line}: ${row.cells[0]}, which is disabled`);
+    // Joined lists repeat their heading.
+    if (row.cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) continue;
+    if (/^(?:1|yes)$/i.test(row.cells[disable] ?? ''))
+      list.ignored.push(`${source}:${row.line}: ${row.cells[0]}, which is disabled`);
     else addRow(list, row, columns, source);
   }
   return list;
@@ -40,10 +44,17 @@ function importHeaderless(lines: readonly string[], source: string): Imported {
   if (first === undefined) throw invalid(source, 'it is empty, or has comments only');
   const place = `${source}:${index + 1}`;
   const cellsOf = (separator: string): readonly string[] => first.replaceAll('"', '').split(separator);
-  const [separator] = separators.filter((each) => cellsOf(each).some(startsWithMac)).sort((a, b) => cellsOf(b).length - cellsOf(a).length);
-  if (separator === undefined) throw invalid(place, `expected a heading with mac (of ${csvColumns.join(', ')}), not ${first.slice(0, 200)}`);
+  const [separator] = separators
+    .filter((each) => cellsOf(each).some(startsWithMac))
+    .sort((a, b) => cellsOf(b).length - cellsOf(a).length);
+  if (separator === undefined)
+    throw invalid(place, `expected a heading with mac (of ${csvColumns.join(', ')}), not ${first.slice(0, 200)}`);
   // In a line with commas, `|` separates one machine's MAC addresses.
-  const rows = rowsFrom(lines, { index, separator: separator === '|' && first.includes(',') ? ',' : separator }, source).filter(hasValues);
+  const rows = rowsFrom(
+    lines,
+    { index, separator: separator === '|' && first.includes(',') ? ',' : separator },
+    source,
+  ).filter(hasValues);
   const columns = columnsByValues(rows, place);
   const list = new MachineList();
   const found = columns.flatMap((column, at) => (column === undefined ? [] : [`column ${at + 1} as ${column}`]));

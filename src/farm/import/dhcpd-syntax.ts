@@ -62,7 +62,10 @@ class Reader {
       }
     }
     if (depth > 0 || words.length > 0)
-      throw invalid(`${this.source}:${this.all.at(-1)?.line ?? 1}`, depth > 0 ? 'a { is not closed' : 'the last statement has no ;');
+      throw invalid(
+        `${this.source}:${this.all.at(-1)?.line ?? 1}`,
+        depth > 0 ? 'a { is not closed' : 'the last statement has no ;',
+      );
     return list;
   }
 
@@ -70,6 +73,7 @@ class Reader {
   private checkEnd(brace: Token, words: readonly Token[], depth: number): void {
     if (depth === 0) throw invalid(`${this.source}:${brace.line}`, 'a } that closes nothing');
     const last = words.at(-1);
-    if (last !== undefined) throw invalid(`${this.source}:${last.line}`, `a ; is missing after ${words.map(({ text }) => text).join(' ')}`);
+    if (last !== undefined)
+      throw invalid(`${this.source}:${last.line}`, `a ; is missing after ${words.map(({ text }) => text).join(' ')}`);
   }
 }

@@ -3,7 +3,17 @@ import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.t
 import { hostLabelPattern } from '../config/farm.ts';
 import { parseClientId } from '../config/identifiers.ts';
 import { dhcpdStatements, type Statement, type Token } from './dhcpd-syntax.ts';
-import { hostName, type Imported, importedAddress, importedMac, looksLikeAddress, MachineList, paddedHex, tagNames, wrongValue } from './imported.ts';
+import {
+  hostName,
+  type Imported,
+  importedAddress,
+  importedMac,
+  looksLikeAddress,
+  MachineList,
+  paddedHex,
+  tagNames,
+  wrongValue,
+} from './imported.ts';
 import type { ReadIncluded } from './includes.ts';
 
 /** A `host` or a `subclass`. */
@@ -16,7 +26,12 @@ interface Declaration extends Statement {
 /** Returns true for an address in one of the farm's networks. */
 export type IsFarmAddress = (address: Ipv4) => boolean;
 
-export function importDhcpd(text: string, source: string, included: ReadIncluded, isFarmAddress: IsFarmAddress): Imported {
+export function importDhcpd(
+  text: string,
+  source: string,
+  included: ReadIncluded,
+  isFarmAddress: IsFarmAddress,
+): Imported {
   const list = new MachineList();
   const hosts: Declaration[] = [];
   const subclasses: Declaration[] = [];
@@ -24,10 +39,16 @@ export function importDhcpd(text: string, source: string, included: ReadIncluded
     const { words, inner = [] } = statement;
     const place = `${file}:${words[0]?.line ?? 0}`;
     const keyword = keywordOf(words[0]);
-    const declaration = { ...statement, place, mayBoot: keyword === 'host' || keyword === 'group' ? (bootingIn(inner) ?? mayBoot) : mayBoot };
-    if (keyword === 'include') included(list, { path: words[1]?.text ?? '', place }, (body, name) => visitFile(body, name, mayBoot));
+    const declaration = {
+      ...statement,
+      place,
+      mayBoot: keyword === 'host' || keyword === 'group' ? (bootingIn(inner) ?? mayBoot) : mayBoot,
+    };
+    if (keyword === 'include')
+      included(list, { path: words[1]?.text ?? '', place }, (body, name) => visitFile(body, name, mayBoot));
     else if (keyword === 'subclass') subclasses.push(declaration);
-    else if (statement.inner !== undefined && [keyword, keywordOf(words.at(-2))].includes('host')) hosts.push(declaration);
+    else if (statement.inner !== undefined && [keyword, keywordOf(words.at(-2))].includes('host'))
+      hosts.push(declaration);
     else for (const each of inner) visit(each, file, declaration.mayBoot);
   };
   const visitFile = (body: string, file: string, mayBoot: boolean): void => {
@@ -59,31 +80,53 @@ function hardwareOf({ inner }: Statement): string | undefined {
   return tokensAfter(inner, 'hardware', 'ethernet')?.[0]?.text;
 }
 
-/** Returns the classes that `subclass "name" 1:MAC` puts hosts in. A member without a `host` becomes a note: its class may be one of banned machines. */
-function classesOf(list: MachineList, subclasses: readonly Declaration[], hosts: readonly Declaration[]): ReadonlyMap<Mac | undefined, readonly string[]> {
+/**
+ * Returns the classes that `subclass "name" 1:MAC` puts hosts in. A member without a `host` becomes a note: its class
+ * may be one of banned machines.
+ */
+function classesOf(
+  list: MachineList,
+  subclasses: readonly Declaration[],
+  hosts: readonly Declaration[],
+): ReadonlyMap<Mac | undefined, readonly string[]> {
   const classes = new Map(hosts.map((host): [Mac | undefined, string[]] => [parseMac(hardwareOf(host) ?? ''), []]));
   for (const { words, place } of subclasses) {
     const [, name = '', data = ''] = words.map(({ text }) => text);
     const memberMac = parseMac(paddedHex(data));
     if (memberMac === undefined) continue;
     if (classes.has(memberMac)) classes.get(memberMac)?.push(name);
-    else list.ignored.push(`${place}: ${memberMac} of class ${name}, which is no host; to make it a node: farm add-node ${memberMac}`);
+    else
+      list.ignored.push(
+        `${place}: ${memberMac} of class ${name}, which is no host; to make it a node: farm add-node ${memberMac}`,
+      );
   }
   return classes;
 }
 
-function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac | undefined, readonly string[]>, isFarmAddress: IsFarmAddress): void {
+function addHost(
+  list: MachineList,
+  host: Declaration,
+  classes: ReadonlyMap<Mac | undefined, readonly string[]>,
+  isFarmAddress: IsFarmAddress,
+): void {
   const { words, inner = [], place, mayBoot } = host;
   const name = words.at(-1)?.text ?? '';
   const unterminated = [host, ...inner].flatMap((statement) => statement.words.filter(beginsStatement));
   if (unterminated.length > 0) {
-    list.refused.push({ place, machine: name, reasons: unterminated.map(({ text, line }) => wrongValue(`a ; is missing before ${text}`, `see line ${line}`)) });
+    list.refused.push({
+      place,
+      machine: name,
+      reasons: unterminated.map(({ text, line }) => wrongValue(`a ; is missing before ${text}`, `see line ${line}`)),
+    });
     return;
   }
   const hardware = hardwareOf(host);
-  const clientId = hardware === undefined ? clientIdOf(tokensAfter(inner, 'option', 'dhcp-client-identifier')?.[0]) : undefined;
+  const clientId =
+    hardware === undefined ? clientIdOf(tokensAfter(inner, 'option', 'dhcp-client-identifier')?.[0]) : undefined;
   if (!mayBoot || (hardware ?? clientId) === undefined) {
-    list.ignored.push(`${place}: host ${name}, ${mayBoot ? 'which has no hardware ethernet' : 'a machine to be ignored'}`);
+    list.ignored.push(
+      `${place}: host ${name}, ${mayBoot ? 'which has no hardware ethernet' : 'a machine to be ignored'}`,
+    );
     return;
   }
   const fixed = tokensAfter(inner, 'fixed-address')?.map(({ text }) => text) ?? [];
@@ -91,7 +134,9 @@ function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac 
   const address = fittingAddress(addresses, isFarmAddress);
   const others = addresses.filter((each) => each !== address);
   if (fixed.length > 0 && address === undefined)
-    list.ignored.push(`${place}: fixed-address ${fixed.join(', ')} of host ${name}: it is a name, so an address is chosen`);
+    list.ignored.push(
+      `${place}: fixed-address ${fixed.join(', ')} of host ${name}: it is a name, so an address is chosen`,
+    );
   if (others.length > 0) list.ignored.push(`${place}: further addresses of host ${name}: ${others.join(', ')}`);
   const option = tokensAfter(inner, 'option', 'host-name')?.[0];
   // The host name that clients get may be any text.
@@ -105,7 +150,10 @@ function addHost(list: MachineList, host: Declaration, classes: ReadonlyMap<Mac 
   }));
 }
 
-/** Returns the address in one of the farm's networks, as dhcpd would choose it. If none fits, returns the first, so that its refusal is reported. */
+/**
+ * Returns the address in one of the farm's networks, as dhcpd would choose it. If none fits, returns the first, so that
+ * its refusal is reported.
+ */
 function fittingAddress(addresses: readonly string[], isFarmAddress: IsFarmAddress): string | undefined {
   if (addresses.length < 2) return addresses[0];
   const fitting = addresses.find((text) => {
@@ -118,13 +166,18 @@ function fittingAddress(addresses: readonly string[], isFarmAddress: IsFarmAddre
 /** Detects a statement keyword in mid-statement, i.e. a missing semicolon. */
 function beginsStatement(word: Token, index: number, words: readonly Token[]): boolean {
   const pair = `${keywordOf(word)} ${keywordOf(words[index + 1])}`;
-  return index > 0 && index < words.length - 1 && /^(?:host |fixed-address |hardware ethernet$|deny booting$)/.test(pair);
+  return (
+    index > 0 && index < words.length - 1 && /^(?:host |fixed-address |hardware ethernet$|deny booting$)/.test(pair)
+  );
 }
 
 /** Reads a client id: hex digits with colons, or a text with octal escapes. */
 function clientIdOf(token: Token | undefined): Buffer | undefined {
   if (token === undefined) return undefined;
   if (!token.isString) return parseClientId(paddedHex(token.text));
-  const text = token.text.replace(/\\([0-7]{1,3})|\\(["\\])/g, (_all, octal: string, sign?: string) => sign ?? String.fromCharCode(Number.parseInt(octal, 8)));
+  const text = token.text.replace(
+    /\\([0-7]{1,3})|\\(["\\])/g,
+    (_all, octal: string, sign?: string) => sign ?? String.fromCharCode(Number.parseInt(octal, 8)),
+  );
   return parseClientId(Buffer.from(text, 'latin1').toString('hex'));
 }

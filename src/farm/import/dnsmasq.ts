@@ -1,6 +1,14 @@
 // Reads machines from the dhcp-host lines of dnsmasq(8), or from its --dhcp-hostsfile, which has the values alone.
 import { parseClientId } from '../config/identifiers.ts';
-import { type Imported, importedAddress, importedMac, looksLikeAddress, MachineList, paddedHex, tagNames } from './imported.ts';
+import {
+  type Imported,
+  importedAddress,
+  importedMac,
+  looksLikeAddress,
+  MachineList,
+  paddedHex,
+  tagNames,
+} from './imported.ts';
 import type { ReadIncluded } from './includes.ts';
 
 export function importDnsmasq(text: string, source: string, included: ReadIncluded): Imported {
@@ -11,7 +19,9 @@ export function importDnsmasq(text: string, source: string, included: ReadInclud
     if (option === 'dhcp-host') addHost(list, value, place);
     else if (option === 'read-ethers') list.ignored.push(`${place}: read-ethers; import /etc/ethers too`);
     else if (/^(?:conf-|dhcp-hosts)(?:file|dir)$/.test(option) && path !== '') {
-      included(list, { path, place, once: true, takes: (name) => isRead(name, suffixes) }, (body, file) => readFile(body, file, option.startsWith('conf-')));
+      included(list, { path, place, once: true, takes: (name) => isRead(name, suffixes) }, (body, file) =>
+        readFile(body, file, option.startsWith('conf-')),
+      );
     }
   };
   const readFile = (body: string, file: string, hasOptions: boolean): void => {
@@ -40,10 +50,17 @@ function fieldsOf(value: string): readonly string[] {
     .filter((field) => field !== '');
 }
 
-/** Returns true for a line of a hosts file, which has a MAC address and at most one name. A table without a heading has more, or empty cells. */
+/**
+ * Returns true for a line of a hosts file, which has a MAC address and at most one name. A table without a heading has
+ * more, or empty cells.
+ */
 export function isHostsLine(line: string): boolean {
   const fields = fieldsOf(line.replace(/\s#.*/, ''));
-  return !/["|;]|,,/.test(line) && fields.some((field) => isMac(field) || field.startsWith('id:')) && fields.filter(isName).length <= 1;
+  return (
+    !/["|;]|,,/.test(line) &&
+    fields.some((field) => isMac(field) || field.startsWith('id:')) &&
+    fields.filter(isName).length <= 1
+  );
 }
 
 function addHost(list: MachineList, value: string, place: string): void {
@@ -82,7 +99,12 @@ function clientIdOf(text: string): Buffer | undefined {
 
 /** Returns true for a host name, which may begin with a digit: neither an address nor a lease time. */
 function isName(field: string): boolean {
-  return !/[:[]/.test(field) && !isMac(field) && !looksLikeAddress(field) && !/^(?:infinite|ignore|\d+[smhdw]?|[\d.]+)$/i.test(field);
+  return (
+    !/[:[]/.test(field) &&
+    !isMac(field) &&
+    !looksLikeAddress(field) &&
+    !/^(?:infinite|ignore|\d+[smhdw]?|[\d.]+)$/i.test(field)
+  );
 }
 
 /** Returns true for a whole MAC address. An address with wildcards (`52:54:*:*:*:*`) is for many machines. */

@@ -1,4 +1,5 @@
-// Reads machines from ethers(5), a MAC address with a name or address in each line, and from bare lists of MAC addresses.
+// Reads machines from ethers(5), a MAC address with a name or address in each line, and from bare lists of MAC
+// addresses.
 import { parseMac } from '../../base/addresses.ts';
 import { columnsOf } from './columns.ts';
 import { type Imported, importedAddress, importedMac, looksLikeAddress, MachineList } from './imported.ts';
@@ -16,7 +17,11 @@ export function importEthers(text: string, source: string): Imported {
     const name = words.find((word) => !looksLikeAddress(word));
     const others = words.filter((word) => word !== address && word !== name);
     if (others.length > 0) list.ignored.push(`${place}: further words about ${name ?? macText}: ${others.join(' ')}`);
-    list.add(place, name ?? address, (read) => ({ mac: read(macText, importedMac), address: read(address, importedAddress), name: list.hostName(place, name) }));
+    list.add(place, name ?? address, (read) => ({
+      mac: read(macText, importedMac),
+      address: read(address, importedAddress),
+      name: list.hostName(place, name),
+    }));
   }
   return list;
 }
@@ -30,7 +35,11 @@ function entriesOf(text: string, source: string): readonly Entry[] {
     for (const macText of macs) {
       const key = parseMac(macText) ?? macText;
       const before = seen.get(key)?.words;
-      if (before?.length === 1 && words.length === 1 && before.some(looksLikeAddress) !== words.some(looksLikeAddress)) {
+      if (
+        before?.length === 1 &&
+        words.length === 1 &&
+        before.some(looksLikeAddress) !== words.some(looksLikeAddress)
+      ) {
         before.push(...words);
         continue;
       }
@@ -46,7 +55,11 @@ function entriesOf(text: string, source: string): readonly Entry[] {
 export function isEthersLine(line: string): boolean {
   const { cards: macs, words } = partsOf(line);
   const [macText = ''] = macs;
-  return parseMac(macText) !== undefined && !words.some((word) => /[,;"]|:$/.test(word)) && (words.length <= 2 || line.trim().startsWith(macText));
+  return (
+    parseMac(macText) !== undefined &&
+    !words.some((word) => /[,;"]|:$/.test(word)) &&
+    (words.length <= 2 || line.trim().startsWith(macText))
+  );
 }
 
 /** Returns true for a heading with blanks between its columns, which are among name, MAC address and IP address. */

@@ -22,10 +22,28 @@ const readers = {
   xcat: importXcat,
 } as const;
 export type ImportFormat = keyof typeof readers;
-export const importFormats = ['csv', 'yaml', 'json', 'dhcpd', 'dnsmasq', 'warewulf', 'ethers', 'kea', 'xcat'] as const satisfies readonly ImportFormat[];
+export const importFormats = [
+  'csv',
+  'yaml',
+  'json',
+  'dhcpd',
+  'dnsmasq',
+  'warewulf',
+  'ethers',
+  'kea',
+  'xcat',
+] as const satisfies readonly ImportFormat[];
 
-/** Parses a list. `source` names it in messages; `fits` chooses among a machine's addresses. Throws `import.invalid`. */
-export function importNodes(text: string, source: string, format: ImportFormat, included: ReadIncluded = noIncludes, fits: IsFarmAddress = () => true): Imported {
+/**
+ * Parses a list. `source` names it in messages; `fits` chooses among a machine's addresses. Throws `import.invalid`.
+ */
+export function importNodes(
+  text: string,
+  source: string,
+  format: ImportFormat,
+  included: ReadIncluded = noIncludes,
+  fits: IsFarmAddress = () => true,
+): Imported {
   return readers[format](text, source, included, fits);
 }
 
@@ -34,7 +52,10 @@ const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
   ['kea', /"(?:Dhcp[46]|subnet4|hw-address)"\s*:|<\?include/],
   ['json', /^\s*[{[]/],
   ['dnsmasq', /^[ \t]*(?:--)?(?:dhcp-[a-z-]+|conf-file|conf-dir)\s*=/m],
-  ['dhcpd', /\bhardware\s+ethernet\s+\S+\s*;|^[ \t]*(?:host\s+\S+\s*\{|authoritative\s*;|(?:include|subclass)\s+"|subnet\s+\S+\s+netmask\s)/im],
+  [
+    'dhcpd',
+    /\bhardware\s+ethernet\s+\S+\s*;|^[ \t]*(?:host\s+\S+\s*\{|authoritative\s*;|(?:include|subclass)\s+"|subnet\s+\S+\s+netmask\s)/im,
+  ],
   ['warewulf', /^(?:nodeprofiles|[ \t]+network devices):/m],
   ['xcat', /^[ \t]*(?:Object name: |(?:\S+:[ \t]+)?(?:objtype|mac)[ \t]*=)/m],
   ['yaml', /^nodes:|^[ \t]*- (?:\{ *)?[\w-]+: /m], // a list under `mac:` looks like a table

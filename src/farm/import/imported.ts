@@ -1,9 +1,9 @@
 // Import results, and value parsers shared by several formats.
 import { type Ipv4, type Mac, mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { identityFromMacs, hostLabelPattern } from '../config/farm.ts';
-import type { Refusal } from '../edit/refusal.ts';
+import { hostLabelPattern, identityFromMacs } from '../config/farm.ts';
 import type { NewNode } from '../edit/node-allocator.ts';
+import type { Refusal } from '../edit/refusal.ts';
 
 export interface Imported {
   readonly nodes: readonly NewNode[];
@@ -57,11 +57,17 @@ export class MachineList implements Imported {
       .replace(/[^a-z0-9]+/gi, '-')
       .slice(0, 63)
       .replace(/^-+|-+$/g, '');
-    this.ignored.push(`${place}: the name ${text}, which is no host name; ${made === '' ? 'farm chooses one' : `the machine is called ${made}`}`);
+    this.ignored.push(
+      `${place}: the name ${text}, which is no host name; ${made === '' ? 'farm chooses one' : `the machine is called ${made}`}`,
+    );
     return made === '' ? undefined : made;
   }
 
-  private take(place: string, name: string | undefined, { mac: macAddress, otherMacs = [], clientId, uuid, relayPort, extra, ...others }: ListedNode): void {
+  private take(
+    place: string,
+    name: string | undefined,
+    { mac: macAddress, otherMacs = [], clientId, uuid, relayPort, extra, ...others }: ListedNode,
+  ): void {
     const macs = [...new Set([...(macAddress === undefined ? [] : [macAddress]), ...otherMacs])];
     const identity = {
       ...identityFromMacs(macs.filter((each) => !isPlaceholderMac(each))),
@@ -73,7 +79,9 @@ export class MachineList implements Imported {
       this.nodes.push({ ...others, ...identity, ...(extra === undefined ? {} : { extra }), place });
       return;
     }
-    this.ignored.push(`${place}: ${name ?? 'a machine'}, ${macs.length > 0 ? `whose MAC address ${macs[0]} is a placeholder` : 'which has no MAC address'}`);
+    this.ignored.push(
+      `${place}: ${name ?? 'a machine'}, ${macs.length > 0 ? `whose MAC address ${macs[0]} is a placeholder` : 'which has no MAC address'}`,
+    );
   }
 }
 
@@ -108,7 +116,8 @@ export function looksLikeAddress(text: string): boolean {
 
 export function importedAddress(text: string): Ipv4 {
   const address = parseIpv4(text.replace(/\/\d{1,2}$/, '')); // some lists have the prefix length, too
-  if (address === undefined) throw wrongValue(`${text} is not an IPv4 address`, 'write it as four numbers from 0 to 255, e.g. 10.11.0.7');
+  if (address === undefined)
+    throw wrongValue(`${text} is not an IPv4 address`, 'write it as four numbers from 0 to 255, e.g. 10.11.0.7');
   return address;
 }
 

@@ -39,7 +39,9 @@ export function includesOf(file: string): ReadIncluded {
       } catch (error) {
         if (systemCode(error)?.startsWith('E') !== true) throw error;
         const why = systemCode(error) === 'ENOENT' ? 'it is not there' : errorMessage(error);
-        list.ignored.push(`${place}: the included ${name} (${why}); if it has machines, copy it beside the list, or import that too`);
+        list.ignored.push(
+          `${place}: the included ${name} (${why}); if it has machines, copy it beside the list, or import that too`,
+        );
       }
     };
     const readFile = (name: string): void => {
@@ -63,10 +65,14 @@ export function includesOf(file: string): ReadIncluded {
   };
 }
 
-/** Falls back to the longest path suffix found next to the list, as configurations are often copied from another server. */
+/**
+ * Falls back to the longest path suffix found next to the list, as configurations are often copied from another server.
+ */
 function locateInclude(path: string, directory: string, open: ReadonlySet<string>): string {
   const parts = path.split('/').filter((part) => part !== '');
   const own = resolve(directory, path);
-  const candidates = parts.map((_part, index) => resolve(directory, ...parts.slice(index))).filter((each) => !open.has(each));
+  const candidates = parts
+    .map((_part, index) => resolve(directory, ...parts.slice(index)))
+    .filter((each) => !open.has(each));
   return [own, ...candidates].find((each) => statSync(each, { throwIfNoEntry: false }) !== undefined) ?? own;
 }

@@ -16,19 +16,26 @@ interface Token {
   readonly place: string;
 }
 
-const tokenPattern = /\s+|(?:#|\/\/).*|\/\*[\s\S]*?\*\/|<\?\s*include\s*"([^"\n]*)"\s*\?>|"(?:[^"\\\n]|\\.)*"|[{}[\]:,]|[\w.+-]+|(.)/g;
+const tokenPattern =
+  /\s+|(?:#|\/\/).*|\/\*[\s\S]*?\*\/|<\?\s*include\s*"([^"\n]*)"\s*\?>|"(?:[^"\\\n]|\\.)*"|[{}[\]:,]|[\w.+-]+|(.)/g;
 
 const maxDepth = 64;
 
 /** Parses a whole configuration or an include fragment. Throws `import.invalid`. */
-export function keaValues(text: string, source: string, list: MachineList, included: ReadIncluded): readonly KeaValue[] {
+export function keaValues(
+  text: string,
+  source: string,
+  list: MachineList,
+  included: ReadIncluded,
+): readonly KeaValue[] {
   const tokens: Token[] = [];
   const scan = (body: string, file: string): void => {
     let line = 1;
     for (const [part, path, stray] of body.matchAll(tokenPattern)) {
       const place = `${file}:${line}`;
       line += part.split('\n').length - 1;
-      if (stray !== undefined) throw invalid(place, stray === '"' ? 'a quote is not closed' : `${stray} is not allowed here in Kea's JSON`);
+      if (stray !== undefined)
+        throw invalid(place, stray === '"' ? 'a quote is not closed' : `${stray} is not allowed here in Kea's JSON`);
       if (path !== undefined) included(list, { path, place }, scan);
       else if (!/^[\s#/]/.test(part)) tokens.push({ text: part, place });
     }

@@ -1,6 +1,15 @@
-// Reads machines from the host reservations of Kea's DHCPv4 server: global ones, and those of subnets and shared networks.
+// Reads machines from the host reservations of Kea's DHCPv4 server: global ones, and those of subnets and shared
+// networks.
 import { parseClientId, parseRelayId } from '../config/identifiers.ts';
-import { type Imported, importedAddress, importedMac, MachineList, paddedHex, tagNames, wrongValue } from './imported.ts';
+import {
+  type Imported,
+  importedAddress,
+  importedMac,
+  MachineList,
+  paddedHex,
+  tagNames,
+  wrongValue,
+} from './imported.ts';
 import type { ReadIncluded } from './includes.ts';
 import { type KeaValue, keaValues } from './kea-syntax.ts';
 
@@ -13,8 +22,10 @@ export function importKea(text: string, source: string, included: ReadIncluded):
   const visit = (value: KeaValue): void => {
     const { key, place, inner } = value;
     if (key === 'Dhcp6') list.ignored.push(`${place}: Dhcp6, because nodes boot by IPv4`);
-    else if (key?.startsWith('hosts-database') === true) list.ignored.push(`${place}: reservations in a database; import the answer of reservation-get-all`);
-    else if (inner.some((each) => [...identifiers, ...foreignIdentifiers].includes(each.key ?? ''))) addReservation(list, value);
+    else if (key?.startsWith('hosts-database') === true)
+      list.ignored.push(`${place}: reservations in a database; import the answer of reservation-get-all`);
+    else if (inner.some((each) => [...identifiers, ...foreignIdentifiers].includes(each.key ?? '')))
+      addReservation(list, value);
     else if (key !== 'user-context' && key !== 'hooks-libraries') inner.forEach(visit);
   };
   keaValues(text, source, list, included).forEach(visit);
@@ -23,13 +34,19 @@ export function importKea(text: string, source: string, included: ReadIncluded):
 
 function addReservation(list: MachineList, { place, inner }: KeaValue): void {
   // Kea itself writes every key, with an empty text or 0.0.0.0 for those that are not set.
-  const set = new Map(inner.filter((value) => value.inner.length > 0 || !['', '0.0.0.0'].includes(value.text)).map((value) => [value.key ?? '', value]));
+  const set = new Map(
+    inner
+      .filter((value) => value.inner.length > 0 || !['', '0.0.0.0'].includes(value.text))
+      .map((value) => [value.key ?? '', value]),
+  );
   const textOf = (key: string): string | undefined => set.get(key)?.text;
   const machine = textOf('hostname') ?? textOf('hw-address') ?? textOf('ip-address') ?? 'a reservation';
   const classes = set.get('client-classes')?.inner.map(({ text }) => text) ?? [];
   const foreign = foreignIdentifiers.find((key) => set.has(key));
   if (foreign !== undefined || classes.includes('DROP')) {
-    list.ignored.push(`${place}: ${machine}, ${foreign === undefined ? 'a machine to be ignored' : `which is known by ${foreign} alone`}`);
+    list.ignored.push(
+      `${place}: ${machine}, ${foreign === undefined ? 'a machine to be ignored' : `which is known by ${foreign} alone`}`,
+    );
     return;
   }
   const others = [...set.keys()].filter((key) => !handledKeys.has(key));
@@ -47,7 +64,9 @@ function addReservation(list: MachineList, { place, inner }: KeaValue): void {
 /** Reads an identifier as Kea does: text in single quotes, or hex digits. */
 function identifierOf(text: string, parse: (text: string) => Buffer | undefined): Buffer {
   const [, quoted] = /^'(.*)'$/.exec(text) ?? [];
-  const bytes = parse(`hex:${quoted === undefined ? paddedHex(text.replace(/^0x/i, '').replaceAll(' ', ':')) : Buffer.from(quoted).toString('hex')}`);
+  const bytes = parse(
+    `hex:${quoted === undefined ? paddedHex(text.replace(/^0x/i, '').replaceAll(' ', ':')) : Buffer.from(quoted).toString('hex')}`,
+  );
   if (bytes === undefined) throw wrongValue(`${text} is no identifier`, 'write hex digits, or text in single quotes');
   return bytes;
 }

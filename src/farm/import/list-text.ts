@@ -7,7 +7,8 @@ import { decodeWindows1252 } from './windows-1252.ts';
 export function listText(bytes: Buffer, source: string): string {
   const start = bytes.subarray(0, 4).toString('latin1');
   // Excel's .xlsx and LibreOffice's .ods are zip archives, .xls is an OLE file.
-  if (start === 'PK\x03\x04' || start === '\xd0\xcf\x11\xe0') throw invalid(source, 'it is an Excel workbook or another archive: save it as CSV');
+  if (start === 'PK\x03\x04' || start === '\xd0\xcf\x11\xe0')
+    throw invalid(source, 'it is an Excel workbook or another archive: save it as CSV');
   const whole = decoded(bytes);
   const text = whole.endsWith('\x1a') ? whole.slice(0, -1) : whole; // DOS ends a text with Ctrl-Z
   if (text.includes('\0')) throw invalid(source, 'it is a binary file, not a list');

@@ -20,12 +20,20 @@ export function importRecords(text: string, source: string): Imported | undefine
   const unknown = new Set<string>();
   for (const record of lists.flatMap(({ items }) => items)) {
     if (!isMap(record) && !(isScalar(record) && startsWithMac(textOf(record)))) {
-      throw invalid(source, 'expected names with values, or records such as {"name": "n1", "mac": "52:54:00:12:34:56"}');
+      throw invalid(
+        source,
+        'expected names with values, or records such as {"name": "n1", "mac": "52:54:00:12:34:56"}',
+      );
     }
     const fields = isMap(record) ? fieldsOf(record) : [['mac', textOf(record)] as const];
     const columns = columnsOf(fields.map(([key]) => key));
     for (const [index, [key]] of fields.entries()) if (columns[index] === undefined) unknown.add(key);
-    addRow(list, { line: lines.linePos(record.range?.[0] ?? 0).line, cells: fields.map(([, value]) => value) }, columns, source);
+    addRow(
+      list,
+      { line: lines.linePos(record.range?.[0] ?? 0).line, cells: fields.map(([, value]) => value) },
+      columns,
+      source,
+    );
   }
   list.ignored.push(...[...unknown].map((key) => `key ${key}`));
   return list;
@@ -33,8 +41,12 @@ export function importRecords(text: string, source: string): Imported | undefine
 
 /** Recursively finds lists of records with a MAC address, skipping node `vars`. */
 function listsIn(value: unknown): readonly YAMLSeq[] {
-  if (isMap(value)) return value.items.flatMap((pair) => (nicKeys.has(textOf(pair.key)) || textOf(pair.key) === 'vars' ? [] : listsIn(pair.value)));
-  const hasMac = (record: unknown): boolean => isMap(record) && columnsOf(fieldsOf(record).map(([key]) => key)).includes('mac');
+  if (isMap(value))
+    return value.items.flatMap((pair) =>
+      nicKeys.has(textOf(pair.key)) || textOf(pair.key) === 'vars' ? [] : listsIn(pair.value),
+    );
+  const hasMac = (record: unknown): boolean =>
+    isMap(record) && columnsOf(fieldsOf(record).map(([key]) => key)).includes('mac');
   return isSeq(value) && value.items.some(hasMac) ? [value] : [];
 }
 
@@ -52,11 +64,17 @@ function nicFields({ items }: YAMLSeq): readonly Field[] {
     if (!isMap(nic)) return startsWithMac(textOf(nic)) ? [{ mac: textOf(nic), ip: '' }] : [];
     const values = nic.items.map(({ value }) => textOf(value));
     // Ironic calls the MAC address of a port `address`.
-    const columns = columnsOf(nic.items.map(({ key, value }) => (textOf(key) === 'address' && startsWithMac(textOf(value)) ? 'mac' : textOf(key))));
+    const columns = columnsOf(
+      nic.items.map(({ key, value }) =>
+        textOf(key) === 'address' && startsWithMac(textOf(value)) ? 'mac' : textOf(key),
+      ),
+    );
     const [mac = '', ip = ''] = [values[columns.indexOf('mac')], values[columns.indexOf('ip')]];
     return mac === '' || nic.get('bmc') === true ? [] : [{ mac, ip }];
   });
-  return Object.entries({ mac: nics.map(({ mac }) => mac).join('|'), ip: nics[0]?.ip ?? '' }).filter(([, value]) => value !== '');
+  return Object.entries({ mac: nics.map(({ mac }) => mac).join('|'), ip: nics[0]?.ip ?? '' }).filter(
+    ([, value]) => value !== '',
+  );
 }
 
 /** Returns the text of a value as it is written: YAML would take 007 for 7. */

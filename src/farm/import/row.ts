@@ -3,7 +3,7 @@ import type { Mac } from '../../base/addresses.ts';
 import { isFactoryUuid, parseClientId, parseUuid } from '../config/identifiers.ts';
 import type { Column } from './columns.ts';
 import type { Row } from './csv-rows.ts';
-import { splitMacCell, importedAddress, importedMac, type MachineList, tagNames, wrongValue } from './imported.ts';
+import { importedAddress, importedMac, type MachineList, splitMacCell, tagNames, wrongValue } from './imported.ts';
 
 /** Adds the machine of a row. Columns that are undefined are left out. */
 export function addRow(list: MachineList, row: Row, columns: readonly (Column | undefined)[], source: string): void {
@@ -14,7 +14,9 @@ export function addRow(list: MachineList, row: Row, columns: readonly (Column | 
   const isShared = isFactoryUuid(uuid ?? '') && (firstMac ?? cell('client_id')) !== undefined;
   if (isShared) list.ignored.push(`${place}: the GUID ${uuid}, which many boards share`);
   if (firstMac !== undefined && columns.includes('name') && cell('name') === undefined) {
-    list.notes.push(`${place}: ${firstMac} has no name, and counts as a machine of its own; several NICs of one machine belong in one cell`);
+    list.notes.push(
+      `${place}: ${firstMac} has no name, and counts as a machine of its own; several NICs of one machine belong in one cell`,
+    );
   }
   list.add(place, cell('name') ?? firstMac, (value) => {
     const count = row.cells.findLastIndex((text) => text.trim() !== '') + 1;
@@ -36,7 +38,10 @@ export function addRow(list: MachineList, row: Row, columns: readonly (Column | 
 /** Reads a MAC address, and names the cause if a spreadsheet took it for a number. */
 function parseMacCell(text: string): Mac {
   if (!/^(?:\d(?:\.\d+)?E\+\d+|\d{8,11})$/i.test(text)) return importedMac(text);
-  throw wrongValue(`${text} is a number, not a MAC address`, 'a spreadsheet may have dropped digits: format the column as text, and enter it again');
+  throw wrongValue(
+    `${text} is a number, not a MAC address`,
+    'a spreadsheet may have dropped digits: format the column as text, and enter it again',
+  );
 }
 
 /** Converts FOG's `groups:a|b;snapins:c` to tags. A backslash escapes a character. */
@@ -59,7 +64,8 @@ type Cell = (column: Column) => string | undefined;
 function cellsOf({ cells }: Row, columns: readonly (Column | undefined)[]): Cell {
   return (column) => {
     const text = columns.includes(column) ? bareText(cells[columns.indexOf(column)] ?? '') : '';
-    const isEmpty = /^[-–—]*$/.test(text) || (column === 'ip' && noAddress.test(text)) || (column === 'mac' && noValue.test(text));
+    const isEmpty =
+      /^[-–—]*$/.test(text) || (column === 'ip' && noAddress.test(text)) || (column === 'mac' && noValue.test(text));
     return isEmpty ? undefined : text;
   };
 }

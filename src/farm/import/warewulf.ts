@@ -1,6 +1,6 @@
 // Imports the nodes.conf of Warewulf 4.0 to 4.7. Its profiles differ from farm's and become tags.
 import { type Imported, importedAddress, importedMac, MachineList, tagNames } from './imported.ts';
-import { type Fields, mapOf, nodesOf, nodeLocator, parsePlainYaml } from './yaml-fields.ts';
+import { type Fields, mapOf, nodeLocator, nodesOf, parsePlainYaml } from './yaml-fields.ts';
 
 interface Device {
   readonly label: string;
@@ -13,7 +13,8 @@ export function importWarewulf(text: string, source: string): Imported {
   const placeOf = nodeLocator(text, source);
   const file = mapOf(parsePlainYaml(text, source), source);
   const defined = mapOf(file['nodeprofiles'] ?? {}, source);
-  const profileOf = (name: string): Fields => mapOf(Object.hasOwn(defined, name) ? (defined[name] ?? {}) : {}, `${source}: ${name}`);
+  const profileOf = (name: string): Fields =>
+    mapOf(Object.hasOwn(defined, name) ? (defined[name] ?? {}) : {}, `${source}: ${name}`);
   for (const [name, value] of Object.entries(nodesOf(file, source))) {
     const place = placeOf(name);
     const fields = mapOf(value ?? {}, place);
@@ -56,7 +57,9 @@ function profilesOf(node: Fields, profileOf: (name: string) => Fields): readonly
 /** Returns the network devices in the order of their labels: Warewulf takes the first one if none is the primary. */
 function devicesOf(layers: readonly Fields[], place: string): readonly Device[] {
   const devices = new Map<string, Device>();
-  for (const [label, value] of layers.flatMap((layer) => Object.entries(mapOf(layer['network devices'] ?? {}, place)))) {
+  for (const [label, value] of layers.flatMap((layer) =>
+    Object.entries(mapOf(layer['network devices'] ?? {}, place)),
+  )) {
     const own = mapOf(value ?? {}, place);
     const { fields, tags } = devices.get(label) ?? {};
     devices.set(label, { label, fields: { ...fields, ...own }, tags: { ...tags, ...mapOf(own['tags'] ?? {}, place) } });
@@ -72,15 +75,22 @@ function primaryLabel(layers: readonly Fields[], devices: readonly Device[]): st
 }
 
 /** Returns the bootable NICs: the primary, or all ports of its bond, which holds the address. */
-function bootDevices(devices: readonly Device[], label: string): { readonly cards: readonly Device[]; readonly bond: Device | undefined } {
+function bootDevices(
+  devices: readonly Device[],
+  label: string,
+): { readonly cards: readonly Device[]; readonly bond: Device | undefined } {
   // Skip InfiniBand: farm cannot boot over it, and its addresses have 20 bytes.
   const ethernet = devices.filter(({ fields }) => String(fields['type']).toLowerCase() !== 'infiniband');
   const nics = ethernet.filter(({ fields }) => definedText(fields['hwaddr']) !== undefined);
-  const masterOf = ({ tags: { master } }: Device): Device | undefined => ethernet.find((each) => (each.fields['device'] ?? each.label) === master);
+  const masterOf = ({ tags: { master } }: Device): Device | undefined =>
+    ethernet.find((each) => (each.fields['device'] ?? each.label) === master);
   const primary = ethernet.find((device) => device.label === label) ?? nics[0];
   if (primary === undefined) return { cards: [], bond: undefined };
   const bond = masterOf(primary) ?? primary;
-  const ports = [...nics.filter((nic) => nic === primary), ...nics.filter((nic) => nic !== primary && masterOf(nic) === bond)];
+  const ports = [
+    ...nics.filter((nic) => nic === primary),
+    ...nics.filter((nic) => nic !== primary && masterOf(nic) === bond),
+  ];
   return { cards: ports.length > 0 ? ports : nics.slice(0, 1), bond };
 }
 
@@ -91,5 +101,7 @@ function addressOf(device: Device | undefined): string | undefined {
 
 /** `wwctl` writes UNDEF for unset values. */
 function definedText(value: unknown): string | undefined {
-  return typeof value === 'number' || (typeof value === 'string' && value !== '' && value !== 'UNDEF') ? String(value) : undefined;
+  return typeof value === 'number' || (typeof value === 'string' && value !== '' && value !== 'UNDEF')
+    ? String(value)
+    : undefined;
 }

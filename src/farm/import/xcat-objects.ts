@@ -1,4 +1,5 @@
-// Reads the objects of xCAT with their attributes: from stanzas (xcatstanzafile(5)), the output of lsdef, or that of tabdump.
+// Reads the objects of xCAT with their attributes: from stanzas (xcatstanzafile(5)), the output of lsdef, or that of
+// tabdump.
 import { csvRows } from './csv-rows.ts';
 import { invalid, type MachineList } from './imported.ts';
 
@@ -19,14 +20,23 @@ export function tableObjects(text: string, source: string, list: MachineList): r
     const place = `${source}:${row.line}`;
     if (name === '#node' || (name.startsWith('#') && cells.includes('disable'))) heading = cells;
     if (name === '' || name.startsWith('#') || heading[0] !== '#node') continue;
-    const values = new Map(heading.map((key, index) => [key, cells[index] ?? ''] as const).filter(([key, value]) => key !== '#node' && value !== ''));
+    const values = new Map(
+      heading
+        .map((key, index) => [key, cells[index] ?? ''] as const)
+        .filter(([key, value]) => key !== '#node' && value !== ''),
+    );
     if (/^(?:1|yes)$/i.test(values.get('disable') ?? '')) {
       list.ignored.push(`${place}: ${name}, which is disabled`);
       continue;
     }
     const before = objects.get(name);
-    if (values.has('mac') && before?.attributes.has('mac') === true) throw invalid(place, `${name} has a row already (${before.place})`);
-    objects.set(name, { name, place: values.has('mac') ? place : (before?.place ?? place), attributes: new Map([...(before?.attributes ?? []), ...values]) });
+    if (values.has('mac') && before?.attributes.has('mac') === true)
+      throw invalid(place, `${name} has a row already (${before.place})`);
+    objects.set(name, {
+      name,
+      place: values.has('mac') ? place : (before?.place ?? place),
+      attributes: new Map([...(before?.attributes ?? []), ...values]),
+    });
   }
   return [...objects.values()];
 }
@@ -44,7 +54,8 @@ export function stanzaObjects(text: string, source: string): readonly XcatObject
     const name = heading ?? (owner === objects.at(-1)?.name ? undefined : owner);
     if (name !== undefined) objects.push({ name, place, attributes: new Map() });
     const object = objects.at(-1);
-    if (object === undefined || (heading ?? key) === undefined) throw invalid(place, 'expected a name with a colon, and attribute=value in the lines below it');
+    if (object === undefined || (heading ?? key) === undefined)
+      throw invalid(place, 'expected a name with a colon, and attribute=value in the lines below it');
     if (key !== undefined && value !== '') object.attributes.set(key, value.replace(/^"(.*)"$/, '$1'));
   }
   return withDefaults(objects);
@@ -58,6 +69,9 @@ function withDefaults(objects: readonly XcatObject[]): readonly XcatObject[] {
       defaults.set(name, attributes);
       return [];
     }
-    return { ...object, attributes: new Map([...(defaults.get(`default-${attributes.get('objtype') ?? 'node'}`) ?? []), ...attributes]) };
+    return {
+      ...object,
+      attributes: new Map([...(defaults.get(`default-${attributes.get('objtype') ?? 'node'}`) ?? []), ...attributes]),
+    };
   });
 }

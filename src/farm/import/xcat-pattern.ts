@@ -1,7 +1,10 @@
 // Computes a value of xCAT that depends on the node's name, such as |pc(\d+)|10.0.0.($1+10)|: see xcatdb(5).
 import { wrongValue } from './imported.ts';
 
-/** Returns the value for a node; a plain value stays as it is. Throws `import.invalid` for Perl beyond whole numbers and + - * / %. */
+/**
+ * Returns the value for a node; a plain value stays as it is. Throws `import.invalid` for Perl beyond whole numbers and
+ * + - * / %.
+ */
 export function valueFor(node: string, value: string): string {
   const [, pattern, result] = /^\|(?:([^|]*)\|)?(.*)\|$/.exec(value) ?? /^\/([^/]*)\/([^/]*)\/$/.exec(value) ?? [];
   if (result === undefined) return value;
@@ -11,10 +14,16 @@ export function valueFor(node: string, value: string): string {
   // Without a pattern $1, $2 and so on are the numbers in the name.
   const match = pattern === undefined ? undefined : (matchOf(pattern, node) ?? refuse());
   const parts = match ?? [node, ...(node.match(/\d+/g) ?? []).map((digits) => String(Number(digits)))];
-  let text = result.replace(/\$(?:(\d)|\{(\d)\})/g, (_all, bare?: string, braced?: string) => parts[Number(bare ?? braced)] ?? refuse());
+  let text = result.replace(
+    /\$(?:(\d)|\{(\d)\})/g,
+    (_all, bare?: string, braced?: string) => parts[Number(bare ?? braced)] ?? refuse(),
+  );
   const innermost = /\(([^()]*)\)/;
-  while (innermost.test(text)) text = text.replace(innermost, (_all, sum: string) => String(sumOf(sum.replaceAll(' ', '')) ?? refuse()));
-  return match === undefined ? text : `${node.slice(0, match.index)}${text}${node.slice(match.index + match[0].length)}`;
+  while (innermost.test(text))
+    text = text.replace(innermost, (_all, sum: string) => String(sumOf(sum.replaceAll(' ', '')) ?? refuse()));
+  return match === undefined
+    ? text
+    : `${node.slice(0, match.index)}${text}${node.slice(match.index + match[0].length)}`;
 }
 
 function matchOf(pattern: string, node: string): RegExpExecArray | undefined {

@@ -1,4 +1,5 @@
-// Reads machines from the objects of xCAT: `mac`, `ip` and `groups` of each node, or of the first of its groups that has the value.
+// Reads machines from the objects of xCAT: `mac`, `ip` and `groups` of each node, or of the first of its groups that
+// has the value.
 import { type Imported, importedAddress, importedMac, MachineList, tagNames } from './imported.ts';
 import { stanzaObjects, tableObjects, type XcatObject } from './xcat-objects.ts';
 import { valueFor } from './xcat-pattern.ts';
@@ -16,26 +17,39 @@ export function importXcat(text: string, source: string): Imported {
   const typeOf = ({ name, attributes }: XcatObject): string =>
     attributes.get('objtype') ?? (groupNames.has(name) && !attributes.has('groups') ? 'group' : 'node');
   const groups = new Map(objects.filter((object) => typeOf(object) === 'group').map((group) => [group.name, group]));
-  const members = [...groups.values()].map((group) => ({ group: group.name, names: new Set(listAttribute(group, 'members')) }));
+  const members = [...groups.values()].map((group) => ({
+    group: group.name,
+    names: new Set(listAttribute(group, 'members')),
+  }));
   const nodes = objects.filter((object) => typeOf(object) === 'node');
   for (const node of nodes) {
     const listing = members.filter(({ names }) => names.has(node.name)).map(({ group }) => group);
     addNode(list, node, [...listAttribute(node, 'groups'), ...listing], groups);
   }
-  const others = new Set(nodes.flatMap(({ attributes }) => [...attributes.keys()].filter((key) => !handledKeys.has(key))));
+  const others = new Set(
+    nodes.flatMap(({ attributes }) => [...attributes.keys()].filter((key) => !handledKeys.has(key))),
+  );
   if (others.size > 0) list.ignored.push(`attributes ${[...others].join(', ')}`);
   return list;
 }
 
-function addNode(list: MachineList, node: XcatObject, memberOf: readonly string[], groups: ReadonlyMap<string, XcatObject>): void {
+function addNode(
+  list: MachineList,
+  node: XcatObject,
+  memberOf: readonly string[],
+  groups: ReadonlyMap<string, XcatObject>,
+): void {
   const { name, place } = node;
-  const kind = [...listAttribute(node, 'nodetype'), ...listAttribute(node, 'hwtype')].find((word) => equipment.has(word));
+  const kind = [...listAttribute(node, 'nodetype'), ...listAttribute(node, 'hwtype')].find((word) =>
+    equipment.has(word),
+  );
   if (kind !== undefined) {
     list.ignored.push(`${place}: ${name}, whose type is ${kind}`);
     return;
   }
   const holders = [node, ...memberOf.flatMap((group) => groups.get(group) ?? [])];
-  const attribute = (key: string): string | undefined => holders.find(({ attributes }) => attributes.has(key))?.attributes.get(key);
+  const attribute = (key: string): string | undefined =>
+    holders.find(({ attributes }) => attributes.has(key))?.attributes.get(key);
   list.add(place, name, (read) => ({
     name: name === '__hostname__' ? undefined : list.hostName(place, name), // placeholder that nodeimport(1) replaces
     otherMacs: read(attribute('mac'), (text) => parseMacList(name, valueFor(name, text)).map(importedMac)),

@@ -17,7 +17,8 @@ export function nodesOf(fields: Fields, source: string): Fields {
 }
 
 export function mapOf(value: unknown, place: string): Fields {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(place, 'expected names with values');
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw invalid(place, 'expected names with values');
   return Object.fromEntries(Object.entries(value));
 }
 

@@ -3,9 +3,17 @@ import { parseClientId, parseUuid } from '../config/identifiers.ts';
 import { nodeSchema } from '../config/schema.ts';
 import type { NodeChange } from '../edit/nodes-text.ts';
 import { startsWithMac } from './headerless.ts';
-import { type Imported, importedAddress, importedMac, type ListedNode, MachineList, type ReadValue, wrongValue } from './imported.ts';
+import {
+  type Imported,
+  importedAddress,
+  importedMac,
+  type ListedNode,
+  MachineList,
+  type ReadValue,
+  wrongValue,
+} from './imported.ts';
 import { importRecords } from './records.ts';
-import { type Fields, mapOf, nodesOf, nodeLocator, parsePlainYaml } from './yaml-fields.ts';
+import { type Fields, mapOf, nodeLocator, nodesOf, parsePlainYaml } from './yaml-fields.ts';
 
 export function importYaml(text: string, source: string): Imported {
   const data = parsePlainYaml(text, source);
@@ -28,7 +36,11 @@ function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
     read(value === undefined ? undefined : key, () => {
       if (typeof value !== 'string') throw wrongValue(`${key} has to be text`, 'put it in quotes');
       const result = parse(value);
-      if (result === undefined) throw wrongValue(`${key} cannot be ${JSON.stringify(value)}`, 'docs/reference/farm.yaml.md describes every key');
+      if (result === undefined)
+        throw wrongValue(
+          `${key} cannot be ${JSON.stringify(value)}`,
+          'docs/reference/farm.yaml.md describes every key',
+        );
       return result;
     });
   return {
@@ -42,7 +54,8 @@ function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
     address: parsed('ip', ip, importedAddress),
     profile: parsed('profile', profile, (text) => text),
     tags: read(tags === undefined ? undefined : 'tags', () => {
-      if (!Array.isArray(tags) || !tags.every((tag) => typeof tag === 'string')) throw wrongValue('tags has to be a list of words', 'write it as [a, b]');
+      if (!Array.isArray(tags) || !tags.every((tag) => typeof tag === 'string'))
+        throw wrongValue('tags has to be a list of words', 'write it as [a, b]');
       return tags;
     }),
     uuid: parsed('uuid', uuid, parseUuid),

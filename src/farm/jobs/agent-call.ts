@@ -2,13 +2,13 @@
 // The link is TLS with the key that the farm's nodes have.
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { linkKey } from '../../cluster/key.ts';
 import { waitForAccept } from '../../cluster/link/calls.ts';
 import { firstFrame } from '../../cluster/link/first-frame.ts';
 import { encodeFrame } from '../../cluster/link/frames.ts';
 import { formatIdentity, keyName, serverId } from '../../cluster/link/identity.ts';
-import { defaultLinkPort, baseTlsOptions } from '../../cluster/link/tls-link.ts';
+import { baseTlsOptions, defaultLinkPort } from '../../cluster/link/tls-link.ts';
 import { readReplyFrame } from '../../cluster/messages/envelope.ts';
 import { type JobRequest, jobPurpose } from '../../cluster/messages/server/jobs.ts';
 import { type AgentPowerRequest, powerPurpose } from '../../cluster/messages/server/power.ts';
@@ -25,7 +25,10 @@ export async function callAgent(
   timeoutMs: number,
   port = defaultLinkPort,
 ): Promise<unknown> {
-  const credentials = { psk: linkKey(key), identity: formatIdentity({ from: serverId, to: node.id, key: keyName(key) }) };
+  const credentials = {
+    psk: linkKey(key),
+    identity: formatIdentity({ from: serverId, to: node.id, key: keyName(key) }),
+  };
   const tcp = { host: node.address, port, localAddress: node.network.server };
   const socket = connect({
     ...baseTlsOptions,
@@ -35,15 +38,28 @@ export async function callAgent(
   });
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(connectTimeoutMs) }).catch((error: unknown) => {
-      const why = error instanceof Error && error.name === 'AbortError' ? `no answer in ${connectTimeoutMs} ms` : errorMessage(error);
-      throw new FarmError('link.down', `the agent of ${node.name} cannot be reached: ${why}`, 'farm status shows whether it is up', error);
+      const why =
+        error instanceof Error && error.name === 'AbortError'
+          ? `no answer in ${connectTimeoutMs} ms`
+          : errorMessage(error);
+      throw new FarmError(
+        'link.down',
+        `the agent of ${node.name} cannot be reached: ${why}`,
+        'farm status shows whether it is up',
+        error,
+      );
     });
     socket.on('error', () => {}); // the reader gets the error
     socket.write(encodeFrame({ purpose: request.ask === 'power' ? powerPurpose : jobPurpose, header: request }));
     await waitForAccept(socket, node.id, connectTimeoutMs);
     const answer = readReplyFrame(
       await firstFrame(socket, timeoutMs).catch((error: unknown) => {
-        throw new FarmError('link.cut', `the agent of ${node.name} did not answer: ${errorMessage(error)}`, 'farm job list shows what has become of it', error);
+        throw new FarmError(
+          'link.cut',
+          `the agent of ${node.name} did not answer: ${errorMessage(error)}`,
+          'farm job list shows what has become of it',
+          error,
+        );
       }),
     );
     if (!('code' in answer)) return answer.value;

@@ -1,22 +1,32 @@
 // Implements `farm job` by querying home nodes. Jobs that are not running are found in the checkpoint store.
 
-import { FarmError, errorMessage, WireError } from '../../base/errors.ts';
-import { fields, list, oneOf, optionalField, omitUndefined, readJson, text, texts, integer } from '../../base/fields.ts';
+import { errorMessage, FarmError, WireError } from '../../base/errors.ts';
+import {
+  fields,
+  integer,
+  list,
+  omitUndefined,
+  oneOf,
+  optionalField,
+  readJson,
+  text,
+  texts,
+} from '../../base/fields.ts';
 import { inParallel } from '../../base/in-parallel.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import { checkpointKeyOf } from '../../cluster/formats/checkpoint.ts';
-import { openCheckpointStore, type CheckpointStore } from '../../cluster/formats/checkpoint-store.ts';
+import { type CheckpointStore, openCheckpointStore } from '../../cluster/formats/checkpoint-store.ts';
 import type { MemberState } from '../../cluster/members.ts';
 import type { JobSpec } from '../../cluster/messages/job-spec.ts';
 import {
+  type CheckpointSummary,
   checkpointsPath,
   type JobListed,
   type JobRequest,
-  type CheckpointSummary,
+  readCheckpointSummary,
   readJobList,
   readListedJob,
-  readCheckpointSummary,
   readNodeReply,
 } from '../../cluster/messages/server/jobs.ts';
 import { sharedDirectory } from '../config/directory.ts';
@@ -32,7 +42,10 @@ export const actionTimeoutMs = 180_000;
 /** For a job that is not running, these remove its checkpoints. */
 const terminatingSignals: ReadonlySet<string> = new Set(['SIGTERM', 'SIGKILL']);
 
-/** A job that no home lists: `lost`, its home is gone; `silent`, its home did not answer; `ended`, it was restored without a terminal, and has ended. */
+/**
+ * A job that no home lists: `lost`, its home is gone; `silent`, its home did not answer; `ended`, it was restored
+ * without a terminal, and has ended.
+ */
 export interface UnlistedJob {
   readonly id: string;
   /** The job's first id, as in `JobListed`. */
@@ -163,15 +176,22 @@ export interface JobsOptions {
 export async function onJobs({ method, body }: HttpRequest, options: JobsOptions): Promise<HttpResponse> {
   if (method !== 'POST') return { kind: 'error', status: 405, message: 'questions about jobs are posted' };
   try {
-    return { kind: 'json', value: { ok: await executeCommand(readJson((body ?? Buffer.alloc(0)).toString(), readJobCommand), options) } };
+    return {
+      kind: 'json',
+      value: { ok: await executeCommand(readJson((body ?? Buffer.alloc(0)).toString(), readJobCommand), options) },
+    };
   } catch (error) {
-    if (error instanceof FarmError) return { kind: 'json', value: { error: { code: error.code, message: error.message, hint: error.hint } } };
+    if (error instanceof FarmError)
+      return { kind: 'json', value: { error: { code: error.code, message: error.message, hint: error.hint } } };
     if (error instanceof WireError) return { kind: 'error', status: 400, message: errorMessage(error) };
     throw error;
   }
 }
 
-async function executeCommand(command: JobCommand, options: JobsOptions): Promise<JobOverview | JobSaved | JobRestarted | JobKilled> {
+async function executeCommand(
+  command: JobCommand,
+  options: JobsOptions,
+): Promise<JobOverview | JobSaved | JobRestarted | JobKilled> {
   const seen = await collectJobs(options);
   if (command.ask === 'list') return seen;
   const { farm, ask } = options;
@@ -179,13 +199,22 @@ async function executeCommand(command: JobCommand, options: JobsOptions): Promis
   const home = farm().nodes.find(({ id }) => id === found.home);
   const known = 'node' in found && home !== undefined;
   if (!known && found.state === 'silent')
-    throw new FarmError('job.silent', `the home of job ${found.id} does not answer`, 'farm status shows whether it is up');
+    throw new FarmError(
+      'job.silent',
+      `the home of job ${found.id} does not answer`,
+      'farm status shows whether it is up',
+    );
   switch (command.ask) {
     case 'checkpoint':
       if (!known) throw new FarmError('job.lost', `job ${found.id} does not run`, 'farm job restart restores it');
-      return { job: found.id, ...readCheckpointSummary(await ask(home, { ask: 'checkpoint', job: found.id }, actionTimeoutMs)) };
+      return {
+        job: found.id,
+        ...readCheckpointSummary(await ask(home, { ask: 'checkpoint', job: found.id }, actionTimeoutMs)),
+      };
     case 'restart':
-      return known ? await rollBackJob(found.id, home, command.node, options) : await restoreLostJob(found, command.node, options);
+      return known
+        ? await rollBackJob(found.id, home, command.node, options)
+        : await restoreLostJob(found, command.node, options);
     case 'kill':
       if (known) await ask(home, { ask: 'kill', job: found.id, signal: command.signal }, listTimeoutMs);
       else if (!terminatingSignals.has(command.signal))
@@ -200,7 +229,11 @@ async function executeCommand(command: JobCommand, options: JobsOptions): Promis
 }
 
 /** Queries the home of a seemingly lost job: its agent may be too busy to report, or farm serve may have been down. */
-async function confirmWithHome(found: JobListed | UnlistedJob, ask: JobCommand['ask'], options: JobsOptions): Promise<JobListed | UnlistedJob> {
+async function confirmWithHome(
+  found: JobListed | UnlistedJob,
+  ask: JobCommand['ask'],
+  options: JobsOptions,
+): Promise<JobListed | UnlistedJob> {
   const home = options.farm().nodes.find(({ id }) => id === found.home);
   if (found.state !== 'lost' || home === undefined) return found;
   const there = findJob(await collectJobs({ ...options, up: () => new Set([home.name]) }), found.id);
@@ -210,15 +243,25 @@ async function confirmWithHome(found: JobListed | UnlistedJob, ask: JobCommand['
 }
 
 /** Takes a running job back to its last checkpoint. */
-async function rollBackJob(job: string, home: Node, to: string | undefined, { farm, ask }: JobsOptions): Promise<JobRestarted> {
+async function rollBackJob(
+  job: string,
+  home: Node,
+  to: string | undefined,
+  { farm, ask }: JobsOptions,
+): Promise<JobRestarted> {
   const node = to === undefined ? undefined : nodeNamed(farm(), to);
   const at = readNodeReply(await ask(home, { ask: 'restart', job, node: node?.id }, actionTimeoutMs));
   return { job, node: farm().nodes.find(({ id }) => id === at)?.name ?? String(at) };
 }
 
 /** Restores a job that runs nowhere. The named node, or the first that is up, becomes its home. */
-async function restoreLostJob(found: JobListed | UnlistedJob, to: string | undefined, { farm, up, ask }: JobsOptions): Promise<JobRestarted> {
-  if (found.state === 'ended') throw new FarmError('job.ended', `job ${found.id} has ended`, 'farm job show has its status');
+async function restoreLostJob(
+  found: JobListed | UnlistedJob,
+  to: string | undefined,
+  { farm, up, ask }: JobsOptions,
+): Promise<JobRestarted> {
+  if (found.state === 'ended')
+    throw new FarmError('job.ended', `job ${found.id} has ended`, 'farm job show has its status');
   const all = up();
   const node = to === undefined ? farm().nodes.find(({ name }) => all.has(name)) : nodeNamed(farm(), to);
   if (node === undefined) throw new FarmError('node.down', 'no node is up', 'farm status shows them');
@@ -268,7 +311,11 @@ function storeOf(farm: Pick<Farm, 'directory'>): CheckpointStore {
   return openCheckpointStore(() => Promise.resolve(sharedDirectory(farm.directory, checkpointsPath)));
 }
 
-async function findUnlistedJobs(farm: Farm, listed: ReadonlySet<string>, quiet: ReadonlySet<number>): Promise<readonly UnlistedJob[]> {
+async function findUnlistedJobs(
+  farm: Farm,
+  listed: ReadonlySet<string>,
+  quiet: ReadonlySet<number>,
+): Promise<readonly UnlistedJob[]> {
   const store = storeOf(farm);
   const left: UnlistedJob[] = [];
   for (const key of await store.keys()) {
@@ -277,7 +324,12 @@ async function findUnlistedJobs(farm: Farm, listed: ReadonlySet<string>, quiet: 
     if (spec === undefined && end === undefined) continue;
     if (spec !== undefined && listed.has(spec.id)) continue;
     const [newest] = await store.checkpoints(key);
-    const { home = Number(key.split('-')[0]), uid = 0, args = [], id = key }: Partial<JobSpec> = spec ?? end?.spec ?? {};
+    const {
+      home = Number(key.split('-')[0]),
+      uid = 0,
+      args = [],
+      id = key,
+    }: Partial<JobSpec> = spec ?? end?.spec ?? {};
     const state = end !== undefined && end.status !== undefined ? 'ended' : quiet.has(home) ? 'silent' : 'lost';
     left.push({
       id,
@@ -288,7 +340,9 @@ async function findUnlistedJobs(farm: Farm, listed: ReadonlySet<string>, quiet: 
       ...originOf(id, key),
       ...(end?.status === undefined ? {} : { status: end.status }),
       ...(end === undefined ? {} : { output: end.output }),
-      ...(newest === undefined ? {} : { checkpoint: { number: newest.number, at: newest.at, bytes: newest.bytes, node: newest.node } }),
+      ...(newest === undefined
+        ? {}
+        : { checkpoint: { number: newest.number, at: newest.at, bytes: newest.bytes, node: newest.node } }),
     });
   }
   return left;
@@ -307,7 +361,17 @@ export function findJob<Job extends Named, Left extends Named>(
 ): Job | Left {
   const found = [...jobs, ...left].filter((job) => job.id === id || job.origin === id || job.id.startsWith(`${id}-`));
   const [first, second] = found;
-  if (first === undefined) throw new FarmError('job.unknown', `there is no job ${id.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}`, 'farm job list shows them');
-  if (second !== undefined) throw new FarmError('job.several', `several jobs begin with ${id}: ${found.map((job) => job.id).join(', ')}`, 'write the whole id');
+  if (first === undefined)
+    throw new FarmError(
+      'job.unknown',
+      `there is no job ${id.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}`,
+      'farm job list shows them',
+    );
+  if (second !== undefined)
+    throw new FarmError(
+      'job.several',
+      `several jobs begin with ${id}: ${found.map((job) => job.id).join(', ')}`,
+      'write the whole id',
+    );
   return first;
 }

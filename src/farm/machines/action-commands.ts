@@ -31,7 +31,12 @@ export async function listActions(farmDirectory: string): Promise<ActionsListed>
   try {
     return listedSchema.parse(JSON.parse(answer));
   } catch (error) {
-    throw new FarmError('action.refused', `the running server says what this command does not understand: ${answer.slice(0, 200)}`, otherVersion, error);
+    throw new FarmError(
+      'action.refused',
+      `the running server says what this command does not understand: ${answer.slice(0, 200)}`,
+      otherVersion,
+      error,
+    );
   }
 }
 

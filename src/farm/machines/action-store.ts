@@ -2,11 +2,19 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { Journal, readJournal } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
 import type { BootAction } from '../../boot/plan.ts';
-import { type ActionEvent, actionNow, applyActionEvent, bootActions, noRequestedActions, type RequestedActions, requestedActionsSchema } from '../config/actions.ts';
+import {
+  type ActionEvent,
+  actionNow,
+  applyActionEvent,
+  bootActions,
+  noRequestedActions,
+  type RequestedActions,
+  requestedActionsSchema,
+} from '../config/actions.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { identityText, identityTexts } from '../config/farm.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
@@ -26,7 +34,10 @@ const commandSchema = z.strictObject({
 /** One `farm boot` call. The id deduplicates delivery by journal and control socket. */
 export type ActionCommand = Readonly<z.infer<typeof commandSchema>>;
 
-/** The lines of the journal. `at` is in milliseconds since the epoch, and `node` an `identityText`. Compaction writes the last two forms. */
+/**
+ * The lines of the journal. `at` is in milliseconds since the epoch, and `node` an `identityText`. Compaction writes
+ * the last two forms.
+ */
 const entrySchema = z.union([
   z.object({ at: z.number(), command: commandSchema }),
   z.object({ at: z.number(), node: z.string(), event: z.enum(['menu', 'began', 'running']) }),
@@ -68,7 +79,9 @@ export class BootActions {
     this.state = emptyState();
     mkdirSync(stateDirectory(live.directory), { recursive: true });
     const path = journalPath(live.directory);
-    this.journal = Journal.open<Entry>(path, (line: unknown) => replay(this.state, checkedEntry(entrySchema, path, line)));
+    this.journal = Journal.open<Entry>(path, (line: unknown) =>
+      replay(this.state, checkedEntry(entrySchema, path, line)),
+    );
     this.follow(live.published);
     live.onPublish((published) => this.follow(published));
   }
@@ -81,7 +94,8 @@ export class BootActions {
       // Older journals name the node instead of its identity.
       const successor = farm.nodes.find((node) => node.name === machine || identityTexts(node).includes(machine));
       if (successor === undefined) this.log('info', 'action.forgotten', { machine });
-      else if (!this.state.ordered.has(identityText(successor))) this.recordIfPossible({ node: identityText(successor), ordered }, successor.name);
+      else if (!this.state.ordered.has(identityText(successor)))
+        this.recordIfPossible({ node: identityText(successor), ordered }, successor.name);
       this.recordIfPossible({ node: machine, ordered: noRequestedActions }, machine);
     }
   }
@@ -112,13 +126,20 @@ export class BootActions {
     if (this.journal.size > compactThresholdBytes) this.compact();
   }
 
-  /** Returns the action for a menu fetch, durably consuming a one-shot action. If the write fails, falls back to the standing action rather than risk running it twice. */
+  /**
+   * Returns the action for a menu fetch, durably consuming a one-shot action. If the write fails, falls back to the
+   * standing action rather than risk running it twice.
+   */
   async menu(node: string, now: number): Promise<BootAction | undefined> {
     const machine = this.machineOf(node);
     const before = this.of(machine);
     const after = applyActionEvent(before, { kind: 'menu' }, now);
     if (after.attempt === undefined && before.attempt === undefined) return actionNow(after, now);
-    const repeated = before.attempt !== undefined && after.attempt !== undefined && now - before.attempt.seen < menuJournalIntervalMs && after.once === before.once;
+    const repeated =
+      before.attempt !== undefined &&
+      after.attempt !== undefined &&
+      now - before.attempt.seen < menuJournalIntervalMs &&
+      after.once === before.once;
     try {
       if (!repeated) this.record({ at: now, node: machine, event: 'menu' });
       await this.stable();
@@ -129,11 +150,15 @@ export class BootActions {
     return actionNow(after, now);
   }
 
-  /** Notes that a boot has begun, or that the booted system has reported. A full disk is logged, and must not keep the machine from booting. */
+  /**
+   * Notes that a boot has begun, or that the booted system has reported. A full disk is logged, and must not keep the
+   * machine from booting.
+   */
   note(node: string, event: 'began' | 'running', now: number): void {
     const machine = this.machineOf(node);
     const before = this.of(machine);
-    if (applyActionEvent(before, { kind: event }, now) !== before) this.recordIfPossible({ at: now, node: machine, event }, node);
+    if (applyActionEvent(before, { kind: event }, now) !== before)
+      this.recordIfPossible({ at: now, node: machine, event }, node);
   }
 
   /** Returns the action that is ordered for every boot of this node; undefined if its profile decides. */
@@ -145,7 +170,8 @@ export class BootActions {
   restoreIfNotBooted(node: string, uptimeSeconds: number, now: number): void {
     const machine = this.machineOf(node);
     const { attempt, ...rest } = this.of(machine);
-    if (attempt === undefined || now < attempt.seen || uptimeSeconds * 1000 < now - attempt.seen + uptimeMarginMs) return;
+    if (attempt === undefined || now < attempt.seen || uptimeSeconds * 1000 < now - attempt.seen + uptimeMarginMs)
+      return;
     this.recordIfPossible({ node: machine, ordered: { once: attempt.action, ...rest } }, node);
   }
 

@@ -66,7 +66,8 @@ export class BootSessions {
   begin(node: Node, key?: string): void {
     const before = this.sessions.get(node.name);
     this.nonces.delete(node.name);
-    if (key !== undefined) this.store({ node: node.name, signed: false, boot: { key, image: this.currentImage(node), uptime: 0 } });
+    if (key !== undefined)
+      this.store({ node: node.name, signed: false, boot: { key, image: this.currentImage(node), uptime: 0 } });
     else if (before?.signed === true || before?.boot !== undefined) this.store({ node: node.name, signed: false });
   }
 
@@ -82,7 +83,9 @@ export class BootSessions {
 
   /** Returns true if the node's system has signed within the last few report intervals. */
   isRunning(node: Node): boolean {
-    return this.hasSigned(node) && this.clock.now() - (this.signedAt.get(node.name) ?? this.startedAt) <= stoppedAfterMs;
+    return (
+      this.hasSigned(node) && this.clock.now() - (this.signedAt.get(node.name) ?? this.startedAt) <= stoppedAfterMs
+    );
   }
 
   /** Returns the nonce that the node's next report has to sign. */
@@ -109,11 +112,16 @@ export class BootSessions {
     const field = (name: string): string => query.get(name) ?? '';
     if (session?.boot === undefined) return 'invalid';
     const message = ['uptime', 'stage', 'detail'].map(field).join('&');
-    if (!isEqual(createHmac('sha256', session.boot.key).update(message).digest('hex'), field('signature'))) return 'invalid';
+    if (!isEqual(createHmac('sha256', session.boot.key).update(message).digest('hex'), field('signature')))
+      return 'invalid';
     const uptime = Number(field('uptime'));
     if (!Number.isFinite(uptime) || uptime <= session.boot.uptime) return 'stale';
     this.signedAt.set(node.name, this.clock.now());
-    this.store({ node: node.name, signed: session.signed || !earlyStages.includes(field('stage')), boot: { ...session.boot, uptime } });
+    this.store({
+      node: node.name,
+      signed: session.signed || !earlyStages.includes(field('stage')),
+      boot: { ...session.boot, uptime },
+    });
     return 'valid';
   }
 

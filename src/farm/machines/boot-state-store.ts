@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { Ipv4, Mac } from '../../base/addresses.ts';
-import { type FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, type FarmError } from '../../base/errors.ts';
 import { Journal, replayUndamaged } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
 import { stateDirectory } from '../config/directory.ts';
@@ -23,7 +23,13 @@ type Entry = Observation | { readonly machine: SeenMachine };
 
 const [macSchema, addressSchema] = [z.custom<Mac>(isText), z.custom<Ipv4>(isText).optional()];
 const [stageSchema, detailSchema] = [z.enum(bootStages), z.string().optional()];
-const observationSchema = z.object({ mac: macSchema, stage: stageSchema, at: z.number(), address: addressSchema, detail: detailSchema });
+const observationSchema = z.object({
+  mac: macSchema,
+  stage: stageSchema,
+  at: z.number(),
+  address: addressSchema,
+  detail: detailSchema,
+});
 const machineSchema = z
   .object({
     mac: macSchema,
@@ -59,7 +65,8 @@ export class BootStateStore {
       (error) => damaged.push(error),
     );
     if (damaged[0] !== undefined) {
-      const remedy = 'none is needed: the boot state of some machines is lost, and the file is rewritten when the server stops';
+      const remedy =
+        'none is needed: the boot state of some machines is lost, and the file is rewritten when the server stops';
       log('error', 'observed.damaged', { error: damaged[0].message, lines: damaged.length, remedy });
     }
   }
@@ -78,7 +85,8 @@ export class BootStateStore {
     if (before === undefined && observation.stage === 'seen') this.evictOldestUnknown();
     const machine = observe(before, observation);
     this.machines.set(mac, machine);
-    const changed = machine.stage !== before?.stage || machine.detail !== before.detail || machine.address !== before.address;
+    const changed =
+      machine.stage !== before?.stage || machine.detail !== before.detail || machine.address !== before.address;
     if (changed || at - (this.recordedAt.get(mac) ?? 0) > unchangedJournalIntervalMs) {
       this.record(observation);
     }
@@ -115,7 +123,10 @@ export class BootStateStore {
 }
 
 /** Reads the journal without modifying it. `damaged` has a message per skipped line. */
-export function readObserved(farmDirectory: string): { readonly machines: readonly SeenMachine[]; readonly damaged: readonly string[] } {
+export function readObserved(farmDirectory: string): {
+  readonly machines: readonly SeenMachine[];
+  readonly damaged: readonly string[];
+} {
   const machines = new Map<Mac, SeenMachine>();
   const path = journalPath(farmDirectory);
   const damaged: string[] = [];

@@ -19,14 +19,14 @@ import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
 import { nodesKey } from '../published/values.ts';
 import { BootSessions } from './boot-sessions.ts';
+import { BootStateStore } from './boot-state-store.ts';
 import { ClusterView } from './cluster-view.ts';
 import { CommonInstructions } from './common-instructions.ts';
+import { CtlQueue } from './ctl-queue.ts';
 import { LastNics } from './last-nics.ts';
-import { BootStateStore } from './boot-state-store.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
 import { OverlayAccess, seesDhcpOf } from './overlay-access.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
-import { CtlQueue } from './ctl-queue.ts';
 
 /** After this much silence a machine has left its loader, even without fetching a kernel. */
 const loaderTimeoutMs = 60_000;
@@ -45,7 +45,12 @@ const maxUnitsShown = 3;
 const maxUnitNameLength = 50;
 
 /** DHCP events that leave the NIC without the node's address. */
-const withoutAddress: ReadonlySet<DhcpExchange['event']> = new Set(['dhcp.ignore', 'dhcp.nak', 'dhcp.decline', 'dhcp.release']);
+const withoutAddress: ReadonlySet<DhcpExchange['event']> = new Set([
+  'dhcp.ignore',
+  'dhcp.nak',
+  'dhcp.decline',
+  'dhcp.release',
+]);
 
 /** The detail of a machine that asked for an address only, and does not boot from the network. */
 export const operatingSystem = 'an operating system';
@@ -146,7 +151,8 @@ export class BootTracker {
   /** Returns true if a machine is between the first DHCP message of its boot and its kernel. */
   isLoading(mac: Mac): boolean {
     const machine = this.bootStateStore.get(mac);
-    if (machine === undefined || (machine.stage !== 'dhcp' && machine.stage !== 'loader' && machine.stage !== 'menu')) return false;
+    if (machine === undefined || (machine.stage !== 'dhcp' && machine.stage !== 'loader' && machine.stage !== 'menu'))
+      return false;
     return this.clock.now() - machine.lastSeen < loaderTimeoutMs;
   }
 
@@ -155,9 +161,14 @@ export class BootTracker {
     const stage = query.get('stage') ?? '';
     const detail = (query.get('detail') ?? '').replace(/[^\x20-\x7e]/g, '?').slice(0, maxDetailLength);
     const before = this.machineOf(node)?.stage;
-    this.reached(node.address, selfReportedStages.find((each) => each === stage) ?? 'kernel', detail === '' ? stage : detail);
+    this.reached(
+      node.address,
+      selfReportedStages.find((each) => each === stage) ?? 'kernel',
+      detail === '' ? stage : detail,
+    );
     // A node without an agent reports every few seconds that it is up.
-    if (stage !== 'up' || before !== 'up') this.log(stage === 'failed' ? 'warn' : 'info', 'node.stage', { node: node.name, stage, detail });
+    if (stage !== 'up' || before !== 'up')
+      this.log(stage === 'failed' ? 'warn' : 'info', 'node.stage', { node: node.name, stage, detail });
     return { kind: 'text', text: 'noted\n' };
   }
 
@@ -172,7 +183,12 @@ export class BootTracker {
     }
     const { address } = node;
     if (report.id !== node.id || report.name !== node.name) {
-      this.log('warn', 'node.identity', { node: node.name, id: node.id, address, says: `${report.name}, id ${report.id}` });
+      this.log('warn', 'node.identity', {
+        node: node.name,
+        id: node.id,
+        address,
+        says: `${report.name}, id ${report.id}`,
+      });
       return {
         kind: 'error',
         status: 409,
@@ -187,7 +203,8 @@ export class BootTracker {
     // A slow machine's first report may already say `up`.
     if (before === 'root') this.reached(address, 'agent', systemText(report));
     this.reached(address, report.stage, systemText(report));
-    if (before !== report.stage) this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
+    if (before !== report.stage)
+      this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
     if (report.takesJobs === true && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
     return { kind: 'text', text: this.orders.body(node.id, report.incarnation) ?? `noted\n${this.commonFor(report)}` };
   }
@@ -251,7 +268,10 @@ export class BootTracker {
 function systemText(report: AgentReport): string {
   const { system, version, failedUnits = [] } = report;
   const slow = slowLinkWarning(report);
-  const names = failedUnits.slice(0, maxUnitsShown).map((name) => (name.length > maxUnitNameLength ? `${name.slice(0, maxUnitNameLength)}...` : name));
-  const failed = names.length === 0 ? '' : `, failed: ${names.join(', ')}${failedUnits.length > maxUnitsShown ? ' and more' : ''}`;
+  const names = failedUnits
+    .slice(0, maxUnitsShown)
+    .map((name) => (name.length > maxUnitNameLength ? `${name.slice(0, maxUnitNameLength)}...` : name));
+  const failed =
+    names.length === 0 ? '' : `, failed: ${names.join(', ')}${failedUnits.length > maxUnitsShown ? ' and more' : ''}`;
   return `${system}, agent ${version}${slow === undefined ? '' : `, ${slow}`}${failed}`;
 }

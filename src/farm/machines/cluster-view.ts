@@ -21,7 +21,8 @@ export class ClusterView {
     for (const { id, state, age, facts } of seen) {
       const saidAt = now - age * 1000;
       const known = this.memberReports.get(id);
-      if (known === undefined || saidAt >= known.saidAt - toleranceMs) this.memberReports.set(id, { state, saidAt, facts });
+      if (known === undefined || saidAt >= known.saidAt - toleranceMs)
+        this.memberReports.set(id, { state, saidAt, facts });
     }
   }
 
@@ -32,11 +33,23 @@ export class ClusterView {
 
 const conditions = { alive: 'up', suspect: 'suspect', dead: 'down', left: 'left', unknown: 'unknown' } as const;
 
-/** Returns a node for mosmon's screen. Nodes that the cluster does not know, and nodes that have stopped reporting, are down. */
+/**
+ * Returns a node for mosmon's screen. Nodes that the cluster does not know, and nodes that have stopped reporting, are
+ * down.
+ */
 export function monitorNode(id: number, report: MemberReport | undefined, reports: boolean): MonitorNode {
   const { measures, speed = 0, cpus = 0 } = report?.facts ?? {};
-  const status = report === undefined ? 'unknown' : report.state === 'alive' && !reports ? 'down' : conditions[report.state];
-  return { id, status, speed, cpus, load: measures?.load ?? 0, memory: measures?.memory ?? noMemory, pressure: measures?.pressure ?? { memory: 0 } };
+  const status =
+    report === undefined ? 'unknown' : report.state === 'alive' && !reports ? 'down' : conditions[report.state];
+  return {
+    id,
+    status,
+    speed,
+    cpus,
+    load: measures?.load ?? 0,
+    memory: measures?.memory ?? noMemory,
+    pressure: measures?.pressure ?? { memory: 0 },
+  };
 }
 
 const noMemory = { total: 0, free: 0, usable: 0 };

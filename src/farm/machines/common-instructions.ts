@@ -15,7 +15,9 @@ export class CommonInstructions {
 
   /** `isNode` returns false for a name that has left the farm. */
   common(isNode: (name: string) => boolean): CommonCpuFeatures {
-    const [first = [], ...others] = [...this.kinds].filter(([, nodes]) => hasAny(nodes, isNode)).map(([kind]) => kind.split(' '));
+    const [first = [], ...others] = [...this.kinds]
+      .filter(([, nodes]) => hasAny(nodes, isNode))
+      .map(([kind]) => kind.split(' '));
     if (others.length === 0) return 'all';
     return withoutNeedlessXsave(first.filter((instruction) => others.every((kind) => kind.includes(instruction))));
   }

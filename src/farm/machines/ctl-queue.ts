@@ -1,6 +1,6 @@
 // Queues `farm ctl` commands until nodes reply. In memory only, since the caller waits for the result.
 import { FarmError } from '../../base/errors.ts';
-import { encodeCommands, type CtlCommand, type CtlCommandResult } from '../../cluster/messages/server/ctl-commands.ts';
+import { type CtlCommand, type CtlCommandResult, encodeCommands } from '../../cluster/messages/server/ctl-commands.ts';
 
 /** Covers three report intervals, which carry commands and results, plus execution on a busy node. */
 export const ctlTimeoutMs = 60_000;
@@ -31,7 +31,12 @@ export class CtlQueue {
   /** Resolves with the node's result, or `silent` on timeout. Throws `FarmError` `orders.many`. */
   submit(node: number, words: readonly string[], timeoutMs = ctlTimeoutMs): Promise<Outcome> {
     const queue = this.waiting.get(node) ?? [];
-    if (queue.length >= maxPendingPerNode) throw new FarmError('orders.many', `node ${node} has ${queue.length} commands waiting`, 'wait until it has answered them');
+    if (queue.length >= maxPendingPerNode)
+      throw new FarmError(
+        'orders.many',
+        `node ${node} has ${queue.length} commands waiting`,
+        'wait until it has answered them',
+      );
     this.waiting.set(node, queue);
     return new Promise((resolve) => {
       const settle = (outcome: Outcome): void => {

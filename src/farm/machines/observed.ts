@@ -4,7 +4,18 @@ import { reportIntervalMs } from '../../cluster/messages/server/report.ts';
 import type { BootClient } from '../../dhcp/pxe.ts';
 
 /** In boot order. `seen` is for unknown machines, `failed` for reported failures. */
-export const bootStages = ['seen', 'dhcp', 'loader', 'menu', 'kernel', 'root', 'agent', 'up', 'leaving', 'failed'] as const;
+export const bootStages = [
+  'seen',
+  'dhcp',
+  'loader',
+  'menu',
+  'kernel',
+  'root',
+  'agent',
+  'up',
+  'leaving',
+  'failed',
+] as const;
 export type BootStage = (typeof bootStages)[number];
 
 /** A sign that a machine has reached a stage. */
@@ -35,31 +46,73 @@ export interface SeenMachine {
   readonly reached: Partial<Readonly<Record<BootStage, number>>>;
 }
 
-/** Applies an observation. A ROM's DHCP message starts a new boot. Stages then only advance, since loaders and kernels repeat DHCP and retransmissions arrive late. The node's own reports always apply. */
+/**
+ * Applies an observation. A ROM's DHCP message starts a new boot. Stages then only advance, since loaders and kernels
+ * repeat DHCP and retransmissions arrive late. The node's own reports always apply.
+ */
 export function observe(machine: SeenMachine | undefined, observation: Observation): SeenMachine {
   const { mac, stage, at } = observation;
   const address = observation.address ?? machine?.address;
   const begins = machine === undefined || stage === 'dhcp' || (stage === 'seen' && machine.stage === 'seen');
   if (begins && !isRetry(machine, observation)) {
     const bootedAt = stage === 'dhcp' ? at : undefined;
-    return { mac, stage, since: at, bootedAt, lastSeen: at, address, detail: observation.detail, failedBoots: failedBefore(machine), reached: { [stage]: at } };
+    return {
+      mac,
+      stage,
+      since: at,
+      bootedAt,
+      lastSeen: at,
+      address,
+      detail: observation.detail,
+      failedBoots: failedBefore(machine),
+      reached: { [stage]: at },
+    };
   }
-  const known: SeenMachine = machine ?? { mac, stage, since: at, bootedAt: undefined, lastSeen: at, address, detail: undefined, failedBoots: 0, reached: {} };
+  const known: SeenMachine = machine ?? {
+    mac,
+    stage,
+    since: at,
+    bootedAt: undefined,
+    lastSeen: at,
+    address,
+    detail: undefined,
+    failedBoots: 0,
+    reached: {},
+  };
   const isSelfReported = stage === 'agent' || stage === 'up' || stage === 'leaving' || stage === 'failed';
   const forward = isSelfReported || rank(stage) > rank(known.stage);
   if (!forward || stage === known.stage) {
-    return { ...known, lastSeen: at, address, detail: stage === known.stage ? (observation.detail ?? machine?.detail) : machine?.detail };
+    return {
+      ...known,
+      lastSeen: at,
+      address,
+      detail: stage === known.stage ? (observation.detail ?? machine?.detail) : machine?.detail,
+    };
   }
-  return { ...known, stage, since: at, lastSeen: at, address, detail: observation.detail, reached: { ...known.reached, [stage]: known.reached[stage] ?? at } };
+  return {
+    ...known,
+    stage,
+    since: at,
+    lastSeen: at,
+    address,
+    detail: observation.detail,
+    reached: { ...known.reached, [stage]: known.reached[stage] ?? at },
+  };
 }
 
-/** Returns true if this DHCP message starts a boot. iPXE counts as the NIC's ROM unless it was just chainloaded and has no menu yet. */
+/**
+ * Returns true if this DHCP message starts a boot. iPXE counts as the NIC's ROM unless it was just chainloaded and has
+ * no menu yet.
+ */
 export function beginsBoot(loader: BootClient['loader'], machine: SeenMachine | undefined, now: number): boolean {
   if (loader === 'none') return false;
   return loader !== 'ipxe' || machine?.stage !== 'loader' || now - machine.lastSeen > retryWindowMs;
 }
 
-/** Milliseconds within which a repeated DISCOVER belongs to the same boot, if nothing was loaded. ROMs repeat it after 4, 8, 16 and 32 s (PXE 2.1). */
+/**
+ * Milliseconds within which a repeated DISCOVER belongs to the same boot, if nothing was loaded. ROMs repeat it after
+ * 4, 8, 16 and 32 s (PXE 2.1).
+ */
 const retryWindowMs = 60_000;
 
 function isRetry(machine: SeenMachine | undefined, { stage, at }: Observation): boolean {
@@ -73,7 +126,10 @@ function failedBefore(machine: SeenMachine | undefined): number {
   return machine.failedBoots + (loader === undefined ? 0 : 1);
 }
 
-/** Returns the position of a stage in a boot. `failed` and `leaving` count as the beginning, so that a machine that recovers or comes back moves on. */
+/**
+ * Returns the position of a stage in a boot. `failed` and `leaving` count as the beginning, so that a machine that
+ * recovers or comes back moves on.
+ */
 function rank(stage: BootStage): number {
   return stage === 'failed' || stage === 'leaving' ? 0 : bootStages.indexOf(stage);
 }

@@ -1,4 +1,5 @@
-// Decides when overlay.tar includes a node's secrets: once per boot, for the initramfs, before any user process runs. A user's curl has the same address, so the check relies on privileged operations.
+// Decides when overlay.tar includes a node's secrets: once per boot, for the initramfs, before any user process runs. A
+// user's curl has the same address, so the check relies on privileged operations.
 import type { Clock } from '../../base/clock.ts';
 import { reportIntervalMs } from '../../cluster/messages/server/report.ts';
 import type { Node } from '../config/farm.ts';
@@ -10,7 +11,9 @@ type NodeOnNetwork = Pick<Node, 'name' | 'mac'> & {
   readonly network: Pick<Node['network'], 'dhcp'> & { readonly link: Pick<Node['network']['link'], 'kind'> };
 };
 
-/** Returns true if the server gets the node's own DHCP requests, with their source port, and can tell whose they are. */
+/**
+ * Returns true if the server gets the node's own DHCP requests, with their source port, and can tell whose they are.
+ */
 export function seesDhcpOf({ mac, network }: NodeOnNetwork): boolean {
   return network.link.kind === 'direct' && (network.dhcp === 'full' || (network.dhcp === 'proxy' && mac !== undefined));
 }

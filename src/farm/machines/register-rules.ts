@@ -6,7 +6,10 @@ import { startsFromMedium } from '../../dhcp/pxe.ts';
 
 /** One `unknown: register` of farm.yaml, of the farm or of a network. */
 export interface RegisterPolicy {
-  /** Name of the network that has this policy. Empty for the farm's policy, which applies to all networks without their own. */
+  /**
+   * Name of the network that has this policy. Empty for the farm's policy, which applies to all networks without their
+   * own.
+   */
   readonly scope: string;
   readonly limit: number;
   readonly windowSeconds: number;
@@ -42,7 +45,13 @@ export interface Registration {
 export type RegisterEvent =
   /** farm.yaml was reloaded. */
   | { readonly kind: 'published'; readonly policies: readonly RegisterPolicy[]; readonly isNode: (mac: Mac) => boolean }
-  | { readonly kind: 'seen'; readonly mac: Mac | undefined; readonly network: string; readonly scope: string; readonly client: BootClient }
+  | {
+      readonly kind: 'seen';
+      readonly mac: Mac | undefined;
+      readonly network: string;
+      readonly scope: string;
+      readonly client: BootClient;
+    }
   /** Adding failed; each machine is accepted again on its next request. */
   | { readonly kind: 'failed'; readonly pendingNodes: readonly PendingNode[] }
   | { readonly kind: 'tick' };
@@ -50,8 +59,14 @@ export type RegisterEvent =
 export interface RegisterOutcome {
   readonly registration: Registration;
   /** The decision about a machine that was seen: accepted now, accepted before, or refused with a reason. */
-  readonly verdict?: { readonly kind: 'new' | 'waiting'; readonly pendingNode: PendingNode } | { readonly kind: 'no'; readonly why: string };
-  readonly closed: readonly { readonly policy: RegisterPolicy; readonly why: 'time' | 'limit'; readonly count: number }[];
+  readonly verdict?:
+    | { readonly kind: 'new' | 'waiting'; readonly pendingNode: PendingNode }
+    | { readonly kind: 'no'; readonly why: string };
+  readonly closed: readonly {
+    readonly policy: RegisterPolicy;
+    readonly why: 'time' | 'limit';
+    readonly count: number;
+  }[];
 }
 
 /** Each attempt parses farm.yaml, so forged requests could overload the server. */
@@ -64,7 +79,9 @@ export function noRegistration(now: number): Registration {
 /** Returns the state after an event. `now` is in milliseconds, of any clock. */
 export function registerStep(before: Registration, event: RegisterEvent, now: number): RegisterOutcome {
   const passed = Math.max(0, now - before.at);
-  const aged = new Map([...before.windows].map(([scope, window]) => [scope, settled({ ...window, elapsed: window.elapsed + passed })]));
+  const aged = new Map(
+    [...before.windows].map(([scope, window]) => [scope, settled({ ...window, elapsed: window.elapsed + passed })]),
+  );
   const registration = { ...before, at: now, pause: Math.max(0, before.pause - passed), windows: aged };
   const outcome = applyEvent(registration, event);
   const closed = [...outcome.registration.windows].flatMap(([scope, { policy, closed: why, count }]) => {
@@ -86,9 +103,13 @@ function applyEvent(registration: Registration, event: RegisterEvent): Omit<Regi
     case 'tick':
       return { registration };
     case 'published': {
-      const windows = event.policies.map((policy) => [policy.scope, renewed(registration.windows.get(policy.scope), policy)] as const);
+      const windows = event.policies.map(
+        (policy) => [policy.scope, renewed(registration.windows.get(policy.scope), policy)] as const,
+      );
       const scopes = new Set(event.policies.map(({ scope }) => scope));
-      const pendingNodes = [...registration.pendingNodes].filter(([mac, { scope }]) => !event.isNode(mac) && scopes.has(scope));
+      const pendingNodes = [...registration.pendingNodes].filter(
+        ([mac, { scope }]) => !event.isNode(mac) && scopes.has(scope),
+      );
       return { registration: { ...registration, windows: new Map(windows), pendingNodes: new Map(pendingNodes) } };
     }
     case 'failed': {
@@ -97,7 +118,11 @@ function applyEvent(registration: Registration, event: RegisterEvent): Omit<Regi
       for (const { mac, scope } of event.pendingNodes) {
         const window = windows.get(scope);
         if (pendingNodes.delete(mac) && window !== undefined)
-          windows.set(scope, { ...window, count: window.count - 1, closed: window.closed === 'limit' ? undefined : window.closed });
+          windows.set(scope, {
+            ...window,
+            count: window.count - 1,
+            closed: window.closed === 'limit' ? undefined : window.closed,
+          });
       }
       return { registration: { ...registration, pause: failureBackoffMs, windows, pendingNodes } };
     }
@@ -108,11 +133,16 @@ function applyEvent(registration: Registration, event: RegisterEvent): Omit<Regi
 
 /** Reopens the window only if the policy changed, since every added machine reloads farm.yaml. */
 function renewed(window: Window | undefined, policy: RegisterPolicy): Window {
-  const isSame = window !== undefined && (['limit', 'windowSeconds', 'profile'] as const).every((key) => window.policy[key] === policy[key]);
+  const isSame =
+    window !== undefined &&
+    (['limit', 'windowSeconds', 'profile'] as const).every((key) => window.policy[key] === policy[key]);
   return isSame ? window : { policy, elapsed: 0, count: 0, closed: undefined };
 }
 
-function handleSeen(registration: Registration, { mac, network, scope, client }: RegisterEvent & { kind: 'seen' }): Omit<RegisterOutcome, 'closed'> {
+function handleSeen(
+  registration: Registration,
+  { mac, network, scope, client }: RegisterEvent & { kind: 'seen' },
+): Omit<RegisterOutcome, 'closed'> {
   const no = (why: string): Omit<RegisterOutcome, 'closed'> => ({ registration, verdict: { kind: 'no', why } });
   if (mac === undefined) return no('it has no MAC address to be known by');
   const waiting = registration.pendingNodes.get(mac);
@@ -128,5 +158,8 @@ function handleSeen(registration: Registration, { mac, network, scope, client }:
   if (closed === 'limit') return no(`registering ended with ${count} machines, its limit`);
   const pendingNode: PendingNode = { mac, network, scope, profile: policy.profile };
   const windows = new Map(registration.windows).set(scope, settled({ ...window, count: count + 1 }));
-  return { registration: { ...registration, windows, pendingNodes: new Map(registration.pendingNodes).set(mac, pendingNode) }, verdict: { kind: 'new', pendingNode } };
+  return {
+    registration: { ...registration, windows, pendingNodes: new Map(registration.pendingNodes).set(mac, pendingNode) },
+    verdict: { kind: 'new', pendingNode },
+  };
 }

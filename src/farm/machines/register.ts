@@ -1,14 +1,14 @@
 // Implements `unknown: register`: adds unknown machines to farm.yaml in batches, in the order seen.
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Farm } from '../config/farm.ts';
 import type { Register } from '../config/places.ts';
 import { addNodes } from '../edit/add-nodes.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
 import {
-  type PendingNode,
   noRegistration,
+  type PendingNode,
   type RegisterEvent,
   type RegisterOutcome,
   type RegisterPolicy,
@@ -50,14 +50,25 @@ export class Registrar {
   /** Handles an unknown machine's request from memory; farm.yaml is updated later. */
   readonly seen: Register = (requester, network) => {
     const { unknown } = network;
-    if (unknown.kind !== 'register') return { reason: 'unknown-machine', detail: `network ${network.name} registers nobody` };
-    const { verdict } = this.step({ kind: 'seen', mac: requester.mac, network: network.name, scope: unknown.scope, client: requester.client });
-    if (verdict === undefined || verdict.kind === 'no') return { reason: 'unknown-machine', detail: verdict?.why ?? 'nothing is registered here' };
+    if (unknown.kind !== 'register')
+      return { reason: 'unknown-machine', detail: `network ${network.name} registers nobody` };
+    const { verdict } = this.step({
+      kind: 'seen',
+      mac: requester.mac,
+      network: network.name,
+      scope: unknown.scope,
+      client: requester.client,
+    });
+    if (verdict === undefined || verdict.kind === 'no')
+      return { reason: 'unknown-machine', detail: verdict?.why ?? 'nothing is registered here' };
     if (verdict.kind === 'new') {
       this.batch.push(verdict.pendingNode);
       this.flushLater();
     }
-    return { reason: 'registering', detail: `it becomes a node in network ${network.name}: its next request is answered` };
+    return {
+      reason: 'registering',
+      detail: `it becomes a node in network ${network.name}: its next request is answered`,
+    };
   };
 
   private published({ farm, byMac }: Published): void {
@@ -106,7 +117,11 @@ export class Registrar {
       const error = isForAll ? refused : await this.add([pendingNode]);
       if (error === undefined) continue;
       this.step({ kind: 'failed', pendingNodes: batch.slice(index) });
-      log('error', 'register.failed', { mac: pendingNode.mac, error: errorMessage(error), hint: error instanceof FarmError ? error.hint : undefined });
+      log('error', 'register.failed', {
+        mac: pendingNode.mac,
+        error: errorMessage(error),
+        hint: error instanceof FarmError ? error.hint : undefined,
+      });
       return;
     }
   }
@@ -117,9 +132,14 @@ export class Registrar {
     try {
       const { added } = await addNodes(
         live.directory,
-        pendingNodes.map(({ mac, network, profile }) => ({ mac, network, ...(profile === 'default' ? {} : { profile }) })),
+        pendingNodes.map(({ mac, network, profile }) => ({
+          mac,
+          network,
+          ...(profile === 'default' ? {} : { profile }),
+        })),
       );
-      for (const { name, id, mac, address, network } of added) log('info', 'register.node', { node: name, id, mac, address, network: network.name });
+      for (const { name, id, mac, address, network } of added)
+        log('info', 'register.node', { node: name, id, mac, address, network: network.name });
       return undefined;
     } catch (error) {
       return error;

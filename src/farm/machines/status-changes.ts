@@ -17,7 +17,9 @@ export function statusChanges(before: FarmStatus | undefined, after: FarmStatus)
   return [
     ...after.nodes.flatMap((node) => changeOf(known.get(node.name), node)),
     ...[...known.keys()].filter((name) => !present.has(name)).map((node) => ({ node, stage: 'gone' }) as const),
-    ...after.unknown.filter(({ mac }) => !seen.has(mac)).map(({ mac, detail }) => ({ node: mac, stage: 'unknown', ...detailed(detail) }) as const),
+    ...after.unknown
+      .filter(({ mac }) => !seen.has(mac))
+      .map(({ mac, detail }) => ({ node: mac, stage: 'unknown', ...detailed(detail) }) as const),
   ];
 }
 
@@ -32,5 +34,9 @@ function detailed(detail: string | undefined): Pick<StatusChange, 'detail'> {
 
 /** Writes a change as one line: `n1  kernel -> root  mounted`. */
 export function changeText({ node, from, stage, detail }: StatusChange): string {
-  return [node, from === undefined || from === stage ? stage : `${from} -> ${stage}`, ...(detail === undefined ? [] : [detail])].join('  ');
+  return [
+    node,
+    from === undefined || from === stage ? stage : `${from} -> ${stage}`,
+    ...(detail === undefined ? [] : [detail]),
+  ].join('  ');
 }

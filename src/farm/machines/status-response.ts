@@ -1,5 +1,17 @@
 // Parses the server's status response. Imports are kept small because `farm status` loads this file.
-import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, omitUndefined, text, texts, integer } from '../../base/fields.ts';
+import {
+  type Fields,
+  fields,
+  flag,
+  integer,
+  list,
+  nonNegative,
+  omitUndefined,
+  oneOf,
+  optionalField,
+  text,
+  texts,
+} from '../../base/fields.ts';
 import type { MemberState } from '../../cluster/members.ts';
 import { readFacts, readHardware } from '../../cluster/messages/server/facts.ts';
 import type { MemberReport } from './cluster-view.ts';
@@ -22,7 +34,13 @@ const stages: Each<NodeStatus['stage']> = {
   leaving: 'leaving',
   failed: 'failed',
 };
-const memberStates: Each<MemberState> = { unknown: 'unknown', alive: 'alive', suspect: 'suspect', dead: 'dead', left: 'left' };
+const memberStates: Each<MemberState> = {
+  unknown: 'unknown',
+  alive: 'alive',
+  suspect: 'suspect',
+  dead: 'dead',
+  left: 'left',
+};
 
 /** Throws `WireError` `shape`. */
 export function readStatus(value: unknown): FarmStatus {
@@ -72,19 +90,41 @@ function readAgent(node: Fields, name: string): AgentSummary {
     uptime: nonNegative(from, 'uptime'),
     system: text(from, 'system'),
     version: text(from, 'version'),
-    counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
-    ...omitUndefined({ takesJobs: optionalField(from, 'takesJobs', flag), linkSpeed: optionalField(from, 'linkSpeed', integer) }),
-    ...omitUndefined({ hardware: optionalField(from, 'hardware', (all, key) => readHardware(all.get(key))), loggedIn: optionalField(from, 'loggedIn', integer) }),
-    ...omitUndefined({ failedUnits: optionalField(from, 'failedUnits', (all, units) => texts(all, units, Number.POSITIVE_INFINITY)) }),
+    counts: {
+      unknown: count('unknown'),
+      alive: count('alive'),
+      suspect: count('suspect'),
+      dead: count('dead'),
+      left: count('left'),
+    },
+    ...omitUndefined({
+      takesJobs: optionalField(from, 'takesJobs', flag),
+      linkSpeed: optionalField(from, 'linkSpeed', integer),
+    }),
+    ...omitUndefined({
+      hardware: optionalField(from, 'hardware', (all, key) => readHardware(all.get(key))),
+      loggedIn: optionalField(from, 'loggedIn', integer),
+    }),
+    ...omitUndefined({
+      failedUnits: optionalField(from, 'failedUnits', (all, units) => texts(all, units, Number.POSITIVE_INFINITY)),
+    }),
   };
 }
 
 function readMemberReport(node: Fields, name: string): MemberReport {
   const from = fields(node.get(name), name);
-  return { state: oneOf(from, 'state', Object.values(memberStates)), saidAt: nonNegative(from, 'saidAt'), facts: readFacts(from.get('facts')) };
+  return {
+    state: oneOf(from, 'state', Object.values(memberStates)),
+    saidAt: nonNegative(from, 'saidAt'),
+    facts: readFacts(from.get('facts')),
+  };
 }
 
 function readUnknownMachine(value: unknown): UnknownMachine {
   const from = fields(value, 'a machine');
-  return { mac: text(from, 'mac'), detail: optionalField(from, 'detail', text), lastSeen: nonNegative(from, 'lastSeen') };
+  return {
+    mac: text(from, 'mac'),
+    detail: optionalField(from, 'detail', text),
+    lastSeen: nonNegative(from, 'lastSeen'),
+  };
 }

@@ -2,13 +2,14 @@
 
 import type { AgentReport } from '../../cluster/messages/server/report.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
-import { macsOf, type Farm, type Node } from '../config/farm.ts';
+import { type Farm, macsOf, type Node } from '../config/farm.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import type { MemberReport } from './cluster-view.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
 
 /** The part of an agent's report that the status shows. */
-export interface AgentSummary extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'version' | 'counts'> {
+export interface AgentSummary
+  extends Pick<AgentReport, 'id' | 'load' | 'cpus' | 'memory' | 'uptime' | 'system' | 'version' | 'counts'> {
   readonly hostname: string;
   readonly failedUnits?: AgentReport['failedUnits'];
   readonly linkSpeed?: AgentReport['linkSpeed'];
@@ -66,9 +67,17 @@ export interface AgentReports {
 
 export const noAgentReports: AgentReports = { reports: new Map(), memberReport: () => undefined };
 
-export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { reports, memberReport }: AgentReports, serving: boolean, now: number): FarmStatus {
+export function farmStatus(
+  farm: Farm,
+  machines: readonly SeenMachine[],
+  { reports, memberReport }: AgentReports,
+  serving: boolean,
+  now: number,
+): FarmStatus {
   const machineOf = machinesOf(farm, machines);
-  const known = new Set(farm.nodes.flatMap((node) => (node.mac === undefined ? (machineOf(node)?.mac ?? []) : macsOf(node))));
+  const known = new Set(
+    farm.nodes.flatMap((node) => (node.mac === undefined ? (machineOf(node)?.mac ?? []) : macsOf(node))),
+  );
   return {
     farm: farm.name,
     serving,
@@ -80,7 +89,20 @@ export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { repor
       const { since, lastSeen, bootedAt, reached, detail } = machine;
       const stage = isSilent(machine, now) ? 'silent' : machine.stage;
       // No spread here: it is several times slower in Node.js 20, and the web UI polls every second.
-      return { name, id, mac, address, stage, detail, since, lastSeen, bootedAt, reached, agent: summary(reports.get(name)), cluster: memberReport(id) };
+      return {
+        name,
+        id,
+        mac,
+        address,
+        stage,
+        detail,
+        since,
+        lastSeen,
+        bootedAt,
+        reached,
+        agent: summary(reports.get(name)),
+        cluster: memberReport(id),
+      };
     }),
     unknown: machines
       .filter(({ mac }) => !known.has(mac))
@@ -89,22 +111,60 @@ export function farmStatus(farm: Farm, machines: readonly SeenMachine[], { repor
   };
 }
 
-/** Returns a lookup from node to observed machine: by most recently seen MAC address, or by IP address among unregistered NICs. */
+/**
+ * Returns a lookup from node to observed machine: by most recently seen MAC address, or by IP address among
+ * unregistered NICs.
+ */
 function machinesOf(farm: Farm, machines: readonly SeenMachine[]): (node: Node) => SeenMachine | undefined {
   const byMac = new Map(machines.map((machine) => [machine.mac, machine]));
   const registered = new Set(farm.nodes.flatMap(macsOf));
-  const unregistered = machines.filter(({ mac, stage }) => stage !== 'seen' && !registered.has(mac)).sort((a, b) => a.lastSeen - b.lastSeen);
+  const unregistered = machines
+    .filter(({ mac, stage }) => stage !== 'seen' && !registered.has(mac))
+    .sort((a, b) => a.lastSeen - b.lastSeen);
   const byAddress = new Map(unregistered.map((machine) => [machine.address, machine]));
   return (node) => {
     if (node.mac === undefined) return byAddress.get(node.address);
     if (node.otherMacs === undefined) return byMac.get(node.mac);
     const booted = macsOf(node).flatMap((nic) => byMac.get(nic) ?? []);
-    return booted.reduce<SeenMachine | undefined>((last, machine) => (last !== undefined && last.lastSeen >= machine.lastSeen ? last : machine), undefined);
+    return booted.reduce<SeenMachine | undefined>(
+      (last, machine) => (last !== undefined && last.lastSeen >= machine.lastSeen ? last : machine),
+      undefined,
+    );
   };
 }
 
 function summary(report: AgentReport | undefined): AgentSummary | undefined {
   if (report === undefined) return undefined;
-  const { name: hostname, id, load, cpus, memory, uptime, system, failedUnits, linkSpeed, takesJobs, version, counts, hardware, people } = report;
-  return { hostname, id, load, cpus, memory, uptime, system, failedUnits, linkSpeed, takesJobs, version, counts, hardware, loggedIn: people?.length };
+  const {
+    name: hostname,
+    id,
+    load,
+    cpus,
+    memory,
+    uptime,
+    system,
+    failedUnits,
+    linkSpeed,
+    takesJobs,
+    version,
+    counts,
+    hardware,
+    people,
+  } = report;
+  return {
+    hostname,
+    id,
+    load,
+    cpus,
+    memory,
+    uptime,
+    system,
+    failedUnits,
+    linkSpeed,
+    takesJobs,
+    version,
+    counts,
+    hardware,
+    loggedIn: people?.length,
+  };
 }

@@ -1,13 +1,19 @@
 // Renders all overlays. A broken file is reported and falls back to its last good version, or is omitted.
 import { FarmError } from '../../base/errors.ts';
-import { addFiles, type OverlaySource, type RenderedSource, sortedFiles, sourceRenderer } from '../../overlay/render.ts';
+import {
+  addFiles,
+  type OverlaySource,
+  type RenderedSource,
+  sortedFiles,
+  sourceRenderer,
+} from '../../overlay/render.ts';
 import { pathOnNode, readOverlaySources } from '../../overlay/sources.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { overlayDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { HostKey } from '../config/ssh-keys.ts';
 import { unknownOwners } from './file-owners.ts';
-import { farmMap, type EffectiveMap, effectiveMap, ownMapPath } from './own-map.ts';
+import { type EffectiveMap, effectiveMap, farmMap, ownMapPath } from './own-map.ts';
 import { templateValues } from './values.ts';
 
 /** An overlay file that is unusable for some or all nodes. */
@@ -64,7 +70,8 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
     recordProblem(file, error, usable === undefined ? nothing : lastGood);
     return usable;
   });
-  const sources = map.instead === undefined ? read : [...read.filter((source) => pathOnNode(source) !== ownMapName), map.instead];
+  const sources =
+    map.instead === undefined ? read : [...read.filter((source) => pathOnNode(source) !== ownMapName), map.instead];
 
   const render = sourceRenderer(templateValues(farm, key, map.text, hostKey));
   const files = new Map<string, OverlayFile>();
@@ -80,7 +87,13 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   }
   const sorted = sortedFiles(files);
   for (const fault of ownerProblems(farm, sorted)) if (!faults.has(fault.file)) faults.set(fault.file, fault);
-  return { files: sorted, map, warnings, faults: [...faults.values()].sort((a, b) => (a.file < b.file ? -1 : 1)), good };
+  return {
+    files: sorted,
+    map,
+    warnings,
+    faults: [...faults.values()].sort((a, b) => (a.file < b.file ? -1 : 1)),
+    good,
+  };
 }
 
 /** Reports files whose owner is missing from an image; its nodes do not get them. */
@@ -100,7 +113,8 @@ function usable(
   const now = render(source);
   if (now.fault === undefined) return { ...now, kept: '', used: source };
   const then = old === undefined ? undefined : render(old);
-  if (then !== undefined && then.fault === undefined) return { files: then.files, fault: now.fault, kept: lastGood, used: old };
+  if (then !== undefined && then.fault === undefined)
+    return { files: then.files, fault: now.fault, kept: lastGood, used: old };
   return { ...now, kept: now.files.length > 0 ? rest : nothing, used: undefined };
 }
 
@@ -122,7 +136,13 @@ function mapWithFallback(
     const old = before.get(origin);
     const bytes = old?.body.kind === 'bytes' ? old.body.bytes : Buffer.from(farmMap(farm));
     recordProblem(origin, error, old === undefined ? 'the map that farm makes of farm.yaml' : lastGood);
-    const instead: OverlaySource = { path: ownMapName, origin, mode: 0o644, body: { kind: 'bytes', bytes }, size: bytes.length };
+    const instead: OverlaySource = {
+      path: ownMapName,
+      origin,
+      mode: 0o644,
+      body: { kind: 'bytes', bytes },
+      size: bytes.length,
+    };
     return { text: bytes.toString(), file: undefined, warnings: [], instead };
   }
 }

@@ -15,7 +15,9 @@ interface Accounts {
   readonly group: ReadonlyMap<string, number>;
 }
 
-/** Resolves owners against the image at `root`. Files with unknown owners are omitted rather than given to another user. */
+/**
+ * Resolves owners against the image at `root`. Files with unknown owners are omitted rather than given to another user.
+ */
 export function withOwners(files: readonly OverlayFile[], root: string): readonly OverlayFile[] {
   if (files.every(({ ownerNames }) => ownerNames === undefined)) return files;
   const accounts = accountsOf(root);
@@ -30,7 +32,10 @@ export function withOwners(files: readonly OverlayFile[], root: string): readonl
 }
 
 /** Resolves owners for all `nodes`. Throws `overlay.owner` if their images disagree or none is built. */
-export function withCommonOwners(files: readonly OverlayFile[], { directory, nodes }: Pick<Farm, 'directory' | 'nodes'>): readonly OverlayFile[] {
+export function withCommonOwners(
+  files: readonly OverlayFile[],
+  { directory, nodes }: Pick<Farm, 'directory' | 'nodes'>,
+): readonly OverlayFile[] {
   const named = files.filter(({ ownerNames }) => ownerNames !== undefined);
   if (named.length === 0) return files;
   const roots = imagesOf(nodes).map((image) => currentRoot(directory, image));
@@ -54,13 +59,20 @@ interface UnknownOwner {
 }
 
 /** Returns the templates whose owner is missing from a current node image. Depends on the image version. */
-export function unknownOwners({ directory, nodes }: Pick<Farm, 'directory' | 'nodes'>, files: readonly OverlayFile[]): readonly UnknownOwner[] {
+export function unknownOwners(
+  { directory, nodes }: Pick<Farm, 'directory' | 'nodes'>,
+  files: readonly OverlayFile[],
+): readonly UnknownOwner[] {
   if (files.every(({ ownerNames }) => ownerNames === undefined)) return [];
-  const byOrigin = new Map(files.flatMap(({ origin = '', ownerNames }) => (ownerNames === undefined ? [] : [[origin, ownerNames] as const])));
+  const byOrigin = new Map(
+    files.flatMap(({ origin = '', ownerNames }) => (ownerNames === undefined ? [] : [[origin, ownerNames] as const])),
+  );
   const images = imagesOf(nodes).flatMap((image) => builtAccounts(directory, image));
   return [...byOrigin].flatMap(([origin, names]) => {
     const lacking = images.flatMap(([image, accounts]) =>
-      unknown(names, accounts).length === 0 ? [] : [`image ${image} has no ${unknown(names, accounts).join(' and no ')}`],
+      unknown(names, accounts).length === 0
+        ? []
+        : [`image ${image} has no ${unknown(names, accounts).join(' and no ')}`],
     );
     if (lacking.length === 0) return [];
     const hint = 'correct the name, write the number, or add the package that brings it to the image';
@@ -76,7 +88,11 @@ export interface NamedOwner {
 }
 
 /** Maps a file's uid and gid to names, which are portable between images. */
-export function namedOwnerOf(directory: string, version: string, { uid, gid }: Pick<OverlayFile, 'uid' | 'gid'>): NamedOwner {
+export function namedOwnerOf(
+  directory: string,
+  version: string,
+  { uid, gid }: Pick<OverlayFile, 'uid' | 'gid'>,
+): NamedOwner {
   const accounts = accountsOf(join(imagesDirectory(directory), version, 'root'));
   const word = (names: ReadonlyMap<string, number>, id: number): string => {
     const found = id === 0 ? 'root' : [...names].find(([, number]) => number === id)?.[0];
@@ -99,7 +115,11 @@ export function imagesOf(nodes: Farm['nodes']): readonly string[] {
 }
 
 /** Returns the users and groups of each built image that a profile or a node names. */
-export function imageAccounts({ directory, profiles, nodes }: Pick<Farm, 'directory' | 'profiles' | 'nodes'>): readonly Accounts[] {
+export function imageAccounts({
+  directory,
+  profiles,
+  nodes,
+}: Pick<Farm, 'directory' | 'profiles' | 'nodes'>): readonly Accounts[] {
   const images = new Set([...profiles.map(({ image }) => image), ...imagesOf(nodes)]);
   return [...images].flatMap((image) => builtAccounts(directory, image).map(([, accounts]) => accounts));
 }
@@ -125,5 +145,7 @@ function numbersIn(path: string): ReadonlyMap<string, number> {
   } catch (error) {
     if (systemCode(error) !== 'ENOENT') throw error;
   }
-  return new Map([...text.matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)].map(([, name = '', number]) => [name, Number(number)]));
+  return new Map(
+    [...text.matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)].map(([, name = '', number]) => [name, Number(number)]),
+  );
 }

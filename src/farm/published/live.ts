@@ -1,18 +1,18 @@
 // Reloads farm.yaml and the overlays on change, and publishes the farm if it is valid.
 import { type FSWatcher, lstatSync, mkdirSync, realpathSync, watch } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { OverlaySource } from '../../overlay/render.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { configFile, overlayDirectory } from '../config/directory.ts';
-import { configWarnings } from '../config/warnings.ts';
 import type { Farm, Network } from '../config/farm.ts';
 import { indexFarm, type Registry } from '../config/registry.ts';
 import { accountFiles, accountsDirectory } from '../config/server-account-files.ts';
+import { configWarnings } from '../config/warnings.ts';
 import { readKey } from '../edit/key-file.ts';
-import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
 import { CoalescingRunner } from './coalescing-runner.ts';
+import { type FarmOverlay, type OverlayProblem, ownerProblems } from './farm-overlay.ts';
 import { type PackedList, packList } from './packed-list.ts';
 import { type FarmReading, type FarmReadRequest, readFarm } from './reading.ts';
 
@@ -75,7 +75,9 @@ export class LiveFarm {
 
   /** Returns the overlay of the published farm for another process. */
   packedOverlay(): PackedList {
-    return this.packed === undefined ? packList(this.current.overlay) : [...this.packed, ...packList(this.options.programFiles)];
+    return this.packed === undefined
+      ? packList(this.current.overlay)
+      : [...this.packed, ...packList(this.options.programFiles)];
   }
 
   /** Overlay files that are unusable for some or all nodes. */
@@ -94,7 +96,10 @@ export class LiveFarm {
   /** Rechecks file owners, since images change independently of overlays. */
   private currentProblems(): FarmOverlay['faults'] {
     const { farm, overlay } = this.current;
-    return [...this.overlayProblems.filter(({ cause }) => cause.code !== 'overlay.owner'), ...ownerProblems(farm, overlay)];
+    return [
+      ...this.overlayProblems.filter(({ cause }) => cause.code !== 'overlay.owner'),
+      ...ownerProblems(farm, overlay),
+    ];
   }
 
   onPublish(listener: (published: Published) => void): void {
@@ -111,12 +116,14 @@ export class LiveFarm {
   private applyReading({ farm, accountWarnings, warnings, files, map, faults, good, packed }: FarmReading): Published {
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
-    for (const { says, remedy } of configWarnings(farm)) log('warn', 'config.doubtful', { warning: says, hint: remedy });
+    for (const { says, remedy } of configWarnings(farm))
+      log('warn', 'config.doubtful', { warning: says, hint: remedy });
     for (const warning of warnings) log('warn', 'overlay.warning', { warning });
     for (const { line, message } of map.warnings) log('warn', 'map.doubtful', { file: map.file, line, message });
     // Log each error once: every added machine causes a reload.
     const known = new Set(this.overlayProblems.map(({ cause }) => cause.message));
-    for (const { file, error, hint, kept, cause } of faults) if (!known.has(cause.message)) log('error', 'config.rejected', { file, error, hint, kept });
+    for (const { file, error, hint, kept, cause } of faults)
+      if (!known.has(cause.message)) log('error', 'config.rejected', { file, error, hint, kept });
     this.overlayProblems = faults;
     this.goodSources = good;
     this.packed = packed;
@@ -172,16 +179,24 @@ export class LiveFarm {
     };
     // Watch directories: farm.yaml, or its symlink target, is replaced by rename.
     const config = join(this.directory, configFile);
-    for (const path of new Set([config, realpathSync(config)])) this.follow(dirname(path), {}, (name) => (name === basename(path) ? changed() : undefined));
+    for (const path of new Set([config, realpathSync(config)]))
+      this.follow(dirname(path), {}, (name) => (name === basename(path) ? changed() : undefined));
     const { accounts = accountsDirectory } = this.options;
     // The directory is watched here, too: useradd(8) and vipw(8) replace the files by rename.
-    this.follow(accounts, {}, (name) => (this.current.farm.usersFromServer !== undefined && accountFiles.includes(name ?? '') ? changed() : undefined));
+    this.follow(accounts, {}, (name) =>
+      this.current.farm.usersFromServer !== undefined && accountFiles.includes(name ?? '') ? changed() : undefined,
+    );
     const overlays = overlayDirectory(this.directory);
     mkdirSync(overlays, { recursive: true });
-    this.follow(overlays, { recursive: true }, (name) => (name !== null && this.isOldLink(join(overlays, name)) ? undefined : changed()));
+    this.follow(overlays, { recursive: true }, (name) =>
+      name !== null && this.isOldLink(join(overlays, name)) ? undefined : changed(),
+    );
   }
 
-  /** Detects an already loaded symlink. Node.js watches link targets, so with a masked unit every write to /dev/null would look like a change. */
+  /**
+   * Detects an already loaded symlink. Node.js watches link targets, so with a masked unit every write to /dev/null
+   * would look like a change.
+   */
   private isOldLink(path: string): boolean {
     const stat = lstatSync(path, { throwIfNoEntry: false });
     return stat?.isSymbolicLink() === true && stat.ctimeMs < this.readAt - timestampSlackMs;
@@ -189,7 +204,11 @@ export class LiveFarm {
 
   private follow(directory: string, options: { recursive?: boolean }, changed: (name: string | null) => void): void {
     const unwatched = (error: unknown): void =>
-      this.options.log('error', 'config.unwatched', { directory, error: errorMessage(error), remedy: 'restart farm serve' });
+      this.options.log('error', 'config.unwatched', {
+        directory,
+        error: errorMessage(error),
+        remedy: 'restart farm serve',
+      });
     try {
       const watcher = watch(directory, options, (_event, name) => changed(name));
       watcher.on('error', unwatched);
@@ -211,7 +230,10 @@ export type FollowedFarm = Pick<LiveFarm, 'directory' | 'published' | 'onPublish
 
 /** Returns true if DHCP is served on the network's NIC, directly or for relayed networks. */
 export function listensForDhcp({ name, dhcp }: Network, networks: readonly Network[]): boolean {
-  return dhcp !== 'off' || networks.some((other) => other.link.kind === 'relayed' && other.link.via === name && other.dhcp !== 'off');
+  return (
+    dhcp !== 'off' ||
+    networks.some((other) => other.link.kind === 'relayed' && other.link.via === name && other.dhcp !== 'off')
+  );
 }
 
 /** Serializes the settings that require a restart when changed. */
@@ -223,6 +245,11 @@ function startupSettingsKey({ networks, httpPort, tls, tftp, nfs, batch }: Farm)
     tftp,
     nfs,
     batch !== undefined,
-    direct.map((network) => [network.link.interface, network.server, network.subnet.prefix, listensForDhcp(network, networks)]),
+    direct.map((network) => [
+      network.link.interface,
+      network.server,
+      network.subnet.prefix,
+      listensForDhcp(network, networks),
+    ]),
   ]);
 }

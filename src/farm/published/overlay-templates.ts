@@ -1,9 +1,10 @@
 // Lists built-in and site overlay templates and the nodes they apply to.
-import { didYouMean } from '../../base/validation-errors.ts';
+
 import { FarmError } from '../../base/errors.ts';
+import { didYouMean } from '../../base/validation-errors.ts';
 import { type OverlaySource, type RenderContext, renderOverlay } from '../../overlay/render.ts';
 import { pathOnNode, readOverlaySources } from '../../overlay/sources.ts';
-import { rankTag, parseTaggedName, type Tag } from '../../tree/tags/tags.ts';
+import { parseTaggedName, rankTag, type Tag } from '../../tree/tags/tags.ts';
 import { type Farm, tagClient } from '../config/farm.ts';
 
 /** `path` includes tags but not `.hbs`. */
@@ -29,7 +30,10 @@ export function effectiveSource({ own, builtin, path }: OverlayTemplate): Overla
   return source;
 }
 
-/** Finds a template by path (leading slash and `.hbs` optional) or unambiguous node-side path. Throws `FarmError` `overlay.missing`, `overlay.several`. */
+/**
+ * Finds a template by path (leading slash and `.hbs` optional) or unambiguous node-side path. Throws `FarmError`
+ * `overlay.missing`, `overlay.several`.
+ */
 export function findTemplate(templates: readonly OverlayTemplate[], file: string): OverlayTemplate {
   const path = file.replace(/^\/+/, '').replace(/\.hbs$/, '');
   const named = templates.find((template) => template.path === path);
@@ -37,7 +41,11 @@ export function findTemplate(templates: readonly OverlayTemplate[], file: string
   const [version, ...further] = templates.filter((template) => plainPath(template.path) === path);
   if (version === undefined) {
     const known = templates.map((template) => plainPath(template.path));
-    throw new FarmError('overlay.missing', `no overlay has ${file}${didYouMean(path, known)}`, 'farm overlay list shows what there is');
+    throw new FarmError(
+      'overlay.missing',
+      `no overlay has ${file}${didYouMean(path, known)}`,
+      'farm overlay list shows what there is',
+    );
   }
   if (further.length > 0) {
     throw new FarmError(
@@ -63,7 +71,9 @@ export type Audience =
 
 /** Returns the nodes matching a template's tags. A more specific version may still win. */
 export function audience(source: OverlaySource, farm: Farm, context: RenderContext): Audience {
-  const tagsOf = renderOverlay([source], context).map(({ path }) => path.split('/').flatMap((part) => parseTaggedName(part)?.tag ?? []));
+  const tagsOf = renderOverlay([source], context).map(({ path }) =>
+    path.split('/').flatMap((part) => parseTaggedName(part)?.tag ?? []),
+  );
   if (tagsOf.some((tags) => tags.some(({ kind }) => kind === 'uid' || kind === 'gid'))) return { kind: 'users' };
   if (tagsOf.some((tags) => tags.length === 0)) return { kind: 'all' };
   const byName = new Map(farm.nodes.map((node) => [node.name.toLowerCase(), node]));

@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Hosts } from '../../cluster/map/hosts.ts';
 import { formatMap, parseMap } from '../../cluster/map/map.ts';
 import type { MapWarning } from '../../cluster/map/map-entry.ts';
@@ -37,8 +37,14 @@ export function effectiveMap(farm: Farm, directory: string): EffectiveMap {
     if (!statSync(file).isFile()) throw new Error('it is no file');
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return { text: farmMap(farm), file: undefined, warnings: [] };
-    throw new FarmError('map.unreadable', `${file} cannot be read: ${errorMessage(error)}`, 'check its permissions', error);
+    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR')
+      return { text: farmMap(farm), file: undefined, warnings: [] };
+    throw new FarmError(
+      'map.unreadable',
+      `${file} cannot be read: ${errorMessage(error)}`,
+      'check its permissions',
+      error,
+    );
   }
   return { text, file, warnings: checkMap(text, farm, file) };
 }
@@ -52,7 +58,8 @@ export function checkMap(text: string, farm: Farm, source: string): readonly Map
 /** Returns the nodes' /etc/hosts entries, which resolve names in the map. */
 function hostsOf(farm: Farm): Hosts {
   const hosts = new Map<string, Ipv4[]>();
-  for (const node of farm.nodes) for (const each of [node.name, fqdn(farm, node)]) hosts.set(each.toLowerCase(), [node.address]);
+  for (const node of farm.nodes)
+    for (const each of [node.name, fqdn(farm, node)]) hosts.set(each.toLowerCase(), [node.address]);
   return hosts;
 }
 
@@ -60,7 +67,8 @@ function disagreements(map: ClusterMap, { nodes }: Farm): MapWarning[] {
   return nodes.flatMap(({ name, id, address }) => {
     const there = map.ids.get(address);
     if (there === id) return [];
-    const what = there === undefined ? `is not in the map: it will not join the cluster` : `is node ${there} in the map`;
+    const what =
+      there === undefined ? `is not in the map: it will not join the cluster` : `is node ${there} in the map`;
     return [{ line: undefined, message: `${name}, ${address}, id ${id} in farm.yaml, ${what}` }];
   });
 }

@@ -9,7 +9,9 @@ export type PackedList = readonly Uint8Array[];
 const chunkLength = 256;
 
 export function packList(items: readonly unknown[]): PackedList {
-  return Array.from({ length: Math.ceil(items.length / chunkLength) }, (_, index) => serialize(items.slice(index * chunkLength, (index + 1) * chunkLength)));
+  return Array.from({ length: Math.ceil(items.length / chunkLength) }, (_, index) =>
+    serialize(items.slice(index * chunkLength, (index + 1) * chunkLength)),
+  );
 }
 
 export function* unpackingList<Item>(chunks: PackedList): Steps<Item[]> {

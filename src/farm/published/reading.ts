@@ -34,7 +34,10 @@ export function readFarm({ directory, builtinOverlay, accounts, key, before }: F
   const keys = hostKeys(directory, key);
   const overlay = renderFarmOverlay({ farm, directory, builtinOverlay, key, hostKey: keys.of, before });
   keys.save();
-  const faults = overlay.faults.map(({ cause: { code, message }, ...fault }) => ({ ...fault, cause: { code, message } }));
+  const faults = overlay.faults.map(({ cause: { code, message }, ...fault }) => ({
+    ...fault,
+    cause: { code, message },
+  }));
   return { ...overlay, faults, farm, accountWarnings: found?.warnings ?? [] };
 }
 

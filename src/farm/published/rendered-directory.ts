@@ -30,11 +30,17 @@ import type { OverlayFile } from '../../tree/graft.ts';
 /** Name of the manifest, which has a line for each written file: mode, SHA-256 of the content or link, and path. */
 const manifestName = '.farm-rendered';
 
-/** Mtimes derive from content hashes, within a year of this date: output is reproducible, and NFS clients notice changes (RFC 1813 4.11). */
+/**
+ * Mtimes derive from content hashes, within a year of this date: output is reproducible, and NFS clients notice changes
+ * (RFC 1813 4.11).
+ */
 const baseMtime = Date.UTC(2000) / 1000;
 const mtimeRangeSeconds = 365 * 86_400;
 
-/** Writes `files` to `out`, or leaves `out` as it is if it has the same files. Root sets owners, too. Throws `FarmError` `render.foreign` if `out` has files that this function did not write. */
+/**
+ * Writes `files` to `out`, or leaves `out` as it is if it has the same files. Root sets owners, too. Throws `FarmError`
+ * `render.foreign` if `out` has files that this function did not write.
+ */
 export function writeRendered(out: string, files: readonly OverlayFile[]): void {
   const target = resolve(out);
   const old = ownFiles(target);
@@ -43,7 +49,9 @@ export function writeRendered(out: string, files: readonly OverlayFile[]): void 
   const staging = mkdtempSync(`${target}.new-`);
   const made = new Set(['.']);
   try {
-    const lines = files.map((file) => writeFile(staging, file, made, { directory: target, files: old?.files ?? new Map() }));
+    const lines = files.map((file) =>
+      writeFile(staging, file, made, { directory: target, files: old?.files ?? new Map() }),
+    );
     writeFileSync(`${staging}/${manifestName}`, lines.join(''), { mode: 0o600 });
     lutimesSync(`${staging}/${manifestName}`, baseMtime, baseMtime);
     finish(Buffer.from(staging));
@@ -86,7 +94,10 @@ interface Listed {
   found?: { readonly uid: number; readonly gid: number; readonly size: number };
 }
 
-/** Writes a file, or hard-links an unchanged one, and returns its manifest line. `made` caches existing directories, as 10,000 nodes have 30,000 files. */
+/**
+ * Writes a file, or hard-links an unchanged one, and returns its manifest line. `made` caches existing directories, as
+ * 10,000 nodes have 30,000 files.
+ */
 function writeFile(top: string, { path, mode, uid, gid, body }: OverlayFile, made: Set<string>, older: Older): string {
   const whole = `${top}/${path}`;
   const at = bytesOrText(whole);
@@ -145,9 +156,12 @@ function isUpToDate({ files: listed, isWhole }: Written, files: readonly Overlay
   if (!isWhole || listed.size !== files.length) return false;
   return files.every(({ path, mode, uid, gid, body }) => {
     const entry = listed.get(Buffer.from(path, 'latin1').toString());
-    const bytes = body.kind === 'symlink' ? Buffer.from(body.target) : body.kind === 'bytes' ? body.bytes : readFileSync(body.path);
+    const bytes =
+      body.kind === 'symlink' ? Buffer.from(body.target) : body.kind === 'bytes' ? body.bytes : readFileSync(body.path);
     if (entry === undefined || !isIntact(entry, uid, gid, bytes.length) || entry.sum !== sha256(bytes)) return false;
-    return body.kind === 'symlink' ? entry.mode.startsWith('12') : entry.mode === (constants.S_IFREG | mode).toString(8);
+    return body.kind === 'symlink'
+      ? entry.mode.startsWith('12')
+      : entry.mode === (constants.S_IFREG | mode).toString(8);
   });
 }
 
@@ -175,7 +189,11 @@ function child(directory: Buffer, name: Buffer): Buffer {
 
 function sumOf(path: Buffer): string {
   const stat = lstatSync(path);
-  const content = stat.isSymbolicLink() ? readlinkSync(path, { encoding: 'buffer' }) : stat.isFile() ? readFileSync(path) : Buffer.alloc(0);
+  const content = stat.isSymbolicLink()
+    ? readlinkSync(path, { encoding: 'buffer' })
+    : stat.isFile()
+      ? readFileSync(path)
+      : Buffer.alloc(0);
   return sha256(content);
 }
 
@@ -207,13 +225,20 @@ function ownFiles(target: string): Written | undefined {
   if (!names.includes(manifestName)) throw foreign(target, 'farm render did not write it');
   const text = readFileSync(`${target}/${manifestName}`, 'utf8');
   const listed = new Map(
-    [...text.matchAll(/^(\d+) ([0-9a-f]{64}) (.*)$/gm)].map(([, mode = '', sum = '', path = '']): [string, Listed] => [path, { mode, sum }]),
+    [...text.matchAll(/^(\d+) ([0-9a-f]{64}) (.*)$/gm)].map(([, mode = '', sum = '', path = '']): [string, Listed] => [
+      path,
+      { mode, sum },
+    ]),
   );
   const found: Found = { others: [], files: 0, asFinished: true };
   scanDirectory(Buffer.from(target), '', listed, found);
   const { others } = found;
   const [first] = others;
-  if (first !== undefined) throw foreign(target, `${first}${others.length === 1 ? ' was' : ` and ${others.length - 1} more were`} put there or changed since`);
+  if (first !== undefined)
+    throw foreign(
+      target,
+      `${first}${others.length === 1 ? ' was' : ` and ${others.length - 1} more were`} put there or changed since`,
+    );
   return { files: listed, isWhole: found.asFinished && found.files === listed.size };
 }
 
@@ -228,7 +253,8 @@ interface Found {
 function scanDirectory(directory: Buffer, above: string, listed: Manifest, found: Found): void {
   const entries = readdirSync(directory, { withFileTypes: true, encoding: 'buffer' });
   const { mode, mtimeMs } = lstatSync(directory);
-  found.asFinished &&= (mode & 0o7777) === directoryMode && mtimeMs === namesTime(entries.map(({ name }) => name)) * 1000;
+  found.asFinished &&=
+    (mode & 0o7777) === directoryMode && mtimeMs === namesTime(entries.map(({ name }) => name)) * 1000;
   for (const entry of entries) {
     const path = `${above}${entry.name.toString()}`;
     const at = child(directory, entry.name);
@@ -251,5 +277,9 @@ function isListed(at: Buffer, path: string, listed: Manifest): boolean {
 }
 
 function foreign(target: string, why: string): FarmError {
-  return new FarmError('render.foreign', `${target} is not overwritten: ${why}`, 'name another directory, or remove this one yourself');
+  return new FarmError(
+    'render.foreign',
+    `${target} is not overwritten: ${why}`,
+    'name another directory, or remove this one yourself',
+  );
 }

@@ -8,8 +8,16 @@ import { openmosixLines } from '../config/openmosix-setting.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
 import { mergeVars } from '../config/vars.ts';
 
-/** Missing values are omitted rather than empty, because templates test for them. `key` is the farm secret and `map` the text of openmosix.map. */
-export function templateValues(farm: Farm, key: Buffer, map: string, hostKey = (node: string): HostKey => derivedHostKey(key, node)): RenderContext {
+/**
+ * Missing values are omitted rather than empty, because templates test for them. `key` is the farm secret and `map` the
+ * text of openmosix.map.
+ */
+export function templateValues(
+  farm: Farm,
+  key: Buffer,
+  map: string,
+  hostKey = (node: string): HostKey => derivedHostKey(key, node),
+): RenderContext {
   const [main] = farm.networks;
   const server = serverName(farm);
   return {
@@ -58,12 +66,22 @@ function derivedHostKey(key: Buffer, node: string): HostKey {
 function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey): RenderContext['nodes'] {
   const network = memoized(networkValues);
   const profile = memoized((of: Profile) => ({
-    shared: of.shared.map(({ path, access: { readOnly, squash, anonuid, anongid } }) => ({ path, access: readOnly ? 'ro' : 'rw', squash, anonuid, anongid })),
-    homes: farm.users.filter(({ home }) => !of.shared.some(({ path }) => isIn(home, path))).map(({ home, uid, gid }) => ({ path: home, uid, gid })),
+    shared: of.shared.map(({ path, access: { readOnly, squash, anonuid, anongid } }) => ({
+      path,
+      access: readOnly ? 'ro' : 'rw',
+      squash,
+      anonuid,
+      anongid,
+    })),
+    homes: farm.users
+      .filter(({ home }) => !of.shared.some(({ path }) => isIn(home, path)))
+      .map(({ home, uid, gid }) => ({ path: home, uid, gid })),
     openmosix: openmosixLines(of.openmosix),
   }));
   const vars = memoized((layers: Node['vars']) => mergeVars(layers).vars);
-  const servers = memoized((of: Network) => memoized((by: Profile) => ntpServers([by.options, of.options, farm.options])));
+  const servers = memoized((of: Network) =>
+    memoized((by: Profile) => ntpServers([by.options, of.options, farm.options])),
+  );
   return farm.nodes.map((node) => {
     const { shared, homes, openmosix } = profile(node.profile);
     const values = {
@@ -81,7 +99,9 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       openmosix,
       vars: vars(node.vars),
       ntpServers:
-        node.options.length > 0 ? ntpServers([node.options, node.profile.options, node.network.options, farm.options]) : servers(node.network)(node.profile),
+        node.options.length > 0
+          ? ntpServers([node.options, node.profile.options, node.network.options, farm.options])
+          : servers(node.network)(node.profile),
       machineId: machineId(key, node),
       sshHostKey: hostKey(node.name),
     };
@@ -111,7 +131,9 @@ function isIn(path: string, directory: string): boolean {
 /** Returns the NTP servers of DHCP option 42 (RFC 2132 8.3) in the first list of `options` that has any. */
 export function ntpServers(options: readonly (readonly FarmOption[])[]): readonly Ipv4[] {
   const data = options.flat().find(({ code }) => code === 42)?.value ?? Buffer.alloc(0);
-  return Array.from({ length: Math.floor(data.length / 4) }, (_, index) => ipv4FromNumber(data.readUInt32BE(index * 4)));
+  return Array.from({ length: Math.floor(data.length / 4) }, (_, index) =>
+    ipv4FromNumber(data.readUInt32BE(index * 4)),
+  );
 }
 
 /** Derives machine-id(5) from the MAC address or name. It differs between farms and does not reveal the hardware. */

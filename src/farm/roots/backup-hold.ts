@@ -1,4 +1,5 @@
-// Holds point-in-time state for a backup: journals are hard-linked under names recording their length, and private trees preserve their files.
+// Holds point-in-time state for a backup: journals are hard-linked under names recording their length, and private
+// trees preserve their files.
 import { chownSync, constants, copyFileSync, linkSync, lstatSync, readdirSync, rmSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
@@ -15,18 +16,23 @@ export function isHeld(farm: string): boolean {
   return lockHolder(backupHolder(farm)) !== undefined;
 }
 
-/** Holds the journals of these private trees. Only the process that writes them may call this, or any if no server runs. */
+/**
+ * Holds the journals of these private trees. Only the process that writes them may call this, or any if no server runs.
+ */
 export function holdJournals(farm: string, nodes: readonly string[]): void {
   for (const node of nodes) holdFile(farm, join('private', node, 'journal'));
 }
 
 /** Holds the other files of `state/`: journals, and files that are replaced as a whole. */
 export function holdOtherState(farm: string): void {
-  for (const entry of readdirSync(stateDirectory(farm), { withFileTypes: true })) if (entry.isFile()) holdFile(farm, entry.name);
+  for (const entry of readdirSync(stateDirectory(farm), { withFileTypes: true }))
+    if (entry.isFile()) holdFile(farm, entry.name);
   for (const path of listDirectory(join(stateDirectory(farm), 'shared'))) holdFile(farm, join('shared', path, 'ids'));
 }
 
-/** Hard-links a state file with its size as suffix. Journals are only appended to or replaced, so that prefix is stable. */
+/**
+ * Hard-links a state file with its size as suffix. Journals are only appended to or replaced, so that prefix is stable.
+ */
 function holdFile(farm: string, path: string): void {
   const from = join(stateDirectory(farm), path);
   for (;;) {

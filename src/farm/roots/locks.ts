@@ -3,7 +3,7 @@ import type { Ipv4 } from '../../base/addresses.ts';
 import type { Log } from '../../base/log.ts';
 import type { NfsExports } from '../../nfs/exports.ts';
 import { FileHandles } from '../../nfs/handles.ts';
-import { decodeLockHandle, lockFileIdentity, createLockAccessChecks } from '../../nlm/access-checks.ts';
+import { createLockAccessChecks, decodeLockHandle, lockFileIdentity } from '../../nlm/access-checks.ts';
 import { type Locks, openLocks } from '../../nlm/server.ts';
 import { locksJournal } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
@@ -18,20 +18,26 @@ export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports
     if (fields === undefined || fields.owner >= firstSharedOwner) return undefined;
     return live.published.byAddress.get(client)?.id === fields.owner ? lockFileIdentity(fields) : undefined;
   };
-  const common = createLockAccessChecks({ handles, exports: views, admits: (client) => live.published.byAddress.has(client) });
+  const common = createLockAccessChecks({
+    handles,
+    exports: views,
+    admits: (client) => live.published.byAddress.has(client),
+  });
   const locks = openLocks({
     path: locksJournal(live.directory),
     callbacks: {
       ...common,
       // Another process may own the private tree. Only its node can open those files, so allow the lock.
       identify: (handle, client) => ownFile(handle, client) ?? common.identify(handle, client),
-      permit: (handle, caller, exclusive) => (ownFile(handle, caller.client) === undefined ? common.permit(handle, caller, exclusive) : 'yes'),
+      permit: (handle, caller, exclusive) =>
+        ownFile(handle, caller.client) === undefined ? common.permit(handle, caller, exclusive) : 'yes',
     },
     log,
   });
   let before = live.published.byAddress;
   live.onPublish(({ byAddress }) => {
-    for (const [address, { name }] of before) if (byAddress.get(address)?.name !== name) locks.service.release(address, 'its node has moved or left');
+    for (const [address, { name }] of before)
+      if (byAddress.get(address)?.name !== name) locks.service.release(address, 'its node has moved or left');
     before = byAddress;
   });
   return locks;

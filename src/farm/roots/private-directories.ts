@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { filesIn } from '../../tree/private/contents.ts';
@@ -50,7 +50,9 @@ export function privateTree(farm: string, node: string): PrivateTree {
   return { node, bytes, objects, version: state.start?.version, changed };
 }
 
-/** Returns each private tree's base image version. Throws `private.unreadable`, since an unknown version may be in use. */
+/**
+ * Returns each private tree's base image version. Throws `private.unreadable`, since an unknown version may be in use.
+ */
 export function recordedVersions(farm: string): ReadonlyMap<string, string> {
   const versions = new Map<string, string>();
   for (const node of privateTrees(farm)) {
@@ -58,7 +60,12 @@ export function recordedVersions(farm: string): ReadonlyMap<string, string> {
       const version = lastVersion(privateDirectory(farm, node));
       if (version !== undefined) versions.set(node, version);
     } catch (error) {
-      throw new FarmError('private.unreadable', `the private tree of ${node} cannot be read: ${errorMessage(error)}`, 'check the disk', error);
+      throw new FarmError(
+        'private.unreadable',
+        `the private tree of ${node} cannot be read: ${errorMessage(error)}`,
+        'check the disk',
+        error,
+      );
     }
   }
   return versions;
@@ -100,7 +107,8 @@ export function* removingPrivate(farm: string, node: string): Steps {
   }
   syncDirectory(top);
   const contents = join(trashPath, 'content');
-  const isOwn = [trashPath, contents].every((path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory()); // a symlink is not followed
+  // A symlink is not followed.
+  const isOwn = [trashPath, contents].every((path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory());
   for (const file of isOwn ? filesIn(contents) : []) {
     rmSync(join(contents, file), { recursive: true, force: true });
     yield;
@@ -120,7 +128,21 @@ export function finishWiping(farm: string): void {
 
 /** Wipes a private tree: the running server does it, or this process if none runs. Throws `private.refused`. */
 export async function wipePrivate(farm: string, node: string, clock: Clock): Promise<void> {
-  if (isHeld(farm)) throw new FarmError('private.refused', `a backup reads what ${node} has written`, 'wipe it when the backup has ended');
+  if (isHeld(farm))
+    throw new FarmError(
+      'private.refused',
+      `a backup reads what ${node} has written`,
+      'wipe it when the backup has ended',
+    );
   rmSync(replacementDirectory(farm, node), { recursive: true, force: true }); // left by a restore that was killed
-  await runOnServerOrLocally(farm, { path: wipePath, body: node, runLocally: () => removePrivate(farm, node), busyMessage: 'a private tree is being wiped' }, clock);
+  await runOnServerOrLocally(
+    farm,
+    {
+      path: wipePath,
+      body: node,
+      runLocally: () => removePrivate(farm, node),
+      busyMessage: 'a private tree is being wiped',
+    },
+    clock,
+  );
 }

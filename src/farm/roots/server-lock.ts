@@ -34,12 +34,18 @@ export async function runOnServerOrLocally(farm: string, work: ServerWork, clock
 }
 
 /** Takes the server's lock, so that no server can start until it is closed. Returns undefined if a server has it. */
-export async function lockServer(farm: string, meanwhile: string, clock: Clock): Promise<{ close(): Promise<void> } | undefined> {
+export async function lockServer(
+  farm: string,
+  meanwhile: string,
+  clock: Clock,
+): Promise<{ close(): Promise<void> } | undefined> {
   const routes = async () => ({ kind: 'error', status: 503, message: `${meanwhile}: try again` }) as const;
-  return await startHttpServer({ socketPath: controlSocket(farm), routes, log: () => {}, clock }).catch((error: unknown) => {
-    if (error instanceof FarmError && error.code === 'port.taken') return undefined;
-    throw error;
-  });
+  return await startHttpServer({ socketPath: controlSocket(farm), routes, log: () => {}, clock }).catch(
+    (error: unknown) => {
+      if (error instanceof FarmError && error.code === 'port.taken') return undefined;
+      throw error;
+    },
+  );
 }
 
 /** Asks the running server to do the work. Returns false if no server runs. */

@@ -26,8 +26,15 @@ const plainMode = 0o755;
 
 const chunkBytes = 1024 * 1024;
 
-/** Creates a shared path's directory and returns the skipped image paths; undefined if it existed. Locks, as an NFS process may race with home creation. */
-export async function makeShared(farm: string, path: string, image: Base | undefined): Promise<readonly string[] | undefined> {
+/**
+ * Creates a shared path's directory and returns the skipped image paths; undefined if it existed. Locks, as an NFS
+ * process may race with home creation.
+ */
+export async function makeShared(
+  farm: string,
+  path: string,
+  image: Base | undefined,
+): Promise<readonly string[] | undefined> {
   const directory = sharedDirectory(farm, path);
   if (existsSync(directory)) return undefined;
   // Root only: server users must not reach set-uid programs written by a node.
@@ -36,7 +43,10 @@ export async function makeShared(farm: string, path: string, image: Base | undef
   return await underLock(join(stateDirectory(farm), 'shared.lock'), make, 'making a shared path');
 }
 
-/** Atomically creates `directory` as a copy of the image's `path`, if any. Returns the skipped devices, FIFOs and sockets. On a file system error, throws without creating it. */
+/**
+ * Atomically creates `directory` as a copy of the image's `path`, if any. Returns the skipped devices, FIFOs and
+ * sockets. On a file system error, throws without creating it.
+ */
 function makeFromImage(directory: string, path: string, image: Base | undefined): readonly string[] {
   const parent = dirname(directory);
   // Stage on the same file system. With only one server, an existing copy is a crash leftover.
@@ -70,7 +80,8 @@ function copy(image: Base, object: BaseObject, to: Buffer, path: string, copying
       mkdirSync(to, { mode: 0o700 });
       for (const { name, id } of object.directory?.raw.values() ?? []) {
         const child = image.object(id);
-        if (child !== undefined) copy(image, child, Buffer.concat([to, Buffer.from(`/${name}`, 'latin1')]), `${path}/${name}`, copying);
+        if (child !== undefined)
+          copy(image, child, Buffer.concat([to, Buffer.from(`/${name}`, 'latin1')]), `${path}/${name}`, copying);
       }
       break;
     case 'file':
@@ -108,7 +119,8 @@ function copyBytes(from: Buffer, target: number): void {
   const source = openSync(from, 'r');
   try {
     const chunk = Buffer.allocUnsafe(chunkBytes);
-    for (let got = readSync(source, chunk); got > 0; got = readSync(source, chunk)) writeAll(target, chunk.subarray(0, got));
+    for (let got = readSync(source, chunk); got > 0; got = readSync(source, chunk))
+      writeAll(target, chunk.subarray(0, got));
   } finally {
     closeSync(source);
   }

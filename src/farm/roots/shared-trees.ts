@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import type { Ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { runCooperatively } from '../../base/steps.ts';
 import type { Base } from '../../tree/base.ts';
@@ -44,8 +44,8 @@ export class SharedTrees {
   }
 
   /**
-   * Returns the tree of a shared path as `client` sees it. `image` is called only if the path has no directory yet. Throws `NotReady` while the tree is being
-   * opened, and `TreeError` IO if that failed.
+   * Returns the tree of a shared path as `client` sees it. `image` is called only if the path has no directory yet.
+   * Throws `NotReady` while the tree is being opened, and `TreeError` IO if that failed.
    */
   view({ path, tags }: SharedPath, image: () => Base | undefined, client: () => TagClient, address: Ipv4): Tree {
     this.work.check(path);
@@ -66,7 +66,10 @@ export class SharedTrees {
       this.failed.delete(path);
     } catch (error) {
       if (!this.failed.has(path)) {
-        const hint = error instanceof FarmError ? error.hint : 'nodes get errors for this path until it can be opened; each request tries again';
+        const hint =
+          error instanceof FarmError
+            ? error.hint
+            : 'nodes get errors for this path until it can be opened; each request tries again';
         this.log('error', 'shared.failed', { path, error: errorMessage(error), hint });
       }
       this.failed.add(path);
@@ -79,7 +82,9 @@ export class SharedTrees {
     this.tagged.clear();
     for (const path of new Set([...this.open.keys(), ...this.work.busy])) {
       if (paths.has(path)) continue;
-      this.work.run(path, () => this.closeTree(path)).catch((error: unknown) => this.log('error', 'shared.close', { path, error: errorMessage(error) }));
+      this.work
+        .run(path, () => this.closeTree(path))
+        .catch((error: unknown) => this.log('error', 'shared.close', { path, error: errorMessage(error) }));
     }
   }
 
@@ -100,11 +105,19 @@ export class SharedTrees {
     if (!existsSync(directory)) {
       const base = image();
       const leftOut = await makeShared(this.farm, path, base);
-      if (leftOut !== undefined) this.log('info', 'shared.made', { path, directory, image: base?.version, ...(leftOut.length > 0 && { leftOut }) });
+      if (leftOut !== undefined)
+        this.log('info', 'shared.made', {
+          path,
+          directory,
+          image: base?.version,
+          ...(leftOut.length > 0 && { leftOut }),
+        });
     }
     const { clock, log } = this;
     const limits = { reserve: () => this.current().reserve, quotas: () => this.quotas() };
-    return await runCooperatively(openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, ...limits }));
+    return await runCooperatively(
+      openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, ...limits }),
+    );
   }
 
   private quotas(): ReadonlyMap<number, number> {

@@ -76,11 +76,20 @@ export class NodeViews implements NfsExports {
     live.onPublish((published) => this.republish(published));
     const top = dirname(privateDirectory(live.directory, 'n'));
     makeOwnedDirectory(top, 0o700);
-    this.watcher = watch(top, { persistent: false }, (_event, name) => name !== null && this.enqueue(name, () => this.checkStillOnDisk(name)));
-    this.watcher.on('error', (error) => log('error', 'private.unwatched', { directory: top, error: errorMessage(error), remedy: 'restart farm serve' }));
+    this.watcher = watch(
+      top,
+      { persistent: false },
+      (_event, name) => name !== null && this.enqueue(name, () => this.checkStillOnDisk(name)),
+    );
+    this.watcher.on('error', (error) =>
+      log('error', 'private.unwatched', { directory: top, error: errorMessage(error), remedy: 'restart farm serve' }),
+    );
   }
 
-  /** Resolves a mount path. `/` is the root as last booted. `/debian-13/4f2a90cc1b7e` starts a boot of that version, carrying private files over. `/home` is a shared tree. Longer paths name subdirectories. */
+  /**
+   * Resolves a mount path. `/` is the root as last booted. `/debian-13/4f2a90cc1b7e` starts a boot of that version,
+   * carrying private files over. `/home` is a shared tree. Longer paths name subdirectories.
+   */
   readonly mount = (client: Ipv4, path: string, port: number): ExportView | undefined => {
     const node = this.live.published.byAddress.get(client);
     if (node === undefined) return undefined;
@@ -119,7 +128,9 @@ export class NodeViews implements NfsExports {
     return node === undefined ? [] : ['/', ...node.profile.shared.map(({ path }) => path)];
   };
 
-  /** Returns the owner of the shared tree that `client` gets by mounting `path`; undefined if `path` is no shared path. */
+  /**
+   * Returns the owner of the shared tree that `client` gets by mounting `path`; undefined if `path` is no shared path.
+   */
   sharedOwner(client: Ipv4, path: string): number | undefined {
     const node = this.live.published.byAddress.get(client);
     const [name = '', version = ''] = path.split('/').filter((part) => part !== '');
@@ -179,7 +190,9 @@ export class NodeViews implements NfsExports {
 
   private async openView(node: Node, version: ImageVersion, base: Base, client: TagClient): Promise<void> {
     const { directory } = this.live;
-    const store = await runCooperatively(PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles));
+    const store = await runCooperatively(
+      PrivateStore.opening(privateDirectory(directory, node.name), base, client, this.privateFiles),
+    );
     await store.catchUp();
     if (isHeld(directory)) {
       store.hold();
@@ -205,7 +218,8 @@ export class NodeViews implements NfsExports {
     if (view === undefined) return;
     const { farm, byName } = this.live.published;
     const node = byName.get(name);
-    const base = node?.id === view.node.id && node.address === view.node.address ? this.images.base(view.version) : undefined;
+    const base =
+      node?.id === view.node.id && node.address === view.node.address ? this.images.base(view.version) : undefined;
     const isSame = node !== undefined && isDeepStrictEqual(tagClient(farm, node), view.client);
     // New groups or FQDN change tag resolution, so reopen the view. File handles stay valid.
     if (base === undefined || !isSame) return this.release(view);
@@ -221,7 +235,9 @@ export class NodeViews implements NfsExports {
   /** Closes a view; the next request reopens it. */
   private async release(view: View, how: 'close' | 'abandon' = 'close'): Promise<void> {
     this.open.delete(view.node.name);
-    await view.store[how]().catch((error: unknown) => this.log('error', 'private.close', { node: view.node.name, error: errorMessage(error) }));
+    await view.store[how]().catch((error: unknown) =>
+      this.log('error', 'private.close', { node: view.node.name, error: errorMessage(error) }),
+    );
   }
 
   private enqueue(name: string, work: () => Promise<void>): void {

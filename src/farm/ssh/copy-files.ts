@@ -9,7 +9,8 @@ export type Copy =
   | { readonly kind: 'to'; readonly nodes: string; readonly files: readonly string[]; readonly path: string }
   | { readonly kind: 'from'; readonly nodes: string; readonly paths: readonly string[]; readonly directory: string };
 
-const forms = 'write farm cp FILE... NODES:PATH, or farm cp NODES:PATH... DIRECTORY; a file with a colon in its name as ./FILE';
+const forms =
+  'write farm cp FILE... NODES:PATH, or farm cp NODES:PATH... DIRECTORY; a file with a colon in its name as ./FILE';
 
 /** Splits NODES:PATH. As in scp, a slash before the first colon means a local file. */
 function remote(arg: string): { readonly nodes: string; readonly path: string } | undefined {
@@ -28,13 +29,22 @@ export function readCopy(args: readonly string[], isRecursive: boolean): Copy {
   if (target !== undefined && first === undefined) {
     validateSources(sources, isRecursive);
     // scp cannot mistake an absolute path for an option or host. Keep a trailing `/.`, which means the contents.
-    return { kind: 'to', ...target, files: sources.map((file) => (file.startsWith('/') ? file : `${process.cwd()}/${file}`)) };
+    return {
+      kind: 'to',
+      ...target,
+      files: sources.map((file) => (file.startsWith('/') ? file : `${process.cwd()}/${file}`)),
+    };
   }
   if (target !== undefined || first === undefined || remotes.length < sources.length)
     throw new FarmError('usage', 'one side has to be nodes, and the other this machine', forms);
-  if (remotes.some(({ nodes }) => nodes !== first.nodes)) throw new FarmError('usage', 'all paths have to be of the same nodes', forms);
+  if (remotes.some(({ nodes }) => nodes !== first.nodes))
+    throw new FarmError('usage', 'all paths have to be of the same nodes', forms);
   if (statSync(last, { throwIfNoEntry: false })?.isDirectory() === false) {
-    throw new FarmError('copy.path', `${last} is no directory`, "name a directory: each node's files go into one below it, with the node's name");
+    throw new FarmError(
+      'copy.path',
+      `${last} is no directory`,
+      "name a directory: each node's files go into one below it, with the node's name",
+    );
   }
   return { kind: 'from', nodes: first.nodes, paths: remotes.map(({ path }) => path), directory: resolve(last) };
 }
@@ -43,7 +53,11 @@ function validateSources(files: readonly string[], isRecursive: boolean): void {
   const errors = files.flatMap((file) => {
     const stat = statSync(file, { throwIfNoEntry: false });
     if (stat === undefined)
-      return [lstatSync(file, { throwIfNoEntry: false }) === undefined ? `there is no ${file}` : `${file} is a symlink that leads nowhere`];
+      return [
+        lstatSync(file, { throwIfNoEntry: false }) === undefined
+          ? `there is no ${file}`
+          : `${file} is a symlink that leads nowhere`,
+      ];
     return stat.isDirectory() && !isRecursive ? [`${file} is a directory, which needs -r`] : [];
   });
   if (errors.length > 0) throw new FarmError('copy.path', errors.join('\n'), 'nothing was copied');
@@ -58,8 +72,14 @@ export function nodeDirectory({ directory }: { readonly directory: string }, { n
 export function copyCall(copy: Copy, login: Login, isRecursive: boolean): NodeCall {
   return (node) => {
     const remotePath = (path: string): string => `${node.address}:${path}`;
-    const paths = copy.kind === 'to' ? [...copy.files, remotePath(copy.path)] : [...copy.paths.map(remotePath), nodeDirectory(copy, node)];
+    const paths =
+      copy.kind === 'to'
+        ? [...copy.files, remotePath(copy.path)]
+        : [...copy.paths.map(remotePath), nodeDirectory(copy, node)];
     const flags = [...(copy.kind === 'to' ? ['-p'] : []), ...(isRecursive ? ['-r'] : [])];
-    return { program: 'scp', args: [...flags, ...connectionOptions(node, login), '-o', `User=${login.user}`, '--', ...paths] };
+    return {
+      program: 'scp',
+      args: [...flags, ...connectionOptions(node, login), '-o', `User=${login.user}`, '--', ...paths],
+    };
   };
 }

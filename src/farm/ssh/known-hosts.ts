@@ -17,7 +17,11 @@ export type KnownHosts =
   | { readonly kind: 'unknown'; readonly why: string };
 
 /** Runs `act` with a known_hosts file for these nodes. */
-export async function withKnownHosts<Result>(directory: string, nodes: readonly Node[], act: (known: KnownHosts) => Promise<Result>): Promise<Result> {
+export async function withKnownHosts<Result>(
+  directory: string,
+  nodes: readonly Node[],
+  act: (known: KnownHosts) => Promise<Result>,
+): Promise<Result> {
   const written = join(stateDirectory(directory), 'known_hosts');
   if (existsSync(written)) return await act({ kind: 'written', path: written });
   let secret: Buffer;
@@ -42,5 +46,14 @@ export async function withKnownHosts<Result>(directory: string, nodes: readonly 
 export function hostKeyOptions(name: string, known: KnownHosts): readonly string[] {
   if (known.kind === 'unknown') return [];
   if (known.kind === 'derived') return ['-o', `GlobalKnownHostsFile="${known.path}" /etc/ssh/ssh_known_hosts`];
-  return ['-o', `UserKnownHostsFile="${known.path}"`, '-o', 'GlobalKnownHostsFile=none', '-o', 'StrictHostKeyChecking=yes', '-o', `HostKeyAlias=${name}`];
+  return [
+    '-o',
+    `UserKnownHostsFile="${known.path}"`,
+    '-o',
+    'GlobalKnownHostsFile=none',
+    '-o',
+    'StrictHostKeyChecking=yes',
+    '-o',
+    `HostKeyAlias=${name}`,
+  ];
 }

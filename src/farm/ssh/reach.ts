@@ -9,7 +9,12 @@ import type { KnownHosts } from './known-hosts.ts';
 import type { Login, NodeCall } from './ssh.ts';
 
 /** Wraps the command from `make` with the farm's root key and any lab namespace. */
-export function withNodeAccess(directory: string, user: string, knownHosts: KnownHosts, make: (login: Login) => NodeCall): NodeCall {
+export function withNodeAccess(
+  directory: string,
+  user: string,
+  knownHosts: KnownHosts,
+  make: (login: Login) => NodeCall,
+): NodeCall {
   const key = loginKeyFile(directory);
   const call = make({ user, knownHosts, identity: user === 'root' && isReadable(key) ? key : undefined });
   const lab = readProcess(labDirectory(directory));

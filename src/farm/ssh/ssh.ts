@@ -14,7 +14,10 @@ export interface Login {
 }
 
 /** Returns the command to run for a node. */
-export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => { readonly program: 'ssh' | 'scp' | 'nsenter'; readonly args: readonly string[] };
+export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => {
+  readonly program: 'ssh' | 'scp' | 'nsenter';
+  readonly args: readonly string[];
+};
 
 /** ssh(1)'s exit status on connection failure. The remote command may return it too. */
 export const unreachable = 255;
@@ -29,12 +32,23 @@ export function connectionOptions({ name }: Pick<Node, 'name'>, { knownHosts, id
   // Naming a key disables ssh's defaults. `%` starts a token in ssh_config(5).
   const keys = identity === undefined ? [] : [identity.replaceAll('%', '%%'), ...usualKeys];
   const identities = keys.flatMap((path) => ['-o', `IdentityFile="${path}"`]);
-  return ['-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', ...timeoutOptions, ...hostKeyOptions(name, knownHosts), ...identities];
+  return [
+    '-o',
+    'BatchMode=yes',
+    '-o',
+    'LogLevel=ERROR',
+    ...timeoutOptions,
+    ...hostKeyOptions(name, knownHosts),
+    ...identities,
+  ];
 }
 
 /** The command has neither input nor a terminal. */
 export function sshCall(command: readonly string[], login: Login): NodeCall {
-  return (node) => ({ program: 'ssh', args: ['-T', '-n', ...connectionOptions(node, login), '-l', login.user, '--', node.address, ...command] });
+  return (node) => ({
+    program: 'ssh',
+    args: ['-T', '-n', ...connectionOptions(node, login), '-l', login.user, '--', node.address, ...command],
+  });
 }
 
 export type Stream = 'stdout' | 'stderr';
@@ -47,7 +61,10 @@ export interface SshLine {
 
 export interface SshResult {
   readonly node: string;
-  /** Exit status of the command; 255 if ssh could not reach the node, 128 plus the signal's number if a signal ended ssh. */
+  /**
+   * Exit status of the command; 255 if ssh could not reach the node, 128 plus the signal's number if a signal ended
+   * ssh.
+   */
   readonly status: number;
 }
 
@@ -68,16 +85,26 @@ export function runOnNodes(
   }));
 }
 
-function runOn({ program, args }: ReturnType<NodeCall>, onLine: (line: SshLine) => void, signal: AbortSignal): Promise<number> {
+function runOn(
+  { program, args }: ReturnType<NodeCall>,
+  onLine: (line: SshLine) => void,
+  signal: AbortSignal,
+): Promise<number> {
   return new Promise((settle, reject) => {
     if (signal.aborted) return settle(unreachable);
     const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const stop = (): void => void child.kill('SIGTERM');
     signal.addEventListener('abort', stop);
-    const ends = (['stdout', 'stderr'] as const).map((stream) => lineCutter((text) => onLine({ stream, text }), child[stream]));
+    const ends = (['stdout', 'stderr'] as const).map((stream) =>
+      lineCutter((text) => onLine({ stream, text }), child[stream]),
+    );
     child.on('error', (error) => {
       const hint = 'apt-get install openssh-client';
-      reject(systemCode(error) === 'ENOENT' ? new FarmError('program.missing', `${program} is not installed`, hint, error) : error);
+      reject(
+        systemCode(error) === 'ENOENT'
+          ? new FarmError('program.missing', `${program} is not installed`, hint, error)
+          : error,
+      );
     });
     child.on('close', (code, ended) => {
       signal.removeEventListener('abort', stop);
@@ -122,7 +149,8 @@ export function foldOutputs(outputs: readonly NodeOutput[]): readonly FoldedOutp
   const groups = new Map<string, NodeOutput[]>();
   for (const output of outputs) {
     // Compare stdout and stderr separately: their interleaving is arbitrary.
-    const of = (wanted: Stream): readonly string[] => output.lines.flatMap(({ stream, text }) => (stream === wanted ? [text] : []));
+    const of = (wanted: Stream): readonly string[] =>
+      output.lines.flatMap(({ stream, text }) => (stream === wanted ? [text] : []));
     const key = JSON.stringify([output.status, of('stdout'), of('stderr')]);
     groups.set(key, [...(groups.get(key) ?? []), output]);
   }

@@ -4,7 +4,10 @@ import type { UnitFile } from './socket-units.ts';
 import { escapeSpecifiers, quoteExecArgument } from './unit.ts';
 
 /** Returns the units that run `program`. The service runs as root to read home directories. */
-export function backupUnits({ directory, name }: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): readonly UnitFile[] {
+export function backupUnits(
+  { directory, name }: Pick<Farm, 'directory' | 'name'>,
+  program: readonly string[],
+): readonly UnitFile[] {
   const service = [
     '[Unit]',
     `Description=farm ${escapeSpecifiers(name)}: backup`,

@@ -18,11 +18,18 @@ const tftpPort = 69;
 const dhcpPorts = [67, 4011];
 
 /** Includes unprivileged sockets, so that any first packet activates the server. */
-export function socketUnits({ networks, httpPort, tls }: Pick<Farm, 'networks' | 'httpPort' | 'tls'>): readonly UnitFile[] {
-  const direct = networks.flatMap((network) => (network.link.kind === 'direct' ? [{ network, card: network.link.interface }] : []));
+export function socketUnits({
+  networks,
+  httpPort,
+  tls,
+}: Pick<Farm, 'networks' | 'httpPort' | 'tls'>): readonly UnitFile[] {
+  const direct = networks.flatMap((network) =>
+    network.link.kind === 'direct' ? [{ network, card: network.link.interface }] : [],
+  );
   const addresses = direct.map(({ network }) => network.server);
   const streams = (port: number): readonly string[] => addresses.map((address) => `ListenStream=${address}:${port}`);
-  const datagrams = (port: number): readonly string[] => addresses.map((address) => `ListenDatagram=${address}:${port}`);
+  const datagrams = (port: number): readonly string[] =>
+    addresses.map((address) => `ListenDatagram=${address}:${port}`);
   // FreeBind: the NIC may get its address later.
   const bound = ['FreeBind=yes', 'ReceiveBuffer=4M'];
   return [
@@ -34,7 +41,8 @@ export function socketUnits({ networks, httpPort, tls }: Pick<Farm, 'networks' |
       ...datagrams(nfsPort),
       ...bound,
     ]),
-    // The port mapper has its own unit, because the system's rpcbind may have the port. Then farm registers with rpcbind.
+    // The port mapper has its own unit, because the system's rpcbind may have the port. Then farm registers with
+    // rpcbind.
     unit('farm-portmap.socket', 'port mapper', [...streams(portmapPort), ...datagrams(portmapPort), ...bound]),
     // Likewise, chrony or ntpd may own the NTP port.
     unit('farm-ntp.socket', 'time', [...datagrams(ntpPort), ...bound]),
@@ -54,6 +62,14 @@ export function socketUnits({ networks, httpPort, tls }: Pick<Farm, 'networks' |
 
 function unit(name: string, what: string, lines: readonly string[]): UnitFile {
   const own = name === 'farm.socket' ? [] : [`Service=${service}`];
-  const text = ['# Made by: farm unit --sockets', '[Unit]', `Description=farm: ${what}`, '', '[Socket]', ...lines, ...own];
+  const text = [
+    '# Made by: farm unit --sockets',
+    '[Unit]',
+    `Description=farm: ${what}`,
+    '',
+    '[Socket]',
+    ...lines,
+    ...own,
+  ];
   return { name, text: `${[...text, '', '[Install]', 'WantedBy=sockets.target'].join('\n')}\n` };
 }

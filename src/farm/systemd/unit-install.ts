@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/make-directory.ts';
 import { isServed } from '../edit/control-client.ts';
 import { replaceFile } from '../edit/edit-config.ts';
@@ -34,14 +34,22 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
   const sockets = names.filter((name) => name.endsWith('.socket'));
   const wanted = timers.length > 0 ? timers : [...sockets, ...names.filter((name) => name.endsWith('.service'))];
   runSystemctl(['daemon-reload'], 'the units are written; systemctl daemon-reload as root tries again');
-  runSystemctl(['enable', ...wanted], `the units are written, but systemd has to find them: they belong into ${unitsDirectory}`);
-  if (sockets.length > 0) runSystemctl(['stop', ...wanted], 'the units are written and enabled; stop them by hand, and run this again');
+  runSystemctl(
+    ['enable', ...wanted],
+    `the units are written, but systemd has to find them: they belong into ${unitsDirectory}`,
+  );
+  if (sockets.length > 0)
+    runSystemctl(['stop', ...wanted], 'the units are written and enabled; stop them by hand, and run this again');
   const without: Installed['without'][number][] = [];
   for (const name of wanted) {
     if (optional.includes(name)) {
       const { ok, said: output } = systemctl(['restart', name]);
       if (!ok) without.push({ name, why: output });
-    } else runSystemctl(['restart', name], `it is written and enabled; journalctl -u ${name} and farm doctor say what it lacks, then: systemctl restart ${name}`);
+    } else
+      runSystemctl(
+        ['restart', name],
+        `it is written and enabled; journalctl -u ${name} and farm doctor say what it lacks, then: systemctl restart ${name}`,
+      );
   }
   return { paths, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };
 }
@@ -53,7 +61,11 @@ function requireSystemd(): void {
 }
 
 function noSystemd(why: string): FarmError {
-  return new FarmError('unit.no-systemd', why, 'have your service manager run farm serve; farm unit shows the arguments and permissions');
+  return new FarmError(
+    'unit.no-systemd',
+    why,
+    'have your service manager run farm serve; farm unit shows the arguments and permissions',
+  );
 }
 
 /** Refuses to replace a hand-written or masked unit, or another farm's. */
@@ -65,9 +77,18 @@ function refuseForeign(path: string, farm: string): void {
     if (systemCode(error) === 'ENOENT') return;
     throw error;
   }
-  if (text === '') throw new FarmError('unit.foreign', `${path} is masked`, `if it may run again: systemctl unmask ${path.split('/').at(-1)}`);
+  if (text === '')
+    throw new FarmError(
+      'unit.foreign',
+      `${path} is masked`,
+      `if it may run again: systemctl unmask ${path.split('/').at(-1)}`,
+    );
   if (!text.startsWith('# Made by: farm unit')) {
-    throw new FarmError('unit.foreign', `${path} was not made by farm unit`, 'move it away; settings of your own stay if they are made with systemctl edit');
+    throw new FarmError(
+      'unit.foreign',
+      `${path} was not made by farm unit`,
+      'move it away; settings of your own stay if they are made with systemctl edit',
+    );
   }
   const [, other] = /^AssertPathExists=(.*)\/farm\.yaml$/m.exec(text) ?? [];
   if (other === undefined || other === escapeSpecifiers(farm)) return;
@@ -89,7 +110,11 @@ async function refuseOtherServer(farm: string): Promise<void> {
     );
   }
   if (!served && output === 'active')
-    throw new FarmError('unit.foreign', `${service} runs, and serves another farm`, `to give that one up: systemctl stop ${service}`);
+    throw new FarmError(
+      'unit.foreign',
+      `${service} runs, and serves another farm`,
+      `to give that one up: systemctl stop ${service}`,
+    );
 }
 
 function write(units: readonly UnitFile[], directory: string): readonly string[] {
@@ -98,7 +123,12 @@ function write(units: readonly UnitFile[], directory: string): readonly string[]
     for (const { name, text } of units) replaceFile(join(directory, name), text, 0o644);
   } catch (error) {
     if (!['EACCES', 'EPERM'].includes(systemCode(error) ?? '')) throw error;
-    throw new FarmError('unit.denied', `this user may not write into ${directory}`, 'run it again as root, or with sudo', error);
+    throw new FarmError(
+      'unit.denied',
+      `this user may not write into ${directory}`,
+      'run it again as root, or with sudo',
+      error,
+    );
   }
   return units.map(({ name }) => join(directory, name));
 }
@@ -109,9 +139,18 @@ function runSystemctl(args: readonly string[], hint: string): void {
 }
 
 function systemctl(args: readonly string[]): { readonly ok: boolean; readonly said: string } {
-  const { status, stdout, stderr, error } = spawnSync('systemctl', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
+  const { status, stdout, stderr, error } = spawnSync('systemctl', args, {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   if (systemCode(error) === 'ENOENT') throw noSystemd('this machine has no systemctl');
-  if (error !== undefined) throw new FarmError('unit.failed', `systemctl cannot be started: ${errorMessage(error)}`, 'run it again as root, or with sudo', error);
+  if (error !== undefined)
+    throw new FarmError(
+      'unit.failed',
+      `systemctl cannot be started: ${errorMessage(error)}`,
+      'run it again as root, or with sudo',
+      error,
+    );
   // Prefer stdout: stderr may hold only warnings.
   return { ok: status === 0, said: stdout.trim() === '' ? stderr.trim() : stdout.trim() };
 }

@@ -27,14 +27,18 @@ const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FS
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
   Partial<Pick<Farm, 'batch'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
 
-export function unitText(farm: UnitFarm, { program, user, sockets = [], hasShadowGroup = false, doc }: UnitOptions): string {
+export function unitText(
+  farm: UnitFarm,
+  { program, user, sockets = [], hasShadowGroup = false, doc }: UnitOptions,
+): string {
   const { directory, name } = farm;
   const isSharing = farm.profiles.some(({ shared }) => shared.length > 0);
   const open = sockets.length === 0 ? networkCapabilities : rawSocketCapabilities;
   const capabilities = user === undefined || isSharing ? [...open, ...fileCapabilities] : open;
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
   // /etc/shadow also says which accounts are closed. The capabilities for shared paths suffice to read it.
-  const readsShadow = farm.usersFromServer !== undefined && (farm.usersFromServer.passwords || (hasShadowGroup && !isSharing));
+  const readsShadow =
+    farm.usersFromServer !== undefined && (farm.usersFromServer.passwords || (hasShadowGroup && !isSharing));
   const lines = [
     '# Made by: farm unit',
     '[Unit]',

@@ -10,7 +10,10 @@ import { takenAccounts } from './taken-accounts.ts';
 
 export interface AddedUsers extends EditedConfig, UsersPlan {}
 
-/** Calls `secretOf` for each new user without a password, after validation but before locking farm.yaml, since it may prompt. Throws `users.invalid` and the errors of `editConfig`. */
+/**
+ * Calls `secretOf` for each new user without a password, after validation but before locking farm.yaml, since it may
+ * prompt. Throws `users.invalid` and the errors of `editConfig`.
+ */
 export async function addUsers(
   directory: string,
   people: readonly Person[],
@@ -28,7 +31,8 @@ export async function addUsers(
     const edited = await editConfig(directory, change, isTrial);
     return { ...edited, ...plan };
   };
-  for (const { person } of (await edit(true)).added) hashes.set(person, hashOf(person.secret ?? (await secretOf(person))));
+  for (const { person } of (await edit(true)).added)
+    hashes.set(person, hashOf(person.secret ?? (await secretOf(person))));
   return await edit(dryRun);
 }
 

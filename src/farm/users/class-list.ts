@@ -1,10 +1,10 @@
 // Reads users from CSV (RFC 4180) exported by spreadsheets and school software, in any column order.
 import { FarmError } from '../../base/errors.ts';
 import { type Heading, normalizeHeading } from '../import/columns.ts';
-import { hasValues, linesOf, rowsFrom, declaredSeparator, separators } from '../import/csv.ts';
+import { declaredSeparator, hasValues, linesOf, rowsFrom, separators } from '../import/csv.ts';
 import type { Row } from '../import/csv-rows.ts';
 import { fullNameOf, splitName } from './login-names.ts';
-import { filled, listedSecret, type UserList, type Person } from './person.ts';
+import { filled, listedSecret, type Person, type UserList } from './person.ts';
 import { isStatusHeading, rowStatus } from './status-columns.ts';
 
 const columns = ['login', 'given', 'family', 'name', 'uid', 'password', 'groups'] as const;
@@ -36,7 +36,8 @@ export function readClassList(text: string, source: string): UserList {
   const notes = ignored.map((name) => `not imported: column ${name}`);
   const people = rows
     .filter(hasValues)
-    .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) // joined lists repeat their heading
+    // Joined lists repeat their heading.
+    .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (names[index] ?? '')))
     .map((row) => personOf(row, found, source, notes, names));
   return { people, notes };
 }
@@ -46,7 +47,10 @@ function columnOf(heading: string): Column | undefined {
   return columns.find((column) => headings[column].test(word));
 }
 
-/** Picks the line and separator yielding the most known columns. Tab is tried first, so that a lone `Müller, Anna` stays one cell. */
+/**
+ * Picks the line and separator yielding the most known columns. Tab is tried first, so that a lone `Müller, Anna` stays
+ * one cell.
+ */
 function findHeading(lines: readonly string[]): Heading | undefined {
   const declared = declaredSeparator(lines);
   const [best] = lines
@@ -64,7 +68,8 @@ function findHeading(lines: readonly string[]): Heading | undefined {
 
 /** Reads a headerless list of one name per line; more columns would make the family name ambiguous. */
 function readNames(lines: readonly string[], source: string): UserList {
-  if (lines.some((line) => !line.startsWith('#') && /[,;\t|]/.test(line.replace(/^\s*"[^"]*"\s*$/, '')))) throw noHeading(source);
+  if (lines.some((line) => !line.startsWith('#') && /[,;\t|]/.test(line.replace(/^\s*"[^"]*"\s*$/, ''))))
+    throw noHeading(source);
   const rows = rowsFrom(lines, { index: 0, separator: '\t' }, source).filter(hasValues);
   const notes = [`${source} has no heading: each line is read as a person's name`];
   return { people: rows.map((row) => personOf(row, ['name'], source, notes)), notes };
@@ -75,7 +80,13 @@ function noHeading(source: string): FarmError {
   return new FarmError('import.invalid', `${source}:1: no heading says which column has the names`, hint);
 }
 
-function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], source: string, notes: string[], names: readonly string[] = []): Person {
+function personOf(
+  { line, cells }: Row,
+  found: readonly (Column | undefined)[],
+  source: string,
+  notes: string[],
+  names: readonly string[] = [],
+): Person {
   const cell = (column: Column): string | undefined => filled(cells[found.indexOf(column)]);
   // Beside a column of given names, `Name` is the family name.
   const family = found.includes('family') ? cell('family') : cell('name');
@@ -93,6 +104,8 @@ function personOf({ line, cells }: Row, found: readonly (Column | undefined)[], 
     groups: cell('groups')?.match(/[^\s,;|]+/g) ?? [],
     status,
     secret: status.locked ? { kind: 'none' } : listedSecret(cell('password'), who, notes),
-    faults: isWide ? [{ says: 'the line has more cells than the heading', remedy: 'put a cell with a comma or semicolon in quotes' }] : [],
+    faults: isWide
+      ? [{ says: 'the line has more cells than the heading', remedy: 'put a cell with a comma or semicolon in quotes' }]
+      : [],
   };
 }

@@ -20,7 +20,15 @@ export function homeFindings(farm: Farm): readonly Finding[] {
     const code = systemCode(error);
     if (code === undefined) throw error;
     if (code === 'EACCES' && farm.users.length === 0) return [];
-    return [...unshared, { check, state: 'warn', says: `could not check: ${errorMessage(error)}`, ...(code === 'EACCES' && { remedy: 'sudo farm doctor' }) }];
+    return [
+      ...unshared,
+      {
+        check,
+        state: 'warn',
+        says: `could not check: ${errorMessage(error)}`,
+        ...(code === 'EACCES' && { remedy: 'sudo farm doctor' }),
+      },
+    ];
   }
 }
 
@@ -44,9 +52,14 @@ function unsharedFindings(farm: Farm): readonly Finding[] {
 }
 
 function presenceFindings(farm: Farm): readonly Finding[] {
-  const homes = sharedHomes(farm).map(({ user }) => ({ user, stat: lstatSync(sharedDirectory(farm.directory, user.home), { throwIfNoEntry: false }) }));
+  const homes = sharedHomes(farm).map(({ user }) => ({
+    user,
+    stat: lstatSync(sharedDirectory(farm.directory, user.home), { throwIfNoEntry: false }),
+  }));
   const missing = homes.filter(({ stat }) => stat === undefined).map(({ user }) => user.name);
-  const foreign = homes.filter(({ user, stat }) => stat?.isDirectory() === true && stat.uid !== user.uid).map(({ user }) => user);
+  const foreign = homes
+    .filter(({ user, stat }) => stat?.isDirectory() === true && stat.uid !== user.uid)
+    .map(({ user }) => user);
   const findings: Finding[] = [];
   if (missing.length > 0) {
     const remedy = 'farm serve makes them once the image is built; if it runs, its log says why it cannot';
@@ -61,7 +74,9 @@ function presenceFindings(farm: Farm): readonly Finding[] {
       remedy: `correct \`uid\` in farm.yaml, or give the files to the user: chown -hR ${first.uid}:${first.gid} shared${first.home}`,
     });
   }
-  return findings.length === 0 && homes.length > 0 ? [{ check, state: 'ok', says: `${homes.length} in shared paths` }] : findings;
+  return findings.length === 0 && homes.length > 0
+    ? [{ check, state: 'ok', says: `${homes.length} in shared paths` }]
+    : findings;
 }
 
 function orphanFindings(farm: Farm): readonly Finding[] {
@@ -71,7 +86,14 @@ function orphanFindings(farm: Farm): readonly Finding[] {
   const says = `of no user in farm.yaml: ${listed(left.map(({ name }) => `shared${homesPath}/${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}`))}`;
   // A farm without users may have them from a directory service.
   if (farm.users.length === 0) return [{ check, state: 'ok', says }];
-  return [{ check, state: 'warn', says, remedy: 'the files of a removed user stay: move them out of shared/, or remove them' }];
+  return [
+    {
+      check,
+      state: 'warn',
+      says,
+      remedy: 'the files of a removed user stay: move them out of shared/, or remove them',
+    },
+  ];
 }
 
 function listed(names: readonly string[]): string {

@@ -18,14 +18,19 @@ export interface SharedHome {
   readonly profile: Profile;
 }
 
-export function sharedHomes({ users, profiles, nodes }: Pick<Farm, 'users' | 'profiles' | 'nodes'>): readonly SharedHome[] {
+export function sharedHomes({
+  users,
+  profiles,
+  nodes,
+}: Pick<Farm, 'users' | 'profiles' | 'nodes'>): readonly SharedHome[] {
   if (users.length === 0) return [];
   const used = new Set(nodes.map(({ profile }) => profile.name));
   const ordered = [...profiles].sort((a, b) => Number(used.has(b.name)) - Number(used.has(a.name)));
   return users.flatMap((user) => {
     for (const profile of ordered) {
       const found = findShared(profile.shared, user.home);
-      if (found !== undefined) return found.within === '' ? [] : [{ user, shared: found.shared.path, within: found.within, profile }];
+      if (found !== undefined)
+        return found.within === '' ? [] : [{ user, shared: found.shared.path, within: found.within, profile }];
     }
     return [];
   });
@@ -36,8 +41,14 @@ export interface OrphanedHome {
   readonly uid: number;
 }
 
-/** Lists directories in the shared /home that belong to no user, except root's (lost+found). Throws file system errors. */
-export function orphanedHomes({ directory, users, profiles }: Pick<Farm, 'directory' | 'users' | 'profiles'>): readonly OrphanedHome[] {
+/**
+ * Lists directories in the shared /home that belong to no user, except root's (lost+found). Throws file system errors.
+ */
+export function orphanedHomes({
+  directory,
+  users,
+  profiles,
+}: Pick<Farm, 'directory' | 'users' | 'profiles'>): readonly OrphanedHome[] {
   const homes = sharedDirectory(directory, homesPath);
   const isShared = profiles.some(({ shared }) => findShared(shared, homesPath) !== undefined);
   if (!isShared && !existsSync(homes)) return [];

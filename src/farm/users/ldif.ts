@@ -1,7 +1,16 @@
 // Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
 import { type AccountStatus, dayMs, shadowStatus } from '../config/account-status.ts';
 import { splitName } from './login-names.ts';
-import { type UserProblem, filled, hashSecret, isSystemId, listedSecret, type UserList, type Person, type Secret } from './person.ts';
+import {
+  filled,
+  hashSecret,
+  isSystemId,
+  listedSecret,
+  type Person,
+  type Secret,
+  type UserList,
+  type UserProblem,
+} from './person.ts';
 
 interface Entry {
   readonly place: string;
@@ -21,7 +30,10 @@ export function readLdif(text: string, source: string): UserList {
     if (isPerson(entry)) people.push(personOf(entry, notes));
     else others++;
   }
-  return { people: [...people, ...damaged], notes: others === 0 ? notes : [`not imported: groups and other entries that are no people (${others})`, ...notes] };
+  return {
+    people: [...people, ...damaged],
+    notes: others === 0 ? notes : [`not imported: groups and other entries that are no people (${others})`, ...notes],
+  };
 }
 
 function isPerson({ values }: Entry): boolean {
@@ -31,7 +43,10 @@ function isPerson({ values }: Entry): boolean {
   return values.has('uid') || classes.some((name) => personClass.test(name));
 }
 
-function entriesOf(text: string, source: string): { readonly entries: readonly Entry[]; readonly damaged: readonly Person[] } {
+function entriesOf(
+  text: string,
+  source: string,
+): { readonly entries: readonly Entry[]; readonly damaged: readonly Person[] } {
   const entries: Entry[] = [];
   const damaged: Person[] = [];
   let entry: Entry | undefined;
@@ -57,7 +72,10 @@ function entriesOf(text: string, source: string): { readonly entries: readonly E
 
 function lineProblem(name: string | undefined, mark: string | undefined, value: string): UserProblem | undefined {
   if (name === undefined)
-    return { says: 'the line is no attribute with a value', remedy: 'write it as name: value, or begin it with a blank if it continues the line above' };
+    return {
+      says: 'the line is no attribute with a value',
+      remedy: 'write it as name: value, or begin it with a blank if it continues the line above',
+    };
   return mark === ':' && !/^[A-Za-z0-9+/]*={0,2}\s*$/.test(value)
     ? { says: `the value of ${name} is no base 64`, remedy: 'write one colon before plain text' }
     : undefined;
@@ -78,7 +96,8 @@ function personOf({ place, values }: Entry, notes: string[]): Person {
   const first = (name: string): string | undefined => filled(values.get(name)?.[0]);
   const login = first('uid') ?? first('samaccountname')?.toLowerCase();
   const [given, family] = [first('givenname'), first('sn')];
-  const fullName = first('displayname') ?? (given !== undefined && family !== undefined ? `${given} ${family}` : first('cn'));
+  const fullName =
+    first('displayname') ?? (given !== undefined && family !== undefined ? `${given} ${family}` : first('cn'));
   const who = `${place}: ${login ?? fullName ?? 'the entry'}`;
   const status = statusOf(first);
   return {
@@ -124,7 +143,10 @@ function statusOf(first: Attributes): AccountStatus {
 /** Days from 1601-01-01, where Active Directory begins to count in units of 100 ns, to 1970-01-01. */
 const windowsEpochDays = 134_774;
 
-/** Returns the earliest day on which the account expires, counted from 1970-01-01: infinite if there is none, NaN if one cannot be read. */
+/**
+ * Returns the earliest day on which the account expires, counted from 1970-01-01: infinite if there is none, NaN if one
+ * cannot be read.
+ */
 function expiryDay(first: Attributes): number {
   const shadow = Number(first('shadowexpire') ?? -1);
   const windows = Number(first('accountexpires') ?? 0);
@@ -138,5 +160,7 @@ function expiryDay(first: Attributes): number {
 
 function secretOf(who: string, password: string | undefined, notes: string[]): Secret | undefined {
   // As in shadow(5), these say that the account has no password.
-  return password !== undefined && /^[!*]+$/.test(password) ? hashSecret(password, who, notes) : listedSecret(password, who, notes);
+  return password !== undefined && /^[!*]+$/.test(password)
+    ? hashSecret(password, who, notes)
+    : listedSecret(password, who, notes);
 }

@@ -12,9 +12,18 @@ export type UserListFormat = (typeof userListFormats)[number];
 export function readUserList(list: NamedText, format = formatOf(list.text), shadow?: NamedText): UserList {
   const { text, source } = list;
   if (shadow !== undefined && format !== 'passwd') {
-    throw new FarmError('usage', `--shadow belongs to a passwd file, and ${source} is read as ${format}`, 'leave it out, or say --format passwd');
+    throw new FarmError(
+      'usage',
+      `--shadow belongs to a passwd file, and ${source} is read as ${format}`,
+      'leave it out, or say --format passwd',
+    );
   }
-  const read = format === 'passwd' ? readPasswd(list, shadow) : format === 'ldif' ? readLdif(text, source) : readClassList(text, source);
+  const read =
+    format === 'passwd'
+      ? readPasswd(list, shadow)
+      : format === 'ldif'
+        ? readLdif(text, source)
+        : readClassList(text, source);
   if (read.people.length > 0) return read;
   throw new FarmError(
     'import.empty',

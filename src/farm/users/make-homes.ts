@@ -1,4 +1,5 @@
-// Atomically creates homes in shared paths from /etc/skel, like useradd(8). Uses directory descriptors so that a node's symlink cannot redirect root.
+// Atomically creates homes in shared paths from /etc/skel, like useradd(8). Uses directory descriptors so that a node's
+// symlink cannot redirect root.
 import {
   closeSync,
   constants,
@@ -46,7 +47,11 @@ export interface HomesMade {
   readonly made: readonly string[];
   readonly failed: readonly { readonly user: string; readonly code: string; readonly error: string }[];
   /** The shared paths that had no directory before. */
-  readonly paths: readonly { readonly path: string; readonly image: ImageVersion; readonly leftOut: readonly string[] }[];
+  readonly paths: readonly {
+    readonly path: string;
+    readonly image: ImageVersion;
+    readonly leftOut: readonly string[];
+  }[];
 }
 
 /** One name suffices: the only server creates one home at a time. */
@@ -108,7 +113,10 @@ function makeBelow(parent: number, [name = '', ...rest]: readonly string[], base
   }
 }
 
-/** Copies directories, files and symlinks of `from`, without their set-id bits. Devices, FIFOs and sockets belong to one machine, and are left out. */
+/**
+ * Copies directories, files and symlinks of `from`, without their set-id bits. Devices, FIFOs and sockets belong to one
+ * machine, and are left out.
+ */
 function fill(directory: number, base: Base, from: BaseObject | undefined, home: WantedHome): void {
   for (const { name, id } of from?.directory?.visible(home.client, 0) ?? []) {
     const object = base.object(id);

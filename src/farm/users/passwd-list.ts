@@ -1,6 +1,6 @@
 // Reads users from passwd(5) and shadow(5).
 import { shadowFields, shadowStatus } from '../config/account-status.ts';
-import { filled, hashSecret, isSystemId, type UserList, type Person, type Secret } from './person.ts';
+import { filled, hashSecret, isSystemId, type Person, type Secret, type UserList } from './person.ts';
 
 /** The text of a file, and its name for messages. */
 export interface NamedText {
@@ -24,24 +24,50 @@ export function readPasswd(passwd: NamedText, shadow: NamedText | undefined): Us
     else {
       const line = secrets.get(login);
       const status = shadowStatus(shadowFields(line ?? [login, password]));
-      const secret = status.locked === true ? ({ kind: 'none' } as const) : secretOf(`${place}: ${login}`, password, line, notes);
-      people.push({ place, login, uid, gid, fullName: filled(gecos.split(',')[0]), home: filled(home), shell: filled(shell) ?? '/bin/sh', secret, status });
+      const secret =
+        status.locked === true ? ({ kind: 'none' } as const) : secretOf(`${place}: ${login}`, password, line, notes);
+      people.push({
+        place,
+        login,
+        uid,
+        gid,
+        fullName: filled(gecos.split(',')[0]),
+        home: filled(home),
+        shell: filled(shell) ?? '/bin/sh',
+        secret,
+        status,
+      });
     }
   }
   return { people, notes: system === 0 ? notes : [`not imported: accounts of the system (${system})`, ...notes] };
 }
 
 /** Returns the lines with their fields, without comments and the lines of NIS, which begin with + or -. */
-function records({ text, source }: NamedText): readonly { readonly place: string; readonly fields: readonly string[] }[] {
-  return text.split('\n').flatMap((line, index) => (/^\s*(?:[#+-]|$)/.test(line) ? [] : [{ place: `${source}:${index + 1}`, fields: line.split(':') }]));
+function records({
+  text,
+  source,
+}: NamedText): readonly { readonly place: string; readonly fields: readonly string[] }[] {
+  return text
+    .split('\n')
+    .flatMap((line, index) =>
+      /^\s*(?:[#+-]|$)/.test(line) ? [] : [{ place: `${source}:${index + 1}`, fields: line.split(':') }],
+    );
 }
 
 /** The line is not quoted: it may have a hash. */
 function damaged(place: string, count: number, wanted: string): Person {
-  return { place, faults: [{ says: `the line has ${count} fields between colons, not ${wanted}`, remedy: 'correct or remove it' }] };
+  return {
+    place,
+    faults: [{ says: `the line has ${count} fields between colons, not ${wanted}`, remedy: 'correct or remove it' }],
+  };
 }
 
-function secretOf(who: string, password: string, shadow: readonly string[] | undefined, notes: string[]): Secret | undefined {
+function secretOf(
+  who: string,
+  password: string,
+  shadow: readonly string[] | undefined,
+  notes: string[],
+): Secret | undefined {
   // `x` and `*` say that the hash is kept elsewhere.
   if (shadow === undefined) return /^[x*]?$/.test(password) ? undefined : hashSecret(password, who, notes);
   const { hash } = shadowFields(shadow);

@@ -25,7 +25,9 @@ function randomText(letters: string, length: number): string {
 export function passwordProblem(password: string): string | undefined {
   if (password === '') return 'the password is empty';
   if (/[\p{Cc}\ufffd]/u.test(password)) return 'the password has a character that cannot be typed at a login';
-  return Buffer.byteLength(password) > maxPasswordBytes ? `the password is longer than ${maxPasswordBytes} bytes` : undefined;
+  return Buffer.byteLength(password) > maxPasswordBytes
+    ? `the password is longer than ${maxPasswordBytes} bytes`
+    : undefined;
 }
 
 /** Placeholders that exports write where they hide a password or have none. */

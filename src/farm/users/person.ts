@@ -4,7 +4,10 @@ import type { PersonName } from './login-names.ts';
 import { isPlaceholder, isUsableHash } from './passwords.ts';
 
 /** The supplied password. `none`: the account stays without one. */
-export type Secret = { readonly kind: 'hash'; readonly hash: string } | { readonly kind: 'plain'; readonly text: string } | { readonly kind: 'none' };
+export type Secret =
+  | { readonly kind: 'hash'; readonly hash: string }
+  | { readonly kind: 'plain'; readonly text: string }
+  | { readonly kind: 'none' };
 
 /** A reason why a user cannot be added. */
 export interface UserProblem {
@@ -61,7 +64,10 @@ export function hashSecret(hash: string, who: string, notes: string[]): Secret |
   return undefined;
 }
 
-/** Parses a plaintext password, crypt(5) hash or `{SCHEME}hash` (RFC 2307 5.3). A placeholder yields undefined and a note. */
+/**
+ * Parses a plaintext password, crypt(5) hash or `{SCHEME}hash` (RFC 2307 5.3). A placeholder yields undefined and a
+ * note.
+ */
 export function listedSecret(field: string | undefined, who: string, notes: string[]): Secret | undefined {
   if (field === undefined) return undefined;
   if (isPlaceholder(field)) {

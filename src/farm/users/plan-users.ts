@@ -4,9 +4,9 @@ import type { AccountStatus } from '../config/account-status.ts';
 import type { UserAccount } from '../config/accounts.ts';
 import type { UserEntry } from '../edit/users-text.ts';
 import { freeLogin, loginStem } from './login-names.ts';
-import type { UserProblem, Person } from './person.ts';
-import { validateUser } from './validate-user.ts';
+import type { Person, UserProblem } from './person.ts';
 import { nextUid, type TakenAccounts } from './taken-accounts.ts';
+import { validateUser } from './validate-user.ts';
 
 export interface UsersPlan {
   readonly added: readonly { readonly person: Person; readonly entry: Omit<UserEntry, 'password'> }[];
@@ -22,13 +22,20 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts, edita
   const known = matchExistingUsers(people, taken.users);
   const fresh = people.filter((person) => !known.has(person));
   const clashesOf = clashFinder(taken);
-  const errorLines = fresh.flatMap((person) => [...validateUser(person, taken), ...clashesOf(person)].map((problem) => formatProblem(person, problem)));
+  const errorLines = fresh.flatMap((person) =>
+    [...validateUser(person, taken), ...clashesOf(person)].map((problem) => formatProblem(person, problem)),
+  );
   if (errorLines.length > 0) {
     const { compare } = new Intl.Collator('en', { numeric: true });
     throw new FarmError('users.invalid', errorLines.sort(compare).join('\n'), 'nobody was added');
   }
   const accounts = [...taken.users, ...taken.groups].map(({ name }) => name);
-  const names = new Set([...accounts, ...taken.imageNames, ...taken.left.keys(), ...fresh.flatMap(({ login }) => login ?? [])]);
+  const names = new Set([
+    ...accounts,
+    ...taken.imageNames,
+    ...taken.left.keys(),
+    ...fresh.flatMap(({ login }) => login ?? []),
+  ]);
   const gids = new Set(taken.groups.map(({ gid }) => gid));
   let highest = fresh.reduce((most, { uid }) => Math.max(most, Number(uid ?? 0)), taken.highest);
   const added = fresh.map((person): UsersPlan['added'][number] => {
@@ -36,7 +43,12 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts, edita
     const name = login ?? freeLogin(loginStem(parts) ?? '', names);
     names.add(name);
     if (person.uid === undefined) highest = nextUid(highest, gids, taken.serverRange);
-    const chosen = { name, uid: Number(person.uid ?? highest), group: mainGroup(person, taken), groups: [...new Set(groups)] };
+    const chosen = {
+      name,
+      uid: Number(person.uid ?? highest),
+      group: mainGroup(person, taken),
+      groups: [...new Set(groups)],
+    };
     return {
       person,
       entry: {
@@ -58,7 +70,10 @@ function matchExistingUsers(people: readonly Person[], users: readonly UserAccou
   const known = new Map<Person, string>();
   const unclaimed = new Set(users);
   const listed = people.filter(({ place, faults = [] }) => place !== undefined && faults.length === 0);
-  for (const person of [...listed.filter(({ login }) => login !== undefined), ...listed.filter(({ login }) => login === undefined)]) {
+  for (const person of [
+    ...listed.filter(({ login }) => login !== undefined),
+    ...listed.filter(({ login }) => login === undefined),
+  ]) {
     const user = [...unclaimed].find((each) => isSame(person, each));
     if (user === undefined) continue;
     known.set(person, user.name);
@@ -91,21 +106,40 @@ function clashFinder(taken: TakenAccounts): (person: Person) => readonly UserPro
       ...(nameHolder === undefined ? [] : [{ says: `the login belongs to ${nameHolder}`, remedy: 'choose another' }]),
       ...(uidHolder === undefined ? [] : [{ says: `uid ${uid} belongs to ${uidHolder}`, remedy: 'choose another' }]),
     ];
-    return faults.length > 0 ? faults : [...ownGroupProblems(person, uid, taken), ...orphanedHomeProblems(person, uid, taken)];
+    return faults.length > 0
+      ? faults
+      : [...ownGroupProblems(person, uid, taken), ...orphanedHomeProblems(person, uid, taken)];
   };
 }
 
 function ownGroupProblems(person: Person, uid: number | undefined, taken: TakenAccounts): readonly UserProblem[] {
-  const group = mainGroup(person, taken) === undefined ? taken.groups.find(({ name, gid }) => name === person.login || gid === uid) : undefined;
+  const group =
+    mainGroup(person, taken) === undefined
+      ? taken.groups.find(({ name, gid }) => name === person.login || gid === uid)
+      : undefined;
   if (group === undefined) return [];
-  return [{ says: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`, remedy: 'choose another login or uid' }];
+  return [
+    {
+      says: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`,
+      remedy: 'choose another login or uid',
+    },
+  ];
 }
 
 /** A new user must not inherit a removed user's files by accident. */
-function orphanedHomeProblems({ login = '', home = `/home/${login}` }: Person, uid: number | undefined, { left }: TakenAccounts): readonly UserProblem[] {
+function orphanedHomeProblems(
+  { login = '', home = `/home/${login}` }: Person,
+  uid: number | undefined,
+  { left }: TakenAccounts,
+): readonly UserProblem[] {
   const owner = left.get(home.replace(/^\/home\//, ''));
   if (owner === undefined || owner === uid) return [];
-  return [{ says: `shared${home} is there, with the files of uid ${owner}`, remedy: `give this user uid ${owner} to have them again, or move them away` }];
+  return [
+    {
+      says: `shared${home} is there, with the files of uid ${owner}`,
+      remedy: `give this user uid ${owner} to have them again, or move them away`,
+    },
+  ];
 }
 
 function mainGroup({ gid }: Person, { namedGroups }: TakenAccounts): string | undefined {
@@ -114,13 +148,20 @@ function mainGroup({ gid }: Person, { namedGroups }: TakenAccounts): string | un
 
 function statusNotes(added: UsersPlan['added']): readonly string[] {
   return added.flatMap(({ person: { place }, entry: { name, locked, expires } }) => {
-    if (locked === true) return [`${place}: ${name} is locked or has expired, and gets \`locked: true\`: neither a password nor an ssh key logs in`];
+    if (locked === true)
+      return [
+        `${place}: ${name} is locked or has expired, and gets \`locked: true\`: neither a password nor an ssh key logs in`,
+      ];
     return expires === undefined ? [] : [`${place}: ${name} expires on ${expires}, on nodes too`];
   });
 }
 
 /** Finds the users whom the list has closed since. An import never opens an account, or extends it. */
-function planClosing(known: ReadonlyMap<Person, string>, users: readonly UserAccount[], editable: ReadonlySet<string>): Pick<UsersPlan, 'closed' | 'notes'> {
+function planClosing(
+  known: ReadonlyMap<Person, string>,
+  users: readonly UserAccount[],
+  editable: ReadonlySet<string>,
+): Pick<UsersPlan, 'closed' | 'notes'> {
   const byName = new Map(users.map((user) => [user.name, user]));
   const closed = new Map<string, AccountStatus>();
   const notes: string[] = [];
@@ -144,8 +185,12 @@ function planClosing(known: ReadonlyMap<Person, string>, users: readonly UserAcc
 }
 
 function groupNotes(added: UsersPlan['added']): readonly string[] {
-  const lost = added.flatMap(({ person: { gid }, entry }) => (gid === undefined || entry.group !== undefined || Number(gid) === entry.uid ? [] : [gid]));
-  return [...new Set(lost)].map((gid) => `gid ${gid} is not under \`groups\` in farm.yaml: its users get a main group of their own`);
+  const lost = added.flatMap(({ person: { gid }, entry }) =>
+    gid === undefined || entry.group !== undefined || Number(gid) === entry.uid ? [] : [gid],
+  );
+  return [...new Set(lost)].map(
+    (gid) => `gid ${gid} is not under \`groups\` in farm.yaml: its users get a main group of their own`,
+  );
 }
 
 function formatProblem({ place, login, fullName }: Person, { says, remedy }: UserProblem): string {

@@ -8,7 +8,9 @@ const openWords = 'active|enabled|aktiv|aktiviert|actif|activo';
 const closedWords =
   'suspended|disabled|locked|blocked|inactive|deactivated|archived|deleted|expired|closed|gesperrt|deaktiviert|inaktiv|suspendu|desactive|inactif|suspendido|inactivo';
 const open = new RegExp(`^(?:is|account|user)?(?:${openWords})$`);
-const closed = new RegExp(`^(?:is|account|user)?(?:${closedWords}|blockcredential|nsaccountlock|tobedeleted|deprovisioned)$`);
+const closed = new RegExp(
+  `^(?:is|account|user)?(?:${closedWords}|blockcredential|nsaccountlock|tobedeleted|deprovisioned)$`,
+);
 const status = /^(?:account|user)?(?:status|statut)$/;
 /** Active Directory's column of flags, and its flag ACCOUNTDISABLE. */
 const flagsHeading = 'useraccountcontrol';
@@ -20,12 +22,18 @@ export function isStatusHeading(heading: string): boolean {
 }
 
 /** Returns the status of a row: locked if any column says so. A value that is not understood gets a note. */
-export function rowStatus(headings: readonly string[], cells: readonly string[], who: string, notes: string[]): AccountStatus {
+export function rowStatus(
+  headings: readonly string[],
+  cells: readonly string[],
+  who: string,
+  notes: string[],
+): AccountStatus {
   const verdicts = headings.map((heading, index) => {
     const value = cells[index]?.trim() ?? '';
     if (value === '' || !isStatusHeading(heading)) return false;
     const verdict = closes(normalizeHeading(heading), normalizeHeading(value));
-    if (verdict === undefined) notes.push(`${who} has "${value}" in column ${heading}, which is not understood and does not lock the account`);
+    if (verdict === undefined)
+      notes.push(`${who} has "${value}" in column ${heading}, which is not understood and does not lock the account`);
     return verdict;
   });
   return verdicts.includes(true) ? { locked: true } : {};

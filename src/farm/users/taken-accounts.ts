@@ -29,7 +29,10 @@ export function takenAccounts(written: Farm): TakenAccounts {
   const left = new Map(orphanedHomes(farm).map(({ name, uid }) => [name, uid]));
   const ofImages = images.flatMap(({ user, group }) => [...user, ...group]);
   const own = new Set(written.users.flatMap(({ name, uid, gid }) => (uid === gid ? [name] : [])));
-  const numbers = [...farm.users.map(({ uid }) => uid), ...[...ofImages, ...left].map(([, id]) => id).filter((id) => id <= 60_000 || id > 65_535)];
+  const numbers = [
+    ...farm.users.map(({ uid }) => uid),
+    ...[...ofImages, ...left].map(([, id]) => id).filter((id) => id <= 60_000 || id > 65_535),
+  ];
   return {
     users: farm.users,
     groups: farm.groups,

@@ -4,10 +4,13 @@ import { accountNameSchema, pathSchema, userSchema } from '../config/accounts.ts
 import { publicKeyProblem } from '../config/ssh-keys.ts';
 import { loginStem } from './login-names.ts';
 import { passwordProblem } from './passwords.ts';
-import type { UserProblem, Person } from './person.ts';
+import type { Person, UserProblem } from './person.ts';
 import type { TakenAccounts } from './taken-accounts.ts';
 
-export function validateUser(person: Person, taken: Pick<TakenAccounts, 'groups' | 'imageGroups'>): readonly UserProblem[] {
+export function validateUser(
+  person: Person,
+  taken: Pick<TakenAccounts, 'groups' | 'imageGroups'>,
+): readonly UserProblem[] {
   const { uid, home, shell, groups = [], sshKeys = [], secret } = person;
   const problems = [...(person.faults ?? []), ...nameProblems(person)];
   const addProblem = (says: string, remedy: string): void => void problems.push({ says, remedy });
@@ -36,17 +39,31 @@ function nameProblems({ login, fullName, parts }: Person): readonly UserProblem[
     else addProblem('no login can be made of this name', 'give one in Latin letters, in a column login');
   }
   if (login !== undefined && !(/^[a-z]/.test(login) && accountNameSchema.safeParse(login).success)) {
-    addProblem(`"${login}" is not a valid login`, 'write small letters, digits, dots, - and _, at most 31, a letter first');
+    addProblem(
+      `"${login}" is not a valid login`,
+      'write small letters, digits, dots, - and _, at most 31, a letter first',
+    );
   }
   if (!userSchema.shape.full_name.safeParse(fullName).success) {
-    addProblem('the full name cannot be used', 'write it without colons, double quotes and backslashes, in at most 128 characters');
+    addProblem(
+      'the full name cannot be used',
+      'write it without colons, double quotes and backslashes, in at most 128 characters',
+    );
   }
   return problems;
 }
 
-function groupProblems(group: string, { groups, imageGroups }: Pick<TakenAccounts, 'groups' | 'imageGroups'>): readonly UserProblem[] {
+function groupProblems(
+  group: string,
+  { groups, imageGroups }: Pick<TakenAccounts, 'groups' | 'imageGroups'>,
+): readonly UserProblem[] {
   if (!accountNameSchema.safeParse(group).success)
-    return [{ says: `"${group}" is not a valid group name`, remedy: 'write small letters, digits, dots, - and _, a letter first' }];
+    return [
+      {
+        says: `"${group}" is not a valid group name`,
+        remedy: 'write small letters, digits, dots, - and _, a letter first',
+      },
+    ];
   if (imageGroups === undefined || imageGroups.has(group) || groups.some(({ name }) => name === group)) return [];
   const says = `neither farm.yaml nor the image has a group ${group}${didYouMean(group, [...groups.map(({ name }) => name), ...imageGroups])}`;
   return [{ says, remedy: `write it into farm.yaml first: groups: { ${group}: { gid: NUMBER } }` }];

@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs';
 import { run } from '../../base/processes.ts';
 import type { RootWriter } from '../root/root-writer.ts';
 
-/** Returns applet paths such as `usr/bin/env`, except `linuxrc`. Runs busybox, so it must match the host's architecture. */
+/**
+ * Returns applet paths such as `usr/bin/env`, except `linuxrc`. Runs busybox, so it must match the host's architecture.
+ */
 export async function appletPaths(busybox: string, signal: AbortSignal): Promise<readonly string[]> {
   const listed = (await run(busybox, ['--list-full'], { signal })).toString('latin1').split('\n');
   return listed.filter((path) => /^(usr\/)?s?bin\/[^/]+$/.test(path));
@@ -30,7 +32,13 @@ const directories: readonly (readonly [path: string, mode?: number])[] = [
 ];
 
 /** Adds busybox, its licence, applet links and the standard directories. Files from packages take precedence. */
-export async function addBusyboxRoot(root: RootWriter, busybox: string, licence: string, epoch: number, signal: AbortSignal): Promise<void> {
+export async function addBusyboxRoot(
+  root: RootWriter,
+  busybox: string,
+  licence: string,
+  epoch: number,
+  signal: AbortSignal,
+): Promise<void> {
   const metadata = { mode: 0o755, uid: 0, gid: 0, mtime: { seconds: epoch, nanoseconds: 0 } };
   for (const [path, mode = 0o755] of directories) if (!root.has(path)) root.addDirectory(path, { ...metadata, mode });
   for (const path of ['bin', 'sbin', 'lib']) if (!root.has(path)) root.addSymlink(path, metadata, `usr/${path}`);

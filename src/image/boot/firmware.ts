@@ -2,7 +2,9 @@
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
-/** Other drivers list firmware too, but work without it (r8169, e100, tg3) or load it from the NIC (cxgb3, netxen_nic). */
+/**
+ * Other drivers list firmware too, but work without it (r8169, e100, tg3) or load it from the NIC (cxgb3, netxen_nic).
+ */
 const driversRequiringFirmware: ReadonlySet<string> = new Set(['bna', 'bnx2', 'bnx2x', 'liquidio', 'qed', 'typhoon']);
 
 export interface Firmware {

@@ -4,7 +4,6 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync,
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
 import { type RunOptions, run } from '../../base/processes.ts';
-import type { ImageManifest } from '../manifest.ts';
 import { afterCpio, type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
 import {
   formatModulesAlias,
@@ -16,6 +15,7 @@ import {
   selectModules,
   withoutMissingModules,
 } from '../formats/modules.ts';
+import type { ImageManifest } from '../manifest.ts';
 import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
 import { appletPaths } from './busybox.ts';
@@ -55,7 +55,11 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   const table = (name: string): string => {
     const file = moduleFile(name);
     if (file !== undefined && existsSync(file)) return readFileSync(file, 'latin1');
-    throw new FarmError('image.kernel', `the modules of the kernel ${release} have no ${name}`, `run in the root: depmod ${release}`);
+    throw new FarmError(
+      'image.kernel',
+      `the modules of the kernel ${release} have no ${name}`,
+      `run in the root: depmod ${release}`,
+    );
   };
   const fullIndex = readModuleIndex({
     dep: table('modules.dep'),
@@ -80,21 +84,52 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   add({ path: 'dev/null', mode: 0o666, kind: 'character', major: 1, minor: 3 });
   await addBusybox(options, add);
   add({ path: 'init', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/init')) });
-  add({ path: 'etc/udhcpc.script', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/udhcpc.script')) });
-  add({ path: 'etc/report-stage', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/report-stage')) });
-  if (options.modulus !== undefined) add({ path: publicKeyPath, mode: 0o644, kind: 'file', data: Buffer.from(`${options.modulus}\n`) });
+  add({
+    path: 'etc/udhcpc.script',
+    mode: 0o755,
+    kind: 'file',
+    data: readFileSync(join(imagesSource, 'initramfs/udhcpc.script')),
+  });
+  add({
+    path: 'etc/report-stage',
+    mode: 0o755,
+    kind: 'file',
+    data: readFileSync(join(imagesSource, 'initramfs/report-stage')),
+  });
+  if (options.modulus !== undefined)
+    add({ path: publicKeyPath, mode: 0o644, kind: 'file', data: Buffer.from(`${options.modulus}\n`) });
   const modules = `lib/modules/${options.release}`;
   const plain = await decompressModules(options, chosen);
-  for (const [path, data] of plain) add({ path: `${modules}/${plainModulePath(path)}`, mode: 0o644, kind: 'file', data });
-  const firmware = findFirmware(new Map([...plain].map(([path, data]) => [moduleName(path), data])), options.firmwareDirectory);
+  for (const [path, data] of plain)
+    add({ path: `${modules}/${plainModulePath(path)}`, mode: 0o644, kind: 'file', data });
+  const firmware = findFirmware(
+    new Map([...plain].map(([path, data]) => [moduleName(path), data])),
+    options.firmwareDirectory,
+  );
   for (const [path, data] of firmware.files) add({ path: `lib/firmware/${path}`, mode: 0o644, kind: 'file', data });
-  add({ path: `${modules}/modules.dep`, mode: 0o644, kind: 'file', data: Buffer.from(formatModulesDep(index, chosen), 'latin1') });
-  add({ path: `${modules}/modules.alias`, mode: 0o644, kind: 'file', data: Buffer.from(formatModulesAlias(index, chosen), 'latin1') });
+  add({
+    path: `${modules}/modules.dep`,
+    mode: 0o644,
+    kind: 'file',
+    data: Buffer.from(formatModulesDep(index, chosen), 'latin1'),
+  });
+  add({
+    path: `${modules}/modules.alias`,
+    mode: 0o644,
+    kind: 'file',
+    data: Buffer.from(formatModulesAlias(index, chosen), 'latin1'),
+  });
   const archive = encodeCpio(entries.values(), options.epoch);
   options.onProgress(`compressing ${Math.round(archive.length / 1e6)} MB`);
-  // zstd decompresses five times faster than xz and compresses better than gzip. Level 19 would save an eighth but add 30 s per build. Single-threaded for reproducible output.
+  // zstd decompresses five times faster than xz and compresses better than gzip. Level 19 would save an eighth but add
+  // 30 s per build. Single-threaded for reproducible output.
   const bytes = await run('zstd', ['-12', '--single-thread', '-q', '-c'], { input: archive, signal: options.signal });
-  const about = { modules: chosen.length, unpackedBytes: archive.length, choice: options.modules, lacksFirmware: firmware.lacking };
+  const about = {
+    modules: chosen.length,
+    unpackedBytes: archive.length,
+    choice: options.modules,
+    lacksFirmware: firmware.lacking,
+  };
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
 }
 
@@ -103,11 +138,15 @@ export function unpackInitramfs(path: string, options: Pick<RunOptions, 'signal'
   return run('zstd', ['--decompress', '--stdout', '--quiet'], { ...options, input: afterCpio(readFileSync(path)) });
 }
 
-/** Extracts the static busybox from an initramfs for reuse; the server's own may be dynamically linked. Throws `FarmError` `image.damaged`, `program.*`. */
+/**
+ * Extracts the static busybox from an initramfs for reuse; the server's own may be dynamically linked. Throws
+ * `FarmError` `image.damaged`, `program.*`.
+ */
 export async function extractBusybox(initramfs: string, output: string, signal: AbortSignal): Promise<void> {
   const archive = await unpackInitramfs(initramfs, { signal });
   const busybox = cpioFile(archive, busyboxPath);
-  if (busybox === undefined) throw new FarmError('image.damaged', `${initramfs} has no busybox`, 'build the image again');
+  if (busybox === undefined)
+    throw new FarmError('image.damaged', `${initramfs} has no busybox`, 'build the image again');
   writeFileSync(output, busybox, { mode: 0o755 });
 }
 
@@ -130,19 +169,27 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
   try {
     const other = chosen.find((path) => !/\.ko(\.(xz|zst|gz))?$/.test(path));
     if (other !== undefined)
-      throw new FarmError('image.module', `${other} is compressed in a way that is not known here`, 'name a kernel package of Debian or Ubuntu in the recipe');
+      throw new FarmError(
+        'image.module',
+        `${other} is compressed in a way that is not known here`,
+        'name a kernel package of Debian or Ubuntu in the recipe',
+      );
     const copies = new Map(
-      chosen.flatMap((path, position) => (path.endsWith('.ko') ? [] : [[path, join(workDirectory, `${position}${path.slice(path.lastIndexOf('.ko'))}`)]])),
+      chosen.flatMap((path, position) =>
+        path.endsWith('.ko') ? [] : [[path, join(workDirectory, `${position}${path.slice(path.lastIndexOf('.ko'))}`)]],
+      ),
     );
     for (const [path, copy] of copies) copyFileSync(fileOf(path), copy);
-    // One process per format, since spawning 300 would take longer than the work. Debian uses xz, Ubuntu zstd, Alpine gzip.
+    // One process per format, since spawning 300 would take longer than the work. Debian uses xz, Ubuntu zstd, Alpine
+    // gzip.
     for (const [suffix, program] of [
       ['.xz', 'xz'],
       ['.zst', 'zstd'],
       ['.gz', 'gzip'],
     ] as const) {
       const packed = [...copies.values()].filter((copy) => copy.endsWith(suffix));
-      if (packed.length > 0) await run(program, ['--decompress', '--quiet', '--', ...packed], { cwd: workDirectory, signal });
+      if (packed.length > 0)
+        await run(program, ['--decompress', '--quiet', '--', ...packed], { cwd: workDirectory, signal });
     }
     return new Map(chosen.map((path) => [path, readFileSync(plainModulePath(copies.get(path) ?? fileOf(path)))]));
   } finally {
@@ -150,7 +197,10 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
   }
 }
 
-/** Returns the only kernel release that has modules in `modulesDirectory`, /lib/modules of a root. Throws `FarmError` `image.kernel`. */
+/**
+ * Returns the only kernel release that has modules in `modulesDirectory`, /lib/modules of a root. Throws `FarmError`
+ * `image.kernel`.
+ */
 export function kernelRelease(modulesDirectory: string): string {
   const releases = readdirSync(modulesDirectory);
   const [release] = releases;

@@ -1,5 +1,14 @@
 // Fills the directory loaders/ of an image from packages of Debian or Ubuntu, and makes its net boot images.
-import { copyFileSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, WireError } from '../../base/errors.ts';
 import { nbiImage } from '../../boot/nbi.ts';
@@ -27,7 +36,10 @@ const debianFiles: readonly LoaderFile[] = [
   { from: 'memtest86+', path: 'boot/memtest86+x64.efi', name: 'memtest.efi' },
 ];
 
-/** Ubuntu's differing paths. Shim and its helper share a package, and alternatives(7) selects the latest or previous shim. */
+/**
+ * Ubuntu's differing paths. Shim and its helper share a package, and alternatives(7) selects the latest or previous
+ * shim.
+ */
 const ubuntuFiles: readonly LoaderFile[] = [
   // Ubuntu's package ipxe has only a link to this file.
   { from: 'grub-ipxe', path: 'boot/ipxe.efi', name: 'ipxe.efi' },
@@ -40,7 +52,10 @@ const files: Readonly<Record<Distribution, readonly LoaderFile[]>> = {
   ubuntu: debianFiles.map((file) => ubuntuFiles.find(({ name }) => name === file.name) ?? file),
 };
 
-/** Returns the packages that have the loaders. They are downloaded and unpacked when an image is built; apt checks their signatures. */
+/**
+ * Returns the packages that have the loaders. They are downloaded and unpacked when an image is built; apt checks their
+ * signatures.
+ */
 export function loaderPackages(distribution: Distribution): readonly string[] {
   return [...new Set(files[distribution].map(({ from }) => from))];
 }
@@ -52,13 +67,17 @@ export function isLoaderPackage(name: string): boolean {
 
 const licences = 'LICENSES';
 
-/** Populates loaders/ from the packages in `unpackDirectory`/NAME. Throws `FarmError` `image.loader` if a file is missing. */
+/**
+ * Populates loaders/ from the packages in `unpackDirectory`/NAME. Throws `FarmError` `image.loader` if a file is
+ * missing.
+ */
 export function installLoaders(building: string, unpackDirectory: string, distribution: Distribution): void {
   const loaders = join(building, 'loaders');
   mkdirSync(join(loaders, licences), { recursive: true });
   for (const { from, path, name } of files[distribution]) copy(unpackDirectory, from, path, join(loaders, name));
   // Most loaders are GPL, so the licence must ship with them.
-  for (const name of loaderPackages(distribution)) copy(unpackDirectory, name, `usr/share/doc/${name}/copyright`, join(loaders, licences, name));
+  for (const name of loaderPackages(distribution))
+    copy(unpackDirectory, name, `usr/share/doc/${name}/copyright`, join(loaders, licences, name));
   writeNbi(join(loaders, 'memtest'), undefined, '', join(loaders, 'memtest.nbi'));
 }
 
@@ -85,7 +104,10 @@ function resolveInPackage(top: string, path: string): string {
 /** Not node-specific: without a root on the command line, the initramfs gets it from DHCP. */
 const genericCommandLine = 'console=ttyS0,115200 console=tty0';
 
-/** Writes kernel.nbi from the kernel and initramfs in `building`. Throws `FarmError` `image.kernel` for a kernel that does not fit in such a file. */
+/**
+ * Writes kernel.nbi from the kernel and initramfs in `building`. Throws `FarmError` `image.kernel` for a kernel that
+ * does not fit in such a file.
+ */
 export function writeNetBootImage(building: string): void {
   writeNbi(join(building, 'kernel'), join(building, 'initramfs'), genericCommandLine, join(building, 'kernel.nbi'));
 }
@@ -94,11 +116,30 @@ function writeNbi(kernelPath: string, initramfsPath: string | undefined, command
   const kernel = readFileSync(kernelPath);
   const initramfs = initramfsPath === undefined ? Buffer.alloc(0) : readFileSync(initramfsPath);
   try {
-    const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(kernel, kernel.length, initramfs.length, commandLine);
-    writeFileSync(to, Buffer.concat([head, kernel.subarray(kernelFrom), Buffer.alloc(kernelPadding), initramfs, Buffer.alloc(initramfsPadding)]));
+    const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(
+      kernel,
+      kernel.length,
+      initramfs.length,
+      commandLine,
+    );
+    writeFileSync(
+      to,
+      Buffer.concat([
+        head,
+        kernel.subarray(kernelFrom),
+        Buffer.alloc(kernelPadding),
+        initramfs,
+        Buffer.alloc(initramfsPadding),
+      ]),
+    );
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new FarmError('image.kernel', `no net boot image can be made of ${kernelPath}: ${error.message}`, 'name another kernel in the recipe', error);
+    throw new FarmError(
+      'image.kernel',
+      `no net boot image can be made of ${kernelPath}: ${error.message}`,
+      'name another kernel in the recipe',
+      error,
+    );
   }
 }
 

@@ -17,17 +17,28 @@ const directory = 'kernel/x86/microcode';
 export function microcodeArchive(firmwareDirectory: string, epoch: number): Buffer {
   const present = firmwareIn(firmwareDirectory).sort();
   const files = Object.entries(vendorFiles).flatMap(([vendor, pattern]): CpioEntry[] => {
-    const updates = present.filter((path) => pattern.test(path)).map((path) => readFileSync(join(firmwareDirectory, path)));
+    const updates = present
+      .filter((path) => pattern.test(path))
+      .map((path) => readFileSync(join(firmwareDirectory, path)));
     // An update for several CPU models is installed under the name of each.
-    const data = Buffer.concat(updates.filter((update, index) => updates.findIndex((other) => other.equals(update)) === index));
+    const data = Buffer.concat(
+      updates.filter((update, index) => updates.findIndex((other) => other.equals(update)) === index),
+    );
     return data.length === 0 ? [] : [{ path: `${directory}/${vendor}.bin`, mode: 0o644, kind: 'file', data }];
   });
   if (files.length === 0) return Buffer.alloc(0);
-  const parents = ['kernel', 'kernel/x86', directory].map((path): CpioEntry => ({ path, mode: 0o755, kind: 'directory' }));
+  const parents = ['kernel', 'kernel/x86', directory].map(
+    (path): CpioEntry => ({ path, mode: 0o755, kind: 'directory' }),
+  );
   // Intel's CPUs need an update at a multiple of 16 bytes, and the kernel passes it where it lies. An empty file just
   // before it moves it there by the length of its name.
   for (const padding of ['', '....', '........', '............']) {
-    const spacer: CpioEntry = { path: `${directory}/Filler${padding}`, mode: 0o644, kind: 'file', data: Buffer.alloc(0) };
+    const spacer: CpioEntry = {
+      path: `${directory}/Filler${padding}`,
+      mode: 0o644,
+      kind: 'file',
+      data: Buffer.alloc(0),
+    };
     const archive = encodeCpio([...parents, spacer, ...files], epoch);
     const intel = cpioFile(archive, `${directory}/GenuineIntel.bin`);
     if (intel === undefined || (intel.byteOffset - archive.byteOffset) % 16 === 0) return archive;

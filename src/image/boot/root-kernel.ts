@@ -1,7 +1,7 @@
 // Finds the kernels of a root, wherever its distribution puts them, and the modules of each.
 import { closeSync, openSync, readSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
-import { resolveFileInRoot, type RootFiles } from '../root/links.ts';
+import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
 
 export interface RootKernel {
   readonly release: string;
@@ -13,9 +13,11 @@ export interface RootKernel {
 
 /** In order of preference. `release` is captured where the path contains it. */
 const kernelPathPatterns: readonly RegExp[] = [
-  /^boot\/(?:vmlinuz|kernel)-(?<release>[^/]+)$/, // Debian, Ubuntu, Fedora, Rocky; Alpine (lts) and Arch (linux) use the flavour instead
+  // Debian, Ubuntu, Fedora, Rocky; Alpine (lts) and Arch (linux) use the flavour instead.
+  /^boot\/(?:vmlinuz|kernel)-(?<release>[^/]+)$/,
   /^boot\/[^/]+\/(?<release>[^/]+)\/linux$/, // kernel-install(8) with entries of the Boot Loader Specification
-  /^(?:usr\/)?lib\/modules\/(?<release>[^/]+)\/vmlinuz$/, // the package's own copy in Fedora, Rocky, openSUSE and Arch, also in a container
+  // The package's own copy in Fedora, Rocky, openSUSE and Arch, also in a container.
+  /^(?:usr\/)?lib\/modules\/(?<release>[^/]+)\/vmlinuz$/,
   /^boot\/(?:vmlinuz|bzImage|kernel)$/,
 ];
 
@@ -29,7 +31,9 @@ type ReleaseOf = (path: string) => string | undefined;
 /** Returns the requested or newest kernel that has modules. Throws `FarmError` `image.kernel`. */
 export function chooseKernel(files: RootFiles, wanted: string | undefined, releaseOf: ReleaseOf): RootKernel {
   const kernels = kernelsIn(files, releaseOf);
-  const newestFirst = kernels.flatMap(({ modules, ...kernel }) => (modules === undefined ? [] : [{ ...kernel, modules }]));
+  const newestFirst = kernels.flatMap(({ modules, ...kernel }) =>
+    modules === undefined ? [] : [{ ...kernel, modules }],
+  );
   newestFirst.sort((a, b) => b.release.localeCompare(a.release, 'en', { numeric: true }));
   const chosen = newestFirst.find(({ release }) => wanted === undefined || release === wanted);
   if (chosen !== undefined) return chosen;
@@ -47,22 +51,33 @@ export function chooseKernel(files: RootFiles, wanted: string | undefined, relea
 }
 
 /** Lists each release once, at its preferred path. */
-function kernelsIn(files: RootFiles, releaseOf: ReleaseOf): readonly (Omit<RootKernel, 'modules'> & { readonly modules: string | undefined })[] {
+function kernelsIn(
+  files: RootFiles,
+  releaseOf: ReleaseOf,
+): readonly (Omit<RootKernel, 'modules'> & { readonly modules: string | undefined })[] {
   const paths = [...files].filter(([path, { kind }]) => kind === 'file' && isKernelPath(path)).map(([path]) => path);
-  const found = kernelPathPatterns.flatMap((pattern) => paths.flatMap((path) => (pattern.test(path) ? [{ path, named: pattern.exec(path)?.groups?.['release'] }] : [])));
+  const found = kernelPathPatterns.flatMap((pattern) =>
+    paths.flatMap((path) => (pattern.test(path) ? [{ path, named: pattern.exec(path)?.groups?.['release'] }] : [])),
+  );
   const kernels = new Map<string, Omit<RootKernel, 'modules'> & { readonly modules: string | undefined }>();
   for (const { path, named } of found) {
     const release = named !== undefined && modulesOf(files, named) !== undefined ? named : (releaseOf(path) ?? named);
-    if (release !== undefined && !kernels.has(release)) kernels.set(release, { release, path, modules: modulesOf(files, release) });
+    if (release !== undefined && !kernels.has(release))
+      kernels.set(release, { release, path, modules: modulesOf(files, release) });
   }
   return [...kernels.values()];
 }
 
 function modulesOf(files: RootFiles, release: string): string | undefined {
-  return [`usr/lib/modules/${release}`, `lib/modules/${release}`].find((path) => files.get(`${path}/modules.dep`)?.kind === 'file');
+  return [`usr/lib/modules/${release}`, `lib/modules/${release}`].find(
+    (path) => files.get(`${path}/modules.dep`)?.kind === 'file',
+  );
 }
 
-/** Returns the release in the header of a kernel file, as in `uname -r`; undefined if there is none (Linux/x86 boot protocol, kernel_version). */
+/**
+ * Returns the release in the header of a kernel file, as in `uname -r`; undefined if there is none (Linux/x86 boot
+ * protocol, kernel_version).
+ */
 export function releaseInKernel(file: string): string | undefined {
   const head = Buffer.alloc(0x8000);
   const fd = openSync(file, 'r');
@@ -77,7 +92,11 @@ export function releaseInKernel(file: string): string | undefined {
 }
 
 /** Returns a resolver from module paths to server files, following symlinks within the root (`weak-updates`). */
-export function moduleFiles(files: RootFiles, rootDirectory: string, modules: string): (path: string) => string | undefined {
+export function moduleFiles(
+  files: RootFiles,
+  rootDirectory: string,
+  modules: string,
+): (path: string) => string | undefined {
   return (path) => {
     const found = resolveFileInRoot(files, `${modules}/${path}`);
     return found === undefined ? undefined : `${rootDirectory}/${found}`;

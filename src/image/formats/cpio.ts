@@ -13,7 +13,13 @@ export type CpioEntry = {
   | { readonly kind: 'character' | 'block'; readonly major: number; readonly minor: number }
 );
 
-const typeBits = { file: 0o100000, directory: 0o040000, symlink: 0o120000, character: 0o020000, block: 0o060000 } as const;
+const typeBits = {
+  file: 0o100000,
+  directory: 0o040000,
+  symlink: 0o120000,
+  character: 0o020000,
+  block: 0o060000,
+} as const;
 
 const magic = '070701';
 
@@ -22,7 +28,10 @@ const maxFileBytes = 0xffff_ffff;
 /** Block size of GNU cpio, so that archives can be compared; nothing else needs it. */
 const archiveBlock = 512;
 
-/** Builds a reproducible archive: sorted, owned by root, sequential inodes, fixed `mtime` (seconds). Throws `FarmError` `initramfs.entry` for entries that the format or kernel cannot handle. */
+/**
+ * Builds a reproducible archive: sorted, owned by root, sequential inodes, fixed `mtime` (seconds). Throws `FarmError`
+ * `initramfs.entry` for entries that the format or kernel cannot handle.
+ */
 export function encodeCpio(entries: Iterable<CpioEntry>, mtime = 0): Buffer {
   const sorted = [...entries].sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : 0));
   const directories = new Set<string>(['']);
@@ -32,10 +41,27 @@ export function encodeCpio(entries: Iterable<CpioEntry>, mtime = 0): Buffer {
   for (const entry of sorted) {
     check(entry, previous, directories);
     if (entry.kind === 'directory') directories.add(entry.path);
-    const data = entry.kind === 'file' ? entry.data : entry.kind === 'symlink' ? Buffer.from(entry.target, 'latin1') : new Uint8Array();
+    const data =
+      entry.kind === 'file'
+        ? entry.data
+        : entry.kind === 'symlink'
+          ? Buffer.from(entry.target, 'latin1')
+          : new Uint8Array();
     const links = entry.kind === 'directory' ? 2 : 1;
     const device = entry.kind === 'character' || entry.kind === 'block' ? entry : { major: 0, minor: 0 };
-    const head = [inode, typeBits[entry.kind] | entry.mode, 0, 0, links, mtime, data.length, 0, 0, device.major, device.minor];
+    const head = [
+      inode,
+      typeBits[entry.kind] | entry.mode,
+      0,
+      0,
+      links,
+      mtime,
+      data.length,
+      0,
+      0,
+      device.major,
+      device.minor,
+    ];
     pushRecord(parts, head, entry.path, data);
     previous = entry.path;
     inode += 1;
@@ -50,7 +76,10 @@ export function encodeCpio(entries: Iterable<CpioEntry>, mtime = 0): Buffer {
 export function cpioFile(archive: Buffer, path: string): Buffer | undefined {
   for (let at = 0; archive.toString('latin1', at, at + magic.length) === magic; ) {
     const field = (index: number): number =>
-      Number.parseInt(archive.toString('latin1', at + magic.length + 8 * index, at + magic.length + 8 * (index + 1)), 16);
+      Number.parseInt(
+        archive.toString('latin1', at + magic.length + 8 * index, at + magic.length + 8 * (index + 1)),
+        16,
+      );
     const [size, nameLength] = [field(6), field(11)];
     const name = at + magic.length + 8 * 13;
     const data = Math.ceil((name + nameLength) / 4) * 4;
@@ -67,7 +96,10 @@ export function afterCpio(bytes: Buffer): Buffer {
   return bytes.subarray(Math.ceil((trailer.byteOffset - bytes.byteOffset) / archiveBlock) * archiveBlock);
 }
 
-/** Appends a record: magic, the fields, the name's length, a checksum that newc leaves 0, the name, the data; name and data are padded to four bytes. */
+/**
+ * Appends a record: magic, the fields, the name's length, a checksum that newc leaves 0, the name, the data; name and
+ * data are padded to four bytes.
+ */
 function pushRecord(parts: Uint8Array[], fields: readonly number[], path: string, data: Uint8Array): void {
   const name = Buffer.from(`${path}\0`, 'latin1');
   const hex = [...fields, name.length, 0].map((field) => field.toString(16).toUpperCase().padStart(8, '0')).join('');
@@ -77,7 +109,12 @@ function pushRecord(parts: Uint8Array[], fields: readonly number[], path: string
 
 function check(entry: CpioEntry, previous: string | undefined, directories: ReadonlySet<string>): void {
   const { path } = entry;
-  if (path === '' || path === 'TRAILER!!!' || path.includes('\0') || path.split('/').some((part) => part === '' || part === '.' || part === '..')) {
+  if (
+    path === '' ||
+    path === 'TRAILER!!!' ||
+    path.includes('\0') ||
+    path.split('/').some((part) => part === '' || part === '.' || part === '..')
+  ) {
     throw new FarmError('initramfs.entry', `"${path}" cannot be a path in an initramfs`);
   }
   if (path === previous) throw new FarmError('initramfs.entry', `${path} is twice in the initramfs`);
@@ -86,6 +123,9 @@ function check(entry: CpioEntry, previous: string | undefined, directories: Read
     throw new FarmError('initramfs.entry', `${path} has no directory to be in, so the kernel would leave it out`);
   }
   if (entry.kind === 'file' && entry.data.length > maxFileBytes) {
-    throw new FarmError('initramfs.entry', `${path} is ${entry.data.length} bytes; the cpio format of an initramfs takes less than 4 GiB`);
+    throw new FarmError(
+      'initramfs.entry',
+      `${path} is ${entry.data.length} bytes; the cpio format of an initramfs takes less than 4 GiB`,
+    );
   }
 }

@@ -28,12 +28,28 @@ interface ModuleClass {
 /** Classes that a recipe may list under `modules`. */
 export const moduleClasses = {
   /** Wired NICs and the PHY drivers they load on demand. */
-  ethernet: { directories: ['kernel/drivers/net/ethernet', 'kernel/drivers/net/phy', 'kernel/drivers/net/mdio'], optional: [], required: ['af_packet'] },
+  ethernet: {
+    directories: ['kernel/drivers/net/ethernet', 'kernel/drivers/net/phy', 'kernel/drivers/net/mdio'],
+    optional: [],
+    required: ['af_packet'],
+  },
   /** Virtual NICs: KVM, VMware, Hyper-V, Xen. */
-  virtual: { directories: [], optional: ['virtio_mmio', 'vmxnet3', 'hv_netvsc', 'pci_hyperv', 'xen_netfront'], required: ['virtio_pci', 'virtio_net'] },
-  'usb-ethernet': { directories: ['kernel/drivers/net/usb'], optional: ['xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'], required: ['usbcore'] },
+  virtual: {
+    directories: [],
+    optional: ['virtio_mmio', 'vmxnet3', 'hv_netvsc', 'pci_hyperv', 'xen_netfront'],
+    required: ['virtio_pci', 'virtio_net'],
+  },
+  'usb-ethernet': {
+    directories: ['kernel/drivers/net/usb'],
+    optional: ['xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'],
+    required: ['usbcore'],
+  },
   /** Keyboards, for the shell on the console. */
-  keyboard: { directories: [], optional: ['i8042', 'atkbd', 'hid_generic', 'usbhid', 'xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'], required: [] },
+  keyboard: {
+    directories: [],
+    optional: ['i8042', 'atkbd', 'hid_generic', 'usbhid', 'xhci_pci', 'ehci_pci', 'ohci_pci', 'uhci_hcd'],
+    required: [],
+  },
   nfs: { directories: [], optional: [], required: ['nfs', 'nfsv3', 'sunrpc'] },
   overlay: { directories: [], optional: [], required: ['overlay'] },
   squashfs: { directories: [], optional: [], required: ['squashfs', 'loop'] },
@@ -74,8 +90,15 @@ export function moduleName(path: string): string {
     .replaceAll('-', '_');
 }
 
-/** Reads modules.dep, modules.builtin, modules.softdep and modules.alias. Unknown lines are ignored, as modprobe does. */
-export function readModuleIndex(files: { readonly dep: string; readonly builtin: string; readonly softdep: string; readonly alias: string }): ModuleIndex {
+/**
+ * Reads modules.dep, modules.builtin, modules.softdep and modules.alias. Unknown lines are ignored, as modprobe does.
+ */
+export function readModuleIndex(files: {
+  readonly dep: string;
+  readonly builtin: string;
+  readonly softdep: string;
+  readonly alias: string;
+}): ModuleIndex {
   const needs = new Map<string, readonly string[]>();
   for (const line of files.dep.split('\n')) {
     const colon = line.indexOf(':');
@@ -110,7 +133,11 @@ export function readModuleIndex(files: { readonly dep: string; readonly builtin:
 export function withoutMissingModules(index: ModuleIndex, isMissing: (path: string) => boolean): ModuleIndex {
   const lost = new Set([...index.needs.keys()].filter(isMissing));
   if (lost.size === 0) return index;
-  const needs = new Map([...index.needs].flatMap(([path, wanted]) => (lost.has(path) ? [] : [[path, wanted.filter((each) => !lost.has(each))] as const])));
+  const needs = new Map(
+    [...index.needs].flatMap(([path, wanted]) =>
+      lost.has(path) ? [] : [[path, wanted.filter((each) => !lost.has(each))] as const],
+    ),
+  );
   return { ...index, needs, paths: new Map([...index.paths].filter(([, path]) => !lost.has(path))) };
 }
 
@@ -119,8 +146,8 @@ function splitWords(text: string): string[] {
 }
 
 /**
- * Returns the paths of all modules of the chosen classes with everything they need, sorted. Throws `FarmError` `image.module` if the kernel lacks a required
- * one.
+ * Returns the paths of all modules of the chosen classes with everything they need, sorted. Throws `FarmError`
+ * `image.module` if the kernel lacks a required one.
  */
 export function selectModules(index: ModuleIndex, choice: ModuleChoice): string[] {
   if (choice === 'all') return [...index.needs.keys()].sort();
@@ -145,12 +172,19 @@ function membersOf(index: ModuleIndex, name: ModuleClassName): string[] {
       'take a kernel with all of its modules: another package in the recipe, or in the root such as kernel-modules',
     );
   }
-  const below = [...index.needs.keys()].filter((path) => directories.some((directory) => path.startsWith(`${directory}/`)));
-  const prefixed = [...index.paths].filter(([module]) => prefixes.some((prefix) => module.startsWith(prefix))).map(([, path]) => path);
+  const below = [...index.needs.keys()].filter((path) =>
+    directories.some((directory) => path.startsWith(`${directory}/`)),
+  );
+  const prefixed = [...index.paths]
+    .filter(([module]) => prefixes.some((prefix) => module.startsWith(prefix)))
+    .map(([, path]) => path);
   return [...below, ...prefixed, ...[...optional, ...required].flatMap((module) => pathOf(index, module))];
 }
 
-/** Returns the modules that a soft dependency names. It may be an alias: `crc32c` stands for crc32c_generic and crc32c_intel (modprobe.d(5)). */
+/**
+ * Returns the modules that a soft dependency names. It may be an alias: `crc32c` stands for crc32c_generic and
+ * crc32c_intel (modprobe.d(5)).
+ */
 function providersOf(index: ModuleIndex, name: string): string[] {
   const aliased = index.aliases.filter(([alias]) => alias.replaceAll('-', '_') === name).map(([, module]) => module);
   return [name, ...aliased].flatMap((module) => pathOf(index, module));
@@ -168,7 +202,11 @@ export function plainModulePath(path: string): string {
 
 /** Formats modules.dep for the chosen modules, which already include their dependencies. */
 export function formatModulesDep(index: ModuleIndex, chosen: readonly string[]): string {
-  return chosen.map((path) => `${[`${plainModulePath(path)}:`, ...(index.needs.get(path) ?? []).map(plainModulePath)].join(' ')}\n`).join('');
+  return chosen
+    .map(
+      (path) => `${[`${plainModulePath(path)}:`, ...(index.needs.get(path) ?? []).map(plainModulePath)].join(' ')}\n`,
+    )
+    .join('');
 }
 
 /** Writes modules.alias for the chosen modules alone. */

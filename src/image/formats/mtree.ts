@@ -29,7 +29,9 @@ export function formatMtree(entries: Iterable<ManifestEntry>): Buffer {
   const sorted = [...entries].sort((a, b) => comparePaths(a.path, b.path));
   const names = new Map<number, number>();
   for (const { inode } of sorted) if (inode !== undefined) names.set(inode, (names.get(inode) ?? 0) + 1);
-  const lines = sorted.map((entry) => formatEntry(entry, entry.inode === undefined ? 1 : (names.get(entry.inode) ?? 1)));
+  const lines = sorted.map((entry) =>
+    formatEntry(entry, entry.inode === undefined ? 1 : (names.get(entry.inode) ?? 1)),
+  );
   return Buffer.from(`#mtree\n${lines.join('')}`, 'latin1');
 }
 
@@ -71,7 +73,8 @@ export function parseMtree(bytes: Buffer): ManifestEntry[] {
     const [name, ...words] = line.split(/[ \t\r]+/).filter((word) => word !== '');
     if (name === '/set') for (const [key, value] of words.map(splitWord)) defaults.set(key, value);
     else if (name === '/unset') for (const word of words) defaults.delete(word);
-    else if (name !== undefined && !name.startsWith('#')) entries.push(parseEntry(name, new Map([...defaults, ...words.map(splitWord)]), offset));
+    else if (name !== undefined && !name.startsWith('#'))
+      entries.push(parseEntry(name, new Map([...defaults, ...words.map(splitWord)]), offset));
     offset += line.length + 1;
   }
   return entries;
@@ -86,7 +89,8 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
   const kind = kinds.get(values.get('type') ?? '');
   if (kind === undefined) throw new WireError('mtree.entry', offset, `${name} has no known type`);
   const link = values.get('link');
-  if ((kind === 'symlink') !== (link !== undefined)) throw new WireError('mtree.entry', offset, `${name}: a link, and nothing else, has link=`);
+  if ((kind === 'symlink') !== (link !== undefined))
+    throw new WireError('mtree.entry', offset, `${name}: a link, and nothing else, has link=`);
   const target = link === undefined ? undefined : unescapeBytes(link, offset);
   return {
     path: readPath(name, offset),
@@ -94,7 +98,8 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
     mode: parseNumber(values.get('mode'), 8, 0o7777, offset),
     uid: parseNumber(values.get('uid'), 10, 0xffff_ffff, offset),
     gid: parseNumber(values.get('gid'), 10, 0xffff_ffff, offset),
-    size: kind === 'file' ? parseNumber(values.get('size'), 10, Number.MAX_SAFE_INTEGER, offset) : (target?.length ?? 0),
+    size:
+      kind === 'file' ? parseNumber(values.get('size'), 10, Number.MAX_SAFE_INTEGER, offset) : (target?.length ?? 0),
     mtime: readTime(values.get('time'), offset),
     target,
     device: kind === 'block' || kind === 'character' ? readDevice(values.get('device'), offset) : undefined,
@@ -107,14 +112,17 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
 function readPath(name: string, offset: number): string {
   if (name === '.') return name;
   const path = unescapeBytes(name.startsWith('./') ? name.slice(2) : name, offset);
-  const isValid = name.includes('/') && path.split('/').every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
+  const isValid =
+    name.includes('/') &&
+    path.split('/').every((part) => part !== '' && part !== '.' && part !== '..' && !part.includes('\0'));
   if (!isValid) throw new WireError('mtree.entry', offset, `"${name}" is not a path from the root`);
   return path;
 }
 
 function unescapeBytes(text: string, offset: number): string {
   return text.replace(/\\(.{0,3})/g, (_escape, digits: string) => {
-    if (!/^[0-3][0-7]{2}$/.test(digits)) throw new WireError('mtree.escape', offset, `"\\${digits}" is not an octal escape`);
+    if (!/^[0-3][0-7]{2}$/.test(digits))
+      throw new WireError('mtree.escape', offset, `"\\${digits}" is not an octal escape`);
     return String.fromCharCode(Number.parseInt(digits, 8));
   });
 }

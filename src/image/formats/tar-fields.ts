@@ -92,7 +92,10 @@ export function cString(bytes: Buffer): string {
   return bytes.toString('latin1', 0, end < 0 ? undefined : end);
 }
 
-/** Reads octal digits, or with the first bit set a big-endian two's complement number, as GNU writes larger numbers. Throws `tar.number`. */
+/**
+ * Reads octal digits, or with the first bit set a big-endian two's complement number, as GNU writes larger numbers.
+ * Throws `tar.number`.
+ */
 export function numeric(header: Buffer, at: number, length: number, offset: number): number {
   const field = header.subarray(at, at + length);
   if ((field.readUInt8(0) & 0x80) !== 0) {
@@ -101,18 +104,23 @@ export function numeric(header: Buffer, at: number, length: number, offset: numb
     throw new WireError('tar.number', offset + at, 'a number of more than 53 bits');
   }
   const digits = cString(field).trim();
-  if (!/^[0-7]*$/.test(digits)) throw new WireError('tar.number', offset + at, `${JSON.stringify(digits)} is not an octal number`);
+  if (!/^[0-7]*$/.test(digits))
+    throw new WireError('tar.number', offset + at, `${JSON.stringify(digits)} is not an octal number`);
   return digits === '' ? 0 : Number.parseInt(digits, 8);
 }
 
 /** Reads a number of a pax record. Throws `tar.number`. */
 export function paxNumber(text: string | undefined, offset: number): number {
   const value = /^\d{1,16}$/.test(text ?? '') ? Number(text) : Number.NaN;
-  if (!Number.isSafeInteger(value)) throw new WireError('tar.number', offset, `${JSON.stringify(text ?? '')} is not a number`);
+  if (!Number.isSafeInteger(value))
+    throw new WireError('tar.number', offset, `${JSON.stringify(text ?? '')} is not a number`);
   return value;
 }
 
-/** Reads records `LENGTH KEY=VALUE\n`, one character a byte. Records of GNU's sparse format 0.0 are returned as those of 0.1. Throws `tar.pax`. */
+/**
+ * Reads records `LENGTH KEY=VALUE\n`, one character a byte. Records of GNU's sparse format 0.0 are returned as those of
+ * 0.1. Throws `tar.pax`.
+ */
 export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
   const records = new Map<string, string>();
   const map: string[] = [];
@@ -121,7 +129,13 @@ export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
     const digits = bytes.toString('latin1', at, Math.max(blank, at));
     const length = /^\d{1,7}$/.test(digits) ? Number(digits) : 0;
     const equals = bytes.indexOf(0x3d, blank);
-    if (length === 0 || at + length > bytes.length || equals < 0 || equals >= at + length || bytes[at + length - 1] !== 0x0a) {
+    if (
+      length === 0 ||
+      at + length > bytes.length ||
+      equals < 0 ||
+      equals >= at + length ||
+      bytes[at + length - 1] !== 0x0a
+    ) {
       throw new WireError('tar.pax', offset + blockBytes + at, 'a malformed pax record');
     }
     const key = bytes.toString('latin1', blank + 1, equals);
@@ -142,5 +156,7 @@ export function paxTime(text: string | undefined, offset: number): Timestamp | u
   const nanoseconds = Number((match[3] ?? '').slice(0, 9).padEnd(9, '0'));
   const seconds = Number(match[2]);
   if (match[1] === '') return { seconds, nanoseconds };
-  return nanoseconds === 0 ? { seconds: 0 - seconds, nanoseconds: 0 } : { seconds: -seconds - 1, nanoseconds: 1_000_000_000 - nanoseconds };
+  return nanoseconds === 0
+    ? { seconds: 0 - seconds, nanoseconds: 0 }
+    : { seconds: -seconds - 1, nanoseconds: 1_000_000_000 - nanoseconds };
 }

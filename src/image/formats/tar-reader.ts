@@ -3,7 +3,7 @@ import { WireError } from '../../base/errors.ts';
 import type { Device, Timestamp } from '../../tree/tree.ts';
 import type { ExtendedAttributes } from './extended-attributes.ts';
 import type { TarEntry } from './tar.ts';
-import { BlockReader, blockBytes, cString, numeric, paxRecords, paxTime, paxNumber } from './tar-fields.ts';
+import { BlockReader, blockBytes, cString, numeric, paxNumber, paxRecords, paxTime } from './tar-fields.ts';
 import { readSegments, sparseMap, sparseSegments } from './tar-sparse.ts';
 
 /** A member of an archive. Paths, targets and names are bytes, one character each. */
@@ -55,7 +55,10 @@ interface ExtendedHeader {
 
 const emptyExtendedHeader: ExtendedHeader = { records: new Map(), path: undefined, target: undefined };
 
-/** Yields members in order without buffering their content. Tolerates a missing end-of-archive marker and always closes the source. Throws `WireError` (`tar.*`) with the archive offset. */
+/**
+ * Yields members in order without buffering their content. Tolerates a missing end-of-archive marker and always closes
+ * the source. Throws `WireError` (`tar.*`) with the archive offset.
+ */
 export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerator<StreamedMember> {
   const blocks = new BlockReader(source);
   try {
@@ -106,15 +109,28 @@ async function* streamMember(
     map = await readSegments(blocks, undefined, offset);
     left -= blocks.offset - from;
   }
-  const { path, size } = map === undefined ? { path: member.path, size: stored } : sparseNames(member, header, flag, records, offset);
+  const { path, size } =
+    map === undefined ? { path: member.path, size: stored } : sparseNames(member, header, flag, records, offset);
   const pieces = sparseSegments(map, size, left, offset);
   const end = blocks.offset + padded(left);
-  yield { ...member, path, size, content: blocks.chunks(pieces, end), at: map === undefined ? blocks.offset : undefined };
+  yield {
+    ...member,
+    path,
+    size,
+    content: blocks.chunks(pieces, end),
+    at: map === undefined ? blocks.offset : undefined,
+  };
   await blocks.skip(end - blocks.offset);
 }
 
 /** Returns a sparse file's real name and size, which may differ from its header. */
-function sparseNames(member: TarMember, header: Buffer, flag: string, records: ReadonlyMap<string, string>, offset: number) {
+function sparseNames(
+  member: TarMember,
+  header: Buffer,
+  flag: string,
+  records: ReadonlyMap<string, string>,
+  offset: number,
+) {
   if (flag === 'S') return { path: member.path, size: numeric(header, 483, 12, offset) };
   const size = records.get('GNU.sparse.realsize') ?? records.get('GNU.sparse.size');
   return { path: records.get('GNU.sparse.name') ?? member.path, size: paxNumber(size, offset) };
@@ -133,12 +149,22 @@ function sizeOf(header: Buffer, records: ReadonlyMap<string, string>, offset: nu
 
 async function body(blocks: BlockReader, size: number, offset: number): Promise<Buffer> {
   if (size < 0 || size > maxExtendedHeaderBytes)
-    throw new WireError('tar.extra', offset, `${size} bytes of names and attributes for one member; at most ${maxExtendedHeaderBytes} are read`);
+    throw new WireError(
+      'tar.extra',
+      offset,
+      `${size} bytes of names and attributes for one member; at most ${maxExtendedHeaderBytes} are read`,
+    );
   const bytes = await blocks.exactly(padded(size));
   return bytes.subarray(0, size);
 }
 
-function addExtra(extra: ExtendedHeader, globals: Map<string, string>, flag: string, bytes: Buffer, offset: number): ExtendedHeader {
+function addExtra(
+  extra: ExtendedHeader,
+  globals: Map<string, string>,
+  flag: string,
+  bytes: Buffer,
+  offset: number,
+): ExtendedHeader {
   if (flag === 'L') return { ...extra, path: cString(bytes) };
   if (flag === 'K') return { ...extra, target: cString(bytes) };
   const records = paxRecords(bytes, offset);
@@ -150,13 +176,25 @@ function addExtra(extra: ExtendedHeader, globals: Map<string, string>, flag: str
   return extra;
 }
 
-function readMember(header: Buffer, flag: string, { records, path, target }: ExtendedHeader, offset: number): TarMember {
+function readMember(
+  header: Buffer,
+  flag: string,
+  { records, path, target }: ExtendedHeader,
+  offset: number,
+): TarMember {
   const name = records.get('path') || (path ?? headerPath(header));
   // In archives of V7, a directory is a file whose name ends with a slash.
   const kind = kinds.get(flag) === 'file' && name.endsWith('/') ? 'directory' : kinds.get(flag);
-  if (kind === undefined) throw new WireError('tar.type', offset, `${JSON.stringify(name)} is of type ${JSON.stringify(flag)}, which no root file system has`);
+  if (kind === undefined)
+    throw new WireError(
+      'tar.type',
+      offset,
+      `${JSON.stringify(name)} is of type ${JSON.stringify(flag)}, which no root file system has`,
+    );
   const attributes = new Map<string, Buffer>();
-  for (const [key, value] of records) if (key.startsWith('SCHILY.xattr.')) attributes.set(key.slice('SCHILY.xattr.'.length), Buffer.from(value, 'latin1'));
+  for (const [key, value] of records)
+    if (key.startsWith('SCHILY.xattr.'))
+      attributes.set(key.slice('SCHILY.xattr.'.length), Buffer.from(value, 'latin1'));
   return {
     path: name,
     kind,
@@ -167,7 +205,9 @@ function readMember(header: Buffer, flag: string, { records, path, target }: Ext
     size: 0,
     target: records.get('linkpath') || (target ?? cString(header.subarray(157, 257))),
     device:
-      kind === 'character' || kind === 'block' ? { major: numeric(header, 329, 8, offset), minor: numeric(header, 337, 8, offset) } : { major: 0, minor: 0 },
+      kind === 'character' || kind === 'block'
+        ? { major: numeric(header, 329, 8, offset), minor: numeric(header, 337, 8, offset) }
+        : { major: 0, minor: 0 },
     attributes,
     acl: [...records.keys()].some((key) => key.startsWith('SCHILY.acl.')),
   };
@@ -196,5 +236,6 @@ function verifyChecksum(header: Buffer, offset: number): void {
     signed += header.readInt8(at);
   }
   const recorded = numeric(header, 148, 8, offset);
-  if (recorded !== sum && recorded !== signed) throw new WireError('tar.checksum', offset, 'a header with a wrong checksum');
+  if (recorded !== sum && recorded !== signed)
+    throw new WireError('tar.checksum', offset, 'a header with a wrong checksum');
 }

@@ -1,4 +1,5 @@
-// Writes tar records that mksquashfs(1) and busybox read: POSIX.1-2017 ustar, GNU long names, pax records for attributes.
+// Writes tar records that mksquashfs(1) and busybox read: POSIX.1-2017 ustar, GNU long names, pax records for
+// attributes.
 import type { ExtendedAttributes } from './extended-attributes.ts';
 
 export interface TarEntry {
@@ -19,7 +20,15 @@ export interface TarEntry {
   readonly attributes?: ExtendedAttributes | undefined;
 }
 
-const typeFlags: Readonly<Record<TarEntry['kind'], string>> = { file: '0', link: '1', symlink: '2', character: '3', block: '4', directory: '5', fifo: '6' };
+const typeFlags: Readonly<Record<TarEntry['kind'], string>> = {
+  file: '0',
+  link: '1',
+  symlink: '2',
+  character: '3',
+  block: '4',
+  directory: '5',
+  fifo: '6',
+};
 
 const block = 512;
 /** Size of the header's name field. */
@@ -33,12 +42,17 @@ export function tarPadding(size: number): Buffer {
   return Buffer.alloc(-size & (block - 1));
 }
 
-/** Returns an entry's headers. Long names use the GNU format, the only one busybox reads; attributes use star(1)'s pax records. */
+/**
+ * Returns an entry's headers. Long names use the GNU format, the only one busybox reads; attributes use star(1)'s pax
+ * records.
+ */
 export function tarHead(entry: TarEntry): Buffer {
   const { path, target = '', attributes } = entry;
   const parts: Buffer[] = [];
   if (attributes !== undefined && attributes.size > 0) {
-    const records = [...attributes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, value]) => paxRecord(`SCHILY.xattr.${name}`, value));
+    const records = [...attributes]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([name, value]) => paxRecord(`SCHILY.xattr.${name}`, value));
     parts.push(extra('x', '././@PaxHeader', Buffer.concat(records)));
   }
   if (target.length > maxNameLength) parts.push(extra('K', '././@LongLink', Buffer.from(`${target}\0`, 'latin1')));
@@ -52,7 +66,12 @@ function extra(flag: string, path: string, data: Buffer): Buffer {
   return Buffer.concat([head, data, tarPadding(data.length)]);
 }
 
-function header(entry: Pick<TarEntry, 'mode' | 'uid' | 'gid' | 'mtime' | 'size' | 'device'>, flag: string, path: string, target: string): Buffer {
+function header(
+  entry: Pick<TarEntry, 'mode' | 'uid' | 'gid' | 'mtime' | 'size' | 'device'>,
+  flag: string,
+  path: string,
+  target: string,
+): Buffer {
   const bytes = Buffer.alloc(block);
   bytes.write(path.slice(0, maxNameLength), 0, 'latin1');
   writeNumber(bytes, 100, 8, entry.mode);

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import checkKernel from '../../helpers/image-check-kernel.sh' with { type: 'text' };
@@ -13,13 +13,16 @@ import mergeUsr from '../../helpers/image-merge-usr.sh' with { type: 'text' };
 import unpackKernel from '../../helpers/image-unpack-kernel.sh' with { type: 'text' };
 import { noSuchKernel } from '../boot/kernel-packages.ts';
 import { loaderPackages } from '../boot/loader-packages.ts';
-import { isSystemError, isDiskFullMessage } from '../failure.ts';
+import { isDiskFullMessage, isSystemError } from '../failure.ts';
 import { distributions, hostMirror, sourceLines } from '../mirror.ts';
 import type { Recipe } from '../recipe.ts';
 import { aptFailure } from './apt-failure.ts';
 import { localeArguments } from './locale-arguments.ts';
 
-/** Directory in the tar for files that are not part of the root: the unpacked `kernel/`, `busybox/` and loader packages, and the `packages` list. */
+/**
+ * Directory in the tar for files that are not part of the root: the unpacked `kernel/`, `busybox/` and loader packages,
+ * and the `packages` list.
+ */
 export const stagingDirectoryName = '.farm-build';
 
 /** Prefix of the stderr line in which the hook lists the available kernels. */
@@ -29,22 +32,37 @@ const kernelsMark = 'farm-kernels:';
 const uninteresting = /tempdir|signed-by|chosen format|chroot architecture|running --customize-hook|^(done|success)/;
 
 interface BootstrapOptions {
-  /** mmdebstrap's TMPDIR; needs as much space as the root. Not used in a user namespace, where the files belong to other uids. */
+  /**
+   * mmdebstrap's TMPDIR; needs as much space as the root. Not used in a user namespace, where the files belong to other
+   * uids.
+   */
   readonly temporaryDirectory: string;
   readonly onProgress: (detail: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Runs mmdebstrap and passes its tar to `consume`. Waits for it to exit, even on error or abort. Throws `FarmError` `image.privilege`, `program.missing`, `program.failed`. */
-export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, consume: (tar: Readable) => Promise<T>): Promise<T> {
+/**
+ * Runs mmdebstrap and passes its tar to `consume`. Waits for it to exit, even on error or abort. Throws `FarmError`
+ * `image.privilege`, `program.missing`, `program.failed`.
+ */
+export async function bootstrap<T>(
+  recipe: Recipe,
+  options: BootstrapOptions,
+  consume: (tar: Readable) => Promise<T>,
+): Promise<T> {
   await run('mmdebstrap', ['--version'], { signal: options.signal });
-  if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal }); // part of kmod, which a root of busybox does not have
+  // Part of kmod, which a root of busybox does not have.
+  if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });
   const mode = await chooseMode();
   const args = bootstrapArguments(recipe, mode);
   const temporary = mode === 'root' ? { TMPDIR: options.temporaryDirectory } : {};
   options.signal.throwIfAborted();
-  // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces (unshare mode already has them). `detached`, because on failure it sends SIGHUP to its process group.
-  const command = mode === 'root' ? ['unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'mmdebstrap'] : ['mmdebstrap'];
+  // As root, an interrupted mmdebstrap leaks mounts of /dev/shm, /sys and others, so give it private namespaces
+  // (unshare mode already has them). `detached`, because on failure it sends SIGHUP to its process group.
+  const command =
+    mode === 'root'
+      ? ['unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'mmdebstrap']
+      : ['mmdebstrap'];
   const child = spawn(command[0] ?? '', [...command.slice(1), ...args], {
     env: { ...process.env, ...temporary, SOURCE_DATE_EPOCH: String(recipe.epoch), LC_ALL: 'C.UTF-8' },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -52,7 +70,8 @@ export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, co
   });
   // SIGKILL is safe when all its files are in our directory; otherwise let it clean up.
   const stop = (): void => {
-    if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) process.kill(-child.pid, mode === 'root' ? 'SIGKILL' : 'SIGTERM');
+    if (child.pid !== undefined && child.exitCode === null && child.signalCode === null)
+      process.kill(-child.pid, mode === 'root' ? 'SIGKILL' : 'SIGTERM');
   };
   options.signal.addEventListener('abort', stop, { once: true });
   const stderrLines: string[] = [];
@@ -60,7 +79,11 @@ export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, co
   let isFull = false;
   let lastOutputAt = performance.now();
   const diskCheckTimer = setInterval(() => {
-    if (performance.now() - lastOutputAt < maxSilenceMs || hasFreeSpace(mode === 'root' ? options.temporaryDirectory : tmpdir())) return;
+    if (
+      performance.now() - lastOutputAt < maxSilenceMs ||
+      hasFreeSpace(mode === 'root' ? options.temporaryDirectory : tmpdir())
+    )
+      return;
     isFull = true;
     stop();
   }, diskCheckIntervalMs);
@@ -90,8 +113,10 @@ export async function bootstrap<T>(recipe: Recipe, options: BootstrapOptions, co
   options.signal.throwIfAborted();
   if (status.status === 'rejected') throw status.reason;
   // A malformed tar may only be a symptom of mmdebstrap failing, but our own errors are the cause.
-  if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason))) throw result.reason;
-  if (status.value !== '0') throw failure(recipe, args, status.value, isFull ? [...stderrLines, 'No space left on device'] : stderrLines);
+  if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason)))
+    throw result.reason;
+  if (status.value !== '0')
+    throw failure(recipe, args, status.value, isFull ? [...stderrLines, 'No space left on device'] : stderrLines);
   if (result.status === 'rejected') throw result.reason;
   return result.value;
 }
@@ -101,7 +126,14 @@ function failure(recipe: Recipe, args: readonly string[], status: string, stderr
   if (kernels !== undefined) return noSuchKernel(recipe.suite, recipe.kernel, kernels.trim().split(' '));
   const known = stderrLines.some(isDiskFullMessage) ? undefined : aptFailure(stderrLines, recipe.suite);
   const call = args.filter((arg) => !arg.includes('\n')).join(' ');
-  return known ?? new FarmError('program.failed', `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`, `the call was: mmdebstrap ${call}`);
+  return (
+    known ??
+    new FarmError(
+      'program.failed',
+      `mmdebstrap exited with ${status}:\n  ${stderrLines.join('\n  ')}`,
+      `the call was: mmdebstrap ${call}`,
+    )
+  );
 }
 
 /** Check the disk after this long without output: apt-get 2.6 can deadlock with its methods when it is full. */

@@ -1,4 +1,5 @@
-// Builds a node image from a recipe and publishes it as a new version: root, manifest, squashfs, kernel, initramfs and boot loaders.
+// Builds a node image from a recipe and publishes it as a new version: root, manifest, squashfs, kernel, initramfs and
+// boot loaders.
 import type { KeyObject } from 'node:crypto';
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,9 +7,9 @@ import { FarmError } from '../../base/errors.ts';
 import { addBusyboxRoot, isExcludedFromBusyboxRoot } from '../boot/busybox.ts';
 import { buildInitramfs, kernelRelease } from '../boot/initramfs.ts';
 import { installLoaders, writeNetBootImage } from '../boot/loader-packages.ts';
-import { type BuiltImage, squashfsFile } from '../manifest.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
+import { type BuiltImage, squashfsFile } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
 import { openBuildDirectory, removeTree } from '../publish.ts';
 import { isPackageName, loadRecipe, type Recipe } from '../recipe.ts';
@@ -16,7 +17,7 @@ import { RootWriter } from '../root/root-writer.ts';
 import { packSquashfs, requireSquashTools } from '../root/squash.ts';
 import { unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
-import { stagingDirectoryName, bootstrap } from './bootstrap.ts';
+import { bootstrap, stagingDirectoryName } from './bootstrap.ts';
 import { finalizeImage } from './finalize.ts';
 import { type AgentProgram, buildAgentSnapshot } from './snapshot.ts';
 
@@ -37,13 +38,25 @@ export interface BuildOptions {
   readonly signal: AbortSignal;
 }
 
-const steps = ['[1/5] Install packages', '[2/5] Unpack the root', '[3/5] Pack the root', '[4/5] Build the initramfs', '[5/5] Publish'] as const;
+const steps = [
+  '[1/5] Install packages',
+  '[2/5] Unpack the root',
+  '[3/5] Pack the root',
+  '[4/5] Build the initramfs',
+  '[5/5] Publish',
+] as const;
 
 /** Files that mmdebstrap copies from the build host; a node gets its own from the overlays. */
 const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf']);
 
-/** Builds the image and makes it current. Throws `FarmError` (`recipe.*`, `image.*`, `program.*`, `initramfs.entry`) or the abort reason, leaving the current image unchanged. A partial build is removed, after SIGKILL by the next build. `lacksSnapshot` says why the agent snapshot is missing. */
-export async function buildImage(options: BuildOptions): Promise<BuiltImage & { readonly lacksSnapshot: string | undefined }> {
+/**
+ * Builds the image and makes it current. Throws `FarmError` (`recipe.*`, `image.*`, `program.*`, `initramfs.entry`) or
+ * the abort reason, leaving the current image unchanged. A partial build is removed, after SIGKILL by the next build.
+ * `lacksSnapshot` says why the agent snapshot is missing.
+ */
+export async function buildImage(
+  options: BuildOptions,
+): Promise<BuiltImage & { readonly lacksSnapshot: string | undefined }> {
   const written = withKernel(loadRecipe(options.recipe), options.kernel);
   const recipe = options.complete?.(written) ?? written;
   const imageDirectory = join(resolve(options.imagesDirectory), recipe.name);
@@ -52,7 +65,12 @@ export async function buildImage(options: BuildOptions): Promise<BuiltImage & { 
   try {
     await requireSquashTools();
     onProgress(steps[0]);
-    const { aside, entries, attributes, lostAttributes, bytes } = await makeRoot(recipe, building, onProgress, options.signal);
+    const { aside, entries, attributes, lostAttributes, bytes } = await makeRoot(
+      recipe,
+      building,
+      onProgress,
+      options.signal,
+    );
     onProgress(steps[2]);
     await packSquashfs({
       entries,
@@ -64,9 +82,17 @@ export async function buildImage(options: BuildOptions): Promise<BuiltImage & { 
       signal: options.signal,
     });
     onProgress(steps[3]);
-    const boot = await makeBootFiles(recipe, options.signingKey, building, aside, (detail) => onProgress(steps[3], detail), options.signal);
+    const boot = await makeBootFiles(
+      recipe,
+      options.signingKey,
+      building,
+      aside,
+      (detail) => onProgress(steps[3], detail),
+      options.signal,
+    );
     removeTree(aside);
-    const lacksSnapshot = options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal);
+    const lacksSnapshot =
+      options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal);
     onProgress(steps[4]);
     const about = {
       name: recipe.name,
@@ -79,7 +105,10 @@ export async function buildImage(options: BuildOptions): Promise<BuiltImage & { 
       bootPackages: boot.packages,
       lostAttributes,
     };
-    return { ...(await finalizeImage(building, imageDirectory, about, options.signingKey, options.signal)), lacksSnapshot };
+    return {
+      ...(await finalizeImage(building, imageDirectory, about, options.signingKey, options.signal)),
+      lacksSnapshot,
+    };
   } catch (error) {
     removeTree(building);
     throw translateImageError(error, imageDirectory);
@@ -101,18 +130,28 @@ async function makeRoot(recipe: Recipe, building: string, onProgress: OnProgress
         route: (path) => {
           if (hostFiles.has(path)) return undefined;
           if (path === stagingDirectoryName) return { writer: stagingWriter, path: '.' };
-          if (path.startsWith(`${stagingDirectoryName}/`)) return { writer: stagingWriter, path: path.slice(stagingDirectoryName.length + 1) };
+          if (path.startsWith(`${stagingDirectoryName}/`))
+            return { writer: stagingWriter, path: path.slice(stagingDirectoryName.length + 1) };
           if (recipe.base === 'packages') return { writer: root, path };
-          if (/^usr\/lib\/modules(\/|$)/.test(path)) return { writer: stagingWriter, path: path.slice('usr/lib/'.length) };
+          if (/^usr\/lib\/modules(\/|$)/.test(path))
+            return { writer: stagingWriter, path: path.slice('usr/lib/'.length) };
           return isExcludedFromBusyboxRoot(path) ? undefined : { writer: root, path };
         },
         // About ten updates a second.
-        onEntry: (count) => count % 100 === 0 && onProgress(steps[1], `${count} paths, ${Math.round((root.bytes + stagingWriter.bytes) / 1e6)} MB`),
+        onEntry: (count) =>
+          count % 100 === 0 &&
+          onProgress(steps[1], `${count} paths, ${Math.round((root.bytes + stagingWriter.bytes) / 1e6)} MB`),
       }),
   );
   removeTree(temporaryDirectory);
   if (recipe.base === 'busybox')
-    await addBusyboxRoot(root, busyboxIn(aside), join(aside, 'busybox/usr/share/doc/busybox-static/copyright'), recipe.epoch, signal);
+    await addBusyboxRoot(
+      root,
+      busyboxIn(aside),
+      join(aside, 'busybox/usr/share/doc/busybox-static/copyright'),
+      recipe.epoch,
+      signal,
+    );
   await addRecipeFiles(recipe, root);
   stagingWriter.finish();
   const entries = root.finish();
@@ -146,7 +185,12 @@ async function makeBootFiles(
   const release = kernelRelease(modulesDirectory);
   const bootFiles = join(aside, 'kernel/boot');
   const kernel = readdirSync(bootFiles).find((name) => name.startsWith('vmlinuz-'));
-  if (kernel === undefined) throw new FarmError('image.kernel', `the package that ${recipe.kernel} stands for has no kernel`, 'name another in the recipe');
+  if (kernel === undefined)
+    throw new FarmError(
+      'image.kernel',
+      `the package that ${recipe.kernel} stands for has no kernel`,
+      'name another in the recipe',
+    );
   copyFileSync(join(bootFiles, kernel), join(building, 'kernel'));
   const { bytes, about } = await buildInitramfs({
     moduleFile: (path) => join(modulesDirectory, release, path),
@@ -164,7 +208,9 @@ async function makeBootFiles(
   installLoaders(building, aside, recipe.distribution);
   writeNetBootImage(building);
   const lines = readFileSync(join(aside, 'packages'), 'utf8').trim().split('\n');
-  const packages = lines.map((line) => line.split(' ')).map(([part = '', name = '', version = '']) => ({ part, name, version }));
+  const packages = lines
+    .map((line) => line.split(' '))
+    .map(([part = '', name = '', version = '']) => ({ part, name, version }));
   const image = packages.find(({ part, name }) => part === 'kernel' && name.startsWith('linux-image-'));
   const versions = (chosen: typeof packages) => Object.fromEntries(chosen.map(({ name, version }) => [name, version]));
   return {
@@ -178,9 +224,15 @@ async function makeBootFiles(
 
 /** Returns the path of the unpacked busybox. Debian 12 has it in /bin, where others have an empty directory. */
 function busyboxIn(aside: string): string {
-  const path = ['bin/busybox', 'usr/bin/busybox'].map((each) => join(aside, 'busybox', each)).find((each) => existsSync(each));
+  const path = ['bin/busybox', 'usr/bin/busybox']
+    .map((each) => join(aside, 'busybox', each))
+    .find((each) => existsSync(each));
   if (path === undefined)
-    throw new FarmError('image.busybox', 'the package busybox-static of this release has no /usr/bin/busybox', 'name another suite in the recipe');
+    throw new FarmError(
+      'image.busybox',
+      'the package busybox-static of this release has no /usr/bin/busybox',
+      'name another suite in the recipe',
+    );
   chmodSync(path, 0o755);
   return path;
 }
@@ -189,7 +241,11 @@ function busyboxIn(aside: string): string {
 function withKernel(recipe: Recipe, kernel: string | undefined): Recipe {
   if (kernel === undefined) return recipe;
   if (isPackageName(kernel)) return { ...recipe, kernel };
-  throw new FarmError('recipe.invalid', `${JSON.stringify(kernel)} is not a valid package name`, 'name a kernel package, such as linux-image-cloud-amd64');
+  throw new FarmError(
+    'recipe.invalid',
+    `${JSON.stringify(kernel)} is not a valid package name`,
+    'name a kernel package, such as linux-image-cloud-amd64',
+  );
 }
 
 /** Returns the version of each package, from dpkg's own record (deb-control(5) paragraphs). */

@@ -1,4 +1,5 @@
-// Creates a new image version from changes made in a chroot (enter.ts). Reuses the loaders and, if unaffected, the kernel and initramfs.
+// Creates a new image version from changes made in a chroot (enter.ts). Reuses the loaders and, if unaffected, the
+// kernel and initramfs.
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,9 +7,9 @@ import { FarmError } from '../../base/errors.ts';
 import { buildInitramfs, extractBusybox } from '../boot/initramfs.ts';
 import { writeNetBootImage } from '../boot/loader-packages.ts';
 import { chooseKernel, isKernelPath, moduleFiles, releaseInKernel } from '../boot/root-kernel.ts';
-import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
 import { pathChanges } from '../difference.ts';
 import { formatMtree, type ManifestEntry, parseMtree } from '../formats/mtree.ts';
+import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
 import { loadRecipe } from '../recipe.ts';
 import { RootWriter } from '../root/root-writer.ts';
@@ -32,18 +33,32 @@ export interface ChangeOptions {
   readonly signal: AbortSignal;
 }
 
-/** Returns the signing key, if any. Call before running commands, so that a failing commit does not lose their work. Throws `FarmError` `image.key`, `image.unsigned`, `program.missing`. */
-export async function prepareCommit(image: string, { directory, version }: ChangeOptions['from'], keyPath: string): Promise<KeyObject | undefined> {
+/**
+ * Returns the signing key, if any. Call before running commands, so that a failing commit does not lose their work.
+ * Throws `FarmError` `image.key`, `image.unsigned`, `program.missing`.
+ */
+export async function prepareCommit(
+  image: string,
+  { directory, version }: ChangeOptions['from'],
+  keyPath: string,
+): Promise<KeyObject | undefined> {
   await requireSquashTools();
   const key = readImageKey(keyPath);
   if (await isSignedWith(key, directory)) return key;
   const why = key === undefined ? 'is signed, and the farm has no key any more' : "is not signed with the farm's key";
-  throw new FarmError('image.unsigned', `image ${image}/${version} ${why}`, `build it again: farm image build ${image}; or inspect it with --discard`);
+  throw new FarmError(
+    'image.unsigned',
+    `image ${image}/${version} ${why}`,
+    `build it again: farm image build ${image}; or inspect it with --discard`,
+  );
 }
 
 const steps = ['[1/4] Read the changes', '[2/4] Pack the root', '[3/4] Kernel and initramfs', '[4/4] Publish'] as const;
 
-/** Publishes the changes as the current version. `close` removes the chroot. Throws `FarmError` `image.*`, `program.*` or the abort reason. */
+/**
+ * Publishes the changes as the current version. `close` removes the chroot. Throws `FarmError` `image.*`, `program.*`
+ * or the abort reason.
+ */
 export async function commitChanges(options: ChangeOptions, close: () => void): Promise<BuiltImage> {
   const { from, building, inside, onProgress, signal } = options;
   const { manifest } = from;
@@ -52,7 +67,9 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   const onEntry = (count: number): void => {
     if (count % 100 === 0) onProgress(steps[0], `${count} paths`);
   };
-  const { attributes, lost } = await readChangedRoot(inside, manifest.epoch, signal, (tar) => unpack(tar, { route: (path) => ({ writer: root, path }), onEntry }));
+  const { attributes, lost } = await readChangedRoot(inside, manifest.epoch, signal, (tar) =>
+    unpack(tar, { route: (path) => ({ writer: root, path }), onEntry }),
+  );
   close();
   const before = parseMtree(readFileSync(join(from.directory, 'root.mtree')));
   const entries = preserveTimes(before, root.finish());
@@ -82,7 +99,16 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
   return finalizeImage(
     building,
     options.imageDirectory,
-    { ...about, name: inside.image, kernel, root: root_, initramfs: boot.initramfs, packages, lostAttributes: lost, from: from.version },
+    {
+      ...about,
+      name: inside.image,
+      kernel,
+      root: root_,
+      initramfs: boot.initramfs,
+      packages,
+      lostAttributes: lost,
+      from: from.version,
+    },
     options.signingKey,
     signal,
   );
@@ -92,7 +118,9 @@ export async function commitChanges(options: ChangeOptions, close: () => void): 
 export function preserveTimes(before: readonly ManifestEntry[], after: readonly ManifestEntry[]): ManifestEntry[] {
   const changed = new Set(pathChanges(before, after).map(({ path }) => path));
   const times = new Map(before.map(({ path, mtime }) => [path, mtime]));
-  return after.map((entry) => (changed.has(entry.path) ? entry : { ...entry, mtime: times.get(entry.path) ?? entry.mtime }));
+  return after.map((entry) =>
+    changed.has(entry.path) ? entry : { ...entry, mtime: times.get(entry.path) ?? entry.mtime },
+  );
 }
 
 /** Returns true if the root has a kernel that is new or has changed. */
@@ -103,11 +131,18 @@ function hasNewKernel(before: readonly ManifestEntry[], after: readonly Manifest
 /** Returns true if modules or firmware changed. A busybox root has modules only in its initramfs. */
 function hasNewModules(release: string, before: readonly ManifestEntry[], after: readonly ManifestEntry[]): boolean {
   const changes = pathChanges(before, after);
-  const hasNew = (directory: string): boolean => changes.some(({ path }) => [`usr/lib/${directory}/`, `lib/${directory}/`].some((top) => path.startsWith(top)));
-  return hasNew(`modules/${release}`) || (hasNew('firmware') && after.some(({ path }) => path.endsWith(`lib/modules/${release}/modules.dep`)));
+  const hasNew = (directory: string): boolean =>
+    changes.some(({ path }) => [`usr/lib/${directory}/`, `lib/${directory}/`].some((top) => path.startsWith(top)));
+  return (
+    hasNew(`modules/${release}`) ||
+    (hasNew('firmware') && after.some(({ path }) => path.endsWith(`lib/modules/${release}/modules.dep`)))
+  );
 }
 
-/** Copies the old kernel, unless a package has put another one into /boot, and the old initramfs, unless its modules have changed. */
+/**
+ * Copies the old kernel, unless a package has put another one into /boot, and the old initramfs, unless its modules
+ * have changed.
+ */
 export async function updateBootFiles(
   { from, building, signingKey, onProgress, signal }: Omit<ChangeOptions, 'inside' | 'imageDirectory'>,
   before: readonly ManifestEntry[],
@@ -125,9 +160,15 @@ export async function updateBootFiles(
     return { release, initramfs: manifest.initramfs };
   }
   copyFileSync(own === undefined ? join(directory, 'kernel') : join(root, own.path), join(building, 'kernel'));
-  const modules = ['usr/lib/modules', 'lib/modules'].map((path) => `${path}/${release}`).find((path) => files.has(`${path}/modules.dep`));
+  const modules = ['usr/lib/modules', 'lib/modules']
+    .map((path) => `${path}/${release}`)
+    .find((path) => files.has(`${path}/modules.dep`));
   if (modules === undefined) {
-    throw new FarmError('image.kernel', `the root has no modules of its kernel ${release} any more`, `run depmod ${release} in it, or leave its modules alone`);
+    throw new FarmError(
+      'image.kernel',
+      `the root has no modules of its kernel ${release} any more`,
+      `run depmod ${release} in it, or leave its modules alone`,
+    );
   }
   const busybox = join(building, 'busybox');
   await extractBusybox(join(directory, 'initramfs'), busybox, signal);

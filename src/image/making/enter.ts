@@ -1,4 +1,5 @@
-// Runs a command in an image version, in private namespaces, on an overlayfs over root.squashfs. Changes go to `upper`; the version is never modified.
+// Runs a command in an image version, in private namespaces, on an overlayfs over root.squashfs. Changes go to `upper`;
+// the version is never modified.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
@@ -24,7 +25,10 @@ const namespaces = ['--mount', '--propagation', 'private', '--uts', '--ipc', '--
 /** setpriv arguments that tear down the chroot and its mounts if this process is killed. */
 const dieWithParentArgs = ['--pdeathsig', 'KILL'];
 
-/** A shell in the PID namespace cannot return the terminal to a process group outside it, so wrap it in a shell with job control. This also directs Ctrl-C to the command. */
+/**
+ * A shell in the PID namespace cannot return the terminal to a process group outside it, so wrap it in a shell with job
+ * control. This also directs Ctrl-C to the command.
+ */
 const jobControlScript = /* sh */ `set -m; setpriv ${dieWithParentArgs.join(' ')} "$@"`;
 
 /** A line or two from mount(8). */
@@ -56,16 +60,38 @@ export function requireRoot(): void {
   throw new FarmError('image.privilege', 'only root can mount an image and run commands in it', 'run it with sudo');
 }
 
-/** Runs a command as root in the image, sharing only stdio and the network with the host. Returns its exit status (128 or more for a signal). Throws `image.enter` if setup fails, or the abort reason. */
-export async function runInChroot(inside: ImageChroot, command: readonly string[], signal: AbortSignal): Promise<number> {
+/**
+ * Runs a command as root in the image, sharing only stdio and the network with the host. Returns its exit status (128
+ * or more for a signal). Throws `image.enter` if setup fails, or the abort reason.
+ */
+export async function runInChroot(
+  inside: ImageChroot,
+  command: readonly string[],
+  signal: AbortSignal,
+): Promise<number> {
   const script = shellProgram(enterImage, { marker: enteredMark });
-  const program = ['unshare', ...namespaces, 'sh', '-c', script, 'farm-image', inside.work, inside.squashfs, inside.image, ...command];
-  const child = spawn('setpriv', [...dieWithParentArgs, ...(process.stdin.isTTY ? ['sh', '-c', jobControlScript, 'farm-job', ...program] : program)], {
-    stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
-    env: environment(inside.image),
-    signal,
-    killSignal: 'SIGKILL',
-  });
+  const program = [
+    'unshare',
+    ...namespaces,
+    'sh',
+    '-c',
+    script,
+    'farm-image',
+    inside.work,
+    inside.squashfs,
+    inside.image,
+    ...command,
+  ];
+  const child = spawn(
+    'setpriv',
+    [...dieWithParentArgs, ...(process.stdin.isTTY ? ['sh', '-c', jobControlScript, 'farm-job', ...program] : program)],
+    {
+      stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
+      env: environment(inside.image),
+      signal,
+      killSignal: 'SIGKILL',
+    },
+  );
   const ended = once(child, 'close');
   let setupOutput = '';
   child.stdio[3]?.on('data', (chunk: Buffer) => {
@@ -105,7 +131,21 @@ export function hasChanges({ work }: ImageChroot): boolean {
 }
 
 /** Hands the changed root to `consume`, as a tar in which no time is later than `epoch`. Throws `program.failed`. */
-export async function readChangedRoot<T>(inside: ImageChroot, epoch: number, signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
-  const args = [...namespaces, 'sh', '-c', shellProgram(packImage), 'farm-image', inside.work, inside.squashfs, String(epoch)];
+export async function readChangedRoot<T>(
+  inside: ImageChroot,
+  epoch: number,
+  signal: AbortSignal,
+  consume: (tar: Readable) => Promise<T>,
+): Promise<T> {
+  const args = [
+    ...namespaces,
+    'sh',
+    '-c',
+    shellProgram(packImage),
+    'farm-image',
+    inside.work,
+    inside.squashfs,
+    String(epoch),
+  ];
   return readProgramTar('unshare', args, inside.image, signal, consume);
 }

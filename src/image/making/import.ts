@@ -1,4 +1,5 @@
-// Creates an image from an existing root file system. The kernel is the root's own or another image's; loaders always come from another image.
+// Creates an image from an existing root file system. The kernel is the root's own or another image's; loaders always
+// come from another image.
 import type { KeyObject } from 'node:crypto';
 import { copyFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -7,27 +8,27 @@ import { buildInitramfs } from '../boot/initramfs.ts';
 import { addModules, copyBootFiles, type KernelDonor } from '../boot/kernel-from.ts';
 import { isLoaderPackage, writeNetBootImage } from '../boot/loader-packages.ts';
 import { chooseKernel, moduleFiles, type RootKernel, releaseInKernel } from '../boot/root-kernel.ts';
-import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
 import { translateImageError } from '../failure.ts';
 import { formatMtree, type ManifestEntry } from '../formats/mtree.ts';
+import { type BuiltImage, type ImageManifest, squashfsFile } from '../manifest.ts';
 import { blobStoreName } from '../oci/blob-store.ts';
 import type { ContainerSource } from '../oci/import-source.ts';
 import { unpackContainer } from '../oci/unpack-container.ts';
 import type { OnProgress } from '../progress.ts';
 import { openBuildDirectory, removeTree } from '../publish.ts';
 import { loadRecipe } from '../recipe.ts';
-import { createSizeCheck } from '../root/size-limits.ts';
 import type { RootFiles } from '../root/links.ts';
+import { assertRootAtTop } from '../root/nested-root.ts';
 import { type RootSource, readRoot } from '../root/root-source.ts';
 import { RootWriter } from '../root/root-writer.ts';
+import { createSizeCheck } from '../root/size-limits.ts';
 import { packSquashfs, requireSquashTools } from '../root/squash.ts';
-import { assertRootAtTop } from '../root/nested-root.ts';
 import { type Unpacked, unpack } from '../root/unpack-root.ts';
 import { publicModulus } from '../sign.ts';
 import { installedPackages } from './build.ts';
-import { hasApt, type MissingProgram, findMissingPrograms } from './missing-programs.ts';
 import { finalizeImage } from './finalize.ts';
-import { type NfsLimitation, findNfsLimitations, withoutLabelled } from './nfs-limitations.ts';
+import { findMissingPrograms, hasApt, type MissingProgram } from './missing-programs.ts';
+import { findNfsLimitations, type NfsLimitation, withoutLabelled } from './nfs-limitations.ts';
 
 export interface ImportOptions {
   /** Directory of the image, `images/NAME`. */
@@ -53,7 +54,10 @@ export interface ImportedImage extends BuiltImage {
   readonly unkept: readonly NfsLimitation[];
 }
 
-/** Builds the image and makes it current. Throws `FarmError` (`image.*`, `program.*`) or the signal's reason; the image that was current stays then. */
+/**
+ * Builds the image and makes it current. Throws `FarmError` (`image.*`, `program.*`) or the signal's reason; the image
+ * that was current stays then.
+ */
 export async function importImage(options: ImportOptions): Promise<ImportedImage> {
   const { imageDirectory, name, kernel, loaders, signingKey, onProgress, signal } = options;
   if (typeof kernel !== 'object') requireStatic(options.busybox);
@@ -69,15 +73,27 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
     const entries = root.finish();
     const files = new Map(entries.map((entry) => [entry.path, entry]));
     writeFileSync(join(building, 'root.mtree'), formatMtree(entries));
-    const kernelIn = (wanted: string | undefined): RootKernel => chooseKernel(files, wanted, (path) => releaseInKernel(join(rootDirectory, path)));
+    const kernelIn = (wanted: string | undefined): RootKernel =>
+      chooseKernel(files, wanted, (path) => releaseInKernel(join(rootDirectory, path)));
     if (typeof kernel !== 'object') kernelIn(kernel); // fail early
     onProgress('[2/4] Pack the root');
     const epoch = entries.reduce((latest, { mtime }) => Math.max(latest, mtime.seconds), 0);
     const output = join(building, squashfsFile);
-    await packSquashfs({ entries, attributes, rootDirectory, output, epoch, onProgress: (done) => onProgress('[2/4] Pack the root', undefined, done), signal });
+    await packSquashfs({
+      entries,
+      attributes,
+      rootDirectory,
+      output,
+      epoch,
+      onProgress: (done) => onProgress('[2/4] Pack the root', undefined, done),
+      signal,
+    });
     onProgress('[3/4] Build the initramfs');
     const packages = files.get('var/lib/dpkg/status')?.kind === 'file' ? installedPackages(building) : {};
-    const boot = typeof kernel === 'object' ? kernel.manifest : await makeBootFiles(options, building, kernelIn(kernel), files, epoch, packages);
+    const boot =
+      typeof kernel === 'object'
+        ? kernel.manifest
+        : await makeBootFiles(options, building, kernelIn(kernel), files, epoch, packages);
     cpSync(join(loaders.directory, 'loaders'), join(building, 'loaders'), { recursive: true });
     writeNetBootImage(building);
     onProgress('[4/4] Publish');
@@ -90,10 +106,15 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
       root: { paths: entries.length, bytes: root.bytes },
       initramfs: boot.initramfs,
       packages,
-      bootPackages: Object.fromEntries(Object.entries(loaders.manifest.bootPackages).filter(([each]) => isLoaderPackage(each))),
+      bootPackages: Object.fromEntries(
+        Object.entries(loaders.manifest.bootPackages).filter(([each]) => isLoaderPackage(each)),
+      ),
       lostAttributes: withoutLabelled(lost, attributes),
     };
-    const selinux = files.get('etc/selinux/config')?.kind === 'file' ? readFileSync(join(rootDirectory, 'etc/selinux/config'), 'latin1') : undefined;
+    const selinux =
+      files.get('etc/selinux/config')?.kind === 'file'
+        ? readFileSync(join(rootDirectory, 'etc/selinux/config'), 'latin1')
+        : undefined;
     return {
       ...(await finalizeImage(building, imageDirectory, about, signingKey, signal)),
       lacks: findMissingPrograms(files),
@@ -141,7 +162,10 @@ async function unpackRoot(
   directory: string,
 ): Promise<Unpacked & { root: RootWriter; origin?: string }> {
   // The root of a container is measured before any of it is written.
-  const root = source.kind === 'container' ? new RootWriter(directory) : new RootWriter(directory, createSizeCheck(building, source.maxBytes));
+  const root =
+    source.kind === 'container'
+      ? new RootWriter(directory)
+      : new RootWriter(directory, createSizeCheck(building, source.maxBytes));
   const epoch = { seconds: 0, nanoseconds: 0 };
   // An archive may lack its top directory, and other directories too.
   root.addDirectory('.', { mode: 0o755, uid: 0, gid: 0, mtime: epoch });
@@ -159,7 +183,8 @@ async function unpackRoot(
     if (path !== '.') root.addParents(path, epoch);
     return { writer: root, path };
   };
-  // Exclude the farm, with its keys and this build, in case it is inside the source. images/ may be a symlink to another disk.
+  // Exclude the farm, with its keys and this build, in case it is inside the source. images/ may be a symlink to
+  // another disk.
   const own = [join(imageDirectory, '../..'), dirname(imageDirectory)];
   const unpacked = await readRoot(source, own, signal, (tar) => unpack(tar, { route, onEntry }));
   assertRootAtTop(root, source.path, source.kind);
@@ -170,7 +195,8 @@ async function unpackRoot(
 /** Adds the mount points needed to boot, which container images and archives of live systems omit. */
 function addMountPoints(root: RootWriter): void {
   const metadata = { uid: 0, gid: 0, mtime: { seconds: 0, nanoseconds: 0 } };
-  for (const path of ['dev', 'proc', 'run', 'sys', 'tmp']) if (!root.has(path)) root.addDirectory(path, { ...metadata, mode: path === 'tmp' ? 0o1777 : 0o755 });
+  for (const path of ['dev', 'proc', 'run', 'sys', 'tmp'])
+    if (!root.has(path)) root.addDirectory(path, { ...metadata, mode: path === 'tmp' ? 0o1777 : 0o755 });
 }
 
 /** Left by `docker export` and `docker commit`. It makes systemd assume a container and skip udev and logins. */
@@ -187,9 +213,16 @@ function suiteOf(rootDirectory: string, files: ReadonlyMap<string, ManifestEntry
 /** Throws `image.busybox` if the binary has an ELF interpreter; the initramfs has no shared libraries. */
 function requireStatic(path: string): void {
   const bytes = readFileSync(path);
-  const headers = bytes.length >= 64 && bytes.toString('latin1', 1, 4) === 'ELF' && bytes[4] === 2 ? bytes.readUInt16LE(56) : 0;
+  const headers =
+    bytes.length >= 64 && bytes.toString('latin1', 1, 4) === 'ELF' && bytes[4] === 2 ? bytes.readUInt16LE(56) : 0;
   const interpreter = 3;
-  const kinds = Array.from({ length: headers }, (_, index) => bytes.readUInt32LE(Number(bytes.readBigUInt64LE(32)) + index * bytes.readUInt16LE(54)));
+  const kinds = Array.from({ length: headers }, (_, index) =>
+    bytes.readUInt32LE(Number(bytes.readBigUInt64LE(32)) + index * bytes.readUInt16LE(54)),
+  );
   if (headers > 0 && !kinds.includes(interpreter)) return;
-  throw new FarmError('image.busybox', `${path} is not a statically linked 64-bit program`, 'apt-get install busybox-static, or name another with --busybox');
+  throw new FarmError(
+    'image.busybox',
+    `${path} is not a statically linked 64-bit program`,
+    'apt-get install busybox-static, or name another with --busybox',
+  );
 }

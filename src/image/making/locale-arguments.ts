@@ -20,9 +20,13 @@ export function localeArguments({ locale: { language, keyboard, timezone }, tran
 
 function languageArguments(language: string, translations: readonly string[]): readonly string[] {
   // Unlike a package name, a pattern may match nothing (apt-patterns(7)).
-  const patterns = translations.flatMap((stem) => translationPackages(stem, language)).map((name) => `?exact-name(${name})`);
+  const patterns = translations
+    .flatMap((stem) => translationPackages(stem, language))
+    .map((name) => `?exact-name(${name})`);
   return [
     `--include=?or(${['?exact-name(locales)', ...patterns].join(',')})`,
-    ...['locale.alias', ...languageNames(language).map((name) => `${name}/*`)].map((path) => `--dpkgopt=path-include=/usr/share/locale/${path}`),
+    ...['locale.alias', ...languageNames(language).map((name) => `${name}/*`)].map(
+      (path) => `--dpkgopt=path-include=/usr/share/locale/${path}`,
+    ),
   ];
 }

@@ -1,5 +1,5 @@
 // Finds required programs missing from an imported root. Package names follow images/debian-13.yaml.
-import { resolveFileInRoot, type RootFiles } from '../root/links.ts';
+import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
 
 export interface MissingProgram {
   /** Clause that names the missing program: `no /usr/bin/node: its nodes boot, but ...`. */
@@ -14,14 +14,26 @@ const libraries = ['usr/lib/x86_64-linux-gnu', 'lib/x86_64-linux-gnu', 'usr/lib6
 
 /** No network tools are required, since the initramfs's configuration is retained. */
 const requiredPrograms: readonly (MissingProgram & { readonly anyOf: readonly string[] })[] = [
-  { anyOf: ['usr/bin/node'], clause: 'no /usr/bin/node: its nodes boot, but do not join the cluster', package: 'nodejs' },
+  {
+    anyOf: ['usr/bin/node'],
+    clause: 'no /usr/bin/node: its nodes boot, but do not join the cluster',
+    package: 'nodejs',
+  },
   {
     anyOf: ['usr/lib/systemd/systemd-udevd', 'lib/systemd/systemd-udevd', 'usr/bin/udevadm', 'sbin/mdev'],
     clause: 'no udev: its nodes load no drivers but those of the initramfs',
     package: 'udev',
   },
-  { anyOf: ['usr/sbin/modprobe', 'sbin/modprobe'], clause: 'no modprobe: its nodes load no drivers but those of the initramfs', package: 'kmod' },
-  { anyOf: ['usr/sbin/mount.nfs', 'sbin/mount.nfs'], clause: 'no mount.nfs: `shared` paths are not mounted', package: 'nfs-common' },
+  {
+    anyOf: ['usr/sbin/modprobe', 'sbin/modprobe'],
+    clause: 'no modprobe: its nodes load no drivers but those of the initramfs',
+    package: 'kmod',
+  },
+  {
+    anyOf: ['usr/sbin/mount.nfs', 'sbin/mount.nfs'],
+    clause: 'no mount.nfs: `shared` paths are not mounted',
+    package: 'nfs-common',
+  },
   {
     anyOf: libraries.map((directory) => `${directory}/libnss_systemd.so.2`),
     clause: 'no nss-systemd: users of farm.yaml are unknown on its nodes',
@@ -32,13 +44,25 @@ const requiredPrograms: readonly (MissingProgram & { readonly anyOf: readonly st
 /** Returns the missing programs, the most important first. */
 export function findMissingPrograms(files: RootFiles): readonly MissingProgram[] {
   const exists = (path: string): boolean => resolveFileInRoot(files, path) !== undefined;
-  const unstarted = exists('sbin/openrc-run') ? 'OpenRC starts the agent, and no units of overlays' : 'units of overlays, the agent among them, are not started';
+  const unstarted = exists('sbin/openrc-run')
+    ? 'OpenRC starts the agent, and no units of overlays'
+    : 'units of overlays, the agent among them, are not started';
   const first: readonly MissingProgram[] = !exists(init)
-    ? [{ clause: 'no /sbin/init: nodes that boot it stop at once, unless an overlay brings one', package: 'systemd-sysv' }]
+    ? [
+        {
+          clause: 'no /sbin/init: nodes that boot it stop at once, unless an overlay brings one',
+          package: 'systemd-sysv',
+        },
+      ]
     : systemd.some(exists)
       ? []
       : [{ clause: `an /sbin/init that is not systemd: ${unstarted}`, package: 'systemd-sysv' }];
-  return [...first, ...requiredPrograms.filter(({ anyOf }) => !anyOf.some(exists)).map(({ clause, package: name }) => ({ clause, package: name }))];
+  return [
+    ...first,
+    ...requiredPrograms
+      .filter(({ anyOf }) => !anyOf.some(exists))
+      .map(({ clause, package: name }) => ({ clause, package: name })),
+  ];
 }
 
 export function hasApt(files: RootFiles): boolean {

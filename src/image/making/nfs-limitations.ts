@@ -11,7 +11,11 @@ const label = 'security.selinux';
 const maxListedNames = 8;
 
 /** `selinux` is the text of the root's /etc/selinux/config, if it has one. */
-export function findNfsLimitations(image: string, attributes: ReadonlyMap<string, ExtendedAttributes>, selinux: string | undefined): readonly NfsLimitation[] {
+export function findNfsLimitations(
+  image: string,
+  attributes: ReadonlyMap<string, ExtendedAttributes>,
+  selinux: string | undefined,
+): readonly NfsLimitation[] {
   const programs = [...attributes]
     .filter(([, each]) => each.has(capability))
     .map(([path]) => `/${Buffer.from(path, 'latin1').toString()}`)
@@ -34,7 +38,10 @@ export function findNfsLimitations(image: string, attributes: ReadonlyMap<string
 }
 
 /** Drops paths that lose only their SELinux label, which every file on Fedora-like systems has. */
-export function withoutLabelled(lost: readonly string[], attributes: ReadonlyMap<string, ExtendedAttributes>): readonly string[] {
+export function withoutLabelled(
+  lost: readonly string[],
+  attributes: ReadonlyMap<string, ExtendedAttributes>,
+): readonly string[] {
   return lost.filter((path) => {
     const own = attributes.get(path);
     return own === undefined || [...own.keys()].some((name) => name !== label);

@@ -1,4 +1,5 @@
-// Builds the agent's startup snapshot with the image's Node.js (--build-snapshot-config). Debian's Node.js has no built-in snapshot and otherwise compiles its modules on every start.
+// Builds the agent's startup snapshot with the image's Node.js (--build-snapshot-config). Debian's Node.js has no
+// built-in snapshot and otherwise compiles its modules on every start.
 import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.ts';
@@ -18,8 +19,15 @@ export interface AgentProgram {
 /** Normally takes two seconds. */
 const timeoutMs = 60_000;
 
-/** Requires a complete root in `building`; skipped if it has no Node.js. Returns the reason on failure, and nodes then run the script directly. Throws only on abort. */
-export async function buildAgentSnapshot(building: string, { script, name }: AgentProgram, signal: AbortSignal): Promise<string | undefined> {
+/**
+ * Requires a complete root in `building`; skipped if it has no Node.js. Returns the reason on failure, and nodes then
+ * run the script directly. Throws only on abort.
+ */
+export async function buildAgentSnapshot(
+  building: string,
+  { script, name }: AgentProgram,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const root = join(building, 'root');
   if (!existsSync(join(root, 'usr/bin/node'))) return undefined;
   const work = join(building, 'snapshot');

@@ -4,12 +4,16 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
-import { type Credential, credentialFor, type CredentialLookup, parseHelperOutput } from './credentials.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { type Credential, type CredentialLookup, credentialFor, parseHelperOutput } from './credentials.ts';
 import type { ImageReference } from './reference.ts';
 
 /** Returns undefined for anonymous access. Throws `FarmError` `registry.credentials`, `program.*`. */
-export async function findCredential({ domain, repository }: ImageReference, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Credential | undefined> {
+export async function findCredential(
+  { domain, repository }: ImageReference,
+  env: NodeJS.ProcessEnv,
+  signal: AbortSignal,
+): Promise<Credential | undefined> {
   for (const { path, named } of loginFiles(env)) {
     const text = readLogins(path, named);
     const found = text === undefined ? undefined : credentialFor(text, path, domain, repository);
@@ -27,7 +31,10 @@ const execute = promisify(execFile);
 const noLogin = /credentials not found/i;
 
 /** Returns undefined if the helper has no login, or is not installed and no login is recorded. */
-async function runCredentialHelper({ program, server, certain }: CredentialLookup & { readonly kind: 'helper' }, signal: AbortSignal): Promise<string | undefined> {
+async function runCredentialHelper(
+  { program, server, certain }: CredentialLookup & { readonly kind: 'helper' },
+  signal: AbortSignal,
+): Promise<string | undefined> {
   const running = execute(program, ['get'], { signal });
   running.child.stdin?.on('error', () => {}); // ignore EPIPE; the exit status decides
   running.child.stdin?.end(server);
@@ -36,9 +43,16 @@ async function runCredentialHelper({ program, server, certain }: CredentialLooku
   } catch (error) {
     signal.throwIfAborted();
     const isMissing = systemCode(error) === 'ENOENT';
-    const output = error instanceof Error && 'stdout' in error && 'stderr' in error ? `${error.stdout}${error.stderr}`.trim() : '';
+    const output =
+      error instanceof Error && 'stdout' in error && 'stderr' in error ? `${error.stdout}${error.stderr}`.trim() : '';
     if (isMissing ? !certain : noLogin.test(output)) return undefined;
-    if (isMissing) throw new FarmError('program.missing', `${program} is not installed, and has the login for ${server}`, 'install it, or log in again', error);
+    if (isMissing)
+      throw new FarmError(
+        'program.missing',
+        `${program} is not installed, and has the login for ${server}`,
+        'install it, or log in again',
+        error,
+      );
     throw new FarmError(
       'registry.credentials',
       `${program} gives no login for ${server}: ${output.slice(0, 300)}`,
@@ -54,7 +68,9 @@ function loginFiles(env: NodeJS.ProcessEnv): readonly { readonly path: string; r
   const home = env['HOME'] ?? homedir();
   const paths = [
     // podman's location for users without a session, e.g. under sudo
-    runtime === undefined || runtime === '' ? `/run/containers/${process.getuid?.()}/auth.json` : join(runtime, 'containers/auth.json'),
+    runtime === undefined || runtime === ''
+      ? `/run/containers/${process.getuid?.()}/auth.json`
+      : join(runtime, 'containers/auth.json'),
     join(config ?? join(home, '.config'), 'containers/auth.json'),
     join(docker ?? join(home, '.docker'), 'config.json'),
     join(home, '.dockercfg'),

@@ -9,7 +9,10 @@ export const blobStoreName = '.blobs';
 
 const partialSuffix = '.part';
 
-/** Places a cached blob at `path`. A complete one is hard-linked and must not be modified. A partial one is moved, so two imports never write to it. */
+/**
+ * Places a cached blob at `path`. A complete one is hard-linked and must not be modified. A partial one is moved, so
+ * two imports never write to it.
+ */
 export function takeCachedBlob(store: string, name: string, path: string): 'whole' | 'beginning' | 'nothing' {
   if (attempt(() => linkSync(join(store, name), path))) return 'whole';
   return attempt(() => renameSync(join(store, `${name}${partialSuffix}`), path)) ? 'beginning' : 'nothing';
@@ -33,7 +36,10 @@ export function dropBlob(store: string, name: string): void {
 /** Returns the number of bytes in the store. */
 export function storedBytes(store: string): number {
   try {
-    return readdirSync(store).reduce((sum, name) => sum + (statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0), 0);
+    return readdirSync(store).reduce(
+      (sum, name) => sum + (statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0),
+      0,
+    );
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return 0;
     throw error;

@@ -1,9 +1,10 @@
-// Sends HTTP requests directly or through a proxy: CONNECT for TLS (RFC 9110 9.3.6), absolute-form otherwise (RFC 9112 3.2.2).
+// Sends HTTP requests directly or through a proxy: CONNECT for TLS (RFC 9110 9.3.6), absolute-form otherwise (RFC 9112
+// 3.2.2).
 import { type ClientRequest, request as plainRequest, type RequestOptions } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { connect as tlsConnect } from 'node:tls';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 
 export interface RequestSettings {
   readonly method: string;
@@ -12,24 +13,44 @@ export interface RequestSettings {
   readonly signal: AbortSignal;
 }
 
-/** Opens a tunnel if needed and returns a function that starts the request. Throws `FarmError` `registry.proxy` or a connection error. */
-export async function prepareRequest(url: URL, proxy: URL | undefined, settings: RequestSettings): Promise<() => ClientRequest> {
+/**
+ * Opens a tunnel if needed and returns a function that starts the request. Throws `FarmError` `registry.proxy` or a
+ * connection error.
+ */
+export async function prepareRequest(
+  url: URL,
+  proxy: URL | undefined,
+  settings: RequestSettings,
+): Promise<() => ClientRequest> {
   const isEncrypted = url.protocol === 'https:';
   if (proxy === undefined) return () => (isEncrypted ? tlsRequest : plainRequest)(url, { ...settings, agent: false });
-  if (!isEncrypted) return () => proxyRequest(proxy, { ...settings, path: url.href, headers: { ...settings.headers, host: url.host, ...proxyAuthHeader(proxy) } });
+  if (!isEncrypted)
+    return () =>
+      proxyRequest(proxy, {
+        ...settings,
+        path: url.href,
+        headers: { ...settings.headers, host: url.host, ...proxyAuthHeader(proxy) },
+      });
   const socket = await tunnel(url, proxy, settings);
   const host = withoutBrackets(url.hostname);
   return () =>
-    tlsRequest(url, { ...settings, defaultPort: 443, createConnection: () => tlsConnect({ socket, host, ...(isIP(host) === 0 ? { servername: host } : {}) }) });
+    tlsRequest(url, {
+      ...settings,
+      defaultPort: 443,
+      createConnection: () => tlsConnect({ socket, host, ...(isIP(host) === 0 ? { servername: host } : {}) }),
+    });
 }
 
 /** Returns undefined for errors that may be transient. */
 export function proxyUnreachableError(proxy: URL, error: Error): FarmError | undefined {
-  return ['ECONNREFUSED', 'ENOTFOUND'].includes(systemCode(error) ?? '') ? proxyError(proxy, `cannot be reached: ${errorMessage(error)}`, error) : undefined;
+  return ['ECONNREFUSED', 'ENOTFOUND'].includes(systemCode(error) ?? '')
+    ? proxyError(proxy, `cannot be reached: ${errorMessage(error)}`, error)
+    : undefined;
 }
 
 export function proxyError(proxy: URL, why: string, cause?: unknown): FarmError {
-  const hint = 'correct HTTPS_PROXY or HTTP_PROXY; NO_PROXY=HOST leaves the proxy out for a registry in your own network';
+  const hint =
+    'correct HTTPS_PROXY or HTTP_PROXY; NO_PROXY=HOST leaves the proxy out for a registry in your own network';
   return new FarmError('registry.proxy', `the proxy ${proxy.host} ${why}`, hint, cause);
 }
 
@@ -46,7 +67,13 @@ function tunnel(url: URL, proxy: URL, { timeout, signal }: RequestSettings): Pro
       const why = status === 407 ? 'requires a valid user and password' : `cannot connect to ${to}: status ${status}`;
       reject(status >= 500 ? new Error(`the proxy ${proxy.host} ${why}`) : proxyError(proxy, why));
     };
-    const request = proxyRequest(proxy, { method: 'CONNECT', path: to, headers: { host: to, ...proxyAuthHeader(proxy) }, timeout, signal });
+    const request = proxyRequest(proxy, {
+      method: 'CONNECT',
+      path: to,
+      headers: { host: to, ...proxyAuthHeader(proxy) },
+      timeout,
+      signal,
+    });
     request.on('connect', ({ statusCode = 0 }, socket: Socket) => {
       if (statusCode >= 200 && statusCode < 300) return settle(socket);
       socket.destroy();

@@ -38,15 +38,25 @@ export async function filesOfArchive(archive: Span, signal: AbortSignal): Promis
     let count = 0;
     for await (const { path, kind, at, size, target } of readTar(spanBytes(archive, signal))) {
       count += 1;
-      if (count > maxMembers) throw new FarmError('image.source', `${archive.path} has more than ${maxMembers} files, which no archive of images has`);
+      if (count > maxMembers)
+        throw new FarmError(
+          'image.source',
+          `${archive.path} has more than ${maxMembers} files, which no archive of images has`,
+        );
       const name = posix.join('/', path);
-      if (kind === 'file' && at !== undefined) spans.set(name, { path: archive.path, offset: archive.offset + at, size });
+      if (kind === 'file' && at !== undefined)
+        spans.set(name, { path: archive.path, offset: archive.offset + at, size });
       else if (kind === 'symlink') links.set(name, posix.resolve(posix.dirname(name), target));
       else if (kind === 'link') links.set(name, posix.join('/', target));
     }
   } catch (error) {
     if (!(error instanceof WireError)) throw error;
-    throw new FarmError('image.source', `${archive.path} is not a complete tar: ${error.message}`, 'recreate the archive', error);
+    throw new FarmError(
+      'image.source',
+      `${archive.path} is not a complete tar: ${error.message}`,
+      'recreate the archive',
+      error,
+    );
   }
   return (path) => {
     let name: string | undefined = posix.join('/', path);
@@ -61,7 +71,8 @@ export async function filesOfArchive(archive: Span, signal: AbortSignal): Promis
 
 /** Reads a whole file. Throws `FarmError` `image.oci`. */
 export function readDocument({ path, offset, size }: Span, what: string): Buffer {
-  if (size > maxDocumentBytes) throw new FarmError('image.oci', `${what} has ${size} bytes, which no such document has`);
+  if (size > maxDocumentBytes)
+    throw new FarmError('image.oci', `${what} has ${size} bytes, which no such document has`);
   const bytes = Buffer.alloc(size);
   const fd = openSync(path, 'r');
   try {

@@ -2,9 +2,18 @@
 import { FarmError } from '../../base/errors.ts';
 import { type ContainerFiles, readDocument } from './container-files.ts';
 import { type Blob, checkBytes, digestOf } from './digest.ts';
-import { type Descriptor, type Index, type Manifest, type Platform, readConfig, readIndex, readManifest, readSaved } from './documents.ts';
+import {
+  type Descriptor,
+  type Index,
+  type Manifest,
+  type Platform,
+  readConfig,
+  readIndex,
+  readManifest,
+  readSaved,
+} from './documents.ts';
 import type { Layer, Span } from './layer.ts';
-import { formatPlatform, matchesPlatform, manifestFor, selectByName, selectSavedImage } from './select.ts';
+import { formatPlatform, manifestFor, matchesPlatform, selectByName, selectSavedImage } from './select.ts';
 
 export interface ContainerImage {
   /** Digest of the image's manifest, or with a `docker save`, of its configuration. */
@@ -31,8 +40,16 @@ export interface ImageSelector {
 
 const maxIndexDepth = 3;
 
-/** Opens an image by its index or manifest. Throws `FarmError` (`image.oci`, `image.platform`, `image.digest`) or an error from `source`. */
-export async function openImage(source: BlobSource, start: Buffer, digest: string, { platform, what }: ImageSelector): Promise<ContainerImage> {
+/**
+ * Opens an image by its index or manifest. Throws `FarmError` (`image.oci`, `image.platform`, `image.digest`) or an
+ * error from `source`.
+ */
+export async function openImage(
+  source: BlobSource,
+  start: Buffer,
+  digest: string,
+  { platform, what }: ImageSelector,
+): Promise<ContainerImage> {
   let read = readManifest(start, what);
   let from = digest;
   for (let depth = 0; read.kind === 'index'; depth += 1) {
@@ -44,7 +61,12 @@ export async function openImage(source: BlobSource, start: Buffer, digest: strin
   return { digest: from, layers: await layersOf(source, read.manifest, platform, what) };
 }
 
-async function layersOf(source: BlobSource, { config, layers }: Manifest, platform: Platform, what: string): Promise<readonly Layer[]> {
+async function layersOf(
+  source: BlobSource,
+  { config, layers }: Manifest,
+  platform: Platform,
+  what: string,
+): Promise<readonly Layer[]> {
   const diffIds = diffIdsOf(await source.document(config), layers.length, platform, what);
   source.begin(layers.reduce((sum, { size }) => sum + size, 0));
   const found: Layer[] = [];
@@ -78,12 +100,20 @@ export async function imageIn(files: ContainerFiles, wanted: ImageSelector): Pro
   const { what, tag } = wanted;
   const index = files('index.json');
   if (index !== undefined) {
-    const named = selectByName(readIndex(readDocument(index, `index.json of ${what}`), `index.json of ${what}`), tag, what);
+    const named = selectByName(
+      readIndex(readDocument(index, `index.json of ${what}`), `index.json of ${what}`),
+      tag,
+      what,
+    );
     return openLayout(files, named, wanted);
   }
   const saved = files('manifest.json');
   if (saved === undefined)
-    throw new FarmError('image.source', `${what} has neither index.json nor manifest.json`, 'make it with: skopeo copy, podman save, or docker save');
+    throw new FarmError(
+      'image.source',
+      `${what} has neither index.json nor manifest.json`,
+      'make it with: skopeo copy, podman save, or docker save',
+    );
   const { Config: configPath, Layers: layerPaths } = selectSavedImage(
     readSaved(readDocument(saved, `manifest.json of ${what}`), `manifest.json of ${what}`),
     tag,
@@ -94,25 +124,43 @@ export async function imageIn(files: ContainerFiles, wanted: ImageSelector): Pro
   // The configuration's name, `<hex>.json` or `blobs/sha256/<hex>`, has its digest.
   const [, hex] = /([0-9a-f]{64})(?:\.json)?$/.exec(configPath) ?? [];
   if (hex !== undefined && `sha256:${hex}` !== digest)
-    throw new FarmError('image.digest', `the configuration of ${what} has the digest ${digest}, not ${hex}`, 'make the archive again');
+    throw new FarmError(
+      'image.digest',
+      `the configuration of ${what} has the digest ${digest}, not ${hex}`,
+      'make the archive again',
+    );
   const diffIds = diffIdsOf(config, layerPaths.length, wanted.platform, what);
-  const layers = diffIds.map((diffId, at) => ({ span: requireFile(files, layerPaths[at] ?? '', what), blob: { digest: undefined, size: undefined }, diffId }));
+  const layers = diffIds.map((diffId, at) => ({
+    span: requireFile(files, layerPaths[at] ?? '', what),
+    blob: { digest: undefined, size: undefined },
+    diffId,
+  }));
   return { digest, layers };
 }
 
 async function openLayout(files: ContainerFiles, index: Index, wanted: ImageSelector): Promise<ContainerImage> {
-  const blob = ({ digest }: { readonly digest: string }): Span => requireFile(files, `blobs/${digest.replace(':', '/')}`, wanted.what);
+  const blob = ({ digest }: { readonly digest: string }): Span =>
+    requireFile(files, `blobs/${digest.replace(':', '/')}`, wanted.what);
   const document = async (descriptor: Descriptor): Promise<Buffer> => {
     const bytes = readDocument(blob(descriptor), `the blob ${descriptor.digest}`);
     checkBytes(bytes, descriptor);
     return bytes;
   };
   const first = manifestFor(index, wanted.platform, wanted.what);
-  return openImage({ document, begin: () => {}, blob: async (each) => blob(each) }, await document(first), first.digest, wanted);
+  return openImage(
+    { document, begin: () => {}, blob: async (each) => blob(each) },
+    await document(first),
+    first.digest,
+    wanted,
+  );
 }
 
 function requireFile(files: ContainerFiles, path: string, what: string): Span {
   const span = files(path);
   if (span !== undefined) return span;
-  throw new FarmError('image.oci', `${what} names ${JSON.stringify(path)}, which is missing`, 'make the archive again, with all layers');
+  throw new FarmError(
+    'image.oci',
+    `${what} names ${JSON.stringify(path)}, which is missing`,
+    'make the archive again, with all layers',
+  );
 }

@@ -3,16 +3,19 @@ import type { IncomingMessage } from 'node:http';
 import { FarmError } from '../../base/errors.ts';
 import { readChallenge } from './challenge.ts';
 import { type Blob, checkBytes, digestOf } from './digest.ts';
-import { maxDocumentBytes, indexTypes, manifestTypes } from './documents.ts';
+import { indexTypes, manifestTypes, maxDocumentBytes } from './documents.ts';
 import { type DownloadOptions, download } from './download.ts';
 import type { Span } from './layer.ts';
-import { withRetries } from './retry.ts';
 import { registryHost } from './reference.ts';
 import { readResponseBody, sendRegistryRequest } from './registry-http.ts';
-import { type AccessOptions, authorizationFor, accessDeniedError, checkResponse } from './token.ts';
+import { withRetries } from './retry.ts';
+import { type AccessOptions, accessDeniedError, authorizationFor, checkResponse } from './token.ts';
 
 export interface Registry {
-  /** Returns a manifest by the reference's tag or digest, or by another digest of the same repository, and checks it against the digest. */
+  /**
+   * Returns a manifest by the reference's tag or digest, or by another digest of the same repository, and checks it
+   * against the digest.
+   */
   readonly manifest: (digest?: string) => Promise<{ readonly bytes: Buffer; readonly digest: string }>;
   /** Fetches and verifies a small blob. */
   readonly document: (blob: Blob & { readonly digest: string }) => Promise<Buffer>;
@@ -22,14 +25,22 @@ export interface Registry {
 
 export interface RegistryOptions extends AccessOptions, DownloadOptions {}
 
-/** Opens a registry. All functions of the result throw `FarmError` (`registry.*`, `image.digest`), and the signal's reason. */
+/**
+ * Opens a registry. All functions of the result throw `FarmError` (`registry.*`, `image.digest`), and the signal's
+ * reason.
+ */
 export function openRegistry(options: RegistryOptions): Registry {
   const { reference, plain, credential, env, signal } = options;
   const origin = `${plain ? 'http' : 'https'}://${registryHost(reference.domain)}`;
-  const url = (kind: 'manifests' | 'blobs', name: string): URL => new URL(`/v2/${reference.repository}/${kind}/${name}`, origin);
+  const url = (kind: 'manifests' | 'blobs', name: string): URL =>
+    new URL(`/v2/${reference.repository}/${kind}/${name}`, origin);
   const authority = { header: credential?.kind === 'bearer' ? `Bearer ${credential.token}` : undefined };
 
-  const get = async (kind: 'manifests' | 'blobs', name: string, headers: Readonly<Record<string, string>>): Promise<IncomingMessage> => {
+  const get = async (
+    kind: 'manifests' | 'blobs',
+    name: string,
+    headers: Readonly<Record<string, string>>,
+  ): Promise<IncomingMessage> => {
     for (let isRetry = false; ; isRetry = true) {
       const { header } = authority;
       const response = await sendRegistryRequest({
@@ -45,12 +56,24 @@ export function openRegistry(options: RegistryOptions): Registry {
       if (authority.header === undefined) throw accessDeniedError(reference, credential, '');
     }
   };
-  const fetchDocument = (kind: 'manifests' | 'blobs', name: string, headers: Readonly<Record<string, string>>): Promise<Buffer> =>
-    withRetries(options, async () => readResponseBody(await get(kind, name, headers), maxDocumentBytes, `the ${kind === 'blobs' ? 'blob' : 'manifest'} ${name}`));
+  const fetchDocument = (
+    kind: 'manifests' | 'blobs',
+    name: string,
+    headers: Readonly<Record<string, string>>,
+  ): Promise<Buffer> =>
+    withRetries(options, async () =>
+      readResponseBody(
+        await get(kind, name, headers),
+        maxDocumentBytes,
+        `the ${kind === 'blobs' ? 'blob' : 'manifest'} ${name}`,
+      ),
+    );
 
   return {
     manifest: async (digest = reference.digest) => {
-      const bytes = await fetchDocument('manifests', digest ?? reference.tag, { accept: [...indexTypes, ...manifestTypes].join(', ') });
+      const bytes = await fetchDocument('manifests', digest ?? reference.tag, {
+        accept: [...indexTypes, ...manifestTypes].join(', '),
+      });
       const found = digestOf(bytes, digest);
       if (digest === undefined || digest === found) return { bytes, digest: found };
       throw new FarmError(

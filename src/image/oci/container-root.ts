@@ -6,7 +6,7 @@ import type { StreamedMember, TarMember } from '../formats/tar-reader.ts';
 import { metadataOf, type RootWriter } from '../root/root-writer.ts';
 import type { Unpacked } from '../root/unpack-root.ts';
 import { type Layer, readLayer } from './layer.ts';
-import { applyLayer, emptyRoot, accountMember, namesOf, type RootName, type RootObject } from './layering.ts';
+import { accountMember, applyLayer, emptyRoot, namesOf, type RootName, type RootObject } from './layering.ts';
 
 export interface RootOptions {
   readonly layers: readonly Layer[];
@@ -20,15 +20,16 @@ export interface RootOptions {
 }
 
 /**
- * Writes the root. No file is written before all headers are read and the root is known to fit. Throws `FarmError` (`image.layer`, `image.digest`,
- * `image.size`, `image.space`, ...).
+ * Writes the root. No file is written before all headers are read and the root is known to fit. Throws `FarmError`
+ * (`image.layer`, `image.digest`, `image.size`, `image.space`, ...).
  */
 export async function writeContainerRoot(options: RootOptions): Promise<Unpacked> {
   const { layers, root, signal, onProgress } = options;
   const names = await planRoot(options);
   const objects = new Map<RootObject, RootName>();
   for (const name of names) if (!objects.has(name.object)) objects.set(name.object, name);
-  for (const { path, object } of names) if (object.member.kind === 'directory') root.addDirectory(path, metadataOf(object.member));
+  for (const { path, object } of names)
+    if (object.member.kind === 'directory') root.addDirectory(path, metadataOf(object.member));
   const files = layers.map((): Map<number, RootName> => new Map());
   for (const name of objects.values()) {
     if (name.object.member.kind !== 'file') addWithoutContent(root, name);
@@ -56,7 +57,12 @@ function addWithoutContent(root: RootWriter, { path, object: { member } }: RootN
   else if (kind === 'character' || kind === 'block') root.addSpecial(path, metadataOf(member), kind, device);
 }
 
-async function writeFiles(members: AsyncIterable<StreamedMember>, wanted: ReadonlyMap<number, RootName>, root: RootWriter, onFile: () => void): Promise<void> {
+async function writeFiles(
+  members: AsyncIterable<StreamedMember>,
+  wanted: ReadonlyMap<number, RootName>,
+  root: RootWriter,
+  onFile: () => void,
+): Promise<void> {
   let ordinal = 0;
   for await (const { content } of members) {
     const name = wanted.get(ordinal);
@@ -67,7 +73,13 @@ async function writeFiles(members: AsyncIterable<StreamedMember>, wanted: Readon
   }
 }
 
-async function planRoot({ layers, directory, maxBytes, onProgress, signal }: RootOptions): Promise<readonly RootName[]> {
+async function planRoot({
+  layers,
+  directory,
+  maxBytes,
+  onProgress,
+  signal,
+}: RootOptions): Promise<readonly RootName[]> {
   const root = emptyRoot();
   const allowance = { left: maxBytes };
   for (const [layer, each] of layers.entries()) {

@@ -36,20 +36,26 @@ export class DigestVerifier {
   /** Throws `FarmError` `image.digest` as soon as the size is exceeded. */
   add(chunk: Uint8Array): void {
     this.size += chunk.length;
-    if (this.blob.size !== undefined && this.size > this.blob.size) throw this.mismatchError(`more than the ${this.blob.size} bytes it should have`);
+    if (this.blob.size !== undefined && this.size > this.blob.size)
+      throw this.mismatchError(`more than the ${this.blob.size} bytes it should have`);
     this.hash?.update(chunk);
   }
 
   /** Checks size and digest. Throws `FarmError` `image.digest`. */
   end(): void {
-    if (this.blob.size !== undefined && this.size !== this.blob.size) throw this.mismatchError(`${this.size} bytes, not ${this.blob.size}`);
+    if (this.blob.size !== undefined && this.size !== this.blob.size)
+      throw this.mismatchError(`${this.size} bytes, not ${this.blob.size}`);
     if (this.hash === undefined || this.blob.digest === undefined) return;
     const found = `${algorithm(this.blob.digest)}:${this.hash.digest('hex')}`;
     if (found !== this.blob.digest) throw this.mismatchError(`the digest ${found}`);
   }
 
   private mismatchError(what: string): FarmError {
-    return new FarmError('image.digest', `the blob ${this.blob.digest ?? 'of the archive'} has ${what}`, 'it was damaged or changed on its way: get it again');
+    return new FarmError(
+      'image.digest',
+      `the blob ${this.blob.digest ?? 'of the archive'} has ${what}`,
+      'it was damaged or changed on its way: get it again',
+    );
   }
 }
 

@@ -28,14 +28,20 @@ export type Descriptor = z.infer<typeof descriptor>;
 export type Platform = z.infer<typeof platform>;
 
 const index = z.object({ schemaVersion: z.literal(2), manifests: z.array(descriptor).max(maxManifests) });
-const manifest = z.object({ schemaVersion: z.literal(2), config: descriptor, layers: z.array(descriptor).max(maxLayers) });
+const manifest = z.object({
+  schemaVersion: z.literal(2),
+  config: descriptor,
+  layers: z.array(descriptor).max(maxLayers),
+});
 const config = z.object({
   os: z.string(),
   architecture: z.string(),
   variant: z.string().optional(),
   rootfs: z.object({ type: z.literal('layers'), diff_ids: z.array(digest).max(maxLayers) }),
 });
-const saved = z.array(z.object({ Config: z.string(), RepoTags: z.array(z.string()).nullish(), Layers: z.array(z.string()).max(maxLayers) }));
+const saved = z.array(
+  z.object({ Config: z.string(), RepoTags: z.array(z.string()).nullish(), Layers: z.array(z.string()).max(maxLayers) }),
+);
 
 export type Index = z.infer<typeof index>;
 export type Manifest = z.infer<typeof manifest>;
@@ -43,15 +49,27 @@ export type Config = z.infer<typeof config>;
 export type SavedImages = z.infer<typeof saved>;
 
 /** Media types for the Accept header. */
-export const indexTypes: readonly string[] = ['application/vnd.oci.image.index.v1+json', 'application/vnd.docker.distribution.manifest.list.v2+json'];
-export const manifestTypes: readonly string[] = ['application/vnd.oci.image.manifest.v1+json', 'application/vnd.docker.distribution.manifest.v2+json'];
+export const indexTypes: readonly string[] = [
+  'application/vnd.oci.image.index.v1+json',
+  'application/vnd.docker.distribution.manifest.list.v2+json',
+];
+export const manifestTypes: readonly string[] = [
+  'application/vnd.oci.image.manifest.v1+json',
+  'application/vnd.docker.distribution.manifest.v2+json',
+];
 
-const configTypes: readonly string[] = ['application/vnd.oci.image.config.v1+json', 'application/vnd.docker.container.image.v1+json'];
+const configTypes: readonly string[] = [
+  'application/vnd.oci.image.config.v1+json',
+  'application/vnd.docker.container.image.v1+json',
+];
 /** Layer media types. Their compression suffix is often wrong, so we detect it from the content. */
 const layerType =
   /^application\/vnd\.(oci\.image\.layer\.(nondistributable\.)?v1\.tar(\+(gzip|zstd))?|docker\.image\.rootfs\.(foreign\.)?diff\.tar(\.(gzip|zstd))?)$/;
 
-/** Distinguishes index from manifest by its fields, since registries' media types are unreliable. Throws `FarmError` `image.oci`. */
+/**
+ * Distinguishes index from manifest by its fields, since registries' media types are unreliable. Throws `FarmError`
+ * `image.oci`.
+ */
 export function readManifest(
   bytes: Buffer,
   what: string,
@@ -65,7 +83,8 @@ export function readManifest(
       'push the image again with a present-day docker, podman or skopeo',
     );
   }
-  if ('manifests' in fields && 'layers' in fields) throw new FarmError('image.oci', `${what} is an index and a manifest at once`);
+  if ('manifests' in fields && 'layers' in fields)
+    throw new FarmError('image.oci', `${what} is an index and a manifest at once`);
   if ('manifests' in fields) return { kind: 'index', index: validate(index, value, what) };
   const read = validate(manifest, value, what);
   if (!configTypes.includes(read.config.mediaType)) {
@@ -76,7 +95,11 @@ export function readManifest(
     );
   }
   const unsupported = read.layers.find(({ mediaType }) => !layerType.test(mediaType));
-  if (unsupported !== undefined) throw new FarmError('image.oci', `${what} has a layer of type ${JSON.stringify(unsupported.mediaType)}, which is not known here`);
+  if (unsupported !== undefined)
+    throw new FarmError(
+      'image.oci',
+      `${what} has a layer of type ${JSON.stringify(unsupported.mediaType)}, which is not known here`,
+    );
   return { kind: 'manifest', manifest: read };
 }
 
@@ -108,5 +131,8 @@ function validate<T>(schema: z.ZodType<T>, value: unknown, what: string): T {
   if (success) return data;
   const [issue] = error.issues;
   const where = issue === undefined || issue.path.length === 0 ? '' : `${issue.path.join('.')}: `;
-  throw new FarmError('image.oci', `${what} is not what the OCI image specification says: ${where}${issue?.message ?? 'wrong'}`);
+  throw new FarmError(
+    'image.oci',
+    `${what} is not what the OCI image specification says: ${where}${issue?.message ?? 'wrong'}`,
+  );
 }

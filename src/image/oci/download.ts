@@ -2,12 +2,12 @@
 import { closeSync, fsyncSync, ftruncateSync, openSync, rmSync, statSync, writeSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../../base/errors.ts';
-import { dropBlob, cacheBlob, takeCachedBlob } from './blob-store.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
+import { cacheBlob, dropBlob, takeCachedBlob } from './blob-store.ts';
 import { type Blob, DigestVerifier } from './digest.ts';
 import { type Span, spanBytes } from './layer.ts';
-import { type RetryOptions, withRetries } from './retry.ts';
 import { TransientError } from './registry-http.ts';
+import { type RetryOptions, withRetries } from './retry.ts';
 
 export interface DownloadOptions extends RetryOptions {
   /** Directory for the blobs; the caller has to remove it. */
@@ -20,11 +20,19 @@ export interface DownloadOptions extends RetryOptions {
 
 type Get = (headers: Readonly<Record<string, string>>) => Promise<IncomingMessage>;
 
-/** Resumes from the cache and after connection failures, while attempts make progress. Throws `FarmError` (`image.digest`, `registry.*`) or an error from `get`. */
-export async function download(options: DownloadOptions, blob: Blob & { readonly digest: string }, get: Get): Promise<Span> {
+/**
+ * Resumes from the cache and after connection failures, while attempts make progress. Throws `FarmError`
+ * (`image.digest`, `registry.*`) or an error from `get`.
+ */
+export async function download(
+  options: DownloadOptions,
+  blob: Blob & { readonly digest: string },
+  get: Get,
+): Promise<Span> {
   const name = blob.digest.replace(':', '-');
   const path = join(options.directory, name);
-  const cached = options.store === undefined ? undefined : await readCached(options.store, name, path, blob, options.signal);
+  const cached =
+    options.store === undefined ? undefined : await readCached(options.store, name, path, blob, options.signal);
   if (cached !== undefined) options.onBytes(cached.check.size);
   if (cached?.isWhole === true) return { path, offset: 0, size: cached.check.size };
   let check = cached?.check ?? new DigestVerifier(blob);
@@ -38,10 +46,12 @@ export async function download(options: DownloadOptions, blob: Blob & { readonly
     }
     await receive(response, blob.digest, (bytes) => {
       check.add(bytes);
-      for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done, bytes.length - done, check.size - bytes.length + done);
+      for (let done = 0; done < bytes.length; )
+        done += writeSync(fd, bytes, done, bytes.length - done, check.size - bytes.length + done);
       options.onBytes(bytes.length);
     });
-    if (blob.size !== undefined && check.size < blob.size) throw new TransientError(`the blob ${blob.digest} ended after ${check.size} of ${blob.size} bytes`);
+    if (blob.size !== undefined && check.size < blob.size)
+      throw new TransientError(`the blob ${blob.digest} ended after ${check.size} of ${blob.size} bytes`);
   };
   try {
     await withRetries(options, attempt, () => check.size);
@@ -50,7 +60,8 @@ export async function download(options: DownloadOptions, blob: Blob & { readonly
     if (options.store !== undefined) cacheBlob(options.store, name, path, 'whole');
   } catch (error) {
     // Do not cache corrupt data, which the next attempt would resume from.
-    if (options.store !== undefined && !(error instanceof FarmError && error.code === 'image.digest')) cacheBlob(options.store, name, path, 'beginning');
+    if (options.store !== undefined && !(error instanceof FarmError && error.code === 'image.digest'))
+      cacheBlob(options.store, name, path, 'beginning');
     throw error;
   } finally {
     closeSync(fd);

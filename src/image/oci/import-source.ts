@@ -23,7 +23,8 @@ export interface ContainerSource {
   readonly maxBytes: number;
 }
 
-const hint = 'name a root directory, a tar of one, an OCI layout, an archive of docker save, or an image with its registry: docker.io/library/debian:13';
+const hint =
+  'name a root directory, a tar of one, an OCI layout, an archive of docker save, or an image with its registry: docker.io/library/debian:13';
 
 /** Finds out what `text` names. Throws `FarmError` `image.source`, `image.reference`. */
 export async function resolveImportSource(
@@ -38,7 +39,11 @@ export async function resolveImportSource(
   return root.kind === 'tar' ? { ...root, maxBytes: about.maxBytes } : root;
 }
 
-async function locateContainer(text: string, insecure: boolean, signal: AbortSignal): Promise<ContainerLocation | undefined> {
+async function locateContainer(
+  text: string,
+  insecure: boolean,
+  signal: AbortSignal,
+): Promise<ContainerLocation | undefined> {
   const [, transport = '', rest = ''] = /^(oci|oci-archive|docker-archive|docker|https?):(.*)$/.exec(text) ?? [];
   switch (transport) {
     case 'docker':
@@ -54,7 +59,8 @@ async function locateContainer(text: string, insecure: boolean, signal: AbortSig
   }
   if (existsSync(text)) return atPath(resolve(text), signal);
   const first = text.includes('/') ? text.slice(0, text.indexOf('/')) : '';
-  if (first === 'localhost' || (/[.:]/.test(first) && !/^\.{1,2}$/.test(first))) return { kind: 'registry', reference: parseReference(text), plain: insecure };
+  if (first === 'localhost' || (/[.:]/.test(first) && !/^\.{1,2}$/.test(first)))
+    return { kind: 'registry', reference: parseReference(text), plain: insecure };
   throw new FarmError('image.source', `there is no ${text}`, hint);
 }
 
@@ -64,12 +70,16 @@ function existing(path: string): string {
 }
 
 async function atPath(path: string, signal: AbortSignal): Promise<ContainerLocation | undefined> {
-  if (statSync(path).isDirectory()) return existsSync(join(path, 'oci-layout')) && existsSync(join(path, 'index.json')) ? { kind: 'layout', path } : undefined;
+  if (statSync(path).isDirectory())
+    return existsSync(join(path, 'oci-layout')) && existsSync(join(path, 'index.json'))
+      ? { kind: 'layout', path }
+      : undefined;
   return (await isImageArchive(path, signal)) ? { kind: 'archive', path } : undefined;
 }
 
 /** First member of an image archive from skopeo, podman, buildah or docker. No root file system starts with these. */
-const archiveMember = /^(?:\.?\/)*(?:blobs(?:\/.*)?|oci-layout|index\.json|manifest\.json|repositories|[0-9a-f]{64}(?:\/.*|\.json|\.tar)?)$/;
+const archiveMember =
+  /^(?:\.?\/)*(?:blobs(?:\/.*)?|oci-layout|index\.json|manifest\.json|repositories|[0-9a-f]{64}(?:\/.*|\.json|\.tar)?)$/;
 
 async function isImageArchive(path: string, signal: AbortSignal): Promise<boolean> {
   const { size } = statSync(path);

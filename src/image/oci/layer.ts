@@ -25,14 +25,20 @@ export interface UnpackBudget {
   left: number;
 }
 
-/** Passes the members to `consume`; the data is verified only once this returns. Throws `FarmError` (`image.digest`, `image.layer`, `image.size`, `image.packed`, `program.missing`), the abort reason or an error from `consume`. */
+/**
+ * Passes the members to `consume`; the data is verified only once this returns. Throws `FarmError` (`image.digest`,
+ * `image.layer`, `image.size`, `image.packed`, `program.missing`), the abort reason or an error from `consume`.
+ */
 export async function readLayer(
   { span, blob, diffId }: Layer,
   budget: UnpackBudget,
   signal: AbortSignal,
   consume: (members: AsyncIterable<StreamedMember>) => Promise<void>,
 ): Promise<void> {
-  const tar = verifyStream(enforceBudget(decompressed(verifyStream(spanBytes(span, signal), blob)), budget), { digest: diffId, size: undefined });
+  const tar = verifyStream(enforceBudget(decompressed(verifyStream(spanBytes(span, signal), blob)), budget), {
+    digest: diffId,
+    size: undefined,
+  });
   try {
     // The reader stops at the end marker, but the digests cover trailing bytes too.
     await consume(readTar(keptOpen(tar)));
@@ -58,14 +64,24 @@ function keptOpen(source: AsyncIterator<Uint8Array>): AsyncIterable<Uint8Array> 
 
 export async function* spanBytes({ path, offset, size }: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   if (size === 0) return;
-  for await (const chunk of createReadStream(path, { start: offset, end: offset + size - 1, signal, highWaterMark: 1 << 18 })) yield chunk;
+  for await (const chunk of createReadStream(path, {
+    start: offset,
+    end: offset + size - 1,
+    signal,
+    highWaterMark: 1 << 18,
+  }))
+    yield chunk;
 }
 
 async function* enforceBudget(chunks: AsyncIterable<Uint8Array>, budget: UnpackBudget): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) {
     budget.left -= chunk.length;
     if (budget.left < 0)
-      throw new FarmError('image.size', 'the container image unpacks to more than is allowed', 'if it is to be trusted, allow more with --max-size');
+      throw new FarmError(
+        'image.size',
+        'the container image unpacks to more than is allowed',
+        'if it is to be trusted, allow more with --max-size',
+      );
     yield chunk;
   }
 }

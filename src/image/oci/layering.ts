@@ -1,4 +1,5 @@
-// Merges container image layers using only their headers (OCI image-spec 1.1, layer.md, "Applying Changesets" and "Whiteouts").
+// Merges container image layers using only their headers (OCI image-spec 1.1, layer.md, "Applying Changesets" and
+// "Whiteouts").
 import { FarmError } from '../../base/errors.ts';
 import type { TarMember } from '../formats/tar-reader.ts';
 
@@ -31,7 +32,10 @@ export interface LayeredRoot {
   readonly spent: { names: number; bytes: number; hops: number };
 }
 
-/** Limits for real images: a full Debian desktop has half a million paths, and at most a few hundred lead through a symlink. */
+/**
+ * Limits for real images: a full Debian desktop has half a million paths, and at most a few hundred lead through a
+ * symlink.
+ */
 const defaultLimits = { names: 2_000_000, bytes: 512 << 20, hops: 1_000_000 };
 /** Fixed overhead charged per member. */
 const memberBytes = 256;
@@ -61,10 +65,17 @@ const implicitDirectory: TarMember = {
 };
 
 export function emptyRoot(limits: LayerLimits = defaultLimits): LayeredRoot {
-  return { top: { object: { layer: 0, ordinal: undefined, member: implicitDirectory }, children: new Map() }, limits, spent: { names: 0, bytes: 0, hops: 0 } };
+  return {
+    top: { object: { layer: 0, ordinal: undefined, member: implicitDirectory }, children: new Map() },
+    limits,
+    spent: { names: 0, bytes: 0, hops: 0 },
+  };
 }
 
-/** Applies a layer. Whiteouts affect only lower layers, regardless of archive order. Symlinks resolve as in a chroot, so paths cannot escape. Throws `FarmError` `image.layer` for invalid members. */
+/**
+ * Applies a layer. Whiteouts affect only lower layers, regardless of archive order. Symlinks resolve as in a chroot, so
+ * paths cannot escape. Throws `FarmError` `image.layer` for invalid members.
+ */
 export function applyLayer(root: LayeredRoot, layer: number, members: readonly TarMember[]): void {
   const paths = members.map(({ path }) => partsOf(path));
   for (const parts of paths) applyWhiteout(root, parts, layer);
@@ -78,11 +89,16 @@ export function applyLayer(root: LayeredRoot, layer: number, members: readonly T
 export function accountMember({ spent, limits }: LayeredRoot, { path, target, attributes }: TarMember): void {
   spent.bytes += memberBytes + path.length + target.length;
   for (const [name, value] of attributes) spent.bytes += name.length + value.length;
-  if (spent.bytes > limits.bytes) throw invalidLayerError(`has more than ${limits.bytes} bytes of names and attributes`);
+  if (spent.bytes > limits.bytes)
+    throw invalidLayerError(`has more than ${limits.bytes} bytes of names and attributes`);
 }
 
 function invalidLayerError(clause: string): FarmError {
-  return new FarmError('image.layer', `the container image ${clause}, which no root file system does`, 'build it again, or ask who made it');
+  return new FarmError(
+    'image.layer',
+    `the container image ${clause}, which no root file system does`,
+    'build it again, or ask who made it',
+  );
 }
 
 /** Splits `./usr/bin/` into usr, bin. */
@@ -116,7 +132,8 @@ function place(root: LayeredRoot, parts: readonly string[], object: RootObject):
     return;
   }
   const children = walk(root, parts.slice(0, -1), object.layer, true)?.children;
-  if (children === undefined) throw invalidLayerError(`has ${JSON.stringify(`/${parts.join('/')}`)} in something that is not a directory`);
+  if (children === undefined)
+    throw invalidLayerError(`has ${JSON.stringify(`/${parts.join('/')}`)} in something that is not a directory`);
   const existing = children.get(name);
   if (kind === 'directory' && existing?.children !== undefined) {
     existing.object = object;
@@ -128,11 +145,18 @@ function place(root: LayeredRoot, parts: readonly string[], object: RootObject):
   }
   const to = partsOf(target);
   const first = walk(root, to.slice(0, -1), object.layer, false)?.children?.get(to.at(-1) ?? '');
-  if (first === undefined || first.children !== undefined) throw invalidLayerError(`has a link to ${JSON.stringify(target.slice(0, 200))}, which is not there`);
+  if (first === undefined || first.children !== undefined)
+    throw invalidLayerError(`has a link to ${JSON.stringify(target.slice(0, 200))}, which is not there`);
   addName(root, children, name, first.object, false);
 }
 
-function addName({ spent, limits }: LayeredRoot, children: Map<string, TreeEntry>, name: string, object: RootObject, directory: boolean): TreeEntry {
+function addName(
+  { spent, limits }: LayeredRoot,
+  children: Map<string, TreeEntry>,
+  name: string,
+  object: RootObject,
+  directory: boolean,
+): TreeEntry {
   spent.names += 1;
   if (spent.names > limits.names) throw invalidLayerError(`has more than ${limits.names} paths`);
   const entry: TreeEntry = { object, children: directory ? new Map() : undefined };
@@ -167,7 +191,13 @@ function walk(root: LayeredRoot, parts: readonly string[], layer: number, create
   return trail.at(-1);
 }
 
-function step(root: LayeredRoot, children: Map<string, TreeEntry> | undefined, part: string, layer: number, create: boolean): TreeEntry | undefined {
+function step(
+  root: LayeredRoot,
+  children: Map<string, TreeEntry> | undefined,
+  part: string,
+  layer: number,
+  create: boolean,
+): TreeEntry | undefined {
   const existing = children?.get(part);
   if (existing !== undefined || children === undefined || !create || part.length > maxNameLength) return existing;
   return addName(root, children, part, { layer, ordinal: undefined, member: implicitDirectory }, true);
@@ -186,7 +216,10 @@ export interface RootName {
   readonly object: RootObject;
 }
 
-/** Lists all paths in sorted pre-order. Hard links share one object. Throws `FarmError` `image.layer` if a path is too long. */
+/**
+ * Lists all paths in sorted pre-order. Hard links share one object. Throws `FarmError` `image.layer` if a path is too
+ * long.
+ */
 export function namesOf({ top }: LayeredRoot): readonly RootName[] {
   const names: RootName[] = [];
   const open: (readonly [string, TreeEntry])[] = [['.', top]];

@@ -1,4 +1,5 @@
-// Finds the proxy for an address in HTTPS_PROXY, HTTP_PROXY and NO_PROXY, by the rules of docker and podman (Go's httpproxy).
+// Finds the proxy for an address in HTTPS_PROXY, HTTP_PROXY and NO_PROXY, by the rules of docker and podman (Go's
+// httpproxy).
 import { BlockList, isIP } from 'node:net';
 import { FarmError } from '../../base/errors.ts';
 
@@ -11,7 +12,11 @@ export function proxyFor(url: URL, env: NodeJS.ProcessEnv): URL | undefined {
   const proxy = URL.canParse(text) ? new URL(text) : undefined;
   if (proxy !== undefined && /^https?:$/.test(proxy.protocol) && proxy.hostname !== '') return proxy;
   // Omit the value, which may contain a password.
-  throw new FarmError('registry.proxy', `${name} names no proxy that speaks HTTP`, 'write it as http://proxy.lan:3128, or http://USER:PASSWORD@proxy.lan:3128');
+  throw new FarmError(
+    'registry.proxy',
+    `${name} names no proxy that speaks HTTP`,
+    'write it as http://proxy.lan:3128, or http://USER:PASSWORD@proxy.lan:3128',
+  );
 }
 
 function settingOf(env: NodeJS.ProcessEnv, name: string): string | undefined {
@@ -33,14 +38,17 @@ function isDirect(url: URL, exceptions: string): boolean {
     const [, inBrackets, plain, wantedPort = port] = /^(?:\[(.*)\]|([^:]*|.*:.*:.*))(?::(\d+))?$/.exec(wanted) ?? [];
     const name = (inBrackets ?? plain ?? '').replace(/^\*(?=\.)/, '');
     if (name === '' || wantedPort !== port) return false;
-    return name.startsWith('.') ? host.endsWith(name) : host === name || (isIP(name) === 0 && host.endsWith(`.${name}`));
+    return name.startsWith('.')
+      ? host.endsWith(name)
+      : host === name || (isIP(name) === 0 && host.endsWith(`.${name}`));
   });
 }
 
 function isWithin(host: string, network: string): boolean {
   const [address = '', prefix = ''] = network.split('/');
   const family = isIP(address);
-  if (family === 0 || isIP(host) !== family || !/^\d{1,3}$/.test(prefix) || Number(prefix) > (family === 4 ? 32 : 128)) return false;
+  if (family === 0 || isIP(host) !== family || !/^\d{1,3}$/.test(prefix) || Number(prefix) > (family === 4 ? 32 : 128))
+    return false;
   const type = family === 4 ? 'ipv4' : 'ipv6';
   const list = new BlockList();
   list.addSubnet(address, Number(prefix), type);

@@ -1,4 +1,5 @@
-// Parses and formats image references, `[DOMAIN/]PATH[:TAG][@DIGEST]`, following distribution's reference package, including Docker Hub short names.
+// Parses and formats image references, `[DOMAIN/]PATH[:TAG][@DIGEST]`, following distribution's reference package,
+// including Docker Hub short names.
 import { FarmError } from '../../base/errors.ts';
 import { digestPattern } from './digest.ts';
 
@@ -19,7 +20,10 @@ const domainPattern = new RegExp(`^(?:${label}(?:\\.${label})*|\\[[0-9a-fA-F:]+\
 /** The limit of many clients (OCI distribution-spec, "Pulling manifests"). */
 const maxNameLength = 255;
 
-/** The first component is a domain if it has a dot or port, or is `localhost`; the default is Docker Hub. Throws `FarmError` `image.reference`. */
+/**
+ * The first component is a domain if it has a dot or port, or is `localhost`; the default is Docker Hub. Throws
+ * `FarmError` `image.reference`.
+ */
 export function parseReference(text: string): ImageReference {
   const [named = '', digest, ...more] = text.split('@');
   const [, name = named, tag] = /^(.*):([^:/]*)$/.exec(named) ?? [];

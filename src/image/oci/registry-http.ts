@@ -1,7 +1,8 @@
-// Sends a registry request and follows redirects (RFC 9110 15.4). Never forwards credentials across origins or downgrades from TLS.
+// Sends a registry request and follows redirects (RFC 9110 15.4). Never forwards credentials across origins or
+// downgrades from TLS.
 import type { IncomingMessage } from 'node:http';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
-import { proxyUnreachableError, proxyError, prepareRequest } from './connection.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { prepareRequest, proxyError, proxyUnreachableError } from './connection.ts';
 import { proxyFor } from './proxy.ts';
 
 export interface RegistryRequest {
@@ -30,7 +31,10 @@ export class TransientError extends Error {
   }
 }
 
-/** The caller must consume or destroy the response body. Throws `TransientError`, `FarmError` (`registry.*`) or the abort reason. */
+/**
+ * The caller must consume or destroy the response body. Throws `TransientError`, `FarmError` (`registry.*`) or the
+ * abort reason.
+ */
 export async function sendRegistryRequest(request: RegistryRequest): Promise<IncomingMessage> {
   let { url, headers } = request;
   for (let redirects = 0; ; redirects += 1) {
@@ -41,25 +45,40 @@ export async function sendRegistryRequest(request: RegistryRequest): Promise<Inc
     response.destroy();
     const next = URL.canParse(location, url.href) ? new URL(location, url) : undefined;
     if (next === undefined || redirects === maxRedirects || request.method !== 'GET')
-      throw new FarmError('registry.answer', `${url.host} sent an invalid redirect, or too many: ${location.slice(0, 200)}`);
+      throw new FarmError(
+        'registry.answer',
+        `${url.host} sent an invalid redirect, or too many: ${location.slice(0, 200)}`,
+      );
     if (next.protocol !== url.protocol && next.protocol !== 'https:')
-      throw new FarmError('registry.answer', `${url.host} redirects to ${next.protocol}//${next.host}, which is not encrypted`);
-    if (next.origin !== url.origin) headers = Object.fromEntries(Object.entries(headers).filter(([name]) => name !== 'authorization'));
+      throw new FarmError(
+        'registry.answer',
+        `${url.host} redirects to ${next.protocol}//${next.host}, which is not encrypted`,
+      );
+    if (next.origin !== url.origin)
+      headers = Object.fromEntries(Object.entries(headers).filter(([name]) => name !== 'authorization'));
     url = next;
   }
 }
 
 async function sendOnce({ url, method, headers, body, env, signal }: RegistryRequest): Promise<IncomingMessage> {
   const proxy = proxyFor(url, env);
-  const settings = { method, headers: { ...headers, 'user-agent': 'farm', 'accept-encoding': 'identity' }, timeout: idleTimeoutMs, signal };
+  const settings = {
+    method,
+    headers: { ...headers, 'user-agent': 'farm', 'accept-encoding': 'identity' },
+    timeout: idleTimeoutMs,
+    signal,
+  };
   const begin = await prepareRequest(url, proxy, settings).catch((error: Error) => {
     throw signal.aborted ? signal.reason : failure(error, url);
   });
   const response = await new Promise<IncomingMessage>((settle, reject) => {
     const outgoing = begin();
-    const absent = (error: Error): Error | undefined => (proxy === undefined || url.protocol === 'https:' ? undefined : proxyUnreachableError(proxy, error));
+    const absent = (error: Error): Error | undefined =>
+      proxy === undefined || url.protocol === 'https:' ? undefined : proxyUnreachableError(proxy, error);
     outgoing.on('response', settle);
-    outgoing.on('timeout', () => outgoing.destroy(new TransientError(`${url.host} has been silent for ${idleTimeoutMs / 1000} s`)));
+    outgoing.on('timeout', () =>
+      outgoing.destroy(new TransientError(`${url.host} has been silent for ${idleTimeoutMs / 1000} s`)),
+    );
     outgoing.on('error', (error) => reject(signal.aborted ? signal.reason : (absent(error) ?? failure(error, url))));
     outgoing.end(body);
   });
@@ -72,8 +91,14 @@ function failure(error: Error, url: URL): Error {
   if (error instanceof TransientError || error instanceof FarmError) return error;
   const code = systemCode(error) ?? '';
   if (/CERT|SELF_SIGNED|ALTNAME/.test(code)) {
-    const hint = 'name the certificate that it is signed with in NODE_EXTRA_CA_CERTS, or write http:// for a registry without TLS in a network that you trust';
-    return new FarmError('registry.certificate', `the certificate of ${url.host} is not trusted: ${errorMessage(error)}`, hint, error);
+    const hint =
+      'name the certificate that it is signed with in NODE_EXTRA_CA_CERTS, or write http:// for a registry without TLS in a network that you trust';
+    return new FarmError(
+      'registry.certificate',
+      `the certificate of ${url.host} is not trusted: ${errorMessage(error)}`,
+      hint,
+      error,
+    );
   }
   if (code === 'EPROTO' || code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/i.test(error.message)) {
     return new FarmError(
@@ -84,9 +109,19 @@ function failure(error: Error, url: URL): Error {
     );
   }
   if (code === 'ENOTFOUND')
-    return new FarmError('registry.unreachable', `there is no host ${url.hostname}`, 'check the name; did you mean a local file?', error);
+    return new FarmError(
+      'registry.unreachable',
+      `there is no host ${url.hostname}`,
+      'check the name; did you mean a local file?',
+      error,
+    );
   if (code === 'ECONNREFUSED')
-    return new FarmError('registry.unreachable', `nothing answers at ${url.host}`, 'check the name and port; is the registry running?', error);
+    return new FarmError(
+      'registry.unreachable',
+      `nothing answers at ${url.host}`,
+      'check the name and port; is the registry running?',
+      error,
+    );
   return new TransientError(`${url.host} cannot be reached: ${errorMessage(error)}`, undefined, error);
 }
 

@@ -15,7 +15,11 @@ const initialDelayMs = 1000;
 const maxDelayMs = 60_000;
 
 /** Retries with exponential backoff. The count resets whenever `progress` increases. */
-export async function withRetries<T>({ wait, signal }: RetryOptions, attempt: () => Promise<T>, progress: () => number = () => 0): Promise<T> {
+export async function withRetries<T>(
+  { wait, signal }: RetryOptions,
+  attempt: () => Promise<T>,
+  progress: () => number = () => 0,
+): Promise<T> {
   let reached = progress();
   for (let failed = 1; ; failed += 1) {
     try {
@@ -27,8 +31,20 @@ export async function withRetries<T>({ wait, signal }: RetryOptions, attempt: ()
         reached = progress();
         failed = 1;
       }
-      if (failed === maxAttempts) throw new FarmError('registry.unreachable', error.message, 'is the registry reachable from here? Try again later', error);
-      await wait(Math.min(maxDelayMs, error.retryAfter === undefined ? initialDelayMs * 2 ** (failed - 1) : error.retryAfter * 1000), signal);
+      if (failed === maxAttempts)
+        throw new FarmError(
+          'registry.unreachable',
+          error.message,
+          'is the registry reachable from here? Try again later',
+          error,
+        );
+      await wait(
+        Math.min(
+          maxDelayMs,
+          error.retryAfter === undefined ? initialDelayMs * 2 ** (failed - 1) : error.retryAfter * 1000,
+        ),
+        signal,
+      );
     }
   }
 }

@@ -3,9 +3,9 @@ import type { IncomingMessage } from 'node:http';
 import { FarmError } from '../../base/errors.ts';
 import { type Challenge, readToken, tokenUrl } from './challenge.ts';
 import type { Credential } from './credentials.ts';
-import { type RetryOptions, withRetries } from './retry.ts';
 import { formatReference, type ImageReference } from './reference.ts';
-import { TransientError, readResponseBody, sendRegistryRequest } from './registry-http.ts';
+import { readResponseBody, sendRegistryRequest, TransientError } from './registry-http.ts';
+import { type RetryOptions, withRetries } from './retry.ts';
 
 export interface AccessOptions extends RetryOptions {
   readonly reference: ImageReference;
@@ -19,12 +19,18 @@ export interface AccessOptions extends RetryOptions {
 const maxErrorBytes = 1 << 20;
 
 /** Throws unless the status is 200 or 206. */
-export async function checkResponse(response: IncomingMessage, reference: ImageReference, credential: Credential | undefined): Promise<IncomingMessage> {
+export async function checkResponse(
+  response: IncomingMessage,
+  reference: ImageReference,
+  credential: Credential | undefined,
+): Promise<IncomingMessage> {
   const status = response.statusCode ?? 0;
   if (status === 200 || status === 206) return response;
   const detail = messageIn(await readResponseBody(response, maxErrorBytes, 'an error message'));
   if (status === 429 || status >= 500) {
-    const after = /^\d{1,6}$/.test(response.headers['retry-after'] ?? '') ? Number(response.headers['retry-after']) : undefined;
+    const after = /^\d{1,6}$/.test(response.headers['retry-after'] ?? '')
+      ? Number(response.headers['retry-after'])
+      : undefined;
     throw new TransientError(`${reference.domain} answers with status ${status}${detail}`, after);
   }
   if (status === 401 || status === 403) throw accessDeniedError(reference, credential, detail);
@@ -37,12 +43,20 @@ export async function checkResponse(response: IncomingMessage, reference: ImageR
   throw new FarmError('registry.answer', `${reference.domain} answers with status ${status}${detail}`);
 }
 
-export function accessDeniedError({ domain, repository }: ImageReference, credential: Credential | undefined, detail: string): FarmError {
+export function accessDeniedError(
+  { domain, repository }: ImageReference,
+  credential: Credential | undefined,
+  detail: string,
+): FarmError {
   const hint =
     credential === undefined
       ? `log in: docker login ${domain}, or podman login ${domain}; or there is no such image`
       : 'check the user, password and permissions; or there is no such image';
-  return new FarmError('registry.denied', `${domain} does not let ${credential === undefined ? 'everybody' : 'this user'} read ${repository}${detail}`, hint);
+  return new FarmError(
+    'registry.denied',
+    `${domain} does not let ${credential === undefined ? 'everybody' : 'this user'} read ${repository}${detail}`,
+    hint,
+  );
 }
 
 /** Extracts one line of the first error message (distribution spec, "Error Codes"). */
@@ -52,20 +66,33 @@ function messageIn(body: Buffer): string {
 }
 
 /** Returns the Authorization header for a challenge, or undefined if it cannot be met. */
-export async function authorizationFor(challenge: Challenge | undefined, options: AccessOptions): Promise<string | undefined> {
+export async function authorizationFor(
+  challenge: Challenge | undefined,
+  options: AccessOptions,
+): Promise<string | undefined> {
   const { credential } = options;
-  const basic = credential?.kind === 'password' ? `Basic ${Buffer.from(`${credential.user}:${credential.password}`).toString('base64')}` : undefined;
+  const basic =
+    credential?.kind === 'password'
+      ? `Basic ${Buffer.from(`${credential.user}:${credential.password}`).toString('base64')}`
+      : undefined;
   if (challenge === undefined) return undefined;
   if (challenge.scheme === 'basic') return basic;
   const token = await withRetries(options, () => fetchToken(challenge, basic, options));
   return token === undefined ? undefined : `Bearer ${token}`;
 }
 
-async function fetchToken(challenge: Challenge & { readonly scheme: 'bearer' }, basic: string | undefined, options: AccessOptions): Promise<string | undefined> {
+async function fetchToken(
+  challenge: Challenge & { readonly scheme: 'bearer' },
+  basic: string | undefined,
+  options: AccessOptions,
+): Promise<string | undefined> {
   const { reference, credential, plain, env, signal } = options;
   const url = tokenUrl(challenge, reference.repository);
   if (url === undefined || (url.protocol !== 'https:' && !(plain && url.protocol === 'http:'))) {
-    throw new FarmError('registry.answer', `${reference.domain} names the token server ${challenge.realm.slice(0, 200)}, which is not an https address`);
+    throw new FarmError(
+      'registry.answer',
+      `${reference.domain} names the token server ${challenge.realm.slice(0, 200)}, which is not an https address`,
+    );
   }
   const authorization: Readonly<Record<string, string>> = basic === undefined ? {} : { authorization: basic };
   const response =
@@ -79,7 +106,9 @@ async function fetchToken(challenge: Challenge & { readonly scheme: 'bearer' }, 
           signal,
         })
       : await sendRegistryRequest({ url, method: 'GET', headers: authorization, env, signal });
-  return readToken((await readResponseBody(await checkResponse(response, reference, credential), maxErrorBytes, 'a token')).toString());
+  return readToken(
+    (await readResponseBody(await checkResponse(response, reference, credential), maxErrorBytes, 'a token')).toString(),
+  );
 }
 
 function refreshForm(url: URL, token: string): string {

@@ -8,13 +8,13 @@ import { FarmError } from '../../base/errors.ts';
 import { decompressed } from '../root/decompress.ts';
 import type { RootWriter } from '../root/root-writer.ts';
 import type { Unpacked } from '../root/unpack-root.ts';
+import { findCredential } from './auth-files.ts';
 import { filesOfArchive, filesOfDirectory } from './container-files.ts';
 import { type ContainerImage, imageIn, openImage } from './container-image.ts';
 import { openRegistry } from './container-registry.ts';
 import { requireSpace, writeContainerRoot } from './container-root.ts';
 import type { ContainerLocation, ContainerSource } from './import-source.ts';
 import { spanBytes } from './layer.ts';
-import { findCredential } from './auth-files.ts';
 import { formatReference, type ImageReference } from './reference.ts';
 
 export interface UnpackContainerOptions {
@@ -41,7 +41,8 @@ export async function unpackContainer(options: UnpackContainerOptions): Promise<
   mkdirSync(workDirectory, { mode: 0o700 });
   try {
     const { place, maxBytes } = source;
-    const { digest, layers } = place.kind === 'registry' ? await pull(options, place) : await open(options, place.kind, place.path);
+    const { digest, layers } =
+      place.kind === 'registry' ? await pull(options, place) : await open(options, place.kind, place.path);
     const unpacked = await writeContainerRoot({ layers, root, directory: workDirectory, maxBytes, onProgress, signal });
     const origin = place.kind === 'registry' ? formatReference({ ...place.reference, digest }) : digest;
     return { ...unpacked, origin };
@@ -50,7 +51,11 @@ export async function unpackContainer(options: UnpackContainerOptions): Promise<
   }
 }
 
-async function open({ source, workDirectory, onProgress, signal }: UnpackContainerOptions, kind: 'layout' | 'archive', path: string): Promise<ContainerImage> {
+async function open(
+  { source, workDirectory, onProgress, signal }: UnpackContainerOptions,
+  kind: 'layout' | 'archive',
+  path: string,
+): Promise<ContainerImage> {
   const wanted = { platform: source.platform, tag: source.tag, what: path };
   if (kind === 'layout') return imageIn(filesOfDirectory(path), wanted);
   onProgress('reading the archive');
@@ -66,7 +71,12 @@ async function ensureUncompressed(path: string, copy: string, maxBytes: number, 
   const bounded = async function* (): AsyncGenerator<Uint8Array> {
     for await (const chunk of decompressed(spanBytes(span, signal))) {
       left -= chunk.length;
-      if (left < 0) throw new FarmError('image.size', `${path} unpacks to more than is allowed`, 'if it is to be trusted, allow more with --max-size');
+      if (left < 0)
+        throw new FarmError(
+          'image.size',
+          `${path} unpacks to more than is allowed`,
+          'if it is to be trusted, allow more with --max-size',
+        );
       yield chunk;
     }
   };
@@ -75,13 +85,19 @@ async function ensureUncompressed(path: string, copy: string, maxBytes: number, 
 }
 
 /** Returns true if the file has the magic of POSIX and GNU archives: tar(5). */
-async function isPlainTar({ path, size }: { readonly path: string; readonly size: number }, signal: AbortSignal): Promise<boolean> {
+async function isPlainTar(
+  { path, size }: { readonly path: string; readonly size: number },
+  signal: AbortSignal,
+): Promise<boolean> {
   const start: Uint8Array[] = [];
   for await (const chunk of spanBytes({ path, offset: 0, size: Math.min(size, 512) }, signal)) start.push(chunk);
   return Buffer.concat(start).toString('latin1', 257, 262) === 'ustar';
 }
 
-async function pull(options: UnpackContainerOptions, { reference, plain }: ContainerLocation & { readonly kind: 'registry' }): Promise<ContainerImage> {
+async function pull(
+  options: UnpackContainerOptions,
+  { reference, plain }: ContainerLocation & { readonly kind: 'registry' },
+): Promise<ContainerImage> {
   const { source, workDirectory, onProgress, signal, env } = options;
   if (source.tag !== undefined) throw tagTwice(reference);
   const credential = await findCredential(reference, env, signal);
@@ -89,21 +105,46 @@ async function pull(options: UnpackContainerOptions, { reference, plain }: Conta
   let received = 0;
   const onBytes = (count: number): void => {
     received += count;
-    if (total > 0) onProgress(`${Math.round(received / 1e6)} of ${Math.round(total / 1e6)} MB`, Math.min(1, received / total));
+    if (total > 0)
+      onProgress(`${Math.round(received / 1e6)} of ${Math.round(total / 1e6)} MB`, Math.min(1, received / total));
   };
   const pause = (time: number, stop: AbortSignal): Promise<void> => wait(time, undefined, { signal: stop });
-  const registry = openRegistry({ reference, plain, credential, env, directory: workDirectory, store: options.store, wait: pause, onBytes, signal });
+  const registry = openRegistry({
+    reference,
+    plain,
+    credential,
+    env,
+    directory: workDirectory,
+    store: options.store,
+    wait: pause,
+    onBytes,
+    signal,
+  });
   onProgress(`asking ${reference.domain}`);
   const { bytes, digest } = await registry.manifest();
   const begin = (size: number): void => {
     total = size;
     requireSpace(workDirectory, size);
   };
-  const document = async (descriptor: { readonly digest: string; readonly size: number; readonly mediaType: string }): Promise<Buffer> =>
-    /manifest|index/.test(descriptor.mediaType) ? (await registry.manifest(descriptor.digest)).bytes : registry.document(descriptor);
-  return openImage({ document, begin, blob: registry.blob }, bytes, digest, { platform: source.platform, tag: undefined, what: formatReference(reference) });
+  const document = async (descriptor: {
+    readonly digest: string;
+    readonly size: number;
+    readonly mediaType: string;
+  }): Promise<Buffer> =>
+    /manifest|index/.test(descriptor.mediaType)
+      ? (await registry.manifest(descriptor.digest)).bytes
+      : registry.document(descriptor);
+  return openImage({ document, begin, blob: registry.blob }, bytes, digest, {
+    platform: source.platform,
+    tag: undefined,
+    what: formatReference(reference),
+  });
 }
 
 function tagTwice(reference: ImageReference): FarmError {
-  return new FarmError('image.tag', '--tag is for layouts and archives', `write it in the reference: ${formatReference(reference)}`);
+  return new FarmError(
+    'image.tag',
+    '--tag is for layouts and archives',
+    `write it in the reference: ${formatReference(reference)}`,
+  );
 }

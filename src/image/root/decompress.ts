@@ -28,7 +28,10 @@ export function detectCompression(start: Buffer): Compression | undefined {
 /** A hostile stream can demand excessive memory. */
 const limits = { xz: ['--memlimit-decompress=256MiB'], zstd: ['--memory=256MB'], bzip2: [] } as const;
 
-/** Unrecognized data passes through unchanged. Throws `FarmError` `program.missing`, `image.packed` or an error from `chunks`. */
+/**
+ * Unrecognized data passes through unchanged. Throws `FarmError` `program.missing`, `image.packed` or an error from
+ * `chunks`.
+ */
 export async function* decompressed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const source = chunks[Symbol.asyncIterator]();
   const first: Uint8Array[] = [];
@@ -56,11 +59,20 @@ async function* gunzipped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
     for await (const chunk of gunzip) yield chunk;
   } catch (error) {
     if (!/^Z_/.test(systemCode(error) ?? '')) throw error;
-    throw new FarmError('image.packed', `damaged gzip data: ${error instanceof Error ? error.message : ''}`, undefined, error);
+    throw new FarmError(
+      'image.packed',
+      `damaged gzip data: ${error instanceof Error ? error.message : ''}`,
+      undefined,
+      error,
+    );
   }
 }
 
-async function* byProgram(chunks: AsyncIterable<Uint8Array>, program: string, args: readonly string[]): AsyncGenerator<Uint8Array> {
+async function* byProgram(
+  chunks: AsyncIterable<Uint8Array>,
+  program: string,
+  args: readonly string[],
+): AsyncGenerator<Uint8Array> {
   const child = spawn(program, ['--decompress', '--stdout', '--quiet', ...args], { stdio: ['pipe', 'pipe', 'pipe'] });
   const stderrChunks: Buffer[] = [];
   child.stderr.on('data', (chunk: Buffer) => stderrChunks.length < 16 && stderrChunks.push(chunk));
@@ -68,7 +80,7 @@ async function* byProgram(chunks: AsyncIterable<Uint8Array>, program: string, ar
   ended.catch(() => {}); // thrown below
   const fed = pipeline(Readable.from(chunks, { objectMode: false }), child.stdin);
   fed.catch(() => child.stdout.destroy());
-  let stoppedEarly = true; 
+  let stoppedEarly = true;
   try {
     for await (const chunk of child.stdout) yield chunk;
     stoppedEarly = false;
@@ -90,5 +102,9 @@ async function* byProgram(chunks: AsyncIterable<Uint8Array>, program: string, ar
   // The exit status is more informative than EPIPE.
   const [code] = ending.value;
   if (feeding.status === 'rejected' && systemCode(feeding.reason) !== 'EPIPE') throw feeding.reason;
-  if (code !== 0) throw new FarmError('image.packed', `damaged ${program} data: ${Buffer.concat(stderrChunks).toString().trim().slice(0, 500)}`);
+  if (code !== 0)
+    throw new FarmError(
+      'image.packed',
+      `damaged ${program} data: ${Buffer.concat(stderrChunks).toString().trim().slice(0, 500)}`,
+    );
 }

@@ -8,7 +8,8 @@ const rootMarkers = ['etc', 'usr', 'bin', 'sbin', 'lib'];
 /** Throws `FarmError` `image.source` if the source is empty or its root is nested. */
 export function assertRootAtTop(root: RootWriter, path: string, kind: 'directory' | 'tar'): void {
   const paths = [...root.paths()].filter((each) => each !== '.');
-  if (paths.length === 0) throw new FarmError('image.source', `${path} is empty`, 'name a root directory or a tar of one');
+  if (paths.length === 0)
+    throw new FarmError('image.source', `${path} is empty`, 'name a root directory or a tar of one');
   const isRoot = (top: string): boolean => rootMarkers.some((marker) => root.has(`${top}${marker}`));
   let top = '';
   while (!isRoot(top)) {
@@ -23,6 +24,13 @@ export function assertRootAtTop(root: RootWriter, path: string, kind: 'directory
   }
   if (top === '') return;
   const subdirectory = Buffer.from(top, 'latin1').toString();
-  const hint = kind === 'directory' ? `name that directory: ${path}/${subdirectory}` : `pack what is in it: tar -C ${subdirectory} -czf root.tar.gz .`;
-  throw new FarmError('image.source', `everything in ${path} is below ${subdirectory}, so the root would have no /etc and no /sbin`, hint);
+  const hint =
+    kind === 'directory'
+      ? `name that directory: ${path}/${subdirectory}`
+      : `pack what is in it: tar -C ${subdirectory} -czf root.tar.gz .`;
+  throw new FarmError(
+    'image.source',
+    `everything in ${path} is below ${subdirectory}, so the root would have no /etc and no /sbin`,
+    hint,
+  );
 }

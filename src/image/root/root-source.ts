@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { closeSync, lstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Readable } from 'node:stream';
-import { FarmError, errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { isSystemError } from '../failure.ts';
-import { magicBytes, detectCompression } from './decompress.ts';
+import { detectCompression, magicBytes } from './decompress.ts';
 
 export interface RootSource {
   readonly kind: 'directory' | 'tar';
@@ -24,16 +24,34 @@ export function rootSource(path: string): RootSource {
   } catch (error) {
     if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'ENOTDIR') throw error;
   }
-  throw new FarmError('image.source', `${path} is neither a directory nor a file`, 'name a root directory or a tar of one');
+  throw new FarmError(
+    'image.source',
+    `${path} is neither a directory nor a file`,
+    'name a root directory or a tar of one',
+  );
 }
 
 // Exclude runtime state, but keep the mount points.
 const runtimeExcludes = ['proc', 'sys', 'dev', 'run', 'tmp'].map((name) => `--exclude=./${name}/*`);
 /** Included even when they are separate file systems, unlike user data in /home and /srv. */
-const systemDirectories = ['boot', 'opt', 'root', 'usr', 'usr/local', 'var', 'var/cache', 'var/lib', 'var/log', 'var/spool'];
+const systemDirectories = [
+  'boot',
+  'opt',
+  'root',
+  'usr',
+  'usr/local',
+  'var',
+  'var/cache',
+  'var/lib',
+  'var/log',
+  'var/spool',
+];
 
 /** Returns the system directories that are separate file systems or subvolumes. */
-export function separateMounts(directory: string, deviceOf: (path: string) => number | undefined = deviceAt): readonly string[] {
+export function separateMounts(
+  directory: string,
+  deviceOf: (path: string) => number | undefined = deviceAt,
+): readonly string[] {
   return systemDirectories.filter((part) => {
     const device = deviceOf(join(directory, part));
     return device !== undefined && device !== deviceOf(dirname(join(directory, part)));
@@ -46,27 +64,66 @@ function deviceAt(path: string): number | undefined {
   return stats?.isDirectory() === true ? stats.dev : undefined;
 }
 
-const fromDirectory = ['--create', '--format=pax', '--sort=name', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--acls', '--one-file-system', ...runtimeExcludes];
+const fromDirectory = [
+  '--create',
+  '--format=pax',
+  '--sort=name',
+  '--numeric-owner',
+  '--xattrs',
+  '--xattrs-include=*',
+  '--acls',
+  '--one-file-system',
+  ...runtimeExcludes,
+];
 
 /** gzip(1) status for trailing data, as on a tape. The archive is complete. */
 const gzipTrailingGarbage = 2;
 
-/** Exit status of tar(1) if files changed while they were read, as logs of a running system do. The archive is complete. */
+/**
+ * Exit status of tar(1) if files changed while they were read, as logs of a running system do. The archive is complete.
+ */
 const tarFilesChanged = 1;
 
-/** Passes the tar to `consume`, omitting the `excluded` directories. Throws `program.missing`, `program.failed` or an error from `consume`. */
-export async function readRoot<T>({ kind, path }: RootSource, excluded: readonly string[], signal: AbortSignal, consume: (tar: Readable) => Promise<T>): Promise<T> {
+/**
+ * Passes the tar to `consume`, omitting the `excluded` directories. Throws `program.missing`, `program.failed` or an
+ * error from `consume`.
+ */
+export async function readRoot<T>(
+  { kind, path }: RootSource,
+  excluded: readonly string[],
+  signal: AbortSignal,
+  consume: (tar: Readable) => Promise<T>,
+): Promise<T> {
   if (kind === 'tar') {
     const packer = detectCompression(readMagic(path));
     const args = packer === undefined ? ['--', path] : ['--decompress', '--stdout', '--', path];
     try {
-      return await readProgramTar(packer ?? 'cat', args, path, signal, consume, packer === 'gzip' ? [0, gzipTrailingGarbage] : [0]);
+      return await readProgramTar(
+        packer ?? 'cat',
+        args,
+        path,
+        signal,
+        consume,
+        packer === 'gzip' ? [0, gzipTrailingGarbage] : [0],
+      );
     } catch (error) {
       if (packer === undefined || !(error instanceof FarmError) || error.code !== 'program.failed') throw error;
-      throw new FarmError(error.code, `${path} cannot be unpacked: ${error.message}`, 'copy or pack it again: the file is damaged or incomplete', error);
+      throw new FarmError(
+        error.code,
+        `${path} cannot be unpacked: ${error.message}`,
+        'copy or pack it again: the file is damaged or incomplete',
+        error,
+      );
     }
   }
-  const args = [...fromDirectory, '--no-wildcards', ...excluded.flatMap((each) => relativeIfInside(path, each)).map((each) => `--exclude=./${each}`), '--directory', path, '.'];
+  const args = [
+    ...fromDirectory,
+    '--no-wildcards',
+    ...excluded.flatMap((each) => relativeIfInside(path, each)).map((each) => `--exclude=./${each}`),
+    '--directory',
+    path,
+    '.',
+  ];
   args.push(...separateMounts(path).map((part) => `./${part}`));
   return readProgramTar('tar', args, path, signal, consume, [0, tarFilesChanged]);
 }
@@ -77,7 +134,12 @@ const brokenPipePattern = /Broken pipe|Connection reset by peer/;
 /** Maps a tar parse error to `image.source`. */
 function invalidTarError(path: string, error: unknown): unknown {
   if (error instanceof FarmError || isSystemError(error)) return error;
-  return new FarmError('image.source', `${path} is not a valid tar: ${errorMessage(error)}`, 'name a root directory or a tar of one', error);
+  return new FarmError(
+    'image.source',
+    `${path} is not a valid tar: ${errorMessage(error)}`,
+    'name a root directory or a tar of one',
+    error,
+  );
 }
 
 function relativeIfInside(directory: string, path: string): readonly string[] {
@@ -94,7 +156,11 @@ export async function readProgramTar<T>(
   consume: (tar: Readable) => Promise<T>,
   okStatuses: readonly number[] = [0],
 ): Promise<T> {
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, LC_ALL: 'C' }, signal });
+  const child = spawn(program, args, {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    env: { ...process.env, LC_ALL: 'C' },
+    signal,
+  });
   const stderrChunks: Buffer[] = [];
   child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
   const ended = once(child, 'close');
@@ -104,14 +170,25 @@ export async function readProgramTar<T>(
   signal.throwIfAborted();
   if (ending.status === 'rejected') {
     if (systemCode(ending.reason) === 'ENOENT')
-      throw new FarmError('program.missing', `${program} is not installed`, `apt-get install ${program}`, ending.reason);
+      throw new FarmError(
+        'program.missing',
+        `${program} is not installed`,
+        `apt-get install ${program}`,
+        ending.reason,
+      );
     throw ending.reason;
   }
-  if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason))) throw result.reason;
+  if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason)))
+    throw result.reason;
   const [code, by] = ending.value;
   const stderrText = Buffer.concat(stderrChunks).toString().trim().slice(-2000);
-  if (result.status === 'rejected' && (by === 'SIGPIPE' || okStatuses.includes(code) || brokenPipePattern.test(stderrText))) throw invalidTarError(path, result.reason);
-  if (!okStatuses.includes(code)) throw new FarmError('program.failed', `${program} exited with ${by ?? code}:\n  ${stderrText}`);
+  if (
+    result.status === 'rejected' &&
+    (by === 'SIGPIPE' || okStatuses.includes(code) || brokenPipePattern.test(stderrText))
+  )
+    throw invalidTarError(path, result.reason);
+  if (!okStatuses.includes(code))
+    throw new FarmError('program.failed', `${program} exited with ${by ?? code}:\n  ${stderrText}`);
   if (result.status === 'rejected') throw result.reason;
   return result.value;
 }

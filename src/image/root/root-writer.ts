@@ -35,7 +35,12 @@ export function metadataOf({ mode, uid, gid, mtime }: Metadata): Metadata {
   return { mode, uid, gid, mtime };
 }
 
-/** When run as root, files get their real owners, so the directory works as a chroot. If another user runs it or owns `images/`, that user owns and can read every file. Set-id bits and device nodes are recorded only in the manifest, to prevent privilege escalation on the server. Paths are root-relative, one character per byte; escaping ones throw `FarmError` `image.path`. */
+/**
+ * When run as root, files get their real owners, so the directory works as a chroot. If another user runs it or owns
+ * `images/`, that user owns and can read every file. Set-id bits and device nodes are recorded only in the manifest, to
+ * prevent privilege escalation on the server. Paths are root-relative, one character per byte; escaping ones throw
+ * `FarmError` `image.path`.
+ */
 export class RootWriter {
   private readonly directory: string;
   /** Undefined to keep the real owners. */
@@ -64,7 +69,11 @@ export class RootWriter {
   private validateNewPath(path: string): void {
     const parent = path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '.';
     const bad = path.includes('\0') || path.split('/').some((part) => part === '' || part === '.' || part === '..');
-    if (bad || this.byPath.has(path)) throw new FarmError('image.path', `${printable(path)} ${bad ? 'is no path' : 'is twice'} in the root file system`);
+    if (bad || this.byPath.has(path))
+      throw new FarmError(
+        'image.path',
+        `${printable(path)} ${bad ? 'is no path' : 'is twice'} in the root file system`,
+      );
     if (parent !== '.' && this.byPath.get(parent)?.kind !== 'directory') {
       throw new FarmError(
         'image.path',
@@ -76,7 +85,14 @@ export class RootWriter {
 
   private add(entry: Pick<ManifestEntry, 'path' | 'kind'> & Metadata & Partial<ManifestEntry>): void {
     this.checkSize(this.bytes, this.byPath.size + 1);
-    this.byPath.set(entry.path, { size: 0, target: undefined, device: undefined, inode: undefined, sha256: undefined, ...entry });
+    this.byPath.set(entry.path, {
+      size: 0,
+      target: undefined,
+      device: undefined,
+      inode: undefined,
+      sha256: undefined,
+      ...entry,
+    });
   }
 
   entry(path: string): ManifestEntry | undefined {
@@ -100,7 +116,11 @@ export class RootWriter {
     this.add({ ...metadata, path, kind: 'directory' });
   }
 
-  async addFile(path: string, metadata: Metadata, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
+  async addFile(
+    path: string,
+    metadata: Metadata,
+    content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<void> {
     this.validateNewPath(path);
     const hash = createHash('sha256');
     let size = 0;
@@ -132,7 +152,12 @@ export class RootWriter {
   }
 
   /** Adds a device node, fifo or socket, which exists in the manifest only. */
-  addSpecial(path: string, metadata: Metadata, kind: 'block' | 'character' | 'fifo' | 'socket', device: Device | undefined): void {
+  addSpecial(
+    path: string,
+    metadata: Metadata,
+    kind: 'block' | 'character' | 'fifo' | 'socket',
+    device: Device | undefined,
+  ): void {
     this.validateNewPath(path);
     this.add({ ...metadata, path, kind, device });
   }
@@ -153,7 +178,12 @@ export class RootWriter {
   remove(path: string): void {
     const entry = this.byPath.get(path);
     if (entry === undefined) return;
-    if (entry.kind === 'directory') throw new FarmError('image.path', `${printable(path)} is a directory in the root file system`, 'name a file in it');
+    if (entry.kind === 'directory')
+      throw new FarmError(
+        'image.path',
+        `${printable(path)} is a directory in the root file system`,
+        'name a file in it',
+      );
     rmSync(this.onDisk(path), { force: true });
     this.byPath.delete(path);
   }
@@ -161,17 +191,24 @@ export class RootWriter {
   /** Makes the missing directories above `path`, owned by root. */
   addParents(path: string, mtime: Timestamp): void {
     for (let slash = path.indexOf('/'); slash > 0; slash = path.indexOf('/', slash + 1)) {
-      if (!this.byPath.has(path.slice(0, slash))) this.addDirectory(path.slice(0, slash), { mode: 0o755, uid: 0, gid: 0, mtime });
+      if (!this.byPath.has(path.slice(0, slash)))
+        this.addDirectory(path.slice(0, slash), { mode: 0o755, uid: 0, gid: 0, mtime });
     }
   }
 
-  /** Applies directory modes and times, and returns all entries. Done last, since a mode may forbid writing and writes change the times. */
+  /**
+   * Applies directory modes and times, and returns all entries. Done last, since a mode may forbid writing and writes
+   * change the times.
+   */
   finish(): ManifestEntry[] {
     for (const entry of [...this.byPath.values()].reverse()) {
       if (entry.kind !== 'directory') continue;
       const { uid, gid } = this.forcedOwner ?? entry;
       chownSync(this.onDisk(entry.path), uid, gid);
-      chmodSync(this.onDisk(entry.path), this.forcedOwner === undefined ? entry.mode & 0o1777 : (entry.mode & 0o1777) | 0o700);
+      chmodSync(
+        this.onDisk(entry.path),
+        this.forcedOwner === undefined ? entry.mode & 0o1777 : (entry.mode & 0o1777) | 0o700,
+      );
       utimesSync(this.onDisk(entry.path), entry.mtime.seconds, entry.mtime.seconds);
     }
     return [...this.byPath.values()];

@@ -10,7 +10,10 @@ const spareBytes = 64e6;
 /** Derives the path limit from the size limit: 2,000,000 for the default 64 GB, four times a full desktop. */
 const bytesPerPath = 32_000;
 
-/** Enforces the free space in `directory` and, for archives, `maxBytes`. The check throws `FarmError` `image.space` or `image.size`. */
+/**
+ * Enforces the free space in `directory` and, for archives, `maxBytes`. The check throws `FarmError` `image.space` or
+ * `image.size`.
+ */
 export function createSizeCheck(directory: string, maxBytes: number | undefined): SizeCheck {
   const { bavail, bsize } = statfsSync(directory);
   const free = bavail * bsize;
@@ -28,5 +31,9 @@ export function createSizeCheck(directory: string, maxBytes: number | undefined)
 }
 
 function tooLarge(limit: string): FarmError {
-  return new FarmError('image.size', `the archive unpacks to more than ${limit}`, 'if it is to be trusted, allow more with --max-size');
+  return new FarmError(
+    'image.size',
+    `the archive unpacks to more than ${limit}`,
+    'if it is to be trusted, allow more with --max-size',
+  );
 }

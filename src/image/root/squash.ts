@@ -25,7 +25,8 @@ export interface SquashOptions {
   readonly signal: AbortSignal;
 }
 
-// For a 340 MB root on two cores, level 9 takes 3 s; level 15 takes 13 s and saves 2%, xz takes 31 s and saves 6%. 1 MiB blocks would save 2%, but a node reads a whole block per page.
+// For a 340 MB root on two cores, level 9 takes 3 s; level 15 takes 13 s and saves 2%, xz takes 31 s and saves 6%. 1
+// MiB blocks would save 2%, but a node reads a whole block per page.
 const compression = ['-comp', 'zstd', '-Xcompression-level', '9', '-b', '262144'];
 
 /** squashfs cannot store ACLs (`system.`). */
@@ -50,13 +51,25 @@ export async function requireSquashTools(): Promise<void> {
 export async function packSquashfs(options: SquashOptions): Promise<void> {
   const { epoch, output, signal } = options;
   const top = options.entries.find(({ path }) => path === '.');
-  const root = ['-root-mode', ((top?.mode ?? 0o755) & 0o7777).toString(8), '-root-uid', String(top?.uid ?? 0), '-root-gid', String(top?.gid ?? 0)];
-  const child = spawn('mksquashfs', ['-', output, '-tar', '-noappend', '-quiet', '-no-progress', ...compression, ...root], {
-    // SOURCE_DATE_EPOCH and not -mkfs-time, because mksquashfs 4.5 ignores -root-time when it reads a tar, and the top directory would have today's time.
-    env: { ...process.env, SOURCE_DATE_EPOCH: String(epoch) },
-    signal,
-    stdio: ['pipe', 'ignore', 'pipe'],
-  });
+  const root = [
+    '-root-mode',
+    ((top?.mode ?? 0o755) & 0o7777).toString(8),
+    '-root-uid',
+    String(top?.uid ?? 0),
+    '-root-gid',
+    String(top?.gid ?? 0),
+  ];
+  const child = spawn(
+    'mksquashfs',
+    ['-', output, '-tar', '-noappend', '-quiet', '-no-progress', ...compression, ...root],
+    {
+      // SOURCE_DATE_EPOCH and not -mkfs-time, because mksquashfs 4.5 ignores -root-time when it reads a tar, and the
+      // top directory would have today's time.
+      env: { ...process.env, SOURCE_DATE_EPOCH: String(epoch) },
+      signal,
+      stdio: ['pipe', 'ignore', 'pipe'],
+    },
+  );
   const stderrChunks: Buffer[] = [];
   child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
   const ended = once(child, 'close');
@@ -67,13 +80,19 @@ export async function packSquashfs(options: SquashOptions): Promise<void> {
   // Report our own error first; mksquashfs only sees a truncated archive.
   if (feeding.status === 'rejected' && feeding.reason instanceof FarmError) throw feeding.reason;
   const [code] = ending.value;
-  if (code !== 0) throw new FarmError('program.failed', `mksquashfs exited with ${code}:\n  ${Buffer.concat(stderrChunks).toString().trim().slice(-2000)}`);
+  if (code !== 0)
+    throw new FarmError(
+      'program.failed',
+      `mksquashfs exited with ${code}:\n  ${Buffer.concat(stderrChunks).toString().trim().slice(-2000)}`,
+    );
   if (feeding.status === 'rejected') throw feeding.reason;
 }
 
 /** Streams the root as a sorted tar. Hard-linked data is stored under its first name. */
 async function* archive({ entries, attributes, rootDirectory, onProgress }: SquashOptions): AsyncIterable<Buffer> {
-  const sorted = [...entries].filter(({ path }) => path !== '.').sort((a, b) => (a.path.replaceAll('/', '\0') < b.path.replaceAll('/', '\0') ? -1 : 1));
+  const sorted = [...entries]
+    .filter(({ path }) => path !== '.')
+    .sort((a, b) => (a.path.replaceAll('/', '\0') < b.path.replaceAll('/', '\0') ? -1 : 1));
   const total = sorted.reduce((sum, { size }) => sum + size, 0);
   const firstNames = new Map<number, string>();
   let done = 0;
@@ -98,7 +117,19 @@ async function* archive({ entries, attributes, rootDirectory, onProgress }: Squa
 
 function tarEntry(entry: ManifestEntry, attributes: ExtendedAttributes | undefined): TarEntry {
   const { path, kind, mode, uid, gid, mtime, target, device } = entry;
-  if (kind === 'socket') throw new FarmError('image.tar', `${path} is a socket, which belongs to a running program and not in an image`);
+  if (kind === 'socket')
+    throw new FarmError('image.tar', `${path} is a socket, which belongs to a running program and not in an image`);
   const supported = new Map([...(attributes ?? [])].filter(([name]) => supportedAttribute.test(name)));
-  return { path, kind, mode, uid, gid, mtime: mtime.seconds, size: kind === 'file' ? entry.size : 0, target, device, attributes: supported };
+  return {
+    path,
+    kind,
+    mode,
+    uid,
+    gid,
+    mtime: mtime.seconds,
+    size: kind === 'file' ? entry.size : 0,
+    target,
+    device,
+    attributes: supported,
+  };
 }

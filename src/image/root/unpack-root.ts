@@ -52,7 +52,8 @@ async function put(writer: RootWriter, path: string, member: StreamedMember, opt
       return writer.addSymlink(path, metadata, member.target);
     case 'link': {
       const to = options.route(normalise(member.target));
-      if (to?.writer !== writer) throw new FarmError('image.tar', `${path} is a hard link to ${member.target}, which is left out`);
+      if (to?.writer !== writer)
+        throw new FarmError('image.tar', `${path} is a hard link to ${member.target}, which is left out`);
       return writer.addLink(path, to.path);
     }
     case 'fifo':

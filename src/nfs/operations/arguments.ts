@@ -41,7 +41,10 @@ export interface WriteArguments {
   readonly data: Buffer;
 }
 
-/** createhow3. With `opensSpecial`, an existing device, FIFO or socket is opened for writing; otherwise any non-regular file gives EXIST. */
+/**
+ * createhow3. With `opensSpecial`, an existing device, FIFO or socket is opened for writing; otherwise any non-regular
+ * file gives EXIST.
+ */
 export type CreateHow =
   | { readonly mode: 'unchecked' | 'guarded'; readonly change: AttributeChange; readonly opensSpecial: boolean }
   | { readonly mode: 'exclusive'; readonly verifier: Buffer };

@@ -1,9 +1,20 @@
 // CREATE, MKDIR, SYMLINK and MKNOD (RFC 1813 3.3.8 to 3.3.11).
 import type { AttributeChange, Kind, NewObject, ObjectId } from '../../tree/tree.ts';
 import { initialAttributes, mayModifyDirectory, permits } from '../access.ts';
-import { asDirectory, attributesOf, entryName, handleOf, modify, recordCompleted, type OpenObject, type Request, refuseUnless, completedBeforeRestart } from '../request.ts';
+import {
+  asDirectory,
+  attributesOf,
+  completedBeforeRestart,
+  entryName,
+  handleOf,
+  modify,
+  type OpenObject,
+  type Request,
+  recordCompleted,
+  refuseUnless,
+} from '../request.ts';
 import { Refusal } from '../status.ts';
-import type { CreateArguments, MkdirArguments, MknodArguments, DirOpArgs, SymlinkArguments } from './arguments.ts';
+import type { CreateArguments, DirOpArgs, MkdirArguments, MknodArguments, SymlinkArguments } from './arguments.ts';
 import { applyChange } from './getattr-setattr.ts';
 import { lookupEntry } from './lookup.ts';
 import type { CreateResult } from './results.ts';
@@ -17,8 +28,10 @@ export function create(request: Request, { directory: handle, name, how }: Creat
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
     const existing = lookupEntry(parent, entryName(name, 'EXIST'));
-    if (how.mode === 'exclusive') return handleAndAttributes(request, parent, createExclusively(request, parent, name, existing, how.verifier));
-    if (existing === undefined) return handleAndAttributes(request, parent, createObject(request, parent, name, { kind: 'file' }, how.change));
+    if (how.mode === 'exclusive')
+      return handleAndAttributes(request, parent, createExclusively(request, parent, name, existing, how.verifier));
+    if (existing === undefined)
+      return handleAndAttributes(request, parent, createObject(request, parent, name, { kind: 'file' }, how.change));
     if (completedBeforeRestart(request)) return handleAndAttributes(request, parent, existing);
     refuseUnless(how.mode === 'unchecked', 'EXIST');
     const { attributes } = attributesOf(parent, existing);
@@ -37,7 +50,10 @@ export function mkdir(request: Request, { directory: handle, name, change }: Mkd
   return createAt(request, { directory: handle, name }, () => ({ object: { kind: 'directory' }, change }));
 }
 
-export function symlink(request: Request, { directory: handle, name, change, target }: SymlinkArguments): Promise<CreateResult> {
+export function symlink(
+  request: Request,
+  { directory: handle, name, change, target }: SymlinkArguments,
+): Promise<CreateResult> {
   return createAt(request, { directory: handle, name }, () => {
     refuseUnless(target.length > 0 && !target.includes('\0'), 'INVAL');
     refuseUnless(target.length <= maxSymlinkBytes, 'NAMETOOLONG');
@@ -59,7 +75,11 @@ interface CreateSpec {
   readonly change: AttributeChange;
 }
 
-function createAt(request: Request, { directory: handle, name }: DirOpArgs, wanted: (parent: OpenObject) => CreateSpec): Promise<CreateResult> {
+function createAt(
+  request: Request,
+  { directory: handle, name }: DirOpArgs,
+  wanted: (parent: OpenObject) => CreateSpec,
+): Promise<CreateResult> {
   return modify(request, handle, (object) => {
     const parent = asDirectory(object);
     const existing = lookupEntry(parent, entryName(name, 'EXIST'));
@@ -72,7 +92,13 @@ function createAt(request: Request, { directory: handle, name }: DirOpArgs, want
   });
 }
 
-function createObject(request: Request, parent: OpenObject, name: string, object: NewObject, requested: AttributeChange): ObjectId {
+function createObject(
+  request: Request,
+  parent: OpenObject,
+  name: string,
+  object: NewObject,
+  requested: AttributeChange,
+): ObjectId {
   refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
   const change = initialAttributes(parent.attributes, parent.user, object.kind, requested);
   refuseUnless((change.size ?? 0) <= request.limits.fileSizeMax, 'FBIG');
@@ -85,18 +111,33 @@ function handleAndAttributes(request: Request, parent: OpenObject, id: ObjectId)
   return { handle: handleOf(request, parent, id), object: attributesOf(parent, id) };
 }
 
-/** Encodes an EXCLUSIVE create verifier as atime and mtime (RFC 1813 3.3.8), so retransmissions succeed even after a restart. Drops the top bit, which some file systems cannot store. */
+/**
+ * Encodes an EXCLUSIVE create verifier as atime and mtime (RFC 1813 3.3.8), so retransmissions succeed even after a
+ * restart. Drops the top bit, which some file systems cannot store.
+ */
 function verifierTimes(verifier: Buffer): { readonly atimeSeconds: number; readonly mtimeSeconds: number } {
   return { atimeSeconds: verifier.readUInt32BE(0) & 0x7fff_ffff, mtimeSeconds: verifier.readUInt32BE(4) & 0x7fff_ffff };
 }
 
-function createExclusively(request: Request, parent: OpenObject, name: string, existing: ObjectId | undefined, verifier: Buffer): ObjectId {
+function createExclusively(
+  request: Request,
+  parent: OpenObject,
+  name: string,
+  existing: ObjectId | undefined,
+  verifier: Buffer,
+): ObjectId {
   const { atimeSeconds, mtimeSeconds } = verifierTimes(verifier);
   if (existing === undefined) {
-    const change = { atime: { seconds: atimeSeconds, nanoseconds: 0 }, mtime: { seconds: mtimeSeconds, nanoseconds: 0 } };
+    const change = {
+      atime: { seconds: atimeSeconds, nanoseconds: 0 },
+      mtime: { seconds: mtimeSeconds, nanoseconds: 0 },
+    };
     return createObject(request, parent, name, { kind: 'file' }, change);
   }
   const { kind, size, atime, mtime } = parent.tree.attributes(existing);
-  refuseUnless(kind === 'file' && size === 0 && atime.seconds === atimeSeconds && mtime.seconds === mtimeSeconds, 'EXIST');
+  refuseUnless(
+    kind === 'file' && size === 0 && atime.seconds === atimeSeconds && mtime.seconds === mtimeSeconds,
+    'EXIST',
+  );
   return existing;
 }

@@ -10,7 +10,10 @@ const properties = 0x01 | 0x02 | 0x08 | 0x10;
 /** Maximum hard link count, as on ext4. */
 const linkMax = 65_000;
 
-/** Sizes that clients use by default, in bytes: large enough for full speed, small enough that one reader does not keep the others waiting. */
+/**
+ * Sizes that clients use by default, in bytes: large enough for full speed, small enough that one reader does not keep
+ * the others waiting.
+ */
 const preferred = { transfer: 256 * 1024, directory: 64 * 1024 } as const;
 const multiple = 4096;
 

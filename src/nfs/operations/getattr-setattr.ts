@@ -1,8 +1,17 @@
 // GETATTR, SETATTR and ACCESS: read, change and check attributes. RFC 1813 3.3.1, 3.3.2, 3.3.4.
 import { isSameTime } from '../../tree/timestamp.ts';
 import type { AttributeChange, Attributes } from '../../tree/tree.ts';
-import { agentGroup, grantedAccess, mayWrite, checkSetattr } from '../access.ts';
-import { asFile, inspect, modify, type OpenObject, openObject, type Request, refuseUnless, statusFor } from '../request.ts';
+import { agentGroup, checkSetattr, grantedAccess, mayWrite } from '../access.ts';
+import {
+  asFile,
+  inspect,
+  modify,
+  type OpenObject,
+  openObject,
+  type Request,
+  refuseUnless,
+  statusFor,
+} from '../request.ts';
 import { Refusal } from '../status.ts';
 import type { AccessArguments, FileHandle, SetattrArguments } from './arguments.ts';
 import type { AccessResult, ChangeResult, GetattrResult } from './results.ts';
@@ -25,19 +34,25 @@ export function setattr(request: Request, { object: handle, change, guard }: Set
       return {};
     },
     undefined,
-    ({ tree, id, attributes, user }) => (resizeKeepsData(change, attributes) && mayWrite(attributes, user) ? tree.ready?.(id) : undefined),
+    ({ tree, id, attributes, user }) =>
+      resizeKeepsData(change, attributes) && mayWrite(attributes, user) ? tree.ready?.(id) : undefined,
   );
 }
 
 /**
- * Applies the directory's default ACL to the mode that follows an EXCLUSIVE create, which carries none (RFC 1813 3.3.8).
- * Such a file is empty, private, and has the verifier as its times. A client sends mode and times together, which
- * chmod(2) never does; an agent that passes the call on for a job sends the mode first.
+ * Applies the directory's default ACL to the mode that follows an EXCLUSIVE create, which carries none (RFC 1813
+ * 3.3.8). Such a file is empty, private, and has the verifier as its times. A client sends mode and times together,
+ * which chmod(2) never does; an agent that passes the call on for a job sends the mode first.
  */
-function withinDefaultAcl({ caller: { credential } }: Request, file: Attributes, change: AttributeChange): AttributeChange {
+function withinDefaultAcl(
+  { caller: { credential } }: Request,
+  file: Attributes,
+  change: AttributeChange,
+): AttributeChange {
   const { kind, size, mode, atime, mtime, acl } = file;
   if (acl === undefined || change.mode === undefined || (change.mode & ~mode) === 0) return change;
-  const isUnfinished = kind === 'file' && size === 0 && (mode & ~0o600) === 0 && atime.nanoseconds === 0 && mtime.nanoseconds === 0;
+  const isUnfinished =
+    kind === 'file' && size === 0 && (mode & ~0o600) === 0 && atime.nanoseconds === 0 && mtime.nanoseconds === 0;
   const isAgent = credential.flavor !== 'none' && credential.gids.includes(agentGroup);
   const finishes = change.mtime !== undefined || (isAgent && atime.seconds !== mtime.seconds);
   return isUnfinished && finishes ? { ...change, mode: change.mode & ~acl.withheld() } : change;
@@ -49,7 +64,12 @@ function resizeKeepsData({ size }: AttributeChange, attributes: Attributes): boo
 }
 
 /** Applies a SETATTR to `attributes.id` in `object`'s tree. Throws if the user lacks permission. */
-export function applyChange(request: Request, object: OpenObject, attributes: Attributes, requested: AttributeChange): void {
+export function applyChange(
+  request: Request,
+  object: OpenObject,
+  attributes: Attributes,
+  requested: AttributeChange,
+): void {
   if (requested.size !== undefined) {
     asFile({ ...object, attributes });
     refuseUnless(requested.size <= request.limits.fileSizeMax, 'FBIG');
@@ -60,5 +80,7 @@ export function applyChange(request: Request, object: OpenObject, attributes: At
 }
 
 export function access(request: Request, { object: handle, access: requested }: AccessArguments): AccessResult {
-  return inspect(request, handle, ({ attributes, user, readOnly }) => ({ access: grantedAccess(attributes, user, requested, readOnly) }));
+  return inspect(request, handle, ({ attributes, user, readOnly }) => ({
+    access: grantedAccess(attributes, user, requested, readOnly),
+  }));
 }

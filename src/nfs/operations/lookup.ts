@@ -1,8 +1,17 @@
 // LOOKUP and READLINK (RFC 1813 3.3.3, 3.3.5).
 import { type Name, type ObjectId, TreeError } from '../../tree/tree.ts';
 import { permits } from '../access.ts';
-import { asDirectory, attributesOf, entryName, handleOf, inspect, type OpenObject, type Request, refuseUnless } from '../request.ts';
-import type { FileHandle, DirOpArgs } from './arguments.ts';
+import {
+  asDirectory,
+  attributesOf,
+  entryName,
+  handleOf,
+  inspect,
+  type OpenObject,
+  type Request,
+  refuseUnless,
+} from '../request.ts';
+import type { DirOpArgs, FileHandle } from './arguments.ts';
 import type { LookupResult, ReadlinkResult } from './results.ts';
 
 export function lookup(request: Request, { directory: handle, name }: DirOpArgs): LookupResult {

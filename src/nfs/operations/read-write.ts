@@ -6,7 +6,10 @@ import { asFile, inspect, modify, type OpenObject, type Request, refuseUnless } 
 import type { CommitArguments, ReadArguments, WriteArguments } from './arguments.ts';
 import type { CommitResult, ReadResult, WriteResult } from './results.ts';
 
-/** Reads directly into the buffer that the socket sends, without another copy. Small files of the image are sent from the tree's cache instead. */
+/**
+ * Reads directly into the buffer that the socket sends, without another copy. Small files of the image are sent from
+ * the tree's cache instead.
+ */
 export function read(request: Request, { file: handle, offset, count }: ReadArguments): ReadResult {
   return inspect(request, handle, (object) => {
     const { tree, id, attributes, user } = asFile(object);
@@ -16,13 +19,23 @@ export function read(request: Request, { file: handle, offset, count }: ReadArgu
     const end = offset + wanted;
     // XDR padding must be zeros, so the cache is usable only at end of file or when no padding is needed.
     const cached = end === attributes.size || padding(wanted) === 0 ? tree.cached?.(id) : undefined;
-    if (cached !== undefined) return { count: wanted, endOfFile: end === attributes.size, data: cached.subarray(offset, end + padding(wanted)) };
+    if (cached !== undefined)
+      return {
+        count: wanted,
+        endOfFile: end === attributes.size,
+        data: cached.subarray(offset, end + padding(wanted)),
+      };
     const { buffers } = request.state;
     const buffer = buffers.acquire(wanted + padding(wanted));
     const got = tree.read(id, offset, buffer.subarray(0, wanted));
     const padded = got + padding(got);
     buffer.fill(0, got, padded);
-    return { count: got, endOfFile: got < wanted || offset + got >= attributes.size, data: buffer.subarray(0, padded), sent: () => buffers.release(buffer) };
+    return {
+      count: got,
+      endOfFile: got < wanted || offset + got >= attributes.size,
+      data: buffer.subarray(0, padded),
+      sent: () => buffers.release(buffer),
+    };
   });
 }
 
@@ -31,7 +44,10 @@ export function readTail(result: ReadResult): Tail | undefined {
   return result.status === 'OK' ? { bytes: result.data, sent: result.sent } : undefined;
 }
 
-export function write(request: Request, { file: handle, offset, count, stability, data }: WriteArguments): Promise<WriteResult> {
+export function write(
+  request: Request,
+  { file: handle, offset, count, stability, data }: WriteArguments,
+): Promise<WriteResult> {
   let modeChanged = false;
   const check = (object: OpenObject) => {
     const { attributes, user } = asFile(object);

@@ -1,7 +1,15 @@
 // READDIR and READDIRPLUS: list a directory. RFC 1813 3.3.16, 3.3.17.
 import type { DirectoryEntry, Name, ObjectId } from '../../tree/tree.ts';
 import { permits } from '../access.ts';
-import { asDirectory, attributesOf, handleOf, inspect, type OpenObject, type Request, refuseUnless } from '../request.ts';
+import {
+  asDirectory,
+  attributesOf,
+  handleOf,
+  inspect,
+  type OpenObject,
+  type Request,
+  refuseUnless,
+} from '../request.ts';
 import { statusOf } from '../status.ts';
 import type { ReaddirArguments, ReaddirplusArguments } from './arguments.ts';
 import type { ListedEntry, ListResult } from './results.ts';
@@ -27,15 +35,26 @@ interface ListLimits {
 
 export function readdir(layout: ListLayout) {
   return (request: Request, { directory: handle, cookie, count }: ReaddirArguments): ListResult =>
-    inspect(request, handle, (object) => list(request, object, cookie, { total: count, names: maxListingBytes }, layout, false));
+    inspect(request, handle, (object) =>
+      list(request, object, cookie, { total: count, names: maxListingBytes }, layout, false),
+    );
 }
 
 export function readdirplus(layout: ListLayout) {
   return (request: Request, { directory: handle, cookie, directoryCount, count }: ReaddirplusArguments): ListResult =>
-    inspect(request, handle, (object) => list(request, object, cookie, { total: count, names: directoryCount }, layout, true));
+    inspect(request, handle, (object) =>
+      list(request, object, cookie, { total: count, names: directoryCount }, layout, true),
+    );
 }
 
-function list(request: Request, object: OpenObject, cookie: number, bounds: ListLimits, layout: ListLayout, plus: boolean) {
+function list(
+  request: Request,
+  object: OpenObject,
+  cookie: number,
+  bounds: ListLimits,
+  layout: ListLayout,
+  plus: boolean,
+) {
   const parent = asDirectory(object);
   refuseUnless(permits(parent.attributes, parent.user, 'read'));
   refuseUnless(Number.isSafeInteger(cookie), 'BAD_COOKIE');
@@ -54,14 +73,21 @@ function list(request: Request, object: OpenObject, cookie: number, bounds: List
       return { entries, endOfDirectory: false };
     }
     const { name, id, cookie: resume } = entry;
-    const isNotMountPoint = parent.mountedOn === undefined || name === '.' || name === '..' || parent.mountedOn(parent.id, name) === undefined;
+    const isNotMountPoint =
+      parent.mountedOn === undefined ||
+      name === '.' ||
+      name === '..' ||
+      parent.mountedOn(parent.id, name) === undefined;
     const more = withObjects && isNotMountPoint ? handleAndAttributes(request, parent, id) : undefined;
     entries.push({ name, id, cookie: resume, object: more });
   }
   return { entries, endOfDirectory: true };
 }
 
-/** Returns undefined if the entry was removed meanwhile. Both fields are optional (RFC 1813 3.3.17), so the listing still succeeds. */
+/**
+ * Returns undefined if the entry was removed meanwhile. Both fields are optional (RFC 1813 3.3.17), so the listing
+ * still succeeds.
+ */
 function handleAndAttributes(request: Request, parent: OpenObject, id: ObjectId): ListedEntry['object'] {
   try {
     return { attributes: attributesOf(parent, id), handle: handleOf(request, parent, id) };

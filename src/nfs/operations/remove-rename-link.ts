@@ -5,19 +5,19 @@ import type { FileAttributes, Wcc } from '../attributes.ts';
 import {
   asDirectory,
   attributesOf,
+  completedBeforeRestart,
   entryName,
   modify,
-  recordCompleted,
   type OpenObject,
   openForWrite,
   type Request,
+  recordCompleted,
   refuseUnless,
   statusFor,
   waitForDisk,
-  completedBeforeRestart,
   wccOf,
 } from '../request.ts';
-import type { LinkArguments, DirOpArgs, RenameArguments } from './arguments.ts';
+import type { DirOpArgs, LinkArguments, RenameArguments } from './arguments.ts';
 import { lookupEntry } from './lookup.ts';
 import type { ChangeResult, LinkResult, RenameResult } from './results.ts';
 
@@ -47,7 +47,10 @@ function isRetransmittedRemove(request: Request, parent: OpenObject, name: strin
   return completedBeforeRestart(request) && lookupEntry(parent, entryName(name, 'INVAL')) === undefined;
 }
 
-/** Returns the entry's attributes. Throws ACCES without permission on the directory, or PERM if its sticky bit forbids removal. */
+/**
+ * Returns the entry's attributes. Throws ACCES without permission on the directory, or PERM if its sticky bit forbids
+ * removal.
+ */
 function checkMayDelete(parent: OpenObject, name: string): Attributes {
   refuseUnless(permits(parent.attributes, parent.user, 'execute'));
   const object = parent.tree.attributes(parent.tree.lookup(parent.id, name));

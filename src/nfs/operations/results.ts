@@ -15,10 +15,16 @@ export interface WithWcc {
 }
 
 export type GetattrResult = Outcome<{ readonly attributes: FileAttributes }>;
-export type LookupResult = Outcome<WithAttributes & { readonly handle: FileHandle; readonly object: FileAttributes }, WithAttributes>;
+export type LookupResult = Outcome<
+  WithAttributes & { readonly handle: FileHandle; readonly object: FileAttributes },
+  WithAttributes
+>;
 export type AccessResult = Outcome<WithAttributes & { readonly access: number }, WithAttributes>;
 export type ReadlinkResult = Outcome<WithAttributes & { readonly target: string }, WithAttributes>;
-/** `data` has `count` bytes of the file and zeros up to a multiple of four. `sent` is called when `data` is not needed any more. */
+/**
+ * `data` has `count` bytes of the file and zeros up to a multiple of four. `sent` is called when `data` is not needed
+ * any more.
+ */
 interface ReadData {
   readonly count: number;
   readonly endOfFile: boolean;
@@ -26,7 +32,10 @@ interface ReadData {
   readonly sent?: () => void;
 }
 export type ReadResult = Outcome<WithAttributes & ReadData, WithAttributes>;
-export type WriteResult = Outcome<WithWcc & { readonly count: number; readonly committed: Stability; readonly verifier: Buffer }, WithWcc>;
+export type WriteResult = Outcome<
+  WithWcc & { readonly count: number; readonly committed: Stability; readonly verifier: Buffer },
+  WithWcc
+>;
 /** Result of CREATE, MKDIR, SYMLINK and MKNOD; `wcc` is the directory's. */
 export type CreateResult = Outcome<WithWcc & { readonly handle: FileHandle; readonly object: FileAttributes }, WithWcc>;
 /** Result of SETATTR, with the object's `wcc`, and of REMOVE and RMDIR, with the directory's. */
@@ -37,10 +46,16 @@ interface RenameWcc {
 }
 export type RenameResult = Outcome<RenameWcc, RenameWcc>;
 export type LinkResult = Outcome<WithAttributes & WithWcc, WithAttributes & WithWcc>;
-export type ListResult = Outcome<WithAttributes & { readonly entries: readonly ListedEntry[]; readonly endOfDirectory: boolean }, WithAttributes>;
+export type ListResult = Outcome<
+  WithAttributes & { readonly entries: readonly ListedEntry[]; readonly endOfDirectory: boolean },
+  WithAttributes
+>;
 export type FsstatResult = Outcome<WithAttributes & { readonly space: Space }, WithAttributes>;
 export type FsinfoResult = Outcome<WithAttributes & { readonly info: ServerInfo }, WithAttributes>;
-export type PathconfResult = Outcome<WithAttributes & { readonly linkMax: number; readonly nameMax: number }, WithAttributes>;
+export type PathconfResult = Outcome<
+  WithAttributes & { readonly linkMax: number; readonly nameMax: number },
+  WithAttributes
+>;
 export type CommitResult = Outcome<WithWcc & { readonly verifier: Buffer }, WithWcc>;
 
 export interface ListedEntry {

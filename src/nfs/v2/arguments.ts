@@ -2,10 +2,10 @@
 import type { ByteReader } from '../../base/bytes.ts';
 import { readFixedOpaque, readOpaque, readString } from '../../rpc/xdr.ts';
 import type {
+  DirOpArgs,
   FileHandle,
   LinkArguments,
   MkdirArguments,
-  DirOpArgs,
   ReadArguments,
   ReaddirArguments,
   RenameArguments,
@@ -13,7 +13,7 @@ import type {
   SymlinkArguments,
   WriteArguments,
 } from '../operations/arguments.ts';
-import { type Sattr, readSattr } from './attributes.ts';
+import { readSattr, type Sattr } from './attributes.ts';
 import { unpadHandle, v2HandleBytes } from './handle.ts';
 
 /** NFS_MAXDATA: maximum bytes per READ, WRITE or READDIR. */

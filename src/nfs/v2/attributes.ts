@@ -32,7 +32,15 @@ const kindModes: Readonly<Record<Kind, number>> = {
 };
 
 /** ftype by kind: sockets are NFNON (2.3.5), FIFOs are character devices with the device number `fifoDevice`. */
-const kindNumbers: Readonly<Record<Kind, number>> = { file: 1, directory: 2, block: 3, character: 4, symlink: 5, socket: 0, fifo: 4 };
+const kindNumbers: Readonly<Record<Kind, number>> = {
+  file: 1,
+  directory: 2,
+  block: 3,
+  character: 4,
+  symlink: 5,
+  socket: 0,
+  fifo: 4,
+};
 const fifoDevice = 0xffff_ffff;
 
 export function writeFileAttributes(writer: ByteWriter, { fsid, attributes }: FileAttributes): void {
@@ -54,21 +62,27 @@ export function writeFileAttributes(writer: ByteWriter, { fsid, attributes }: Fi
   }
 }
 
-/** Folds owner and generation into a 32-bit fsid, which clients compare to detect mount points. The odd factor keeps owners of one generation distinct. */
+/**
+ * Folds owner and generation into a 32-bit fsid, which clients compare to detect mount points. The odd factor keeps
+ * owners of one generation distinct.
+ */
 function foldedFsid({ owner, generation }: FileAttributes['fsid']): number {
   return (Math.imul(owner, 0x9e37_79b1) ^ generation) >>> 0;
 }
 
 /**
- * Encodes a device number as Linux does (new_encode_dev): major in bits 8 to 19, minor in 0 to 7 and 20 to 31. For numbers below 256, Sun's form is the
- * same.
+ * Encodes a device number as Linux does (new_encode_dev): major in bits 8 to 19, minor in 0 to 7 and 20 to 31. For
+ * numbers below 256, Sun's form is the same.
  */
 function encodeDevice({ major, minor }: Device): number {
   return ((minor & 0xff) | ((major & 0xfff) << 8) | ((minor & 0xf_ff00) << 12)) >>> 0;
 }
 
 export function decodeDevice(readOptionalWord: number): Device {
-  return { major: (readOptionalWord >>> 8) & 0xfff, minor: (readOptionalWord & 0xff) | ((readOptionalWord >>> 12) & 0xf_ff00) };
+  return {
+    major: (readOptionalWord >>> 8) & 0xfff,
+    minor: (readOptionalWord & 0xff) | ((readOptionalWord >>> 12) & 0xf_ff00),
+  };
 }
 
 /** A decoded sattr, including the file type that CREATE needs. */

@@ -1,4 +1,5 @@
-// NFSv2 CREATE, which also creates devices, FIFOs and sockets: the mode carries the file type, and the size the device number. RFC 1094 2.2.10 covers only files; the rest follows SunOS and Linux.
+// NFSv2 CREATE, which also creates devices, FIFOs and sockets: the mode carries the file type, and the size the device
+// number. RFC 1094 2.2.10 covers only files; the rest follows SunOS and Linux.
 import type { MknodWhat } from '../operations/arguments.ts';
 import { create, mknod } from '../operations/create.ts';
 import type { CreateResult } from '../operations/results.ts';

@@ -7,14 +7,14 @@ import { lookup, readlink } from '../operations/lookup.ts';
 import { read, readTail, write } from '../operations/read-write.ts';
 import { readdir } from '../operations/readdir.ts';
 import { link, remove, rename, rmdir } from '../operations/remove-rename-link.ts';
-import { nonIdempotent, type ProcedureFactory, procedureMaker, idempotent } from '../procedure.ts';
+import { idempotent, nonIdempotent, type ProcedureFactory, procedureMaker } from '../procedure.ts';
 import type { NfsState } from '../request.ts';
 import {
   readCreate,
+  readDirOpArgs,
   readHandle,
   readLink,
   readMkdir,
-  readDirOpArgs,
   readRead,
   readReaddir,
   readRename,
@@ -25,12 +25,25 @@ import {
 } from './arguments.ts';
 import { fileSizeMax } from './attributes.ts';
 import { create2 } from './create.ts';
-import { listLayout, writeChanged, writeDirOpResult, writeGetattr, writeRead, writeReaddir, writeReadlink, writeStatfs, writeStatus } from './results.ts';
+import {
+  listLayout,
+  writeChanged,
+  writeDirOpResult,
+  writeGetattr,
+  writeRead,
+  writeReaddir,
+  writeReadlink,
+  writeStatfs,
+  writeStatus,
+} from './results.ts';
 
 const limits = { fileSizeMax, transferMax } as const;
 const procedure = procedureMaker(() => limits);
 
-/** Defines a procedure that does nothing: ROOT was replaced by the MOUNT protocol, and WRITECACHE was never defined (2.2.4, 2.2.8). */
+/**
+ * Defines a procedure that does nothing: ROOT was replaced by the MOUNT protocol, and WRITECACHE was never defined
+ * (2.2.4, 2.2.8).
+ */
 const obsolete = (name: string): Procedure => ({ name, once: false, run: () => voidBody });
 
 const table: readonly ProcedureFactory[] = [

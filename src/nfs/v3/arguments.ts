@@ -6,12 +6,12 @@ import {
   type CommitArguments,
   type CreateArguments,
   type CreateHow,
+  type DirOpArgs,
   type FileHandle,
   type LinkArguments,
   type MkdirArguments,
   type MknodArguments,
   type MknodWhat,
-  type DirOpArgs,
   type ReadArguments,
   type ReaddirArguments,
   type ReaddirplusArguments,
@@ -63,7 +63,9 @@ export function readCreate(reader: ByteReader): CreateArguments {
   const at = readDirOpArgs(reader);
   const mode = readEnum(reader, ['unchecked', 'guarded', 'exclusive'] as const);
   const how: CreateHow =
-    mode === 'exclusive' ? { mode, verifier: reader.take(verifierBytes) } : { mode, change: readAttributeChange(reader), opensSpecial: false };
+    mode === 'exclusive'
+      ? { mode, verifier: reader.take(verifierBytes) }
+      : { mode, change: readAttributeChange(reader), opensSpecial: false };
   return { ...at, how };
 }
 
@@ -84,7 +86,9 @@ function readMknodWhat(reader: ByteReader): MknodWhat {
   const kind = readEnum(reader, ['other', 'other', 'other', 'block', 'character', 'other', 'socket', 'fifo'] as const);
   if (kind === 'other') return { kind };
   const change = readAttributeChange(reader);
-  return kind === 'block' || kind === 'character' ? { kind, change, device: { major: reader.u32(), minor: reader.u32() } } : { kind, change };
+  return kind === 'block' || kind === 'character'
+    ? { kind, change, device: { major: reader.u32(), minor: reader.u32() } }
+    : { kind, change };
 }
 
 export function readRename(reader: ByteReader): RenameArguments {

@@ -3,10 +3,25 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { WireError } from '../../base/errors.ts';
 import { readEnum, readHyper, readOptional, writeHyper, writeOptional } from '../../rpc/xdr.ts';
 import type { AttributeChange, Kind, ObjectId, Timestamp } from '../../tree/tree.ts';
-import { allocatedBytes, type FileAttributes, type Fsid, permissionBits, type Wcc, wireSeconds } from '../attributes.ts';
+import {
+  allocatedBytes,
+  type FileAttributes,
+  type Fsid,
+  permissionBits,
+  type Wcc,
+  wireSeconds,
+} from '../attributes.ts';
 
 /** ftype3 */
-const kindNumbers: Readonly<Record<Kind, number>> = { file: 1, directory: 2, block: 3, character: 4, symlink: 5, socket: 6, fifo: 7 };
+const kindNumbers: Readonly<Record<Kind, number>> = {
+  file: 1,
+  directory: 2,
+  block: 3,
+  character: 4,
+  symlink: 5,
+  socket: 6,
+  fifo: 7,
+};
 
 /** Size of fattr3, in bytes. */
 export const attributeBytes = 84;

@@ -7,17 +7,17 @@ import { lookup, readlink } from '../operations/lookup.ts';
 import { commit, read, readTail, write } from '../operations/read-write.ts';
 import { readdir, readdirplus } from '../operations/readdir.ts';
 import { link, remove, rename, rmdir } from '../operations/remove-rename-link.ts';
-import { nonIdempotent, type ProcedureFactory, procedureMaker, idempotent } from '../procedure.ts';
+import { idempotent, nonIdempotent, type ProcedureFactory, procedureMaker } from '../procedure.ts';
 import type { NfsState } from '../request.ts';
 import {
   readAccess,
   readCommit,
   readCreate,
+  readDirOpArgs,
   readHandle,
   readLink,
   readMkdir,
   readMknod,
-  readDirOpArgs,
   readRead,
   readReaddir,
   readReaddirplus,
@@ -46,13 +46,19 @@ import {
   writeWrite,
 } from './results.ts';
 
-/** Maximum bytes per READ, WRITE or READDIR, as in Linux. UDP is limited to 32 KiB because each message must fit one (fragmented) 64 KiB datagram. */
+/**
+ * Maximum bytes per READ, WRITE or READDIR, as in Linux. UDP is limited to 32 KiB because each message must fit one
+ * (fragmented) 64 KiB datagram.
+ */
 const transferMax = { tcp: 1024 * 1024, udp: 32 * 1024 } as const;
 
 /** The largest offset that a JavaScript number represents exactly. */
 const fileSizeMax = Number.MAX_SAFE_INTEGER;
 
-const limits = { tcp: { fileSizeMax, transferMax: transferMax.tcp }, udp: { fileSizeMax, transferMax: transferMax.udp } } as const;
+const limits = {
+  tcp: { fileSizeMax, transferMax: transferMax.tcp },
+  udp: { fileSizeMax, transferMax: transferMax.udp },
+} as const;
 const procedure = procedureMaker((transport) => limits[transport]);
 
 const table: readonly ProcedureFactory[] = [
@@ -74,7 +80,11 @@ const table: readonly ProcedureFactory[] = [
   /* 14 */ procedure('RENAME', nonIdempotent, { read: readRename, run: rename, write: writeRename }),
   /* 15 */ procedure('LINK', nonIdempotent, { read: readLink, run: link, write: writeLink }),
   /* 16 */ procedure('READDIR', idempotent, { read: readReaddir, run: readdir(listLayout), write: writeReaddir }),
-  /* 17 */ procedure('READDIRPLUS', idempotent, { read: readReaddirplus, run: readdirplus(listLayout), write: writeReaddirplus }),
+  /* 17 */ procedure('READDIRPLUS', idempotent, {
+    read: readReaddirplus,
+    run: readdirplus(listLayout),
+    write: writeReaddirplus,
+  }),
   /* 18 */ procedure('FSSTAT', idempotent, { read: readHandle, run: fsstat, write: writeFsstat }),
   /* 19 */ procedure('FSINFO', idempotent, { read: readHandle, run: fsinfo, write: writeFsinfo }),
   /* 20 */ procedure('PATHCONF', idempotent, { read: readHandle, run: pathconf, write: writePathconf }),

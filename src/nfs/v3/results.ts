@@ -1,6 +1,15 @@
 // Encodes NFSv3 results (RFC 1813 3.3).
 import type { ByteWriter } from '../../base/bytes.ts';
-import { padding, writeBool, writeFixedOpaque, writeHyper, writeList, writeOpaque, writeOptional, writeString } from '../../rpc/xdr.ts';
+import {
+  padding,
+  writeBool,
+  writeFixedOpaque,
+  writeHyper,
+  writeList,
+  writeOpaque,
+  writeOptional,
+  writeString,
+} from '../../rpc/xdr.ts';
 import { handleBytes } from '../handles.ts';
 import type { Stability } from '../operations/arguments.ts';
 import type { ListLayout } from '../operations/readdir.ts';
@@ -45,7 +54,10 @@ function writeStatus(writer: ByteWriter, status: ErrorStatus | 'OK'): void {
 }
 
 /** Writes the status and the attributes (`dir_attributes`, `obj_attributes`) that follow it, whatever the status is. */
-function writeWithAttributes(writer: ByteWriter, result: { readonly status: ErrorStatus | 'OK' } & WithAttributes): void {
+function writeWithAttributes(
+  writer: ByteWriter,
+  result: { readonly status: ErrorStatus | 'OK' } & WithAttributes,
+): void {
   writeStatus(writer, result.status);
   writePostAttributes(writer, result.attributes);
 }

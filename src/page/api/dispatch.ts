@@ -7,13 +7,15 @@ import { isCrossOrigin, isSecureRequest, tokenOf } from '../request-auth.ts';
 import { jobOperations } from './jobs.ts';
 import { machineOperations } from './machines.ts';
 import { openApi } from './openapi.ts';
-import { type Api, apiPath, type Call, type Operation, getOperation } from './operation.ts';
+import { type Api, apiPath, type Call, getOperation, type Operation } from './operation.ts';
 import { roomOperations } from './room.ts';
 import { requireSecureConnection, sessionOperations } from './session.ts';
 
 export const operations: readonly Operation[] = [
   ...[...sessionOperations, ...roomOperations, ...machineOperations, ...jobOperations],
-  getOperation({ path: '/openapi.json', summary: 'Get this OpenAPI document', isOpen: true, answer: z.unknown() }, () => openApi(operations)),
+  getOperation({ path: '/openapi.json', summary: 'Get this OpenAPI document', isOpen: true, answer: z.unknown() }, () =>
+    openApi(operations),
+  ),
 ];
 
 /** HTTP status by error code. The default is 409 Conflict. */
@@ -45,7 +47,9 @@ export async function handleApiRequest(request: HttpRequest, api: Api): Promise<
 function farmErrorOf(error: unknown): unknown {
   if (error instanceof WireError) return new FarmError('page.invalid', error.message);
   const isFull = !(error instanceof FarmError) && ['ENOSPC', 'EDQUOT', 'EROFS'].includes(systemCode(error) ?? '');
-  return isFull ? new FarmError('page.refused', "the server's disk is full or read-only", 'on the server: df -h', error) : error;
+  return isFull
+    ? new FarmError('page.refused', "the server's disk is full or read-only", 'on the server: df -h', error)
+    : error;
 }
 
 async function dispatch(request: HttpRequest, api: Api, headers: Call['headers']): Promise<HttpResponse> {
@@ -70,8 +74,14 @@ function operationOf({ method, path }: HttpRequest): { readonly operation: Opera
   const segments = path.slice(apiPath.length).split('/');
   for (const operation of operations) {
     const parts = operation.path.split('/');
-    const fits = parts.length === segments.length && parts.every((part, at) => part === '{name}' || part === segments[at]);
-    if (fits && (operation.method === 'POST') === (method === 'POST')) return { operation, name: segments[parts.indexOf('{name}')] ?? '' };
+    const fits =
+      parts.length === segments.length && parts.every((part, at) => part === '{name}' || part === segments[at]);
+    if (fits && (operation.method === 'POST') === (method === 'POST'))
+      return { operation, name: segments[parts.indexOf('{name}')] ?? '' };
   }
-  throw new FarmError('page.unknown', `the API has no ${method} ${path.slice(0, 200)}`, `${apiPath}/openapi.json lists the operations`);
+  throw new FarmError(
+    'page.unknown',
+    `the API has no ${method} ${path.slice(0, 200)}`,
+    `${apiPath}/openapi.json lists the operations`,
+  );
 }

@@ -5,14 +5,21 @@ import { readNodeReply, readWhyReply } from '../../cluster/messages/server/jobs.
 import type { Node } from '../../farm/config/farm.ts';
 import { actionTimeoutMs, listTimeoutMs } from '../../farm/jobs/jobs.ts';
 import { textSchema } from '../schemas.ts';
-import { type Call, nodeNamed, type Operation, postOperation, getOperation } from './operation.ts';
+import { type Call, getOperation, nodeNamed, type Operation, postOperation } from './operation.ts';
 
 const target = z.strictObject({ node: z.string().optional().describe("target node; omit for the job's home node") });
 
 export const jobOperations: readonly Operation[] = [
-  getOperation({ path: '/jobs/{name}/why', summary: "List a job's migration blockers (`why` on its home node)", answer: textSchema }, async (call) => ({
-    text: readWhyReply(await call.api.ask(homeOf(call), { ask: 'why', job: call.name }, listTimeoutMs)).join('\n'),
-  })),
+  getOperation(
+    {
+      path: '/jobs/{name}/why',
+      summary: "List a job's migration blockers (`why` on its home node)",
+      answer: textSchema,
+    },
+    async (call) => ({
+      text: readWhyReply(await call.api.ask(homeOf(call), { ask: 'why', job: call.name }, listTimeoutMs)).join('\n'),
+    }),
+  ),
   postOperation(
     {
       path: '/jobs/{name}/move',
@@ -23,14 +30,23 @@ export const jobOperations: readonly Operation[] = [
     async ({ node }, call) => {
       const { api, name: job } = call;
       const home = homeOf(call);
-      const at = readNodeReply(await api.ask(home, { ask: 'move', job, node: (node === undefined ? home : nodeNamed(api, node)).id }, actionTimeoutMs));
+      const at = readNodeReply(
+        await api.ask(
+          home,
+          { ask: 'move', job, node: (node === undefined ? home : nodeNamed(api, node)).id },
+          actionTimeoutMs,
+        ),
+      );
       return { node: api.live.published.farm.nodes.find(({ id }) => id === at)?.name ?? String(at) };
     },
   ),
 ];
 
 function homeOf({ api, name }: Call): Node {
-  const home = api.live.published.farm.nodes.find((node) => api.reportOf(node.name)?.jobs?.some(({ id }) => id === name));
-  if (home === undefined) throw new FarmError('job.unknown', `there is no job ${name.slice(0, 60)}`, 'farm job list shows them');
+  const home = api.live.published.farm.nodes.find((node) =>
+    api.reportOf(node.name)?.jobs?.some(({ id }) => id === name),
+  );
+  if (home === undefined)
+    throw new FarmError('job.unknown', `there is no job ${name.slice(0, 60)}`, 'farm job list shows them');
   return home;
 }

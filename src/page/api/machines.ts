@@ -4,18 +4,31 @@ import { parseMac } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { bootActions } from '../../farm/config/actions.ts';
-import { everyNode } from '../../farm/config/warnings.ts';
 import { hostLabelPattern } from '../../farm/config/farm.ts';
+import { everyNode } from '../../farm/config/warnings.ts';
 import { findImage } from '../../farm/images/stored-images.ts';
 import { failedOutcome } from '../../power/command.ts';
 import type { CommandOutput } from '../commands.ts';
 import { consoleText, type LabMachine, labMachines, typeLine } from '../lab-machines.ts';
 import { historySchema, textSchema } from '../schemas.ts';
-import { type Api, type Call, nodeNamed, emptySchema, type Operation, postOperation, getOperation } from './operation.ts';
+import {
+  type Api,
+  type Call,
+  emptySchema,
+  getOperation,
+  nodeNamed,
+  type Operation,
+  postOperation,
+} from './operation.ts';
 
 const nodes = z.array(z.string()).min(1);
-const mac = z.string().refine((text) => parseMac(text) !== undefined && !text.startsWith('-'), 'expected a MAC address');
-const newNode = z.strictObject({ mac, name: z.string().regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens').optional() });
+const mac = z
+  .string()
+  .refine((text) => parseMac(text) !== undefined && !text.startsWith('-'), 'expected a MAC address');
+const newNode = z.strictObject({
+  mac,
+  name: z.string().regex(hostLabelPattern, 'expected a host name: letters, digits and inner hyphens').optional(),
+});
 const powerRequest = z.strictObject({ nodes, order: z.enum(['on', 'off', 'cycle', 'shutdown', 'restart']) });
 const outcome = z.object({
   kind: z.enum(['state', 'told', 'failed']),
@@ -28,30 +41,75 @@ const bootRequest = z.strictObject({ nodes, action: z.enum(bootActions), once: z
 const line = z.strictObject({ line: z.string().max(1000) });
 
 export const machineOperations: readonly Operation[] = [
-  postOperation({ path: '/nodes', summary: 'Add a node (`farm add-node`)', question: newNode, answer: textSchema.extend({ name: z.string() }) }, addNode),
-  getOperation({ path: '/nodes/{name}/history', summary: "Get a node's metrics for the last hour", answer: historySchema }, ({ api, name }) =>
-    api.lastHour.ofMachine(nodeNamed(api, name).name),
-  ),
-  getOperation({ path: '/nodes/{name}/log', summary: 'Get recent server log lines about a node', answer: textSchema }, ({ api, name }) => ({
-    text: api.recentLog.linesForNode(nodeNamed(api, name)),
-  })),
-  getOperation({ path: '/nodes/{name}/dhcp', summary: "Explain the server's DHCP reply to a node (`farm dhcp why`)", answer: textSchema }, dhcpWhy),
-  getOperation({ path: '/nodes/{name}/files', summary: 'List files that differ from the image (`farm private diff`)', answer: textSchema }, ({ api, name }) =>
-    api.commands.run('private', 'diff', nodeNamed(api, name).name).then(combinedOutput),
-  ),
-  getOperation({ path: '/nodes/{name}/console', summary: 'Get recent console output of a lab machine', answer: textSchema }, async (call) => ({
-    text: consoleText(await requireLabMachine(call)),
-  })),
   postOperation(
-    { path: '/nodes/{name}/console', summary: 'Send a line to the console of a lab machine', question: line, isSecret: true, answer: emptySchema },
+    {
+      path: '/nodes',
+      summary: 'Add a node (`farm add-node`)',
+      question: newNode,
+      answer: textSchema.extend({ name: z.string() }),
+    },
+    addNode,
+  ),
+  getOperation(
+    { path: '/nodes/{name}/history', summary: "Get a node's metrics for the last hour", answer: historySchema },
+    ({ api, name }) => api.lastHour.ofMachine(nodeNamed(api, name).name),
+  ),
+  getOperation(
+    { path: '/nodes/{name}/log', summary: 'Get recent server log lines about a node', answer: textSchema },
+    ({ api, name }) => ({
+      text: api.recentLog.linesForNode(nodeNamed(api, name)),
+    }),
+  ),
+  getOperation(
+    {
+      path: '/nodes/{name}/dhcp',
+      summary: "Explain the server's DHCP reply to a node (`farm dhcp why`)",
+      answer: textSchema,
+    },
+    dhcpWhy,
+  ),
+  getOperation(
+    {
+      path: '/nodes/{name}/files',
+      summary: 'List files that differ from the image (`farm private diff`)',
+      answer: textSchema,
+    },
+    ({ api, name }) => api.commands.run('private', 'diff', nodeNamed(api, name).name).then(combinedOutput),
+  ),
+  getOperation(
+    { path: '/nodes/{name}/console', summary: 'Get recent console output of a lab machine', answer: textSchema },
+    async (call) => ({
+      text: consoleText(await requireLabMachine(call)),
+    }),
+  ),
+  postOperation(
+    {
+      path: '/nodes/{name}/console',
+      summary: 'Send a line to the console of a lab machine',
+      question: line,
+      isSecret: true,
+      answer: emptySchema,
+    },
     async (typed, call) => {
       await typeLine(await requireLabMachine(call), typed.line);
       return {};
     },
   ),
-  postOperation({ path: '/power', summary: 'Control node power (`farm power`, or `farm lab power` in a lab)', question: powerRequest, answer: powerResults }, power),
-  postOperation({ path: '/boot', summary: 'Set the boot action of nodes (`farm boot`)', question: bootRequest, answer: textSchema }, (wanted, { api }) =>
-    api.commands.run('boot', ...(wanted.once === true ? ['--once'] : []), ...namesOf(api, wanted.nodes), wanted.action).then(combinedOutput),
+  postOperation(
+    {
+      path: '/power',
+      summary: 'Control node power (`farm power`, or `farm lab power` in a lab)',
+      question: powerRequest,
+      answer: powerResults,
+    },
+    power,
+  ),
+  postOperation(
+    { path: '/boot', summary: 'Set the boot action of nodes (`farm boot`)', question: bootRequest, answer: textSchema },
+    (wanted, { api }) =>
+      api.commands
+        .run('boot', ...(wanted.once === true ? ['--once'] : []), ...namesOf(api, wanted.nodes), wanted.action)
+        .then(combinedOutput),
   ),
   postOperation(
     {
@@ -60,7 +118,10 @@ export const machineOperations: readonly Operation[] = [
       question: z.strictObject({ nodes, image: z.string() }),
       answer: textSchema,
     },
-    (wanted, { api }) => api.commands.run('node', 'set', ...namesOf(api, wanted.nodes), `image=${findImage(api.live.directory, wanted.image).name}`).then(combinedOutput),
+    (wanted, { api }) =>
+      api.commands
+        .run('node', 'set', ...namesOf(api, wanted.nodes), `image=${findImage(api.live.directory, wanted.image).name}`)
+        .then(combinedOutput),
   ),
 ];
 
@@ -71,11 +132,18 @@ function combinedOutput({ out, complaint: errorText }: CommandOutput): { text: s
 /** Accepts only existing node names, so none can be parsed as an option or pattern. */
 function namesOf(api: Api, names: readonly string[]): readonly string[] {
   if (names.includes(everyNode))
-    throw new FarmError('page.invalid', `to commands, ${everyNode} means every node`, 'give a node of that name another one in farm.yaml');
+    throw new FarmError(
+      'page.invalid',
+      `to commands, ${everyNode} means every node`,
+      'give a node of that name another one in farm.yaml',
+    );
   return [...new Set(names)].map((name) => nodeNamed(api, name).name);
 }
 
-async function addNode({ mac: macAddress, name }: z.infer<typeof newNode>, { api }: Call): Promise<{ text: string; name: string }> {
+async function addNode(
+  { mac: macAddress, name }: z.infer<typeof newNode>,
+  { api }: Call,
+): Promise<{ text: string; name: string }> {
   const printed = await api.commands.run('add-node', ...(name === undefined ? [] : [`--name=${name}`]), macAddress);
   await api.live.readNow();
   return { ...combinedOutput(printed), name: printed.out.split(' ', 1)[0] ?? '' };
@@ -84,28 +152,46 @@ async function addNode({ mac: macAddress, name }: z.infer<typeof newNode>, { api
 async function dhcpWhy({ api, name }: Call): Promise<{ text: string }> {
   const { uuid, clientId } = nodeNamed(api, name);
   const macAddress = api.status().nodes.find((node) => node.name === name)?.mac;
-  if (macAddress === undefined) throw new FarmError('page.refused', `the MAC address of ${name} is not known before its first DHCP request`, 'switch it on');
-  const ids = [...(uuid === undefined ? [] : [`--uuid=${uuid}`]), ...(clientId === undefined ? [] : [`--client-id=${clientId.toString('hex')}`])];
+  if (macAddress === undefined)
+    throw new FarmError(
+      'page.refused',
+      `the MAC address of ${name} is not known before its first DHCP request`,
+      'switch it on',
+    );
+  const ids = [
+    ...(uuid === undefined ? [] : [`--uuid=${uuid}`]),
+    ...(clientId === undefined ? [] : [`--client-id=${clientId.toString('hex')}`]),
+  ];
   return combinedOutput(await api.commands.run('dhcp', 'why', ...ids, macAddress));
 }
 
 async function requireLabMachine({ api, name }: Call): Promise<LabMachine> {
   const machine = (await labMachines(api.live.directory)).get(nodeNamed(api, name).name);
-  if (machine === undefined) throw new FarmError('page.refused', `${name} is not a lab machine`, 'the console of a real PC is its own screen');
+  if (machine === undefined)
+    throw new FarmError('page.refused', `${name} is not a lab machine`, 'the console of a real PC is its own screen');
   return machine;
 }
 
 type PowerResults = z.infer<typeof powerResults>;
 
-async function power({ nodes: wanted, order: powerAction }: z.infer<typeof powerRequest>, { api }: Call): Promise<PowerResults> {
+async function power(
+  { nodes: wanted, order: powerAction }: z.infer<typeof powerRequest>,
+  { api }: Call,
+): Promise<PowerResults> {
   const names = namesOf(api, wanted);
   const results: PowerResults = [];
   if (powerAction === 'on' || powerAction === 'off' || powerAction === 'cycle') {
-    for (const machine of (await labMachines(api.live.directory)).values()) if (names.includes(machine.name)) results.push(await labPower(machine, powerAction));
+    for (const machine of (await labMachines(api.live.directory)).values())
+      if (names.includes(machine.name)) results.push(await labPower(machine, powerAction));
   }
   const others = names.filter((name) => !results.some(({ node }) => node === name));
   if (others.length === 0) return results;
-  const { out } = await api.commands.run('power', '--json', ...(powerAction === 'shutdown' ? ['--soft', 'off'] : [powerAction]), ...others);
+  const { out } = await api.commands.run(
+    'power',
+    '--json',
+    ...(powerAction === 'shutdown' ? ['--soft', 'off'] : [powerAction]),
+    ...others,
+  );
   return [...results, ...readJson(out, (value) => powerResults.parse(value))];
 }
 

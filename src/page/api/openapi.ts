@@ -6,13 +6,25 @@ const failure = z.object({ error: z.object({ code: z.string(), message: z.string
 
 export function openApi(operations: readonly Operation[]): object {
   const paths: Record<string, Record<string, object>> = {};
-  for (const operation of operations) paths[operation.path] = { ...paths[operation.path], [operation.method.toLowerCase()]: describeOperation(operation) };
+  for (const operation of operations)
+    paths[operation.path] = {
+      ...paths[operation.path],
+      [operation.method.toLowerCase()]: describeOperation(operation),
+    };
   return {
     openapi: '3.1.0',
-    info: { title: 'farm', version: '1', description: 'Logging in requires HTTPS or a request from the server itself. Create a token with `farm page token`.' },
+    info: {
+      title: 'farm',
+      version: '1',
+      description:
+        'Logging in requires HTTPS or a request from the server itself. Create a token with `farm page token`.',
+    },
     servers: [{ url: apiPath }],
     security: [{ token: [] }],
-    components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } }, schemas: { failure: schemaOf(failure) } },
+    components: {
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+      schemas: { failure: schemaOf(failure) },
+    },
     paths,
   };
 }
@@ -23,7 +35,9 @@ function describeOperation({ method, path, summary, isOpen, question, answer }: 
     operationId: [method.toLowerCase(), ...words.filter((word) => word !== 'name')].join('-'),
     summary,
     ...(isOpen ? { security: [{}, { token: [] }] } : {}),
-    ...(path.includes('{name}') ? { parameters: [{ name: 'name', in: 'path', required: true, schema: { type: 'string' } }] } : {}),
+    ...(path.includes('{name}')
+      ? { parameters: [{ name: 'name', in: 'path', required: true, schema: { type: 'string' } }] }
+      : {}),
     ...(question === undefined ? {} : { requestBody: { required: true, content: json(schemaOf(question)) } }),
     responses: {
       200: { description: 'Done', content: answer === 'events' ? { 'text/event-stream': {} } : json(schemaOf(answer)) },

@@ -1,10 +1,10 @@
 // Defines API operations: route, access, request and response schemas, and handler.
 import * as z from 'zod';
-import type { LogBudget } from '../../base/log-budget.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
+import type { LogBudget } from '../../base/log-budget.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import type { Node } from '../../farm/config/farm.ts';
@@ -69,11 +69,16 @@ export interface Operation {
 
 type Head<Output> = Pick<Operation, 'path' | 'summary' | 'isOpen'> & { readonly answer: z.ZodType<Output> };
 
-export function getOperation<Output>(head: Head<Output>, handler: (call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>): Operation {
+export function getOperation<Output>(
+  head: Head<Output>,
+  handler: (call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>,
+): Operation {
   return { ...head, method: 'GET', run: async (call) => ({ kind: 'json', value: await handler(call) }) };
 }
 
-/** Authenticated commands are logged and push an immediate update to browsers. `isSecret` omits the body from the log. */
+/**
+ * Authenticated commands are logged and push an immediate update to browsers. `isSecret` omits the body from the log.
+ */
 export function postOperation<Input extends object, Output>(
   head: Head<Output> & { readonly question: z.ZodType<Input>; readonly isSecret?: true },
   handler: (question: Input, call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>,
@@ -108,7 +113,8 @@ function summarizeForLog(question: object): string {
 function parseRequestBody<Input>({ headers, body }: HttpRequest, schema: z.ZodType<Input>): Input {
   const hint = `${apiPath}/openapi.json describes every request`;
   // CSRF protection: a cross-site form cannot send this type.
-  if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '')) throw new FarmError('page.invalid', 'the Content-Type is not application/json', hint);
+  if (!/^application\/json\s*(;|$)/i.test(headers['content-type'] ?? ''))
+    throw new FarmError('page.invalid', 'the Content-Type is not application/json', hint);
   const read = readJson(String(body ?? ''), (value) => schema.safeParse(value));
   if (read.success) return read.data;
   const [{ path, message } = { path: [], message: '' }] = read.error.issues;
@@ -118,7 +124,8 @@ function parseRequestBody<Input>({ headers, body }: HttpRequest, schema: z.ZodTy
 /** Throws `FarmError` `node.unknown`. */
 export function nodeNamed({ live }: Api, name: string): Node {
   const node = live.published.byName.get(name);
-  if (node === undefined) throw new FarmError('node.unknown', `there is no node ${name.slice(0, 63)}`, 'farm node list shows them');
+  if (node === undefined)
+    throw new FarmError('node.unknown', `there is no node ${name.slice(0, 63)}`, 'farm node list shows them');
   return node;
 }
 

@@ -5,13 +5,24 @@ import { readJson } from '../../base/fields.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { roomJson } from '../room.ts';
-import { historySchema, placeSchema, roomSchema, problemSchema } from '../schemas.ts';
-import { type Audience, type Call, nodeNamed, emptySchema, type Operation, postOperation, getOperation } from './operation.ts';
+import { historySchema, placeSchema, problemSchema, roomSchema } from '../schemas.ts';
+import {
+  type Audience,
+  type Call,
+  emptySchema,
+  getOperation,
+  nodeNamed,
+  type Operation,
+  postOperation,
+} from './operation.ts';
 
 const findings = z.array(problemSchema);
 
 export const roomOperations: readonly Operation[] = [
-  getOperation({ path: '/room', summary: 'Get nodes, unknown machines, problems and jobs', isOpen: true, answer: roomSchema }, (call) => roomJson(audienceOf(call).room())),
+  getOperation(
+    { path: '/room', summary: 'Get nodes, unknown machines, problems and jobs', isOpen: true, answer: roomSchema },
+    (call) => roomJson(audienceOf(call).room()),
+  ),
   {
     method: 'GET',
     path: '/events',
@@ -20,7 +31,10 @@ export const roomOperations: readonly Operation[] = [
     run: async (call) => events(call),
     summary: 'Stream one `room` event, then a `change` event every second with the changed items (null if removed)',
   },
-  getOperation({ path: '/history', summary: 'Get farm-wide metrics for the last hour', answer: historySchema }, ({ api }) => api.lastHour.ofFarm()),
+  getOperation(
+    { path: '/history', summary: 'Get farm-wide metrics for the last hour', answer: historySchema },
+    ({ api }) => api.lastHour.ofFarm(),
+  ),
   getOperation({ path: '/doctor', summary: 'Run `farm doctor`', answer: findings }, async ({ api }) =>
     readJson((await api.commands.run('doctor', '--json')).out, (value) => findings.parse(value)),
   ),
@@ -35,7 +49,9 @@ export const roomOperations: readonly Operation[] = [
       answer: emptySchema,
     },
     async ({ places }, { api }) => {
-      await api.planFile.place(new Map(Object.entries(places).map(([name, place]) => [nodeNamed(api, name).name, place])));
+      await api.planFile.place(
+        new Map(Object.entries(places).map(([name, place]) => [nodeNamed(api, name).name, place])),
+      );
       return {};
     },
   ),
@@ -48,7 +64,8 @@ function audienceOf({ api, login }: Call): Audience {
 function events(call: Call): HttpResponse {
   const { api, login, request } = call;
   const { watchers } = audienceOf(call);
-  if (watchers.isFullFor(request.client)) throw new FarmError('page.busy', 'too many browsers are connected to this farm', 'close one of them');
+  if (watchers.isFullFor(request.client))
+    throw new FarmError('page.busy', 'too many browsers are connected to this farm', 'close one of them');
   const mayGoOn = (): boolean => login === undefined || api.tokens.find(login.token, api.clock.now()) !== undefined;
   return { kind: 'events', source: watchers.source({ client: request.client, isAuthorized: mayGoOn }) };
 }

@@ -1,11 +1,11 @@
 // API operations for login and logout.
 import * as z from 'zod';
-import { spendToken } from '../../base/log-budget.ts';
 import { FarmError } from '../../base/errors.ts';
+import { spendToken } from '../../base/log-budget.ts';
+import { cookie, isSecureRequest } from '../request-auth.ts';
 import { type Session, sessionSchema } from '../schemas.ts';
 import type { Login } from '../tokens.ts';
-import { cookie, isSecureRequest } from '../request-auth.ts';
-import { type Call, emptySchema, type Operation, postOperation, getOperation } from './operation.ts';
+import { type Call, emptySchema, getOperation, type Operation, postOperation } from './operation.ts';
 
 /** Covers a school day. */
 const maxSessionMs = 12 * 3_600_000;
@@ -19,21 +19,44 @@ const credentials = z.union([
 ]);
 
 export const sessionOperations: readonly Operation[] = [
-  getOperation({ path: '/session', summary: 'Get the current user and the available login methods', isOpen: true, answer: sessionSchema }, (call) => sessionOf(call, call.login)),
+  getOperation(
+    {
+      path: '/session',
+      summary: 'Get the current user and the available login methods',
+      isOpen: true,
+      answer: sessionSchema,
+    },
+    (call) => sessionOf(call, call.login),
+  ),
   postOperation(
-    { path: '/session', summary: 'Log in and set a session cookie; consumes the token, if one is used', isOpen: true, question: credentials, answer: sessionSchema },
+    {
+      path: '/session',
+      summary: 'Log in and set a session cookie; consumes the token, if one is used',
+      isOpen: true,
+      question: credentials,
+      answer: sessionSchema,
+    },
     signIn,
   ),
-  postOperation({ path: '/logout', summary: 'Log out', question: emptySchema, answer: emptySchema }, (_, { api, request, login, headers }) => {
-    if (login !== undefined) api.tokens.remove(login.token);
-    headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, '', 0);
-    return {};
-  }),
+  postOperation(
+    { path: '/logout', summary: 'Log out', question: emptySchema, answer: emptySchema },
+    (_, { api, request, login, headers }) => {
+      if (login !== undefined) api.tokens.remove(login.token);
+      headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, '', 0);
+      return {};
+    },
+  ),
 ];
 
 function sessionOf({ api, request }: Call, login: Login | undefined): Session {
   const { farm } = api.live.published;
-  return { farm: farm.name, user: login?.user, maySignIn: isSecureRequest(request, farm), takesPasswords: farm.pageGroup !== undefined, httpsPort: farm.tls?.port };
+  return {
+    farm: farm.name,
+    user: login?.user,
+    maySignIn: isSecureRequest(request, farm),
+    takesPasswords: farm.pageGroup !== undefined,
+    httpsPort: farm.tls?.port,
+  };
 }
 
 /** Throws `FarmError` `page.exposed` unless the request is encrypted or local. */
@@ -41,7 +64,9 @@ export function requireSecureConnection({ api, request }: Pick<Call, 'api' | 're
   const { farm } = api.live.published;
   if (isSecureRequest(request, farm)) return;
   const hint =
-    farm.tls === undefined ? 'write `tls: {}` into farm.yaml and restart farm serve, or run on the server: farm page open' : `use HTTPS, port ${farm.tls.port}`;
+    farm.tls === undefined
+      ? 'write `tls: {}` into farm.yaml and restart farm serve, or run on the server: farm page open'
+      : `use HTTPS, port ${farm.tls.port}`;
   throw new FarmError('page.exposed', 'a login needs HTTPS, or a browser on the server itself', hint);
 }
 
@@ -53,14 +78,32 @@ async function signIn(given: z.infer<typeof credentials>, call: Call): Promise<S
   if (authenticated === undefined) {
     const { allowed, suppressed, next } = spendToken(api.refusedLogins, api.clock.now());
     api.refusedLogins = next;
-    if (allowed) api.log('warn', 'page.login-refused', { client, by: 'token' in given ? 'token' : 'password', suppressed: suppressed || undefined });
+    if (allowed)
+      api.log('warn', 'page.login-refused', {
+        client,
+        by: 'token' in given ? 'token' : 'password',
+        suppressed: suppressed || undefined,
+      });
     if ('token' in given)
-      throw new FarmError('page.login', 'this token is wrong, expired or already used', 'on the server: farm page token');
-    throw new FarmError('page.login', 'name or password is wrong, or this account may not use the web UI', '`page.group` in farm.yaml sets the allowed group');
+      throw new FarmError(
+        'page.login',
+        'this token is wrong, expired or already used',
+        'on the server: farm page token',
+      );
+    throw new FarmError(
+      'page.login',
+      'name or password is wrong, or this account may not use the web UI',
+      '`page.group` in farm.yaml sets the allowed group',
+    );
   }
   const now = api.clock.now();
   const login = { user: authenticated.user, until: Math.min(authenticated.until, now + maxSessionMs) };
-  headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, api.tokens.create(login, now), Math.ceil((login.until - now) / 1000));
+  headers['Set-Cookie'] = cookie(
+    request,
+    api.live.published.farm.name,
+    api.tokens.create(login, now),
+    Math.ceil((login.until - now) / 1000),
+  );
   // Single use, because the link remains in the browser history.
   if ('token' in given) api.tokens.remove(given.token);
   api.log('info', 'page.login', { client, user: login.user });
@@ -70,6 +113,7 @@ async function signIn(given: z.infer<typeof credentials>, call: Call): Promise<S
 async function authenticate(given: z.infer<typeof credentials>, { api, request }: Call): Promise<Login | undefined> {
   if ('token' in given) return api.tokens.find(given.token, api.clock.now());
   const { pageGroup } = api.live.published.farm;
-  const isAdmitted = pageGroup !== undefined && (await api.passwords.admits(given.user, given.password, pageGroup, request.client));
+  const isAdmitted =
+    pageGroup !== undefined && (await api.passwords.admits(given.user, given.password, pageGroup, request.client));
   return isAdmitted ? { user: given.user, until: Number.POSITIVE_INFINITY } : undefined;
 }

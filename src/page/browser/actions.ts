@@ -1,6 +1,6 @@
 // Web UI commands and their result messages.
 import type { Place } from '../schemas.ts';
-import { callApi, ApiError } from './api-client.ts';
+import { ApiError, callApi } from './api-client.ts';
 import { pluralize } from './format.ts';
 
 /** Shows a progress notice, then the result or error. Never rejects. */
@@ -18,10 +18,13 @@ export function namesText(names: readonly string[]): string {
 }
 
 export async function power(nodes: readonly string[], order: PowerAction): Promise<string> {
-  const failed = (await callApi<readonly PowerResult[]>('/power', { nodes, order })).filter(({ outcome }) => outcome.kind === 'failed');
+  const failed = (await callApi<readonly PowerResult[]>('/power', { nodes, order })).filter(
+    ({ outcome }) => outcome.kind === 'failed',
+  );
   const [first] = failed;
   if (first === undefined) return `${namesText(nodes)}: ${order} requested`;
-  const others = failed.length > 1 ? `; it has failed for ${namesText(failed.slice(1).map(({ node }) => node))}, too` : '';
+  const others =
+    failed.length > 1 ? `; it has failed for ${namesText(failed.slice(1).map(({ node }) => node))}, too` : '';
   throw new ApiError(`${first.node}: ${first.outcome.reason}${others}`, first.outcome.remedy);
 }
 

@@ -21,7 +21,11 @@ export function Printout({ path, every }: { readonly path: string; readonly ever
   useLayoutEffect(() => {
     if (every !== undefined && isAtEnd.current) box.current?.scrollTo({ top: box.current.scrollHeight });
   });
-  const scrolled = ({ currentTarget: { scrollHeight, scrollTop, clientHeight } }: { readonly currentTarget: HTMLElement }): void => {
+  const scrolled = ({
+    currentTarget: { scrollHeight, scrollTop, clientHeight },
+  }: {
+    readonly currentTarget: HTMLElement;
+  }): void => {
     isAtEnd.current = scrollHeight - scrollTop - clientHeight < 20;
   };
   return (

@@ -18,7 +18,9 @@ export function percent(part: number): string {
 }
 
 export function formatBytes(bytes: number): string {
-  return bytes < 2 ** 30 ? `${(bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1 : 0)} MB` : `${(bytes / 2 ** 30).toFixed(1)} GB`;
+  return bytes < 2 ** 30
+    ? `${(bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1 : 0)} MB`
+    : `${(bytes / 2 ** 30).toFixed(1)} GB`;
 }
 
 export function formatDuration(milliseconds: number): string {

@@ -1,7 +1,8 @@
-// Floor plan drags: migrating a job, moving a machine, and rectangle selection. They update the DOM directly rather than wait for a re-render.
+// Floor plan drags: migrating a job, moving a machine, and rectangle selection. They update the DOM directly rather
+// than wait for a re-render.
 import type { Place } from '../schemas.ts';
 import { drag } from './drag.ts';
-import { machinesInRect, cell, corner, type Point, placeAt } from './layout.ts';
+import { cell, corner, machinesInRect, type Point, placeAt } from './layout.ts';
 
 export interface Floor {
   /** Container of the machine tiles. */
@@ -32,8 +33,17 @@ function isIn(element: Element | null, { x, y }: Point): boolean {
 }
 
 /** `send` gets the machine on which the job is dropped, or undefined for a drop on the edge or beyond the plan. */
-export function dragJob(press: PointerEvent, floor: Floor, home: string, send: (node: string | undefined) => void): void {
-  const [held, edge, target] = [mark('held', document.body), mark('edge', document.body), mark('target', document.body)];
+export function dragJob(
+  press: PointerEvent,
+  floor: Floor,
+  home: string,
+  send: (node: string | undefined) => void,
+): void {
+  const [held, edge, target] = [
+    mark('held', document.body),
+    mark('edge', document.body),
+    mark('target', document.body),
+  ];
   edge.textContent = `Drop here to send the job home to ${home}`;
   const isAtEdge = (at: Point): boolean => isIn(edge, at) || !isIn(floor.element.parentElement, at);
   const machineAt = (place: Place): string | undefined => machinesInRect(floor.places(), place, place)[0];
@@ -45,7 +55,10 @@ export function dragJob(press: PointerEvent, floor: Floor, home: string, send: (
       edge.hidden = false;
       edge.classList.toggle('over', goesHome);
       show(held, at);
-      show(target, goesHome || machineAt(place) === undefined ? undefined : { x: x + at.x - inside.x, y: y + at.y - inside.y });
+      show(
+        target,
+        goesHome || machineAt(place) === undefined ? undefined : { x: x + at.x - inside.x, y: y + at.y - inside.y },
+      );
     },
     drop(at) {
       const node = machineAt(placeAt(onFloor(floor, at)));

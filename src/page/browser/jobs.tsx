@@ -1,16 +1,17 @@
 // Job tooltip, and a machine's job list with keyboard-accessible migration.
 import type { Job, RoomMaps } from '../schemas.ts';
 import { Fold, Printout } from './fold.tsx';
+import { jobName, jobSummary } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { useApi } from './use-api.ts';
-import { jobName, jobSummary } from './format.ts';
 
 /** Delay before querying the job's home node. */
 const hoverDelayMs = 250;
 
 export function JobTip({ id, job, box }: { readonly id: string; readonly job: Job; readonly box: DOMRect }) {
   const { answer, refusal } = useApi<{ text: string }>(`/jobs/${id}/why`, undefined, hoverDelayMs);
-  const upright = box.top > innerHeight / 2 ? { bottom: `${innerHeight - box.top + 6}px` } : { top: `${box.bottom + 6}px` };
+  const upright =
+    box.top > innerHeight / 2 ? { bottom: `${innerHeight - box.top + 6}px` } : { top: `${box.bottom + 6}px` };
   return (
     <div class="tip" role="tooltip" style={{ ...upright, left: `max(8px, min(${box.left}px, 100vw - 26rem))` }}>
       <b>{jobName(job)}</b>

@@ -22,11 +22,18 @@ export function placeAt({ x, y }: Point): Place {
 
 export function dotCorner(place: Place, slot: number): Point {
   const { x, y } = corner(place);
-  return { x: x + dot.left + (slot % dot.inRow) * dot.pitch, y: y + dot.top + Math.floor(slot / dot.inRow) * dot.pitch };
+  return {
+    x: x + dot.left + (slot % dot.inRow) * dot.pitch,
+    y: y + dot.top + Math.floor(slot / dot.inRow) * dot.pitch,
+  };
 }
 
 /** Puts machines without a saved position in rows below the plan. */
-export function assignPlaces(names: readonly string[], own: ReadonlyMap<string, Place>, columns: number): ReadonlyMap<string, Place> {
+export function assignPlaces(
+  names: readonly string[],
+  own: ReadonlyMap<string, Place>,
+  columns: number,
+): ReadonlyMap<string, Place> {
   const first = extent(own).row;
   let placed = 0;
   const next = (): Place => ({ column: placed % columns, row: first + Math.floor(placed++ / columns) });
@@ -36,14 +43,17 @@ export function assignPlaces(names: readonly string[], own: ReadonlyMap<string, 
 /** Returns the number of columns and rows in use. */
 export function extent(places: ReadonlyMap<string, Place>): Place {
   let [column, row] = [0, 0];
-  for (const place of places.values()) [column, row] = [Math.max(column, place.column + 1), Math.max(row, place.row + 1)];
+  for (const place of places.values())
+    [column, row] = [Math.max(column, place.column + 1), Math.max(row, place.row + 1)];
   return { column, row };
 }
 
 /** `one` and `other` are opposite corners. */
 export function machinesInRect(places: ReadonlyMap<string, Place>, one: Place, other: Place): readonly string[] {
   const isInside = (value: number, a: number, b: number): boolean => Math.min(a, b) <= value && value <= Math.max(a, b);
-  return [...places].filter(([, { column, row }]) => isInside(column, one.column, other.column) && isInside(row, one.row, other.row)).map(([name]) => name);
+  return [...places]
+    .filter(([, { column, row }]) => isInside(column, one.column, other.column) && isInside(row, one.row, other.row))
+    .map(([name]) => name);
 }
 
 /** Returns the machine that an arrow key leads to: the nearest in that direction, straight ahead before sideways. */
@@ -59,7 +69,12 @@ export function neighbour(places: ReadonlyMap<string, Place>, from: Place, step:
 }
 
 /** Returns the positions to save after a drop: swaps with any occupant and pins automatically placed machines. */
-export function placesAfterDrop(name: string, to: Place, places: ReadonlyMap<string, Place>, own: ReadonlyMap<string, Place>): ReadonlyMap<string, Place> {
+export function placesAfterDrop(
+  name: string,
+  to: Place,
+  places: ReadonlyMap<string, Place>,
+  own: ReadonlyMap<string, Place>,
+): ReadonlyMap<string, Place> {
   const changes = new Map([...places].filter(([each]) => !own.has(each)));
   const [other] = machinesInRect(places, to, to);
   const from = places.get(name);

@@ -2,7 +2,13 @@
 import type { Session } from '../schemas.ts';
 import { fieldsOf } from './forms.ts';
 
-export function Login({ session, signIn }: { readonly session: Session; readonly signIn: (credentials: object) => void }) {
+export function Login({
+  session,
+  signIn,
+}: {
+  readonly session: Session;
+  readonly signIn: (credentials: object) => void;
+}) {
   const { maySignIn, takesPasswords, httpsPort } = session;
   const byPassword = (event: SubmitEvent): void => {
     const field = fieldsOf(event);
@@ -12,22 +18,46 @@ export function Login({ session, signIn }: { readonly session: Session; readonly
     <section aria-label="Log in">
       <h2>Log in</h2>
       <p class="hint">With a login this page shows the plan, people and jobs, and takes orders.</p>
-      {!maySignIn && httpsPort !== undefined && <a href={`https://${location.hostname}:${httpsPort}/`}>Go on by HTTPS</a>}
+      {!maySignIn && httpsPort !== undefined && (
+        <a href={`https://${location.hostname}:${httpsPort}/`}>Go on by HTTPS</a>
+      )}
       {!maySignIn && httpsPort === undefined && (
         <p>
-          On the server run <code>farm page open</code>. For other machines write <code>{'tls: {}'}</code> into farm.yaml, and restart <code>farm serve</code>.
+          On the server run <code>farm page open</code>. For other machines write <code>{'tls: {}'}</code> into
+          farm.yaml, and restart <code>farm serve</code>.
         </p>
       )}
       {maySignIn && takesPasswords && (
         <form onSubmit={byPassword}>
-          <input name="user" aria-label="Name" placeholder="user name on the server" autocomplete="username" autocapitalize="off" required />
-          <input name="password" aria-label="Password" placeholder="password" type="password" autocomplete="current-password" required />
+          <input
+            name="user"
+            aria-label="Name"
+            placeholder="user name on the server"
+            autocomplete="username"
+            autocapitalize="off"
+            required
+          />
+          <input
+            name="password"
+            aria-label="Password"
+            placeholder="password"
+            type="password"
+            autocomplete="current-password"
+            required
+          />
           <button type="submit">Log in</button>
         </form>
       )}
       {maySignIn && (
         <form onSubmit={(event) => signIn({ token: fieldsOf(event)('token').trim() })}>
-          <input name="token" aria-label="Token" placeholder="token from: farm page token" type="password" autocomplete="off" required />
+          <input
+            name="token"
+            aria-label="Token"
+            placeholder="token from: farm page token"
+            type="password"
+            autocomplete="off"
+            required
+          />
           <button type="submit">Use token</button>
         </form>
       )}

@@ -1,13 +1,13 @@
 // Details and actions for the selected machines.
 import type { Machine, RoomMaps } from '../schemas.ts';
+import { type Act, boot, namesText, type PowerAction, power, setImage } from './actions.ts';
 import { callApi } from './api-client.ts';
-import { Sparklines } from './sparklines.tsx';
 import { Fold, Printout } from './fold.tsx';
+import { formatBytes, formatDuration, formatTime, percent, pluralize, statusClass } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Jobs } from './jobs.tsx';
-import { type Act, boot, setImage, namesText, type PowerAction, power } from './actions.ts';
+import { Sparklines } from './sparklines.tsx';
 import { useApi } from './use-api.ts';
-import { formatTime, pluralize, statusClass, percent, formatBytes, formatDuration } from './format.ts';
 
 interface MachinesProps {
   readonly names: readonly string[];
@@ -30,7 +30,9 @@ export function Machines({ names, room, isSignedIn, act, move, close }: Machines
         </button>
       </h2>
       {machine && <Facts machine={machine} use={room.uses.get(name)} />}
-      {isSignedIn && <MachineActions names={names} running={names.filter((each) => isRunning(room.machines.get(each)))} act={act} />}
+      {isSignedIn && (
+        <MachineActions names={names} running={names.filter((each) => isRunning(room.machines.get(each)))} act={act} />
+      )}
       {isSignedIn && machine && (
         <div key={name}>
           <Jobs name={name} room={room} move={move} />
@@ -50,14 +52,23 @@ function Facts({ machine, use }: { readonly machine: Machine; readonly use: Retu
     Stage: since === undefined || stage === 'silent' ? stage : `${stage} since ${formatTime(since)}`,
     Detail: detail,
     Address: [address, mac, `id ${id}`].filter(Boolean).join(', '),
-    Processors: measures && `${pluralize(measures.cpus, 'processor')}, ${percent(measures.busy)} busy, load ${measures.load}`,
+    Processors:
+      measures && `${pluralize(measures.cpus, 'processor')}, ${percent(measures.busy)} busy, load ${measures.load}`,
     Memory: measures && `${formatBytes(measures.memory)}, ${percent(measures.memoryUsed)} used`,
     Flags: flags.join(', '),
     Image: use?.image,
     'Logged in': use?.people.join(', '),
-    Boot: stages.map(([each, at]) => `${each}\u00a0${formatDuration(at - (stages[0]?.[1] ?? at)).replace(' ', '\u00a0')}`).join(' → '),
+    Boot: stages
+      .map(([each, at]) => `${each}\u00a0${formatDuration(at - (stages[0]?.[1] ?? at)).replace(' ', '\u00a0')}`)
+      .join(' → '),
   };
-  return <dl>{Object.entries(facts).flatMap(([term, text]) => (text ? [<dt key={term}>{term}</dt>, <dd key={`${term}:`}>{text}</dd>] : []))}</dl>;
+  return (
+    <dl>
+      {Object.entries(facts).flatMap(([term, text]) =>
+        text ? [<dt key={term}>{term}</dt>, <dd key={`${term}:`}>{text}</dd>] : [],
+      )}
+    </dl>
+  );
 }
 
 /** Action, label and, for destructive actions, a confirmation warning. */
@@ -69,13 +80,26 @@ const powerButtons: readonly (readonly [PowerAction, string, string?])[] = [
   ['cycle', 'Reset', 'Unsaved work will be lost.'],
 ];
 
-const bootActions = { local: 'its own disk (Windows)', default: 'the farm', memtest: 'a memory test', shell: 'a rescue shell' };
+const bootActions = {
+  local: 'its own disk (Windows)',
+  default: 'the farm',
+  memtest: 'a memory test',
+  shell: 'a rescue shell',
+};
 
 function isRunning(machine: Machine | undefined): boolean {
   return machine !== undefined && statusClass(machine) !== 'off';
 }
 
-function MachineActions({ names, running, act }: { readonly names: readonly string[]; readonly running: readonly string[]; readonly act: Act }) {
+function MachineActions({
+  names,
+  running,
+  act,
+}: {
+  readonly names: readonly string[];
+  readonly running: readonly string[];
+  readonly act: Act;
+}) {
   const images = useApi<readonly string[]>('/images');
   const who = namesText(names);
   const onPower = (word: PowerAction, label: string, warning: string | undefined): void => {

@@ -2,9 +2,9 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Session } from '../schemas.ts';
-import { callApi, apiErrorText } from './api-client.ts';
-import { Login } from './login.tsx';
 import type { Act } from './actions.ts';
+import { apiErrorText, callApi } from './api-client.ts';
+import { Login } from './login.tsx';
 import { Room } from './room.tsx';
 import { useRoom } from './use-room.ts';
 
@@ -47,7 +47,9 @@ function App({ first, complaint: errorText }: { readonly first: Session; readonl
   return (
     <>
       <div role="alert">{!isLive && <p class="banner">The server does not answer. This is the room as it was.</p>}</div>
-      {room && <Room room={room} session={session} act={act} signIn={signIn} signOut={() => change('', '/logout', {})} />}
+      {room && (
+        <Room room={room} session={session} act={act} signIn={signIn} signOut={() => change('', '/logout', {})} />
+      )}
       {!room && !isLive && session.user === undefined && <Login session={session} signIn={signIn} />}
       <div role="status">
         {notice.text !== '' && (

@@ -1,11 +1,11 @@
 // Renders the floor plan and handles pointer and keyboard input.
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Job, Place, RoomMaps } from '../schemas.ts';
+import { jobName } from './format.ts';
 import { columnsIn, dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
 import { JobTip } from './jobs.tsx';
-import { placesAfterDrop, assignPlaces, cell, corner, dotCorner, maxDots, extent, neighbour } from './layout.ts';
+import { assignPlaces, cell, corner, dotCorner, extent, maxDots, neighbour, placesAfterDrop } from './layout.ts';
 import { Dot, Tile } from './tile.tsx';
-import { jobName } from './format.ts';
 
 interface PlanProps {
   readonly room: RoomMaps;
@@ -36,7 +36,13 @@ function targetName({ target }: Event, kind: 'machine' | 'job'): string | undefi
 }
 
 function dotClasses({ node, home, state, goingTo }: Job, isRequested: boolean): string {
-  return [node !== home && 'guest', state === 'stopped' && 'stopped', (isRequested || goingTo !== undefined) && 'moving'].filter(Boolean).join(' ');
+  return [
+    node !== home && 'guest',
+    state === 'stopped' && 'stopped',
+    (isRequested || goingTo !== undefined) && 'moving',
+  ]
+    .filter(Boolean)
+    .join(' ');
 }
 
 export function Plan({ room, selected, isArranging, moving, select, put, move }: PlanProps) {
@@ -60,7 +66,8 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   // A drag spans several renders.
   const latest = useRef({ places, own: room.places });
   latest.current = { places, own: room.places };
-  const putMachine = (name: string, to: Place): void => put(placesAfterDrop(name, to, latest.current.places, latest.current.own));
+  const putMachine = (name: string, to: Place): void =>
+    put(placesAfterDrop(name, to, latest.current.places, latest.current.own));
 
   function handlePointerDown(event: PointerEvent): void {
     if (event.button !== 0 || ground.current === null) return;
@@ -86,13 +93,18 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
     if (event.key === 'Escape') select([]);
     if (from === undefined || step === undefined) return;
     event.preventDefault();
-    if (isArranging && event.shiftKey) putMachine(name, { column: Math.max(0, from.column + step.column), row: Math.max(0, from.row + step.row) });
+    if (isArranging && event.shiftKey)
+      putMachine(name, { column: Math.max(0, from.column + step.column), row: Math.max(0, from.row + step.row) });
     else focusMachine(neighbour(places, from, step) ?? name);
   }
 
   function hover(event: PointerEvent): void {
     const id = event.buttons === 0 ? targetName(event, 'job') : undefined;
-    setHovered(id !== undefined && event.target instanceof Element ? { id, box: event.target.getBoundingClientRect() } : undefined);
+    setHovered(
+      id !== undefined && event.target instanceof Element
+        ? { id, box: event.target.getBoundingClientRect() }
+        : undefined,
+    );
   }
 
   const counts = new Map<string, number>();
@@ -100,9 +112,20 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
     const [slot, place] = [counts.get(job.node) ?? 0, places.get(job.node)];
     counts.set(job.node, slot + 1);
     if (place === undefined || slot >= maxDots) return [];
-    return <Dot key={id} id={id} label={`${jobName(job)} on ${job.node}`} look={dotClasses(job, moving.has(id))} {...dotCorner(place, slot)} />;
+    return (
+      <Dot
+        key={id}
+        id={id}
+        label={`${jobName(job)} on ${job.node}`}
+        look={dotClasses(job, moving.has(id))}
+        {...dotCorner(place, slot)}
+      />
+    );
   });
-  const [chosen, troubled] = [new Set(selected), new Set([...room.troubles.values()].flatMap(({ nodes = [] }) => nodes))];
+  const [chosen, troubled] = [
+    new Set(selected),
+    new Set([...room.troubles.values()].flatMap(({ nodes = [] }) => nodes)),
+  ];
   const entryName = entry !== undefined && places.has(entry) ? entry : machines[0]?.[0];
   const tiles = machines.flatMap(([name, machine]) => {
     const place = places.get(name);
@@ -111,7 +134,15 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
     return place === undefined ? (
       []
     ) : (
-      <Tile key={name} name={name} machine={machine} people={people} jobs={counts.get(name) ?? 0} {...corner(place)} {...marks} />
+      <Tile
+        key={name}
+        name={name}
+        machine={machine}
+        people={people}
+        jobs={counts.get(name) ?? 0}
+        {...corner(place)}
+        {...marks}
+      />
     );
   });
   const { column, row } = extent(places);
@@ -119,7 +150,9 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   const hoveredJob = room.jobs.get(hovered?.id ?? '');
   return (
     <section class="plan" aria-label="The room" ref={frame}>
-      {machines.length === 0 && <p class="hint">No machines yet. Switch a PC on, with network boot first: it appears under “Strangers”.</p>}
+      {machines.length === 0 && (
+        <p class="hint">No machines yet. Switch a PC on, with network boot first: it appears under “Strangers”.</p>
+      )}
       {/* biome-ignore lint/a11y/noStaticElementInteractions: the events come from the buttons inside */}
       <div
         ref={ground}

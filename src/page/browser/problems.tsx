@@ -1,8 +1,8 @@
 // Lists current problems, and `farm doctor` findings about the server.
 import { useState } from 'preact/hooks';
-import type { RoomMaps, Problem } from '../schemas.ts';
-import { callApi } from './api-client.ts';
+import type { Problem, RoomMaps } from '../schemas.ts';
 import type { Act } from './actions.ts';
+import { callApi } from './api-client.ts';
 import { pluralize } from './format.ts';
 
 interface ProblemsProps {
@@ -16,7 +16,9 @@ export function Problems({ room, isSignedIn, act, show }: ProblemsProps) {
   const [found, setFound] = useState<readonly Problem[]>([]);
   const runDoctor = async (): Promise<string> => {
     // Node problems already arrive with the live updates.
-    const findings = (await callApi<readonly Problem[]>('/doctor')).filter(({ state, nodes }) => state !== 'ok' && nodes === undefined);
+    const findings = (await callApi<readonly Problem[]>('/doctor')).filter(
+      ({ state, nodes }) => state !== 'ok' && nodes === undefined,
+    );
     setFound(findings);
     return `farm doctor has found ${pluralize(findings.length, 'trouble')} on the server`;
   };

@@ -1,15 +1,15 @@
 // Main layout: header with totals, floor plan and sidebar.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { RoomMaps, Session } from '../schemas.ts';
-import { Sparklines } from './sparklines.tsx';
+import { type Act, moveJob, savePlaces } from './actions.ts';
+import { jobName, pluralize, statusClass } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Login } from './login.tsx';
 import { Machines } from './machines.tsx';
-import { type Act, moveJob, savePlaces } from './actions.ts';
 import { focusMachine, Plan } from './plan.tsx';
-import { UnknownMachines } from './unknown-machines.tsx';
 import { Problems } from './problems.tsx';
-import { pluralize, jobName, statusClass } from './format.ts';
+import { Sparklines } from './sparklines.tsx';
+import { UnknownMachines } from './unknown-machines.tsx';
 
 interface RoomProps {
   readonly room: RoomMaps;
@@ -59,7 +59,10 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
           {Object.entries(statusLabels).map(
             ([status, text]) =>
               all.includes(status as keyof typeof statusLabels) && (
-                <span key={status} class={`stage ${status}`}>{`${all.filter((each) => each === status).length} ${text}`}</span>
+                <span
+                  key={status}
+                  class={`stage ${status}`}
+                >{`${all.filter((each) => each === status).length} ${text}`}</span>
               ),
           )}
           {isSignedIn && <span>{pluralize(room.jobs.size, 'job')}</span>}
@@ -83,8 +86,19 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
       </header>
       <main>
         <aside ref={side}>
-          {isSignedIn && isArranging && <p class="hint">Drag each PC to where it stands, or move it with Shift and the arrow keys.</p>}
-          {selected.length > 0 && <Machines names={selected} room={room} isSignedIn={isSignedIn} act={act} move={move} close={() => select([])} />}
+          {isSignedIn && isArranging && (
+            <p class="hint">Drag each PC to where it stands, or move it with Shift and the arrow keys.</p>
+          )}
+          {selected.length > 0 && (
+            <Machines
+              names={selected}
+              room={room}
+              isSignedIn={isSignedIn}
+              act={act}
+              move={move}
+              close={() => select([])}
+            />
+          )}
           <Problems room={room} isSignedIn={isSignedIn} act={act} show={show} />
           <UnknownMachines room={room} isSignedIn={isSignedIn} act={act} />
           {!isSignedIn && <Login session={session} signIn={signIn} />}
@@ -95,7 +109,11 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
             </section>
           )}
         </aside>
-        <Plan {...{ room, selected, moving, select, move }} isArranging={isSignedIn && isArranging} put={(places) => void act('', savePlaces(places))} />
+        <Plan
+          {...{ room, selected, moving, select, move }}
+          isArranging={isSignedIn && isArranging}
+          put={(places) => void act('', savePlaces(places))}
+        />
       </main>
     </>
   );

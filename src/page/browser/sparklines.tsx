@@ -1,7 +1,7 @@
 // Sparklines of the last hour.
 import type { History } from '../schemas.ts';
-import { useApi } from './use-api.ts';
 import { percent } from './format.ts';
+import { useApi } from './use-api.ts';
 
 const hourMs = 3_600_000;
 const [width, height] = [360, 40];
@@ -33,14 +33,23 @@ function Sparkline({ title, values, step, top, text }: SparklineProps) {
   const peak = Math.max(0, ...values.filter((value) => value !== null));
   const point = (value: number, index: number): string =>
     `${width * (1 - ((values.length - 1 - index) * step) / hourMs)} ${(height * (1 - value / (top ?? (peak || 1)))).toFixed(1)}`;
-  const line = values.map((value, index) => (value === null ? '' : `${typeof values[index - 1] === 'number' ? 'L' : 'M'}${point(value, index)}h0`)).join('');
+  const line = values
+    .map((value, index) =>
+      value === null ? '' : `${typeof values[index - 1] === 'number' ? 'L' : 'M'}${point(value, index)}h0`,
+    )
+    .join('');
   const last = values.at(-1) ?? undefined;
   return (
     <figure>
       <figcaption>
         {title} <b>{last === undefined ? '–' : text(last)}</b>
       </figcaption>
-      <svg viewBox={`0 0 ${width} ${height}`} preserveAspectRatio="none" role="img" aria-label={`${title} in the last hour: at most ${text(peak)}`}>
+      <svg
+        viewBox={`0 0 ${width} ${height}`}
+        preserveAspectRatio="none"
+        role="img"
+        aria-label={`${title} in the last hour: at most ${text(peak)}`}
+      >
         <path d={line} />
       </svg>
     </figure>

@@ -1,8 +1,8 @@
 // Machine tiles and job dots. There may be thousands, so each re-renders only when its props change.
 import { Component } from 'preact';
 import type { Machine } from '../schemas.ts';
+import { percent, pluralize, stageLabel, statusClass } from './format.ts';
 import { maxDots } from './layout.ts';
-import { pluralize, statusClass, percent, stageLabel } from './format.ts';
 
 abstract class PureComponent<Props extends object> extends Component<Props> {
   override shouldComponentUpdate(next: Props): boolean {
@@ -28,8 +28,19 @@ export class Tile extends PureComponent<TileProps> {
     const { name, machine, people, jobs, x, y, isSelected, isTroubled, isEntry } = this.props;
     const { measures, flags } = machine;
     const stage = stageLabel(machine);
-    const use = measures === undefined ? [] : [`CPU ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
-    const label = [name, stage, isTroubled && 'needs attention', ...flags, ...use, people, jobs > 0 && pluralize(jobs, 'job')].filter(Boolean).join(', ');
+    const use =
+      measures === undefined ? [] : [`CPU ${percent(measures.busy)}`, `memory ${percent(measures.memoryUsed)}`];
+    const label = [
+      name,
+      stage,
+      isTroubled && 'needs attention',
+      ...flags,
+      ...use,
+      people,
+      jobs > 0 && pluralize(jobs, 'job'),
+    ]
+      .filter(Boolean)
+      .join(', ');
     return (
       <button
         type="button"
@@ -72,6 +83,15 @@ interface DotProps {
 export class Dot extends PureComponent<DotProps> {
   render() {
     const { id, label, look, x, y } = this.props;
-    return <button type="button" class={`dot ${look}`} style={{ transform: `translate(${x}px, ${y}px)` }} data-job={id} aria-label={label} tabIndex={-1} />;
+    return (
+      <button
+        type="button"
+        class={`dot ${look}`}
+        style={{ transform: `translate(${x}px, ${y}px)` }}
+        data-job={id}
+        aria-label={label}
+        tabIndex={-1}
+      />
+    );
   }
 }

@@ -1,9 +1,9 @@
 // Lists unknown machines seen by DHCP and adds them as nodes.
 
 import type { RoomMaps } from '../schemas.ts';
-import { fieldsOf } from './forms.ts';
 import { type Act, addNode, savePlaces } from './actions.ts';
 import { formatTime } from './format.ts';
+import { fieldsOf } from './forms.ts';
 
 /** Only the most recent; a network with phones can have hundreds. */
 const maxListed = 20;
@@ -18,7 +18,15 @@ async function registerMachine(mac: string, field: (name: string) => string): Pr
   return `${name} is in the farm, and boots at its next try`;
 }
 
-export function UnknownMachines({ room, isSignedIn, act }: { readonly room: RoomMaps; readonly isSignedIn: boolean; readonly act: Act }) {
+export function UnknownMachines({
+  room,
+  isSignedIn,
+  act,
+}: {
+  readonly room: RoomMaps;
+  readonly isSignedIn: boolean;
+  readonly act: Act;
+}) {
   if (room.strangers.size === 0) return null;
   const newest = new Set(
     [...room.strangers]
@@ -36,7 +44,10 @@ export function UnknownMachines({ room, isSignedIn, act }: { readonly room: Room
           <li key={mac}>
             <b>{mac}</b> <span class="hint">{[detail, formatTime(lastSeen)].filter(Boolean).join(', ')}</span>
             {isSignedIn && (
-              <form aria-label={`Let ${mac} in`} onSubmit={(event) => void act(`Adding ${mac}`, registerMachine(mac, fieldsOf(event)))}>
+              <form
+                aria-label={`Let ${mac} in`}
+                onSubmit={(event) => void act(`Adding ${mac}`, registerMachine(mac, fieldsOf(event)))}
+              >
                 <input name="name" aria-label="Name" placeholder="name" size={6} autocapitalize="off" />
                 <input name="row" aria-label="Row" placeholder="row" type="number" min={1} />
                 <input name="column" aria-label="Column" placeholder="column" type="number" min={1} />

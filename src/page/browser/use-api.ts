@@ -1,6 +1,6 @@
 // Hook that fetches an API path and optionally polls it.
 import { useEffect, useState } from 'preact/hooks';
-import { callApi, apiErrorText } from './api-client.ts';
+import { apiErrorText, callApi } from './api-client.ts';
 
 interface ApiState<Result> {
   readonly answer?: Result;

@@ -5,7 +5,14 @@ import { apiPath } from './api-client.ts';
 
 type Change = { readonly [Part in keyof Room]?: Record<string, Room[Part][string] | null> };
 
-const empty: RoomMaps = { machines: new Map(), strangers: new Map(), troubles: new Map(), places: new Map(), uses: new Map(), jobs: new Map() };
+const empty: RoomMaps = {
+  machines: new Map(),
+  strangers: new Map(),
+  troubles: new Map(),
+  places: new Map(),
+  uses: new Map(),
+  jobs: new Map(),
+};
 /** The server sends an event every second. */
 const idleTimeoutMs = 10_000;
 const reconnectDelayMs = 2000;
@@ -24,7 +31,10 @@ function applyChange(room: RoomMaps, change: Change): RoomMaps {
 }
 
 /** Reconnects when `user` changes. `onDisconnect` also fires when the session expires. */
-export function useRoom(user: string | undefined, onDisconnect: () => void): { readonly room: RoomMaps | undefined; readonly isLive: boolean } {
+export function useRoom(
+  user: string | undefined,
+  onDisconnect: () => void,
+): { readonly room: RoomMaps | undefined; readonly isLive: boolean } {
   const [room, setRoom] = useState<RoomMaps>();
   const [isLive, setLive] = useState(true);
   useEffect(() => {

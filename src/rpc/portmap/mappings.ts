@@ -19,14 +19,27 @@ export interface Mapping {
 type Announced = Pick<Program, 'number'> & { readonly versions: { keys(): Iterable<number> } };
 
 /** Returns the entries for all versions of programs that share one port. */
-export function mappingsOf(programs: readonly Announced[], transports: readonly Transport[], port: number): readonly Mapping[] {
+export function mappingsOf(
+  programs: readonly Announced[],
+  transports: readonly Transport[],
+  port: number,
+): readonly Mapping[] {
   return programs.flatMap(({ number: program, versions }) =>
-    [...versions.keys()].flatMap((version) => transports.map((transport): Mapping => ({ program, version, transport, port }))),
+    [...versions.keys()].flatMap((version) =>
+      transports.map((transport): Mapping => ({ program, version, transport, port })),
+    ),
   );
 }
 
-/** Like rpcbind, falls back to another version, so that the program can report its supported versions (PROG_MISMATCH). */
-export function findMapping(mappings: readonly Mapping[], program: number, version: number, transport: Transport | undefined): Mapping | undefined {
+/**
+ * Like rpcbind, falls back to another version, so that the program can report its supported versions (PROG_MISMATCH).
+ */
+export function findMapping(
+  mappings: readonly Mapping[],
+  program: number,
+  version: number,
+  transport: Transport | undefined,
+): Mapping | undefined {
   const candidates = mappings.filter((mapping) => mapping.program === program && mapping.transport === transport);
   return candidates.find((mapping) => mapping.version === version) ?? candidates[0];
 }

@@ -4,7 +4,15 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { Body } from '../message.ts';
 import { type Caller, nullProcedure, type Procedure, type Program, type Transport } from '../program.ts';
 import { readString, writeBool, writeList, writeString } from '../xdr.ts';
-import { findMapping, type Mapping, mappingsOf, portmapPort, portmapProgram, protocolNumbers, universalAddress } from './mappings.ts';
+import {
+  findMapping,
+  type Mapping,
+  mappingsOf,
+  portmapPort,
+  portmapProgram,
+  protocolNumbers,
+  universalAddress,
+} from './mappings.ts';
 
 /** Net ids, addresses and owners are all short. */
 const maxStringBytes = 256;
@@ -30,7 +38,10 @@ const define = (name: string, run: Run): Procedure => ({ name, once: false, run 
 /** Answers SET and UNSET with FALSE: programs cannot register over the network. */
 const refused: Run = () => ({ encode: (writer) => writeBool(writer, false) });
 
-/** Serves the registry's entries and its own. CALLIT, BCAST and INDIRECT return PROC_UNAVAIL, since they hide the caller and enable amplification attacks. */
+/**
+ * Serves the registry's entries and its own. CALLIT, BCAST and INDIRECT return PROC_UNAVAIL, since they hide the caller
+ * and enable amplification attacks.
+ */
 export function portmap({ address, mappings, now }: Registry, ownPort = portmapPort): Program {
   const versions = new Map<number, readonly (Procedure | undefined)[]>();
   const program: Program = { number: portmapProgram, versions };
@@ -39,9 +50,23 @@ export function portmap({ address, mappings, now }: Registry, ownPort = portmapP
   const all: Mapping[] = [];
   const known: Registry = { address, mappings: all, now };
   versions.set(2, [nullProcedure, set, unset, define('GETPORT', getPort(known)), define('DUMP', dumpPorts(known))]);
-  const rpcbind = [nullProcedure, set, unset, define('GETADDR', getAddress(known)), define('DUMP', dump(known)), undefined, define('GETTIME', getTime(known))];
+  const rpcbind = [
+    nullProcedure,
+    set,
+    unset,
+    define('GETADDR', getAddress(known)),
+    define('DUMP', dump(known)),
+    undefined,
+    define('GETTIME', getTime(known)),
+  ];
   versions.set(3, rpcbind);
-  const more = [undefined, undefined, define('GETVERSADDR', getVersionAddress(known)), undefined, define('GETADDRLIST', getAddressList(known))];
+  const more = [
+    undefined,
+    undefined,
+    define('GETVERSADDR', getVersionAddress(known)),
+    undefined,
+    define('GETADDRLIST', getAddressList(known)),
+  ];
   versions.set(4, [...rpcbind, ...more]);
   all.push(...mappingsOf([program], ['tcp', 'udp'], ownPort), ...mappings);
   return program;
@@ -124,7 +149,9 @@ function readRpcb(args: ByteReader): { readonly program: number; readonly versio
 
 /** Writes the address of a program; empty if the program is unknown. */
 function addressBody(address: Ipv4, mapping: Mapping | undefined): Body {
-  return { encode: (writer) => writeString(writer, mapping === undefined ? '' : universalAddress(address, mapping.port)) };
+  return {
+    encode: (writer) => writeString(writer, mapping === undefined ? '' : universalAddress(address, mapping.port)),
+  };
 }
 
 function listBody<Entry>(entries: readonly Entry[], write: (writer: ByteWriter, entry: Entry) => void): Body {

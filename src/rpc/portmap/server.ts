@@ -1,7 +1,7 @@
 // Advertises RPC programs on port 111, through our own port mapper or the system's rpcbind (RFC 1833).
 import { type Ipv4, ipv4 } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage, systemCode, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { openUdp } from '../../base/network/datagrams.ts';
 import type { Service } from '../../base/service.ts';
@@ -34,7 +34,11 @@ interface PortmapOptions {
   readonly clock: Clock;
 }
 
-/** Starts a port mapper or, if the port is taken, registers with the existing one until `close`. A refused registration (e.g. a duplicate) logs a warning; clients then need an explicit port. Throws like `startRpcServer`, except `port.taken`. */
+/**
+ * Starts a port mapper or, if the port is taken, registers with the existing one until `close`. A refused registration
+ * (e.g. a duplicate) logs a warning; clients then need an explicit port. Throws like `startRpcServer`, except
+ * `port.taken`.
+ */
 export async function startPortmap(options: PortmapOptions): Promise<Service> {
   const { address, port = portmapPort, mappings, limits = {}, log, clock } = options;
   try {
@@ -54,7 +58,8 @@ async function register({ mappings, log }: PortmapOptions, port: number): Promis
       for (const mapping of mappings) ((await callRpcbind('set', mapping)) ? registered : refused).push(mapping);
     });
     if (registered.length > 0) log('info', 'portmap.registered', { port, programs: registered.map(describeMapping) });
-    if (refused.length > 0) throw new FarmError('portmap.refused', `it refuses ${refused.map(describeMapping).join(', ')}`);
+    if (refused.length > 0)
+      throw new FarmError('portmap.refused', `it refuses ${refused.map(describeMapping).join(', ')}`);
   } catch (error) {
     const hint = `see what it knows with: rpcinfo -p; a kernel NFS server must be stopped: systemctl disable --now nfs-server`;
     log('warn', 'portmap.absent', { port, reason: errorMessage(error), hint });
@@ -71,7 +76,8 @@ async function unregister(port: number, registered: readonly Mapping[], log: Log
   if (registered.length === 0) return;
   try {
     await withRpcbind(port, async (callRpcbind) => {
-      for (const mapping of registered) await callRpcbind('unset', mapping); // removes all transports at once, so the second call returns FALSE
+      // Removes all transports at once, so the second call returns FALSE.
+      for (const mapping of registered) await callRpcbind('unset', mapping);
     });
   } catch (error) {
     log('warn', 'portmap.absent', { port, reason: errorMessage(error) });
@@ -92,9 +98,13 @@ async function withRpcbind(port: number, use: (callRpcbind: RpcbindCall) => Prom
   let xid = 0;
   const callRpcbind: RpcbindCall = async (procedureName, { program, version, transport, port: registered }) => {
     xid += 1;
-    const call = encodeCall(xid, { program: portmapProgram, version: 2, procedure: procedures[procedureName] }, (writer) => {
-      for (const argument of [program, version, protocolNumbers[transport], registered]) writer.u32(argument);
-    });
+    const call = encodeCall(
+      xid,
+      { program: portmapProgram, version: 2, procedure: procedures[procedureName] },
+      (writer) => {
+        for (const argument of [program, version, protocolNumbers[transport], registered]) writer.u32(argument);
+      },
+    );
     for (let tries = 0; tries < maxAttempts; tries += 1) {
       const reply = await new Promise<DecodedReply | undefined>((resolve, reject) => {
         const timer = setTimeout(() => resolve(undefined), replyTimeoutMs);

@@ -33,7 +33,10 @@ export class AclProcess {
       this.child ??= start();
       writeSync(descriptorOf(this.child.stdin), `${kind} /proc/${this.ownPid}/fd/${fd} ${ids.join(' ')}\n`);
       // A request that goes to an NFS server waits as long as that is away, like every other call on a hard mount.
-      const line = this.readLine(descriptorOf(this.child.stdout), kind === 'rights' ? Number.POSITIVE_INFINITY : timeoutMs);
+      const line = this.readLine(
+        descriptorOf(this.child.stdout),
+        kind === 'rights' ? Number.POSITIVE_INFINITY : timeoutMs,
+      );
       const [errno, hex = ''] = line.split(' ');
       return { errno: Number(errno), data: Buffer.from(hex, 'hex') };
     } catch (error) {

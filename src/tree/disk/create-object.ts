@@ -19,8 +19,15 @@ import {
 } from 'node:fs';
 import { createServer } from 'node:net';
 import process from 'node:process';
-import { type AttributeChange, type Device, type Name, type NewObject, TreeError, type TreeErrorCode } from '../tree.ts';
-import { fdPath, openPathAt, lstatAt } from './descriptors.ts';
+import {
+  type AttributeChange,
+  type Device,
+  type Name,
+  type NewObject,
+  TreeError,
+  type TreeErrorCode,
+} from '../tree.ts';
+import { fdPath, lstatAt, openPathAt } from './descriptors.ts';
 import type { DiskAcls } from './disk-acls.ts';
 import { diskError, type ExactTimes } from './object.ts';
 import { setTimes } from './times.ts';
@@ -33,12 +40,26 @@ interface CreatedObject {
 }
 
 /** Creates an object. Throws EXIST if the name is taken. `now` is in milliseconds since the epoch. */
-export function createOnDisk(directory: number, name: Name, object: NewObject, change: AttributeChange, now: number, acls?: DiskAcls): CreatedObject {
+export function createOnDisk(
+  directory: number,
+  name: Name,
+  object: NewObject,
+  change: AttributeChange,
+  now: number,
+  acls?: DiskAcls,
+): CreatedObject {
   const permissions = (change.mode ?? 0) & 0o777;
   try {
     if (object.kind === 'file') {
       const { O_CREAT, O_EXCL, O_NOFOLLOW, O_RDWR } = constants;
-      return initAttributes(directory, name, openSync(fdPath(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, permissions | 0o600), object, change, acls);
+      return initAttributes(
+        directory,
+        name,
+        openSync(fdPath(directory, name), O_CREAT | O_EXCL | O_NOFOLLOW | O_RDWR, permissions | 0o600),
+        object,
+        change,
+        acls,
+      );
     }
     if (object.kind === 'directory') {
       mkdirSync(fdPath(directory, name), permissions | 0o700);
@@ -51,7 +72,14 @@ export function createOnDisk(directory: number, name: Name, object: NewObject, c
 }
 
 /** Removes the new object on failure. */
-function initAttributes(directory: number, name: Name, fd: number, object: NewObject, change: AttributeChange, acls: DiskAcls | undefined): CreatedObject {
+function initAttributes(
+  directory: number,
+  name: Name,
+  fd: number,
+  object: NewObject,
+  change: AttributeChange,
+  acls: DiskAcls | undefined,
+): CreatedObject {
   try {
     const times = applyChange(fd, object.kind, withinDefaultAcl(directory, fd, change, acls), undefined);
     return { fd, stat: fstatSync(fd, { bigint: true }), times };
@@ -63,7 +91,12 @@ function initAttributes(directory: number, name: Name, fd: number, object: NewOb
 }
 
 /** Removes from a new object's mode what the default ACL of its directory withholds, which chmod(2) would give back. */
-function withinDefaultAcl(directory: number, fd: number, change: AttributeChange, acls: DiskAcls | undefined): AttributeChange {
+function withinDefaultAcl(
+  directory: number,
+  fd: number,
+  change: AttributeChange,
+  acls: DiskAcls | undefined,
+): AttributeChange {
   if (acls === undefined || change.mode === undefined) return change;
   const stat = fstatSync(fd);
   // Special files are created with a fixed mode, which tells nothing about the ACL.
@@ -80,7 +113,10 @@ function openCreated(directory: number, name: Name, object: NewObject, now: numb
   const fd = openPathAt(directory, name);
   const stat = fstatSync(fd, { bigint: true });
   const isOld = stat.birthtimeNs !== 0n && Number(stat.birthtimeNs / 1_000_000n) < now - clockSlackMs;
-  const isKind = stat.isDirectory() === (object.kind === 'directory') && stat.isSymbolicLink() === (object.kind === 'symlink') && !stat.isFile();
+  const isKind =
+    stat.isDirectory() === (object.kind === 'directory') &&
+    stat.isSymbolicLink() === (object.kind === 'symlink') &&
+    !stat.isFile();
   const isLinked = object.kind !== 'directory' && stat.nlink !== 1n;
   if (!isOld && isKind && !isLinked) return fd;
   closeSync(fd);
@@ -95,7 +131,10 @@ function removeIfSame(directory: number, name: Name, fd: number): void {
   else unlinkSync(fdPath(directory, name));
 }
 
-/** Creates a symlink, device, FIFO or socket under a temporary name, then links it. These cannot be fsynced, but this way syncing the directory covers their attributes. It also gives mknod(1) a UTF-8 name. */
+/**
+ * Creates a symlink, device, FIFO or socket under a temporary name, then links it. These cannot be fsynced, but this
+ * way syncing the directory covers their attributes. It also gives mknod(1) a UTF-8 name.
+ */
 function createViaTempName(
   directory: number,
   name: Name,
@@ -109,7 +148,14 @@ function createViaTempName(
   if (object.kind === 'symlink') symlinkSync(Buffer.from(object.target, 'latin1'), fdPath(directory, tempName));
   else if (object.kind === 'socket') bindSocket(directory, tempName);
   else runMknod(directory, tempName, object.kind, 'device' in object ? object.device : undefined);
-  const created = initAttributes(directory, tempName, openCreated(directory, tempName, object, now), object, change, acls);
+  const created = initAttributes(
+    directory,
+    tempName,
+    openCreated(directory, tempName, object, now),
+    object,
+    change,
+    acls,
+  );
   try {
     linkSync(fdPath(directory, tempName), fdPath(directory, name));
     removeIfSame(directory, tempName, created.fd);
@@ -121,7 +167,10 @@ function createViaTempName(
   }
 }
 
-/** Node unlinks a bound socket on close, so rename it first. On NFS, link(2) plus unlink(2) would briefly leave a second name. */
+/**
+ * Node unlinks a bound socket on close, so rename it first. On NFS, link(2) plus unlink(2) would briefly leave a second
+ * name.
+ */
 function bindSocket(directory: number, name: Name): void {
   const bound = `${name}s`;
   const server = createServer();
@@ -150,16 +199,33 @@ const mknodErrors: readonly (readonly [string, TreeErrorCode])[] = [
 ];
 
 /** Creates a device or FIFO with mknod(1), because Node has no mknod(2). */
-function runMknod(directory: number, name: Name, kind: 'block' | 'character' | 'fifo', device: Device | undefined): void {
+function runMknod(
+  directory: number,
+  name: Name,
+  kind: 'block' | 'character' | 'fifo',
+  device: Device | undefined,
+): void {
   const path = `/proc/${process.pid}/fd/${directory}/${name}`;
-  const args = device === undefined ? [path, 'p'] : [path, kind === 'block' ? 'b' : 'c', String(device.major), String(device.minor)];
-  const { status, stderr, error } = spawnSync('mknod', ['-m', '600', ...args], { env: { ...process.env, LC_ALL: 'C' }, encoding: 'utf8' });
+  const args =
+    device === undefined
+      ? [path, 'p']
+      : [path, kind === 'block' ? 'b' : 'c', String(device.major), String(device.minor)];
+  const { status, stderr, error } = spawnSync('mknod', ['-m', '600', ...args], {
+    env: { ...process.env, LC_ALL: 'C' },
+    encoding: 'utf8',
+  });
   if (error !== undefined) throw new TreeError('IO', 'mknod(1) of coreutils cannot be run', error);
-  if (status !== 0) throw new TreeError(mknodErrors.find(([text]) => stderr.includes(text))?.[1] ?? 'IO', stderr.trim());
+  if (status !== 0)
+    throw new TreeError(mknodErrors.find(([text]) => stderr.includes(text))?.[1] ?? 'IO', stderr.trim());
 }
 
 /** Sets the owner before the mode, because chown(2) clears the set-id bits. */
-export function applyChange(fd: number, kind: NewObject['kind'], change: AttributeChange, known: ExactTimes | undefined): ExactTimes | undefined {
+export function applyChange(
+  fd: number,
+  kind: NewObject['kind'],
+  change: AttributeChange,
+  known: ExactTimes | undefined,
+): ExactTimes | undefined {
   if (change.size !== undefined) truncate(fd, kind, change.size);
   if (change.uid !== undefined || change.gid !== undefined) {
     const { uid, gid } = fstatSync(fd);

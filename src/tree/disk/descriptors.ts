@@ -1,9 +1,13 @@
-// Descriptor cache and openat-style helpers for disk trees. They use /proc/self/fd/N/name (proc_pid_fd(5), open(2)), which stays valid when the directory is moved.
+// Descriptor cache and openat-style helpers for disk trees. They use /proc/self/fd/N/name (proc_pid_fd(5), open(2)),
+// which stays valid when the directory is moved.
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, statfsSync } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
 
-/** Not defined by Node. Refers to a file or symlink without opening it (open(2)). The value is the same on all Linux architectures. */
+/**
+ * Not defined by Node. Refers to a file or symlink without opening it (open(2)). The value is the same on all Linux
+ * architectures.
+ */
 export const O_PATH = 0o10000000;
 
 const { O_DIRECTORY, O_NOFOLLOW } = constants;
@@ -29,7 +33,11 @@ export function openDirectoryAt(directory: number, name: Name): number {
 }
 
 /** Runs `act` with the entry's O_PATH descriptor and stat. */
-export function withPathFd<Result>(directory: number, name: Name, act: (fd: number, stat: BigIntStats) => Result): Result {
+export function withPathFd<Result>(
+  directory: number,
+  name: Name,
+  act: (fd: number, stat: BigIntStats) => Result,
+): Result {
   const fd = openPathAt(directory, name);
   try {
     return act(fd, fstatSync(fd, { bigint: true }));
@@ -48,7 +56,10 @@ const orderedLogFsTypes: readonly number[] = [0xef53, 0x58465342, 0x01021994];
 /** Not defined by Node. */
 const O_TMPFILE = 0o20000000 | O_DIRECTORY;
 
-/** Opens an O_TMPFILE whose fsync(2) flushes all earlier metadata changes, including those of symlinks, which cannot be synced directly. Undefined if the file system is full or has no ordered log. */
+/**
+ * Opens an O_TMPFILE whose fsync(2) flushes all earlier metadata changes, including those of symlinks, which cannot be
+ * synced directly. Undefined if the file system is full or has no ordered log.
+ */
 export function openSyncBarrier(directory: number): number | undefined {
   if (!orderedLogFsTypes.includes(statfsSync(fdPath(directory)).type)) return undefined;
   try {
@@ -59,7 +70,10 @@ export function openSyncBarrier(directory: number): number | undefined {
   }
 }
 
-/** Evicts descriptors that are unused between two sweeps or over the limit. They stay open until `closeEvicted`, so that no fd number is reused during a tree operation. */
+/**
+ * Evicts descriptors that are unused between two sweeps or over the limit. They stay open until `closeEvicted`, so that
+ * no fd number is reused during a tree operation.
+ */
 export class DescriptorCache {
   private readonly limit: number;
   private recent = new Map<ObjectId, number>();

@@ -83,7 +83,8 @@ export class DirtyObjects {
     try {
       await fsyncAsync(fd);
     } catch (error) {
-      if (!this.dirty.has(id) && systemCode(error) !== 'EINVAL') this.dirty.set(id, fd); // EINVAL: this object can never be synced
+      // EINVAL: this object can never be synced.
+      if (!this.dirty.has(id) && systemCode(error) !== 'EINVAL') this.dirty.set(id, fd);
       throw error;
     } finally {
       if (this.dirty.get(id) !== fd) await closeAsync(fd);

@@ -63,7 +63,12 @@ export class DiskAcls {
     aclProcess.stop();
   }
 
-  private cached(stat: BigIntStats, open: WithDescriptor, kind: 'access' | 'rights', ids: readonly number[]): { data: Buffer; now: BigIntStats } {
+  private cached(
+    stat: BigIntStats,
+    open: WithDescriptor,
+    kind: 'access' | 'rights',
+    ids: readonly number[],
+  ): { data: Buffer; now: BigIntStats } {
     const key = [identityOf(stat), ...ids].join(' ');
     const known = this.cache.get(key);
     if (known?.ctimeNs === stat.ctimeNs) return { data: Buffer.from(known.data, 'latin1'), now: stat };

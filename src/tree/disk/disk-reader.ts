@@ -6,20 +6,47 @@ import { run } from '../../base/processes.ts';
 import { ioError, readFully } from '../open-files.ts';
 import type { DiskSpace } from '../private/quota.ts';
 import type { TagIndex } from '../tags/tag-index.ts';
-import { type Attributes, type DirectoryEntry, type Name, nameMax, type ObjectAcl, type ObjectId, type Space, TreeError } from '../tree.ts';
-import { fdPath, type DescriptorCache, withPathFd, lstatAt, openSyncBarrier, O_PATH, reopen, staleError } from './descriptors.ts';
+import {
+  type Attributes,
+  type DirectoryEntry,
+  type Name,
+  nameMax,
+  type ObjectAcl,
+  type ObjectId,
+  type Space,
+  TreeError,
+} from '../tree.ts';
+import {
+  type DescriptorCache,
+  fdPath,
+  lstatAt,
+  O_PATH,
+  openSyncBarrier,
+  reopen,
+  staleError,
+  withPathFd,
+} from './descriptors.ts';
+import { DirtyObjects } from './dirty-objects.ts';
 import type { DiskAcls } from './disk-acls.ts';
 import { indexAfter, ListingCache } from './listing.ts';
 import { type LocatedObject, Locator } from './locator.ts';
 import { rootId } from './numbered-objects.ts';
-import { attributesFrom, checkName, diskError, type Identity, identityOf, kindOf, type IsMountPoint, withTreeErrors } from './object.ts';
+import {
+  attributesFrom,
+  checkName,
+  diskError,
+  type Identity,
+  type IsMountPoint,
+  identityOf,
+  kindOf,
+  withTreeErrors,
+} from './object.ts';
 import type { ObjectNumbers } from './object-numbers.ts';
 import type { KnownObject } from './object-table.ts';
 import { OpenDiskFiles } from './open-disk-files.ts';
 import type { OwnerQuotas } from './owner-quotas.ts';
-import { TagIndexes } from './tag-indexes.ts';
-import { DirtyObjects } from './dirty-objects.ts';
 import { RecentInodes } from './recent-inodes.ts';
+import { TagIndexes } from './tag-indexes.ts';
 
 /** Idle descriptors are closed promptly, since a file open for writing cannot be executed. */
 const sweepIntervalMs = 1000;
@@ -58,7 +85,14 @@ export class DiskReader {
   readonly limits: DiskLimits;
   private readonly mounted: IsMountPoint | undefined;
 
-  constructor(rootFd: number, numbers: ObjectNumbers, clock: Clock, isOverlay: boolean, mounted?: IsMountPoint, limits: DiskLimits = {}) {
+  constructor(
+    rootFd: number,
+    numbers: ObjectNumbers,
+    clock: Clock,
+    isOverlay: boolean,
+    mounted?: IsMountPoint,
+    limits: DiskLimits = {},
+  ) {
     const now = () => clock.now();
     this.rootFd = rootFd;
     this.numbers = numbers;
@@ -66,7 +100,14 @@ export class DiskReader {
     this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.limits = limits;
-    this.locator = new Locator(rootFd, numbers, now, (parent, directory, name, stat) => this.identify(parent, directory, name, stat), isOverlay, mounted);
+    this.locator = new Locator(
+      rootFd,
+      numbers,
+      now,
+      (parent, directory, name, stat) => this.identify(parent, directory, name, stat),
+      isOverlay,
+      mounted,
+    );
     this.files = new OpenDiskFiles(this.locator, !isOverlay);
     this.listings = new ListingCache(now);
     this.tagged = new TagIndexes(now);
@@ -177,7 +218,8 @@ export class DiskReader {
       if (this.isMounted(directory, name)) throw new TreeError('ACCES', `${name} is a mount point`);
       const stat = lstatAt(fd, name);
       if (stat === undefined) throw new TreeError('NOENT');
-      if (stat.dev !== this.locator.device) throw new TreeError('ACCES', `${name} is the mount point of another file system`);
+      if (stat.dev !== this.locator.device)
+        throw new TreeError('ACCES', `${name} is the mount point of another file system`);
       return this.identify(directory, fd, name, stat).id;
     });
   }
@@ -199,7 +241,8 @@ export class DiskReader {
 
   protected pinRecent(directory: number, name: Name, stat: BigIntStats): void {
     withPathFd(directory, name, (fd, held) => {
-      if (held.dev !== stat.dev || identityOf(held) !== identityOf(stat)) throw staleError(`${name} was replaced a moment ago`);
+      if (held.dev !== stat.dev || identityOf(held) !== identityOf(stat))
+        throw staleError(`${name} was replaced a moment ago`);
       this.recentInodes.pin(identityOf(held), reopen(fd, O_PATH));
     });
   }
@@ -238,7 +281,10 @@ export class DiskReader {
   }
 
   /** `more` is the cookie to resume after, or undefined at the end. */
-  protected readEntryBatch(id: ObjectId, cookie: number): { readonly entries: readonly DirectoryEntry[]; readonly more: number | undefined } {
+  protected readEntryBatch(
+    id: ObjectId,
+    cookie: number,
+  ): { readonly entries: readonly DirectoryEntry[]; readonly more: number | undefined } {
     return this.operation(() => {
       const directory = this.locator.directory(id);
       const listing = this.listings.of(id, directory, fstatSync(directory, { bigint: true }), cookie > 2);
@@ -282,7 +328,9 @@ export class DiskReader {
 
   /** Returns true if the directory has an entry of this name. */
   has(directory: ObjectId, name: Name): boolean {
-    return this.operation(() => name.length <= nameMax && lstatAt(this.locator.directory(directory), name) !== undefined);
+    return this.operation(
+      () => name.length <= nameMax && lstatAt(this.locator.directory(directory), name) !== undefined,
+    );
   }
 
   readlink(id: ObjectId): string {
@@ -292,7 +340,8 @@ export class DiskReader {
       if (object.kind !== 'symlink') throw new TreeError('INVAL', 'not a symlink');
       const target = readlinkSync(fdPath(directory, place.name), { encoding: 'latin1' });
       const after = lstatAt(directory, place.name);
-      if (after === undefined || !this.locator.is(object, after) || after.ctimeNs !== stat.ctimeNs) throw staleError(`object ${id} was replaced a moment ago`);
+      if (after === undefined || !this.locator.is(object, after) || after.ctimeNs !== stat.ctimeNs)
+        throw staleError(`object ${id} was replaced a moment ago`);
       return target;
     });
   }
@@ -306,7 +355,10 @@ export class DiskReader {
   }
 
   async stable(): Promise<void> {
-    await Promise.all([this.unsynced.stable(), this.numbers.stable().catch((error: unknown) => Promise.reject(ioError(error)))]);
+    await Promise.all([
+      this.unsynced.stable(),
+      this.numbers.stable().catch((error: unknown) => Promise.reject(ioError(error))),
+    ]);
   }
 
   async close(): Promise<void> {

@@ -1,12 +1,24 @@
-// Write operations of a tree backed by a server directory (docs/decisions/disk-tree.md). Read operations are in disk-reader.ts.
-import { type BigIntStats, closeSync, constants, fstatSync, fsync, linkSync, openSync, renameSync, rmdirSync, unlinkSync } from 'node:fs';
+// Write operations of a tree backed by a server directory (docs/decisions/disk-tree.md). Read operations are in
+// disk-reader.ts.
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  fsync,
+  linkSync,
+  openSync,
+  renameSync,
+  rmdirSync,
+  unlinkSync,
+} from 'node:fs';
 import { promisify } from 'node:util';
 import { writeFully } from '../open-files.ts';
 import { objectBytes } from '../private/quota.ts';
 import { type AttributeChange, type Name, type NewObject, type ObjectId, type Tree, TreeError } from '../tree.ts';
-import { fdPath, withPathFd, lstatAt, reopen, staleError } from './descriptors.ts';
-import { DiskReader } from './disk-reader.ts';
 import { applyChange, createOnDisk } from './create-object.ts';
+import { fdPath, lstatAt, reopen, staleError, withPathFd } from './descriptors.ts';
+import { DiskReader } from './disk-reader.ts';
 import { rootId } from './numbered-objects.ts';
 import { allocatedOf, checkName, diskError, identityOf, inodeIn } from './object.ts';
 import type { KnownObject } from './object-table.ts';
@@ -51,7 +63,9 @@ export class DiskTree extends DiskReader implements Tree {
       checkName(name);
       this.limits.freeSpace?.take(objectBytes);
       if (change.uid !== undefined) this.limits.quotas?.check(change.uid, minChargedBytes);
-      const created = this.modifyDirectory(directory, fd, { added: name }, () => createOnDisk(fd, name, object, change, this.clock.now(), this.limits.acls));
+      const created = this.modifyDirectory(directory, fd, { added: name }, () =>
+        createOnDisk(fd, name, object, change, this.clock.now(), this.limits.acls),
+      );
       try {
         this.limits.quotas?.add(created.stat, 1);
         const known = this.identify(directory, fd, name, created.stat);
@@ -89,24 +103,35 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   /** Runs `act` and updates the directory's cached state. */
-  private modifyDirectory<Result>(id: ObjectId, fd: number, change: { readonly added?: Name; readonly removed?: Name }, act: () => Result): Result {
+  private modifyDirectory<Result>(
+    id: ObjectId,
+    fd: number,
+    change: { readonly added?: Name; readonly removed?: Name },
+    act: () => Result,
+  ): Result {
     const isCurrent = this.tagged.isCurrent(id, () => fstatSync(fd, { bigint: true }));
-    this.markDirty(this.numbers.get(id), fd); // first, since running out of descriptors afterwards would leave the change unsynced
+    // First, since running out of descriptors afterwards would leave the change unsynced.
+    this.markDirty(this.numbers.get(id), fd);
     const result = act();
     if (isCurrent) this.tagged.changed(id, fstatSync(fd, { bigint: true }), change);
     this.followCopyUp(this.numbers.get(id), fd);
     return result;
   }
 
-  /** On overlayfs, the first change copies an object and its ancestors to the upper layer. They keep their inode numbers but get new birth times, and so new identities. */
+  /**
+   * On overlayfs, the first change copies an object and its ancestors to the upper layer. They keep their inode numbers
+   * but get new birth times, and so new identities.
+   */
   private followCopyUp(object: KnownObject, fd: number): KnownObject {
     if (!this.isOverlay) return object;
     const stat = fstatSync(fd, { bigint: true });
     if (this.locator.is(object, stat)) return object;
-    if (inodeIn(object.identity) !== stat.ino.toString()) throw staleError(`object ${object.id} was replaced a moment ago`);
+    if (inodeIn(object.identity) !== stat.ino.toString())
+      throw staleError(`object ${object.id} was replaced a moment ago`);
     const now = this.numbers.changeIdentity(object, identityOf(stat));
     const above = object.places[0]?.parent;
-    if (above !== undefined && object.id !== rootId) this.followCopyUp(this.numbers.get(above), this.locator.directory(above));
+    if (above !== undefined && object.id !== rootId)
+      this.followCopyUp(this.numbers.get(above), this.locator.directory(above));
     return now;
   }
 
@@ -117,7 +142,9 @@ export class DiskTree extends DiskReader implements Tree {
       const from = this.find(object);
       const fd = this.locator.directory(directory);
       checkName(name);
-      this.modifyDirectory(directory, fd, { added: name }, () => linkSync(fdPath(from.directory, from.place.name), fdPath(fd, name)));
+      this.modifyDirectory(directory, fd, { added: name }, () =>
+        linkSync(fdPath(from.directory, from.place.name), fdPath(fd, name)),
+      );
       withPathFd(fd, name, (held, stat) => {
         const now = this.isOverlay ? this.followCopyUp(object, held) : object;
         if (!this.locator.is(now, stat)) {
@@ -232,5 +259,7 @@ function renameReplacing(from: Buffer | string, to: Buffer | string): void {
 /** Converts an error of rmdir(2) or rename(2), which may use EEXIST for a directory that is not empty. */
 function notEmpty(error: unknown): unknown {
   const treeError = diskError(error);
-  return treeError instanceof TreeError && treeError.code === 'EXIST' ? new TreeError('NOTEMPTY', treeError.message, error) : treeError;
+  return treeError instanceof TreeError && treeError.code === 'EXIST'
+    ? new TreeError('NOTEMPTY', treeError.message, error)
+    : treeError;
 }

@@ -47,7 +47,8 @@ function objectEntry(value: unknown): Entry | undefined {
   if (!Array.isArray(value)) return undefined;
   const [id, identity, written, parent, name]: readonly unknown[] = value;
   const kind = kinds.find((each) => each === written);
-  if (!isId(id) || typeof identity !== 'string' || kind === undefined || !isId(parent) || typeof name !== 'string') return undefined;
+  if (!isId(id) || typeof identity !== 'string' || kind === undefined || !isId(parent) || typeof name !== 'string')
+    return undefined;
   return { object: [id, identity, kind, parent, name] };
 }
 
@@ -84,7 +85,9 @@ function isId(value: unknown): value is ObjectId {
 
 /** Uses strings, since nanosecond timestamps exceed JSON number precision. */
 export function serializeTimes(times: ExactTimes | undefined): readonly (string | undefined)[] {
-  return [times?.atime?.disk, times?.atime?.exact, times?.mtime?.disk, times?.mtime?.exact].map((time) => time?.toString());
+  return [times?.atime?.disk, times?.atime?.exact, times?.mtime?.disk, times?.mtime?.exact].map((time) =>
+    time?.toString(),
+  );
 }
 
 export function parseTimes(texts: readonly (string | undefined | null)[]): ExactTimes | undefined {

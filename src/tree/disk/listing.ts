@@ -1,4 +1,5 @@
-// Lists a disk tree's directories in cookie order. Cookies are name hashes, so a listing resumes correctly after other entries change.
+// Lists a disk tree's directories in cookie order. Cookies are name hashes, so a listing resumes correctly after other
+// entries change.
 import { type BigIntStats, readdirSync } from 'node:fs';
 import type { Name, ObjectId } from '../tree.ts';
 import { fdPath } from './descriptors.ts';
@@ -23,7 +24,10 @@ interface Scanned extends Listing {
 const firstCookie = 3;
 const cookieSpan = 2 ** 32 - firstCookie;
 
-/** More recent directory timestamps are not trusted, since a second change in the same kernel tick (up to 10 ms) leaves them unchanged. */
+/**
+ * More recent directory timestamps are not trusted, since a second change in the same kernel tick (up to 10 ms) leaves
+ * them unchanged.
+ */
 const timestampSlackMs = 20;
 
 /** How long a listing in progress may use stale names, as readdir(3) allows. */
@@ -91,8 +95,14 @@ export function indexAfter({ cookies }: Listing, cookie: number): number {
 /** Packs a 32-bit cookie and a 21-bit index into one sort key. */
 const indexSpan = 2 ** 21;
 
-/** Sorts names by cookie. On a hash collision (once in 40,000 names) the later name gets the next free cookie, recorded in `moved`. */
-export function withCookies(names: readonly Name[], moved: ReadonlyMap<Name, number>): Listing & { readonly moved: ReadonlyMap<Name, number> } {
+/**
+ * Sorts names by cookie. On a hash collision (once in 40,000 names) the later name gets the next free cookie, recorded
+ * in `moved`.
+ */
+export function withCookies(
+  names: readonly Name[],
+  moved: ReadonlyMap<Name, number>,
+): Listing & { readonly moved: ReadonlyMap<Name, number> } {
   if (names.length >= indexSpan) return withCookiesOfMany(names, moved);
   const keys = new Float64Array(names.length);
   names.forEach((name, index) => {
@@ -113,7 +123,10 @@ function withCookiesOfMany(names: readonly Name[], moved: ReadonlyMap<Name, numb
   );
 }
 
-function assignCookies(names: readonly Name[], moved: ReadonlyMap<Name, number>): Listing & { readonly moved: ReadonlyMap<Name, number> } {
+function assignCookies(
+  names: readonly Name[],
+  moved: ReadonlyMap<Name, number>,
+): Listing & { readonly moved: ReadonlyMap<Name, number> } {
   const cookies = new Float64Array(names.length);
   const movedNow = new Map(moved);
   let last = firstCookie - 1;

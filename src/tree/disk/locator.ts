@@ -2,11 +2,11 @@
 import { type BigIntStats, closeSync, constants, fstatSync, openSync, readlinkSync } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
-import { fdPath, DescriptorCache, openDirectoryAt, lstatAt, O_PATH, staleError } from './descriptors.ts';
+import { DescriptorCache, fdPath, lstatAt, O_PATH, openDirectoryAt, staleError } from './descriptors.ts';
 import { rootId } from './numbered-objects.ts';
-import { type Identity, identityOf, kindOf, lowerIdentityOf, type IsMountPoint, withTreeErrors } from './object.ts';
+import { type Identity, type IsMountPoint, identityOf, kindOf, lowerIdentityOf, withTreeErrors } from './object.ts';
 import type { ObjectNumbers } from './object-numbers.ts';
-import type { KnownObject, EntryLocation } from './object-table.ts';
+import type { EntryLocation, KnownObject } from './object-table.ts';
 import { type Components, search } from './search.ts';
 
 /** The `directory` descriptor is valid until the tree operation ends. */
@@ -49,7 +49,14 @@ export class Locator {
   private readonly isOverlay: boolean;
   private readonly mounted: IsMountPoint | undefined;
 
-  constructor(root: number, numbers: ObjectNumbers, now: () => number, identify: Identify, isOverlay: boolean, mounted?: IsMountPoint) {
+  constructor(
+    root: number,
+    numbers: ObjectNumbers,
+    now: () => number,
+    identify: Identify,
+    isOverlay: boolean,
+    mounted?: IsMountPoint,
+  ) {
     this.isOverlay = isOverlay;
     this.mounted = mounted;
     this.root = root;
@@ -62,15 +69,23 @@ export class Locator {
 
   /** Whether `stat` is this object, rather than one that reused its name or inode number. */
   is(object: { readonly identity: Identity }, stat: BigIntStats): boolean {
-    return stat.dev === this.device && (identityOf(stat) === object.identity || (this.isOverlay && lowerIdentityOf(stat) === object.identity));
+    return (
+      stat.dev === this.device &&
+      (identityOf(stat) === object.identity || (this.isOverlay && lowerIdentityOf(stat) === object.identity))
+    );
   }
 
   /** Returns the known object for `stat`, even after a copy-up by another process. */
   known(stat: BigIntStats): KnownObject | undefined {
-    return this.numbers.find(identityOf(stat)) ?? (this.isOverlay ? this.numbers.find(lowerIdentityOf(stat)) : undefined);
+    return (
+      this.numbers.find(identityOf(stat)) ?? (this.isOverlay ? this.numbers.find(lowerIdentityOf(stat)) : undefined)
+    );
   }
 
-  /** Returns the current path of `fd` relative to the root: undefined if unlinked or outside the tree, `tooDeep` on ENAMETOOLONG. */
+  /**
+   * Returns the current path of `fd` relative to the root: undefined if unlinked or outside the tree, `tooDeep` on
+   * ENAMETOOLONG.
+   */
   path(fd: number): Components | 'tooDeep' | undefined {
     let path: string;
     let root: string;
@@ -111,7 +126,10 @@ export class Locator {
     }
   }
 
-  /** Returns a descriptor valid until the tree operation ends. Throws STALE if the directory has left the tree, or NOTDIR. */
+  /**
+   * Returns a descriptor valid until the tree operation ends. Throws STALE if the directory has left the tree, or
+   * NOTDIR.
+   */
   directory(id: ObjectId): number {
     if (id === rootId) return this.root;
     const open = this.openDirectory(id);
@@ -176,7 +194,10 @@ export class Locator {
     return fd;
   }
 
-  /** Tries the known locations, then the descriptor's path, then a search. Throws STALE if the object is not in the tree. */
+  /**
+   * Tries the known locations, then the descriptor's path, then a search. Throws STALE if the object is not in the
+   * tree.
+   */
   find(object: KnownObject, descriptor?: number): LocatedObject {
     for (const place of object.places) {
       const located = this.tryLocation(object, place);
@@ -227,11 +248,22 @@ export class Locator {
   private search(object: KnownObject): LocatedObject {
     const now = this.now();
     if (now < (this.lost.get(object.id) ?? 0)) throw staleError(`object ${object.id} was looked for a moment ago`);
-    this.allowance = Math.min(searchBudget, this.allowance + (Math.max(now - this.allowanceAt, 0) * searchRefillPerSecond) / 1000);
+    this.allowance = Math.min(
+      searchBudget,
+      this.allowance + (Math.max(now - this.allowanceAt, 0) * searchRefillPerSecond) / 1000,
+    );
     this.allowanceAt = now;
     const looksLike = (stat: BigIntStats) => this.is(object, stat);
     const { path, looked } = withTreeErrors(() =>
-      search({ root: this.root, device: this.device, kind: object.kind, looksLike, near: this.lastSeen(object), most: this.allowance, mounted: this.mounted }),
+      search({
+        root: this.root,
+        device: this.device,
+        kind: object.kind,
+        looksLike,
+        near: this.lastSeen(object),
+        most: this.allowance,
+        mounted: this.mounted,
+      }),
     );
     this.allowance -= looked;
     const located = path === undefined ? undefined : this.tryPath(object, path);

@@ -56,11 +56,13 @@ export class NumberedObjects {
     for (const start of this.series.starts) yield { closed: false, ...start };
     for (const id of this.objects.ids()) {
       const object = this.objects.get(id);
-      if (id === rootId || object === undefined) continue; // removed during the snapshot, which a later journal entry records
+      // Removed during the snapshot, which a later journal entry records.
+      if (id === rootId || object === undefined) continue;
       const { identity, kind, places, times } = object;
       const [first, ...more] = places;
       yield { object: [id, identity, kind, first?.parent ?? rootId, first?.name ?? ''] };
-      if (first === undefined || more.length > 0) yield { places: [id, places.map(({ parent, name }) => [parent, name])] };
+      if (first === undefined || more.length > 0)
+        yield { places: [id, places.map(({ parent, name }) => [parent, name])] };
       if (times !== undefined) yield { times: [id, ...serializeTimes(times)] };
     }
     yield { closed: false, next: this.next };

@@ -11,14 +11,17 @@ import { type Kind, type ObjectId, TreeError } from '../tree.ts';
 import { type Entry, readEntry, serializeTimes } from './journal-entry.ts';
 import { NumberedObjects, rootId } from './numbered-objects.ts';
 import type { ExactTimes, Identity } from './object.ts';
-import type { KnownObject, EntryLocation } from './object-table.ts';
+import type { EntryLocation, KnownObject } from './object-table.ts';
 
 const lastId: ObjectId = 0xffff_ffff;
 
 /** Hard links tracked per object. Others are found by searching. */
 const maxLocations = 8;
 
-/** Ids skipped after a crash, so that those in lost journal entries are not reused. `entriesPerSync` keeps losses far below this. */
+/**
+ * Ids skipped after a crash, so that those in lost journal entries are not reused. `entriesPerSync` keeps losses far
+ * below this.
+ */
 const crashGap = 1 << 20;
 const entriesPerSync = 4096;
 
@@ -54,7 +57,10 @@ export class ObjectNumbers {
     this.compactedSize = journal.size;
   }
 
-  /** Opens the id journal in `directory`. If it belongs to a different root, calls `replaced` and starts a new generation. */
+  /**
+   * Opens the id journal in `directory`. If it belongs to a different root, calls `replaced` and starts a new
+   * generation.
+   */
   static *opening(
     directory: string,
     root: Identity,
@@ -114,7 +120,8 @@ export class ObjectNumbers {
   /** Assigns the next id. */
   add(identity: Identity, kind: Kind, place: EntryLocation): KnownObject {
     if (this.state.next > lastId) throw new TreeError('NOSPC', 'this tree has used up its 2^32 object numbers');
-    if (this.pending.length >= maxPendingEntries) throw new TreeError('NOSPC', 'too many object numbers wait for room on the disk');
+    if (this.pending.length >= maxPendingEntries)
+      throw new TreeError('NOSPC', 'too many object numbers wait for room on the disk');
     const object: KnownObject = { id: this.state.next, identity, kind, places: [place], times: undefined };
     this.state.next += 1;
     this.state.objects.put(object);
@@ -177,7 +184,10 @@ export class ObjectNumbers {
     if (this.pending.push(entry) >= maxBatchEntries) this.flush();
   }
 
-  /** Writes pending entries, so they survive a process exit. On a full disk they wait for `retry` instead of failing the operation. */
+  /**
+   * Writes pending entries, so they survive a process exit. On a full disk they wait for `retry` instead of failing the
+   * operation.
+   */
   flush(): void {
     if (!this.isFull) this.write();
   }
@@ -191,7 +201,8 @@ export class ObjectNumbers {
     if (this.pending.length === 0) return;
     let done = 0;
     try {
-      for (; done < this.pending.length; done += maxBatchEntries) this.journal.appendAll(this.pending.slice(done, done + maxBatchEntries));
+      for (; done < this.pending.length; done += maxBatchEntries)
+        this.journal.appendAll(this.pending.slice(done, done + maxBatchEntries));
       this.isFull = false;
     } catch (error) {
       if (systemCode(error) === undefined) throw error;
@@ -205,7 +216,10 @@ export class ObjectNumbers {
     if (this.journal.size > minCompactBytes && this.journal.size > compactFactor * this.compactedSize) this.compact();
   }
 
-  /** Resolves once the entries are on disk. On a full disk some may stay in memory, since removing files must still work. */
+  /**
+   * Resolves once the entries are on disk. On a full disk some may stay in memory, since removing files must still
+   * work.
+   */
   stable(): Promise<void> {
     this.write();
     return this.sync();

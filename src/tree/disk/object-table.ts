@@ -20,8 +20,8 @@ export interface KnownObject {
 
 export const kinds: readonly Kind[] = ['file', 'directory', 'symlink', 'block', 'character', 'fifo', 'socket'];
 
-// A record: | next by number | next by identity | number | length | identity, kind, times, places |. The first four have 32 bits.
-// The number of a removed record is 0.
+// A record: | next by number | next by identity | number | length | identity, kind, times, places |. The first four
+// have 32 bits. The number of a removed record is 0.
 const nextByNumber = 0;
 const nextByIdentity = 4;
 const numberAt = 8;
@@ -37,7 +37,9 @@ const movedPerByte = 8;
 
 export class ObjectTable {
   private current = new RecordArena(minArenaBytes);
-  /** The previous, full arena. Migrated incrementally, since moving a million records at once would stall all clients. */
+  /**
+   * The previous, full arena. Migrated incrementally, since moving a million records at once would stall all clients.
+   */
   private older: RecordArena | undefined;
 
   get count(): number {
@@ -73,7 +75,12 @@ export class ObjectTable {
 
   /** May yield an id twice if the table changes meanwhile. */
   *ids(): Iterable<ObjectId> {
-    for (let records: RecordArena | undefined = this.older ?? this.current; records !== undefined; records = records.successor) yield* records.ids();
+    for (
+      let records: RecordArena | undefined = this.older ?? this.current;
+      records !== undefined;
+      records = records.successor
+    )
+      yield* records.ids();
   }
 }
 
@@ -110,13 +117,18 @@ class RecordArena {
   private offsetOf(id: ObjectId): number {
     if (id === 0) return 0; // a file handle may contain 0, but no object has this number
     let at = this.byNumber[id % this.byNumber.length] ?? 0;
-    while (at !== 0 && this.records.readUInt32BE(at + numberAt) !== id) at = this.records.readUInt32BE(at + nextByNumber);
+    while (at !== 0 && this.records.readUInt32BE(at + numberAt) !== id)
+      at = this.records.readUInt32BE(at + nextByNumber);
     return at;
   }
 
   find(identity: Identity): KnownObject | undefined {
     const { records, byIdentity } = this;
-    for (let at = byIdentity[hash(identity) % byIdentity.length] ?? 0; at !== 0; at = records.readUInt32BE(at + nextByIdentity)) {
+    for (
+      let at = byIdentity[hash(identity) % byIdentity.length] ?? 0;
+      at !== 0;
+      at = records.readUInt32BE(at + nextByIdentity)
+    ) {
       if (records.readUInt32BE(at + numberAt) !== 0 && identityAt(records, at) === identity) return decode(records, at);
     }
     return undefined;
@@ -171,7 +183,8 @@ function chain(first: Uint32Array, key: number, records: Buffer, at: number, nex
 /** Returns the FNV-1a hash of an identity. */
 function hash(identity: Identity): number {
   let sum = 0x811c_9dc5;
-  for (let index = 0; index < identity.length; index += 1) sum = Math.imul(sum ^ identity.charCodeAt(index), 0x0100_0193);
+  for (let index = 0; index < identity.length; index += 1)
+    sum = Math.imul(sum ^ identity.charCodeAt(index), 0x0100_0193);
   return sum >>> 0;
 }
 
@@ -206,7 +219,13 @@ function decode(records: Buffer, at: number): KnownObject {
   const kind = kinds[reader.u8()] ?? 'file';
   const [atime, mtime] = [readTime(reader), readTime(reader)];
   const places = Array.from({ length: reader.u8() }, () => ({ parent: reader.u32(), name: readText(reader) }));
-  return { id: records.readUInt32BE(at + numberAt), identity, kind, places, times: atime === undefined && mtime === undefined ? undefined : { atime, mtime } };
+  return {
+    id: records.readUInt32BE(at + numberAt),
+    identity,
+    kind,
+    places,
+    times: atime === undefined && mtime === undefined ? undefined : { atime, mtime },
+  };
 }
 
 function readTime(reader: ByteReader): ExactTime | undefined {

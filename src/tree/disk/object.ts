@@ -2,7 +2,17 @@
 import type { BigIntStats } from 'node:fs';
 import { errorMessage, systemCode } from '../../base/errors.ts';
 import { fromNanoseconds } from '../timestamp.ts';
-import { type Attributes, type Device, type Kind, type Name, nameMax, type ObjectAcl, type ObjectId, TreeError, type TreeErrorCode } from '../tree.ts';
+import {
+  type Attributes,
+  type Device,
+  type Kind,
+  type Name,
+  nameMax,
+  type ObjectAcl,
+  type ObjectId,
+  TreeError,
+  type TreeErrorCode,
+} from '../tree.ts';
 
 /** Inode number and birth time, which together survive inode reuse (docs/decisions/disk-tree.md). */
 export type Identity = string;
@@ -23,7 +33,9 @@ export function inodeIn(identity: Identity): string {
 /** Whether another tree is mounted on a directory entry. */
 export type IsMountPoint = (directory: Identity, name: Name) => boolean;
 
-/** A time as set by a client and as stored, since Node truncates to microseconds. Both in nanoseconds since the epoch. */
+/**
+ * A time as set by a client and as stored, since Node truncates to microseconds. Both in nanoseconds since the epoch.
+ */
 export interface ExactTime {
   readonly disk: bigint;
   readonly exact: bigint;
@@ -53,7 +65,12 @@ export function kindOf(stat: BigIntStats): Kind {
   return kind;
 }
 
-export function attributesFrom(id: ObjectId, stat: BigIntStats, times: ExactTimes | undefined, acl?: ObjectAcl): Attributes {
+export function attributesFrom(
+  id: ObjectId,
+  stat: BigIntStats,
+  times: ExactTimes | undefined,
+  acl?: ObjectAcl,
+): Attributes {
   const kind = kindOf(stat);
   return {
     id,
@@ -93,7 +110,8 @@ function deviceOf(rdev: bigint): Device {
 /** Repeats the NFS server's check, because names become server paths here. */
 export function checkName(name: Name): void {
   if (name.length > nameMax) throw new TreeError('NAMETOOLONG');
-  if (name === '' || name === '.' || name === '..' || name.includes('/') || name.includes('\0')) throw new TreeError('BADNAME');
+  if (name === '' || name === '.' || name === '..' || name.includes('/') || name.includes('\0'))
+    throw new TreeError('BADNAME');
 }
 
 /** EBUSY means a mount point or swap file; ELOOP, a symlink that may not be followed. */

@@ -13,7 +13,10 @@ export class OpenDiskFiles {
   readonly readers = new DescriptorCache(maxOpenFiles);
   readonly writers = new DescriptorCache(maxOpenFiles);
   private readonly locator: Locator;
-  /** Must be false on overlayfs, where a read-only descriptor still shows the lower file after a copy-up ("non-standard behavior" in the kernel's overlayfs documentation). */
+  /**
+   * Must be false on overlayfs, where a read-only descriptor still shows the lower file after a copy-up ("non-standard
+   * behavior" in the kernel's overlayfs documentation).
+   */
   private readonly keepReaders: boolean;
 
   constructor(locator: Locator, keepReaders: boolean) {
@@ -61,7 +64,8 @@ export class OpenDiskFiles {
     return withTreeErrors(() => {
       const pathFd = openPathAt(directory, place.name);
       try {
-        if (!this.locator.is(object, fstatSync(pathFd, { bigint: true }))) throw staleError(`object ${object.id} was replaced a moment ago`);
+        if (!this.locator.is(object, fstatSync(pathFd, { bigint: true })))
+          throw staleError(`object ${object.id} was replaced a moment ago`);
         return reopen(pathFd, flags);
       } finally {
         closeSync(pathFd);

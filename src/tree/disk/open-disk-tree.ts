@@ -3,7 +3,7 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync, statfsSync } from 'node:fs';
 import process from 'node:process';
 import type { Clock } from '../../base/clock.ts';
-import { FarmError, errorMessage } from '../../base/errors.ts';
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { DiskSpace } from '../private/quota.ts';
@@ -11,7 +11,7 @@ import { fdPath } from './descriptors.ts';
 import { type AclSource, DiskAcls } from './disk-acls.ts';
 import { spaceOf } from './disk-reader.ts';
 import { DiskTree } from './disk-tree.ts';
-import { identityOf, type IsMountPoint } from './object.ts';
+import { type IsMountPoint, identityOf } from './object.ts';
 import { ObjectNumbers } from './object-numbers.ts';
 import { type OwnerLimits, OwnerQuotas } from './owner-quotas.ts';
 
@@ -55,7 +55,10 @@ export function canServeAllUsers(): boolean {
   return process.geteuid?.() === 0 || hasFileCapabilities();
 }
 
-/** Throws `FarmError`: `tree.directory` (cannot open), `tree.root` (insufficient privileges), `tree.births` (no birth times) or `journal.damaged`. */
+/**
+ * Throws `FarmError`: `tree.directory` (cannot open), `tree.root` (insufficient privileges), `tree.births` (no birth
+ * times) or `journal.damaged`.
+ */
 export function openDiskTree(options: DiskTreeOptions): DiskTree {
   return runToCompletion(openingDiskTree(options));
 }
@@ -74,7 +77,12 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
   try {
     root = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY);
   } catch (error) {
-    throw new FarmError('tree.directory', `${directory} cannot be opened: ${errorMessage(error)}`, 'create it, or correct its path', error);
+    throw new FarmError(
+      'tree.directory',
+      `${directory} cannot be opened: ${errorMessage(error)}`,
+      'create it, or correct its path',
+      error,
+    );
   }
   try {
     const { type } = statfsSync(fdPath(root));
@@ -96,7 +104,11 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
     const { acls: source = 'local' } = options;
     const report = (error: string) => log?.('error', 'tree.acl', { directory, error });
     const acls = source === 'none' ? undefined : new DiskAcls(source, report);
-    return new DiskTree(root, numbers, options.clock, type === overlayMagic, options.mounted, { freeSpace, quotas, acls });
+    return new DiskTree(root, numbers, options.clock, type === overlayMagic, options.mounted, {
+      freeSpace,
+      quotas,
+      acls,
+    });
   } catch (error) {
     closeSync(root);
     throw error;

@@ -1,5 +1,6 @@
 // Keeps the owners of files in a disk tree to their quotas, on any file system. docs/images/shared-paths.md, "Quotas"
-// Each change by a client is counted as it is made. A count of all files now and then finds what programs of the server have changed.
+// Each change by a client is counted as it is made. A count of all files now and then finds what programs of the server
+// have changed.
 import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
@@ -90,7 +91,8 @@ export class OwnerQuotas {
 
   private rescanIfOlder(age: number): void {
     const pause = Math.max(this.last.hasFailed ? Math.min(age, rescanAgeMs.failed) : age, pauseFactor * this.last.took);
-    if (this.changesDuringScan === undefined && Math.abs(this.options.clock.now() - this.last.endedAt) >= pause) this.counted = this.rescan();
+    if (this.changesDuringScan === undefined && Math.abs(this.options.clock.now() - this.last.endedAt) >= pause)
+      this.counted = this.rescan();
   }
 
   private async rescan(): Promise<void> {
@@ -105,7 +107,8 @@ export class OwnerQuotas {
       for (const [uid, bytes] of changesDuringScan) used.set(uid, (used.get(uid) ?? 0) + Math.max(0, bytes));
       this.used = used;
       hasFailed = false;
-      for (const uid of this.warnedUids) if ((used.get(uid) ?? 0) < (limits().get(uid) ?? 0) / 2) this.warnedUids.delete(uid);
+      for (const uid of this.warnedUids)
+        if ((used.get(uid) ?? 0) < (limits().get(uid) ?? 0) / 2) this.warnedUids.delete(uid);
     } catch (error) {
       if (!this.closing.signal.aborted) log?.('error', 'quota.uncounted', { directory, error: errorMessage(error) });
     }

@@ -33,6 +33,10 @@ export async function countUsage(directory: string, signal?: AbortSignal): Promi
   const [status] = await once(find, 'close');
   if (status !== 0 && status !== 1) firstError ??= 'find was terminated';
   if (firstError !== undefined)
-    throw new FarmError('quota.uncounted', `the files of ${directory} cannot be counted: ${firstError}`, 'only root can read all homes');
+    throw new FarmError(
+      'quota.uncounted',
+      `the files of ${directory} cannot be counted: ${firstError}`,
+      'only root can read all homes',
+    );
   return new Map([...used].map(([uid, bytes]) => [uid, Math.round(bytes)]));
 }

@@ -11,10 +11,15 @@ type PosixAcl = readonly { readonly tag: number; readonly rights: number; readon
 /** Returns undefined for no bytes. Throws IO for an unknown format. */
 export function decodeAcl(bytes: Buffer): PosixAcl | undefined {
   if (bytes.length === 0) return undefined;
-  if (bytes.length % entryBytes !== headerBytes || bytes.readUInt32LE(0) !== version) throw new TreeError('IO', 'an ACL has an unknown format');
+  if (bytes.length % entryBytes !== headerBytes || bytes.readUInt32LE(0) !== version)
+    throw new TreeError('IO', 'an ACL has an unknown format');
   return Array.from({ length: (bytes.length - headerBytes) / entryBytes }, (_, index) => {
     const offset = headerBytes + index * entryBytes;
-    return { tag: bytes.readUInt16LE(offset), rights: bytes.readUInt16LE(offset + 2), id: bytes.readUInt32LE(offset + 4) };
+    return {
+      tag: bytes.readUInt16LE(offset),
+      rights: bytes.readUInt16LE(offset + 2),
+      id: bytes.readUInt32LE(offset + 4),
+    };
   });
 }
 
@@ -28,7 +33,9 @@ export function aclPermits(acl: PosixAcl, gid: number, user: AclUser, wanted: nu
   const grants = ({ rights }: PosixAcl[number]): boolean => (rights & mask & wanted) === wanted;
   const isForOthers = ((rightsOf(acl, tags.other) ?? 0) & wanted) === wanted;
   const users = acl.filter(({ tag }) => tag === tags.user);
-  const groups = acl.flatMap((entry) => (entry.tag === tags.owningGroup ? [{ ...entry, id: gid }] : entry.tag === tags.group ? [entry] : []));
+  const groups = acl.flatMap((entry) =>
+    entry.tag === tags.owningGroup ? [{ ...entry, id: gid }] : entry.tag === tags.group ? [entry] : [],
+  );
   if (user.isAnyone) return isForOthers || [...users, ...groups].some((entry) => entry.id !== 0 && grants(entry));
   const own = users.find(({ id }) => id === user.uid);
   if (own !== undefined) return grants(own);

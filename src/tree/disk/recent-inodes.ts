@@ -27,7 +27,10 @@ export class RecentInodes {
     return this.pinned.length;
   }
 
-  /** `birth` is in nanoseconds since the epoch. Future birth times, after the clock was set back, need no pin: an exact collision is too unlikely. */
+  /**
+   * `birth` is in nanoseconds since the epoch. Future birth times, after the clock was set back, need no pin: an exact
+   * collision is too unlikely.
+   */
   isRecent(birth: bigint): boolean {
     const age = this.now() - Number(birth / 1_000_000n);
     return age < pinMs && age > -pinMs;

@@ -5,7 +5,10 @@ import { type Entry, readEntry } from './journal-entry.ts';
 import { type Identity, identityOf } from './object.ts';
 import { idJournalPath } from './object-numbers.ts';
 
-/** Rewrites the id journal in `state` to refer to `copy` instead of `directory`. Neither may be served or changed meanwhile. Throws `journal.damaged`. */
+/**
+ * Rewrites the id journal in `state` to refer to `copy` instead of `directory`. Neither may be served or changed
+ * meanwhile. Throws `journal.damaged`.
+ */
 export async function remapIdsToCopy(state: string, directory: string, copy: string): Promise<void> {
   const entries: Entry[] = [];
   const journal = openCheckedJournal(idJournalPath(state), readEntry, (entry) => {
@@ -22,7 +25,8 @@ function pairIdentities(from: Buffer, to: Buffer, copies: Map<Identity, Identity
   if (original === undefined || copied === undefined) return;
   copies.set(identityOf(original), identityOf(copied));
   if (!original.isDirectory()) return;
-  for (const name of readdirSync(from, { encoding: 'buffer' })) pairIdentities(childPath(from, name), childPath(to, name), copies);
+  for (const name of readdirSync(from, { encoding: 'buffer' }))
+    pairIdentities(childPath(from, name), childPath(to, name), copies);
 }
 
 function childPath(directory: Buffer, name: Buffer): Buffer {

@@ -5,11 +5,17 @@ import type { ObjectId } from '../tree.ts';
 import { type Entry, readEntry } from './journal-entry.ts';
 import type { Identity } from './object.ts';
 
-/** Ids to skip, since clients may hold handles of objects created after the backup. More than a farm creates in that time. */
+/**
+ * Ids to skip, since clients may hold handles of objects created after the backup. More than a farm creates in that
+ * time.
+ */
 const restoreIdGap = 1 << 24;
 const lastId: ObjectId = 0xffff_ffff;
 
-/** Rewrites the id journal in `state` (`DiskTreeOptions.state`). `identities` maps old to new; unlisted objects are dropped. */
+/**
+ * Rewrites the id journal in `state` (`DiskTreeOptions.state`). `identities` maps old to new; unlisted objects are
+ * dropped.
+ */
 export async function renumber(state: string, identities: ReadonlyMap<Identity, Identity>): Promise<void> {
   const path = join(state, 'ids');
   const journal = openCheckedJournal(path, readEntry, () => {});

@@ -2,8 +2,8 @@
 import { type BigIntStats, closeSync, type Dirent, fstatSync, opendirSync } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
 import type { Kind, Name } from '../tree.ts';
-import { fdPath, openDirectoryAt, lstatAt } from './descriptors.ts';
-import { identityOf, type IsMountPoint } from './object.ts';
+import { fdPath, lstatAt, openDirectoryAt } from './descriptors.ts';
+import { type IsMountPoint, identityOf } from './object.ts';
 
 /** Path components from the root. */
 export type Components = readonly Name[];
@@ -43,7 +43,12 @@ export function search(options: SearchOptions): { readonly path: Components | un
 }
 
 /** Searches one directory and adds its subdirectories to the queue. */
-function scan(options: SearchOptions, path: Components, queue: Components[], walk: { looked: number }): Components | undefined {
+function scan(
+  options: SearchOptions,
+  path: Components,
+  queue: Components[],
+  walk: { looked: number },
+): Components | undefined {
   walk.looked += path.length + 1;
   // Each directory gets half the remaining budget, so that a large one cannot exhaust it.
   const until = walk.looked + Math.max(options.most - walk.looked, 0) / 2;

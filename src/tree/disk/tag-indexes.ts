@@ -18,7 +18,10 @@ interface Indexed {
   readonly names: number;
 }
 
-/** More recent directory timestamps are not trusted, since a second change in the same kernel tick (up to 10 ms) leaves them unchanged. */
+/**
+ * More recent directory timestamps are not trusted, since a second change in the same kernel tick (up to 10 ms) leaves
+ * them unchanged.
+ */
 const timestampSlackMs = 20;
 
 /** Directories up to this size are rescanned whenever they may have changed (0.1 ms). */
@@ -64,7 +67,14 @@ export class TagIndexes {
     this.forget(id);
     this.tagged += index.raw.size;
     const readingTime = performance.now() - startedAt;
-    this.known.set(id, { index, mtimeNs: stat.mtimeNs, ctimeNs: stat.ctimeNs, readAt, readingTime, names: names.length });
+    this.known.set(id, {
+      index,
+      mtimeNs: stat.mtimeNs,
+      ctimeNs: stat.ctimeNs,
+      readAt,
+      readingTime,
+      names: names.length,
+    });
     for (const oldest of this.known.keys()) {
       if (oldest === id || (this.known.size <= maxDirectories && this.tagged <= maxTaggedNames)) break;
       this.forget(oldest);
@@ -78,7 +88,10 @@ export class TagIndexes {
     return known !== undefined && isSame(known, stat());
   }
 
-  /** Applies our own change; `stat` is from after it. Concurrent external changes are caught by a rescan once the timestamp can be trusted. */
+  /**
+   * Applies our own change; `stat` is from after it. Concurrent external changes are caught by a rescan once the
+   * timestamp can be trusted.
+   */
   changed(id: ObjectId, stat: BigIntStats, change: { readonly added?: Name; readonly removed?: Name }): void {
     const known = this.known.get(id);
     if (known === undefined) return;

@@ -2,7 +2,17 @@
 // The rules are in tree/tags/tag-index.ts.
 import type { TagIndex } from '../tags/tag-index.ts';
 import { isHiddenName, plainOf, type TagClient } from '../tags/tags.ts';
-import type { AttributeChange, Attributes, DirectoryEntry, Name, NewObject, ObjectId, Space, Tree, TreeUser } from '../tree.ts';
+import type {
+  AttributeChange,
+  Attributes,
+  DirectoryEntry,
+  Name,
+  NewObject,
+  ObjectId,
+  Space,
+  Tree,
+  TreeUser,
+} from '../tree.ts';
 import { TreeError } from '../tree.ts';
 import { UserViews } from '../user-views.ts';
 import type { DiskTree } from './disk-tree.ts';
@@ -67,11 +77,18 @@ class TaggedDiskTree implements Tree {
     const tags = this.disk.tags(directory);
     if (!tags.isTagged && !name.endsWith('$$')) return name;
     const plain = plainOf(name);
-    return this.withPlain(tags, directory, plain === undefined ? [name] : [name, plain], () => tags.stored(name, this.client));
+    return this.withPlain(tags, directory, plain === undefined ? [name] : [name, plain], () =>
+      tags.stored(name, this.client),
+    );
   }
 
   /** Runs `act` with the existing `names` temporarily added to the index, which normally holds only tagged names. */
-  private withPlain<Result>(tags: TagIndex<true>, directory: ObjectId, names: readonly Name[], act: () => Result): Result {
+  private withPlain<Result>(
+    tags: TagIndex<true>,
+    directory: ObjectId,
+    names: readonly Name[],
+    act: () => Result,
+  ): Result {
     const present = names.filter((name) => !name.endsWith('$$') && this.disk.has(directory, name));
     for (const name of present) tags.add(name, true);
     const result = act();
@@ -95,9 +112,12 @@ class TaggedDiskTree implements Tree {
   /** Returns undefined if the entry is hidden from this client. */
   private visibleName(tags: TagIndex<true>, directory: ObjectId, stored: Name): Name | undefined {
     if (stored.endsWith('$$')) {
-      if (isHiddenName(stored) && !tags.raw.has(stored)) return undefined; // the entry was added after the index was made
+      // The entry was added after the index was made.
+      if (isHiddenName(stored) && !tags.raw.has(stored)) return undefined;
       const plain = plainOf(stored);
-      return this.withPlain(tags, directory, plain === undefined ? [] : [plain], () => tags.shownName(stored, this.client));
+      return this.withPlain(tags, directory, plain === undefined ? [] : [plain], () =>
+        tags.shownName(stored, this.client),
+      );
     }
     if (!tags.isTagged) return stored;
     tags.add(stored, true);
@@ -130,10 +150,14 @@ class TaggedDiskTree implements Tree {
     return storedName;
   }
 
-  /** Returns the stored name under which the client creates or replaces `name`. Throws BADNAME for a name that has a tag. */
+  /**
+   * Returns the stored name under which the client creates or replaces `name`. Throws BADNAME for a name that has a
+   * tag.
+   */
   private nameToCreate(directory: ObjectId, name: Name): Name {
     const storedName = this.disk.tags(directory).nameToCreate(name, this.client);
-    if (storedName === undefined) throw new TreeError('BADNAME', `${name} is a tagged name, which can only be created on the server`);
+    if (storedName === undefined)
+      throw new TreeError('BADNAME', `${name} is a tagged name, which can only be created on the server`);
     return storedName;
   }
 

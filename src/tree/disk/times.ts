@@ -5,7 +5,10 @@ import type { AttributeChange, Timestamp } from '../tree.ts';
 import { fdPath } from './descriptors.ts';
 import { type ExactTime, type ExactTimes, exactTimeOf } from './object.ts';
 
-/** Sets the times of `fd`, which may be a symlink. Returns the exact times, to be reported while the on-disk ones are unchanged. `now` uses the file system's clock, read from the ctime after a no-op update. */
+/**
+ * Sets the times of `fd`, which may be a symlink. Returns the exact times, to be reported while the on-disk ones are
+ * unchanged. `now` uses the file system's clock, read from the ctime after a no-op update.
+ */
 export function setTimes(
   fd: number,
   before: BigIntStats,
@@ -19,7 +22,8 @@ export function setTimes(
     utimesSync(fdPath(fd), secondsText(oldAtime), secondsText(oldMtime));
     now = fstatSync(fd, { bigint: true }).ctimeNs;
   }
-  const wanted = (time: Timestamp | 'now' | undefined, old: bigint) => (time === undefined ? old : time === 'now' ? now : toNanoseconds(time));
+  const wanted = (time: Timestamp | 'now' | undefined, old: bigint) =>
+    time === undefined ? old : time === 'now' ? now : toNanoseconds(time);
   const atime = wanted(change.atime, oldAtime);
   const mtime = wanted(change.mtime, oldMtime);
   utimesSync(fdPath(fd), secondsText(atime), secondsText(mtime));
@@ -31,13 +35,19 @@ export function setTimes(
 /** Precision of utimes(2) in Node, in nanoseconds. */
 const microsecond = 1000n;
 
-/** Pairs the two times, in nanoseconds. Undefined if they are equal or the file system cannot represent the time (ext4 with small inodes ends in 2038). */
+/**
+ * Pairs the two times, in nanoseconds. Undefined if they are equal or the file system cannot represent the time (ext4
+ * with small inodes ends in 2038).
+ */
 function remainder(disk: bigint, exact: bigint): ExactTime | undefined {
   const difference = disk > exact ? disk - exact : exact - disk;
   return difference === 0n || difference > microsecond ? undefined : { disk, exact };
 }
 
-/** Converts nanoseconds to seconds for `utimesSync`, as a string because Node treats negative numbers as "now". Adds 0.25 microseconds, the floating-point error in this century, because Node truncates. */
+/**
+ * Converts nanoseconds to seconds for `utimesSync`, as a string because Node treats negative numbers as "now". Adds
+ * 0.25 microseconds, the floating-point error in this century, because Node truncates.
+ */
 function secondsText(time: bigint): string {
   const microseconds = Number(time / microsecond);
   // Node.js 24 does not truncate, so it would store the correction. Whole seconds are exact without it.

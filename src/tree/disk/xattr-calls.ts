@@ -1,6 +1,15 @@
 // System call numbers of xattr(7) for Perl programs. A server needs them on more architectures than Linux.pm covers.
 
-const getxattrNumbers: Readonly<Record<string, number>> = { x64: 191, ia32: 229, arm: 229, arm64: 8, riscv64: 8, loong64: 8, ppc64: 212, s390x: 227 };
+const getxattrNumbers: Readonly<Record<string, number>> = {
+  x64: 191,
+  ia32: 229,
+  arm: 229,
+  arm64: 8,
+  riscv64: 8,
+  loong64: 8,
+  ppc64: 212,
+  s390x: 227,
+};
 const getxattr = getxattrNumbers[process.arch];
 
 /** removexattr(2) comes six after getxattr(2) in each of these tables. Number -1 fails with ENOSYS. */

@@ -11,7 +11,10 @@ export class ChangeClock {
     this.clock = clock;
   }
 
-  /** Strictly increasing, since clients miss changes with equal timestamps. Follows the clock if it steps back more than a second. */
+  /**
+   * Strictly increasing, since clients miss changes with equal timestamps. Follows the clock if it steps back more than
+   * a second.
+   */
   now(): Timestamp {
     const now = fromMilliseconds(this.clock.now());
     const wasSetBack = this.last.seconds - now.seconds > 1;

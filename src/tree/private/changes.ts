@@ -14,7 +14,14 @@ export type Change =
   /** Batched `put` of node-created files, as row deltas (rows.ts). Frees no content. */
   | { readonly files: readonly number[] }
   /** Batched `name` for one directory. Ids and cookies are deltas. */
-  | { readonly names: readonly [directory: ObjectId, names: readonly Name[], ids: readonly number[], cookies: readonly number[]] }
+  | {
+      readonly names: readonly [
+        directory: ObjectId,
+        names: readonly Name[],
+        ids: readonly number[],
+        cookies: readonly number[],
+      ];
+    }
   /** Hides the base's entry of this name. */
   | { readonly whiteout: readonly [directory: ObjectId, name: Name] }
   | { readonly unname: readonly [directory: ObjectId, name: Name] }
@@ -23,23 +30,44 @@ export type Change =
   /** Removes an object with no links left. */
   | { readonly drop: ObjectId; readonly path?: string }
   /** With `series`, ids from `next` onwards belong to it. */
-  | { readonly start: { readonly version: string; readonly epoch: number; readonly next: number; readonly series?: number } };
+  | {
+      readonly start: {
+        readonly version: string;
+        readonly epoch: number;
+        readonly next: number;
+        readonly series?: number;
+      };
+    };
 
 /** Validates an entry in place, since a journal can have millions of changes. Throws `WireError` if invalid. */
 export function readChanges(entry: unknown): readonly Change[] {
   if (!Array.isArray(entry)) throw new WireError('shape', 0, 'no list of changes');
   const changes: readonly unknown[] = entry;
-  if (!changes.every(isChange)) throw new WireError('shape', 0, `${JSON.stringify(changes.find((change) => !isChange(change))).slice(0, 100)} is no change`);
+  if (!changes.every(isChange))
+    throw new WireError(
+      'shape',
+      0,
+      `${JSON.stringify(changes.find((change) => !isChange(change))).slice(0, 100)} is no change`,
+    );
   return changes;
 }
 
-const kinds: ReadonlySet<unknown> = new Set<Kind>(['file', 'directory', 'symlink', 'block', 'character', 'fifo', 'socket']);
+const kinds: ReadonlySet<unknown> = new Set<Kind>([
+  'file',
+  'directory',
+  'symlink',
+  'block',
+  'character',
+  'fifo',
+  'socket',
+]);
 
 function isChange(value: unknown): value is Change {
   if (typeof value !== 'object' || value === null) return false;
   if ('path' in value && typeof value.path !== 'string') return false;
   if ('put' in value) return isPrivateObject(value.put);
-  if ('name' in value) return isDirectoryAndName(value.name) && isUnsignedInteger(value.name[2]) && isUnsignedInteger(value.name[3]);
+  if ('name' in value)
+    return isDirectoryAndName(value.name) && isUnsignedInteger(value.name[2]) && isUnsignedInteger(value.name[3]);
   if ('whiteout' in value) return isDirectoryAndName(value.whiteout);
   if ('unname' in value) return isDirectoryAndName(value.unname);
   if ('written' in value) return isUnsignedInteger(value.written);
@@ -58,13 +86,20 @@ function isDirectoryAndName(value: unknown): value is readonly unknown[] {
 }
 
 function areNames([directory, names, ids, cookies]: readonly unknown[]): boolean {
-  if (!isUnsignedInteger(directory) || !Array.isArray(names) || !names.every((name) => typeof name === 'string')) return false;
+  if (!isUnsignedInteger(directory) || !Array.isArray(names) || !names.every((name) => typeof name === 'string'))
+    return false;
   return [ids, cookies].every((column) => areDeltas(column, 1) && column.length === names.length);
 }
 
 function isStart(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null || !('version' in value && 'epoch' in value && 'next' in value)) return false;
-  return typeof value.version === 'string' && isUnsignedInteger(value.epoch) && isUnsignedInteger(value.next) && (!('series' in value) || isSeries(value.series));
+  if (typeof value !== 'object' || value === null || !('version' in value && 'epoch' in value && 'next' in value))
+    return false;
+  return (
+    typeof value.version === 'string' &&
+    isUnsignedInteger(value.epoch) &&
+    isUnsignedInteger(value.next) &&
+    (!('series' in value) || isSeries(value.series))
+  );
 }
 
 function isPrivateObject(value: unknown): value is PrivateObject {
@@ -86,7 +121,13 @@ function isPrivateObject(value: unknown): value is PrivateObject {
   );
 }
 
-function hasOptionalValues({ allocated, device, target, content, below }: Partial<Record<keyof PrivateObject, unknown>>): boolean {
+function hasOptionalValues({
+  allocated,
+  device,
+  target,
+  content,
+  below,
+}: Partial<Record<keyof PrivateObject, unknown>>): boolean {
   return (
     (allocated === undefined || isUnsignedInteger(allocated)) &&
     (device === undefined || isDevice(device)) &&
@@ -97,7 +138,14 @@ function hasOptionalValues({ allocated, device, target, content, below }: Partia
 }
 
 function isDevice(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && 'major' in value && 'minor' in value && isUnsignedInteger(value.major) && isUnsignedInteger(value.minor);
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    'major' in value &&
+    'minor' in value &&
+    isUnsignedInteger(value.major) &&
+    isUnsignedInteger(value.minor)
+  );
 }
 
 function isTime(value: unknown): boolean {

@@ -1,13 +1,24 @@
 // Stores the data of files written by a node, as numbered content files in one directory.
 
-import { closeSync, existsSync, fstatSync, fsync, fsyncSync, ftruncateSync, opendirSync, renameSync, rmSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsync,
+  fsyncSync,
+  ftruncateSync,
+  opendirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { systemCode } from '../../base/errors.ts';
 import { syncDirectoryAsync } from '../../base/journal/journal.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../base/owner.ts';
-import { runToCompletion, forEach, type Steps } from '../../base/steps.ts';
+import { forEach, runToCompletion, type Steps } from '../../base/steps.ts';
 import type { Content } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { ioError, OpenFiles, readFully, writeFully } from '../open-files.ts';
@@ -28,7 +39,9 @@ export class Contents {
   private readonly files: OpenFiles;
   /** Contents that may not be on disk yet: written since the last sync, or by an earlier process. */
   private readonly unsynced = new NumberMap<true>();
-  /** The subset of `unsynced` that must reach disk before the journal, which already records their copy or truncation. */
+  /**
+   * The subset of `unsynced` that must reach disk before the journal, which already records their copy or truncation.
+   */
   private readonly promised = new Set<number>();
   /** Promised contents whose sync is running. */
   private readonly syncingPromised = new Set<number>();
@@ -107,7 +120,10 @@ export class Contents {
     return fstatSync(this.open(content)).blocks * sectorBytes;
   }
 
-  /** Copies the first `size` bytes of `source`, preserving holes. Atomic across power failures (sync, then rename). Blocks; see `copy`. */
+  /**
+   * Copies the first `size` bytes of `source`, preserving holes. Atomic across power failures (sync, then rename).
+   * Blocks; see `copy`.
+   */
   adopt(content: number, source: Content, size: number): void {
     const tempPath = this.tempPath(content);
     try {
@@ -176,7 +192,10 @@ export class Contents {
     }
   }
 
-  /** Resolves once the data and directory entry are on disk. Also rejects with IO if a concurrent sync failed, since fsync(2) reports lost data only once. */
+  /**
+   * Resolves once the data and directory entry are on disk. Also rejects with IO if a concurrent sync failed, since
+   * fsync(2) reports lost data only once.
+   */
   sync(content: number): Promise<void> {
     const known = this.syncing.get(content);
     if (known !== undefined) {
@@ -243,7 +262,13 @@ export class Contents {
   stat(content: number): ContentStat | undefined {
     try {
       const stat = statSync(this.path(content), { bigint: true, throwIfNoEntry: false });
-      return stat && { size: Number(stat.size), mtime: fromNanoseconds(stat.mtimeNs), allocated: Number(stat.blocks) * sectorBytes };
+      return (
+        stat && {
+          size: Number(stat.size),
+          mtime: fromNanoseconds(stat.mtimeNs),
+          allocated: Number(stat.blocks) * sectorBytes,
+        }
+      );
     } catch (error) {
       throw ioError(error);
     }

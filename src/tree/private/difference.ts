@@ -31,7 +31,11 @@ export function differences(state: PrivateState, base: Base, client: TagClient):
     const what = changesOf(object, base);
     if (what.length === 0 || !tree.isReachable(object.id)) continue;
     const path = tree.path(object.id);
-    found.set(path, { ...(found.get(path) ?? { path, change: 'changed', kind: object.kind }), what, ...sizes(object, base) });
+    found.set(path, {
+      ...(found.get(path) ?? { path, change: 'changed', kind: object.kind }),
+      what,
+      ...sizes(object, base),
+    });
   }
   return [...found.values()].sort((one, other) => (one.path < other.path ? -1 : one.path > other.path ? 1 : 0));
 }
@@ -44,12 +48,20 @@ function* nameDifferences(state: PrivateState, base: Base, tree: PathResolver): 
       const path = `${above}/${name}`;
       const hidden = tree.below(directory, name);
       if (entry !== 'whiteout') yield entryDifference(state, base, tree, path, entry.id, hidden);
-      else if (hidden !== undefined && !tree.isNamed(hidden)) yield { path, change: 'deleted', kind: tree.kind(hidden), ...sizeBelow(base, hidden) };
+      else if (hidden !== undefined && !tree.isNamed(hidden))
+        yield { path, change: 'deleted', kind: tree.kind(hidden), ...sizeBelow(base, hidden) };
     }
   }
 }
 
-function entryDifference(state: PrivateState, base: Base, tree: PathResolver, path: string, id: ObjectId, hidden: ObjectId | undefined): Difference {
+function entryDifference(
+  state: PrivateState,
+  base: Base,
+  tree: PathResolver,
+  path: string,
+  id: ObjectId,
+  hidden: ObjectId | undefined,
+): Difference {
   const object = state.objects.get(id);
   const kind = tree.kind(id);
   const size = object?.kind === 'file' ? { size: object.size } : {};
@@ -57,7 +69,9 @@ function entryDifference(state: PrivateState, base: Base, tree: PathResolver, pa
     const from = `/${tree.originalPath(id)}`;
     return { path, change: tree.isVisibleInBase(id) ? 'linked' : 'renamed', kind, from, ...size };
   }
-  return hidden === undefined ? { path, change: 'added', kind, ...size } : { path, change: 'replaced', kind, ...size, ...sizeBelow(base, hidden) };
+  return hidden === undefined
+    ? { path, change: 'added', kind, ...size }
+    : { path, change: 'replaced', kind, ...size, ...sizeBelow(base, hidden) };
 }
 
 function changesOf(object: PrivateObject, base: Base): NonNullable<Difference['what']> {
@@ -93,7 +107,8 @@ class PathResolver {
     this.client = client;
     const isWanted = (id: ObjectId) => (id < firstPrivateId || state.objects.others.has(id)) && !this.locations.has(id);
     for (const [directory, entries] of state.names) {
-      for (const [name, entry] of entries) if (entry !== 'whiteout' && isWanted(entry.id)) this.locations.set(entry.id, [directory, name]);
+      for (const [name, entry] of entries)
+        if (entry !== 'whiteout' && isWanted(entry.id)) this.locations.set(entry.id, [directory, name]);
     }
   }
 
@@ -106,18 +121,26 @@ class PathResolver {
   }
 
   below(directory: ObjectId, name: Name): ObjectId | undefined {
-    return directory < firstPrivateId ? this.base.object(directory)?.directory?.resolve(name, this.client)?.id : undefined;
+    return directory < firstPrivateId
+      ? this.base.object(directory)?.directory?.resolve(name, this.client)?.id
+      : undefined;
   }
 
   private original(id: ObjectId): readonly [directory: ObjectId, name: Name] | undefined {
     const object = this.base.object(id);
-    return object === undefined || id === this.base.root ? undefined : [object.parent, parseTaggedName(object.name)?.plain ?? object.name];
+    return object === undefined || id === this.base.root
+      ? undefined
+      : [object.parent, parseTaggedName(object.name)?.plain ?? object.name];
   }
 
   /** Returns true if the object is still visible under its name in the base. */
   isVisibleInBase(id: ObjectId): boolean {
     const original = this.original(id);
-    return original !== undefined && !this.state.dropped.has(original[0]) && !this.state.names.get(original[0])?.has(original[1]);
+    return (
+      original !== undefined &&
+      !this.state.dropped.has(original[0]) &&
+      !this.state.names.get(original[0])?.has(original[1])
+    );
   }
 
   private place(id: ObjectId): readonly [directory: ObjectId, name: Name] | undefined {

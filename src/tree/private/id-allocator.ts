@@ -3,7 +3,10 @@ import { randomInt } from 'node:crypto';
 import { firstPrivateId, lastPrivateNumber } from '../base.ts';
 import { type ObjectId, TreeError } from '../tree.ts';
 
-/** Allocates in ascending order, then reuses freed ids from a random position. Even across restarts, an id returns only long after the node has forgotten it. */
+/**
+ * Allocates in ascending order, then reuses freed ids from a random position. Even across restarts, an id returns only
+ * long after the node has forgotten it.
+ */
 export class IdAllocator {
   /** The lowest id never allocated; one past the last when exhausted. */
   unused: number;

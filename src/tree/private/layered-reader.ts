@@ -1,4 +1,5 @@
-// Read operations on a node's root, which check the private tree first and then the base. Write operations are in layered-tree.ts.
+// Read operations on a node's root, which check the private tree first and then the base. Write operations are in
+// layered-tree.ts.
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import { type Base, type BaseObject, type Content, firstPrivateId } from '../base.ts';
@@ -93,7 +94,10 @@ export class LayeredReader {
     return id === undefined || this.store.isDropped(id) ? undefined : id;
   }
 
-  /** `name$$$$` is the untagged file, and `name` the client's version. If both are the same file, the private tree stores it as `name`. */
+  /**
+   * `name$$$$` is the untagged file, and `name` the client's version. If both are the same file, the private tree
+   * stores it as `name`.
+   */
   protected canonicalName(directory: ObjectId, name: Name): Name {
     const plain = plainOf(name);
     return plain !== undefined && this.findInBase(directory, plain) === this.findInBase(directory, name) ? plain : name;
@@ -109,7 +113,8 @@ export class LayeredReader {
     const own = this.store.entries(directory);
     const below = directory < firstPrivateId ? this.base.object(directory)?.directory : undefined;
     if (below !== undefined && cookie < firstPrivateId) {
-      for (const entry of below.visible(this.client, cookie)) if (!own?.has(entry.name) && !this.store.isDropped(entry.id)) yield entry;
+      for (const entry of below.visible(this.client, cookie))
+        if (!own?.has(entry.name) && !this.store.isDropped(entry.id)) yield entry;
     }
     if (own !== undefined) yield* own.listed(cookie);
   }
@@ -140,7 +145,8 @@ export class LayeredReader {
     if (typeof own?.content === 'number') return this.store.read(own.content, target, offset);
     const object = this.baseObject(id);
     if (object.content === undefined) throw new TreeError(object.kind === 'directory' ? 'ISDIR' : 'INVAL');
-    if (object.content.kind === 'bytes') return object.content.bytes.copy(target, 0, Math.min(offset, object.content.bytes.length));
+    if (object.content.kind === 'bytes')
+      return object.content.bytes.copy(target, 0, Math.min(offset, object.content.bytes.length));
     const { path } = object.content;
     try {
       return readFully(this.imageFiles.get(keyOf(object.content), path, 'r'), target, offset);

@@ -1,7 +1,18 @@
-// A node's root: its writable private tree over the shared base. Base objects are copied up on first change. Read operations are in layered-reader.ts.
+// A node's root: its writable private tree over the shared base. Base objects are copied up on first change. Read
+// operations are in layered-reader.ts.
 import { isDeepStrictEqual } from 'node:util';
 import type { Content } from '../base.ts';
-import { type AttributeChange, type Name, type NewObject, nameMax, type ObjectId, type Space, type Tree, TreeError, type TreeUser } from '../tree.ts';
+import {
+  type AttributeChange,
+  type Name,
+  type NewObject,
+  nameMax,
+  type ObjectId,
+  type Space,
+  type Tree,
+  TreeError,
+  type TreeUser,
+} from '../tree.ts';
 import { UserViews } from '../user-views.ts';
 import { ChangeClock } from './change-clock.ts';
 import type { Change } from './changes.ts';
@@ -36,7 +47,12 @@ export class LayeredTree extends LayeredReader implements Tree {
     checkFile(before);
     if (bytes.length === 0) return;
     const end = offset + bytes.length;
-    this.reserveSpace(before.content === 'base' ? this.copyBytes(id, before.size) + maxWriteGrowth({ ...before, content: 0 }, offset, end) : maxWriteGrowth(before, offset, end), 0);
+    this.reserveSpace(
+      before.content === 'base'
+        ? this.copyBytes(id, before.size) + maxWriteGrowth({ ...before, content: 0 }, offset, end)
+        : maxWriteGrowth(before, offset, end),
+      0,
+    );
     const object = this.writable(id, before.size);
     this.store.writing(id);
     let allocated: number | undefined;
@@ -69,13 +85,19 @@ export class LayeredTree extends LayeredReader implements Tree {
     if (copy === undefined) return;
     // The file may have been changed, removed or replaced by new overlays during the copy.
     const isSame =
-      before.content === 'base' ? !this.store.isDropped(id) && this.base.object(id)?.content === source : isDeepStrictEqual(this.store.object(id), before);
+      before.content === 'base'
+        ? !this.store.isDropped(id) && this.base.object(id)?.content === source
+        : isDeepStrictEqual(this.store.object(id), before);
     const object = isSame && !this.store.isAdapting ? this.privateObject(id) : undefined;
-    if (object !== undefined && object.content === before.content && object.size === size) this.store.commit([{ put: { ...object, ...copy } }]);
+    if (object !== undefined && object.content === before.content && object.size === size)
+      this.store.commit([{ put: { ...object, ...copy } }]);
     else this.store.dispose(copy.content);
   }
 
-  /** Returns the copy source and reserves space. Copying private content is not charged to the quota, since the original is freed after the backup. */
+  /**
+   * Returns the copy source and reserves space. Copying private content is not charged to the quota, since the original
+   * is freed after the backup.
+   */
   private sourceFor(id: ObjectId, content: PrivateObject['content'], size: number): Content {
     if (typeof content !== 'number') {
       this.reserveSpace(this.copyBytes(id, size), 1);
@@ -126,7 +148,8 @@ export class LayeredTree extends LayeredReader implements Tree {
     const id = this.store.newId();
     const now = this.times.now();
     const content = object.kind === 'file' ? this.store.newContent() : undefined;
-    const size = object.kind === 'symlink' ? object.target.length : object.kind === 'directory' ? 4096 : (change.size ?? 0);
+    const size =
+      object.kind === 'symlink' ? object.target.length : object.kind === 'directory' ? 4096 : (change.size ?? 0);
     const put: PrivateObject = {
       id,
       kind: object.kind,
@@ -145,7 +168,12 @@ export class LayeredTree extends LayeredReader implements Tree {
       content,
     };
     const written: readonly Change[] = content === undefined ? [] : [{ written: id }];
-    this.store.commit([{ put }, ...written, this.addEntry(directory, name, id), this.touchDirectory(directory, object.kind === 'directory' ? 1 : 0)]);
+    this.store.commit([
+      { put },
+      ...written,
+      this.addEntry(directory, name, id),
+      this.touchDirectory(directory, object.kind === 'directory' ? 1 : 0),
+    ]);
     return id;
   }
 
@@ -188,7 +216,11 @@ export class LayeredTree extends LayeredReader implements Tree {
     if (object.kind === 'directory') throw new TreeError('ISDIR');
     if (object.links >= linkMax) throw new TreeError('MLINK');
     this.checkNameAvailable(directory, name);
-    this.store.commit([{ put: { ...object, links: object.links + 1, ctime: this.times.now() } }, this.addEntry(directory, name, id), this.touchDirectory(directory, 0)]);
+    this.store.commit([
+      { put: { ...object, links: object.links + 1, ctime: this.times.now() } },
+      this.addEntry(directory, name, id),
+      this.touchDirectory(directory, 0),
+    ]);
   }
 
   remove(directory: ObjectId, name: Name): void {
@@ -219,7 +251,11 @@ export class LayeredTree extends LayeredReader implements Tree {
     if (isDirectory && this.isWithin(to, id)) throw new TreeError('INVAL', 'a directory cannot be moved into itself');
     const changes: Change[] = [];
     if (target !== undefined) changes.push(this.replaceTarget(from, target, isDirectory));
-    changes.push({ put: { ...moved, parent: to, ctime: this.times.now() } }, this.removeEntry(from, name), this.addEntry(to, newName, id));
+    changes.push(
+      { put: { ...moved, parent: to, ctime: this.times.now() } },
+      this.removeEntry(from, name),
+      this.addEntry(to, newName, id),
+    );
     const lost = isDirectory ? 1 : 0;
     const gained = isDirectory && target === undefined ? 1 : 0;
     if (from === to) changes.push(this.touchDirectory(from, gained - lost));
@@ -230,7 +266,8 @@ export class LayeredTree extends LayeredReader implements Tree {
   /** Returns the change that removes a rename's target. Throws the errors of rename(2). */
   private replaceTarget(from: ObjectId, target: ObjectId, byDirectory: boolean): Change {
     const isDirectory = this.attributes(target).kind === 'directory';
-    if (isDirectory && this.isWithin(from, target)) throw new TreeError('NOTEMPTY'); // checked before the file types, as in Linux
+    // Checked before the file types, as in Linux.
+    if (isDirectory && this.isWithin(from, target)) throw new TreeError('NOTEMPTY');
     if (isDirectory && !byDirectory) throw new TreeError('ISDIR');
     if (!isDirectory && byDirectory) throw new TreeError('NOTDIR');
     if (isDirectory) this.checkEmpty(target);
@@ -248,7 +285,9 @@ export class LayeredTree extends LayeredReader implements Tree {
 
   private removeEntry(directory: ObjectId, written: Name): Change {
     const name = this.canonicalName(directory, written);
-    return this.findInBase(directory, name) === undefined ? { unname: [directory, name] } : { whiteout: [directory, name] };
+    return this.findInBase(directory, name) === undefined
+      ? { unname: [directory, name] }
+      : { whiteout: [directory, name] };
   }
 
   /** Returns the change that decrements the link count, or removes the object at zero. */

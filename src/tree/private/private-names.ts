@@ -73,7 +73,10 @@ export class PrivateNames {
     for (const column of [run.names, run.ids, run.cookies]) column.splice(at, 1);
   }
 
-  /** Yields entries after `cookie`, newest first. Otherwise a program that replaces or renames files while listing them would never finish. */
+  /**
+   * Yields entries after `cookie`, newest first. Otherwise a program that replaces or renames files while listing them
+   * would never finish.
+   */
   *listed(cookie: number): Iterable<DirectoryEntry> {
     const before = mirrorCookie(cookie);
     for (let index = this.runsBelow(before); index >= 0; index--) {

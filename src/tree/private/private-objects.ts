@@ -1,4 +1,5 @@
-// A private tree's objects by id. Node-created files are stored as typed-array rows, which the garbage collector need not scan.
+// A private tree's objects by id. Node-created files are stored as typed-array rows, which the garbage collector need
+// not scan.
 import { NumberMap } from '../large-maps.ts';
 import type { Kind, ObjectId } from '../tree.ts';
 import type { PrivateObject } from './rows.ts';

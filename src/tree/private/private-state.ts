@@ -5,12 +5,12 @@ import { NumberMap } from '../large-maps.ts';
 import { NumberSeries } from '../number-series.ts';
 import type { Name, ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
-import { SillyRenames } from './silly-renames.ts';
 import { IdAllocator } from './id-allocator.ts';
 import { PrivateNames } from './private-names.ts';
 import { PrivateObjects } from './private-objects.ts';
 import type { PrivateObject } from './rows.ts';
 import { fileColumns, readRow } from './rows.ts';
+import { SillyRenames } from './silly-renames.ts';
 
 /** Allocated content bytes, and the number of objects created or with copied-up data. */
 export interface Usage {
@@ -91,7 +91,8 @@ export class PrivateState {
   private putFiles(deltas: readonly number[]): void {
     const row = new Float64Array(fileColumns);
     for (let at = 0; at < deltas.length; at += fileColumns) {
-      for (let column = 0; column < fileColumns; column++) row[column] = (row[column] ?? 0) + (deltas[at + column] ?? 0);
+      for (let column = 0; column < fileColumns; column++)
+        row[column] = (row[column] ?? 0) + (deltas[at + column] ?? 0);
       this.put(readRow(row, 0), undefined);
     }
   }
@@ -118,7 +119,10 @@ export class PrivateState {
     return typeof object?.content === 'number' ? object.content : undefined;
   }
 
-  /** Replaces an object without journaling, for sizes and times recoverable from its content file. Returns the old object. */
+  /**
+   * Replaces an object without journaling, for sizes and times recoverable from its content file. Returns the old
+   * object.
+   */
   set(object: PrivateObject): PrivateObject | undefined {
     const before = this.objects.get(object.id);
     if (before !== undefined) this.count(before, -1);
@@ -144,7 +148,12 @@ export class PrivateState {
     this.nextCookie = Math.max(this.nextCookie, cookie + 1);
   }
 
-  private setNames(directory: ObjectId, names: readonly Name[], idDeltas: readonly number[], cookieDeltas: readonly number[]): void {
+  private setNames(
+    directory: ObjectId,
+    names: readonly Name[],
+    idDeltas: readonly number[],
+    cookieDeltas: readonly number[],
+  ): void {
     for (let at = 0, id = 0, cookie = 0; at < names.length; at++) {
       id += idDeltas[at] ?? 0;
       cookie += cookieDeltas[at] ?? 0;

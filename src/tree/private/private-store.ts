@@ -8,13 +8,13 @@ import type { TagClient } from '../tags/tags.ts';
 import type { ObjectId } from '../tree.ts';
 import type { Change } from './changes.ts';
 import { Contents } from './contents.ts';
-import type { SillyRenames } from './silly-renames.ts';
 import type { PrivateNames } from './private-names.ts';
-import { roundUpToBlocks, PrivateState, type Usage } from './private-state.ts';
+import { PrivateState, roundUpToBlocks, type Usage } from './private-state.ts';
 import { rebase, withPath } from './rebase.ts';
 import { reconcile } from './reconcile.ts';
-import { Recovery, allocatedIfSparse } from './recovery.ts';
+import { allocatedIfSparse, Recovery } from './recovery.ts';
 import type { PrivateObject } from './rows.ts';
+import type { SillyRenames } from './silly-renames.ts';
 import { writtenBatchSize, writtenFiles } from './snapshot.ts';
 import { StateJournal } from './state-journal.ts';
 import { UnusedContents } from './unused-contents.ts';
@@ -44,13 +44,22 @@ export class PrivateStore {
     this.state.start = { version: base.version, epoch: this.epoch };
     if (start === undefined) journal.record([{ start: { ...this.state.start, next: this.state.ids.unused } }]);
     else if (start.version !== base.version) journal.markBehind();
-    if (start !== undefined) this.unrecorded = [{ start: { ...this.state.start, ...this.state.series.begin(this.state.ids.unused) } }];
+    if (start !== undefined)
+      this.unrecorded = [{ start: { ...this.state.start, ...this.state.series.begin(this.state.ids.unused) } }];
   }
 
-  /** Opens the store over `base`. Changes made over another image version are rebased by path; `catchUp` persists the result. `files` is a descriptor cache shared between stores. */
+  /**
+   * Opens the store over `base`. Changes made over another image version are rebased by path; `catchUp` persists the
+   * result. `files` is a descriptor cache shared between stores.
+   */
   static *opening(directory: string, base: Base, client: TagClient, files?: OpenFiles): Steps<PrivateStore> {
     const contents = new Contents(join(directory, 'content'), 'owner', files);
-    const store = new PrivateStore(base, client, yield* StateJournal.opening(join(directory, 'journal'), new PrivateState()), contents);
+    const store = new PrivateStore(
+      base,
+      client,
+      yield* StateJournal.opening(join(directory, 'journal'), new PrivateState()),
+      contents,
+    );
     try {
       yield* store.recovery.begin(store.state, store.unused);
       yield* store.adapt(base);
@@ -153,7 +162,10 @@ export class PrivateStore {
     return this.state.nextCookie++;
   }
 
-  /** Journals `changes` as one entry and applies them. Prepends the sizes and times of written files once `maxWritten` have accumulated. */
+  /**
+   * Journals `changes` as one entry and applies them. Prepends the sizes and times of written files once `maxWritten`
+   * have accumulated.
+   */
   commit(changes: readonly Change[], maxWritten = writtenBatchSize): void {
     const settled = this.state.written.size >= maxWritten ? writtenFiles(this.state) : [];
     const recorded = [...this.unrecorded, ...settled, ...changes.map((change) => withPath(change, this.currentBase))];
@@ -183,7 +195,10 @@ export class PrivateStore {
     }
   }
 
-  /** Call before writing. Marks the content file's size and times as authoritative, so a crash does not restore old ones. */
+  /**
+   * Call before writing. Marks the content file's size and times as authoritative, so a crash does not restore old
+   * ones.
+   */
   writing(id: ObjectId): void {
     if (!this.state.written.has(id)) this.commit([{ written: id }]);
   }
@@ -226,9 +241,14 @@ export class PrivateStore {
   }
 
   /** Asynchronous version of `adopt`. Undefined if the store was closed meanwhile. */
-  async copy(source: Content, size: number): Promise<{ readonly content: number; readonly allocated: number | undefined } | undefined> {
+  async copy(
+    source: Content,
+    size: number,
+  ): Promise<{ readonly content: number; readonly allocated: number | undefined } | undefined> {
     const content = this.newContent();
-    return (await this.contents.copy(content, source, size)) ? { content, allocated: this.allocated(content, size) } : undefined;
+    return (await this.contents.copy(content, source, size))
+      ? { content, allocated: this.allocated(content, size) }
+      : undefined;
   }
 
   /** Removes a copy that is not needed. */

@@ -50,10 +50,15 @@ export class DiskSpace {
   }
 }
 
-/** Throws DQUOT if a tree with this `usage` may not grow by `bytes` and `objects`. A tree above its quota may still shrink. */
+/**
+ * Throws DQUOT if a tree with this `usage` may not grow by `bytes` and `objects`. A tree above its quota may still
+ * shrink.
+ */
 export function checkQuota(quota: Quota, usage: Usage, bytes: number, objects: number): void {
-  if (bytes > 0 && usage.bytes + bytes > quota.bytes) throw new TreeError('DQUOT', `${quota.bytes} bytes are all that this node may write`);
-  if (objects > 0 && usage.objects + objects > quota.objects) throw new TreeError('DQUOT', `${quota.objects} objects are all that this node may have`);
+  if (bytes > 0 && usage.bytes + bytes > quota.bytes)
+    throw new TreeError('DQUOT', `${quota.bytes} bytes are all that this node may write`);
+  if (objects > 0 && usage.objects + objects > quota.objects)
+    throw new TreeError('DQUOT', `${quota.objects} objects are all that this node may have`);
 }
 
 /** Returns the size and free space that the node sees: those of its quota, or of the disk if there is no quota. */
@@ -62,7 +67,10 @@ export function spaceWithin(quota: Quota, usage: Usage, disk: Space): Space {
     ? { totalBytes: quota.bytes, freeBytes: Math.max(0, Math.min(quota.bytes - usage.bytes, disk.freeBytes)) }
     : { totalBytes: disk.totalBytes, freeBytes: disk.freeBytes };
   const objects = Number.isFinite(quota.objects)
-    ? { totalObjects: quota.objects, freeObjects: Math.max(0, Math.min(quota.objects - usage.objects, disk.freeObjects)) }
+    ? {
+        totalObjects: quota.objects,
+        freeObjects: Math.max(0, Math.min(quota.objects - usage.objects, disk.freeObjects)),
+      }
     : { totalObjects: disk.totalObjects, freeObjects: disk.freeObjects };
   return { ...bytes, ...objects };
 }

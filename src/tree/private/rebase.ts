@@ -7,7 +7,10 @@ import type { Change } from './changes.ts';
 import { PrivateState } from './private-state.ts';
 import { copiedUp } from './reconcile.ts';
 
-/** Matches changed base objects by their recorded paths. One missing from the new base becomes private if the node wrote data or entries to it; otherwise its changes are dropped. Returns `state` itself if no id changes. */
+/**
+ * Matches changed base objects by their recorded paths. One missing from the new base becomes private if the node wrote
+ * data or entries to it; otherwise its changes are dropped. Returns `state` itself if no id changes.
+ */
 export function* rebase(state: PrivateState, base: Base): Steps<PrivateState> {
   const rebaser = new Rebaser(state, base);
   if (!(yield* rebaser.findIds())) return state;
@@ -85,7 +88,9 @@ class Rebaser {
     yield* forEach(this.from.dropped, (old) => this.applyRemapped(old, (drop) => ({ drop })));
     yield* forEach(this.from.objects.values(), (object) => {
       const parent = this.newId(object.parent) ?? object.parent;
-      this.applyRemapped(object.id, (id) => ({ put: id === object.id && parent === object.parent ? object : { ...object, id, parent } }));
+      this.applyRemapped(object.id, (id) => ({
+        put: id === object.id && parent === object.parent ? object : { ...object, id, parent },
+      }));
     });
     yield* forEach(this.from.written.keys(), (old) => this.applyRemapped(old, (written) => ({ written })));
   }
@@ -113,7 +118,8 @@ class Rebaser {
     return forEach(this.from.paths, ([old, path]) => {
       const id = this.newId(old);
       const object = id === undefined || this.named.has(id) ? undefined : this.to.objects.get(id);
-      if (object !== undefined) this.to.set({ ...object, parent: this.base.object(object.id)?.parent ?? this.linkAtPath(path, object.id) });
+      if (object !== undefined)
+        this.to.set({ ...object, parent: this.base.object(object.id)?.parent ?? this.linkAtPath(path, object.id) });
     });
   }
 
@@ -139,8 +145,27 @@ class Rebaser {
     }
     const id = this.newOrphan(path);
     const time = this.base.object(this.base.root)?.mtime ?? { seconds: 0, nanoseconds: 0 };
-    const common = { mode: 0o755, links: 2, uid: 0, gid: 0, size: 4096, device: undefined, atime: time, mtime: time, ctime: time };
-    this.to.apply({ put: { ...common, id, kind: 'directory', parent: this.linkAtPath(path, id), target: undefined, content: undefined } });
+    const common = {
+      mode: 0o755,
+      links: 2,
+      uid: 0,
+      gid: 0,
+      size: 4096,
+      device: undefined,
+      atime: time,
+      mtime: time,
+      ctime: time,
+    };
+    this.to.apply({
+      put: {
+        ...common,
+        id,
+        kind: 'directory',
+        parent: this.linkAtPath(path, id),
+        target: undefined,
+        content: undefined,
+      },
+    });
     return id;
   }
 }

@@ -12,19 +12,45 @@ import type { PrivateObject } from './rows.ts';
 /** Returns the initial private copy of a base object. */
 export function copiedUp(object: BaseObject): PrivateObject {
   const { id, kind, mode, links, uid, gid, size, device, atime, mtime, ctime, parent, target } = object;
-  return { id, kind, mode, links, uid, gid, size, device, atime, mtime, ctime, parent, target, content: kind === 'file' ? 'base' : undefined, below: ctime };
+  return {
+    id,
+    kind,
+    mode,
+    links,
+    uid,
+    gid,
+    size,
+    device,
+    atime,
+    mtime,
+    ctime,
+    parent,
+    target,
+    content: kind === 'file' ? 'base' : undefined,
+    below: ctime,
+  };
 }
 
-/** Returns the changes that adapt `state` to `base`. Node-created files, possibly a million, are checked only if `isRebased`, since only a rebase can unlink them. */
-export function* reconcile(state: PrivateState, base: Base, client: TagClient, isRebased: boolean): Steps<readonly Change[]> {
-  const needsCheck = (id: ObjectId) => isRebased || id < firstPrivateId || state.objects.others.get(id)?.kind === 'directory';
+/**
+ * Returns the changes that adapt `state` to `base`. Node-created files, possibly a million, are checked only if
+ * `isRebased`, since only a rebase can unlink them.
+ */
+export function* reconcile(
+  state: PrivateState,
+  base: Base,
+  client: TagClient,
+  isRebased: boolean,
+): Steps<readonly Change[]> {
+  const needsCheck = (id: ObjectId) =>
+    isRebased || id < firstPrivateId || state.objects.others.get(id)?.kind === 'directory';
   const { names, subdirectories } = yield* countNames(state, base, client, needsCheck);
   const corrections = (id: ObjectId, known: PrivateObject | undefined): readonly Change[] => {
     const below = id < firstPrivateId ? base.object(id) : undefined;
     const kind = known?.kind ?? below?.kind;
     if (kind === undefined) return [];
     const isDropped = state.dropped.has(id);
-    if (kind === 'directory') return withLinks(known, below, (below?.links ?? 2) + (subdirectories.get(id) ?? 0), isDropped);
+    if (kind === 'directory')
+      return withLinks(known, below, (below?.links ?? 2) + (subdirectories.get(id) ?? 0), isDropped);
     const links = (below?.links ?? 0) + (names.get(id) ?? 0);
     if (links > 0) return withLinks(known, below, links, isDropped);
     return known === undefined && isDropped ? [] : [{ drop: id }];
@@ -39,7 +65,12 @@ export function* reconcile(state: PrivateState, base: Base, client: TagClient, i
   return changes;
 }
 
-function withLinks(known: PrivateObject | undefined, below: BaseObject | undefined, links: number, isDropped: boolean): readonly Change[] {
+function withLinks(
+  known: PrivateObject | undefined,
+  below: BaseObject | undefined,
+  links: number,
+  isDropped: boolean,
+): readonly Change[] {
   if (known !== undefined) {
     const object = refreshed(known, below);
     return object === known && links === known.links ? [] : [{ put: { ...object, links } }];
@@ -83,7 +114,10 @@ function* countNames(
   return { names, subdirectories };
 }
 
-/** Updates the attributes that the node has not overridden from the base. Bumps a directory's mtime so that clients notice changed entries. */
+/**
+ * Updates the attributes that the node has not overridden from the base. Bumps a directory's mtime so that clients
+ * notice changed entries.
+ */
 function refreshed(object: PrivateObject, below: BaseObject | undefined): PrivateObject {
   if (below === undefined || (object.below !== undefined && isSameTime(object.below, below.ctime))) return object;
   const common = { ...object, below: below.ctime, ctime: nextTime(object.ctime) };
@@ -91,7 +125,9 @@ function refreshed(object: PrivateObject, below: BaseObject | undefined): Privat
     case 'directory':
       return { ...common, mtime: nextTime(object.mtime) };
     case 'file':
-      return object.content === 'base' ? { ...common, size: below.size, mtime: below.mtime } : { ...object, below: below.ctime };
+      return object.content === 'base'
+        ? { ...common, size: below.size, mtime: below.mtime }
+        : { ...object, below: below.ctime };
     default:
       return { ...common, size: below.size, mtime: below.mtime, target: below.target, device: below.device };
   }

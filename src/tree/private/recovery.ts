@@ -1,11 +1,12 @@
-// Reconciles a private tree with its content files after a restart. Writes are not journaled, and a power failure loses uncommitted ones.
+// Reconciles a private tree with its content files after a restart. Writes are not journaled, and a power failure loses
+// uncommitted ones.
 import { forEach, type Steps } from '../../base/steps.ts';
 import { firstPrivateId } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
 import { isLater } from '../timestamp.ts';
 import type { ObjectId } from '../tree.ts';
-import type { Contents, ContentStat } from './contents.ts';
-import { roundUpToBlocks, type PrivateState } from './private-state.ts';
+import type { ContentStat, Contents } from './contents.ts';
+import { type PrivateState, roundUpToBlocks } from './private-state.ts';
 import type { PrivateObject } from './rows.ts';
 import type { UnusedContents } from './unused-contents.ts';
 
@@ -20,7 +21,10 @@ export class Recovery {
     this.contents = contents;
   }
 
-  /** Finds unused contents. Eagerly checks files that were being written (for the quota) and copy-ups (which may be missing). */
+  /**
+   * Finds unused contents. Eagerly checks files that were being written (for the quota) and copy-ups (which may be
+   * missing).
+   */
   *begin(state: PrivateState, unused: UnusedContents): Steps {
     const wanted = new NumberMap<true>();
     yield* forEach(state.objects.contents(), (content) => wanted.set(content, true));
@@ -42,7 +46,8 @@ export class Recovery {
   /** Returns an object, correcting it in `state` on first use. */
   object(state: PrivateState, id: ObjectId): PrivateObject | undefined {
     const object = state.objects.get(id);
-    if (typeof object?.content !== 'number' || !this.isOld(object.content) || this.compared.has(object.content)) return object;
+    if (typeof object?.content !== 'number' || !this.isOld(object.content) || this.compared.has(object.content))
+      return object;
     const corrected = recoverFromContent(object, this.contents.stat(object.content), state.written.has(id));
     this.compared.set(object.content, true);
     state.set(corrected);
@@ -55,10 +60,15 @@ export function allocatedIfSparse(allocated: number, size: number): number | und
 }
 
 /** Takes the size from the content file, and also the times if `isWritten` (modified since last journaled). */
-export function recoverFromContent(object: PrivateObject, found: ContentStat | undefined, isWritten: boolean): PrivateObject {
+export function recoverFromContent(
+  object: PrivateObject,
+  found: ContentStat | undefined,
+  isWritten: boolean,
+): PrivateObject {
   if (found === undefined) {
     // A power failure lost the copy-up, so fall back to the base file.
-    if (object.id < firstPrivateId && object.size > 0) return { ...object, content: 'base', allocated: undefined, below: undefined };
+    if (object.id < firstPrivateId && object.size > 0)
+      return { ...object, content: 'base', allocated: undefined, below: undefined };
     return { ...object, size: 0, allocated: undefined };
   }
   const { size, mtime } = found;

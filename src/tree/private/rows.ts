@@ -68,7 +68,8 @@ export function readRow(rows: Float64Array, at: number): OwnFile {
 /** Delta-encodes each row against the previous one. For files created together, most deltas have one digit. */
 export function toDeltas(rows: ArrayLike<number>, columns: number): readonly number[] {
   const deltas: number[] = [];
-  for (let at = 0; at < rows.length; at++) deltas.push((rows[at] ?? 0) - (at < columns ? 0 : (rows[at - columns] ?? 0)));
+  for (let at = 0; at < rows.length; at++)
+    deltas.push((rows[at] ?? 0) - (at < columns ? 0 : (rows[at - columns] ?? 0)));
   return deltas;
 }
 

@@ -1,4 +1,5 @@
-// Tracks silly-renamed files. An NFS client renames a file that is unlinked while open (RFC 1813 4.9), and leaves it behind if the node crashes.
+// Tracks silly-renamed files. An NFS client renames a file that is unlinked while open (RFC 1813 4.9), and leaves it
+// behind if the node crashes.
 import { type Name, type ObjectId, type Tree, TreeError } from '../tree.ts';
 
 /** Linux uses the fileid and a counter, in hex (fs/nfs/unlink.c). */

@@ -13,7 +13,10 @@ export async function skipIdsAfterRestore(directory: string): Promise<void> {
   const state = new PrivateState();
   const journal = openCheckedJournal(join(directory, 'journal'), readChanges, (changes) => state.applyAll(changes));
   try {
-    if (state.start !== undefined) journal.append([{ start: { ...state.start, next: Math.min(state.ids.unused + restoreIdGap, lastPrivateNumber) } }]);
+    if (state.start !== undefined)
+      journal.append([
+        { start: { ...state.start, next: Math.min(state.ids.unused + restoreIdGap, lastPrivateNumber) } },
+      ]);
   } finally {
     await journal.close();
   }

@@ -11,13 +11,15 @@ const maxFilesPerChange = 64;
 /** Yields entries that recreate `state`. Concurrent changes are safe if they are appended afterwards. */
 export function* snapshot(state: PrivateState): Iterable<readonly Change[]> {
   const { start } = state;
-  if (start !== undefined) yield [...state.series.starts, { next: state.ids.unused }].map((numbers) => ({ start: { ...start, ...numbers } }));
+  if (start !== undefined)
+    yield [...state.series.starts, { next: state.ids.unused }].map((numbers) => ({ start: { ...start, ...numbers } }));
   for (const drop of state.dropped) yield [{ drop, ...pathOf(state, drop) }];
   for (const change of puts(state, state.objects.values())) yield [change];
   for (const written of state.written.keys()) yield [{ written }];
   for (const [directory, entries] of state.names) {
     for (const name of entries.whiteouts) yield [{ whiteout: [directory, name] }];
-    for (const { names, ids, cookies } of [...entries.runs]) yield [{ names: [directory, [...names], toDeltas(ids, 1), toDeltas(cookies, 1)] }];
+    for (const { names, ids, cookies } of [...entries.runs])
+      yield [{ names: [directory, [...names], toDeltas(ids, 1), toDeltas(cookies, 1)] }];
   }
 }
 

@@ -22,9 +22,13 @@ export function maxCopyBytes(source: Content, size: number): number {
   }
 }
 
-/** Copies the first `size` bytes of `source` to `path`, by reflink if possible, yielding after each chunk. Returns a descriptor for the caller to sync and close. Throws system errors. */
+/**
+ * Copies the first `size` bytes of `source` to `path`, by reflink if possible, yielding after each chunk. Returns a
+ * descriptor for the caller to sync and close. Throws system errors.
+ */
 export function* copyContent(path: string, source: Content, size: number): Generator<void, number> {
-  if (source.kind === 'file' && size >= statSync(source.path).size && tryReflink(source.path, path)) return openSync(path, 'r+');
+  if (source.kind === 'file' && size >= statSync(source.path).size && tryReflink(source.path, path))
+    return openSync(path, 'r+');
   const to = openSync(path, 'w', 0o600);
   try {
     if (source.kind === 'bytes') writeFully(to, source.bytes.subarray(0, size), 0);
@@ -43,7 +47,8 @@ function tryReflink(from: Buffer, to: string): boolean {
     copyFileSync(from, to, constants.COPYFILE_FICLONE_FORCE);
     return true;
   } catch (error) {
-    if (['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'ENOSYS', 'EXDEV', 'EINVAL'].includes(systemCode(error) ?? '')) return false;
+    if (['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'ENOSYS', 'EXDEV', 'EINVAL'].includes(systemCode(error) ?? ''))
+      return false;
     throw error;
   }
 }
@@ -56,7 +61,8 @@ function* copyChunks(path: Buffer, to: number, size: number): Generator<void> {
     for (let at = 0; at < size; ) {
       const count = readFully(from, buffer.subarray(0, Math.min(buffer.length, size - at)), at);
       if (count === 0) break;
-      for (const [start, end] of nonZeroRanges(buffer.subarray(0, count))) writeFully(to, buffer.subarray(start, end), at + start);
+      for (const [start, end] of nonZeroRanges(buffer.subarray(0, count)))
+        writeFully(to, buffer.subarray(start, end), at + start);
       at += count;
       yield;
     }

@@ -17,7 +17,10 @@ const typicalBytes = { file: 60, other: 300 };
 
 export class StateJournal {
   state: PrivateState;
-  /** The journal is missing in-memory changes, e.g. from a rebase. It is rewritten by `catchUp` or before the next change. */
+  /**
+   * The journal is missing in-memory changes, e.g. from a rebase. It is rewritten by `catchUp` or before the next
+   * change.
+   */
   isBehind = false;
   private readonly journal: Journal<readonly Change[]>;
   /** Bytes appended since the last compaction started; estimated after a restart. */
@@ -28,13 +31,19 @@ export class StateJournal {
 
   /** Opens the journal and applies all its changes to `state`. */
   static *opening(path: string, state: PrivateState): Steps<StateJournal> {
-    return new StateJournal(yield* openingCheckedJournal(path, readChanges, (changes) => state.applyAll(changes)), state);
+    return new StateJournal(
+      yield* openingCheckedJournal(path, readChanges, (changes) => state.applyAll(changes)),
+      state,
+    );
   }
 
   private constructor(journal: Journal<readonly Change[]>, state: PrivateState) {
     this.journal = journal;
     this.state = state;
-    this.grown = Math.max(0, journal.size - state.objects.size * typicalBytes.file - state.objects.others.size * typicalBytes.other);
+    this.grown = Math.max(
+      0,
+      journal.size - state.objects.size * typicalBytes.file - state.objects.others.size * typicalBytes.other,
+    );
     this.journal.appendAll([]); // forces the next fdatasync(2), since an earlier process may have left unsynced lines
   }
 

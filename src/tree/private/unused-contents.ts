@@ -1,6 +1,9 @@
 // Tracks a private tree's unused content files, and those frozen for a backup.
 
-/** Removal waits until the journal is synced, since the old journal would need the files after a power failure, and until any backup has finished. */
+/**
+ * Removal waits until the journal is synced, since the old journal would need the files after a power failure, and
+ * until any backup has finished.
+ */
 export class UnusedContents {
   private free: number[] = [];
   private held: number[] = [];

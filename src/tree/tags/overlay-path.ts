@@ -8,13 +8,20 @@ const maxPathBytes = 4095;
 /** Returns the error text to follow the path in a message, or undefined if the path is valid. */
 export function overlayPathError(path: string): string | undefined {
   // Measure only long paths: UTF-8 needs at most three bytes per UTF-16 code unit.
-  if (path.length > maxPathBytes / 3 && Buffer.byteLength(path) > maxPathBytes) return `is longer than ${maxPathBytes} bytes`;
+  if (path.length > maxPathBytes / 3 && Buffer.byteLength(path) > maxPathBytes)
+    return `is longer than ${maxPathBytes} bytes`;
   if (/\p{Cc}/u.test(path)) return 'has a control character or a line break in it';
   for (const part of path.split('/')) {
     if (part === '' || part === '.' || part === '..') return 'is not a path inside the root';
-    if (part.length > maxNameBytes / 3 && Buffer.byteLength(part) > maxNameBytes) return `has a name longer than ${maxNameBytes} bytes`;
+    if (part.length > maxNameBytes / 3 && Buffer.byteLength(part) > maxNameBytes)
+      return `has a name longer than ${maxNameBytes} bytes`;
     const tag = part.endsWith('$$') ? /\$\$[^$]*\$\$$/.exec(part)?.[0] : undefined;
-    if (tag !== undefined && tag !== '$$$$' && parseTaggedName(part) === undefined && parseDirective(part) === undefined) {
+    if (
+      tag !== undefined &&
+      tag !== '$$$$' &&
+      parseTaggedName(part) === undefined &&
+      parseDirective(part) === undefined
+    ) {
       return `ends in ${tag}, which is not a tag: use HOST, IP, MAC, GROUP, UID or GID with a valid value, or CLIENT`;
     }
   }

@@ -1,7 +1,15 @@
 // Indexes a directory's names to resolve each client's version of a file (docs/reference/tags.md).
 
 import { Versions } from './tagged-versions.ts';
-import { type Directive, isHiddenName, parseDirective, parseTaggedName, plainOf, type TagClient, versionName } from './tags.ts';
+import {
+  type Directive,
+  isHiddenName,
+  parseDirective,
+  parseTaggedName,
+  plainOf,
+  type TagClient,
+  versionName,
+} from './tags.ts';
 
 /** The rules ALWAYS and CREATE for one name, or for all names of a directory. */
 type Rules = { readonly [rule in Directive['rule']]: ReadonlySet<Directive['as']> };
@@ -80,7 +88,10 @@ export class TagIndex<Entry> {
     if (this.rules.size === 0) this.rules = undefined;
   }
 
-  /** Returns the applicable ALWAYS or CREATE value, if any. File rules override directory rules, and IP overrides CLIENT, as in unfs3's cluster.c. */
+  /**
+   * Returns the applicable ALWAYS or CREATE value, if any. File rules override directory rules, and IP overrides
+   * CLIENT, as in unfs3's cluster.c.
+   */
   private directiveFor(plain: string, rule: Directive['rule']): Directive['as'] | undefined {
     if (this.rules === undefined) return undefined;
     for (const about of [plain, '']) {
@@ -109,14 +120,21 @@ export class TagIndex<Entry> {
     return stored === undefined ? undefined : this.entries.get(stored);
   }
 
-  /** Returns the plain name under which `client` sees a stored name; undefined if the client gets another version, or none. */
+  /**
+   * Returns the plain name under which `client` sees a stored name; undefined if the client gets another version, or
+   * none.
+   */
   shownName(stored: string, client: TagClient): string | undefined {
     if (!this.isTagged && !stored.endsWith('$$$$')) return stored;
     const plain = parseTaggedName(stored)?.plain ?? stored;
     return this.stored(plain, client) === stored ? plain : undefined;
   }
 
-  /** Returns the stored name for a write: the client's existing version, else the one ALWAYS or CREATE selects, else the plain name. With CREATE this can differ from `stored`. Undefined for tagged names, which clients may not create. The result may exceed NAME_MAX. */
+  /**
+   * Returns the stored name for a write: the client's existing version, else the one ALWAYS or CREATE selects, else the
+   * plain name. With CREATE this can differ from `stored`. Undefined for tagged names, which clients may not create.
+   * The result may exceed NAME_MAX.
+   */
   nameToCreate(name: string, client: TagClient): string | undefined {
     const plain = plainOf(name);
     if (plain !== undefined) return isHiddenName(plain) ? undefined : plain;

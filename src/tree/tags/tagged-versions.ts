@@ -1,6 +1,6 @@
 // Finds a client's best tagged version of a name, by the precedence in tags.ts, without scanning all versions.
 import { ipv4Number, prefixMask } from '../../base/addresses.ts';
-import { matchesHost, type PrecedenceRow, tagPrecedence, type Tag, type TagClient, globRank } from './tags.ts';
+import { globRank, matchesHost, type PrecedenceRow, type Tag, type TagClient, tagPrecedence } from './tags.ts';
 
 /** A client's lookup keys, built lazily. */
 class ClientKeys {
@@ -29,7 +29,9 @@ class ClientKeys {
         return user === undefined ? [] : [`uid ${user.uid}`];
       case 'gid': {
         const [primary, ...supplementary] = user?.gids ?? [];
-        return (primary === undefined ? [] : [primary, ...supplementary.sort((a, b) => a - b)]).map((gid) => `gid ${gid}`);
+        return (primary === undefined ? [] : [primary, ...supplementary.sort((a, b) => a - b)]).map(
+          (gid) => `gid ${gid}`,
+        );
       }
       case 'ip':
         return [`ip ${address}`];
@@ -126,11 +128,17 @@ export class Versions {
   /** Updates `prefixes` or `globs` after a tag of that kind was added or removed. */
   private reindex({ kind }: Tag): void {
     if (kind === 'network') {
-      const lengths = [...this.byKey.keys()].filter((key) => key.startsWith('net ')).map((key) => Number(key.split(' ')[1]));
+      const lengths = [...this.byKey.keys()]
+        .filter((key) => key.startsWith('net '))
+        .map((key) => Number(key.split(' ')[1]));
       this.prefixes = [...new Set(lengths)].sort((a, b) => b - a);
     } else if (kind === 'glob') {
-      const patterns = [...this.byKey.keys()].filter((key) => key.startsWith('glob ')).map((key) => key.slice('glob '.length));
-      this.globs = patterns.sort((a, b) => globRank(a) - globRank(b) || byBytes(this.first(`glob ${a}`), this.first(`glob ${b}`)));
+      const patterns = [...this.byKey.keys()]
+        .filter((key) => key.startsWith('glob '))
+        .map((key) => key.slice('glob '.length));
+      this.globs = patterns.sort(
+        (a, b) => globRank(a) - globRank(b) || byBytes(this.first(`glob ${a}`), this.first(`glob ${b}`)),
+      );
     }
   }
 
@@ -138,12 +146,16 @@ export class Versions {
     return this.byKey.get(key)?.[0] ?? '';
   }
 
-  /** Returns the stored name of the version that `client` gets. Takes one look-up for each row, prefix length, group and pattern, not for each version. */
+  /**
+   * Returns the stored name of the version that `client` gets. Takes one look-up for each row, prefix length, group and
+   * pattern, not for each version.
+   */
   best(client: TagClient): string | undefined {
     const keys = keysOf(client);
     for (const { row } of tagPrecedence) {
       if (!this.kinds.has(row === 'fqdn' || row === 'short' ? 'host' : row)) continue;
-      const name = row === 'network' ? this.inNetworks(keys) : row === 'glob' ? this.byGlobs(keys) : this.firstOf(keys.of(row));
+      const name =
+        row === 'network' ? this.inNetworks(keys) : row === 'glob' ? this.byGlobs(keys) : this.firstOf(keys.of(row));
       if (name !== undefined) return name;
     }
     return undefined;

@@ -1,6 +1,15 @@
 // Parses tagged names (`file$$KEY=value$$`) and ranks tags for a client. Based on unfs3's tags(7).
-import { type Cidr, type Ipv4, inNetwork, type Mac, networkAddress, parseCidr, parseIpv4, parseMac } from '../../base/addresses.ts';
-import { globMatches, countLiteralChars } from './glob.ts';
+import {
+  type Cidr,
+  type Ipv4,
+  inNetwork,
+  type Mac,
+  networkAddress,
+  parseCidr,
+  parseIpv4,
+  parseMac,
+} from '../../base/addresses.ts';
+import { countLiteralChars, globMatches } from './glob.ts';
 
 /** The client attributes that tags match. */
 export interface TagClient {
@@ -37,7 +46,10 @@ interface TaggedName {
   readonly tag: Tag;
 }
 
-/** Highest precedence first; ties go to the first name in byte order. Used by `rankTag` and tagged-versions.ts, and tested against docs/reference/tags.md. */
+/**
+ * Highest precedence first; ties go to the first name in byte order. Used by `rankTag` and tagged-versions.ts, and
+ * tested against docs/reference/tags.md.
+ */
 export const tagPrecedence = [
   { row: 'uid', tag: '$$UID=n$$', fits: 'the user id of the request is n' },
   { row: 'gid', tag: '$$GID=n$$', fits: 'the user is in group n; the primary group first, then by number' },
@@ -46,14 +58,24 @@ export const tagPrecedence = [
   { row: 'network', tag: '$$IP=a.b.c.d_n$$', fits: 'the address is in the network, n = 0 to 32; longest prefix first' },
   { row: 'fqdn', tag: '$$HOST=name.domain$$', fits: 'the full host name' },
   { row: 'short', tag: '$$HOST=name$$', fits: 'the short host name' },
-  { row: 'group', tag: '$$GROUP=name$$', fits: "the node's profile, those that it inherits from, then its tags in their order" },
-  { row: 'glob', tag: '$$HOST=glob$$', fits: 'the short or the full name matches `*` and `?`; most other characters first, then fewest `*`' },
+  {
+    row: 'group',
+    tag: '$$GROUP=name$$',
+    fits: "the node's profile, those that it inherits from, then its tags in their order",
+  },
+  {
+    row: 'glob',
+    tag: '$$HOST=glob$$',
+    fits: 'the short or the full name matches `*` and `?`; most other characters first, then fewest `*`',
+  },
   { row: 'client', tag: '$$CLIENT$$', fits: 'every client' },
 ] as const;
 
 export type PrecedenceRow = (typeof tagPrecedence)[number]['row'];
 
-const rowNumber = Object.fromEntries(tagPrecedence.map(({ row }, index) => [row, index])) as Readonly<Record<PrecedenceRow, number>>;
+const rowNumber = Object.fromEntries(tagPrecedence.map(({ row }, index) => [row, index])) as Readonly<
+  Record<PrecedenceRow, number>
+>;
 
 /** Splits a tagged name. Returns undefined for a name without a known tag, which is an ordinary name. */
 export function parseTaggedName(name: string): TaggedName | undefined {
@@ -63,7 +85,10 @@ export function parseTaggedName(name: string): TaggedName | undefined {
   const start = name.lastIndexOf('$$', end - 2);
   if (start < 1 || name.indexOf('$', start + 2) !== end) return undefined;
   const equals = name.indexOf('=', start);
-  const tag = equals < 0 ? parseTag(name.slice(start + 2, end), undefined) : parseTag(name.slice(start + 2, equals), name.slice(equals + 1, end));
+  const tag =
+    equals < 0
+      ? parseTag(name.slice(start + 2, end), undefined)
+      : parseTag(name.slice(start + 2, equals), name.slice(equals + 1, end));
   return tag === undefined ? undefined : { plain: name.slice(0, start), tag };
 }
 
@@ -86,7 +111,9 @@ function parseTag(key: string, value: string | undefined): Tag | undefined {
       return mac === undefined ? undefined : { kind: 'mac', mac };
     }
     case 'HOST':
-      return /[*?]/.test(value) ? { kind: 'glob', pattern: value.toLowerCase() } : { kind: 'host', name: value.toLowerCase() };
+      return /[*?]/.test(value)
+        ? { kind: 'glob', pattern: value.toLowerCase() }
+        : { kind: 'host', name: value.toLowerCase() };
     case 'GROUP':
       return { kind: 'group', group: value };
     default:
@@ -104,7 +131,9 @@ function parseAddress(value: string): Tag | undefined {
   const address = parseIpv4(value);
   if (address !== undefined) return { kind: 'ip', address };
   const network = value.includes('/') ? undefined : parseCidr(value.replace('_', '/'));
-  return network === undefined ? undefined : { kind: 'network', network: { address: networkAddress(network), prefix: network.prefix } };
+  return network === undefined
+    ? undefined
+    : { kind: 'network', network: { address: networkAddress(network), prefix: network.prefix } };
 }
 
 /** The lower `row` wins, then the lower `within`. */
@@ -141,7 +170,11 @@ export function rankTag(tag: Tag, client: TagClient): TagRank | undefined {
     case 'network':
       return inNetwork(tag.network, client.address) ? at('network', 32 - tag.network.prefix) : undefined;
     case 'host':
-      return tag.name === client.fqdn.toLowerCase() ? at('fqdn') : tag.name === client.host.toLowerCase() ? at('short') : undefined;
+      return tag.name === client.fqdn.toLowerCase()
+        ? at('fqdn')
+        : tag.name === client.host.toLowerCase()
+          ? at('short')
+          : undefined;
     case 'group':
       return client.groups.includes(tag.group) ? at('group', client.groups.indexOf(tag.group)) : undefined;
     case 'glob':
@@ -151,7 +184,9 @@ export function rankTag(tag: Tag, client: TagClient): TagRank | undefined {
   }
 }
 
-/** Lower is more specific: more literal characters, then fewer `*`. Names have at most 255 characters, hence the factor. */
+/**
+ * Lower is more specific: more literal characters, then fewer `*`. Names have at most 255 characters, hence the factor.
+ */
 export function globRank(pattern: string): number {
   return (255 - countLiteralChars(pattern)) * 256 + pattern.split('*').length - 1;
 }
@@ -168,7 +203,8 @@ export interface Directive {
 export function parseDirective(name: string): Directive | undefined {
   if (!name.endsWith('=IP$$') && !name.endsWith('=CLIENT$$')) return undefined;
   const [, plain, rule, as] = /^(.*)\$\$(ALWAYS|CREATE)=(IP|CLIENT)\$\$$/s.exec(name) ?? [];
-  if (plain === undefined || (rule !== 'ALWAYS' && rule !== 'CREATE') || (as !== 'IP' && as !== 'CLIENT')) return undefined;
+  if (plain === undefined || (rule !== 'ALWAYS' && rule !== 'CREATE') || (as !== 'IP' && as !== 'CLIENT'))
+    return undefined;
   return { plain, rule, as };
 }
 

@@ -21,7 +21,8 @@ function room(peopleFirst: string) {
     presence.close();
     rmSync(devices, { recursive: true });
   });
-  const event = (type: number) => appendFileSync(join(devices, 'event3'), Buffer.from([...Array(16).fill(0), type, ...Array(7).fill(0)]));
+  const event = (type: number) =>
+    appendFileSync(join(devices, 'event3'), Buffer.from([...Array(16).fill(0), type, ...Array(7).fill(0)]));
   return { state, event, look: presence.poll };
 }
 

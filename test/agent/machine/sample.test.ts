@@ -14,7 +14,14 @@ import {
   parseStat,
   parseUptime,
 } from '../../../src/agent/machine/proc.ts';
-import { hardware, type ProcReading, measure, openSampler, runnable, uptime } from '../../../src/agent/machine/sample.ts';
+import {
+  hardware,
+  measure,
+  openSampler,
+  type ProcReading,
+  runnable,
+  uptime,
+} from '../../../src/agent/machine/sample.ts';
 import { followSpeed } from '../../../src/agent/machine/speed.ts';
 import { measureSpeed, yardstickText } from '../../../src/agent/machine/yardstick.ts';
 import type { PersistentState } from '../../../src/agent/settings/persistent-state.ts';
@@ -24,17 +31,26 @@ import { VirtualTimers } from '../../support/virtual-timers.ts';
 
 describe('/proc', () => {
   test('gives CPU count and times; guest time counts as user, iowait as idle', () => {
-    const text = 'cpu  100 5 50 800 40 3 2 7 60 0\ncpu0 50 2 25 400 20 1 1 3 30 0\ncpu1 50 3 25 400 20 2 1 4 30 0\nintr 5\nprocs_running 3\nprocs_blocked 0\n';
+    const text =
+      'cpu  100 5 50 800 40 3 2 7 60 0\ncpu0 50 2 25 400 20 1 1 3 30 0\ncpu1 50 3 25 400 20 2 1 4 30 0\nintr 5\nprocs_running 3\nprocs_blocked 0\n';
     expect(parseStat(text)).toEqual({ busy: 167, total: 1007, cpus: 2, running: 3 });
   });
 
   test('gives the CPU wait time', () => {
-    expect(parseSchedstat('version 15\ntimestamp 4\ncpu0 0 0 0 0 0 0 1000 2000 9\ndomain0 3 1 2\ncpu1 0 0 0 0 0 0 10 20 9\n')).toBeCloseTo(0.00202);
+    expect(
+      parseSchedstat(
+        'version 15\ntimestamp 4\ncpu0 0 0 0 0 0 0 1000 2000 9\ndomain0 3 1 2\ncpu1 0 0 0 0 0 0 10 20 9\n',
+      ),
+    ).toBeCloseTo(0.00202);
   });
 
   test('gives the CPU use and wait time of a cgroup, and the cgroup of this process', () => {
     expect(parseCpuTime('usage_usec 26201\nuser_usec 9000\n')).toBe(26.201);
-    expect(parseStalled('some avg10=0.00 avg60=0.00 avg300=0.00 total=48051\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7\n')).toBe(48.051);
+    expect(
+      parseStalled(
+        'some avg10=0.00 avg60=0.00 avg300=0.00 total=48051\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7\n',
+      ),
+    ).toBe(48.051);
     expect(parseStalled('')).toBe(0);
     expect(parseOwnGroup('0::/system.slice/farm-agent.service\n')).toBe('/system.slice/farm-agent.service');
     expect(parseOwnGroup('4:memory:/x\n0::/\n')).toBeUndefined();
@@ -42,12 +58,20 @@ describe('/proc', () => {
   });
 
   test('gives the memory, the uptime and the hardware', () => {
-    const text = 'MemTotal:        2014008 kB\nMemFree:          100000 kB\nMemAvailable:    1500000 kB\nSwapTotal: 10 kB\nSwapFree:        4 kB\n';
-    expect(parseMemory(text)).toEqual({ total: 2014008 * 1024, free: 1500000 * 1024, swapTotal: 10240, swapFree: 4096 });
+    const text =
+      'MemTotal:        2014008 kB\nMemFree:          100000 kB\nMemAvailable:    1500000 kB\nSwapTotal: 10 kB\nSwapFree:        4 kB\n';
+    expect(parseMemory(text)).toEqual({
+      total: 2014008 * 1024,
+      free: 1500000 * 1024,
+      swapTotal: 10240,
+      swapFree: 4096,
+    });
     expect(parseUptime('350735.47 234388.90\n')).toBe(350735.47);
-    expect(parseHardware('processor\t: 0\nmodel name\t: Pentium III (Coppermine)\nprocessor\t: 1\nmodel name\t: Pentium III (Coppermine)\n')).toBe(
-      'Pentium III (Coppermine) x 2',
-    );
+    expect(
+      parseHardware(
+        'processor\t: 0\nmodel name\t: Pentium III (Coppermine)\nprocessor\t: 1\nmodel name\t: Pentium III (Coppermine)\n',
+      ),
+    ).toBe('Pentium III (Coppermine) x 2');
     expect(parseHardware('')).toBe('unknown x 1');
   });
 
@@ -62,7 +86,11 @@ enp3s0:50 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0
     const disks =
       '   8  0 sda 10 0 100 5 20 0 200 5 0 5 5\n   8  1 sda1 10 0 100 5 20 0 200 5 0 5 5\n 259 0 nvme0n1 1 0 2 0 1 0 4 0\n   7 0 loop0 1 0 9 9 1 0 9 9\n';
     expect(parseDisks(disks)).toEqual({ read: 102 * 512, written: 204 * 512 });
-    expect(parsePressure('some avg10=30.63 avg60=18.00 avg300=8.69 total=4236550660\nfull avg10=0.00 avg60=0 avg300=0 total=0\n')).toBe(30.63);
+    expect(
+      parsePressure(
+        'some avg10=30.63 avg60=18.00 avg300=8.69 total=4236550660\nfull avg10=0.00 avg60=0 avg300=0 total=0\n',
+      ),
+    ).toBe(30.63);
     expect(parsePressure('')).toBe(0);
   });
 
@@ -83,7 +111,14 @@ describe('between two readings a second apart', () => {
   const memory = { total: 1000, free: 500, swapTotal: 0, swapFree: 0 };
   const nothing = { received: 0, sent: 0 };
   const look = (at: number, more: Partial<ProcReading>): ProcReading => ({
-    ...{ at, cpu: { busy: 0, total: 0, cpus: 2, running: 1 }, waited: 0, memory, network: nothing, disk: { read: 0, written: 0 } },
+    ...{
+      at,
+      cpu: { busy: 0, total: 0, cpus: 2, running: 1 },
+      waited: 0,
+      memory,
+      network: nothing,
+      disk: { read: 0, written: 0 },
+    },
     ...{ pressure: { cpu: 1, memory: 2, io: 3 }, own: { used: 0, waited: 0 }, ...more },
   });
   const busy = (ticks: number) => ({ busy: ticks, total: 200, cpus: 2, running: 4 });
@@ -92,15 +127,27 @@ describe('between two readings a second apart', () => {
     ['nobody ran', {}, 0],
     ['one process ran all the time', { cpu: busy(100) }, 1],
     ['two ran and three waited', { cpu: busy(200), waited: 3000 }, 5],
-    ['the kernel counts no waiting, and four are runnable, this one among them', { cpu: busy(200), waited: undefined }, 3],
-    ['the kernel counts no waiting, and nobody else is runnable now', { cpu: { ...busy(150), running: 1 }, waited: undefined }, 1.5],
+    [
+      'the kernel counts no waiting, and four are runnable, this one among them',
+      { cpu: busy(200), waited: undefined },
+      3,
+    ],
+    [
+      'the kernel counts no waiting, and nobody else is runnable now',
+      { cpu: { ...busy(150), running: 1 }, waited: undefined },
+      1.5,
+    ],
   ])('%s', (_what, more, wanted) => {
     expect(runnable(look(0, {}), look(1000, more))).toBe(wanted);
   });
 
   test('rates are in bytes per second, and a counter reset yields no rate', () => {
     const before = look(0, { network: { received: 500, sent: 9000 } });
-    const now = look(2000, { cpu: busy(50), network: { received: 2500, sent: 10 }, disk: { read: 1024, written: 512 } });
+    const now = look(2000, {
+      cpu: busy(50),
+      network: { received: 2500, sent: 10 },
+      disk: { read: 1024, written: 512 },
+    });
     expect(measure(before, now, 1, 5000)).toEqual({
       ...{ load: 100, utilization: 0.25, pressure: { cpu: 1, memory: 2, io: 3 }, memory: { ...memory, usable: 450 } },
       rates: { networkIn: 1000, networkOut: 0, diskRead: 512, diskWrite: 256 },
@@ -120,7 +167,13 @@ test('the values of this machine agree with those of Node.js', () => {
 });
 
 describe('the speed', () => {
-  const none: PersistentState = { incarnation: 1, speed: undefined, flags: noFlags, gateways: 0, discoveredId: undefined };
+  const none: PersistentState = {
+    incarnation: 1,
+    speed: undefined,
+    flags: noFlags,
+    gateways: 0,
+    discoveredId: undefined,
+  };
 
   async function speeds(measured: number[], kept: PersistentState['speed']): Promise<readonly (number | undefined)[]> {
     let state: PersistentState = { ...none, speed: kept };
@@ -148,8 +201,12 @@ describe('the speed', () => {
   });
 
   test('is kept across restarts, and can only rise', async () => {
-    expect(await speeds([302, 6600, 9000], { value: 8000, hardware: hardware(), set: false })).toEqual([8000, 9000, 9000]);
-    expect(await speeds([302, 6600, 9000], { value: 80_000, hardware: 'another', set: false })).toEqual([302, 9000, 9000]);
+    expect(await speeds([302, 6600, 9000], { value: 8000, hardware: hardware(), set: false })).toEqual([
+      8000, 9000, 9000,
+    ]);
+    expect(await speeds([302, 6600, 9000], { value: 80_000, hardware: 'another', set: false })).toEqual([
+      302, 9000, 9000,
+    ]);
   });
 
   test('is the one that an administrator has set, if any', async () => {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openrcState, type SystemState, parseUnitNames, watchSystem } from '../../../src/agent/machine/system.ts';
+import { openrcState, parseUnitNames, type SystemState, watchSystem } from '../../../src/agent/machine/system.ts';
 import { top } from '../../reference/logged.ts';
 import { fakeProgram } from '../../support/on-path.ts';
 
@@ -16,7 +16,9 @@ test('the first 16 valid unit names are taken from the first column', () => {
     'a b',
   ];
   expect(parseUnitNames(lines.join('\n'))).toEqual(['a', 'home.mount', 'srv-a\\x2db.mount']);
-  expect(parseUnitNames(Array.from({ length: 40 }, (_, at) => `u${at + 10}.service loaded`).join('\n'))).toHaveLength(16);
+  expect(parseUnitNames(Array.from({ length: 40 }, (_, at) => `u${at + 10}.service loaded`).join('\n'))).toHaveLength(
+    16,
+  );
 });
 
 test('failed units are queried and reported only for a degraded system', async () => {

@@ -19,7 +19,10 @@ function map(text: string) {
 
 describe('this machine', () => {
   test('is the node of the interface that --interface names', () => {
-    expect(identifySelf(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({ id: 4, address: '127.0.0.1' });
+    expect(identifySelf(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({
+      id: 4,
+      address: '127.0.0.1',
+    });
   });
 
   test('has no node on an interface without an address', () => {
@@ -29,11 +32,16 @@ describe('this machine', () => {
   });
 
   test('is the node of --address, even if the machine does not have that address', () => {
-    expect(identifySelf(map('4 192.0.2.4 1'), readSettings([...none, '--address', '192.0.2.4']), 'map')).toEqual({ id: 4, address: '192.0.2.4' });
+    expect(identifySelf(map('4 192.0.2.4 1'), readSettings([...none, '--address', '192.0.2.4']), 'map')).toEqual({
+      id: 4,
+      address: '192.0.2.4',
+    });
   });
 
   test('sends from an alias if the main address of its node is on another machine', () => {
-    expect(identifySelf(map('4 192.0.2.4 1\n4 127.0.0.1 ALIAS'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({ id: 4, address: '127.0.0.1' });
+    expect(
+      identifySelf(map('4 192.0.2.4 1\n4 127.0.0.1 ALIAS'), readSettings([...none, '--interface', 'lo']), 'map'),
+    ).toEqual({ id: 4, address: '127.0.0.1' });
   });
 
   test('is the node that its boot has named if the map has it, or else that of any of its addresses', () => {

@@ -39,7 +39,17 @@ describe('the pause after a failure', () => {
 
 describe('a reporter', () => {
   const report: AgentReport = {
-    ...{ name: 'n1', id: 1, incarnation: 1, stage: 'agent', system: 'starting', uptime: 1, load: 0, cpus: 1, memory: { total: 1, available: 1 } },
+    ...{
+      name: 'n1',
+      id: 1,
+      incarnation: 1,
+      stage: 'agent',
+      system: 'starting',
+      uptime: 1,
+      load: 0,
+      cpus: 1,
+      memory: { total: 1, available: 1 },
+    },
     ...{ counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 }, members: [], seen: [], version: '0.1.0' },
   };
 
@@ -76,7 +86,8 @@ describe('a reporter', () => {
     const server = createServer(() => {}).listen(0, '127.0.0.1');
     await once(server, 'listening');
     const events: string[] = [];
-    const log = (_level: string, _event: string, fields?: Readonly<Record<string, unknown>>) => events.push(String(fields?.['reason']));
+    const log = (_level: string, _event: string, fields?: Readonly<Record<string, unknown>>) =>
+      events.push(String(fields?.['reason']));
     const reporter = new Reporter({
       server: '127.0.0.1',
       port: (server.address() as AddressInfo).port,

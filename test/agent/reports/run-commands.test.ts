@@ -65,7 +65,16 @@ afterAll(async () => {
 function taker(log = vi.fn()) {
   const { port } = server.address() as AddressInfo;
   const keys = (): readonly [Buffer] => [farmKey];
-  return createCommandRunner({ server: '127.0.0.1', port, node: 3, incarnation: () => incarnation, keys, hpc: place, tools: join(place, 'farm-tools.mjs'), log });
+  return createCommandRunner({
+    server: '127.0.0.1',
+    port,
+    node: 3,
+    incarnation: () => incarnation,
+    keys,
+    hpc: place,
+    tools: join(place, 'farm-tools.mjs'),
+    log,
+  });
 }
 
 describe('a command', () => {
@@ -79,7 +88,11 @@ describe('a command', () => {
     take(body);
     expect(await whois).toMatchObject({ kind: 'done', status: 0, out: 'This is openMosix #3, n3 at 10.11.0.13\n' });
     expect(await stay).toMatchObject({ kind: 'done', status: 0 });
-    expect(await bad).toMatchObject({ kind: 'done', status: 2, complaint: expect.stringContaining('"dance" is no command of mosctl') });
+    expect(await bad).toMatchObject({
+      kind: 'done',
+      status: 2,
+      complaint: expect.stringContaining('"dance" is no command of mosctl'),
+    });
     expect(readFileSync(join(place, 'admin/stay'), 'utf8')).toBe('1\n');
     expect(posts).toBe(1);
     expect(orders.body(3, incarnation)).toBeUndefined();

@@ -3,14 +3,15 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { nextIncarnation, openState, parseState } from '../../../src/agent/settings/persistent-state.ts';
 import { readNodeConfig } from '../../../src/agent/settings/openmosix-config.ts';
+import { nextIncarnation, openState, parseState } from '../../../src/agent/settings/persistent-state.ts';
 import { noFlags } from '../../../src/cluster/entry.ts';
 
 let directory: string;
 const said: string[] = [];
 const log = (_level: string, event: string) => void said.push(event);
-const open = (config: Readonly<Record<string, string>> = {}) => openState(directory, readNodeConfig(new Map(Object.entries(config))).configured, log);
+const open = (config: Readonly<Record<string, string>> = {}) =>
+  openState(directory, readNodeConfig(new Map(Object.entries(config))).configured, log);
 /** Waits until the file has the state. */
 const kept = async (opening: ReturnType<typeof open>) => {
   const state = await opening;
@@ -32,7 +33,12 @@ describe('the state of the agent', () => {
     first.set({ discoveredId: 77 });
     await first.settled(1000);
     const second = await open({ MOSGATES: '1' });
-    expect(second.get()).toMatchObject({ speed, flags: { stay: true, block: true, quiet: false }, gateways: 2, discoveredId: 77 });
+    expect(second.get()).toMatchObject({
+      speed,
+      flags: { stay: true, block: true, quiet: false },
+      gateways: 2,
+      discoveredId: 77,
+    });
     expect(second.get().incarnation).toBeGreaterThan(first.get().incarnation);
     await second.settled(1000);
     expect(said).toEqual([]);
@@ -40,7 +46,11 @@ describe('the state of the agent', () => {
 
   test('is initialised from openmosix.config', async () => {
     const state = await kept(open({ MIGRATE: 'no', BLOCK: 'yes', MFS: 'yes', NODESPEED: '7000', MOSGATES: '1' }));
-    expect(state.get()).toMatchObject({ flags: { stay: true, block: true, nomfs: false }, gateways: 1, speed: { value: 7000, set: true } });
+    expect(state.get()).toMatchObject({
+      flags: { stay: true, block: true, nomfs: false },
+      gateways: 1,
+      speed: { value: 7000, set: true },
+    });
     expect(readNodeConfig(new Map([['MYOMID', '5']])).id).toBe(5);
     expect(() => readNodeConfig(new Map([['NODESPEED', 'fast']]))).toThrow('NODESPEED is "fast"');
   });
@@ -50,13 +60,24 @@ describe('the state of the agent', () => {
     first.set({ flags: { ...first.get().flags, stay: false, lstay: true }, gateways: 2 });
     await first.settled(1000);
     const second = await kept(open({ MIGRATE: 'no', BLOCK: 'yes', NODESPEED: '9000' }));
-    expect(second.get()).toMatchObject({ flags: { stay: false, lstay: true, block: true }, gateways: 2, speed: { value: 9000 } });
+    expect(second.get()).toMatchObject({
+      flags: { stay: false, lstay: true, block: true },
+      gateways: 2,
+      speed: { value: 9000 },
+    });
     const third = await kept(open({ MOSGATES: '1' }));
-    expect(third.get()).toMatchObject({ flags: { stay: false, lstay: true, block: false }, gateways: 1, speed: undefined });
+    expect(third.get()).toMatchObject({
+      flags: { stay: false, lstay: true, block: false },
+      gateways: 1,
+      speed: undefined,
+    });
   });
 
   test('is read if an old agent has written it without the values of openmosix.config, which count then', async () => {
-    writeFileSync(join(directory, 'state.json'), JSON.stringify({ incarnation: 5, flags: { lstay: true }, gateways: 2 }));
+    writeFileSync(
+      join(directory, 'state.json'),
+      JSON.stringify({ incarnation: 5, flags: { lstay: true }, gateways: 2 }),
+    );
     const state = await kept(open({ BLOCK: 'yes' }));
     expect(state.get()).toMatchObject({ flags: { lstay: true, block: true }, gateways: 2 });
     expect(said).toEqual([]);

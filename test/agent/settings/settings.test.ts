@@ -24,7 +24,10 @@ describe('boot.env', () => {
 
 describe('the settings', () => {
   const path = join(directory, 'boot.env');
-  writeFileSync(path, 'FARM_SERVER=10.11.0.1:8080\nFARM_INTERFACE=eth0\nFARM_MAC=52:54:00:00:00:01\nFARM_ADDRESS=10.11.0.7\nFARM_DOMAIN=\n');
+  writeFileSync(
+    path,
+    'FARM_SERVER=10.11.0.1:8080\nFARM_INTERFACE=eth0\nFARM_MAC=52:54:00:00:00:01\nFARM_ADDRESS=10.11.0.7\nFARM_DOMAIN=\n',
+  );
 
   test('come from the boot where no option says otherwise', () => {
     expect(readSettings(['--boot-env', path])).toMatchObject({
@@ -54,6 +57,8 @@ describe('the settings', () => {
   });
 
   test('need a server from somewhere', () => {
-    expect(() => readSettings(['--boot-env', join(directory, 'none')])).toThrow(expect.objectContaining({ code: 'agent.settings' }));
+    expect(() => readSettings(['--boot-env', join(directory, 'none')])).toThrow(
+      expect.objectContaining({ code: 'agent.settings' }),
+    );
   });
 });

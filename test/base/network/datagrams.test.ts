@@ -30,9 +30,14 @@ test('a non-local address is reported', async () => {
   await expect(openUdp({ address: ipv4('192.0.2.1'), port: 0 })).rejects.toMatchObject({ code: 'address.absent' });
 });
 
-test.each(['farm-no-such0', '', 'a name too long for Linux', 'eth0\0', 'a b'])('interface %j does not exist', async (name) => {
-  await expect(openUdp({ address: loopback, port: 0, interface: name })).rejects.toMatchObject({ code: 'interface.absent' });
-});
+test.each(['farm-no-such0', '', 'a name too long for Linux', 'eth0\0', 'a b'])(
+  'interface %j does not exist',
+  async (name) => {
+    await expect(openUdp({ address: loopback, port: 0, interface: name })).rejects.toMatchObject({
+      code: 'interface.absent',
+    });
+  },
+);
 
 test('broadcasts are refused by the kernel unless they were asked for', async () => {
   const socket = await openUdp({ address: loopback, port: 0 });

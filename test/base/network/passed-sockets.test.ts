@@ -3,17 +3,27 @@ import { endianness } from 'node:os';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ipv4, ipv4Any } from '../../../src/base/addresses.ts';
-import { boundSockets, registerPassedSockets, passedSockets, claimPassedSocket, unclaimedSockets } from '../../../src/base/network/passed-sockets.ts';
+import {
+  boundSockets,
+  claimPassedSocket,
+  passedSockets,
+  registerPassedSockets,
+  unclaimedSockets,
+} from '../../../src/base/network/passed-sockets.ts';
 
 afterEach(() => registerPassedSockets([]));
 
-const head = '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops\n';
+const head =
+  '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops\n';
 const row = (local: string, inode: number): string =>
   `  126: ${local} 00000000:0000 07 00000000:00000000 00:00000000 00000000     0        0 ${inode} 2 0000000000000000 0\n`;
 
 describe.runIf(endianness() === 'LE')('the tables of /proc/net', () => {
   it('show the address and port of each socket', () => {
-    const tables = { udp: head + row('00000000:0043', 17) + row('01000B0A:0045', 18), tcp: head + row('01000B0A:0050', 19) };
+    const tables = {
+      udp: head + row('00000000:0043', 17) + row('01000B0A:0045', 18),
+      tcp: head + row('01000B0A:0050', 19),
+    };
     expect([...boundSockets((transport) => tables[transport])]).toEqual([
       ['19', { transport: 'tcp', address: '10.11.0.1', port: 80 }],
       ['17', { transport: 'udp', address: '0.0.0.0', port: 67 }],
@@ -49,7 +59,9 @@ describe('the environment from systemd', () => {
     ['more than there can be', { LISTEN_FDS: '100000' }],
     ['descriptors that are not there', { LISTEN_FDS: '256' }],
   ])('%s is refused', (_what, environment) => {
-    expect(() => passedSockets({ LISTEN_PID: '7', ...environment }, 7)).toThrow(expect.objectContaining({ code: 'sockets.passed' }));
+    expect(() => passedSockets({ LISTEN_PID: '7', ...environment }, 7)).toThrow(
+      expect.objectContaining({ code: 'sockets.passed' }),
+    );
   });
 });
 

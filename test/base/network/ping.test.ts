@@ -12,7 +12,10 @@ describe('ARP', () => {
   });
 
   // Reply of Linux 6.1 to such a probe over veth, with an Ethernet's padding behind it.
-  const reply = Buffer.from(`02000a0b0001525400fa00010806${'0001080006040002'}525400fa00010a0b000702000a0b000100000000${'00'.repeat(18)}`, 'hex');
+  const reply = Buffer.from(
+    `02000a0b0001525400fa00010806${'0001080006040002'}525400fa00010a0b000702000a0b000100000000${'00'.repeat(18)}`,
+    'hex',
+  );
 
   it('returns the sender of an answer', () => {
     expect(arpSender(reply)).toEqual({ address: '10.11.0.7', mac: '52:54:00:fa:00:01' });
@@ -38,7 +41,11 @@ describe('a probe', () => {
   const address = ipv4('10.11.0.7');
 
   /** Asks for one address; `sent` grows with every datagram. */
-  function asked(send: () => boolean = () => true): { readonly askings: PendingProbes; readonly sent: string[]; readonly verdicts: ProbeVerdict[] } {
+  function asked(send: () => boolean = () => true): {
+    readonly askings: PendingProbes;
+    readonly sent: string[];
+    readonly verdicts: ProbeVerdict[];
+  } {
     const sent: string[] = [];
     const verdicts: ProbeVerdict[] = [];
     const askings = new PendingProbes((to) => {

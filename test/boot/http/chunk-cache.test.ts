@@ -4,7 +4,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { type OpenedFile, ChunkCache, chunkBytes } from '../../../src/boot/http/chunk-cache.ts';
+import { ChunkCache, chunkBytes, type OpenedFile } from '../../../src/boot/http/chunk-cache.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-pieces-'));
 const handles: FileHandle[] = [];
@@ -43,7 +43,12 @@ describe('the chunks of a file', () => {
     const pieces = new ChunkCache(later);
     const first = await file('shared', content);
     const second = await opened('shared');
-    const all = await Promise.all([pieces.get(first, 0), pieces.get(second, 0), pieces.get(second, 1), pieces.get(first, 1)]);
+    const all = await Promise.all([
+      pieces.get(first, 0),
+      pieces.get(second, 0),
+      pieces.get(second, 1),
+      pieces.get(first, 1),
+    ]);
     expect(Buffer.concat([all[0], all[2]]).equals(content)).toBe(true);
     expect([all[1] === all[0], all[3] === all[2], first.reads, second.reads]).toEqual([true, true, [0], [chunkBytes]]);
     expect(pieces.size).toBe(content.length);
@@ -76,7 +81,11 @@ describe('the chunks of a file', () => {
 
   it('are evicted in LRU order at the memory limit', async () => {
     const pieces = new ChunkCache(later, { kept: 25 });
-    const [a, b, c] = [await file('a', Buffer.alloc(10)), await file('b', Buffer.alloc(10)), await file('c', Buffer.alloc(10))];
+    const [a, b, c] = [
+      await file('a', Buffer.alloc(10)),
+      await file('b', Buffer.alloc(10)),
+      await file('c', Buffer.alloc(10)),
+    ];
     for (const one of [a, b, a, c, a, b]) await pieces.get(one, 0);
     expect([a.reads.length, b.reads.length, c.reads.length, pieces.size]).toEqual([1, 2, 1, 20]);
   });
@@ -101,7 +110,9 @@ describe('the chunks of a file', () => {
     const pieces = new ChunkCache(later, { reads: 2 });
     let under = 0;
     let most = 0;
-    const files = await Promise.all(Array.from({ length: 8 }, (_, number) => file(`many${number}`, Buffer.from([number]))));
+    const files = await Promise.all(
+      Array.from({ length: 8 }, (_, number) => file(`many${number}`, Buffer.from([number]))),
+    );
     for (const { handle } of files) {
       const read = handle.read.bind(handle);
       Object.assign(handle, {

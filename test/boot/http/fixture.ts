@@ -66,6 +66,8 @@ export async function startEnvironment(options: Partial<HttpServerOptions>): Pro
 
 /** Returns the head of a request with `Connection: close`. */
 export function head(method: string, path: string, headers: Readonly<Record<string, string | number>> = {}): string {
-  const lines = Object.entries({ Host: 'x', Connection: 'close', ...headers }).map(([name, value]) => `${name}: ${value}\r\n`);
+  const lines = Object.entries({ Host: 'x', Connection: 'close', ...headers }).map(
+    ([name, value]) => `${name}: ${value}\r\n`,
+  );
   return `${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`;
 }

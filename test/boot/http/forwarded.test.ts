@@ -2,7 +2,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { originOf, proxySecret } from '../../../src/boot/http/forwarded.ts';
 import type { HttpRequest } from '../../../src/boot/http/server.ts';
-import { head, startEnvironment, type Environment } from './fixture.ts';
+import { type Environment, head, startEnvironment } from './fixture.ts';
 
 const secret = proxySecret(Buffer.alloc(32, 7));
 const said = { 'x-farm-proxy': secret, 'x-forwarded-for': '10.11.0.7' };
@@ -11,11 +11,41 @@ it.each([
   ['the proxy', '127.0.0.1', said, secret, { kind: 'forwarded', client: '10.11.0.7' }],
   ['the proxy on a dual-stack socket', '::ffff:127.0.0.1', said, secret, { kind: 'forwarded', client: '10.11.0.7' }],
   ['a stranger who knows the secret', '10.11.0.66', said, secret, { kind: 'peer', client: '10.11.0.66' }],
-  ['a program of this machine without the secret', '127.0.0.1', { 'x-forwarded-for': '10.11.0.7' }, secret, { kind: 'peer', client: '127.0.0.1' }],
-  ['one that guesses it', '127.0.0.1', { ...said, 'x-farm-proxy': `${secret.slice(1)}0` }, secret, { kind: 'peer', client: '127.0.0.1' }],
-  ['one that guesses it too short', '127.0.0.1', { ...said, 'x-farm-proxy': '' }, secret, { kind: 'peer', client: '127.0.0.1' }],
-  ['one that knows nothing, where no proxy is believed', '127.0.0.1', said, undefined, { kind: 'peer', client: '127.0.0.1' }],
-  ['a proxy that adds to a list', '127.0.0.1', { ...said, 'x-forwarded-for': '10.11.0.7, 10.11.0.8' }, secret, { kind: 'unnamed' }],
+  [
+    'a program of this machine without the secret',
+    '127.0.0.1',
+    { 'x-forwarded-for': '10.11.0.7' },
+    secret,
+    { kind: 'peer', client: '127.0.0.1' },
+  ],
+  [
+    'one that guesses it',
+    '127.0.0.1',
+    { ...said, 'x-farm-proxy': `${secret.slice(1)}0` },
+    secret,
+    { kind: 'peer', client: '127.0.0.1' },
+  ],
+  [
+    'one that guesses it too short',
+    '127.0.0.1',
+    { ...said, 'x-farm-proxy': '' },
+    secret,
+    { kind: 'peer', client: '127.0.0.1' },
+  ],
+  [
+    'one that knows nothing, where no proxy is believed',
+    '127.0.0.1',
+    said,
+    undefined,
+    { kind: 'peer', client: '127.0.0.1' },
+  ],
+  [
+    'a proxy that adds to a list',
+    '127.0.0.1',
+    { ...said, 'x-forwarded-for': '10.11.0.7, 10.11.0.8' },
+    secret,
+    { kind: 'unnamed' },
+  ],
   ['a proxy that says nothing', '127.0.0.1', { 'x-farm-proxy': secret }, secret, { kind: 'unnamed' }],
   ['a node', '10.11.0.7', {}, secret, { kind: 'peer', client: '10.11.0.7' }],
   ['a unix socket', undefined, said, secret, { kind: 'peer', client: undefined }],
@@ -42,6 +72,8 @@ it('a forwarded request is logged and served as the node’s, never as a local o
   expect(await environment.logged('http.done')).toMatchObject({ client: '10.11.0.7' });
   await environment.raw(head('GET', '/', { 'X-Forwarded-For': '10.11.0.7' }));
   expect(seen.map(({ client }) => client)).toEqual(['10.11.0.7', '127.0.0.1']);
-  expect(await environment.raw(head('GET', '/', { 'X-Farm-Proxy': secret, 'X-Forwarded-For': 'unix:' }))).toMatch(/^HTTP\/1.1 400 /);
+  expect(await environment.raw(head('GET', '/', { 'X-Farm-Proxy': secret, 'X-Forwarded-For': 'unix:' }))).toMatch(
+    /^HTTP\/1.1 400 /,
+  );
   expect(seen.length).toBe(2);
 });

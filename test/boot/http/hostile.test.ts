@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { assertInTime } from '../../support/fuzz.ts';
-import { head, startEnvironment, type Environment } from './fixture.ts';
+import { type Environment, head, startEnvironment } from './fixture.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-hostile-'));
 writeFileSync(join(place, 'big'), Buffer.alloc(30_000_000));
@@ -80,7 +80,9 @@ describe('a pipeline', () => {
         return files({ path });
       },
     });
-    const got = await environment.raw(`${head('PUT', '/x', { 'Content-Length': 0 }).replace('close', 'keep-alive')}${head('GET', '/big')}`);
+    const got = await environment.raw(
+      `${head('PUT', '/x', { 'Content-Length': 0 }).replace('close', 'keep-alive')}${head('GET', '/big')}`,
+    );
     await environment.logged('http.done');
     await new Promise((resolve) => setImmediate(resolve));
     expect(got).toMatch(/^HTTP\/1.1 403 /);
@@ -102,9 +104,16 @@ describe('a pipeline', () => {
   });
 
   it('keeps a body apart from the request behind it', async () => {
-    environment = await startEnvironment({ routes: async ({ method, path, body }) => ({ kind: 'text', text: `${method} ${path} ${body ?? ''}\n` }) });
-    const post = 'POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 27\r\n\r\nGET /evil HTTP/1.1\r\nHost: x\r\n'.slice(0, -1);
-    const got = await environment.raw(`${post.slice(0, post.indexOf('GET'))}${'GET /evil HTTP/1.1\r\nHost: x\r\n'.slice(0, 27)}${head('GET', '/b')}`);
+    environment = await startEnvironment({
+      routes: async ({ method, path, body }) => ({ kind: 'text', text: `${method} ${path} ${body ?? ''}\n` }),
+    });
+    const post = 'POST /a HTTP/1.1\r\nHost: x\r\nContent-Length: 27\r\n\r\nGET /evil HTTP/1.1\r\nHost: x\r\n'.slice(
+      0,
+      -1,
+    );
+    const got = await environment.raw(
+      `${post.slice(0, post.indexOf('GET'))}${'GET /evil HTTP/1.1\r\nHost: x\r\n'.slice(0, 27)}${head('GET', '/b')}`,
+    );
     expect(got.match(/^(GET|POST) \/.*$/gm)?.map((line) => line.slice(0, 8).trim())).toEqual(['POST /a', 'GET /b']);
   });
 });
@@ -115,7 +124,8 @@ describe('unknown machines', () => {
     const now = Date.now();
     environment = await startEnvironment({ clock: { now: () => now }, isNode: () => isNode });
     const many = async () => {
-      for (let round = 0; round < 10; round += 1) await environment?.raw(`${'GET /x HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(19)}${head('GET', '/y')}`);
+      for (let round = 0; round < 10; round += 1)
+        await environment?.raw(`${'GET /x HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(19)}${head('GET', '/y')}`);
     };
     await many();
     const strange = environment.events.length;
@@ -129,7 +139,8 @@ describe('unknown machines', () => {
 
 it('no request stops the server: each is answered or its connection closed', async () => {
   environment = await startEnvironment({
-    routes: async ({ path, query, body }) => (path === '/big' ? files({ path }) : { kind: 'json', value: [path, query.size, body?.length] }),
+    routes: async ({ path, query, body }) =>
+      path === '/big' ? files({ path }) : { kind: 'json', value: [path, query.size, body?.length] },
     limits: { head: 100, request: 100, keepAlive: 20 },
   });
   const { raw } = environment;
@@ -144,9 +155,16 @@ it('no request stops the server: each is answered or its connection closed', asy
   ];
   const mutation = fc.record({
     seed: fc.constantFrom(...seeds),
-    cuts: fc.array(fc.record({ at: fc.double({ min: 0, max: 1, noNaN: true }), drop: fc.nat(8), put: fc.string({ unit: 'binary', maxLength: 6 }) }), {
-      maxLength: 4,
-    }),
+    cuts: fc.array(
+      fc.record({
+        at: fc.double({ min: 0, max: 1, noNaN: true }),
+        drop: fc.nat(8),
+        put: fc.string({ unit: 'binary', maxLength: 6 }),
+      }),
+      {
+        maxLength: 4,
+      },
+    ),
   });
   await assertInTime(
     fc.asyncProperty(mutation, async ({ seed, cuts }) => {

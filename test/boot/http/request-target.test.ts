@@ -29,9 +29,12 @@ describe('a request target', () => {
     expect(requestTarget(url)?.path).toBe(path);
   });
 
-  it.each([['*'], [''], ['boot'], ['/..'], ['/a/../../etc'], ['/%2e%2e/etc'], ['/a%00b'], ['/%ff'], ['ftp://x/y']])('%j is invalid', (url) => {
-    expect(requestTarget(url)).toBeUndefined();
-  });
+  it.each([['*'], [''], ['boot'], ['/..'], ['/a/../../etc'], ['/%2e%2e/etc'], ['/a%00b'], ['/%ff'], ['ftp://x/y']])(
+    '%j is invalid',
+    (url) => {
+      expect(requestTarget(url)).toBeUndefined();
+    },
+  );
 
   it('keeps the query', () => {
     expect(requestTarget('/plan?mac=52%3A54&x=a+b&x=c?d')?.query.getAll('x')).toEqual(['a b', 'c?d']);

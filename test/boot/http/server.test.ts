@@ -74,16 +74,29 @@ interface Reply {
   readonly port: number | undefined;
 }
 
-function ask(path: string, options: { method?: string; headers?: Record<string, string>; body?: Buffer | string; socketPath?: string } = {}): Promise<Reply> {
+function ask(
+  path: string,
+  options: { method?: string; headers?: Record<string, string>; body?: Buffer | string; socketPath?: string } = {},
+): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const { body, socketPath, ...rest } = options;
-    const outgoing = request({ ...(socketPath === undefined ? { host: '127.0.0.1', port, agent } : { socketPath }), path, ...rest }, (response) => {
-      const localPort = response.socket.localPort;
-      const pieces: Buffer[] = [];
-      response.on('data', (piece: Buffer) => pieces.push(piece));
-      response.on('end', () => resolve({ status: response.statusCode, headers: response.headers, body: Buffer.concat(pieces), port: localPort }));
-      response.on('error', reject);
-    });
+    const outgoing = request(
+      { ...(socketPath === undefined ? { host: '127.0.0.1', port, agent } : { socketPath }), path, ...rest },
+      (response) => {
+        const localPort = response.socket.localPort;
+        const pieces: Buffer[] = [];
+        response.on('data', (piece: Buffer) => pieces.push(piece));
+        response.on('end', () =>
+          resolve({
+            status: response.statusCode,
+            headers: response.headers,
+            body: Buffer.concat(pieces),
+            port: localPort,
+          }),
+        );
+        response.on('error', reject);
+      },
+    );
     outgoing.on('error', reject);
     outgoing.end(body);
   });
@@ -135,7 +148,11 @@ describe('a file over HTTP', () => {
   it('supports ranges', async () => {
     await serve(files);
     const { status, headers, body } = await ask('/big.bin', { headers: { Range: 'bytes=1000000-2000000' } });
-    expect([status, headers['content-range'], headers['content-length']]).toEqual([206, `bytes 1000000-2000000/${big.length}`, '1000001']);
+    expect([status, headers['content-range'], headers['content-length']]).toEqual([
+      206,
+      `bytes 1000000-2000000/${big.length}`,
+      '1000001',
+    ]);
     expect(body.equals(big.subarray(1_000_000, 2_000_001))).toBe(true);
   });
 
@@ -193,7 +210,13 @@ describe('a file over HTTP', () => {
 describe('an HTTP response', () => {
   it.each([
     ['text', { kind: 'text', text: '#!ipxe\n' }, 200, 'text/plain; charset=utf-8', '#!ipxe\n'],
-    ['text with a type and a status', { kind: 'text', text: '<p>', type: 'text/html', status: 503 }, 503, 'text/html', '<p>'],
+    [
+      'text with a type and a status',
+      { kind: 'text', text: '<p>', type: 'text/html', status: 503 },
+      503,
+      'text/html',
+      '<p>',
+    ],
     ['JSON', { kind: 'json', value: { a: [1] } }, 200, 'application/json', '{"a":[1]}\n'],
     ['bytes', { kind: 'bytes', bytes: Buffer.from('PK'), type: 'application/x-cpio' }, 200, 'application/x-cpio', 'PK'],
     ['no bytes', { kind: 'bytes', bytes: Buffer.alloc(0), type: 'a/b' }, 200, 'a/b', ''],
@@ -207,14 +230,18 @@ describe('an HTTP response', () => {
   ] as const)('can be %s', async (_, answer, status, type, content) => {
     await serve(async () => answer);
     const reply = await ask('/');
-    expect([reply.status, reply.headers['content-type'], reply.headers['content-length'], reply.body.toString()]).toEqual([
-      status,
-      type,
-      String(Buffer.byteLength(content)),
-      content,
-    ]);
+    expect([
+      reply.status,
+      reply.headers['content-type'],
+      reply.headers['content-length'],
+      reply.body.toString(),
+    ]).toEqual([status, type, String(Buffer.byteLength(content)), content]);
     const head = await ask('/', { method: 'HEAD' });
-    expect([head.status, head.headers['content-length'], head.body.length]).toEqual([status, String(Buffer.byteLength(content)), 0]);
+    expect([head.status, head.headers['content-length'], head.body.length]).toEqual([
+      status,
+      String(Buffer.byteLength(content)),
+      0,
+    ]);
   });
 
   it('from a buffer also has ranges and an ETag', async () => {
@@ -236,7 +263,10 @@ describe('an HTTP response', () => {
     });
     const { status, body } = await ask('/bad');
     expect([status, body.toString()]).toEqual([500, 'The server could not answer this; see its log\n']);
-    expect(await logged('http.failed')).toMatchObject({ reason: 'a bug', stack: expect.stringContaining('Error: a bug') });
+    expect(await logged('http.failed')).toMatchObject({
+      reason: 'a bug',
+      stack: expect.stringContaining('Error: a bug'),
+    });
     expect((await ask('/')).body.toString()).toBe('fine');
   });
 });
@@ -286,7 +316,9 @@ describe('a request over HTTP', () => {
 
   it('may be followed by others before it is answered (pipelining)', async () => {
     await serve(async ({ path }) => ({ kind: 'text', text: path }));
-    const got = await raw('GET /1 HTTP/1.1\r\nHost: x\r\n\r\nGET /2 HTTP/1.1\r\nHost: x\r\n\r\nGET /3 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n');
+    const got = await raw(
+      'GET /1 HTTP/1.1\r\nHost: x\r\n\r\nGET /2 HTTP/1.1\r\nHost: x\r\n\r\nGET /3 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n',
+    );
     expect(got.match(/^\/\d/gm)).toEqual(['/1', '/2', '/3']);
   });
 
@@ -406,7 +438,10 @@ describe('the HTTP server', () => {
     const address = other.address();
     const taken = typeof address === 'object' && address !== null ? address.port : 0;
     const options = { address: local, port: taken, routes: files, log: () => {}, clock: systemClock };
-    await expect(startHttpServer(options)).rejects.toMatchObject({ code: 'port.taken', hint: expect.stringContaining('ss -ltnp') });
+    await expect(startHttpServer(options)).rejects.toMatchObject({
+      code: 'port.taken',
+      hint: expect.stringContaining('ss -ltnp'),
+    });
     other.close();
   });
 
@@ -435,7 +470,12 @@ describe('the HTTP server', () => {
     const script = `require('node:net').createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, 'SIGKILL'))`;
     expect(() => execFileSync(process.execPath, ['-e', script], { stdio: 'ignore' })).toThrow();
     expect(statSync(socketPath).isSocket()).toBe(true);
-    service = await startHttpServer({ socketPath, routes: async () => ({ kind: 'text', text: 'up' }), log: () => {}, clock: systemClock });
+    service = await startHttpServer({
+      socketPath,
+      routes: async () => ({ kind: 'text', text: 'up' }),
+      log: () => {},
+      clock: systemClock,
+    });
     expect((await ask('/', { socketPath })).body.toString()).toBe('up');
     const inTheWay = { socketPath: join(place, 'secret'), routes: files, log: () => {}, clock: systemClock };
     await expect(startHttpServer(inTheWay)).rejects.toMatchObject({ code: 'port.taken' });

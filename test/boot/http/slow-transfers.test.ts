@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { isTooSlow } from '../../../src/boot/http/slow-transfers.ts';
-import { head, startEnvironment, type Environment } from './fixture.ts';
+import { type Environment, head, startEnvironment } from './fixture.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-pace-'));
 writeFileSync(join(place, 'huge'), Buffer.alloc(50_000_000));
@@ -24,7 +24,10 @@ it.each([
 });
 
 it('a client that takes a few bytes now and then is cut off, though it is never idle', async () => {
-  environment = await startEnvironment({ routes: async ({ path }) => ({ kind: 'file', directory: place, path }), limits: { progressCheckIntervalMs: 150 } });
+  environment = await startEnvironment({
+    routes: async ({ path }) => ({ kind: 'file', directory: place, path }),
+    limits: { progressCheckIntervalMs: 150 },
+  });
   const socket = connect({ port: environment.port, host: '127.0.0.1' });
   socket.on('error', () => {});
   socket.write(head('GET', '/huge'));
@@ -37,10 +40,18 @@ it('a client that takes a few bytes now and then is cut off, though it is never 
 });
 
 it('an upload that stops coming is cut off and leaves nothing', async () => {
-  environment = await startEnvironment({ upload: () => ({ directory: join(place, 'up'), limit: 1_000_000 }), limits: { progressCheckIntervalMs: 100 } });
+  environment = await startEnvironment({
+    upload: () => ({ directory: join(place, 'up'), limit: 1_000_000 }),
+    limits: { progressCheckIntervalMs: 100 },
+  });
   const got = await environment.raw(`${head('PUT', '/uploads/dump', { 'Content-Length': 1000 })}abc`);
   expect(got).toBe('');
-  expect(await environment.logged('http.done')).toMatchObject({ method: 'PUT', status: undefined, aborted: true, reason: 'too slow' });
+  expect(await environment.logged('http.done')).toMatchObject({
+    method: 'PUT',
+    status: undefined,
+    aborted: true,
+    reason: 'too slow',
+  });
 });
 
 it('a report whose body does not come in time is refused', async () => {

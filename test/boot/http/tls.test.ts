@@ -7,9 +7,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { validityWarning, readTls } from '../../../src/boot/http/certificate.ts';
-import { expiredCertificate, lockedKey, otherKey, renewedCertificate, serverCertificate, serverKey } from './certificates.ts';
-import { startEnvironment, type Environment } from './fixture.ts';
+import { readTls, validityWarning } from '../../../src/boot/http/certificate.ts';
+import {
+  expiredCertificate,
+  lockedKey,
+  otherKey,
+  renewedCertificate,
+  serverCertificate,
+  serverKey,
+} from './certificates.ts';
+import { type Environment, startEnvironment } from './fixture.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-tls-'));
 const file = (name: string, text: string) => {
@@ -32,7 +39,10 @@ function ask(port: number, ca: string): Promise<{ readonly subject: string; read
   return new Promise((resolve, reject) => {
     const outgoing = request({ host: '127.0.0.1', port, ca, servername: 'farm.lan', agent: false }, (response) => {
       const { socket } = response;
-      const subject = 'getPeerCertificate' in socket && typeof socket.getPeerCertificate === 'function' ? socket.getPeerCertificate().subject.CN : '';
+      const subject =
+        'getPeerCertificate' in socket && typeof socket.getPeerCertificate === 'function'
+          ? socket.getPeerCertificate().subject.CN
+          : '';
       let body = '';
       response.on('data', (piece) => {
         body += piece;
@@ -48,28 +58,74 @@ describe('a certificate and its key', () => {
   it('are read from files or given as text', () => {
     const fromFiles = readTls({ certificate: file('a.pem', serverCertificate), key: file('a.key', serverKey) });
     expect(fromFiles).toEqual(readTls(good));
-    expect(fromFiles).toMatchObject({ subject: 'CN=farm.lan', validFrom: Date.UTC(2020, 0, 1), validTo: Date.UTC(2120, 0, 1) });
+    expect(fromFiles).toMatchObject({
+      subject: 'CN=farm.lan',
+      validFrom: Date.UTC(2020, 0, 1),
+      validTo: Date.UTC(2120, 0, 1),
+    });
   });
 
   it.each([
-    ['a certificate that is not there', { ...good, certificate: '/nowhere/server.pem' }, 'tls.absent', '/nowhere/server.pem is not there'],
-    ['a key that is not there', { ...good, key: '/nowhere/server.key' }, 'tls.absent', 'the TLS key /nowhere/server.key'],
+    [
+      'a certificate that is not there',
+      { ...good, certificate: '/nowhere/server.pem' },
+      'tls.absent',
+      '/nowhere/server.pem is not there',
+    ],
+    [
+      'a key that is not there',
+      { ...good, key: '/nowhere/server.key' },
+      'tls.absent',
+      'the TLS key /nowhere/server.key',
+    ],
     ['a directory', { ...good, key: place }, 'tls.unreadable', 'EISDIR'],
-    ['what is no certificate', { ...good, certificate: file('text', 'hello') }, 'tls.certificate', 'is no certificate in PEM'],
-    ['a certificate cut short', { ...good, certificate: file('cut', serverCertificate.slice(0, 200)) }, 'tls.certificate', 'is no certificate in PEM'],
-    ['a chain with an issuer cut short', { ...good, certificate: file('chain', cutChain) }, 'tls.certificate', 'chain cannot be served'],
-    ['files the wrong way round', { certificate: file('k', serverKey), key: file('c', serverCertificate) }, 'tls.certificate', 'is no certificate'],
+    [
+      'what is no certificate',
+      { ...good, certificate: file('text', 'hello') },
+      'tls.certificate',
+      'is no certificate in PEM',
+    ],
+    [
+      'a certificate cut short',
+      { ...good, certificate: file('cut', serverCertificate.slice(0, 200)) },
+      'tls.certificate',
+      'is no certificate in PEM',
+    ],
+    [
+      'a chain with an issuer cut short',
+      { ...good, certificate: file('chain', cutChain) },
+      'tls.certificate',
+      'chain cannot be served',
+    ],
+    [
+      'files the wrong way round',
+      { certificate: file('k', serverKey), key: file('c', serverCertificate) },
+      'tls.certificate',
+      'is no certificate',
+    ],
     ['what is no key', { ...good, key: file('nokey', serverCertificate) }, 'tls.key', 'is no private key in PEM'],
     ['a key with a passphrase', { ...good, key: file('locked', lockedKey) }, 'tls.key', 'has a passphrase'],
-    ['the key of another certificate', { ...good, key: file('other', otherKey) }, 'tls.mismatch', 'does not belong to the certificate'],
+    [
+      'the key of another certificate',
+      { ...good, key: file('other', otherKey) },
+      'tls.mismatch',
+      'does not belong to the certificate',
+    ],
   ])('are rejected with a message for %s', (_, files, code, text) => {
-    expect(() => readTls(files)).toThrow(expect.objectContaining({ code, message: expect.stringContaining(text), hint: expect.any(String) }));
+    expect(() => readTls(files)).toThrow(
+      expect.objectContaining({ code, message: expect.stringContaining(text), hint: expect.any(String) }),
+    );
   });
 
   it.each([
     ['good', serverCertificate, Date.UTC(2026, 0, 1), undefined],
     ['expired', expiredCertificate, Date.UTC(2026, 0, 1), 'expired on 2002-01-01'],
-    ['not valid yet, because the clock is wrong', serverCertificate, Date.UTC(1970, 0, 1), 'is valid from 2020-01-01 on'],
+    [
+      'not valid yet, because the clock is wrong',
+      serverCertificate,
+      Date.UTC(1970, 0, 1),
+      'is valid from 2020-01-01 on',
+    ],
     ['about to expire', serverCertificate, Date.UTC(2119, 11, 25), 'expires on 2120-01-01'],
   ])('are %s', (_, certificate, now, reason) => {
     const found = validityWarning(readTls({ certificate, key: serverKey }), now);
@@ -86,12 +142,18 @@ describe('HTTPS', () => {
   });
 
   it('does not start with a wrong key, and leaves no port open', async () => {
-    await expect(startEnvironment({ tls: { ...good, key: otherKey, port: 0 } })).rejects.toMatchObject({ code: 'tls.mismatch' });
+    await expect(startEnvironment({ tls: { ...good, key: otherKey, port: 0 } })).rejects.toMatchObject({
+      code: 'tls.mismatch',
+    });
   });
 
   it('starts with an expired certificate, but warns', async () => {
     environment = await startEnvironment({ routes, tls: { ...good, certificate: expiredCertificate, port: 0 } });
-    expect(environment.events[0]).toMatchObject({ level: 'error', event: 'tls.doubtful', fields: { reason: expect.stringContaining('expired') } });
+    expect(environment.events[0]).toMatchObject({
+      level: 'error',
+      event: 'tls.doubtful',
+      fields: { reason: expect.stringContaining('expired') },
+    });
   });
 
   it('takes up a renewed certificate without a restart, and keeps the last good one', async () => {
@@ -122,9 +184,13 @@ describe('HTTPS', () => {
     environment = await startEnvironment({ routes, clock: { now: () => now }, tls: { ...good, port: 0, every: 1 } });
     expect(environment.events).toEqual([]);
     now = Date.UTC(2119, 11, 20);
-    expect(await environment.logged('tls.doubtful')).toMatchObject({ reason: expect.stringContaining('expires on 2120-01-01') });
+    expect(await environment.logged('tls.doubtful')).toMatchObject({
+      reason: expect.stringContaining('expires on 2120-01-01'),
+    });
     now = Date.UTC(2120, 0, 2);
-    expect(await environment.logged('tls.doubtful', 2)).toMatchObject({ reason: expect.stringContaining('expired on 2120-01-01') });
+    expect(await environment.logged('tls.doubtful', 2)).toMatchObject({
+      reason: expect.stringContaining('expired on 2120-01-01'),
+    });
     expect(environment.events.map(({ level }) => level)).toEqual(['warn', 'error']);
   });
 

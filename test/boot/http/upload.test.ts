@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openUpload } from '../../../src/base/upload.ts';
 import type { UploadTo } from '../../../src/boot/http/upload.ts';
-import { head, startEnvironment, type Environment } from './fixture.ts';
+import { type Environment, head, startEnvironment } from './fixture.ts';
 
 const place = mkdtempSync(join(tmpdir(), 'farm-upload-'));
 let environment: Environment;
@@ -23,18 +23,23 @@ afterEach(() => environment.close());
 afterAll(() => rmSync(place, { recursive: true }));
 
 const status = (reply: string) => reply.slice(9, 12);
-const put = (name: string, body: string) => environment.raw(`${head('PUT', `/uploads/${name}`, { 'Content-Length': body.length })}${body}`);
+const put = (name: string, body: string) =>
+  environment.raw(`${head('PUT', `/uploads/${name}`, { 'Content-Length': body.length })}${body}`);
 
 describe('a file that a node sends', () => {
   it('is stored under its name, readable only by the server', async () => {
     expect(await put('dmesg.1', 'x'.repeat(70_000))).toMatch(/^HTTP\/1.1 201 [\s\S]*70000 bytes are kept\n$/);
     expect(readFileSync(join(directory, 'dmesg.1'), 'utf8')).toBe('x'.repeat(70_000));
-    expect([statSync(join(directory, 'dmesg.1')).mode & 0o777, statSync(directory).mode & 0o777]).toEqual([0o600, 0o700]);
+    expect([statSync(join(directory, 'dmesg.1')).mode & 0o777, statSync(directory).mode & 0o777]).toEqual([
+      0o600, 0o700,
+    ]);
     expect(await environment.logged('http.upload')).toEqual({ client: '127.0.0.1', file: 'dmesg.1', bytes: 70_000 });
   });
 
   it('needs no Content-Length', async () => {
-    const reply = await environment.raw(`${head('PUT', '/uploads/log', { 'Transfer-Encoding': 'chunked' })}3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n`);
+    const reply = await environment.raw(
+      `${head('PUT', '/uploads/log', { 'Transfer-Encoding': 'chunked' })}3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n`,
+    );
     expect([status(reply), readFileSync(join(directory, 'log'), 'utf8')]).toEqual(['201', 'abcde']);
   });
 
@@ -59,7 +64,9 @@ describe('a file that a node sends', () => {
     const socket = connect(environment.port, '127.0.0.1');
     socket.write(`${head('PUT', '/uploads/half', { 'Content-Length': 1000 })}abc`, () => socket.resetAndDestroy());
     expect(await environment.logged('http.done')).toMatchObject({ aborted: true });
-    await expect.poll(() => (statSync(directory, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(directory))).toEqual([]);
+    await expect
+      .poll(() => (statSync(directory, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(directory)))
+      .toEqual([]);
   });
 
   it('replaces a partial file left by a killed server', async () => {
@@ -76,7 +83,9 @@ describe('a file that a node sends', () => {
     await file.commit();
     expect(status(await put('a', 'x'.repeat(50_000)))).toBe('413');
     expect(status(await put('a', 'x'.repeat(30_000)))).toBe('201');
-    await expect(openUpload({ directory, limit, name: 'more', replace: true }, 20_000)).rejects.toMatchObject({ code: 'upload.full' });
+    await expect(openUpload({ directory, limit, name: 'more', replace: true }, 20_000)).rejects.toMatchObject({
+      code: 'upload.full',
+    });
   });
 });
 
@@ -94,20 +103,31 @@ describe('a file is refused', () => {
     expect(status(await put('x', 'abc'))).toBe('403');
   });
 
-  it.each([['..'], ['.hidden'], ['a/b'], ['%2e%2e%2fx'], ['a%00b'], ['a%0ab'], [''], ['x'.repeat(201)]])('when it is called %s', async (name) => {
-    expect(status(await put(name, 'abc'))).toMatch(/40[03]/);
-    expect(statSync(directory, { throwIfNoEntry: false })).toBe(undefined);
-  });
+  it.each([['..'], ['.hidden'], ['a/b'], ['%2e%2e%2fx'], ['a%00b'], ['a%0ab'], [''], ['x'.repeat(201)]])(
+    'when it is called %s',
+    async (name) => {
+      expect(status(await put(name, 'abc'))).toMatch(/40[03]/);
+      expect(statSync(directory, { throwIfNoEntry: false })).toBe(undefined);
+    },
+  );
 
   it('when it alone is too large, before it is sent', async () => {
-    expect(await environment.raw(head('PUT', '/uploads/x', { 'Content-Length': limit + 1 }))).toMatch(/^HTTP\/1.1 413 /);
+    expect(await environment.raw(head('PUT', '/uploads/x', { 'Content-Length': limit + 1 }))).toMatch(
+      /^HTTP\/1.1 413 /,
+    );
   });
 
   it('when it becomes too large, or there is too much already', async () => {
     expect(status(await put('a', 'x'.repeat(50_000)))).toBe('201');
     expect(status(await put('b', 'x'.repeat(50_000)))).toBe('413');
     const chunk = `${(30_000).toString(16)}\r\n${'x'.repeat(30_000)}\r\n`;
-    expect(status(await environment.raw(`${head('PUT', '/uploads/c', { 'Transfer-Encoding': 'chunked' })}${chunk.repeat(2)}0\r\n\r\n`))).toBe('413');
+    expect(
+      status(
+        await environment.raw(
+          `${head('PUT', '/uploads/c', { 'Transfer-Encoding': 'chunked' })}${chunk.repeat(2)}0\r\n\r\n`,
+        ),
+      ),
+    ).toBe('413');
     expect(readdirSync(directory)).toEqual(['a']);
   });
 
@@ -126,6 +146,8 @@ describe('a file is refused', () => {
     mkdirSync(join(place, String(count)), { recursive: true });
     writeFileSync(directory, 'in the way');
     expect(status(await put('x', 'abc'))).toBe('500');
-    expect(await environment.logged('http.failed')).toMatchObject({ reason: expect.stringContaining('cannot be written') });
+    expect(await environment.logged('http.failed')).toMatchObject({
+      reason: expect.stringContaining('cannot be written'),
+    });
   });
 });

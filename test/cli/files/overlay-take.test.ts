@@ -30,7 +30,8 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 const directory = join(scratch, 'lab');
 const own = join(directory, 'overlays/root');
 const farm = (...words: string[]) => runCommand(overlayCommand(), directory, ['overlay', ...words]);
-const live = () => new LiveFarm({ directory, builtinOverlay: join(top, 'templates/root'), programFiles: [], log: () => {} }).published;
+const live = () =>
+  new LiveFarm({ directory, builtinOverlay: join(top, 'templates/root'), programFiles: [], log: () => {} }).published;
 
 /** Returns what a node has at a path, without what it wrote itself. */
 function given(node: string, path: string): readonly unknown[] | undefined {
@@ -84,18 +85,25 @@ beforeEach(async () => {
 describe('farm overlay take', () => {
   it('shows the difference, and needs confirmation', async () => {
     const { status, stdout, stderr } = await farm('take', 'n1', '/etc/app/a.conf');
-    expect(stdout).toBe('--- etc/app/a.conf\tnow\n+++ etc/app/a.conf\ton the node\n@@ -1,2 +1,2 @@\n-one\n+ONE\n two\n');
+    expect(stdout).toBe(
+      '--- etc/app/a.conf\tnow\n+++ etc/app/a.conf\ton the node\n@@ -1,2 +1,2 @@\n-one\n+ONE\n two\n',
+    );
     expect([status, stderr]).toEqual([2, expect.stringContaining('nothing was taken')]);
     expect(existsSync(own) && existsSync(join(own, 'etc/app'))).toBe(false);
   });
 
   it('copies one node’s files to all, with owner and mode, and reports unsupported ones', async () => {
     const { status, stdout, stderr } = await farm('take', 'n1', '/etc/app/', '--yes');
-    expect([status, stderr]).toEqual([0, expect.stringMatching(/^not taken: \/etc\/app\/b\.conf: the node removed it/)]);
+    expect([status, stderr]).toEqual([
+      0,
+      expect.stringMatching(/^not taken: \/etc\/app\/b\.conf: the node removed it/),
+    ]);
     expect(stdout).toContain('owner of etc/app/key: now munge:munge\n');
     expect(given('n2', 'etc/app/a.conf')).toEqual(['ONE\ntwo\n', '644', 0, 0]);
     expect(given('n2', 'etc/app/key')).toEqual([Buffer.from([0xff, 0, 0x7b, 0x7b]).toString(), '400', 105, 111]);
-    expect(readFileSync(join(own, 'etc/app/key.hbs'), 'latin1')).toBe('{{!-- mode=0400 owner=munge group=munge plain --}}\n\xff\0{{');
+    expect(readFileSync(join(own, 'etc/app/key.hbs'), 'latin1')).toBe(
+      '{{!-- mode=0400 owner=munge group=munge plain --}}\n\xff\0{{',
+    );
     expect(given('n2', 'etc/app/b.conf')).toEqual(['b\n', '644', 0, 0]);
     expect((await farm('take', 'n1', '/etc/app/key', '--yes')).status).toBe(0);
   });
@@ -106,9 +114,13 @@ describe('farm overlay take', () => {
   });
 
   it('finds a path behind a symlink, and takes it for one node or one profile', async () => {
-    expect((await farm('take', 'n1', '/lib/app/c', '--node', 'n2', '--yes')).stdout).toContain(`${own}/usr/lib/app/c$$HOST=n2$$\n`);
+    expect((await farm('take', 'n1', '/lib/app/c', '--node', 'n2', '--yes')).stdout).toContain(
+      `${own}/usr/lib/app/c$$HOST=n2$$\n`,
+    );
     expect([given('n1', 'usr/lib/app/c')?.[0], given('n2', 'usr/lib/app/c')?.[0]]).toEqual(['c\n', 'C\n']);
-    expect((await farm('take', 'n1', '/lib/app/c', '--profile', 'default', '--yes')).stdout).toContain(`${own}/usr/lib/app/c$$GROUP=default$$\n`);
+    expect((await farm('take', 'n1', '/lib/app/c', '--profile', 'default', '--yes')).stdout).toContain(
+      `${own}/usr/lib/app/c$$GROUP=default$$\n`,
+    );
     expect(given('n1', 'usr/lib/app/c')?.[0]).toBe('C\n');
   });
 
@@ -120,7 +132,10 @@ describe('farm overlay take', () => {
     [['/etc/app/a.conf', '--profile', 'gpu'], 'there is no profile gpu'],
     [['/etc/app/b.conf'], 'n1 has no changed file in /etc/app/b.conf that an overlay can have'],
   ])('refuses %j', async (words, message) => {
-    expect(await farm('take', 'n1', ...words, '--yes')).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
+    expect(await farm('take', 'n1', ...words, '--yes')).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining(message),
+    });
   });
 
   it('replaces a built-in template, but none of the farm', async () => {
@@ -128,14 +143,19 @@ describe('farm overlay take', () => {
     expect(String(given('n2', 'etc/resolv.conf')?.[0])).toMatch(/^#/);
     rmSync(join(own, 'etc/resolv.conf'));
     writeFileSync(join(own, 'etc/resolv.conf.hbs'), 'nameserver {{node.network.server}}');
-    expect((await farm('take', 'n1', '/etc/resolv.conf', '--yes')).stderr).toContain('resolv.conf.hbs is a template, which would be lost');
+    expect((await farm('take', 'n1', '/etc/resolv.conf', '--yes')).stderr).toContain(
+      'resolv.conf.hbs is a template, which would be lost',
+    );
   });
 });
 
 describe('farm overlay edit', () => {
   it('makes a file that no overlay has: with the content of the image, or empty', async () => {
     const { stdout, stderr } = await farm('edit', '/etc/app/a.conf');
-    expect([stdout, stderr]).toEqual([`${own}/etc/app/a.conf\n`, expect.stringContaining('new file: no overlay has /etc/app/a.conf')]);
+    expect([stdout, stderr]).toEqual([
+      `${own}/etc/app/a.conf\n`,
+      expect.stringContaining('new file: no overlay has /etc/app/a.conf'),
+    ]);
     expect(readFileSync(join(own, 'etc/app/a.conf'), 'utf8')).toBe('one\ntwo\n');
     expect((await farm('edit', 'opt/new.hbs')).stdout).toBe(`${own}/opt/new.hbs\n`);
     expect(statSync(join(own, 'opt/new.hbs')).size).toBe(0);
@@ -153,6 +173,8 @@ describe('farm overlay edit', () => {
     expect((await farm('edit', '/etc/app/a.conf', '--node', 'n2')).stdout).toBe(`${path}\n`);
     expect([given('n1', 'etc/app/a.conf')?.[0], given('n2', 'etc/app/a.conf')?.[0]]).toEqual(['for lab\n', 'mine']);
     expect((await farm('edit', 'etc/rack', '--profile', 'default')).stdout).toBe(`${own}/etc/rack$$GROUP=default$$\n`);
-    expect((await farm('edit', 'etc/rack', '--profile', 'default', '--node', 'n1')).stderr).toContain('for one node or for one profile');
+    expect((await farm('edit', 'etc/rack', '--profile', 'default', '--node', 'n1')).stderr).toContain(
+      'for one node or for one profile',
+    );
   });
 });

@@ -81,19 +81,29 @@ describe('farm overlay show', () => {
   it('prints the winning file as it is written', async () => {
     expect(await farm('overlay', 'show', '/etc/hosts')).toBe('127.0.0.1 localhost {{farm.name}}\n');
     expect(await farm('overlay', 'show', 'etc/hostname')).toBe('{{node.fqdn}}\n');
-    expect(await farm('overlay', 'show', 'etc/systemd/system/systemd-networkd.socket')).toBe('{{!-- symlink --}}\n/dev/null\n');
+    expect(await farm('overlay', 'show', 'etc/systemd/system/systemd-networkd.socket')).toBe(
+      '{{!-- symlink --}}\n/dev/null\n',
+    );
   });
 
   it('prints a file as a node gets it', async () => {
     expect(await farm('overlay', 'show', 'etc/hostname', '--node', 'n2')).toBe('n2.farm.lan\n');
-    expect(await farm('overlay', 'show', '/etc/systemd/system/systemd-networkd.socket', '--node', 'n2')).toBe('-> /dev/null\n');
-    expect(await refusal('overlay', 'show', '/etc/motd', '--node', 'n1')).toBe('overlay.missing: the overlays give n1 no etc/motd');
+    expect(await farm('overlay', 'show', '/etc/systemd/system/systemd-networkd.socket', '--node', 'n2')).toBe(
+      '-> /dev/null\n',
+    );
+    expect(await refusal('overlay', 'show', '/etc/motd', '--node', 'n1')).toBe(
+      'overlay.missing: the overlays give n1 no etc/motd',
+    );
   });
 
   it('refuses a name that fits several files', async () => {
     put('overlays/root/etc/motd$$HOST=n1$$', 'mine');
-    expect(await refusal('overlay', 'show', 'etc/motd')).toBe("overlay.several: there are several: 'etc/motd$$GROUP=lab$$', 'etc/motd$$HOST=n1$$'");
-    expect(await refusal('overlay', 'show', 'etc/hots')).toMatch(/^overlay.missing: no overlay has etc\/hots.*etc\/hosts/);
+    expect(await refusal('overlay', 'show', 'etc/motd')).toBe(
+      "overlay.several: there are several: 'etc/motd$$GROUP=lab$$', 'etc/motd$$HOST=n1$$'",
+    );
+    expect(await refusal('overlay', 'show', 'etc/hots')).toMatch(
+      /^overlay.missing: no overlay has etc\/hots.*etc\/hosts/,
+    );
   });
 });
 
@@ -109,7 +119,10 @@ describe('farm overlay edit', () => {
     const path = join(directory, 'overlays/root/etc/hosts.hbs');
     chmodSync(path, 0o640);
     expect(await farm('overlay', 'edit', '/etc/hosts')).toBe(`${path}\n`);
-    expect([readFileSync(path, 'utf8'), statSync(path).mode & 0o777]).toEqual(['127.0.0.1 localhost {{farm.name}}\n', 0o640]);
+    expect([readFileSync(path, 'utf8'), statSync(path).mode & 0o777]).toEqual([
+      '127.0.0.1 localhost {{farm.name}}\n',
+      0o640,
+    ]);
     expect(await refusal('overlay', 'edit', '../../farm.yaml')).toContain('overlay.missing');
     expect(existsSync(join(directory, 'overlays/root/farm.yaml'))).toBe(false);
   });

@@ -42,13 +42,21 @@ it.each([
 });
 
 it('list refuses other names', async () => {
-  expect(await farm('list', 'gnoe')).toMatchObject({ status: 2, stderr: expect.stringContaining('this farm has no node gnoe') });
+  expect(await farm('list', 'gnoe')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('this farm has no node gnoe'),
+  });
 });
 
 it('wipe removes the files of a set of nodes, and those of a node that has left the farm', async () => {
-  expect((await farm('wipe', '@big', 'gone', '-x', 'n3', '--yes')).stdout).toBe('n2 begins anew at its next boot\ngone begins anew at its next boot\n');
+  expect((await farm('wipe', '@big', 'gone', '-x', 'n3', '--yes')).stdout).toBe(
+    'n2 begins anew at its next boot\ngone begins anew at its next boot\n',
+  );
   expect(privateTrees(directory)).toEqual(['n1', 'n3']);
-  expect(await farm('wipe', 'n1', '-x', 'all', '--yes')).toMatchObject({ status: 2, stderr: expect.stringContaining('no node is left') });
+  expect(await farm('wipe', 'n1', '-x', 'all', '--yes')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('no node is left'),
+  });
 });
 
 it.each([
@@ -79,5 +87,7 @@ it.each([
   });
   const { status, stderr } = await farm('wipe', 'n1', '--yes');
   await server.close();
-  expect({ status, stderr }).toEqual(isWiped ? { status: 0, stderr: '' } : { status: 2, stderr: expect.stringContaining(`n1 (${stage}) is running`) });
+  expect({ status, stderr }).toEqual(
+    isWiped ? { status: 0, stderr: '' } : { status: 2, stderr: expect.stringContaining(`n1 (${stage}) is running`) },
+  );
 });

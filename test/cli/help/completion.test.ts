@@ -23,8 +23,13 @@ nodes:
   n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.11 }
 `,
 );
-const program = new Command('farm').option('-C, --directory <dir>').addCommand(nodeCommand()).addCommand(bootCommand()).addCommand(completionCommand());
-const offered = async (line: string, above = program): Promise<string> => (await completions(above, line.split(' '), () => lab)).join(' ');
+const program = new Command('farm')
+  .option('-C, --directory <dir>')
+  .addCommand(nodeCommand())
+  .addCommand(bootCommand())
+  .addCommand(completionCommand());
+const offered = async (line: string, above = program): Promise<string> =>
+  (await completions(above, line.split(' '), () => lab)).join(' ');
 
 describe('the Tab key', () => {
   it.each([
@@ -49,7 +54,8 @@ describe('the Tab key', () => {
   });
 
   it('offers images, and versions once partly typed', async () => {
-    for (const version of ['debian-13/0123456789ab', 'render/ba9876543210']) mkdirSync(join(lab, 'images', version), { recursive: true });
+    for (const version of ['debian-13/0123456789ab', 'render/ba9876543210'])
+      mkdirSync(join(lab, 'images', version), { recursive: true });
     const image = new Command('farm').addCommand(imageCommand());
     expect(await offered('image verify ', image)).toBe('debian-13 render');
     expect(await offered('image diff debian-13 re', image)).toBe('render');

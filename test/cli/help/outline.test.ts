@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { commandNames, loadCommands } from '../../../src/cli/commands.ts';
-import { stubCommand, outlineOf } from '../../../src/cli/help/outline.ts';
+import { outlineOf, stubCommand } from '../../../src/cli/help/outline.ts';
 
 const commands = await loadCommands(commandNames);
 

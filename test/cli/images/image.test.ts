@@ -30,7 +30,12 @@ afterAll(() => rmSync(directory, { recursive: true }));
 let [a, b, c] = ['', '', ''];
 const day = (of: number): number => Date.UTC(2026, 0, of, 12);
 const small = (content: string, of: number) =>
-  makeImage(images, { name: 'small', files: { 'etc/issue': content, [`etc/${content}`]: '' }, packages: { bash: `5.${of}`, [content]: '1' }, built: day(of) });
+  makeImage(images, {
+    name: 'small',
+    files: { 'etc/issue': content, [`etc/${content}`]: '' },
+    packages: { bash: `5.${of}`, [content]: '1' },
+    built: day(of),
+  });
 
 beforeAll(async () => {
   [a, b, c] = [await small('one', 1), await small('two', 2), await small('three', 3)];
@@ -88,14 +93,25 @@ describe('farm image list', () => {
     booted('n1', `small/${a}`);
     const lines = (await farm('list')).split('\n');
     expect(lines[0]).toMatch(/^IMAGE +VERSION +STATE +SIZE +KERNEL +BUILT +RUN IT +BOOT IT NEXT +WROTE OVER IT$/);
-    expect(lines[1]).toMatch(new RegExp(`^small  ${c}  current +\\d+ +6\\.12\\.1-amd64  2026-01-03 12:00 UTC +n\\[1-2\\]$`));
+    expect(lines[1]).toMatch(
+      new RegExp(`^small  ${c}  current +\\d+ +6\\.12\\.1-amd64  2026-01-03 12:00 UTC +n\\[1-2\\]$`),
+    );
     expect(lines[2]).toMatch(new RegExp(`^small  ${b}  previous `));
     expect(lines[3]).toMatch(new RegExp(`^small  ${a}  old .* n1$`));
-    expect(JSON.parse(await farm('list', 'small', '--json'))[2]).toMatchObject({ version: a, state: 'old', written: ['n1'], boots: [], damaged: false });
+    expect(JSON.parse(await farm('list', 'small', '--json'))[2]).toMatchObject({
+      version: a,
+      state: 'old',
+      written: ['n1'],
+      boots: [],
+      damaged: false,
+    });
   });
 
   it('reports an image that nodes should boot and that is not built', async () => {
-    appendFileSync(join(directory, 'farm.yaml'), `  n3: { id: 3, mac: "52:54:00:00:00:03", ip: 10.11.0.12, profile: default }\n`);
+    appendFileSync(
+      join(directory, 'farm.yaml'),
+      `  n3: { id: 3, mac: "52:54:00:00:00:03", ip: 10.11.0.12, profile: default }\n`,
+    );
     rmSync(images, { recursive: true });
     expect(await farm('list')).toBe('No image yet. Build one with: farm image build\n');
     await makeImage(images, { name: 'other', files: {} });
@@ -118,7 +134,9 @@ describe('farm image list', () => {
 
 describe('farm image use and rollback', () => {
   it('switch the current version, and back, and forth', async () => {
-    expect(await farm('use', `small/${a.slice(0, 5)}`)).toBe(`image small: ${a} instead of ${c}; n[1-2] get it at their next boot\n`);
+    expect(await farm('use', `small/${a.slice(0, 5)}`)).toBe(
+      `image small: ${a} instead of ${c}; n[1-2] get it at their next boot\n`,
+    );
     expect(current()).toBe(a);
     expect(await farm('use', `small/${a}`)).toBe(`image small: ${a} is current already\n`);
     expect(await farm('rollback', 'small')).toContain(`${c} instead of ${a}`);
@@ -145,7 +163,10 @@ describe('farm image use and rollback', () => {
 
   it('do not make a damaged version current', async () => {
     rmSync(join(images, 'small', a, 'manifest.json'));
-    await expect(farm('use', `small/${a}`)).rejects.toMatchObject({ code: 'image.damaged', message: expect.stringContaining('manifest.json is missing') });
+    await expect(farm('use', `small/${a}`)).rejects.toMatchObject({
+      code: 'image.damaged',
+      message: expect.stringContaining('manifest.json is missing'),
+    });
     expect(current()).toBe(c);
   });
 
@@ -153,7 +174,9 @@ describe('farm image use and rollback', () => {
     const building = openBuildDirectory(join(images, 'small'));
     await expect(farm('use', `small/${a}`)).rejects.toMatchObject({ code: 'image.busy' });
     expect(await farm('list')).toContain(`small: process ${process.pid} is building or changing it`);
-    expect(await farm('gc', '--keep', '0')).toBe(`small: nothing removed, because process ${process.pid} is building or changing it\n`);
+    expect(await farm('gc', '--keep', '0')).toBe(
+      `small: nothing removed, because process ${process.pid} is building or changing it\n`,
+    );
     removeTree(building);
     expect(current()).toBe(c);
   });
@@ -206,12 +229,19 @@ describe('farm image gc', () => {
 
 describe('farm image verify', () => {
   it('lists the differences, and exits with 1', async () => {
-    expect(await farm('verify', 'small')).toBe([c, b, a].map((version) => `small/${version}: every file is as it was built\n`).join(''));
+    expect(await farm('verify', 'small')).toBe(
+      [c, b, a].map((version) => `small/${version}: every file is as it was built\n`).join(''),
+    );
     expect(process.exitCode).toBeUndefined();
     writeFileSync(join(images, 'small', b, 'root/etc/issue'), 'TWO');
-    expect(await farm('verify', `small/${b}`)).toBe(`small/${b}: one file differs\n  root/etc/issue has the right size of 3 bytes, but other content\n`);
+    expect(await farm('verify', `small/${b}`)).toBe(
+      `small/${b}: one file differs\n  root/etc/issue has the right size of 3 bytes, but other content\n`,
+    );
     expect(process.exitCode).toBe(1);
-    expect(JSON.parse(await farm('verify', '--json'))[1]).toMatchObject({ version: b, faults: [{ path: 'root/etc/issue' }] });
+    expect(JSON.parse(await farm('verify', '--json'))[1]).toMatchObject({
+      version: b,
+      faults: [{ path: 'root/etc/issue' }],
+    });
   });
 
   it('reports a missing manifest', async () => {
@@ -232,8 +262,14 @@ describe('farm image diff', () => {
       'removed  /etc/one',
       '',
     ]);
-    expect(await farm('diff', '--packages', 'small', 'small')).toBe(`small/${c} and small/${c} have the same packages\n`);
-    expect(JSON.parse(await farm('diff', '--json', `small/${b}`, 'small')).files).toContainEqual({ path: 'etc/two', change: 'removed', what: [] });
+    expect(await farm('diff', '--packages', 'small', 'small')).toBe(
+      `small/${c} and small/${c} have the same packages\n`,
+    );
+    expect(JSON.parse(await farm('diff', '--json', `small/${b}`, 'small')).files).toContainEqual({
+      path: 'etc/two',
+      change: 'removed',
+      what: [],
+    });
   });
 });
 
@@ -280,14 +316,20 @@ describe('farm image remove', () => {
 
   it('asks for --force where nodes need it', async () => {
     booted('n1', `small/${a}`);
-    await expect(farm('remove', `small/${a}`)).rejects.toMatchObject({ code: 'image.used', message: `image small/${a} is needed: what n1 wrote is over it` });
+    await expect(farm('remove', `small/${a}`)).rejects.toMatchObject({
+      code: 'image.used',
+      message: `image small/${a} is needed: what n1 wrote is over it`,
+    });
     await farm('remove', `small/${a}`, '--force');
     expect(inSmall()).not.toContain(a);
   });
 
   it('removes a whole image that no profile names', async () => {
     await farm('copy', 'small', 'other');
-    await expect(farm('remove', 'small', '--force')).rejects.toMatchObject({ code: 'image.used', message: expect.stringContaining('profile default') });
+    await expect(farm('remove', 'small', '--force')).rejects.toMatchObject({
+      code: 'image.used',
+      message: expect.stringContaining('profile default'),
+    });
     expect(await farm('remove', 'other')).toBe('image other is removed\n');
     expect(existsSync(join(images, 'other'))).toBe(false);
   });
@@ -316,7 +358,10 @@ describe('farm image rename', () => {
     await farm('copy', 'small', 'other');
     await expect(farm('rename', 'other', 'small')).rejects.toMatchObject({ code: 'image.exists' });
     booted('n1', `other/${c}`);
-    await expect(farm('rename', 'other', 'third')).rejects.toMatchObject({ code: 'image.used', message: expect.stringContaining('what n1 wrote') });
+    await expect(farm('rename', 'other', 'third')).rejects.toMatchObject({
+      code: 'image.used',
+      message: expect.stringContaining('what n1 wrote'),
+    });
     expect(readdirSync(images).sort()).toEqual(['other', 'small']);
     expect(readdirSync(join(images, 'other')).sort()).toEqual([c, 'current'].sort());
   });

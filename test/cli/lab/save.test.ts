@@ -28,7 +28,10 @@ test('a lab is saved in a new directory, with the farm as it was at that moment'
   };
   await saveLab({ save }, farm, saved);
   expect(readFileSync(join(saved, 'farm', 'farm.yaml'), 'utf8')).toBe('name: later\n');
-  await expect(saveLab(lab, farm, saved)).rejects.toMatchObject({ code: 'lab.directory', message: `${saved} exists already` });
+  await expect(saveLab(lab, farm, saved)).rejects.toMatchObject({
+    code: 'lab.directory',
+    message: `${saved} exists already`,
+  });
   await expect(saveLab(lab, farm, join(top, 'none', 'deeper'))).rejects.toMatchObject({ code: 'lab.directory' });
   await expect(saveLab(lab, farm, join(farm, 'state', 'saved'))).rejects.toMatchObject({ code: 'lab.directory' });
 });
@@ -42,8 +45,14 @@ test('a failed save leaves nothing behind', async () => {
 
 test('an invalid or corrupt saved lab is not resumed', async () => {
   const again = join(top, 'again');
-  await expect(resumeLab(farm, again, { serve })).rejects.toMatchObject({ code: 'lab.saved', message: expect.stringContaining('no such file') });
+  await expect(resumeLab(farm, again, { serve })).rejects.toMatchObject({
+    code: 'lab.saved',
+    message: expect.stringContaining('no such file'),
+  });
   writeFileSync(join(farm, 'saved.json'), '{"machines": 3}');
-  await expect(resumeLab(farm, again, { serve })).rejects.toMatchObject({ code: 'lab.saved', message: expect.stringContaining('is damaged') });
+  await expect(resumeLab(farm, again, { serve })).rejects.toMatchObject({
+    code: 'lab.saved',
+    message: expect.stringContaining('is damaged'),
+  });
   expect(existsSync(again)).toBe(false);
 });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import { loadFarm } from '../../../src/farm/config/config.ts';
-import { macsOf, identityText, type Node } from '../../../src/farm/config/farm.ts';
+import { identityText, macsOf, type Node } from '../../../src/farm/config/farm.ts';
 import { printedBy } from './printed.ts';
 
 /** Summarises a node: name, last byte of each MAC (or other identity), address and tags. */
@@ -24,7 +24,10 @@ export function importFarm() {
   const node = (...words: readonly string[]): Promise<string> => printedBy(directory, ['node', ...words]);
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'farm-import-'));
-    write('farm.yaml', 'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.0.255.1/16, range: 10.0.9.1-10.0.9.99 }\n');
+    write(
+      'farm.yaml',
+      'name: lab\nnetworks:\n  main: { interface: eth1, address: 10.0.255.1/16, range: 10.0.9.1-10.0.9.99 }\n',
+    );
   });
   afterEach(() => rmSync(directory, { recursive: true }));
   return {

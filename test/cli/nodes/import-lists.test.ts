@@ -5,21 +5,41 @@ import { importFarm } from './import-farm.ts';
 const lab = importFarm();
 const [one, two, three] = ['02:00:00:00:00:01', '02:00:00:00:00:02', '02:00:00:00:00:03'];
 const ada = 'ada 01 10.0.0.1';
-const host = (name: string, nic: string, address: string): string => `host ${name} { hardware ethernet ${nic}; fixed-address ${address}; }\n`;
+const host = (name: string, nic: string, address: string): string =>
+  `host ${name} { hardware ethernet ${nic}; fixed-address ${address}; }\n`;
 const adaHost = host('ada', one, '10.0.0.1');
 const adaReserved = `{ "hw-address": "${one}", "hostname": "ada.lab.", "ip-address": "10.0.0.1" }`;
 
 type Case = readonly [kind: string, list: string, nodes: readonly string[], printed?: string];
 
 const tables: readonly Case[] = [
-  ['names and tags that look like numbers', `name,mac,tags\n007,${one},true\n1e3,${two},0x10`, ['007 01 10.0.9.1 true', '1e3 02 10.0.9.2 0x10']],
+  [
+    'names and tags that look like numbers',
+    `name,mac,tags\n007,${one},true\n1e3,${two},0x10`,
+    ['007 01 10.0.9.1 true', '1e3 02 10.0.9.2 0x10'],
+  ],
   ['a name with an underscore', `name,mac\nada_2.lab,${one}`, ['ada-2 01 10.0.9.1']],
   ['German headings', `Rechnername;MAC-Adresse;IP-Adresse\nada;${one};10.0.0.1`, [ada]],
-  ['the columns of a controller', `host,bmc_mac,bmc_ip,pxe_mac,pxe_ip\nada,${two},10.0.0.2,${one},10.0.0.1`, [ada], 'column bmc_mac'],
-  ["the owner's name and address", `Name,Address,Hostname,MAC,IP\nAnn,Mill Lane,ada,${one},10.0.0.1`, [ada], 'column Name'],
+  [
+    'the columns of a controller',
+    `host,bmc_mac,bmc_ip,pxe_mac,pxe_ip\nada,${two},10.0.0.2,${one},10.0.0.1`,
+    [ada],
+    'column bmc_mac',
+  ],
+  [
+    "the owner's name and address",
+    `Name,Address,Hostname,MAC,IP\nAnn,Mill Lane,ada,${one},10.0.0.1`,
+    [ada],
+    'column Name',
+  ],
   ['a title that could be a heading', `MAC addresses,,\nname,mac,ip\nada,${one},10.0.0.1`, [ada]],
   ['a merged cell above the heading', `,Network,\nname,mac,ip\nada,${one},10.0.0.1`, [ada]],
-  ['a merged name', `name,mac,ip\nada,${one},10.0.0.1\n,${two},`, [ada, 'n2 02 10.0.9.1'], `list:3: ${two} has no name`],
+  [
+    'a merged name',
+    `name,mac,ip\nada,${one},10.0.0.1\n,${two},`,
+    [ada, 'n2 02 10.0.9.1'],
+    `list:3: ${two} has no name`,
+  ],
   ['a title and no heading', `The cellar;;\nada;${one};10.0.0.1`, [ada], 'list:2: there is no heading'],
   ['an id with a decimal point', `id,mac\n7.0,${one}`, ['n7 01 10.0.9.1']],
   ['a column of models', `Name,Computer,MAC,IP\nada,Tower,${one},10.0.0.1`, [ada], 'column Computer'],
@@ -28,8 +48,17 @@ const tables: readonly Case[] = [
   ['blanks before quotes', `"name", "mac", "ip"\n"ada", "${one}", "10.0.0.1"`, [ada]],
   ['cells that are marked as text', `name,mac\n'007,="020000000001"`, ['007 01 10.0.9.1']],
   ['several cards in a cell', `name,mac\nada,"${one}, ${two}\n${three}"`, ['ada 01+02+03 10.0.9.1']],
-  ['no heading', `cellar;ada;${one};10.0.0.1\ncellar;bob;${two};`, [ada, 'bob 02 10.0.9.1'], 'column 2 as name, column 3 as mac, column 4 as ip'],
-  ["FOG's heading", `primac,name,associations\n${one}|${two},ada,snapins:x;groups:top floor|a\\|b`, ['ada 01+02 10.0.9.1 top-floor a-b']],
+  [
+    'no heading',
+    `cellar;ada;${one};10.0.0.1\ncellar;bob;${two};`,
+    [ada, 'bob 02 10.0.9.1'],
+    'column 2 as name, column 3 as mac, column 4 as ip',
+  ],
+  [
+    "FOG's heading",
+    `primac,name,associations\n${one}|${two},ada,snapins:x;groups:top floor|a\\|b`,
+    ['ada 01+02 10.0.9.1 top-floor a-b'],
+  ],
   ["FOG's columns without a heading", `"${one}|${two}","12","loud","10.0.0.1","3","0"`, ['12 01+02 10.0.0.1']],
   ['blanks between the columns', `Host  MAC Address  IP\nada   ${one}  10.0.0.1`, [ada]],
   ['ethers with two lines for a card', `# mac\tname\n${one}\t\tada\n${one} 10.0.0.1\n+\n`, [ada]],
@@ -41,25 +70,80 @@ const records: readonly Case[] = [
   ['a comment line', `// the cellar\n["${one}"]`, ['n1 01 10.0.9.1']],
   ['MAC addresses alone', `["${one}"]`, ['n1 01 10.0.9.1']],
   ['names with MAC addresses', `ada: ${one}`, ['ada 01 10.0.9.1']],
-  ['records below any key', `{"count": 1, "lab": {"hosts": [{"name": "ada", "mac": "${one}", "ip": "10.0.0.1"}]}}`, [ada]],
+  [
+    'records below any key',
+    `{"count": 1, "lab": {"hosts": [{"name": "ada", "mac": "${one}", "ip": "10.0.0.1"}]}}`,
+    [ada],
+  ],
   ['ports', `nodes:\n- { name: ada, ports: [{ address: "${one}" }] }`, ['ada 01 10.0.9.1']],
-  ['interfaces', `- name: ada\n  interfaces: [{ mac: "${two}", bmc: true }, { mac: "${one}", ip: 10.0.0.1/16 }]`, [ada]],
-  ['records in the vars of a node', `nodes:\n  ada: { mac: "${one}", ip: 10.0.0.1, vars: { peers: [{ mac: "${two}" }] } }`, [ada]],
+  [
+    'interfaces',
+    `- name: ada\n  interfaces: [{ mac: "${two}", bmc: true }, { mac: "${one}", ip: 10.0.0.1/16 }]`,
+    [ada],
+  ],
+  [
+    'records in the vars of a node',
+    `nodes:\n  ada: { mac: "${one}", ip: 10.0.0.1, vars: { peers: [{ mac: "${two}" }] } }`,
+    [ada],
+  ],
   ['a relay port alone', 'nodes:\n  ada: { relay_port: { circuit: p1 } }', [expect.stringMatching(/^ada .*p1/)]],
 ];
 
 const servers: readonly Case[] = [
-  ['dhcpd with a placeholder', adaHost + host('spare', '0:0:0:0:0:0', '10.0.0.2'), [ada], 'spare, whose MAC address 00:00:00:00:00:00 is a placeholder'],
-  ['dhcpd with classes', `${adaHost}subclass "old" 1:${one};\nsubclass "banned" 1:${two};`, [`${ada} old`], `list:3: ${two} of class banned`],
-  ['dhcpd with a group that must not boot', `${adaHost}group { deny booting; ${host('bob', two, '10.0.0.2')} }`, [ada], 'bob, a machine to be ignored'],
-  ['dhcpd with an address for each network', host('ada', one, '192.168.7.1, 10.0.0.1, 10.0.0.2'), [ada], 'addresses of host ada: 192.168.7.1, 10.0.0.2'],
-  ['dhcpd with a client id', 'host ada { option dhcp-client-identifier "\\000ab"; }', [expect.stringContaining('00:61:62')]],
+  [
+    'dhcpd with a placeholder',
+    adaHost + host('spare', '0:0:0:0:0:0', '10.0.0.2'),
+    [ada],
+    'spare, whose MAC address 00:00:00:00:00:00 is a placeholder',
+  ],
+  [
+    'dhcpd with classes',
+    `${adaHost}subclass "old" 1:${one};\nsubclass "banned" 1:${two};`,
+    [`${ada} old`],
+    `list:3: ${two} of class banned`,
+  ],
+  [
+    'dhcpd with a group that must not boot',
+    `${adaHost}group { deny booting; ${host('bob', two, '10.0.0.2')} }`,
+    [ada],
+    'bob, a machine to be ignored',
+  ],
+  [
+    'dhcpd with an address for each network',
+    host('ada', one, '192.168.7.1, 10.0.0.1, 10.0.0.2'),
+    [ada],
+    'addresses of host ada: 192.168.7.1, 10.0.0.2',
+  ],
+  [
+    'dhcpd with a client id',
+    'host ada { option dhcp-client-identifier "\\000ab"; }',
+    [expect.stringContaining('00:61:62')],
+  ],
   ['dnsmasq with hyphens, quotes and an umlaut', 'dhcp-host=02-00-00-00-00-01,"äda",10.0.0.1', [ada], 'is called ada'],
-  ['Kea with comments', `// a\n{ "Dhcp4": { /* b */ "shared-networks": [{ "subnet4": [{ "reservations": [${adaReserved}, # c\n] }] }] } }`, [ada]],
+  [
+    'Kea with comments',
+    `// a\n{ "Dhcp4": { /* b */ "shared-networks": [{ "subnet4": [{ "reservations": [${adaReserved}, # c\n] }] }] } }`,
+    [ada],
+  ],
   ['Kea with escapes', adaReserved.replace('ada', '\\u0061da'), [ada]],
-  ['a part of Kea', `"reservations": [${adaReserved}, { "duid": "01:02", "hostname": "bob" }]`, [ada], 'bob, which is known by duid alone'],
-  ['Kea with a dropped machine', `[${adaReserved}, { "hw-address": "${two}", "client-classes": ["DROP"] }]`, [ada], 'a machine to be ignored'],
-  ['Kea with a database', `{ "Dhcp4": { "hosts-database": {}, "reservations": [${adaReserved}] } }`, [ada], 'reservations in a database'],
+  [
+    'a part of Kea',
+    `"reservations": [${adaReserved}, { "duid": "01:02", "hostname": "bob" }]`,
+    [ada],
+    'bob, which is known by duid alone',
+  ],
+  [
+    'Kea with a dropped machine',
+    `[${adaReserved}, { "hw-address": "${two}", "client-classes": ["DROP"] }]`,
+    [ada],
+    'a machine to be ignored',
+  ],
+  [
+    'Kea with a database',
+    `{ "Dhcp4": { "hosts-database": {}, "reservations": [${adaReserved}] } }`,
+    [ada],
+    'reservations in a database',
+  ],
   [
     'an answer of Kea',
     `{ "arguments": { "hosts": [{ "hw-address": "${one}", "hostname": "", "ip-address": "0.0.0.0", "client-classes": ["old"], "boot-file-name": "x" }] } }`,
@@ -103,10 +187,16 @@ nodes:
     ['ada 01+02 10.0.0.1 bonded'],
     'list:7: ada: network device aside',
   ],
-  ['Warewulf without a primary network', `nodes:\n  ada:\n    network devices: { b: { hwaddr: "${two}" }, a: { hwaddr: "${one}", ipaddr: 10.0.0.1 } }`, [ada]],
+  [
+    'Warewulf without a primary network',
+    `nodes:\n  ada:\n    network devices: { b: { hwaddr: "${two}" }, a: { hwaddr: "${one}", ipaddr: 10.0.0.1 } }`,
+    [ada],
+  ],
 ];
 
-const cases = [...tables, ...records, ...servers, ...clusters].map(([kind, list, nodes, printed = '']) => [kind, list, nodes, printed] as const);
+const cases = [...tables, ...records, ...servers, ...clusters].map(
+  ([kind, list, nodes, printed = '']) => [kind, list, nodes, printed] as const,
+);
 
 it.each(cases)('a list imports its nodes idempotently: %s', async (_kind, list, nodes, printed) => {
   expect(await lab.take(list)).toContain(printed);
@@ -117,16 +207,56 @@ it.each(cases)('a list imports its nodes idempotently: %s', async (_kind, list, 
 });
 
 it.each([
-  ['one address for two hosts', adaHost + host('bob', two, '10.0.0.1'), 'list:2: bob: address 10.0.0.1 belongs to ada already (list:1)'],
-  ['one card in two rooms', `dhcp-host=${one},ada,10.0.0.1\ndhcp-host=${one},ada,10.0.1.1`, `list:2: ada: MAC ${one} belongs to ada already (list:1)`],
-  ['a row for a second card', `name,mac,ip\nada,${one},10.0.0.1\nada,${two},10.0.1.1`, 'list:3: ada: name ada belongs to ada already (list:2)'],
-  ['another network', adaHost + host('bob', two, '192.0.2.1'), "list:2: bob: 192.0.2.1 is in none of the farm's networks"],
-  ['a wrong address of dhcpd', adaHost + host('bob', two, '10.0.0.300'), 'list:2: bob: 10.0.0.300 is not an IPv4 address'],
-  ['a wrong address of dnsmasq', `${one},ada,10.0.0.1\n${two},bob,10.0.0.300`, 'list:2: bob: 10.0.0.300 is not an IPv4 address'],
-  ['a missing ; in a host', adaHost + host('bob', two, '10.0.0.2').replace(';', ''), 'list:2: bob: a ; is missing before fixed-address'],
-  ['a missing ; before a host', `${adaHost}authoritative ${host('bob', two, '10.0.0.2')}`, 'list:2: bob: a ; is missing before host'],
-  ['a MAC address that became a number', `name,mac,ip\nada,${one},10.0.0.1\nbob,5.254E+11,`, 'list:3: bob: 5.254E+11 is a number'],
-  ['a wrong identifier of Kea', `[${adaReserved},\n{ "client-id": "x", "hostname": "bob" }]`, 'list:2: bob: x is no identifier'],
+  [
+    'one address for two hosts',
+    adaHost + host('bob', two, '10.0.0.1'),
+    'list:2: bob: address 10.0.0.1 belongs to ada already (list:1)',
+  ],
+  [
+    'one card in two rooms',
+    `dhcp-host=${one},ada,10.0.0.1\ndhcp-host=${one},ada,10.0.1.1`,
+    `list:2: ada: MAC ${one} belongs to ada already (list:1)`,
+  ],
+  [
+    'a row for a second card',
+    `name,mac,ip\nada,${one},10.0.0.1\nada,${two},10.0.1.1`,
+    'list:3: ada: name ada belongs to ada already (list:2)',
+  ],
+  [
+    'another network',
+    adaHost + host('bob', two, '192.0.2.1'),
+    "list:2: bob: 192.0.2.1 is in none of the farm's networks",
+  ],
+  [
+    'a wrong address of dhcpd',
+    adaHost + host('bob', two, '10.0.0.300'),
+    'list:2: bob: 10.0.0.300 is not an IPv4 address',
+  ],
+  [
+    'a wrong address of dnsmasq',
+    `${one},ada,10.0.0.1\n${two},bob,10.0.0.300`,
+    'list:2: bob: 10.0.0.300 is not an IPv4 address',
+  ],
+  [
+    'a missing ; in a host',
+    adaHost + host('bob', two, '10.0.0.2').replace(';', ''),
+    'list:2: bob: a ; is missing before fixed-address',
+  ],
+  [
+    'a missing ; before a host',
+    `${adaHost}authoritative ${host('bob', two, '10.0.0.2')}`,
+    'list:2: bob: a ; is missing before host',
+  ],
+  [
+    'a MAC address that became a number',
+    `name,mac,ip\nada,${one},10.0.0.1\nbob,5.254E+11,`,
+    'list:3: bob: 5.254E+11 is a number',
+  ],
+  [
+    'a wrong identifier of Kea',
+    `[${adaReserved},\n{ "client-id": "x", "hostname": "bob" }]`,
+    'list:2: bob: x is no identifier',
+  ],
 ])('%s is named with its line, and --skip imports the rest, twice', async (_kind, list, errorText) => {
   await expect(lab.take(list)).rejects.toThrow(errorText);
   expect(lab.nodes()).toEqual([]);
@@ -155,7 +285,9 @@ describe('an included file', () => {
   });
 
   it('is named if it is missing', async () => {
-    expect(await lab.take(`${adaHost}include "gone";`)).toContain('not imported: list:2: the included gone (it is not there)');
+    expect(await lab.take(`${adaHost}include "gone";`)).toContain(
+      'not imported: list:2: the included gone (it is not there)',
+    );
   });
 
   it('is cited by name and line in errors', async () => {

@@ -40,7 +40,9 @@ describe('farm node list', () => {
       'NODE  ID  ADDRESS     MACHINE            PROFILE  TAGS\nn3    3   10.11.0.12  52:54:00:00:00:03  gpu      lab\n',
     );
     expect(await farm('node', 'list', '--fold')).toBe('n[1-3]\n');
-    expect(JSON.parse(await farm('node', 'list', 'n2', '--json'))).toMatchObject([{ name: 'n2', id: 2, tags: ['big', 'lab'] }]);
+    expect(JSON.parse(await farm('node', 'list', 'n2', '--json'))).toMatchObject([
+      { name: 'n2', id: 2, tags: ['big', 'lab'] },
+    ]);
   });
 });
 
@@ -50,14 +52,19 @@ it('values for templates keep their spelling when they are set, exported and imp
   writeFileSync(list, await farm('node', 'export', 'n1'));
   await farm('node', 'remove', 'n1');
   await farm('node', 'import', list);
-  expect(loadFarm(directory).nodes[0]?.vars).toEqual([{ where: 'node n1', vars: { room: '007', rack: 3, open: true } }]);
+  expect(loadFarm(directory).nodes[0]?.vars).toEqual([
+    { where: 'node n1', vars: { room: '007', rack: 3, open: true } },
+  ]);
 });
 
 describe('farm node show', () => {
   it('shows values for templates, each in one line, and where they come from', async () => {
     writeFileSync(
       config,
-      start.replace('profiles:', 'vars: { site: north, disks: [{ size: 1 }, sda], note: "a\\nb" }\ntags: { big: { vars: { site: east } } }\nprofiles:'),
+      start.replace(
+        'profiles:',
+        'vars: { site: north, disks: [{ size: 1 }, sda], note: "a\\nb" }\ntags: { big: { vars: { site: east } } }\nprofiles:',
+      ),
     );
     const rows = (await farm('node', 'show', 'n2')).split('\n').map((line) => line.trim().split(/ {2,}/));
     expect(rows.filter(([key]) => key?.startsWith('vars.'))).toEqual([
@@ -65,7 +72,11 @@ describe('farm node show', () => {
       ['vars.disks', '{"size":1} sda', 'farm'],
       ['vars.note', '"a\\nb"', 'farm'],
     ]);
-    expect(JSON.parse(await farm('node', 'show', 'n2', '--json'))[0].values).toContainEqual({ key: 'vars.site', value: 'east', from: 'tag big' });
+    expect(JSON.parse(await farm('node', 'show', 'n2', '--json'))[0].values).toContainEqual({
+      key: 'vars.site',
+      value: 'east',
+      from: 'tag big',
+    });
   });
 
   it('says where each value comes from', async () => {
@@ -94,7 +105,9 @@ describe('a node with several NICs', () => {
   const [first, second, third] = ['52:54:00:00:00:0a', '52:54:00:00:00:0b', '52:54:00:00:00:0c'];
 
   it('is added, shown, changed, exported and imported with all of them', async () => {
-    expect(await farm('add-node', `${first},5254.0000.000b`, third)).toBe(`n4  id 4  10.11.0.13  ${first}\nn5  id 5  10.11.0.14  ${third}\n`);
+    expect(await farm('add-node', `${first},5254.0000.000b`, third)).toBe(
+      `n4  id 4  10.11.0.13  ${first}\nn5  id 5  10.11.0.14  ${third}\n`,
+    );
     expect(text()).toContain(`n4: { id: 4, mac: ["${first}", "${second}"], ip: 10.11.0.13 }`);
     expect(await farm('node', 'show', 'n4')).toContain(`${first} ${second}`);
     expect(JSON.parse(await farm('node', 'list', 'n4', '--json'))).toMatchObject([{ mac: first, otherMacs: [second] }]);
@@ -112,7 +125,9 @@ describe('a node with several NICs', () => {
     expect(text()).toContain(`mac: [ "${second}", "${first}" ]`);
     await farm('node', 'set', 'n4', `mac=${first}`);
     expect(loadFarm(directory).nodes.find(({ name }) => name === 'n4')).toMatchObject({ mac: first });
-    await expect(farm('node', 'set', 'n4', `mac=${first},${third}`)).rejects.toThrow(`MAC ${third} belongs to n5 already`);
+    await expect(farm('node', 'set', 'n4', `mac=${first},${third}`)).rejects.toThrow(
+      `MAC ${third} belongs to n5 already`,
+    );
   });
 });
 
@@ -124,7 +139,10 @@ describe('farm node set', () => {
         .replace('10.11.0.10 }', '10.11.0.10, profile: gpu, kernel_args: [ quiet ], tags: [ new ] }')
         .replace('tags: [big]', 'tags: [ new ], kernel_args: [ quiet ]'),
     );
-    expect(loadFarm(directory).nodes[0]).toMatchObject({ tags: ['new', 'lab'], profile: { name: 'gpu', image: 'debian-12', kernelArgs: ['quiet'] } });
+    expect(loadFarm(directory).nodes[0]).toMatchObject({
+      tags: ['new', 'lab'],
+      profile: { name: 'gpu', image: 'debian-12', kernelArgs: ['quiet'] },
+    });
   });
 
   it('gives tags that are set and tags that are added', async () => {
@@ -168,7 +186,10 @@ describe('a string that YAML parses as another type', () => {
     await farm('add-node', '52:54:00:00:00:07', '--name', word);
     expect(registry()).toContain(word);
     await farm('node', 'set', word, 'boot=local', '--tag', 'x');
-    expect(loadFarm(directory).nodes.find(({ name }) => name === word)).toMatchObject({ tags: ['x', 'lab'], profile: { boot: 'local' } });
+    expect(loadFarm(directory).nodes.find(({ name }) => name === word)).toMatchObject({
+      tags: ['x', 'lab'],
+      profile: { boot: 'local' },
+    });
     const list = await farm('node', 'export', word);
     await farm('node', 'rename', word, 'other');
     await farm('node', 'rename', 'other', word);
@@ -191,7 +212,10 @@ describe('a string that YAML parses as another type', () => {
 
   it('keeps its spelling as a value, and a number stays one where a number is expected', async () => {
     await farm('node', 'set', 'n1', 'image=007', 'kernel_args=[1e3, 12:30]', 'id=9');
-    expect(loadFarm(directory).nodes.find(({ name }) => name === 'n1')).toMatchObject({ id: 9, profile: { image: '007', kernelArgs: ['1e3', '12:30'] } });
+    expect(loadFarm(directory).nodes.find(({ name }) => name === 'n1')).toMatchObject({
+      id: 9,
+      profile: { image: '007', kernelArgs: ['1e3', '12:30'] },
+    });
   });
 
   it('is found as an unquoted name', async () => {
@@ -264,18 +288,37 @@ describe('farm node remove', () => {
 describe('farm node export and import', () => {
   it.each(['csv', 'yaml', 'json'])('keep every value that %s can hold', async (format) => {
     const list = join(directory, `list.${format}`);
-    const before = loadFarm(directory).nodes.map(({ name, id, mac, address, tags, profile }) => ({ name, id, mac, address, tags, profile: profile.name }));
+    const before = loadFarm(directory).nodes.map(({ name, id, mac, address, tags, profile }) => ({
+      name,
+      id,
+      mac,
+      address,
+      tags,
+      profile: profile.name,
+    }));
     writeFileSync(list, await farm('node', 'export', '--format', format));
     await farm('node', 'remove', 'all');
     expect(await farm('node', 'import', list)).toContain('n3  id 3  10.11.0.12  52:54:00:00:00:03\n');
     const after = loadFarm(directory).nodes;
-    expect(after.map(({ name, id, mac, address, tags, profile }) => ({ name, id, mac, address, tags, profile: profile.name }))).toEqual(before);
+    expect(
+      after.map(({ name, id, mac, address, tags, profile }) => ({
+        name,
+        id,
+        mac,
+        address,
+        tags,
+        profile: profile.name,
+      })),
+    ).toEqual(before);
     expect(after[2]?.profile.boot).toBe(format === 'csv' ? 'default' : 'local');
   });
 
   it('imports machines from dhcpd.conf with addresses of this farm, and lists those that it leaves out', async () => {
     const list = join(directory, 'dhcpd.conf');
-    writeFileSync(list, 'host web { hardware ethernet 52:54:00:00:01:01; fixed-address 192.168.1.7; }\nhost db { fixed-address 192.168.1.8; }\n');
+    writeFileSync(
+      list,
+      'host web { hardware ethernet 52:54:00:00:01:01; fixed-address 192.168.1.7; }\nhost db { fixed-address 192.168.1.8; }\n',
+    );
     await expect(farm('node', 'import', list)).rejects.toThrow(/192\.168\.1\.7 is in none of the farm's networks/);
     expect(await farm('node', 'import', list, '--no-keep-addresses', '--profile', 'gpu')).toBe(
       'not imported: dhcpd.conf:2: host db, which has no hardware ethernet\nweb  id 4  10.11.0.13  52:54:00:00:01:01\n',
@@ -309,7 +352,10 @@ describe('farm node import with machines that do not fit', () => {
   it('reports all errors at once and changes nothing', async () => {
     writeFileSync(list, rows.join('\n'));
     const error = await farm('node', 'import', list).catch((thrown: unknown) => thrown);
-    expect(error).toMatchObject({ code: 'import.invalid', hint: 'nothing was imported; correct the list, or import the others (2) with --skip' });
+    expect(error).toMatchObject({
+      code: 'import.invalid',
+      hint: 'nothing was imported; correct the list, or import the others (2) with --skip',
+    });
     expect(errorMessage(error).split('\n').sort()).toEqual([...faults].sort());
     expect(text()).toBe(start);
   });
@@ -326,8 +372,13 @@ describe('farm node import with machines that do not fit', () => {
   });
 
   it('checks further keys of a node before they are in farm.yaml', async () => {
-    writeFileSync(list, 'nodes:\n  a: { mac: "52:54:00:00:01:01", imag: x }\n  b: { mac: "52:54:00:00:01:02", boot: local }\n');
-    await expect(farm('node', 'import', list)).rejects.toThrow('hosts.csv:2: a: imag: there is no such key (did you mean image?)');
+    writeFileSync(
+      list,
+      'nodes:\n  a: { mac: "52:54:00:00:01:01", imag: x }\n  b: { mac: "52:54:00:00:01:02", boot: local }\n',
+    );
+    await expect(farm('node', 'import', list)).rejects.toThrow(
+      'hosts.csv:2: a: imag: there is no such key (did you mean image?)',
+    );
     await farm('node', 'import', list, '--skip');
     expect(loadFarm(directory).nodes.at(-1)).toMatchObject({ name: 'b', profile: { boot: 'local' } });
   });
@@ -359,7 +410,9 @@ describe('a change of farm.yaml after which a template cannot be rendered', () =
     expect(await farm('add-node', '52:54:00:00:00:04')).not.toContain('card');
     expect(process.exitCode ?? 0).toBe(0);
     const said = await farm('add-node', '--uuid', '4c4c4544-0042-3510-8051-b4c04f4d3232');
-    expect(said).toMatch(/^n5 .*\nfarm: farm\.yaml was changed, .*\n.*card.*for node n5: "node.mac" is not there\n.*; give the value in farm.yaml/);
+    expect(said).toMatch(
+      /^n5 .*\nfarm: farm\.yaml was changed, .*\n.*card.*for node n5: "node.mac" is not there\n.*; give the value in farm.yaml/,
+    );
     expect(process.exitCode).toBe(2);
     process.exitCode = 0;
     // The error already existed.

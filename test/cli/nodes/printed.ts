@@ -13,7 +13,10 @@ export async function printedBy(directory: string, words: readonly string[]): Pr
     vi.spyOn(console, 'log').mockImplementation((part) => void written.push(`${part}\n`)),
   ];
   try {
-    const program = new Command('farm').option('-C, --directory <dir>').addCommand(nodeCommand()).addCommand(addNodeCommand());
+    const program = new Command('farm')
+      .option('-C, --directory <dir>')
+      .addCommand(nodeCommand())
+      .addCommand(addNodeCommand());
     await program.parseAsync(['-C', directory, ...words], { from: 'user' });
   } finally {
     for (const spy of spies) spy.mockRestore();

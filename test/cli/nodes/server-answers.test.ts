@@ -13,7 +13,10 @@ import { runCommand } from '../../support/run-command.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'farm-answers-'));
 mkdirSync(join(directory, 'state'));
-writeFileSync(join(directory, 'farm.yaml'), 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n');
+writeFileSync(
+  join(directory, 'farm.yaml'),
+  'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
+);
 afterAll(() => rmSync(directory, { recursive: true }));
 
 let answer: unknown;
@@ -41,20 +44,53 @@ const measures = {
 };
 const flags = { stay: false, lstay: false, block: true, quiet: false, nomfs: false, expel: false, later: true };
 const busy = {
-  ...{ later: [{ any: null }], name: 'n1', id: 1, mac: '52:54:00:00:00:01', address: '10.11.0.11', stage: 'up', since: 5, lastSeen: 6, bootedAt: 1 },
+  ...{
+    later: [{ any: null }],
+    name: 'n1',
+    id: 1,
+    mac: '52:54:00:00:00:01',
+    address: '10.11.0.11',
+    stage: 'up',
+    since: 5,
+    lastSeen: 6,
+    bootedAt: 1,
+  },
   reached: { dhcp: 1, up: 5 },
   agent: {
-    ...{ hostname: 'n1', id: 1, load: 25, cpus: 2, memory: { total: 8, available: 4 }, uptime: 9.5, system: 'running', version: '0.1.0' },
+    ...{
+      hostname: 'n1',
+      id: 1,
+      load: 25,
+      cpus: 2,
+      memory: { total: 8, available: 4 },
+      uptime: 9.5,
+      system: 'running',
+      version: '0.1.0',
+    },
     counts: { unknown: 0, alive: 1, suspect: 0, dead: 0, left: 0 },
   },
-  cluster: { state: 'alive', saidAt: 4.5, facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures } },
+  cluster: {
+    state: 'alive',
+    saidAt: 4.5,
+    facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures },
+  },
 };
-const farm = { farm: 'lab', serving: true, nodes: [busy], unknown: [{ mac: '52:54:00:00:00:09', lastSeen: 3, vendor: 'x' }], later: { deep: 1 } };
+const farm = {
+  farm: 'lab',
+  serving: true,
+  nodes: [busy],
+  unknown: [{ mac: '52:54:00:00:00:09', lastSeen: 3, vendor: 'x' }],
+  later: { deep: 1 },
+};
 
 describe('farm status', () => {
   it('prints with --json what the server answered, with fields that only a later version has', async () => {
     answer = farm;
-    expect(await status('--json')).toEqual({ status: 0, stderr: '', stdout: `${JSON.stringify(farm, undefined, 2)}\n` });
+    expect(await status('--json')).toEqual({
+      status: 0,
+      stderr: '',
+      stdout: `${JSON.stringify(farm, undefined, 2)}\n`,
+    });
     expect((await status()).stdout).toMatch(/^n1 .* up +0\.25 +0\/0 +block /m);
   });
 
@@ -63,20 +99,42 @@ describe('farm status', () => {
     expect(await status()).toMatchObject({ status: 0, stdout: expect.stringContaining(stage) });
   });
 
-  it.each([[[]], [{ ...farm, nodes: {} }], [{ ...farm, nodes: [{ ...busy, stage: 'flying' }] }], [{ ...farm, nodes: [{ ...busy, cluster: {} }] }]])(
-    'says that a server that answers %j may be of another version',
-    async (other) => {
-      answer = other;
-      expect(await status()).toEqual({ status: 2, stdout: '', stderr: otherVersion });
-    },
-  );
+  it.each([
+    [[]],
+    [{ ...farm, nodes: {} }],
+    [{ ...farm, nodes: [{ ...busy, stage: 'flying' }] }],
+    [{ ...farm, nodes: [{ ...busy, cluster: {} }] }],
+  ])('says that a server that answers %j may be of another version', async (other) => {
+    answer = other;
+    expect(await status()).toEqual({ status: 2, stdout: '', stderr: otherVersion });
+  });
 });
 
 const running = {
-  ...{ id: '1-100-77', home: 1, node: 2, pid: 100, uid: 0, command: 'awk', args: ['awk'], directory: '/', state: 'running', cpu: 1, memory: 5, used: 7 },
+  ...{
+    id: '1-100-77',
+    home: 1,
+    node: 2,
+    pid: 100,
+    uid: 0,
+    command: 'awk',
+    args: ['awk'],
+    directory: '/',
+    state: 'running',
+    cpu: 1,
+    memory: 5,
+    used: 7,
+  },
   ...{ moves: 0, locked: false, began: 1, since: 1, cannotMove: [], later: 1 },
 };
-const lost = { id: '2-300-5', home: 2, uid: 0, args: ['x'.repeat(5000)], state: 'lost', checkpoint: { number: 1, at: 5, bytes: 6, node: 1, later: 1 } };
+const lost = {
+  id: '2-300-5',
+  home: 2,
+  uid: 0,
+  args: ['x'.repeat(5000)],
+  state: 'lost',
+  checkpoint: { number: 1, at: 5, bytes: 6, node: 1, later: 1 },
+};
 
 describe('farm job', () => {
   it.each([
@@ -86,13 +144,22 @@ describe('farm job', () => {
     [['kill', '1-100'], { job: '1-100-77', done: 'told', later: 1 }],
   ])('%j prints the response with --json, and rejects a malformed one', async (words, ok) => {
     answer = { ok };
-    expect(await job(...words, '--json')).toEqual({ status: 0, stderr: '', stdout: `${JSON.stringify(ok, undefined, 2)}\n` });
+    expect(await job(...words, '--json')).toEqual({
+      status: 0,
+      stderr: '',
+      stdout: `${JSON.stringify(ok, undefined, 2)}\n`,
+    });
     answer = { ok: { jobs: 1 } };
     expect(await job(...words)).toEqual({ status: 2, stdout: '', stderr: otherVersion });
   });
 
   it('prints the error that the server reports', async () => {
-    answer = { error: { code: 'job.lost', message: 'job 2-300-5 does not run', hint: 'farm job restart makes it again' } };
-    expect(await job('checkpoint', '2-300')).toMatchObject({ status: 2, stderr: 'farm: job 2-300-5 does not run\n  farm job restart makes it again\n' });
+    answer = {
+      error: { code: 'job.lost', message: 'job 2-300-5 does not run', hint: 'farm job restart makes it again' },
+    };
+    expect(await job('checkpoint', '2-300')).toMatchObject({
+      status: 2,
+      stderr: 'farm: job 2-300-5 does not run\n  farm job restart makes it again\n',
+    });
   });
 });

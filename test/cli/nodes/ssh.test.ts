@@ -22,7 +22,9 @@ else console.log(process.argv.length);`,
 );
 beforeAll(() => {
   mkdirSync(join(directory, 'state'));
-  const nodes = [1, 2, 3, 4].map((id) => `  n${id}: { id: ${id}, mac: "52:54:00:00:00:0${id}", ip: 10.11.0.${10 + id} }\n`);
+  const nodes = [1, 2, 3, 4].map(
+    (id) => `  n${id}: { id: ${id}, mac: "52:54:00:00:00:0${id}", ip: 10.11.0.${10 + id} }\n`,
+  );
   writeFileSync(
     join(directory, 'farm.yaml'),
     `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: {} }\nnodes:\n${nodes.join('')}`,
@@ -33,7 +35,8 @@ afterAll(() => {
   ssh.remove();
   rmSync(directory, { recursive: true });
 });
-const farmSsh = (...words: readonly string[]): Promise<CommandResult> => runCommand(sshCommand(), directory, ['ssh', ...words]);
+const farmSsh = (...words: readonly string[]): Promise<CommandResult> =>
+  runCommand(sshCommand(), directory, ['ssh', ...words]);
 
 describe('farm ssh', () => {
   it('calls ssh for each node, at its address, without a prompt', async () => {
@@ -42,7 +45,19 @@ describe('farm ssh', () => {
     expect(ssh.calls().slice(before)).toEqual([
       [
         ...['-T', '-n', '-o', 'BatchMode=yes', '-o', 'LogLevel=ERROR', '-o', 'ConnectTimeout=60'],
-        ...['-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3', '-l', 'root', '--', '10.11.0.12', 'ls', '-l', '/etc'],
+        ...[
+          '-o',
+          'ServerAliveInterval=10',
+          '-o',
+          'ServerAliveCountMax=3',
+          '-l',
+          'root',
+          '--',
+          '10.11.0.12',
+          'ls',
+          '-l',
+          '/etc',
+        ],
       ],
     ]);
   });
@@ -53,15 +68,25 @@ describe('farm ssh', () => {
     const before = ssh.calls().length;
     await farmSsh('n1', '-l', 'me', '--', 'true');
     const [call = []] = ssh.calls().slice(before);
-    expect(call).toEqual(expect.arrayContaining([`UserKnownHostsFile="${keys}"`, 'StrictHostKeyChecking=yes', 'HostKeyAlias=n1', 'me']));
+    expect(call).toEqual(
+      expect.arrayContaining([`UserKnownHostsFile="${keys}"`, 'StrictHostKeyChecking=yes', 'HostKeyAlias=n1', 'me']),
+    );
   });
 
   it("prints each line behind its node's name, on the stream that it came from", async () => {
-    expect(await farmSsh('n1', '--', 'split')).toEqual({ stdout: 'n1: one\nn1: two\n', stderr: 'n1: three\n', status: 0 });
+    expect(await farmSsh('n1', '--', 'split')).toEqual({
+      stdout: 'n1: one\nn1: two\n',
+      stderr: 'n1: three\n',
+      status: 0,
+    });
   });
 
   it('prints equal output of several nodes once', async () => {
-    expect(await farmSsh('all', '--fold', '--', 'kernel')).toEqual({ stdout: 'n[1-2,4]: 6.12\nn3: 6.1\n', stderr: '', status: 0 });
+    expect(await farmSsh('all', '--fold', '--', 'kernel')).toEqual({
+      stdout: 'n[1-2,4]: 6.12\nn3: 6.1\n',
+      stderr: '',
+      status: 0,
+    });
   });
 
   it('leaves out excluded nodes, and prints everything as JSON for programs', async () => {
@@ -70,7 +95,11 @@ describe('farm ssh', () => {
   });
 
   it('exits with the highest status', async () => {
-    expect(await farmSsh('n1,n2', '--', 'fail')).toEqual({ stdout: '', stderr: 'n1: ended with 3\nn2: ended with 7\n', status: 7 });
+    expect(await farmSsh('n1,n2', '--', 'fail')).toEqual({
+      stdout: '',
+      stderr: 'n1: ended with 3\nn2: ended with 7\n',
+      status: 7,
+    });
   });
 
   it('lists nodes that cannot be reached', async () => {
@@ -81,7 +110,10 @@ describe('farm ssh', () => {
   });
 
   it('needs nodes and a command', async () => {
-    expect(await farmSsh('n9', '--', 'true')).toMatchObject({ status: 2, stderr: expect.stringContaining('this farm has no node n9') });
+    expect(await farmSsh('n9', '--', 'true')).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining('this farm has no node n9'),
+    });
   });
 });
 
@@ -89,7 +121,10 @@ describe('folding', () => {
   const said = (node: string, status: number, ...lines: readonly string[]) => ({
     node,
     status,
-    lines: lines.map((line) => ({ stream: line.startsWith('!') ? ('stderr' as const) : ('stdout' as const), text: line })),
+    lines: lines.map((line) => ({
+      stream: line.startsWith('!') ? ('stderr' as const) : ('stdout' as const),
+      text: line,
+    })),
   });
   it.each([
     ['the order of the streams is chance', [said('n1', 0, 'a', '!b'), said('n2', 0, '!b', 'a')], ['n[1-2]']],

@@ -22,9 +22,21 @@ function found(nics: Readonly<Record<string, readonly string[]>>): readonly stri
 }
 
 it.each([
-  ['those with hardware, up or down', { lo: [], docker0: [], veth1: [], eth10: ['device'], eth1: ['device'] }, ['eth1', 'eth10']],
-  ['a bridge in the place of what is in it', { br0: ['lower_eth0=eth0'], eth0: ['device', 'master=br0'], eth1: ['device'] }, ['br0', 'eth1']],
-  ['VLANs on them', { 'eth0.100': ['lower_eth0=eth0'], eth0: ['device'], veth1: [], docker0: ['lower_veth1=veth1'] }, ['eth0', 'eth0.100']],
+  [
+    'those with hardware, up or down',
+    { lo: [], docker0: [], veth1: [], eth10: ['device'], eth1: ['device'] },
+    ['eth1', 'eth10'],
+  ],
+  [
+    'a bridge in the place of what is in it',
+    { br0: ['lower_eth0=eth0'], eth0: ['device', 'master=br0'], eth1: ['device'] },
+    ['br0', 'eth1'],
+  ],
+  [
+    'VLANs on them',
+    { 'eth0.100': ['lower_eth0=eth0'], eth0: ['device'], veth1: [], docker0: ['lower_veth1=veth1'] },
+    ['eth0', 'eth0.100'],
+  ],
   ['no wireless one beside a cable', { wlan0: ['device', 'phy80211'], eth0: ['device'] }, ['eth0']],
   ['a wireless one alone', { lo: [], wlan0: ['device', 'phy80211'] }, ['wlan0']],
   ['none in a container', { lo: [], eth0: [] }, []],

@@ -38,11 +38,25 @@ describe('farm leases', () => {
 
   it('reads the journal that the server writes', async () => {
     const at = Date.now() - 60_000;
-    const line = { lease: '10.11.0.100', net: 'main', key: '01525400123458', mac: '52:54:00:12:34:58', host: 'laptop', at, end: at + 43_260_000 };
+    const line = {
+      lease: '10.11.0.100',
+      net: 'main',
+      key: '01525400123458',
+      mac: '52:54:00:12:34:58',
+      host: 'laptop',
+      at,
+      end: at + 43_260_000,
+    };
     const infinite = { lease: '10.11.0.101', net: 'main', key: '06ff', at, end: null };
-    writeFileSync(join(farm, 'state', leasesFile), `${JSON.stringify(line)}\n${JSON.stringify(infinite)}\n{"lease":"10.`);
+    writeFileSync(
+      join(farm, 'state', leasesFile),
+      `${JSON.stringify(line)}\n${JSON.stringify(infinite)}\n{"lease":"10.`,
+    );
     const [heading, first, second, ...more] = (await output()).split('\n');
-    expect([heading, more]).toEqual(['ADDRESS      NETWORK  STATE   CLIENT             HOST NAME  START     END', ['']]);
+    expect([heading, more]).toEqual([
+      'ADDRESS      NETWORK  STATE   CLIENT             HOST NAME  START     END',
+      [''],
+    ]);
     expect(first).toMatch(/^10\.11\.0\.100 {2}main {5}leased {2}52:54:00:12:34:58 {2}laptop {5}6\d s ago {2}in 12 h$/);
     expect(second).toMatch(/^10\.11\.0\.101 {2}main {5}leased {2}06ff {26}6\d s ago {2}never$/);
     expect(JSON.parse(await output('--json'))).toEqual([

@@ -33,12 +33,24 @@ afterAll(() => {
   systemctl.remove();
   rmSync(directory, { recursive: true });
 });
-const farmLog = (...words: readonly string[]): Promise<CommandResult> => runCommand(logCommand(), directory, ['log', ...words]);
+const farmLog = (...words: readonly string[]): Promise<CommandResult> =>
+  runCommand(logCommand(), directory, ['log', ...words]);
 
 describe('farm log', () => {
   it("shows the journal of the server's unit", async () => {
-    expect(await farmLog('-n', '7', '--since', '1 hour ago')).toEqual({ stdout: `${lines.join('\n')}\n`, stderr: '', status: 0 });
-    expect(journalctl.calls().at(-1)).toEqual(['--no-pager', '--quiet', '--output=cat', '--unit=farm', '--lines=7', '--since=1 hour ago']);
+    expect(await farmLog('-n', '7', '--since', '1 hour ago')).toEqual({
+      stdout: `${lines.join('\n')}\n`,
+      stderr: '',
+      status: 0,
+    });
+    expect(journalctl.calls().at(-1)).toEqual([
+      '--no-pager',
+      '--quiet',
+      '--output=cat',
+      '--unit=farm',
+      '--lines=7',
+      '--since=1 hour ago',
+    ]);
   });
 
   it.each([

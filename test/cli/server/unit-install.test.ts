@@ -1,6 +1,15 @@
 // Runs farm unit --install with a program in place of systemctl, and a directory in place of /etc/systemd/system.
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,8 +24,10 @@ import { type CommandResult, runCommand } from '../../support/run-command.ts';
 let top = '';
 let systemctl: FakeProgram;
 const units = (): string => join(top, 'units');
-const install = (...words: readonly string[]): Promise<CommandResult> => runCommand(unitCommand(), top, ['unit', '--install', '--out', units(), ...words]);
-const orders = (): readonly string[] => systemctl.calls().flatMap((words) => (words[0]?.startsWith('is-') === true ? [] : [words.join(' ')]));
+const install = (...words: readonly string[]): Promise<CommandResult> =>
+  runCommand(unitCommand(), top, ['unit', '--install', '--out', units(), ...words]);
+const orders = (): readonly string[] =>
+  systemctl.calls().flatMap((words) => (words[0]?.startsWith('is-') === true ? [] : [words.join(' ')]));
 
 /** Sets the fake systemctl's output and exit status by arguments. */
 function answer(answers: Readonly<Record<string, readonly [string, number]>>): void {
@@ -48,8 +59,13 @@ afterEach(() => {
 
 describe('farm unit --install', () => {
   it('writes the service that farm unit prints, enables it and starts it', async () => {
-    expect(await install()).toMatchObject({ status: 0, stdout: expect.stringContaining('at every boot: farm.service\n') });
-    expect(readFileSync(join(units(), 'farm.service'), 'utf8')).toBe((await runCommand(unitCommand(), top, ['unit'])).stdout);
+    expect(await install()).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining('at every boot: farm.service\n'),
+    });
+    expect(readFileSync(join(units(), 'farm.service'), 'utf8')).toBe(
+      (await runCommand(unitCommand(), top, ['unit'])).stdout,
+    );
     expect(orders()).toEqual(['daemon-reload', 'enable farm.service', 'restart farm.service']);
   });
 
@@ -66,21 +82,37 @@ describe('farm unit --install', () => {
 
   it('starts sockets before the service, and continues without the port mapper', async () => {
     answer({ 'restart farm-portmap.socket': ['Job failed', 1] });
-    const { started, without } = await installUnits(top, [{ name: 'farm.service', text: '' }, ...socketUnits(loadFarm(top))], units());
+    const { started, without } = await installUnits(
+      top,
+      [{ name: 'farm.service', text: '' }, ...socketUnits(loadFarm(top))],
+      units(),
+    );
     expect(started).toEqual(['farm.socket', 'farm-ntp.socket', 'farm-dhcp-main.socket', 'farm.service']);
     expect(without).toEqual([{ name: 'farm-portmap.socket', why: 'Job failed' }]);
-    expect(orders().map((order) => order.split(' ')[0])).toEqual(['daemon-reload', 'enable', 'stop', ...new Array(5).fill('restart')]);
+    expect(orders().map((order) => order.split(' ')[0])).toEqual([
+      'daemon-reload',
+      'enable',
+      'stop',
+      ...new Array(5).fill('restart'),
+    ]);
   });
 
   it('says where to look if the service does not start', async () => {
     answer({ 'restart farm.service': ['Job for farm.service failed', 1] });
-    expect(await install()).toMatchObject({ status: 2, stderr: expect.stringMatching(/Job for farm.service failed\n.*journalctl -u farm.service/) });
+    expect(await install()).toMatchObject({
+      status: 2,
+      stderr: expect.stringMatching(/Job for farm.service failed\n.*journalctl -u farm.service/),
+    });
   });
 });
 
 describe('farm unit --install changes nothing', () => {
   function expectRefusal({ status, stderr }: CommandResult, errorText: string): void {
-    expect({ status, stderr, orders: orders() }).toEqual({ status: 2, stderr: expect.stringContaining(errorText), orders: [] });
+    expect({ status, stderr, orders: orders() }).toEqual({
+      status: 2,
+      stderr: expect.stringContaining(errorText),
+      orders: [],
+    });
   }
 
   it('without systemd', async () => {

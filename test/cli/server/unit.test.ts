@@ -3,22 +3,28 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { unprivilegedUser, firstInaccessible, type UserIds } from '../../../src/cli/path-access.ts';
+import { firstInaccessible, type UserIds, unprivilegedUser } from '../../../src/cli/path-access.ts';
 import { unitCommand } from '../../../src/cli/server/unit.ts';
 import { runCommand } from '../../support/run-command.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-unit-'));
 const directory = join(top, 'lab');
 mkdirSync(directory);
-writeFileSync(join(directory, 'farm.yaml'), 'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n');
+writeFileSync(
+  join(directory, 'farm.yaml'),
+  'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n',
+);
 afterAll(() => rmSync(top, { recursive: true }));
 
-it.each([[['--user', 'nobody']], [['--sockets', '--user', 'nobody']]])('%j names the directory that is closed to the user', async (options) => {
-  chmodSync(top, 0o700);
-  const { status, stderr, stdout } = await runCommand(unitCommand(), directory, ['unit', ...options]);
-  expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
-  expect(stderr).toContain(`nobody may not enter ${top}, and so not reach ${top}`);
-});
+it.each([[['--user', 'nobody']], [['--sockets', '--user', 'nobody']]])(
+  '%j names the directory that is closed to the user',
+  async (options) => {
+    chmodSync(top, 0o700);
+    const { status, stderr, stdout } = await runCommand(unitCommand(), directory, ['unit', ...options]);
+    expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
+    expect(stderr).toContain(`nobody may not enter ${top}, and so not reach ${top}`);
+  },
+);
 
 const { uid, gid } = statSync(top);
 it.each<[string, UserIds, number, boolean]>([

@@ -30,10 +30,13 @@ const hash = hashPassword('kept');
 let directory = '';
 const config = (): string => readFileSync(join(directory, 'farm.yaml'), 'utf8');
 const configure = (text: string): void => writeFileSync(join(directory, 'farm.yaml'), text, { mode: 0o600 });
-const user = (...words: readonly string[]): Promise<CommandResult> => runCommand(userCommand(), directory, ['user', ...words]);
+const user = (...words: readonly string[]): Promise<CommandResult> =>
+  runCommand(userCommand(), directory, ['user', ...words]);
 const account = (name: string) => loadFarm(directory).users.find((each) => each.name === name);
-const logins = (): readonly string[] => loadFarm(directory).users.map(({ name, uid, fullName }) => `${name} ${uid} ${fullName}`);
-const opens = (name: string, password = ''): boolean => crypt(password, account(name)?.password ?? '*') === account(name)?.password;
+const logins = (): readonly string[] =>
+  loadFarm(directory).users.map(({ name, uid, fullName }) => `${name} ${uid} ${fullName}`);
+const opens = (name: string, password = ''): boolean =>
+  crypt(password, account(name)?.password ?? '*') === account(name)?.password;
 
 function file(name: string, content: string | Buffer): string {
   writeFileSync(join(directory, name), content);
@@ -50,14 +53,19 @@ describe('farm user add', () => {
   it('adds one line with the next number, and changes nothing else', async () => {
     const ran = await user('add', 'no', '--full-name', 'Nö, #1', '--groups', 'staff', '--no-password');
     expect(ran).toEqual({ status: 0, stdout: 'no  uid 1003  Nö, #1\n', stderr: '' });
-    expect(config()).toBe(start.replace('# The machines', '  "no": { uid: 1003, full_name: "Nö, #1", groups: [staff] }\n# The machines'));
+    expect(config()).toBe(
+      start.replace('# The machines', '  "no": { uid: 1003, full_name: "Nö, #1", groups: [staff] }\n# The machines'),
+    );
   });
 
-  it.each(['', 'users:\n', 'users: {} # none yet\n', 'users: { ann: { uid: 1000 } }\n'])('finds its place in a farm with %j', async (users) => {
-    configure(`${head}${users}nodes:\n  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }\n`);
-    expect((await user('add', 'eve', '--no-password')).status).toBe(0);
-    expect(account('eve')?.uid).toBe(1001);
-  });
+  it.each(['', 'users:\n', 'users: {} # none yet\n', 'users: { ann: { uid: 1000 } }\n'])(
+    'finds its place in a farm with %j',
+    async (users) => {
+      configure(`${head}${users}nodes:\n  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }\n`);
+      expect((await user('add', 'eve', '--no-password')).status).toBe(0);
+      expect(account('eve')?.uid).toBe(1001);
+    },
+  );
 
   it('prints a generated password once and stores only its hash', async () => {
     const { added } = JSON.parse((await user('add', 'eve', '--make-password', '--json')).stdout);
@@ -80,7 +88,10 @@ describe('farm user add', () => {
     [['games'], 'the login belongs to an account of the image'],
     [['eve', '--groups', 'vidoe'], 'a group vidoe (did you mean video?)'],
   ])('refuses %j before it asks for a password', async (words, errorText) => {
-    await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/passwd': 'games:x:5:60::/:\n', 'etc/group': 'video:x:44:\n' } });
+    await makeImage(join(directory, 'images'), {
+      name: 'debian-13',
+      files: { 'etc/passwd': 'games:x:5:60::/:\n', 'etc/group': 'video:x:44:\n' },
+    });
     expect(await user('add', ...words)).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });
     expect(config()).toBe(start);
   });
@@ -97,7 +108,9 @@ describe('farm user add', () => {
     if (process.getuid?.() === 0) chownSync(home, 1500, 1500);
     const { uid } = statSync(home);
     configure(head);
-    expect((await user('add', 'eold', '--no-password')).stderr).toContain(`shared/home/eold is there, with the files of uid ${uid}`);
+    expect((await user('add', 'eold', '--no-password')).stderr).toContain(
+      `shared/home/eold is there, with the files of uid ${uid}`,
+    );
     await user('import', file('class.csv', 'Name\nEve Old\n'), '--no-password');
     expect(account('eold2')).toBeDefined();
     expect(account('eold2')?.uid).not.toBe(uid);
@@ -105,7 +118,10 @@ describe('farm user add', () => {
 });
 
 describe('farm user import', () => {
-  const excel = Buffer.from('Klasse 7a\r\n\r\nName;Vorname;Geburtstag\r\nMüller;Anna;1.2.\r\n;;\r\nMüller;Arne;3.4.\r\nExample;Ann;\r\n', 'latin1');
+  const excel = Buffer.from(
+    'Klasse 7a\r\n\r\nName;Vorname;Geburtstag\r\nMüller;Anna;1.2.\r\n;;\r\nMüller;Arne;3.4.\r\nExample;Ann;\r\n',
+    'latin1',
+  );
 
   it('creates logins from a class list, and prints only slips with valid passwords', async () => {
     const { stdout, stderr, status } = await user('import', file('7a.csv', excel));
@@ -136,7 +152,10 @@ describe('farm user import', () => {
   });
 
   it('takes logins, numbers and passwords of the list, and gives its logins to nobody else', async () => {
-    const { stdout } = await user('import', file('class.csv', 'name,login,uid,password\nEva Zoe,,,one\nEd Zed,EZoe,1100,two\n'));
+    const { stdout } = await user(
+      'import',
+      file('class.csv', 'name,login,uid,password\nEva Zoe,,,one\nEd Zed,EZoe,1100,two\n'),
+    );
     expect(stdout).toBe('ezoe2  uid 1101  Eva Zoe\nezoe   uid 1100  Ed Zed\n');
     expect([opens('ezoe2', 'one'), opens('ezoe', 'two')]).toEqual([true, true]);
   });
@@ -161,19 +180,46 @@ describe('farm user import', () => {
     ['Name\n', 'no person was found'],
     ['PK\x03\x04', 'save it as CSV'],
   ])('refuses %j', async (content, errorText) => {
-    expect(await user('import', file('class.csv', content))).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });
+    expect(await user('import', file('class.csv', content))).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining(errorText),
+    });
   });
 
   it('keeps numbers, homes and hashes of passwd and shadow, and leaves locked accounts without a password', async () => {
-    const passwd = ['root:x:0:0::/root:/bin/sh', 'eva:x:1100:2000:Eva Zoe,,,:/home/staff/eva:/bin/zsh', 'old:x:1101:100::/home/old:/bin/bash'];
+    const passwd = [
+      'root:x:0:0::/root:/bin/sh',
+      'eva:x:1100:2000:Eva Zoe,,,:/home/staff/eva:/bin/zsh',
+      'old:x:1101:100::/home/old:/bin/bash',
+    ];
     const more = ['des:x:1102:1102::/home/des:/bin/bash', 'temp:x:1103:1103::/home/temp:/bin/bash'];
-    const shadow = [`eva:${hash}:1::::::`, `old:!${hash}:1::::::`, 'des:abJnggxhB/yWI:1::::::', `temp:${hash}:1:::::20000:`];
-    const { stdout } = await user('import', file('passwd', [...passwd, ...more].join('\n')), '--shadow', file('shadow', shadow.join('\n')), '--json');
-    expect(account('eva')).toMatchObject({ uid: 1100, gid: 2000, fullName: 'Eva Zoe', home: '/home/staff/eva', shell: '/bin/zsh', password: hash });
+    const shadow = [
+      `eva:${hash}:1::::::`,
+      `old:!${hash}:1::::::`,
+      'des:abJnggxhB/yWI:1::::::',
+      `temp:${hash}:1:::::20000:`,
+    ];
+    const { stdout } = await user(
+      'import',
+      file('passwd', [...passwd, ...more].join('\n')),
+      '--shadow',
+      file('shadow', shadow.join('\n')),
+      '--json',
+    );
+    expect(account('eva')).toMatchObject({
+      uid: 1100,
+      gid: 2000,
+      fullName: 'Eva Zoe',
+      home: '/home/staff/eva',
+      shell: '/bin/zsh',
+      password: hash,
+    });
     expect(config()).toContain('  old: { uid: 1101, locked: true }\n');
     const { added, notes } = JSON.parse(stdout);
     expect([opens('des', added[2].password), account('temp')?.password]).toEqual([true, undefined]);
-    expect(notes.join('\n')).toMatch(/system \(1\)\npasswd:4: des cannot keep.*\npasswd:3: old is locked.*\npasswd:5: temp is locked.*\ngid 100 /);
+    expect(notes.join('\n')).toMatch(
+      /system \(1\)\npasswd:4: des cannot keep.*\npasswd:3: old is locked.*\npasswd:5: temp is locked.*\ngid 100 /,
+    );
   });
 
   it.each([
@@ -205,8 +251,16 @@ describe('farm user import', () => {
     ['gesperrt', 'ja', 'nein'],
     ['userAccountControl', '514', '512'],
   ])('locks new and known users by the column %s', async (heading, closed, open) => {
-    const { stderr } = await user('import', file('class.csv', `login,${heading}\nann,${closed}\nbob,${open}\neva,${closed}\nida,perhaps\n`));
-    expect(['ann', 'bob', 'eva', 'ida'].map((name) => account(name)?.locked)).toEqual([true, undefined, true, undefined]);
+    const { stderr } = await user(
+      'import',
+      file('class.csv', `login,${heading}\nann,${closed}\nbob,${open}\neva,${closed}\nida,perhaps\n`),
+    );
+    expect(['ann', 'bob', 'eva', 'ida'].map((name) => account(name)?.locked)).toEqual([
+      true,
+      undefined,
+      true,
+      undefined,
+    ]);
     expect(account('eva')?.password).toBeUndefined();
     expect(stderr).toContain(`ida has "perhaps" in column ${heading}, which is not understood`);
     expect(stderr).toContain('unchanged: bob\n');
@@ -215,12 +269,16 @@ describe('farm user import', () => {
   });
 
   it('shortens the life of a known account, and never extends it', async () => {
-    for (const day of [47_483, 47_482, 47_484]) await user('import', file('people.ldif', `dn: uid=bob\nuid: bob\nshadowExpire: ${day}\n`));
+    for (const day of [47_483, 47_482, 47_484])
+      await user('import', file('people.ldif', `dn: uid=bob\nuid: bob\nshadowExpire: ${day}\n`));
     expect(account('bob')?.expires).toBe('2100-01-01');
   });
 
   it('locks a user whom the list has closed since, and names a locked user who gets a password', async () => {
-    const { stderr } = await user('import', file('people.ldif', 'dn: uid=bob\nuid: bob\nshadowExpire: 1\n\ndn: uid=eva\nuid: eva\nshadowExpire: 1\n'));
+    const { stderr } = await user(
+      'import',
+      file('people.ldif', 'dn: uid=bob\nuid: bob\nshadowExpire: 1\n\ndn: uid=eva\nuid: eva\nshadowExpire: 1\n'),
+    );
     expect(stderr).toContain('bob is locked or has expired, and gets `locked: true`');
     expect(account('bob')?.locked).toBe(true);
     expect((await user('passwd', 'eva', '--make-password')).stderr).toContain('eva cannot log in until');
@@ -230,7 +288,9 @@ describe('farm user import', () => {
   it.each(['****', '••••••••', 'xxxxxx', '-', 'N/A', '<hidden>', '***REDACTED***', '#REF!', '{SSHA}abcdefgh'])(
     'makes a password instead of %s',
     async (field) => {
-      const { added, notes } = JSON.parse((await user('import', file('class.csv', `login,password\neva,${field}\n`), '--json')).stdout);
+      const { added, notes } = JSON.parse(
+        (await user('import', file('class.csv', `login,password\neva,${field}\n`), '--json')).stdout,
+      );
       expect([opens('eva', field), opens('eva', added[0].password)]).toEqual([false, true]);
       expect(notes).toEqual([expect.stringContaining('class.csv:2: eva ')]);
     },
@@ -242,8 +302,15 @@ describe('farm user import', () => {
   });
 
   it('reads the letters that Windows-1252 has and Latin-1 lacks', async () => {
-    await user('import', file('class.csv', Buffer.from('name\n\x8aimon \x8eabka\nNia O\x92Dell\x80\x9f\n', 'latin1')), '--no-password');
-    expect([account('szabka')?.fullName, logins().at(-1)]).toEqual(['Šimon Žabka', expect.stringContaining('Nia O’Dell€Ÿ')]);
+    await user(
+      'import',
+      file('class.csv', Buffer.from('name\n\x8aimon \x8eabka\nNia O\x92Dell\x80\x9f\n', 'latin1')),
+      '--no-password',
+    );
+    expect([account('szabka')?.fullName, logins().at(-1)]).toEqual([
+      'Šimon Žabka',
+      expect.stringContaining('Nia O’Dell€Ÿ'),
+    ]);
   });
 
   it('takes a login with a dot, which passwd and remove find again', async () => {
@@ -293,12 +360,16 @@ describe('farm user passwd', () => {
 
 describe('farm user list and remove', () => {
   it('lists users without their hashes', async () => {
-    expect((await user('list')).stdout).toMatch(/^LOGIN .*\nann +1001 +no +\/home\/ann +- +farm.yaml +Ann Example\nbob +1002 +yes /);
+    expect((await user('list')).stdout).toMatch(
+      /^LOGIN .*\nann +1001 +no +\/home\/ann +- +farm.yaml +Ann Example\nbob +1002 +yes /,
+    );
     expect((await user('list', '--json')).stdout).not.toContain('$6$');
   });
 
   it('removes the lines of users, and says where their files stay', async () => {
-    expect((await user('remove', 'bob', 'ann')).stdout).toBe('bob: removed; files stay in shared/home/bob\nann: removed; files stay in shared/home/ann\n');
+    expect((await user('remove', 'bob', 'ann')).stdout).toBe(
+      'bob: removed; files stay in shared/home/bob\nann: removed; files stay in shared/home/ann\n',
+    );
     expect(config()).toBe(`${head}users:\n  # Teachers\n# The machines\nnodes: {}\n`);
     await user('add', 'eve', '--no-password');
     expect(account('eve')).toBeDefined();

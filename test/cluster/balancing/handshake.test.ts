@@ -1,13 +1,26 @@
 // Tests that the migration handshake never loses or duplicates a job.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { advanceHandshake, busyWith, type MoveEffect, type MoveEvent, type MoveMessage, type HandshakeState, initialHandshakeState } from '../../../src/cluster/balancing/handshake.ts';
+import {
+  advanceHandshake,
+  busyWith,
+  type HandshakeState,
+  initialHandshakeState,
+  type MoveEffect,
+  type MoveEvent,
+  type MoveMessage,
+} from '../../../src/cluster/balancing/handshake.ts';
 import type { JobOffer } from '../../../src/cluster/balancing/job-admission.ts';
 import { seeded } from '../../support/balance-simulation.ts';
 
 function offered(job: string): JobOffer {
   const source = { id: 1, cpus: 1, speed: 10_000, wanted: 2, memory: { total: 1, usable: 1 } };
-  return { job: { id: job, home: 1, cpu: 1, memory: 0, traffic: { node: 1, ratio: 0 } }, source, reason: 'cost', nodes: 3 };
+  return {
+    job: { id: job, home: 1, cpu: 1, memory: 0, traffic: { node: 1, ratio: 0 } },
+    source,
+    reason: 'cost',
+    nodes: 3,
+  };
 }
 
 const yes = () => undefined;
@@ -17,7 +30,9 @@ const no = () => 'load' as const;
 function formatEffects(effects: readonly MoveEffect[]): string {
   return effects
     .map((effect) =>
-      effect.kind === 'send' ? `${effect.message.kind}${effect.message.kind === 'refuse' ? ` ${effect.message.why}` : ''}` : `(${effect.kind})`,
+      effect.kind === 'send'
+        ? `${effect.message.kind}${effect.message.kind === 'refuse' ? ` ${effect.message.why}` : ''}`
+        : `(${effect.kind})`,
     )
     .join(' ');
 }
@@ -25,7 +40,11 @@ function formatEffects(effects: readonly MoveEffect[]): string {
 type Side = 'source' | 'target';
 
 /** Makes the event that `side` sees: a message of the other side, or something that happens. */
-function eventOf(side: Side, what: MoveEvent | MoveMessage['kind'] | 'tick', verdict: () => undefined | 'load'): MoveEvent {
+function eventOf(
+  side: Side,
+  what: MoveEvent | MoveMessage['kind'] | 'tick',
+  verdict: () => undefined | 'load',
+): MoveEvent {
   if (typeof what !== 'string') return what;
   if (what === 'tick') return { kind: 'tick' };
   return { kind: 'heard', from: side === 'source' ? 2 : 1, message: messageOf(what), verdict };
@@ -39,7 +58,10 @@ function messageOf(kind: MoveMessage['kind']): MoveMessage {
 
 describe('a migration', () => {
   /** Two nodes and the messages between them in order; returns what was done, source left, target right. */
-  function play(steps: readonly (readonly [Side, MoveEvent | MoveMessage['kind'] | 'tick', number?])[], verdict: () => undefined | 'load' = yes): string[] {
+  function play(
+    steps: readonly (readonly [Side, MoveEvent | MoveMessage['kind'] | 'tick', number?])[],
+    verdict: () => undefined | 'load' = yes,
+  ): string[] {
     let [source, target] = [initialHandshakeState(1, 7), initialHandshakeState(2, 7)];
     return steps.map(([side, what, at = 0]) => {
       const step = advanceHandshake(side === 'source' ? source : target, eventOf(side, what, verdict), at);
@@ -54,16 +76,42 @@ describe('a migration', () => {
 
   test('is agreed on, carried out and confirmed', () => {
     expect(play([...stored, ['source', 'stored'], ['target', 'yours'], ['source', 'running']])).toEqual([
-      ...['source: offer', 'target: accept', 'source: (transfer)', 'target: ', 'target: stored', 'source: yours', 'target: (run) running', 'source: (discard)'],
+      ...[
+        'source: offer',
+        'target: accept',
+        'source: (transfer)',
+        'target: ',
+        'target: stored',
+        'source: yours',
+        'target: (run) running',
+        'source: (discard)',
+      ],
     ]);
   });
   test.each([
-    ['that the target refuses leaves the job here', [begin, ['target', 'offer'], ['source', 'refuse']], ['target: refuse load', 'source: (keep)'], no],
-    ['that is offered twice is accepted twice', [begin, ['target', 'offer'], ['target', 'offer']], ['target: accept', 'target: accept']],
+    [
+      'that the target refuses leaves the job here',
+      [begin, ['target', 'offer'], ['source', 'refuse']],
+      ['target: refuse load', 'source: (keep)'],
+      no,
+    ],
+    [
+      'that is offered twice is accepted twice',
+      [begin, ['target', 'offer'], ['target', 'offer']],
+      ['target: accept', 'target: accept'],
+    ],
     ['that nobody answers is offered again', [begin, ['source', 'tick', 9999]], ['source: offer']],
     ['that nobody answers for 10 s is withdrawn', [begin, ['source', 'tick', 10_000]], ['source: (keep) withdraw']],
-    ['that was withdrawn is not begun by a late accept', [begin, ['source', 'tick', 10_000], ['source', 'accept']], ['source: withdraw']],
-    ['whose transfer does not begin in 30 s lapses', [begin, ['target', 'offer'], ['target', 'tick', 30_000]], ['target: (drop) refuse late']],
+    [
+      'that was withdrawn is not begun by a late accept',
+      [begin, ['source', 'tick', 10_000], ['source', 'accept']],
+      ['source: withdraw'],
+    ],
+    [
+      'whose transfer does not begin in 30 s lapses',
+      [begin, ['target', 'offer'], ['target', 'tick', 30_000]],
+      ['target: (drop) refuse late'],
+    ],
     [
       'that failed at the source is withdrawn',
       [...agreed, ['source', { kind: 'failed', to: 2 }], ['target', 'withdraw']],
@@ -85,31 +133,59 @@ describe('a migration', () => {
       [...stored, ['source', 'stored'], ['source', { kind: 'failed', to: 2 }], ['source', 'refuse']],
       ['source: ', 'source: '],
     ],
-    ['that is given is given until it runs', [...stored, ['source', 'stored'], ['source', 'tick', 99_000]], ['source: yours']],
-    ['that runs is not begun twice', [...stored, ['source', 'stored'], ['target', 'yours'], ['target', 'yours']], ['target: running']],
-    ['that runs is not withdrawn', [...stored, ['source', 'stored'], ['target', 'yours'], ['target', 'withdraw']], ['target: ']],
+    [
+      'that is given is given until it runs',
+      [...stored, ['source', 'stored'], ['source', 'tick', 99_000]],
+      ['source: yours'],
+    ],
+    [
+      'that runs is not begun twice',
+      [...stored, ['source', 'stored'], ['target', 'yours'], ['target', 'yours']],
+      ['target: running'],
+    ],
+    [
+      'that runs is not withdrawn',
+      [...stored, ['source', 'stored'], ['target', 'yours'], ['target', 'withdraw']],
+      ['target: '],
+    ],
     ['whose target is gone stays', [...agreed, ['source', { kind: 'gone', node: 2 }]], ['source: (keep)']],
     [
       'whose target is gone after it was given is left to the policy',
       [...stored, ['source', 'stored'], ['source', { kind: 'gone', node: 2 }]],
       ['source: (orphaned)'],
     ],
-    ['whose source is gone before it was given is left to the policy too', [...stored, ['target', { kind: 'gone', node: 1 }]], ['target: (orphaned)']],
-    ['whose source is gone while it is copied is dropped', [...agreed, ['target', { kind: 'gone', node: 1 }]], ['target: (drop)']],
+    [
+      'whose source is gone before it was given is left to the policy too',
+      [...stored, ['target', { kind: 'gone', node: 1 }]],
+      ['target: (orphaned)'],
+    ],
+    [
+      'whose source is gone while it is copied is dropped',
+      [...agreed, ['target', { kind: 'gone', node: 1 }]],
+      ['target: (drop)'],
+    ],
   ] as const)('%s', (_what, steps, end, verdict: () => undefined | 'load' = yes) => {
     expect(play(steps, verdict).slice(-end.length)).toEqual(end);
   });
 
   test('ends at the target even if both transfer and withdrawal are lost', () => {
     const lost = [...agreed, ['source', { kind: 'failed', to: 2 }]] as const;
-    expect(play([...lost, ['target', 'tick', 9000], ['target', 'tick', 10_000], ['source', 'accept'], ['target', 'withdraw']]).slice(-4)).toEqual([
-      ...['target: ', 'target: accept', 'source: withdraw', 'target: (drop)'],
-    ]);
+    expect(
+      play([
+        ...lost,
+        ['target', 'tick', 9000],
+        ['target', 'tick', 10_000],
+        ['source', 'accept'],
+        ['target', 'withdraw'],
+      ]).slice(-4),
+    ).toEqual([...['target: ', 'target: accept', 'source: withdraw', 'target: (drop)']]);
   });
   test('is refused during a migration in the opposite direction', () => {
     const { moves } = advanceHandshake(initialHandshakeState(2, 7), { kind: 'offer', to: 1, offered: offered('x') }, 0);
     const message = { kind: 'offer', move: { from: 1, incarnation: 7, serial: 1 }, offered: offered('j') } as const;
-    expect(formatEffects(advanceHandshake(moves, { kind: 'heard', from: 1, message, verdict: yes }, 0).effects)).toBe('refuse pair');
+    expect(formatEffects(advanceHandshake(moves, { kind: 'heard', from: 1, message, verdict: yes }, 0).effects)).toBe(
+      'refuse pair',
+    );
   });
   test('is ignored if its messages come from another incarnation or node', () => {
     const { moves } = advanceHandshake(initialHandshakeState(1, 8), { kind: 'offer', to: 2, offered: offered('j') }, 0);
@@ -120,10 +196,15 @@ describe('a migration', () => {
   });
 });
 
-/** Three nodes, four jobs, and every copy of them: `1` runs on node 1, `1>2` is frozen there on its way to 2, `2<1` has come from 1 and is frozen. */
+/**
+ * Three nodes, four jobs, and every copy of them: `1` runs on node 1, `1>2` is frozen there on its way to 2, `2<1` has
+ * come from 1 and is frozen.
+ */
 class HandshakeModel {
   readonly nodes = new Map([1, 2, 3].map((id): [number, HandshakeState] => [id, initialHandshakeState(id, 1)]));
-  readonly copies = new Map(['a', 'b', 'c', 'd'].map((job, i): [string, Set<string>] => [job, new Set([String((i % 3) + 1)])]));
+  readonly copies = new Map(
+    ['a', 'b', 'c', 'd'].map((job, i): [string, Set<string>] => [job, new Set([String((i % 3) + 1)])]),
+  );
   mail: { readonly from: number; readonly to: number; readonly message: MoveMessage }[] = [];
   transfers: { readonly from: number; readonly to: number; readonly job: string }[] = [];
   now = 0;
@@ -147,7 +228,8 @@ class HandshakeModel {
     const copies = this.copies.get(effect.job)!;
     if (effect.kind === 'transfer') this.transfers.push({ from: id, to: effect.to, job: effect.job });
     if (effect.kind === 'keep' && copies.delete(`${id}>${effect.to}`)) copies.add(String(id));
-    if (effect.kind === 'keep') this.transfers = this.transfers.filter(({ from, to }) => from !== id || to !== effect.to);
+    if (effect.kind === 'keep')
+      this.transfers = this.transfers.filter(({ from, to }) => from !== id || to !== effect.to);
     if (effect.kind === 'discard' && !copies.delete(`${id}>${effect.to}`)) throw new Error('nothing to discard');
     if (effect.kind === 'drop') copies.delete(`${id}<${effect.from}`);
     if (effect.kind !== 'run') return;
@@ -158,7 +240,8 @@ class HandshakeModel {
 
   propose(job: string, to: number): void {
     const from = [...this.copies.get(job)!].find((copy) => /^\d$/.test(copy));
-    if (from !== undefined && Number(from) !== to) this.happen(Number(from), { kind: 'offer', to, offered: offered(job) });
+    if (from !== undefined && Number(from) !== to)
+      this.happen(Number(from), { kind: 'offer', to, offered: offered(job) });
   }
 
   /** The image arrives, if both sides still want it. */

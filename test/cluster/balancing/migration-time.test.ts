@@ -1,6 +1,12 @@
 // Tests the migration time estimate and how it adapts.
 import { describe, expect, test } from 'vitest';
-import { type MoveRates, estimateMigrationTime, updateRates, initialRates, decayRates } from '../../../src/cluster/balancing/migration-time.ts';
+import {
+  decayRates,
+  estimateMigrationTime,
+  initialRates,
+  type MoveRates,
+  updateRates,
+} from '../../../src/cluster/balancing/migration-time.ts';
 
 const rates: MoveRates = { bandwidth: 1e8, overhead: 900 };
 const mebibyte = 2 ** 20;
@@ -11,8 +17,11 @@ test('migration time covers overhead, all pages, and dirty pages resent while fr
 });
 
 describe('a node learns from its migrations', () => {
-  const learned = (count: number, move: { readonly bytes: number; readonly total: number }, from = initialRates): MoveRates =>
-    Array.from({ length: count }).reduce<MoveRates>((known) => updateRates(known, move), from);
+  const learned = (
+    count: number,
+    move: { readonly bytes: number; readonly total: number },
+    from = initialRates,
+  ): MoveRates => Array.from({ length: count }).reduce<MoveRates>((known) => updateRates(known, move), from);
 
   test('the overhead, from the freeze times of recent small ones', () => {
     const slow = learned(6, { bytes: mebibyte, total: 18_000 });
@@ -41,10 +50,13 @@ describe('a node learns from its migrations', () => {
     expect(overhead).toBe(900);
   });
 
-  test.each([0, 1, mebibyte, 64 * mebibyte, 2 ** 40])('and never expects a negative time: after %d bytes in no time', (bytes) => {
-    const { bandwidth, overhead } = learned(20, { bytes, total: 0 });
-    expect(overhead).toBeGreaterThanOrEqual(0);
-    expect(bandwidth).toBeGreaterThan(0);
-    expect(Number.isFinite(bandwidth)).toBe(true);
-  });
+  test.each([0, 1, mebibyte, 64 * mebibyte, 2 ** 40])(
+    'and never expects a negative time: after %d bytes in no time',
+    (bytes) => {
+      const { bandwidth, overhead } = learned(20, { bytes, total: 0 });
+      expect(overhead).toBeGreaterThanOrEqual(0);
+      expect(bandwidth).toBeGreaterThan(0);
+      expect(Number.isFinite(bandwidth)).toBe(true);
+    },
+  );
 });

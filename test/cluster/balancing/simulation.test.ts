@@ -6,14 +6,17 @@ import { type Arrival, agesOfFreshest, ideal, randomArrivals, simulate } from '.
 const forty: readonly Arrival[] = Array.from({ length: 40 }, () => ({ at: 0, home: 1, work: 60_000, memory: 2 ** 26 }));
 const mean = (values: readonly number[]) => values.reduce((total, value) => total + value, 0) / values.length;
 
-test.each([1, 2, 3])('40 jobs started on one of %d nodes finish within 10 % of the ideal, without ping-pong', (nodes) => {
-  const { makespan, pingPongs, responses } = simulate({ nodes, seed: 3, arrivals: forty, policy: 'migrate' });
-  const best = ideal(nodes, forty).makespan;
-  expect(best).toBeCloseTo((40 * 60_000) / nodes, 3);
-  expect(makespan).toBeGreaterThanOrEqual(best - 1);
-  expect(makespan / best).toBeLessThan(1.1);
-  expect([pingPongs, responses.filter(Number.isNaN).length]).toEqual([0, 0]);
-});
+test.each([1, 2, 3])(
+  '40 jobs started on one of %d nodes finish within 10 % of the ideal, without ping-pong',
+  (nodes) => {
+    const { makespan, pingPongs, responses } = simulate({ nodes, seed: 3, arrivals: forty, policy: 'migrate' });
+    const best = ideal(nodes, forty).makespan;
+    expect(best).toBeCloseTo((40 * 60_000) / nodes, 3);
+    expect(makespan).toBeGreaterThanOrEqual(best - 1);
+    expect(makespan / best).toBeLessThan(1.1);
+    expect([pingPongs, responses.filter(Number.isNaN).length]).toEqual([0, 0]);
+  },
+);
 
 describe('jobs that come at random to 20 nodes', () => {
   const arrivals = randomArrivals(20, 0.7, 200_000, 60_000, 5);

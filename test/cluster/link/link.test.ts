@@ -9,9 +9,9 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { duplexPair } from '../../../src/base/duplex-pair.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
+import { decodeFrame, encodeFrame, frameReader, maxFrameBytes } from '../../../src/cluster/link/frames.ts';
+import { formatIdentity, keyName, parseIdentity, pskForCaller } from '../../../src/cluster/link/identity.ts';
 import { LinkRpcClient } from '../../../src/cluster/link/rpc-client.ts';
-import { decodeFrame, encodeFrame, maxFrameBytes, frameReader } from '../../../src/cluster/link/frames.ts';
-import { pskForCaller, formatIdentity, keyName, parseIdentity } from '../../../src/cluster/link/identity.ts';
 import { isChachaFaster } from '../../../src/cluster/link/suites.ts';
 import { type LinkOptions, type RunningLink, startLink } from '../../../src/cluster/link/tls-link.ts';
 
@@ -25,7 +25,15 @@ let port = 20_000 + (process.pid % 20_000);
 
 async function start(id: number, more: Partial<LinkOptions> = {}): Promise<RunningLink> {
   const self = { id, address: addresses.get(id)! };
-  const link = await startLink({ self, port, map: () => map, keys: () => [keyA], refuse: (reason) => void refused.push(reason), log: () => {}, ...more });
+  const link = await startLink({
+    self,
+    port,
+    map: () => map,
+    keys: () => [keyA],
+    refuse: (reason) => void refused.push(reason),
+    log: () => {},
+    ...more,
+  });
   running.push(link);
   return link;
 }
@@ -60,30 +68,36 @@ describe('a stream', () => {
     [true, false, 'TLS_CHACHA20_POLY1305_SHA256'],
     [false, true, 'TLS_CHACHA20_POLY1305_SHA256'],
     [true, true, 'TLS_CHACHA20_POLY1305_SHA256'],
-  ])('uses the cipher that suits the slower CPU (caller prefers ChaCha20: %s, callee: %s)', async (caller, called, suite) => {
-    const one = await start(1, { prefersChacha: caller });
-    echo(await start(2, { prefersChacha: called }));
-    const stream = await one.open(2, 'echo', {});
-    expect((stream as TLSSocket).getCipher().standardName).toBe(suite);
-    stream.end();
-    stream.resume();
-    await closed(stream);
-  });
+  ])(
+    'uses the cipher that suits the slower CPU (caller prefers ChaCha20: %s, callee: %s)',
+    async (caller, called, suite) => {
+      const one = await start(1, { prefersChacha: caller });
+      echo(await start(2, { prefersChacha: called }));
+      const stream = await one.open(2, 'echo', {});
+      expect((stream as TLSSocket).getCipher().standardName).toBe(suite);
+      stream.end();
+      stream.resume();
+      await closed(stream);
+    },
+  );
 
   test.each([
     [3, 1, true],
     [1, 1, false],
     [1, 3, false],
-  ])('is encrypted by measured speed: with %d ms for AES and %d ms for ChaCha20, ChaCha20 is faster: %s', (aes, chacha, faster) => {
-    let time = 0;
-    let calls = 0;
-    const now = () => {
-      calls += 1;
-      if (calls % 2 === 0) time += calls <= 16 ? aes : chacha;
-      return time;
-    };
-    expect(isChachaFaster(now)).toBe(faster);
-  });
+  ])(
+    'is encrypted by measured speed: with %d ms for AES and %d ms for ChaCha20, ChaCha20 is faster: %s',
+    (aes, chacha, faster) => {
+      let time = 0;
+      let calls = 0;
+      const now = () => {
+        calls += 1;
+        if (calls % 2 === 0) time += calls <= 16 ? aes : chacha;
+        return time;
+      };
+      expect(isChachaFaster(now)).toBe(faster);
+    },
+  );
 
   test('goes to another node, which knows who opened it', async () => {
     const one = await start(1);
@@ -145,7 +159,11 @@ describe('a call', () => {
     two.answer('fail', async () => {
       throw new FarmError('job.no', 'it does not want to', 'ask again');
     });
-    await expect(one.call(2, 'fail', 0)).rejects.toMatchObject({ code: 'job.no', message: 'it does not want to', hint: 'ask again' });
+    await expect(one.call(2, 'fail', 0)).rejects.toMatchObject({
+      code: 'job.no',
+      message: 'it does not want to',
+      hint: 'ask again',
+    });
     await expect(one.call(2, 'absent', 0)).rejects.toMatchObject({ code: 'link.refused' });
   });
 
@@ -290,7 +308,9 @@ describe('hostile peers', () => {
 
   test('more connections than allowed are refused', async () => {
     await start(2, { maxConnections: 2 });
-    const sockets = Array.from({ length: 3 }, () => connect({ port, host: '127.0.77.2', localAddress: '127.0.77.1' }).on('error', () => {}));
+    const sockets = Array.from({ length: 3 }, () =>
+      connect({ port, host: '127.0.77.2', localAddress: '127.0.77.1' }).on('error', () => {}),
+    );
     await Promise.race(sockets.map((socket) => closed(socket.resume())));
     expect(refused).toEqual(['link.many']);
     for (const socket of sockets) socket.destroy();
@@ -323,7 +343,9 @@ describe('hostile peers', () => {
         const value: unknown = JSON.parse(text);
         expect(decodeFrame(Buffer.concat([encodeFrame(value), rest]))).toEqual({ value, rest: Buffer.from(rest) });
         const read = frameReader();
-        const pieces = [...Buffer.concat([encodeFrame(value), encodeFrame([value])])].map((byte) => read(Buffer.of(byte)));
+        const pieces = [...Buffer.concat([encodeFrame(value), encodeFrame([value])])].map((byte) =>
+          read(Buffer.of(byte)),
+        );
         expect(pieces.flat()).toEqual([value, [value]]);
       }),
       { interruptAfterTimeLimit: 500 },

@@ -11,9 +11,17 @@ const canonical = (text: string): string => formatEntries(parseMap(text).entries
 
 describe('the canonical text', () => {
   test.each([
-    ['order, blanks and comments do not matter', '3 10.0.0.9 1 # x\n\n 1\t10.0.0.1 1\n', '1 10.0.0.1 1\n3 10.0.0.9 1\n'],
+    [
+      'order, blanks and comments do not matter',
+      '3 10.0.0.9 1 # x\n\n 1\t10.0.0.1 1\n',
+      '1 10.0.0.1 1\n3 10.0.0.9 1\n',
+    ],
     ['what continues is one line', '2 10.0.0.2 3\n1 10.0.0.1 1\n5 10.0.0.5 1\n', '1 10.0.0.1 5\n'],
-    ['what has a gap in ids or addresses is not', '1 10.0.0.1 1\n2 10.0.0.3 1\n4 10.0.0.4 1\n', '1 10.0.0.1 1\n2 10.0.0.3 1\n4 10.0.0.4 1\n'],
+    [
+      'what has a gap in ids or addresses is not',
+      '1 10.0.0.1 1\n2 10.0.0.3 1\n4 10.0.0.4 1\n',
+      '1 10.0.0.1 1\n2 10.0.0.3 1\n4 10.0.0.4 1\n',
+    ],
     ['names stay names', '1 n1 1\n2 10.0.0.2 01\n', '1 n1 1\n2 10.0.0.2 1\n'],
     [
       'aliases stand behind their node',
@@ -28,7 +36,9 @@ describe('the canonical text', () => {
   /** Maps that are right, in any order and any spelling. */
   const maps = fc
     .tuple(
-      fc.array(fc.tuple(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 0, max: 2 }), fc.boolean(), fc.boolean()), { maxLength: 20 }),
+      fc.array(fc.tuple(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 0, max: 2 }), fc.boolean(), fc.boolean()), {
+        maxLength: 20,
+      }),
       fc.infiniteStream(fc.nat()),
     )
     .map(([blocks, salt]) => {
@@ -76,7 +86,11 @@ describe('importing', () => {
   });
 
   test("keeps the entries of a map that is in openMosix's grammar already", () => {
-    expect(importMap('1 10.0.0.1 1\n2 10.0.0.2 1\n')).toEqual({ text: '1 10.0.0.1 2\n', grammar: 'openmosix', warnings: [] });
+    expect(importMap('1 10.0.0.1 1\n2 10.0.0.2 1\n')).toEqual({
+      text: '1 10.0.0.1 2\n',
+      grammar: 'openmosix',
+      warnings: [],
+    });
     expect(importMap('')).toEqual({ text: '', grammar: 'openmosix', warnings: [] });
   });
 

@@ -67,12 +67,15 @@ describe('a valid map', () => {
     expect(nodes(text)).toEqual(expected);
   });
 
-  test.each(['ALIAS', 'alias', '0'])('takes the count %s for an alias, which gives its node a further address and makes no node', (count) => {
-    const map = expandMap(parseMap(`1 10.0.0.1 2\n2 10.1.0.2 ${count}`).entries, new Map());
-    expect(map.addresses.size).toBe(2);
-    expect(map.ids.get('10.1.0.2' as Ipv4)).toBe(2);
-    expect(map.ids.get('10.0.0.2' as Ipv4)).toBe(2);
-  });
+  test.each(['ALIAS', 'alias', '0'])(
+    'takes the count %s for an alias, which gives its node a further address and makes no node',
+    (count) => {
+      const map = expandMap(parseMap(`1 10.0.0.1 2\n2 10.1.0.2 ${count}`).entries, new Map());
+      expect(map.addresses.size).toBe(2);
+      expect(map.ids.get('10.1.0.2' as Ipv4)).toBe(2);
+      expect(map.ids.get('10.0.0.2' as Ipv4)).toBe(2);
+    },
+  );
 
   test('keeps lines and host names', () => {
     expect(parseMap('# x\n1 node1 1\n1 10.1.0.1 ALIAS').entries).toEqual([
@@ -82,9 +85,15 @@ describe('a valid map', () => {
   });
 
   test('causes only warnings for loopback addresses and for more lines than openMosix took', () => {
-    expect(parseMap('1 127.0.0.1 1').warnings).toEqual([{ line: 1, message: '127.0.0.1 can be reached from its own machine only' }]);
-    const long = Array.from({ length: 257 }, (_, i) => `${i + 1} ${ipv4FromNumber(0x0a000000 + 2 * i + 1)} 1`).join('\n');
-    expect(parseMap(long).warnings).toEqual([{ line: undefined, message: "257 lines: openMosix's own tools stop at 256" }]);
+    expect(parseMap('1 127.0.0.1 1').warnings).toEqual([
+      { line: 1, message: '127.0.0.1 can be reached from its own machine only' },
+    ]);
+    const long = Array.from({ length: 257 }, (_, i) => `${i + 1} ${ipv4FromNumber(0x0a000000 + 2 * i + 1)} 1`).join(
+      '\n',
+    );
+    expect(parseMap(long).warnings).toEqual([
+      { line: undefined, message: "257 lines: openMosix's own tools stop at 256" },
+    ]);
   });
 });
 
@@ -151,7 +160,9 @@ describe("the seed documents' samples", () => {
       [3, 'node3'],
     ]);
     const error = refusal('1 node1 1\n2 node2 1\n3 node3 1\n4 1\n5 1\n');
-    expect(error.message).toBe('openmosix.map line 4: "4 1" has 2 fields, not 3\n  openmosix.map line 5: "5 1" has 2 fields, not 3');
+    expect(error.message).toBe(
+      'openmosix.map line 4: "4 1" has 2 fields, not 3\n  openmosix.map line 5: "5 1" has 2 fields, not 3',
+    );
   });
 });
 
@@ -168,7 +179,9 @@ describe('formatting', () => {
       ],
       'Written by farm.\nDo not edit.',
     );
-    expect(text).toBe('# Written by farm.\n# Do not edit.\n# n1 to n2\n1 10.11.0.1 2\n3 10.11.0.4 1\n# n4\n4 10.11.0.9 1\n');
+    expect(text).toBe(
+      '# Written by farm.\n# Do not edit.\n# n1 to n2\n1 10.11.0.1 2\n3 10.11.0.4 1\n# n4\n4 10.11.0.9 1\n',
+    );
   });
 
   test('of no nodes is the header', () => {
@@ -200,10 +213,16 @@ describe('formatting', () => {
   });
 
   const distinctNodes = fc
-    .uniqueArray(fc.record({ id: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 65535 })), last: fc.integer({ min: 1, max: 60 }) }), {
-      selector: ({ id }) => id,
-      maxLength: 60,
-    })
+    .uniqueArray(
+      fc.record({
+        id: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 65535 })),
+        last: fc.integer({ min: 1, max: 60 }),
+      }),
+      {
+        selector: ({ id }) => id,
+        maxLength: 60,
+      },
+    )
     .map((list) => {
       const used = new Set<number>();
       return list.flatMap(({ id, last }): MapNode[] => {
@@ -233,7 +252,9 @@ describe('formatting', () => {
         for (const [i, entry] of entries.entries()) {
           const next = entries[i + 1];
           if (entry.kind !== 'range' || next === undefined) continue;
-          const joins = next.id === entry.id + entry.count && ipv4Number(next.address!) === ipv4Number(entry.address!) + entry.count;
+          const joins =
+            next.id === entry.id + entry.count &&
+            ipv4Number(next.address!) === ipv4Number(entry.address!) + entry.count;
           expect(joins).toBe(false);
         }
       }),
@@ -242,7 +263,10 @@ describe('formatting', () => {
 });
 
 test('no text crashes the parser: it is read or refused with a FarmError', () => {
-  const word = fc.oneof(fc.constantFrom('1', '2', '65535', '10.0.0.1', '10.0.0.2', 'n1', 'ALIAS', '0', '#', ' ', '\t', '\n', '\r\n'), fc.string());
+  const word = fc.oneof(
+    fc.constantFrom('1', '2', '65535', '10.0.0.1', '10.0.0.2', 'n1', 'ALIAS', '0', '#', ' ', '\t', '\n', '\r\n'),
+    fc.string(),
+  );
   untilFuzzed(fc.array(word, { maxLength: 30 }), (words) => {
     try {
       parseMap(words.join(' '));

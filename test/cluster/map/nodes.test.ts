@@ -6,9 +6,15 @@ import { parseMap } from '../../../src/cluster/map/map.ts';
 import { type ClusterMap, expandMap, ownId, subnetWarnings } from '../../../src/cluster/map/nodes.ts';
 
 const hosts = parseHosts(
-  ['127.0.0.1 localhost', '127.0.1.1 n4.farm n4', '10.0.0.1\tn1.farm n1 # the server', '127.0.1.1 n5', '10.0.0.5 n5', '::1 ip6-localhost', 'junk n9'].join(
-    '\n',
-  ),
+  [
+    '127.0.0.1 localhost',
+    '127.0.1.1 n4.farm n4',
+    '10.0.0.1\tn1.farm n1 # the server',
+    '127.0.1.1 n5',
+    '10.0.0.5 n5',
+    '::1 ip6-localhost',
+    'junk n9',
+  ].join('\n'),
 );
 
 function expand(text: string): ClusterMap {
@@ -48,7 +54,9 @@ describe('host names in the map', () => {
   });
 
   test('that do not resolve are rejected with line and hint', () => {
-    expect(() => expand('9 n9 1')).toThrow(expect.objectContaining({ code: 'map.host', message: 'openmosix.map line 1: /etc/hosts has no address for n9' }));
+    expect(() => expand('9 n9 1')).toThrow(
+      expect.objectContaining({ code: 'map.host', message: 'openmosix.map line 1: /etc/hosts has no address for n9' }),
+    );
   });
 
   test('that lead to an address of another line are refused', () => {
@@ -87,7 +95,10 @@ describe('the own id', () => {
 
   test('is refused if two ids claim this machine', () => {
     expect(() => ownId(map, ['10.0.0.1', '10.0.0.3'].map(ipv4))).toThrow(
-      expect.objectContaining({ code: 'map.ambiguous', hint: 'make one of the two a further address: "1 10.0.0.3 ALIAS"' }),
+      expect.objectContaining({
+        code: 'map.ambiguous',
+        hint: 'make one of the two a further address: "1 10.0.0.3 ALIAS"',
+      }),
     );
   });
 });

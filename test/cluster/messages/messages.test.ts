@@ -5,13 +5,19 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readHomeStreams, readSavedStreams } from '../../../src/agent/jobs/job/saved-streams.ts';
 import { FarmError, WireError } from '../../../src/base/errors.ts';
-import { readReplyFrame, readOpening, readRequestFrame } from '../../../src/cluster/messages/envelope.ts';
+import { readOpening, readReplyFrame, readRequestFrame } from '../../../src/cluster/messages/envelope.ts';
 import { readFilesHeader } from '../../../src/cluster/messages/files.ts';
+import { defaultJobOptions, readJobMetadata, readPositions } from '../../../src/cluster/messages/job-metadata.ts';
 import { readSpec } from '../../../src/cluster/messages/job-spec.ts';
 import * as jobs from '../../../src/cluster/messages/jobs.ts';
-import { defaultJobOptions, readJobMetadata, readPositions } from '../../../src/cluster/messages/job-metadata.ts';
-import { moveCall, readImagesHead, readMoveHeader, readPagesHeader, readProgress } from '../../../src/cluster/messages/moves.ts';
-import { readJobList, readJobRequest, readCheckpointSummary } from '../../../src/cluster/messages/server/jobs.ts';
+import {
+  moveCall,
+  readImagesHead,
+  readMoveHeader,
+  readPagesHeader,
+  readProgress,
+} from '../../../src/cluster/messages/moves.ts';
+import { readCheckpointSummary, readJobList, readJobRequest } from '../../../src/cluster/messages/server/jobs.ts';
 import { readControl, readJobEvent, readStreamsHeader } from '../../../src/cluster/messages/streams.ts';
 import { jobSpec } from '../../support/fake-engine.ts';
 import { versions } from '../../support/fake-node.ts';
@@ -33,16 +39,56 @@ const jobMetadata = {
   recalled: false,
 };
 const job = '1-100-77';
-const spec = jobSpec(1, 100, { limits: [{ resource: 'nofile', soft: 1024, hard: undefined }], window: { columns: 80, rows: 24 }, mounts: ['/tmp'] });
+const spec = jobSpec(1, 100, {
+  limits: [{ resource: 'nofile', soft: 1024, hard: undefined }],
+  window: { columns: 80, rows: 24 },
+  mounts: ['/tmp'],
+});
 const positions = { input: 1, inputEnded: true, output: 2, errors: 3, control: 4, events: 5 };
 const made = { number: 3, at: 1_700_000_000_000, bytes: 4096, node: 2 };
 const news = {
-  ...{ id: job, moves: 1, goingTo: 2, cpu: 1, memory: 5, used: 7, wishes: defaultJobOptions, holds: ['it rests'], attempts: 1, failure: 'x', thinks: 'settled' },
+  ...{
+    id: job,
+    moves: 1,
+    goingTo: 2,
+    cpu: 1,
+    memory: 5,
+    used: 7,
+    wishes: defaultJobOptions,
+    holds: ['it rests'],
+    attempts: 1,
+    failure: 'x',
+    thinks: 'settled',
+  },
   ...{ unsaved: undefined, life: 0, obstacles: [{ code: 'socket', message: 'm', remedy: 'r' }] },
 };
 const listed = {
-  ...{ id: job, origin: '3-8-9', home: 1, node: 2, pid: 100, uid: 0, command: 'awk', args: ['awk'], directory: '/', state: 'running', cpu: 0.5, memory: 5 },
-  ...{ used: 7.5, moves: 1, goingTo: 3, locked: false, began: 1, since: 2, every: 5, checkpoint: made, unsaved: 'full', cannotMove: ['it has a socket'] },
+  ...{
+    id: job,
+    origin: '3-8-9',
+    home: 1,
+    node: 2,
+    pid: 100,
+    uid: 0,
+    command: 'awk',
+    args: ['awk'],
+    directory: '/',
+    state: 'running',
+    cpu: 0.5,
+    memory: 5,
+  },
+  ...{
+    used: 7.5,
+    moves: 1,
+    goingTo: 3,
+    locked: false,
+    began: 1,
+    since: 2,
+    every: 5,
+    checkpoint: made,
+    unsaved: 'full',
+    cannotMove: ['it has a socket'],
+  },
 };
 
 type Codec = readonly [name: string, read: (value: unknown) => unknown, value: unknown];
@@ -57,11 +103,19 @@ const codecs: readonly Codec[] = [
   ['luggage', readJobMetadata, jobMetadata],
   ['positions', readPositions, positions],
   ['an offer', moveCall.readRequest, { message: { kind: 'offer', move, offered }, versions, detail: undefined }],
-  ['a refusal', moveCall.readRequest, { message: { kind: 'refuse', move, why: 'version' }, versions: undefined, detail: 'other kernel' }],
+  [
+    'a refusal',
+    moveCall.readRequest,
+    { message: { kind: 'refuse', move, why: 'version' }, versions: undefined, detail: 'other kernel' },
+  ],
   ['a return', moveCall.readRequest, { message: { kind: 'returned', move }, versions: undefined, detail: undefined }],
   ['the header of a move', readMoveHeader, { move, spec, luggage: jobMetadata }],
   ['the header of pages', readPagesHeader, { move }],
-  ['the line before the images', readImagesHead, { positions, images: 100_000, unread: 0, large: [{ name: 'tmpfs-dev-51.tar.gz.img', bytes: 2 ** 32 }] }],
+  [
+    'the line before the images',
+    readImagesHead,
+    { positions, images: 100_000, unread: 0, large: [{ name: 'tmpfs-dev-51.tar.gz.img', bytes: 2 ** 32 }] },
+  ],
   ['progress', readProgress, { ok: false, code: 'job.immovable', why: 'because' }],
   ['what a node holds', jobs.holdsCall.readReply, { holds: 'given' }],
   ['a home that knows the job', jobs.homeCall.readReply, { known: true, where: 2 }],
@@ -79,7 +133,11 @@ const codecs: readonly Codec[] = [
   ['a restart', jobs.restoreCall.readRequest, { spec }],
   ['a discard', jobs.discardCall.readRequest, { job, home: 1 }],
   ['a checkpoint to come', jobs.retainInputCall.readRequest, { job, life: 0, from: undefined, made: undefined }],
-  ['a checkpoint', jobs.retainInputCall.readRequest, { job, life: 1, from: { input: 3, control: 4 }, made: { number: 3, at: 4, bytes: 5 } }],
+  [
+    'a checkpoint',
+    jobs.retainInputCall.readRequest,
+    { job, life: 1, from: { input: 3, control: 4 }, made: { number: 3, at: 4, bytes: 5 } },
+  ],
   [
     'the header of a job’s streams',
     readStreamsHeader,
@@ -116,7 +174,9 @@ describe('a message', () => {
         try {
           read(changed);
         } catch (error) {
-          expect(error instanceof WireError || (error instanceof FarmError && error.code === 'link.refused')).toBe(true);
+          expect(error instanceof WireError || (error instanceof FarmError && error.code === 'link.refused')).toBe(
+            true,
+          );
         }
       }),
       { numRuns: 150 },
@@ -137,13 +197,31 @@ describe('a message', () => {
 
 describe('the streams that one agent leaves to the next', () => {
   const endpoint = {
-    sends: { output: { base: 3, used: 4, received: 5, repeated: 0, held: Number.POSITIVE_INFINITY, ended: false, kept: Buffer.from('out') } },
+    sends: {
+      output: {
+        base: 3,
+        used: 4,
+        received: 5,
+        repeated: 0,
+        held: Number.POSITIVE_INFINITY,
+        ended: false,
+        kept: Buffer.from('out'),
+      },
+    },
     receives: { input: { used: 3, end: undefined, isEnded: false, rest: Buffer.from('in') } },
   };
   test.each<Codec>([
     ['at the node of the job', readSavedStreams, { ...endpoint, isSure: true }],
-    ['at its home', readHomeStreams, { endpoint, orders: [{ signal: 'SIGINT' }], input: Buffer.from('typed'), ended: { status: 0, cpuTime: 1 } }],
-    ['at its home before the job has connected', readHomeStreams, { endpoint: undefined, orders: [], input: Buffer.alloc(0), ended: undefined }],
+    [
+      'at its home',
+      readHomeStreams,
+      { endpoint, orders: [{ signal: 'SIGINT' }], input: Buffer.from('typed'), ended: { status: 0, cpuTime: 1 } },
+    ],
+    [
+      'at its home before the job has connected',
+      readHomeStreams,
+      { endpoint: undefined, orders: [], input: Buffer.alloc(0), ended: undefined },
+    ],
   ])('round-trip, %s', (_where, read, value) => {
     expect(read(deserialize(serialize(value)))).toEqual(value);
     expect(() => read({ ...(value as object), orders: 'no', isSure: 1 })).toThrow(WireError);
@@ -152,11 +230,14 @@ describe('the streams that one agent leaves to the next', () => {
 
 function* pathsOf(value: unknown, at: readonly string[] = []): Generator<readonly string[]> {
   yield at;
-  if (typeof value === 'object' && value !== null) for (const [name, inner] of Object.entries(value)) yield* pathsOf(inner, [...at, name]);
+  if (typeof value === 'object' && value !== null)
+    for (const [name, inner] of Object.entries(value)) yield* pathsOf(inner, [...at, name]);
 }
 
 function replaced(value: unknown, [first, ...rest]: readonly string[], other: unknown): unknown {
   if (first === undefined || typeof value !== 'object' || value === null) return other;
   const inner = replaced(Reflect.get(value, first), rest, other);
-  return Array.isArray(value) ? value.map((item, index) => (String(index) === first ? inner : item)) : { ...value, [first]: inner };
+  return Array.isArray(value)
+    ? value.map((item, index) => (String(index) === first ? inner : item))
+    : { ...value, [first]: inner };
 }

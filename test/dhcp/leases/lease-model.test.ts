@@ -7,9 +7,9 @@ import { afterAll, expect, it } from 'vitest';
 import { type Ipv4, ipv4 } from '../../../src/base/addresses.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import type { ProbeVerdict } from '../../../src/base/network/probe.ts';
+import type { Pool } from '../../../src/dhcp/callbacks.ts';
 import { type LeaseStore, openLeases } from '../../../src/dhcp/leases/lease-store.ts';
 import type { Prober } from '../../../src/dhcp/leases/prober.ts';
-import type { Pool } from '../../../src/dhcp/callbacks.ts';
 import { claimFor, claimOf, leaseSeconds, testPool } from '../../support/leases.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'farm-leases-'));
@@ -21,14 +21,26 @@ const addresses = Array.from({ length: 8 }, (_, index) => ipv4(`10.11.0.${9 + in
 const client = fc.nat({ max: 7 });
 const address = fc.constantFrom(...addresses);
 const operation = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ do: fc.constant('join' as const), client, wanted: fc.option(address), rapid: fc.boolean() }) },
+  {
+    weight: 6,
+    arbitrary: fc.record({ do: fc.constant('join' as const), client, wanted: fc.option(address), rapid: fc.boolean() }),
+  },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('discover' as const), client }) },
   { weight: 3, arbitrary: fc.record({ do: fc.constant('request' as const), client, address }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('renew' as const), client }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constantFrom('release' as const, 'decline' as const), client }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('overhear' as const), address }) },
-  { weight: 3, arbitrary: fc.record({ do: fc.constant('wait' as const), seconds: fc.constantFrom(1, 20, 700, leaseSeconds / 2, leaseSeconds) }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('reserve' as const), which: fc.nat({ max: reservations.length - 1 }) }) },
+  {
+    weight: 3,
+    arbitrary: fc.record({
+      do: fc.constant('wait' as const),
+      seconds: fc.constantFrom(1, 20, 700, leaseSeconds / 2, leaseSeconds),
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({ do: fc.constant('reserve' as const), which: fc.nat({ max: reservations.length - 1 }) }),
+  },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('set back' as const), seconds: fc.nat({ max: 100_000 }) }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('correct' as const) }) },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('restart' as const) }) },
@@ -73,7 +85,13 @@ class Environment {
       probe: () => new Promise((resolve) => this.pending.push(resolve)),
       close: () => Promise.resolve(),
     };
-    return openLeases({ path: this.path, log: silentLog, clock: { now: () => this.truth + this.error }, elapsed: () => this.truth - start, prober });
+    return openLeases({
+      path: this.path,
+      log: silentLog,
+      clock: { now: () => this.truth + this.error },
+      elapsed: () => this.truth - start,
+      prober,
+    });
   }
 
   async run(step: Operation): Promise<void> {
@@ -122,7 +140,9 @@ class Environment {
   }
 
   private join(who: number, wanted: Ipv4 | undefined, rapid: boolean): void {
-    const offer = this.store.offer(claimOf(who, this.pool, { ...(wanted === undefined ? {} : { wanted }), ...(rapid ? { rapid } : {}) }));
+    const offer = this.store.offer(
+      claimOf(who, this.pool, { ...(wanted === undefined ? {} : { wanted }), ...(rapid ? { rapid } : {}) }),
+    );
     if (offer.kind !== 'address') return;
     if (rapid) this.granted(who, offer.address, offer.seconds);
     else this.request(who, offer.address);
@@ -139,7 +159,9 @@ class Environment {
     if (held === undefined) return;
     const grant = this.store.request(claimFor(who, this.pool, held.address));
     const isReserved = this.pool.isReserved(held.address);
-    expect(grant.kind, 'a live lease is renewed unless its address is a node’s now').toBe(isReserved ? 'refused' : 'granted');
+    expect(grant.kind, 'a live lease is renewed unless its address is a node’s now').toBe(
+      isReserved ? 'refused' : 'granted',
+    );
     if (grant.kind === 'granted') this.granted(who, grant.address, grant.seconds);
     else this.believed.delete(who);
   }
@@ -160,7 +182,8 @@ class Environment {
     expect(addresses.slice(1, 7), 'an address of the pool').toContain(given);
     expect(reservations[this.reserved]).not.toContain(given);
     for (const other of this.believed.keys()) {
-      if (other !== who) expect(this.live(other)?.address, `${given} is given to ${who} and believed by ${other}`).not.toBe(given);
+      if (other !== who)
+        expect(this.live(other)?.address, `${given} is given to ${who} and believed by ${other}`).not.toBe(given);
     }
     this.believed.set(who, { address: given, end: this.truth + seconds * 1000 });
   }
@@ -181,15 +204,18 @@ class Environment {
 it.each([
   ['unprobed', false],
   ['probed', true],
-])('no address is leased twice and no client has two, through restarts and clocks that are set back (%s)', async (_name, isProbing) => {
-  await fc.assert(
-    fc.asyncProperty(fc.array(operation, { minLength: 5, maxLength: 60 }), async (operations) => {
-      const environment = new Environment(isProbing);
-      for (const step of operations) {
-        await environment.run(step);
-        environment.check();
-      }
-    }),
-    { numRuns: Number(process.env['LEASE_RUNS'] ?? 60) },
-  );
-});
+])(
+  'no address is leased twice and no client has two, through restarts and clocks that are set back (%s)',
+  async (_name, isProbing) => {
+    await fc.assert(
+      fc.asyncProperty(fc.array(operation, { minLength: 5, maxLength: 60 }), async (operations) => {
+        const environment = new Environment(isProbing);
+        for (const step of operations) {
+          await environment.run(step);
+          environment.check();
+        }
+      }),
+      { numRuns: Number(process.env['LEASE_RUNS'] ?? 60) },
+    );
+  },
+);

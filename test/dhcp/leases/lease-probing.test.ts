@@ -9,7 +9,11 @@ const noon = 1_800_000_000_000;
 const silent: ProbeVerdict = { kind: 'silent' };
 
 /** Answers all probes that are asked for, and returns their addresses. */
-function answerProbes(table: LeaseTable, now: number, verdict: (address: Ipv4) => ProbeVerdict = () => silent): readonly string[] {
+function answerProbes(
+  table: LeaseTable,
+  now: number,
+  verdict: (address: Ipv4) => ProbeVerdict = () => silent,
+): readonly string[] {
   const asked = table.takeProbes().map(({ address }) => address);
   for (const address of asked) table.probed(address, verdict(address), now);
   return asked;
@@ -33,7 +37,10 @@ describe('probing', () => {
     expect(table.offer(claimOf(1, pool), noon).kind).toBe('wait');
     expect(table.offer(claimOf(2, pool), noon).kind).toBe('wait');
     expect(answerProbes(table, noon + 500)).toHaveLength(3);
-    expect([1, 2].map((client) => table.offer(claimOf(client, pool), noon + 1000))).toMatchObject([{ address: '10.11.0.10' }, { address: '10.11.0.11' }]);
+    expect([1, 2].map((client) => table.offer(claimOf(client, pool), noon + 1000))).toMatchObject([
+      { address: '10.11.0.10' },
+      { address: '10.11.0.11' },
+    ]);
   });
 
   it('quarantines and reports an address that responds', () => {
@@ -42,7 +49,9 @@ describe('probing', () => {
     answerProbes(table, noon, (address) => (address === '10.11.0.10' ? { kind: 'answered' } : silent));
     expect(table.takeConflicts()).toMatchObject([{ address: '10.11.0.10', reason: 'answers' }]);
     expect(table.offer(claimOf(1, pool), noon)).toMatchObject({ address: '10.11.0.11' });
-    expect(table.offer(claimOf(2, pool, { wanted: ipv4('10.11.0.10') }), noon)).toMatchObject({ address: '10.11.0.12' });
+    expect(table.offer(claimOf(2, pool, { wanted: ipv4('10.11.0.10') }), noon)).toMatchObject({
+      address: '10.11.0.12',
+    });
     expect(table.offer(claimOf(3, pool), noon + quarantineMs).kind).toBe('wait');
     expect(answerProbes(table, noon + quarantineMs)).toContain('10.11.0.10');
   });

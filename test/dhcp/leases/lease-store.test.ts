@@ -69,7 +69,9 @@ describe('the lease journal', () => {
       const leased = again.list().filter(({ state }) => state === 'leased');
       expect(leased).toHaveLength(lines === 14 ? 10 : lines === 13 ? 11 : lines);
       const unknownMachine = join1(again, 99);
-      expect(leased.map(({ address }) => address)).not.toContain(unknownMachine.kind === 'address' ? unknownMachine.address : undefined);
+      expect(leased.map(({ address }) => address)).not.toContain(
+        unknownMachine.kind === 'address' ? unknownMachine.address : undefined,
+      );
       await again.close();
       rmSync(cut);
     }
@@ -147,7 +149,9 @@ describe('the lease journal', () => {
     const { store } = open(path);
     join1(store, 1);
     join1(store, 2);
-    store.offer({ ...claimOf(3, { ...pool, leaseSeconds: Number.POSITIVE_INFINITY }, { rapid: true, hostName: 'old' }) });
+    store.offer({
+      ...claimOf(3, { ...pool, leaseSeconds: Number.POSITIVE_INFINITY }, { rapid: true, hostName: 'old' }),
+    });
     store.decline(claimFor(1, pool, ipv4('10.11.0.10')));
     store.release(claimFor(2, pool, ipv4('10.11.0.11')));
     const before = store.list();
@@ -176,9 +180,16 @@ describe('the lease journal', () => {
 
   it('reports corruption with the line', () => {
     const path = newPath();
-    for (const line of ['{', '7', '{"lease":"10.11.0.300","net":"main","key":"01","at":1,"end":2}', '{"lease":"10.11.0.30","net":"main","at":1,"end":2}']) {
+    for (const line of [
+      '{',
+      '7',
+      '{"lease":"10.11.0.300","net":"main","key":"01","at":1,"end":2}',
+      '{"lease":"10.11.0.30","net":"main","at":1,"end":2}',
+    ]) {
       writeFileSync(path, `{"lease":"10.11.0.10","net":"main","key":"0152","at":1,"end":null}\n${line}\n`);
-      expect(() => openLeases({ path, log: () => {}, clock: { now: () => noon }, elapsed: () => 0 })).toThrow(/line 2 is/);
+      expect(() => openLeases({ path, log: () => {}, clock: { now: () => noon }, elapsed: () => 0 })).toThrow(
+        /line 2 is/,
+      );
       expect(() => readLeases(path, noon)).toThrow(/line 2 is/);
     }
   });
@@ -193,12 +204,22 @@ describe('a server that is killed', () => {
   beforeAll(async () => {
     program = join(folder, 'writer.mjs');
     const entry = fileURLToPath(new URL('../../support/lease-writer.ts', import.meta.url));
-    await build({ entryPoints: [entry], outfile: program, bundle: true, platform: 'node', format: 'esm', target: 'node20', logLevel: 'error' });
+    await build({
+      entryPoints: [entry],
+      outfile: program,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      target: 'node20',
+      logLevel: 'error',
+    });
   });
 
   /** Starts a writer, kills it without warning after `lines` acknowledged leases, and returns those. */
   async function killAfter(path: string, first: number, lines: number): Promise<readonly string[]> {
-    const child: ChildProcess = spawn(process.execPath, [program, path, String(first)], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child: ChildProcess = spawn(process.execPath, [program, path, String(first)], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     const acknowledged: string[] = [];
     const ended = once(child, 'close');
     if (child.stdout === null) throw new Error('no stdout');

@@ -1,8 +1,8 @@
 // Tests the rules of dynamic leases (RFC 2131 section 4.3) in virtual time.
 import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
-import { LeaseTable, offerHoldMs, quarantineMs } from '../../../src/dhcp/leases/lease-table.ts';
 import type { Pool } from '../../../src/dhcp/callbacks.ts';
+import { LeaseTable, offerHoldMs, quarantineMs } from '../../../src/dhcp/leases/lease-table.ts';
 import { claimFor, claimOf, leaseSeconds, testPool } from '../../support/leases.ts';
 
 const noon = 1_800_000_000_000;
@@ -32,7 +32,8 @@ describe('an address is chosen', () => {
 
   it('as requested, if free and in the pool', () => {
     const table = newTable();
-    const wished = (client: number, wanted: string) => table.offer(claimOf(client, pool, { wanted: ipv4(wanted) }), noon);
+    const wished = (client: number, wanted: string) =>
+      table.offer(claimOf(client, pool, { wanted: ipv4(wanted) }), noon);
     expect(wished(1, '10.11.0.17')).toMatchObject({ address: '10.11.0.17' });
     expect(wished(2, '10.11.0.17')).toMatchObject({ address: '10.11.0.11' });
     expect(wished(3, '10.11.0.12')).toMatchObject({ address: '10.11.0.13' });
@@ -43,10 +44,23 @@ describe('an address is chosen', () => {
   it('never one that ends in .0 or .255 in a wide network, unless the client has it already', () => {
     const wide = testPool('10.11.0.254-10.11.1.1');
     const table = newTable();
-    const old = { lease: ipv4('10.11.0.255'), net: wide.name, key: claimOf(9, wide).key, at: noon - 1, end: noon } as const;
+    const old = {
+      lease: ipv4('10.11.0.255'),
+      net: wide.name,
+      key: claimOf(9, wide).key,
+      at: noon - 1,
+      end: noon,
+    } as const;
     table.book.replay(old);
-    expect(table.offer(claimOf(1, wide, { wanted: ipv4('10.11.1.0') }), noon)).toMatchObject({ address: '10.11.0.254' });
-    expect([1, 2, 3, 9].map((client) => lease(table, client, wide, noon))).toEqual(['10.11.0.254', '10.11.1.1', undefined, '10.11.0.255']);
+    expect(table.offer(claimOf(1, wide, { wanted: ipv4('10.11.1.0') }), noon)).toMatchObject({
+      address: '10.11.0.254',
+    });
+    expect([1, 2, 3, 9].map((client) => lease(table, client, wide, noon))).toEqual([
+      '10.11.0.254',
+      '10.11.1.1',
+      undefined,
+      '10.11.0.255',
+    ]);
     const narrow = testPool('10.12.0.255-10.12.1.0', { subnet: '10.12.0.255/32' });
     expect(lease(table, 1, narrow, noon)).toBe('10.12.0.255');
   });
@@ -70,13 +84,20 @@ describe('an address is chosen', () => {
       '10.11.0.20',
       undefined,
     ]);
-    expect(table.offer(claimOf(14, small), later)).toEqual({ kind: 'full', why: 'every address of main from 10.11.0.20 to 10.11.0.23 is in use' });
+    expect(table.offer(claimOf(14, small), later)).toEqual({
+      kind: 'full',
+      why: 'every address of main from 10.11.0.20 to 10.11.0.23 is in use',
+    });
   });
 
   it('for each of its networks, for a client that is in several', () => {
     const table = newTable();
     const other = testPool('10.12.0.10-10.12.0.19', { name: 'lab2', subnet: '10.12.0.0/24' });
-    expect([lease(table, 1, pool, noon), lease(table, 1, other, noon), lease(table, 1, pool, noon)]).toEqual(['10.11.0.11', '10.12.0.10', '10.11.0.11']);
+    expect([lease(table, 1, pool, noon), lease(table, 1, other, noon), lease(table, 1, pool, noon)]).toEqual([
+      '10.11.0.11',
+      '10.12.0.10',
+      '10.11.0.11',
+    ]);
   });
 });
 
@@ -94,16 +115,21 @@ describe('an offer', () => {
   it('stays valid for its client until another takes the address', () => {
     const table = newTable();
     table.offer(claimOf(1, pool), noon);
-    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + offerHoldMs + 1)).toMatchObject({ kind: 'granted', seconds: leaseSeconds });
+    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + offerHoldMs + 1)).toMatchObject({
+      kind: 'granted',
+      seconds: leaseSeconds,
+    });
   });
 
   it('to a flood does not starve real clients', () => {
     const table = newTable();
-    for (let unknownMachine = 100; unknownMachine < 50_100; unknownMachine++) table.offer(claimOf(unknownMachine, pool), noon);
+    for (let unknownMachine = 100; unknownMachine < 50_100; unknownMachine++)
+      table.offer(claimOf(unknownMachine, pool), noon);
     const offer = table.offer(claimOf(1, pool), noon);
     expect(offer.kind).toBe('address');
     const address = offer.kind === 'address' ? offer.address : ipv4('0.0.0.0');
-    for (let unknownMachine = 100; unknownMachine < 5_100; unknownMachine++) table.offer(claimOf(unknownMachine, pool), noon);
+    for (let unknownMachine = 100; unknownMachine < 5_100; unknownMachine++)
+      table.offer(claimOf(unknownMachine, pool), noon);
     expect(table.request(claimFor(1, pool, address), noon)).toMatchObject({ kind: 'granted' });
     const late = [...Array(4000).keys()].map((index) => table.request(claimFor(100 + index, pool, address), noon).kind);
     expect(new Set(late)).toEqual(new Set(['refused']));
@@ -114,7 +140,11 @@ describe('an offer', () => {
     const rapid = claimOf(1, pool, { rapid: true });
     expect(table.offer(rapid, noon)).toEqual({ kind: 'address', address: '10.11.0.10', seconds: leaseSeconds });
     expect(table.takeChanges()).toHaveLength(1);
-    expect(table.offer(rapid, noon + 4000)).toEqual({ kind: 'address', address: '10.11.0.10', seconds: leaseSeconds - 4 });
+    expect(table.offer(rapid, noon + 4000)).toEqual({
+      kind: 'address',
+      address: '10.11.0.10',
+      seconds: leaseSeconds - 4,
+    });
     expect(table.takeChanges()).toEqual([]);
     expect(table.book.list(noon)).toMatchObject([{ address: '10.11.0.10', state: 'leased' }]);
   });
@@ -154,7 +184,12 @@ describe('a REQUEST', () => {
     [1, '10.11.0.14', 'refused', 'never given, by a client that has another'],
     [9, '10.11.0.14', 'unknown', 'never given, by a stranger'],
     [9, '10.11.0.10', 'unknown', 'free, by a stranger'],
-    [9, '10.11.0.200', 'unknown', 'of our network and not of the pool, by a stranger: another server may have given it'],
+    [
+      9,
+      '10.11.0.200',
+      'unknown',
+      'of our network and not of the pool, by a stranger: another server may have given it',
+    ],
     [1, '10.11.0.200', 'refused', 'of our network and not of the pool, by a client that we know'],
     [9, '192.168.1.10', 'refused', 'of another network'],
   ];
@@ -172,7 +207,10 @@ describe('a REQUEST', () => {
   it('is refused when farm.yaml has given its address to a registered machine, and is answered with another', () => {
     const table = environment();
     const changed = testPool('10.11.0.10-10.11.0.19', { reserved: ['10.11.0.11'], subnet: '10.11.0.1/24' });
-    expect(table.request(claimFor(1, changed, ipv4('10.11.0.11')), noon)).toEqual({ kind: 'refused', why: '10.11.0.11 belongs to a registered machine' });
+    expect(table.request(claimFor(1, changed, ipv4('10.11.0.11')), noon)).toEqual({
+      kind: 'refused',
+      why: '10.11.0.11 belongs to a registered machine',
+    });
     expect(lease(table, 1, changed, noon)).toBe('10.11.0.12');
   });
 
@@ -180,9 +218,13 @@ describe('a REQUEST', () => {
     const table = newTable();
     lease(table, 1, pool, noon);
     table.takeChanges();
-    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + 1000)).toMatchObject({ seconds: leaseSeconds - 1 });
+    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + 1000)).toMatchObject({
+      seconds: leaseSeconds - 1,
+    });
     expect(table.takeChanges()).toEqual([]);
-    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + 10_000)).toMatchObject({ seconds: leaseSeconds });
+    expect(table.request(claimFor(1, pool, ipv4('10.11.0.10')), noon + 10_000)).toMatchObject({
+      seconds: leaseSeconds,
+    });
     expect(table.takeChanges()).toHaveLength(1);
   });
 });
@@ -234,7 +276,9 @@ describe('an address that is given back', () => {
     expect(table.decline(claimFor(2, pool, address), noon)).toBe(false);
     expect(table.decline(claimFor(1, pool, address), noon)).toBe(true);
     expect(table.decline(claimFor(1, pool, address), noon)).toBe(false);
-    expect(table.takeConflicts()).toMatchObject([{ address, network: 'main', reason: 'declined', by: '52:54:00:00:00:01' }]);
+    expect(table.takeConflicts()).toMatchObject([
+      { address, network: 'main', reason: 'declined', by: '52:54:00:00:00:01' },
+    ]);
     expect(lease(table, 1, pool, noon + quarantineMs - 1)).toBeUndefined();
     expect(table.request(claimFor(1, pool, address), noon + 1)).toEqual({ kind: 'unknown' });
     expect(lease(table, 1, pool, noon + quarantineMs)).toBe(address);

@@ -11,15 +11,28 @@ const noon = 60 * year;
 const cases: readonly { readonly name: string; readonly errors: readonly number[]; readonly passed: number }[] = [
   { name: 'a clock that nobody sets', errors: [0, 0, 0], passed: 2 * hour },
   { name: 'a clock that is set back: time goes on at its pace', errors: [0, -5 * hour, -5 * hour], passed: 2 * hour },
-  { name: 'a clock that jumps a year and back: no lease lives for a year, time goes on at its pace', errors: [0, year, 0, 0], passed: year + 3 * hour },
-  { name: 'a clock that is a year behind for a while: nothing expires by its correction', errors: [0, -year, 0, 0], passed: 3 * hour },
-  { name: 'a machine that was suspended for five hours: they count', errors: [0, 5 * hour, 5 * hour], passed: 7 * hour },
+  {
+    name: 'a clock that jumps a year and back: no lease lives for a year, time goes on at its pace',
+    errors: [0, year, 0, 0],
+    passed: year + 3 * hour,
+  },
+  {
+    name: 'a clock that is a year behind for a while: nothing expires by its correction',
+    errors: [0, -year, 0, 0],
+    passed: 3 * hour,
+  },
+  {
+    name: 'a machine that was suspended for five hours: they count',
+    errors: [0, 5 * hour, 5 * hour],
+    passed: 7 * hour,
+  },
 ];
 
 describe('lease time', () => {
   it.each(cases)('$name', ({ errors, passed }) => {
     let time = startLeaseTime(noon, 0, undefined);
-    for (const [hours, error] of errors.entries()) time = advanceLeaseTime(time, noon + hours * hour + error, hours * hour);
+    for (const [hours, error] of errors.entries())
+      time = advanceLeaseTime(time, noon + hours * hour + error, hours * hour);
     expect(leaseNow(time) - noon).toBe(passed);
   });
 

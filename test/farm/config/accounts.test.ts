@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import type { FarmError } from '../../../src/base/errors.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 
-const farm = (text: string) => parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${text}`, '/f');
+const farm = (text: string) =>
+  parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\n${text}`, '/f');
 
 function errorText(text: string): string {
   try {
@@ -20,8 +21,28 @@ describe('users of farm.yaml', () => {
       'users: { bob: { uid: 1002, group: students, groups: [video, video] }, ann: { uid: 1001 } }\ngroups: { students: { gid: 2000 } }\n',
     );
     expect(users).toEqual([
-      { name: 'ann', uid: 1001, gid: 1001, fullName: undefined, home: '/home/ann', shell: '/bin/bash', groups: [], sshKeys: [], password: undefined },
-      { name: 'bob', uid: 1002, gid: 2000, fullName: undefined, home: '/home/bob', shell: '/bin/bash', groups: ['video'], sshKeys: [], password: undefined },
+      {
+        name: 'ann',
+        uid: 1001,
+        gid: 1001,
+        fullName: undefined,
+        home: '/home/ann',
+        shell: '/bin/bash',
+        groups: [],
+        sshKeys: [],
+        password: undefined,
+      },
+      {
+        name: 'bob',
+        uid: 1002,
+        gid: 2000,
+        fullName: undefined,
+        home: '/home/bob',
+        shell: '/bin/bash',
+        groups: ['video'],
+        sshKeys: [],
+        password: undefined,
+      },
     ]);
     expect(groups).toEqual([
       { name: 'ann', gid: 1001 },
@@ -42,10 +63,19 @@ describe('users of farm.yaml', () => {
     ['users: { ann: { uid: 1001, home: /home/../etc } }', 'expected a path without . and ..'],
     ['users: { ann: { uid: 1001, ssh_keys: [nonsense] } }', 'users.ann.ssh_keys.0: expected a public key'],
     ['users: { ann: { uid: 1001 }, bob: { uid: 1001 } }', 'users.bob.uid: uid 1001 belongs to ann already'],
-    ['users: { ann: { uid: 1001, group: studens } }\ngroups: { students: { gid: 2000 } }', 'there is no group studens in `groups` (did you mean students?)'],
+    [
+      'users: { ann: { uid: 1001, group: studens } }\ngroups: { students: { gid: 2000 } }',
+      'there is no group studens in `groups` (did you mean students?)',
+    ],
     ['users: { ann: { uid: 1001, group: constructor } }', 'there is no group constructor'],
-    ['users: { ann: { uid: 1001 } }\ngroups: { ann: { gid: 2000 } }', 'users.ann: there is a group ann, and ann has one of its own: name another with `group`'],
-    ['users: { ann: { uid: 1001 } }\ngroups: { all: { gid: 1001 } }', 'users.ann: gid 1001 belongs to group all already'],
+    [
+      'users: { ann: { uid: 1001 } }\ngroups: { ann: { gid: 2000 } }',
+      'users.ann: there is a group ann, and ann has one of its own: name another with `group`',
+    ],
+    [
+      'users: { ann: { uid: 1001 } }\ngroups: { all: { gid: 1001 } }',
+      'users.ann: gid 1001 belongs to group all already',
+    ],
     ['groups: { a: { gid: 2000 }, b: { gid: 2000 } }', 'groups.b.gid: gid 2000 belongs to group a already'],
   ])('%s is refused', (text, message) => {
     expect(errorText(text)).toContain(message);

@@ -8,21 +8,43 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { FarmError } from '../../../src/base/errors.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
 import { startHttpServer } from '../../../src/boot/http/server.ts';
-import { type ActionEvent, actionNow, applyActionEvent, bootAttemptTimeoutMs, noRequestedActions, type RequestedActions } from '../../../src/farm/config/actions.ts';
+import {
+  type ActionEvent,
+  actionNow,
+  applyActionEvent,
+  bootAttemptTimeoutMs,
+  noRequestedActions,
+  type RequestedActions,
+} from '../../../src/farm/config/actions.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
-import { submitActionCommand, listActions } from '../../../src/farm/machines/action-commands.ts';
-import { type ActionCommand, appendCommand, BootActions, parseActionCommand, readActions } from '../../../src/farm/machines/action-store.ts';
+import { listActions, submitActionCommand } from '../../../src/farm/machines/action-commands.ts';
+import {
+  type ActionCommand,
+  appendCommand,
+  BootActions,
+  parseActionCommand,
+  readActions,
+} from '../../../src/farm/machines/action-store.ts';
 import type { Published } from '../../../src/farm/published/live.ts';
 
-const once = (action: 'local' | 'shell' | 'memtest' | 'default'): ActionEvent => ({ kind: 'order', order: { action, once: true } });
-const always = (action: 'local' | 'shell' | 'memtest' | 'default'): ActionEvent => ({ kind: 'order', order: { action, once: false } });
+const once = (action: 'local' | 'shell' | 'memtest' | 'default'): ActionEvent => ({
+  kind: 'order',
+  order: { action, once: true },
+});
+const always = (action: 'local' | 'shell' | 'memtest' | 'default'): ActionEvent => ({
+  kind: 'order',
+  order: { action, once: false },
+});
 const menu: ActionEvent = { kind: 'menu' };
 const began: ActionEvent = { kind: 'began' };
 const running: ActionEvent = { kind: 'running' };
 
 /** Runs events a second apart. Returns each menu's action and the action pending at the end. */
-function play(events: readonly ActionEvent[], step = 1000): { menus: (string | undefined)[]; ordered: RequestedActions } {
+function play(
+  events: readonly ActionEvent[],
+  step = 1000,
+): { menus: (string | undefined)[]; ordered: RequestedActions } {
   let ordered = noRequestedActions;
   const menus: (string | undefined)[] = [];
   let now = 1_000_000;
@@ -39,11 +61,27 @@ describe('the action of a boot', () => {
     ['is that of the profile if nothing is ordered', [began, menu, running], [undefined]],
     ['is a standing action at every boot', [always('local'), began, menu, began, menu], ['local', 'local']],
     ['is a one-shot action once', [once('shell'), began, menu, began, menu], ['shell', undefined]],
-    ['is the same each time that one attempt fetches its menu', [once('shell'), began, menu, menu, menu, began, menu], ['shell', 'shell', 'shell', undefined]],
-    ['is not used up by a ROM that asks again and again before it fetches a menu', [once('shell'), began, began, began, menu], ['shell']],
-    ['is used up by power that fails after the menu', [once('memtest'), began, menu, began, menu], ['memtest', undefined]],
+    [
+      'is the same each time that one attempt fetches its menu',
+      [once('shell'), began, menu, menu, menu, began, menu],
+      ['shell', 'shell', 'shell', undefined],
+    ],
+    [
+      'is not used up by a ROM that asks again and again before it fetches a menu',
+      [once('shell'), began, began, began, menu],
+      ['shell'],
+    ],
+    [
+      'is used up by power that fails after the menu',
+      [once('memtest'), began, menu, began, menu],
+      ['memtest', undefined],
+    ],
     ['has taken effect when the booted system reports', [once('shell'), menu, running, menu], ['shell', undefined]],
-    ['is the standing action again after the one-shot', [always('local'), once('default'), menu, began, menu], ['default', 'local']],
+    [
+      'is the standing action again after the one-shot',
+      [always('local'), once('default'), menu, began, menu],
+      ['default', 'local'],
+    ],
     ['changes with a new one-shot action before the menu', [once('shell'), once('memtest'), menu], ['memtest']],
     [
       'keeps a one-shot action ordered while another is under way for the boot after',
@@ -51,7 +89,11 @@ describe('the action of a boot', () => {
       ['shell', 'shell', 'memtest'],
     ],
     ['is taken back by default', [always('local'), once('shell'), always('default'), menu], [undefined]],
-    ['is taken back by default even after the menu', [once('shell'), menu, always('default'), menu], ['shell', undefined]],
+    [
+      'is taken back by default even after the menu',
+      [once('shell'), menu, always('default'), menu],
+      ['shell', undefined],
+    ],
   ];
   it.each(table)('%s', (_, events, menus) => {
     expect(play(events).menus).toEqual(menus);
@@ -71,7 +113,16 @@ describe('the action of a boot', () => {
   });
 });
 
-const anyEvent = fc.constantFrom<ActionEvent>(menu, menu, began, running, once('shell'), once('memtest'), always('local'), always('default'));
+const anyEvent = fc.constantFrom<ActionEvent>(
+  menu,
+  menu,
+  began,
+  running,
+  once('shell'),
+  once('memtest'),
+  always('local'),
+  always('default'),
+);
 
 describe('one-shot actions, in any order of events', () => {
   it('are given to one attempt each at most, and to exactly one if an attempt follows', () => {
@@ -85,7 +136,13 @@ describe('one-shot actions, in any order of events', () => {
           const before = ordered;
           ordered = applyActionEvent(ordered, event, index);
           if (event.kind === 'order' && event.order.once && before.once === undefined) armed += 1;
-          if (event.kind === 'order' && !event.order.once && event.order.action === 'default' && before.once !== undefined) dropped += 1;
+          if (
+            event.kind === 'order' &&
+            !event.order.once &&
+            event.order.action === 'default' &&
+            before.once !== undefined
+          )
+            dropped += 1;
           if (event.kind === 'menu' && before.attempt === undefined && ordered.attempt !== undefined) given += 1;
           if (event.kind === 'menu' && before.attempt === undefined) expect(ordered.once).toBeUndefined();
         });
@@ -124,7 +181,9 @@ afterEach(() => rmSync(farm, { recursive: true }));
 const [pc1, pc2, pc3] = ['52:54:00:00:00:01', '52:54:00:00:00:02', '52:54:00:00:00:03'] as const;
 
 function withNodes(machines: Readonly<Record<string, string>>): Published {
-  const nodes = Object.entries(machines).map(([name, mac], index) => `  ${name}: { id: ${index + 1}, mac: "${mac}", ip: 10.11.0.${index + 10} }\n`);
+  const nodes = Object.entries(machines).map(
+    ([name, mac], index) => `  ${name}: { id: ${index + 1}, mac: "${mac}", ip: 10.11.0.${index + 10} }\n`,
+  );
   const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n${nodes.join('')}`;
   const parsed = parseFarm(text, farm);
   return { farm: parsed, overlay: [], openmosixMap: '', ...indexFarm(parsed) };
@@ -133,7 +192,11 @@ function withNodes(machines: Readonly<Record<string, string>>): Published {
 /** Opens the boot actions as a server does. `publish` replaces farm.yaml. */
 function opened(log: Log = silentLog, published = withNodes({ n1: pc1, n2: pc2, n3: pc3 })) {
   const listeners: ((published: Published) => void)[] = [];
-  const live = { directory: farm, published, onPublish: (listener: (published: Published) => void) => void listeners.push(listener) };
+  const live = {
+    directory: farm,
+    published,
+    onPublish: (listener: (published: Published) => void) => void listeners.push(listener),
+  };
   const publish = (machines: Readonly<Record<string, string>>): void => {
     live.published = withNodes(machines);
     for (const listener of listeners) listener(live.published);
@@ -141,7 +204,12 @@ function opened(log: Log = silentLog, published = withNodes({ n1: pc1, n2: pc2, 
   return Object.assign(new BootActions(live, log), { publish });
 }
 
-const command = (id: string, action: ActionCommand['action'], once: boolean, nodes: string[] = [pc1]): ActionCommand => ({ id, nodes, action, once });
+const command = (
+  id: string,
+  action: ActionCommand['action'],
+  once: boolean,
+  nodes: string[] = [pc1],
+): ActionCommand => ({ id, nodes, action, once });
 
 /** Requests a one-shot shell and returns how many attempts got it. All menus of one attempt must agree. */
 async function countAttempts(events: readonly string[]): Promise<number> {
@@ -183,7 +251,9 @@ async function countAttempts(events: readonly string[]): Promise<number> {
 
 describe('the journal of boot actions', () => {
   it('gives a one-shot action exactly once over any order of menus, restarts, crashes and boots', async () => {
-    const steps = fc.array(fc.constantFrom('menu', 'began', 'restart', 'crash', 'running', 'repeat'), { maxLength: 12 });
+    const steps = fc.array(fc.constantFrom('menu', 'began', 'restart', 'crash', 'running', 'repeat'), {
+      maxLength: 12,
+    });
     await fc.assert(
       fc.asyncProperty(steps, async (events) => {
         rmSync(join(farm, 'state/actions'), { force: true });
@@ -252,12 +322,15 @@ describe('the journal of boot actions', () => {
     await actions.close();
   });
 
-  it.each(['', '{', '[]', '{"id":"x","nodes":[],"action":"shell","once":true}', '{"id":"x","nodes":["n1"],"action":"format","once":true}'])(
-    'refuses the command %j',
-    (body) => {
-      expect(() => parseActionCommand(Buffer.from(body))).toThrow(FarmError);
-    },
-  );
+  it.each([
+    '',
+    '{',
+    '[]',
+    '{"id":"x","nodes":[],"action":"shell","once":true}',
+    '{"id":"x","nodes":["n1"],"action":"format","once":true}',
+  ])('refuses the command %j', (body) => {
+    expect(() => parseActionCommand(Buffer.from(body))).toThrow(FarmError);
+  });
 });
 
 describe('a pending boot action', () => {

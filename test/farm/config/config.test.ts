@@ -38,7 +38,17 @@ describe('farm.yaml', () => {
       unknown: { kind: 'ignore' },
       options: [],
       tftp: { singlePort: false, largestBlock: undefined },
-      profiles: [{ name: 'default', image: 'debian-13', kernelArgs: [], consoleLogin: false, root: 'nfs', loader: 'auto', boot: 'default' }],
+      profiles: [
+        {
+          name: 'default',
+          image: 'debian-13',
+          kernelArgs: [],
+          consoleLogin: false,
+          root: 'nfs',
+          loader: 'auto',
+          boot: 'default',
+        },
+      ],
     });
     expect(farm.tls).toBeUndefined();
     expect(farm.upload).toBeUndefined();
@@ -59,11 +69,19 @@ describe('farm.yaml', () => {
   });
 
   it('accepts one or more NICs per node', () => {
-    const nodes = (macs: string) => parseFarm(good.replace('52-54-00-12-34-57', macs), '/f').nodes.map(({ mac, otherMacs }) => [mac, otherMacs]);
-    expect(nodes('["52:54:00:12:34:57", 5254.0012.3458, "52:54:00:12:34:57"]')[1]).toEqual(['52:54:00:12:34:57', ['52:54:00:12:34:58']]);
+    const nodes = (macs: string) =>
+      parseFarm(good.replace('52-54-00-12-34-57', macs), '/f').nodes.map(({ mac, otherMacs }) => [mac, otherMacs]);
+    expect(nodes('["52:54:00:12:34:57", 5254.0012.3458, "52:54:00:12:34:57"]')[1]).toEqual([
+      '52:54:00:12:34:57',
+      ['52:54:00:12:34:58'],
+    ]);
     expect(nodes('[52-54-00-12-34-57]')[1]).toEqual(['52:54:00:12:34:57', undefined]);
-    expect(() => nodes('["52:54:00:12:34:57", 7]')).toThrow(/farm.yaml:12:\d+: nodes.n2.mac.1: expected a MAC address as text/);
-    expect(() => nodes('["52:54:00:12:34:57", "52:54:00:12:34:56"]')).toThrow(/nodes.n2.mac: MAC 52:54:00:12:34:56 belongs to n1 already/);
+    expect(() => nodes('["52:54:00:12:34:57", 7]')).toThrow(
+      /farm.yaml:12:\d+: nodes.n2.mac.1: expected a MAC address as text/,
+    );
+    expect(() => nodes('["52:54:00:12:34:57", "52:54:00:12:34:56"]')).toThrow(
+      /nodes.n2.mac: MAC 52:54:00:12:34:56 belongs to n1 already/,
+    );
     expect(() => nodes('[]')).toThrow(/nodes.n2.mac: expected the MAC address of at least one card/);
   });
 
@@ -74,7 +92,8 @@ describe('farm.yaml', () => {
   });
 
   it('may have no nodes, in any way of writing that', () => {
-    for (const nodes of ['nodes: {}', 'nodes:', '']) expect(parseFarm(good.replace(/nodes:[\s\S]*/, nodes), '/f').nodes).toEqual([]);
+    for (const nodes of ['nodes: {}', 'nodes:', ''])
+      expect(parseFarm(good.replace(/nodes:[\s\S]*/, nodes), '/f').nodes).toEqual([]);
   });
 
   it('takes any number of aliases', () => {
@@ -83,7 +102,9 @@ describe('farm.yaml', () => {
       (name, index) =>
         `  ${name}: { id: ${index + 10}, uuid: 4c4c4544-0035-3010-8054-${String(index).padStart(12, '0')}, ip: 10.11.1.${index}, options: *time }\n`,
     );
-    const text = good.replace('/24', '/16').replace('default: {}', 'default: { options: &time { ntp-servers: 10.11.0.1 } }');
+    const text = good
+      .replace('/24', '/16')
+      .replace('default: {}', 'default: { options: &time { ntp-servers: 10.11.0.1 } }');
     const { nodes } = parseFarm(`${text}${lines.join('')}`, '/f');
     expect(nodes.filter(({ options }) => options[0]?.name === 'ntp-servers').map(({ name }) => name)).toEqual(names);
   });
@@ -102,86 +123,261 @@ describe('farm.yaml', () => {
       /default.kernel_args: expected less than 2047 bytes/,
     ],
     ['an alias of nothing', 'id: 2', 'id: 2, tags: *none', /^\/f\/farm.yaml:12:\d+: \*none names nothing/],
-    ['a MAC that is none', '"52:54:00:12:34:56"', 'hello', /^\/f\/farm.yaml:11:\d+: nodes.n1.mac: expected a MAC address/],
+    [
+      'a MAC that is none',
+      '"52:54:00:12:34:56"',
+      'hello',
+      /^\/f\/farm.yaml:11:\d+: nodes.n1.mac: expected a MAC address/,
+    ],
     ['a multicast MAC', '"52:54:00:12:34:56"', '"01:00:5e:00:00:01"', /nodes.n1.mac: .*cannot be a machine's MAC/],
-    ['an address outside', '10.11.0.11 }', '10.12.0.11 }', /farm.yaml:12:\d+: nodes.n2.ip: 10.12.0.11 is in none of the farm's networks/],
+    [
+      'an address outside',
+      '10.11.0.11 }',
+      '10.12.0.11 }',
+      /farm.yaml:12:\d+: nodes.n2.ip: 10.12.0.11 is in none of the farm's networks/,
+    ],
     ['an address twice', '10.11.0.11 }', '10.11.0.10 }', /nodes.n2.ip: 10.11.0.10 belongs to n1 already/],
     ['an id twice', 'id: 2', 'id: 1', /nodes.n2.id: id 1 belongs to n1 already/],
-    ['a MAC that YAML takes for a number', '52-54-00-12-34-57', '525400123457', /nodes.n2.mac: expected a MAC address as text: put it in quotes/],
+    [
+      'a MAC that YAML takes for a number',
+      '52-54-00-12-34-57',
+      '525400123457',
+      /nodes.n2.mac: expected a MAC address as text: put it in quotes/,
+    ],
     ['a MAC twice', '52-54-00-12-34-57', '5254.0012.3456', /nodes.n2.mac: MAC 52:54:00:12:34:56 belongs to n1 already/],
     ['an id of 0', 'id: 1', 'id: 0', /nodes.n1.id: /],
     ["the server's address", '10.11.0.11 }', '10.11.0.1 }', /nodes.n2.ip: 10.11.0.1 is the server's own address/],
-    ['the broadcast address', '10.11.0.11 }', '10.11.0.255 }', /nodes.n2.ip: 10.11.0.255 is the network's broadcast address/],
+    [
+      'the broadcast address',
+      '10.11.0.11 }',
+      '10.11.0.255 }',
+      /nodes.n2.ip: 10.11.0.255 is the network's broadcast address/,
+    ],
     [
       'a profile that is not there',
       'ip: 10.11.0.11 }',
       'ip: 10.11.0.11, profile: defualt }',
       /nodes.n2.profile: there is no profile defualt \(did you mean default\?\)/,
     ],
-    ['no default profile, where nodes use it', 'default: {}', 'main: {}', /farm.yaml:11:\d+: nodes.n1.profile: there is no profile default, which is used/],
-    ['an unknown key', 'interface: eth1', 'interfaces: eth1', /networks.main.interfaces: there is no such key \(did you mean interface\?\)/],
-    ['an unknown key of a node', 'id: 2', 'id: 2, profil: x', /nodes.n2.profil: there is no such key \(did you mean profile\?\)/],
-    ['a range that runs backwards', '10.11.0.10-10.11.0.99', '10.11.0.99-10.11.0.10', /networks.main.range: expected two addresses, lower first/],
-    ['a range outside', '10.11.0.10-10.11.0.99', '10.12.0.10-10.12.0.99', /networks.main.range: the range is not inside 10.11.0.0\/24/],
+    [
+      'no default profile, where nodes use it',
+      'default: {}',
+      'main: {}',
+      /farm.yaml:11:\d+: nodes.n1.profile: there is no profile default, which is used/,
+    ],
+    [
+      'an unknown key',
+      'interface: eth1',
+      'interfaces: eth1',
+      /networks.main.interfaces: there is no such key \(did you mean interface\?\)/,
+    ],
+    [
+      'an unknown key of a node',
+      'id: 2',
+      'id: 2, profil: x',
+      /nodes.n2.profil: there is no such key \(did you mean profile\?\)/,
+    ],
+    [
+      'a range that runs backwards',
+      '10.11.0.10-10.11.0.99',
+      '10.11.0.99-10.11.0.10',
+      /networks.main.range: expected two addresses, lower first/,
+    ],
+    [
+      'a range outside',
+      '10.11.0.10-10.11.0.99',
+      '10.12.0.10-10.12.0.99',
+      /networks.main.range: the range is not inside 10.11.0.0\/24/,
+    ],
     ['a host name with a dot', 'n2:', 'n2.x:', /n2\.x/],
-    ['a name that differs in capitals only', 'n2:', 'N1:', /farm.yaml:12:\d+: nodes.N1: the name n1, in other letters, belongs to n1 already/],
+    [
+      'a name that differs in capitals only',
+      'n2:',
+      'N1:',
+      /farm.yaml:12:\d+: nodes.N1: the name n1, in other letters, belongs to n1 already/,
+    ],
     ['a node called localhost', 'n2:', 'LocalHost:', /nodes.LocalHost: localhost is every machine itself/],
     ['a node called as the server', 'n2:', 'lab-server:', /nodes.lab-server: lab-server is the server's own name/],
     ['a node twice', 'n2:', 'n1:', /^\/f\/farm.yaml:12:3: nodes.n1: this key stands twice/],
     ['a key twice', 'domain:', 'name:', /^\/f\/farm.yaml:2:1: name: this key stands twice/],
     ['broken YAML', 'nodes:', 'nodes: [', /^\/f\/farm.yaml:\d+:\d+: /],
-    ['a node with nothing to know it by', 'mac: 52-54-00-12-34-57, ', '', /nodes.n2: expected one of `mac`, `client_id`, `uuid` and `relay_port`/],
-    ['a GUID of zeros', 'id: 2', 'id: 2, uuid: 00000000-0000-0000-0000-000000000000', /nodes.n2.uuid: expected a GUID such as/],
-    ['a client id of one byte', 'id: 2', 'id: 2, client_id: "01"', /nodes.n2.client_id: expected option 61 in hex, two bytes/],
-    ["a client id that is another's card", 'id: 2', 'id: 2, client_id: "01:52:54:00:12:34:56"', /nodes.n2.client_id: client id 01:52.* belongs to n1 already/],
-    ['a relay port without ids', 'id: 2', 'id: 2, relay_port: { relay: 10.11.0.3 }', /nodes.n2.relay_port: expected `circuit` or `remote`, or both/],
-    ['a loader that is none', 'id: 2', 'id: 2, loader: pxelinx', /nodes.n2.loader: expected auto, .* or nbi, not "pxelinx" \(did you mean pxelinux\?\)/],
+    [
+      'a node with nothing to know it by',
+      'mac: 52-54-00-12-34-57, ',
+      '',
+      /nodes.n2: expected one of `mac`, `client_id`, `uuid` and `relay_port`/,
+    ],
+    [
+      'a GUID of zeros',
+      'id: 2',
+      'id: 2, uuid: 00000000-0000-0000-0000-000000000000',
+      /nodes.n2.uuid: expected a GUID such as/,
+    ],
+    [
+      'a client id of one byte',
+      'id: 2',
+      'id: 2, client_id: "01"',
+      /nodes.n2.client_id: expected option 61 in hex, two bytes/,
+    ],
+    [
+      "a client id that is another's card",
+      'id: 2',
+      'id: 2, client_id: "01:52:54:00:12:34:56"',
+      /nodes.n2.client_id: client id 01:52.* belongs to n1 already/,
+    ],
+    [
+      'a relay port without ids',
+      'id: 2',
+      'id: 2, relay_port: { relay: 10.11.0.3 }',
+      /nodes.n2.relay_port: expected `circuit` or `remote`, or both/,
+    ],
+    [
+      'a loader that is none',
+      'id: 2',
+      'id: 2, loader: pxelinx',
+      /nodes.n2.loader: expected auto, .* or nbi, not "pxelinx" \(did you mean pxelinux\?\)/,
+    ],
     [
       'a mode that is none',
       'interface: eth1',
       'interface: eth1\n    dhcp: ful',
       /networks.main.dhcp: expected full, proxy or off, not "ful" \(did you mean full\?\)/,
     ],
-    ['a router elsewhere', 'interface: eth1', 'interface: eth1\n    router: 10.12.0.1', /networks.main.router: 10.12.0.1 is not inside 10.11.0.0\/24/],
-    ['the broadcast address as router', 'interface: eth1', 'interface: eth1\n    router: 10.11.0.255', /networks.main.router: 10.11.0.255 is the network's/],
-    ['a server at the network address', '10.11.0.1/24', '10.11.0.0/24', /networks.main.address: expected the server's own address, which 10.11.0.0 cannot be/],
+    [
+      'a router elsewhere',
+      'interface: eth1',
+      'interface: eth1\n    router: 10.12.0.1',
+      /networks.main.router: 10.12.0.1 is not inside 10.11.0.0\/24/,
+    ],
+    [
+      'the broadcast address as router',
+      'interface: eth1',
+      'interface: eth1\n    router: 10.11.0.255',
+      /networks.main.router: 10.11.0.255 is the network's/,
+    ],
+    [
+      'a server at the network address',
+      '10.11.0.1/24',
+      '10.11.0.0/24',
+      /networks.main.address: expected the server's own address, which 10.11.0.0 cannot be/,
+    ],
     ['neither card nor relay', '    interface: eth1\n', '', /networks.main: expected `interface`, .*, or `via`/],
-    ['both card and relay', 'interface: eth1', 'interface: eth1\n    via: main', /networks.main.via: expected `interface` or `via`, not both/],
+    [
+      'both card and relay',
+      'interface: eth1',
+      'interface: eth1\n    via: main',
+      /networks.main.via: expected `interface` or `via`, not both/,
+    ],
     [
       'a dynamic range over the static one',
       'interface: eth1',
       'interface: eth1\n    dynamic: 10.11.0.99-10.11.0.120',
       /networks.main.dynamic: it overlaps `range` 10/,
     ],
-    ['a dynamic range outside', 'interface: eth1', 'interface: eth1\n    dynamic: 10.11.0.200-10.11.1.3', /networks.main.dynamic: the range is not inside/],
+    [
+      'a dynamic range outside',
+      'interface: eth1',
+      'interface: eth1\n    dynamic: 10.11.0.200-10.11.1.3',
+      /networks.main.dynamic: the range is not inside/,
+    ],
     ['a lease of no time', 'domain:', 'lease_time: 0\ndomain:', /lease_time: expected a time such as 90s, 30m/],
     ['a lease without number', 'domain:', 'lease_time: soon\ndomain:', /lease_time: expected a time such as 90s, 30m/],
-    ['a policy that is none', 'domain:', 'unknown: leese\ndomain:', /unknown.policy: expected ignore, lease or register, not "leese" \(did you mean lease\?\)/],
-    ['leases without a dynamic range', 'domain:', 'unknown: lease\ndomain:', /^\/f\/farm.yaml:2:10: unknown: to lease addresses a network needs `dynamic`/],
-    ['a policy that is no word', 'domain:', 'unknown: true\ndomain:', /unknown.policy: expected ignore, lease or register, not true/],
-    ['leases where none can be', 'interface: eth1', 'interface: eth1\n    unknown: lease', /needs `dynamic`, such as 10.11.0.100-10.11.0.254$/m],
-    ['an option without a value', 'domain:', 'options: { routers: }\ndomain:', /:2:\d+: options.routers: it is empty: expected the value of a DHCP option/],
-    ['an option that is not to be set', 'domain:', 'options: { 12: me }\ndomain:', /options.12: option host-name\(12\) cannot be set: .*name; leave it out/],
-    ['half a MAC address', '52-54-00-12-34-57', '52-54-00', /nodes.n2.mac: expected a MAC address such as "52:54:00:12:34:56": "52-54-00" is not/],
-    ['a relay port of text', 'id: 2', 'id: 2, relay_port: eth0', /nodes.n2.relay_port: expected what the relay adds, such as \{ circuit: "eth0" \}/],
-    ['a limit for leases', 'domain:', 'unknown: { policy: lease, limit: 3 }\ndomain:', /unknown.limit: this key is for `policy: register` only/],
-    ['a profile for newcomers that is not there', 'domain:', 'unknown: { policy: register, profile: x }\ndomain:', /unknown.profile: there is no profile x/],
+    [
+      'a policy that is none',
+      'domain:',
+      'unknown: leese\ndomain:',
+      /unknown.policy: expected ignore, lease or register, not "leese" \(did you mean lease\?\)/,
+    ],
+    [
+      'leases without a dynamic range',
+      'domain:',
+      'unknown: lease\ndomain:',
+      /^\/f\/farm.yaml:2:10: unknown: to lease addresses a network needs `dynamic`/,
+    ],
+    [
+      'a policy that is no word',
+      'domain:',
+      'unknown: true\ndomain:',
+      /unknown.policy: expected ignore, lease or register, not true/,
+    ],
+    [
+      'leases where none can be',
+      'interface: eth1',
+      'interface: eth1\n    unknown: lease',
+      /needs `dynamic`, such as 10.11.0.100-10.11.0.254$/m,
+    ],
+    [
+      'an option without a value',
+      'domain:',
+      'options: { routers: }\ndomain:',
+      /:2:\d+: options.routers: it is empty: expected the value of a DHCP option/,
+    ],
+    [
+      'an option that is not to be set',
+      'domain:',
+      'options: { 12: me }\ndomain:',
+      /options.12: option host-name\(12\) cannot be set: .*name; leave it out/,
+    ],
+    [
+      'half a MAC address',
+      '52-54-00-12-34-57',
+      '52-54-00',
+      /nodes.n2.mac: expected a MAC address such as "52:54:00:12:34:56": "52-54-00" is not/,
+    ],
+    [
+      'a relay port of text',
+      'id: 2',
+      'id: 2, relay_port: eth0',
+      /nodes.n2.relay_port: expected what the relay adds, such as \{ circuit: "eth0" \}/,
+    ],
+    [
+      'a limit for leases',
+      'domain:',
+      'unknown: { policy: lease, limit: 3 }\ndomain:',
+      /unknown.limit: this key is for `policy: register` only/,
+    ],
+    [
+      'a profile for newcomers that is not there',
+      'domain:',
+      'unknown: { policy: register, profile: x }\ndomain:',
+      /unknown.profile: there is no profile x/,
+    ],
     [
       'leases where another server gives addresses',
       'interface: eth1',
       'interface: eth1\n    dhcp: proxy\n    unknown: lease',
       /networks.main.unknown: with `dhcp: proxy`/,
     ],
-    ['HTTPS on the port of HTTP', 'domain:', 'tls: { certificate: a, key: b, port: 80 }\ndomain:', /tls.port: 80 is `http_port` already/],
-    ['a block smaller than TFTP starts with', 'domain:', 'tftp: { largest_block: 100 }\ndomain:', /tftp.largest_block: expected a number of at least 512/],
-    ['an upload limit without number', 'domain:', 'upload: { limit: much }\ndomain:', /upload.limit: expected a size such as 64m or 1g/],
+    [
+      'HTTPS on the port of HTTP',
+      'domain:',
+      'tls: { certificate: a, key: b, port: 80 }\ndomain:',
+      /tls.port: 80 is `http_port` already/,
+    ],
+    [
+      'a block smaller than TFTP starts with',
+      'domain:',
+      'tftp: { largest_block: 100 }\ndomain:',
+      /tftp.largest_block: expected a number of at least 512/,
+    ],
+    [
+      'an upload limit without number',
+      'domain:',
+      'upload: { limit: much }\ndomain:',
+      /upload.limit: expected a size such as 64m or 1g/,
+    ],
     [
       'an option that is none',
       'domain:',
       'options: { ntp-servrs: 10.11.0.1 }\ndomain:',
       /^\/f\/farm.yaml:2:24: options.ntp-servrs: .*did you mean ntp-servers\?/,
     ],
-    ['a value that its option cannot have', 'domain:', 'options: { ntp-servers: hello }\ndomain:', /options.ntp-servers: .*address/],
+    [
+      'a value that its option cannot have',
+      'domain:',
+      'options: { ntp-servers: hello }\ndomain:',
+      /options.ntp-servers: .*address/,
+    ],
     [
       'an option under two names',
       'domain:',
@@ -194,11 +390,16 @@ describe('farm.yaml', () => {
   });
 
   it('lists all errors at once', () => {
-    expect(errorText(good.replace('id: 2', 'id: 1').replace('10.11.0.11 }', '10.12.0.11 }')).split('\n')).toHaveLength(2);
+    expect(errorText(good.replace('id: 2', 'id: 1').replace('10.11.0.11 }', '10.12.0.11 }')).split('\n')).toHaveLength(
+      2,
+    );
   });
 
   it('lists at most 40 errors', () => {
-    const nodes = Array.from({ length: 3000 }, (_, index) => `  m${index}: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }\n`).join('');
+    const nodes = Array.from(
+      { length: 3000 },
+      (_, index) => `  m${index}: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }\n`,
+    ).join('');
     const said = errorText(good + nodes).split('\n');
     expect(said).toHaveLength(41);
     expect(said.at(-1)).toBe(`and ${9000 - 40} more`);
@@ -292,7 +493,12 @@ describe('a network behind a relay', () => {
   });
 
   test.each([
-    ['behind a network that is not there', 'via: main', 'via: mian', /networks.lab2.via: there is no network mian \(did you mean main\?\)/],
+    [
+      'behind a network that is not there',
+      'via: main',
+      'via: mian',
+      /networks.lab2.via: there is no network mian \(did you mean main\?\)/,
+    ],
     ['behind itself', 'via: main', 'via: lab2', /networks.lab2.via: lab2 is behind a relay itself/],
     ['with an address of the server', '10.12.0.0/24', '10.12.0.1/24', /networks.lab2.address: expected 10.12.0.0\/24/],
     [
@@ -301,7 +507,12 @@ describe('a network behind a relay', () => {
       '10.11.0.0/16, router: 10.11.0.7',
       /networks.lab2.address: 10.11.0.0\/16 overlaps network main, 10.11.0.0\/24/,
     ],
-    ['whose leases have no range', ', dynamic: 10.12.0.100-10.12.0.110', '', /networks.lab2.unknown: to lease addresses the network needs `dynamic`/],
+    [
+      'whose leases have no range',
+      ', dynamic: 10.12.0.100-10.12.0.110',
+      '',
+      /networks.lab2.unknown: to lease addresses the network needs `dynamic`/,
+    ],
   ])('%s is refused', (_what, from, to, expected) => {
     expect(relayed).toContain(from);
     expect(errorText(relayed.replace(from, to))).toMatch(expected);
@@ -313,7 +524,9 @@ describe('a network behind a relay', () => {
   });
 
   it('keeps fixed addresses out of its dynamic range', () => {
-    expect(errorText(relayed.replace('10.11.0.11 }', '10.12.0.105 }'))).toMatch(/nodes.n2.ip: 10.12.0.105 is inside `dynamic` of network lab2/);
+    expect(errorText(relayed.replace('10.11.0.11 }', '10.12.0.105 }'))).toMatch(
+      /nodes.n2.ip: 10.12.0.105 is inside `dynamic` of network lab2/,
+    );
   });
 });
 
@@ -335,7 +548,8 @@ describe('the identity of a node', () => {
   });
 
   it('is refused if two nodes have it, also for a GUID in the other byte order', () => {
-    const uuids = (a: string, b: string) => good.replace('id: 1', `id: 1, uuid: ${a}`).replace('id: 2', `id: 2, uuid: ${b}`);
+    const uuids = (a: string, b: string) =>
+      good.replace('id: 1', `id: 1, uuid: ${a}`).replace('id: 2', `id: 2, uuid: ${b}`);
     const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
     const swapped = '44454c4c-3500-1030-8054-b4c04f4e4431';
     expect(errorText(uuids(uuid, uuid))).toMatch(/nodes.n2.uuid: GUID .* belongs to n1/);
@@ -346,9 +560,21 @@ describe('the identity of a node', () => {
 describe('the setting unknown', () => {
   it('is one word or a map with limits, for the farm or for a network', () => {
     const text = (unknown: string) => parseFarm(good.replace('domain:', `unknown: ${unknown}\ndomain:`), '/f').unknown;
-    expect(text('register')).toMatchObject({ kind: 'register', limit: 32, windowSeconds: 1800, scope: '', profile: { name: 'default' } });
+    expect(text('register')).toMatchObject({
+      kind: 'register',
+      limit: 32,
+      windowSeconds: 1800,
+      scope: '',
+      profile: { name: 'default' },
+    });
     expect(text('{ policy: register, limit: 4, window: 2h }')).toMatchObject({ limit: 4, windowSeconds: 7200 });
-    const network = good.replace('interface: eth1', 'interface: eth1\n    unknown: { policy: register, window: infinite }');
-    expect(parseFarm(network, '/f').networks[0]?.unknown).toMatchObject({ scope: 'main', windowSeconds: Number.POSITIVE_INFINITY });
+    const network = good.replace(
+      'interface: eth1',
+      'interface: eth1\n    unknown: { policy: register, window: infinite }',
+    );
+    expect(parseFarm(network, '/f').networks[0]?.unknown).toMatchObject({
+      scope: 'main',
+      windowSeconds: Number.POSITIVE_INFINITY,
+    });
   });
 });

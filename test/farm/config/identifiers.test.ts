@@ -14,10 +14,13 @@ describe('a GUID', () => {
     expect(parseUuid(text)).toBe('4c4c4544-0035-3010-8054-b4c04f4e4431');
   });
 
-  it.each(['', '4c4c4544', '{00000000-0000-0000-0000-000000000000}', 'FFFFFFFF FFFF FFFF FFFF FFFFFFFFFFFF', '{4c4c4544-0035-3010-8054-b4c04f4e4431'])(
-    '%j is invalid',
-    (text) => {
-      expect(parseUuid(text)).toBeUndefined();
-    },
-  );
+  it.each([
+    '',
+    '4c4c4544',
+    '{00000000-0000-0000-0000-000000000000}',
+    'FFFFFFFF FFFF FFFF FFFF FFFFFFFFFFFF',
+    '{4c4c4544-0035-3010-8054-b4c04f4e4431',
+  ])('%j is invalid', (text) => {
+    expect(parseUuid(text)).toBeUndefined();
+  });
 });

@@ -1,11 +1,11 @@
 // Recognising nodes by what they send, and the answers to machines that are no nodes.
 import { describe, expect, it, test } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
-import type { BootClient } from '../../../src/dhcp/pxe.ts';
 import type { DhcpClientIdentity, Placement } from '../../../src/dhcp/callbacks.ts';
+import type { BootClient } from '../../../src/dhcp/pxe.ts';
 import { BootNics } from '../../../src/farm/config/boot-nics.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
-import { placeClient, type PlacementContext } from '../../../src/farm/config/places.ts';
+import { type PlacementContext, placeClient } from '../../../src/farm/config/places.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
 
 const text = `name: lab
@@ -37,7 +37,15 @@ nodes:
   booted: { id: 7, mac: "52:54:00:00:00:07", uuid: 99999999-0035-3010-8054-b4c04f4e4431, ip: 10.11.0.17 }
 `;
 
-const rom: BootClient = { firmware: 'bios', loader: 'rom', http: false, pxe: true, bootp: false, architectures: [0], features: new Set() };
+const rom: BootClient = {
+  firmware: 'bios',
+  loader: 'rom',
+  http: false,
+  pxe: true,
+  bootp: false,
+  architectures: [0],
+  features: new Set(),
+};
 const system: BootClient = { ...rom, loader: 'none', pxe: false };
 const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
 const swapped = '44454c4c-3500-1030-8054-b4c04f4e4431';
@@ -45,7 +53,13 @@ const unknownMachine = mac('52:54:00:99:99:99');
 
 function environment(yaml = text, nicInUse: PlacementContext['nicInUse'] = () => undefined): PlacementContext {
   const farm = parseFarm(yaml, '/f');
-  return { farm, registry: indexFarm(farm), cards: new BootNics(), nicInUse, register: (_client, network) => ({ reason: 'registering', detail: network.name }) };
+  return {
+    farm,
+    registry: indexFarm(farm),
+    cards: new BootNics(),
+    nicInUse,
+    register: (_client, network) => ({ reason: 'registering', detail: network.name }),
+  };
 }
 
 function client(more: Partial<DhcpClientIdentity>): DhcpClientIdentity {
@@ -62,23 +76,55 @@ describe('a node', () => {
   const remoteId = Buffer.from('switch2');
   test.each<[string, Partial<DhcpClientIdentity>, string]>([
     ['its MAC address', { mac: mac('52:54:00:00:00:01') }, 'bymac 10.11.0.10'],
-    ['its client id, with any card', { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],
-    ['its client id over InfiniBand, without a MAC address (RFC 4390)', { clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],
+    [
+      'its client id, with any card',
+      { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex') },
+      'byid 10.11.0.11',
+    ],
+    [
+      'its client id over InfiniBand, without a MAC address (RFC 4390)',
+      { clientId: Buffer.from('00aabb', 'hex') },
+      'byid 10.11.0.11',
+    ],
     ['its GUID', { mac: unknownMachine, uuid }, 'byuuid 10.11.0.12'],
     ['its GUID in the other byte order', { mac: unknownMachine, uuid: swapped }, 'byuuid 10.11.0.12'],
     ["a MAC address before another node's GUID", { mac: mac('52:54:00:00:00:01'), uuid }, 'bymac 10.11.0.10'],
-    ["a MAC address before another node's client id", { mac: mac('52:54:00:00:00:01'), clientId: Buffer.from('00aabb', 'hex') }, 'bymac 10.11.0.10'],
-    ['a client id before a GUID', { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex'), uuid: swapped }, 'byid 10.11.0.11'],
+    [
+      "a MAC address before another node's client id",
+      { mac: mac('52:54:00:00:00:01'), clientId: Buffer.from('00aabb', 'hex') },
+      'bymac 10.11.0.10',
+    ],
+    [
+      'a client id before a GUID',
+      { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex'), uuid: swapped },
+      'byid 10.11.0.11',
+    ],
     ['a GUID before its relay port', { mac: unknownMachine, uuid, circuitId }, 'byuuid 10.11.0.12'],
-    ['its relay port', { mac: unknownMachine, circuitId, remoteId: Buffer.from('other'), relay: ipv4('10.12.0.1') }, 'circuit 10.12.0.14'],
-    ['both ids of the port before one', { mac: unknownMachine, circuitId, remoteId, relay: ipv4('10.12.0.1') }, 'both 10.12.0.15'],
-    ['the port of the named relay before the same port of any relay', { mac: unknownMachine, circuitId, relay: ipv4('10.12.0.9') }, 'there 10.12.0.16'],
+    [
+      'its relay port',
+      { mac: unknownMachine, circuitId, remoteId: Buffer.from('other'), relay: ipv4('10.12.0.1') },
+      'circuit 10.12.0.14',
+    ],
+    [
+      'both ids of the port before one',
+      { mac: unknownMachine, circuitId, remoteId, relay: ipv4('10.12.0.1') },
+      'both 10.12.0.15',
+    ],
+    [
+      'the port of the named relay before the same port of any relay',
+      { mac: unknownMachine, circuitId, relay: ipv4('10.12.0.9') },
+      'there 10.12.0.16',
+    ],
     [
       'a second card by the GUID that its node has beside its MAC address',
       { mac: unknownMachine, uuid: '99999999-0035-3010-8054-b4c04f4e4431' },
       'booted 10.11.0.17',
     ],
-    ['nothing, if only the remote id is its own', { mac: unknownMachine, remoteId, link: ipv4('10.12.0.1') }, 'unknown-machine'],
+    [
+      'nothing, if only the remote id is its own',
+      { mac: unknownMachine, remoteId, link: ipv4('10.12.0.1') },
+      'unknown-machine',
+    ],
     [
       'its MAC address in another network, too, where the DHCP rules refuse its address',
       { mac: mac('52:54:00:00:00:01'), link: ipv4('10.99.0.1') },
@@ -91,7 +137,9 @@ describe('a node', () => {
   it('is recognised by a GUID that many boards have only if it has no other identity', () => {
     const factory = '03000200-0400-0500-0006-000700080009';
     const asked = client({ mac: mac('52:54:00:aa:00:01'), uuid: factory });
-    expect(verdict(placeClient(asked, environment(text.replace('99999999-0035-3010-8054-b4c04f4e4431', factory))))).toBe('pool 10.11.0.100');
+    expect(
+      verdict(placeClient(asked, environment(text.replace('99999999-0035-3010-8054-b4c04f4e4431', factory)))),
+    ).toBe('pool 10.11.0.100');
     expect(verdict(placeClient(asked, environment(text.replace(uuid, factory))))).toBe('byuuid 10.11.0.12');
   });
 
@@ -114,14 +162,27 @@ describe('a node', () => {
 
   it('is not recognised by the NIC of a machine plugged into its relay port', () => {
     const questioned = environment();
-    placeClient(client({ mac: unknownMachine, circuitId: Buffer.from('eth0/4'), relay: ipv4('10.12.0.1'), link: ipv4('10.12.0.1') }), questioned);
-    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe('unknown-machine');
+    placeClient(
+      client({
+        mac: unknownMachine,
+        circuitId: Buffer.from('eth0/4'),
+        relay: ipv4('10.12.0.1'),
+        link: ipv4('10.12.0.1'),
+      }),
+      questioned,
+    );
+    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe(
+      'unknown-machine',
+    );
   });
 });
 
 describe('a node with several NICs', () => {
   const [first, second, third] = [mac('52:54:00:00:00:01'), mac('52:54:00:00:00:02'), mac('52:54:00:00:00:03')];
-  const yaml = text.replace('mac: "52:54:00:00:00:01"', 'mac: ["52:54:00:00:00:01", "52:54:00:00:00:02", "52:54:00:00:00:03"]');
+  const yaml = text.replace(
+    'mac: "52:54:00:00:00:01"',
+    'mac: ["52:54:00:00:00:01", "52:54:00:00:00:02", "52:54:00:00:00:03"]',
+  );
   const initramfs: BootClient = { ...system, vendorClass: 'farm-initramfs' };
   const inRegistering = ipv4('10.13.0.77');
 
@@ -129,9 +190,24 @@ describe('a node with several NICs', () => {
     ['boots with any', { mac: second }, first, 'bymac 10.11.0.10'],
     ['goes on in its initramfs with any', { mac: third, client: initramfs }, first, 'bymac 10.11.0.10'],
     ['goes on with the card that has the address', { mac: second, client: system }, second, 'bymac 10.11.0.10'],
-    ['has its address on the card that asks first, if it boots from its disk', { mac: third, client: system }, undefined, 'bymac 10.11.0.10'],
-    ['never has its address on a second one, but another for a time', { mac: first, client: system }, second, 'pool 10.11.0.100'],
-    ['gets none where strangers get none', { mac: first, client: system, link: ipv4('10.12.0.1') }, second, 'second-card'],
+    [
+      'has its address on the card that asks first, if it boots from its disk',
+      { mac: third, client: system },
+      undefined,
+      'bymac 10.11.0.10',
+    ],
+    [
+      'never has its address on a second one, but another for a time',
+      { mac: first, client: system },
+      second,
+      'pool 10.11.0.100',
+    ],
+    [
+      'gets none where strangers get none',
+      { mac: first, client: system, link: ipv4('10.12.0.1') },
+      second,
+      'second-card',
+    ],
     ['does not become two nodes', { mac: first, client: system, link: inRegistering }, second, 'second-card'],
   ])('%s', (_, said, inUse, expected) => {
     expect(
@@ -162,7 +238,12 @@ describe('unknown machines', () => {
   });
 
   it('are named in the reason of a refusal', () => {
-    expect(placeClient(client({ mac: unknownMachine, uuid: swapped.replace('b4', 'b5'), link: ipv4('10.12.0.1') }), environment())).toMatchObject({
+    expect(
+      placeClient(
+        client({ mac: unknownMachine, uuid: swapped.replace('b4', 'b5'), link: ipv4('10.12.0.1') }),
+        environment(),
+      ),
+    ).toMatchObject({
       detail: `no node has the MAC address ${unknownMachine} or the GUID ${swapped.replace('b4', 'b5')}`,
     });
   });
@@ -171,7 +252,12 @@ describe('unknown machines', () => {
     const placement = placeClient(client({ mac: unknownMachine }), environment());
     if (placement.kind !== 'pool') throw new Error(placement.kind);
     const { pool } = placement;
-    expect(pool).toMatchObject({ first: '10.11.0.100', last: '10.11.0.199', leaseSeconds: 7200, subnet: { address: '10.11.0.0', prefix: 24 } });
+    expect(pool).toMatchObject({
+      first: '10.11.0.100',
+      last: '10.11.0.199',
+      leaseSeconds: 7200,
+      subnet: { address: '10.11.0.0', prefix: 24 },
+    });
     const taken = ['10.11.0.1', '10.11.0.10', '10.11.0.150', '10.11.0.151', '10.11.0.0', '10.11.0.255'];
     expect([...taken, '10.11.0.100', '10.11.0.199'].filter((address) => pool.isReserved(ipv4(address)))).toEqual(taken);
   });
@@ -186,9 +272,20 @@ describe('the answer to a machine', () => {
 
   it('takes each option from the most specific of farm, network, profile and node', () => {
     const questioned = environment();
-    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:01') }), questioned))).toEqual(['4 10.11.0.5', '42 10.11.0.1', '252 of the node']);
-    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:07') }), questioned))).toEqual(['4 10.11.0.5', '42 10.11.0.1', '252 of the network']);
-    expect(told(placeClient(client({ mac: unknownMachine }), questioned))).toEqual(['42 10.11.0.1', '252 of the network']);
+    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:01') }), questioned))).toEqual([
+      '4 10.11.0.5',
+      '42 10.11.0.1',
+      '252 of the node',
+    ]);
+    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:07') }), questioned))).toEqual([
+      '4 10.11.0.5',
+      '42 10.11.0.1',
+      '252 of the network',
+    ]);
+    expect(told(placeClient(client({ mac: unknownMachine }), questioned))).toEqual([
+      '42 10.11.0.1',
+      '252 of the network',
+    ]);
   });
 
   it('has the server address that the machine can reach, and infinite leases for nodes', () => {
@@ -207,6 +304,8 @@ describe('the answer to a machine', () => {
   it('changes when the farm changes', () => {
     const nic = mac('52:54:00:00:00:07');
     placeClient(client({ mac: nic }), environment());
-    expect(placeClient(client({ mac: nic }), environment(text.replace('farm.lan', 'new.lan')))).toMatchObject({ host: { domain: 'new.lan' } });
+    expect(placeClient(client({ mac: nic }), environment(text.replace('farm.lan', 'new.lan')))).toMatchObject({
+      host: { domain: 'new.lan' },
+    });
   });
 });

@@ -6,11 +6,25 @@ import { farmSchema, nodeSchema } from '../../../src/farm/config/schema.ts';
 
 const value = {
   id: fc.constantFrom(1, 7, 65_535, 0, 65_536, 1.5, -1, '7', undefined),
-  mac: fc.constantFrom('52:54:00:00:00:01', '52:54:00:00:00:0A', '52-54-00-00-00-01', '01:00:5e:00:00:01', '00:00:00:00:00:00', '0:1b:2:3:4:5', 7, undefined),
+  mac: fc.constantFrom(
+    '52:54:00:00:00:01',
+    '52:54:00:00:00:0A',
+    '52-54-00-00-00-01',
+    '01:00:5e:00:00:01',
+    '00:00:00:00:00:00',
+    '0:1b:2:3:4:5',
+    7,
+    undefined,
+  ),
   ip: fc.constantFrom('10.0.0.7', '10.0.0.256', '010.0.0.1', '', 'n1', 7, undefined),
   profile: fc.constantFrom('gpu', '', 7, undefined),
   tags: fc.constantFrom(['a'], ['a', 'b', 'a'], [], ['-a'], [7], 'a', undefined),
-  more: fc.constantFrom({ uuid: '4c4c4544-0035-3010-8054-b4c04f4e4431' }, { image: 'debian-13' }, { root: 'ram' }, { unknown: 1 }),
+  more: fc.constantFrom(
+    { uuid: '4c4c4544-0035-3010-8054-b4c04f4e4431' },
+    { image: 'debian-13' },
+    { root: 'ram' },
+    { unknown: 1 },
+  ),
 };
 /** Mostly right, so that both answers are seen. */
 const fields = fc
@@ -22,7 +36,9 @@ const fields = fc
     tags: fc.oneof({ weight: 3, arbitrary: fc.constant(undefined) }, value.tags),
     more: fc.oneof({ weight: 6, arbitrary: fc.constant({}) }, value.more),
   })
-  .map(({ more, ...given }) => Object.fromEntries(Object.entries({ ...given, ...more }).filter(([, each]) => each !== undefined)));
+  .map(({ more, ...given }) =>
+    Object.fromEntries(Object.entries({ ...given, ...more }).filter(([, each]) => each !== undefined)),
+  );
 
 it('the quick check gives the same node as the schema', () => {
   let plain = 0;
@@ -43,6 +59,11 @@ it('the quick check gives the same node as the schema', () => {
 it('the quick check leaves names that the schema refuses to the schema', () => {
   const node = { id: 1, mac: '52:54:00:00:00:01', ip: '10.0.0.7' };
   const refused = (name: string): boolean =>
-    !farmSchema.safeParse({ name: 'lab', networks: { main: { interface: 'lo', address: '10.0.0.1/24' } }, nodes: { [name]: node } }).success;
-  for (const name of ['n1', 'N-1', 'n1-', 'n.1', `n${'x'.repeat(63)}`]) expect(plainNode(name, node) === undefined, name).toBe(refused(name));
+    !farmSchema.safeParse({
+      name: 'lab',
+      networks: { main: { interface: 'lo', address: '10.0.0.1/24' } },
+      nodes: { [name]: node },
+    }).success;
+  for (const name of ['n1', 'N-1', 'n1-', 'n.1', `n${'x'.repeat(63)}`])
+    expect(plainNode(name, node) === undefined, name).toBe(refused(name));
 });

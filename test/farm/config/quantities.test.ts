@@ -42,6 +42,11 @@ test.each([
 });
 
 it('every duration is read as it was written', () => {
-  fc.assert(fc.property(fc.integer({ min: 1, max: 4_294_967_294 }), (seconds) => parseDuration(durationText(seconds)) === seconds));
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 1, max: 4_294_967_294 }),
+      (seconds) => parseDuration(durationText(seconds)) === seconds,
+    ),
+  );
   expect(parseDuration(durationText(Number.POSITIVE_INFINITY))).toBe(Number.POSITIVE_INFINITY);
 });

@@ -111,11 +111,14 @@ describe('accounts of the server', () => {
     expect(found.warnings).toEqual([expect.stringContaining(message)]);
   });
 
-  it.each([['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash is of an old kind']])('%s gives no password, and a warning', (line, message) => {
-    const found = serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` });
-    expect(found.users[0]?.password).toBeUndefined();
-    expect(found.warnings).toEqual([expect.stringContaining(message)]);
-  });
+  it.each([['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash is of an old kind']])(
+    '%s gives no password, and a warning',
+    (line, message) => {
+      const found = serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` });
+      expect(found.users[0]?.password).toBeUndefined();
+      expect(found.warnings).toEqual([expect.stringContaining(message)]);
+    },
+  );
 
   it.each<readonly [string, object]>([
     [`ann:!${hash}:19000:0:99999:7:::`, { locked: true }],
@@ -126,21 +129,34 @@ describe('accounts of the server', () => {
     [`ann:${hash}:19000:0:99999:7::47482:`, { password: hash, expires: '2100-01-01' }],
     ...['!', '!!', '*', '!*', ''].map((none) => [`ann:${none}:19000:0:99999:7:::`, {}] as const),
   ])('%s gives %j', (line, expected) => {
-    expect(serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` }).users[0]).toEqual({ ...ann, ...expected });
+    expect(serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` }).users[0]).toEqual({
+      ...ann,
+      ...expected,
+    });
   });
 
   it('have only names, numbers and paths that farm.yaml could have, for any text of the files', () => {
-    const field = fc.oneof(fc.constantFrom('ann', 'x', '1000', '1001', '2000', '/home/a', '/bin/sh', '', '-1', '1e3'), fc.string({ maxLength: 8 }));
-    const file = fc.array(fc.array(field, { minLength: 1, maxLength: 9 }).map((parts) => parts.join(':'))).map((lines) => lines.join('\n'));
+    const field = fc.oneof(
+      fc.constantFrom('ann', 'x', '1000', '1001', '2000', '/home/a', '/bin/sh', '', '-1', '1e3'),
+      fc.string({ maxLength: 8 }),
+    );
+    const file = fc
+      .array(fc.array(field, { minLength: 1, maxLength: 9 }).map((parts) => parts.join(':')))
+      .map((lines) => lines.join('\n'));
     fc.assert(
       fc.property(file, file, file, (...[passwdText, groupText, shadowText]) => {
-        const { users, groups } = serverAccounts({ ...people, passwords: true }, { passwd: passwdText, group: groupText, shadow: shadowText });
+        const { users, groups } = serverAccounts(
+          { ...people, passwords: true },
+          { passwd: passwdText, group: groupText, shadow: shadowText },
+        );
         for (const { name, uid, home, shell } of users) {
           expect(uid).toBeGreaterThanOrEqual(1000);
           expect(`${name}${home}${shell}`).toMatch(/^[\w.@+/-]+$/);
         }
-        for (const key of ['name', 'uid'] as const) expect(new Set(users.map((user) => user[key])).size).toBe(users.length);
-        for (const key of ['name', 'gid'] as const) expect(new Set(groups.map((one) => one[key])).size).toBe(groups.length);
+        for (const key of ['name', 'uid'] as const)
+          expect(new Set(users.map((user) => user[key])).size).toBe(users.length);
+        for (const key of ['name', 'gid'] as const)
+          expect(new Set(groups.map((one) => one[key])).size).toBe(groups.length);
       }),
       { numRuns: 200 },
     );
@@ -151,7 +167,9 @@ describe('users_from_server of farm.yaml', () => {
   it('is an id range, with or without options', () => {
     expect(farm('').usersFromServer).toBeUndefined();
     expect(farm('users_from_server: 1000-59999').usersFromServer).toEqual(people);
-    expect(farm('users_from_server: { uids: 2000-2999, passwords: true, groups: [video], except: [admin] }').usersFromServer).toEqual({
+    expect(
+      farm('users_from_server: { uids: 2000-2999, passwords: true, groups: [video], except: [admin] }').usersFromServer,
+    ).toEqual({
       first: 2000,
       last: 2999,
       passwords: true,
@@ -173,8 +191,14 @@ describe('users_from_server of farm.yaml', () => {
   it.each([
     ['users: { ann: { uid: 1500 } }', 'user ann (uid 1001) of this server, and user ann (uid 1500) of farm.yaml'],
     ['users: { carl: { uid: 1002 } }', 'user bob (uid 1002) of this server, and user carl (uid 1002) of farm.yaml'],
-    ['groups: { students: { gid: 2001 } }', 'group students (gid 2000) of this server, and group students (gid 2001) of farm.yaml'],
-    ['groups: { staff: { gid: 1001 } }', 'group ann (gid 1001) of this server, and group staff (gid 1001) of farm.yaml'],
+    [
+      'groups: { students: { gid: 2001 } }',
+      'group students (gid 2000) of this server, and group students (gid 2001) of farm.yaml',
+    ],
+    [
+      'groups: { staff: { gid: 1001 } }',
+      'group ann (gid 1001) of this server, and group staff (gid 1001) of farm.yaml',
+    ],
   ])('%s is in conflict with the server', (text, message) => {
     let error: unknown;
     try {
@@ -183,7 +207,11 @@ describe('users_from_server of farm.yaml', () => {
       error = thrown;
     }
     expect(error).toBeInstanceOf(FarmError);
-    expect(error).toMatchObject({ code: 'users.conflict', message: expect.stringContaining(message), hint: expect.stringContaining('`except`') });
+    expect(error).toMatchObject({
+      code: 'users.conflict',
+      message: expect.stringContaining(message),
+      hint: expect.stringContaining('`except`'),
+    });
   });
 
   it('works beside users of farm.yaml, who may be in a group that both have', () => {
@@ -208,16 +236,30 @@ describe('the files of the server', () => {
     const etc = join(directory, 'etc');
     for (const made of [etc, join(directory, 'state'), join(directory, 'images')]) mkdirSync(made, { recursive: true });
     writeFileSync(join(directory, 'state/key'), 'ab'.repeat(32));
-    writeFileSync(join(directory, 'farm.yaml'), `${head}users_from_server: { uids: 1000-59999, passwords: true, groups: [video] }\n`);
+    writeFileSync(
+      join(directory, 'farm.yaml'),
+      `${head}users_from_server: { uids: 1000-59999, passwords: true, groups: [video] }\n`,
+    );
     for (const [name, text] of Object.entries(texts)) writeFileSync(join(etc, name), text);
     const builtinOverlay = fileURLToPath(new URL('../../../templates/root', import.meta.url));
     const events: string[] = [];
-    const live = new LiveFarm({ directory, builtinOverlay, programFiles: [], log: (_, event) => events.push(event), accounts: etc });
+    const live = new LiveFarm({
+      directory,
+      builtinOverlay,
+      programFiles: [],
+      log: (_, event) => events.push(event),
+      accounts: etc,
+    });
     const records = (): string =>
       live.published.overlay
         .filter(({ path }) => path.startsWith('etc/userdb/'))
         .map(({ path, mode, body }) => {
-          const text = body.kind === 'bytes' ? `${mode.toString(8)} ${body.bytes.toString()}` : body.kind === 'symlink' ? `-> ${body.target}\n` : '';
+          const text =
+            body.kind === 'bytes'
+              ? `${mode.toString(8)} ${body.bytes.toString()}`
+              : body.kind === 'symlink'
+                ? `-> ${body.target}\n`
+                : '';
           return `${path.slice('etc/userdb/'.length)} ${text.trimEnd()}\n`;
         })
         .sort()
@@ -249,7 +291,10 @@ describe('the files of the server', () => {
   it('cause an error if unreadable, with a hint about passwords', () => {
     mkdirSync(directory, { recursive: true });
     for (const name of ['passwd', 'group'] as const) writeFileSync(join(directory, name), texts[name]);
-    expect(withAccounts(farm('users_from_server: 1000-59999'), directory).users.map(({ name }) => name)).toEqual(['ann', 'bob']);
+    expect(withAccounts(farm('users_from_server: 1000-59999'), directory).users.map(({ name }) => name)).toEqual([
+      'ann',
+      'bob',
+    ]);
     expect(() => withAccounts(farm('users_from_server: { uids: 1000-59999, passwords: true }'), directory)).toThrow(
       expect.objectContaining({ code: 'users.unreadable', hint: expect.stringContaining('group shadow') }),
     );

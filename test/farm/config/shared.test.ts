@@ -1,13 +1,27 @@
 // Shared paths: the allowed ones, how they fit together, and the one that a mount is for.
 import { describe, expect, test } from 'vitest';
-import { findShared, firstSharedOwner, sharedPathErrors, sharedOwner, sharedPathProblem } from '../../../src/farm/config/shared.ts';
+import {
+  findShared,
+  firstSharedOwner,
+  sharedOwner,
+  sharedPathErrors,
+  sharedPathProblem,
+} from '../../../src/farm/config/shared.ts';
 import { fullAccess } from '../../support/nfs-farm.ts';
 
 describe('a path', () => {
-  test.each(['/home', '/srv/data', '/opt', '/usr/local', '/usr/local/bin', '/var/spool/slurm', '/var/lib/slurm', '/root', '/etcetera', '/a.b/c+d@e_f-g'])(
-    'like %s can be shared',
-    (path) => expect(sharedPathProblem(path)).toBeUndefined(),
-  );
+  test.each([
+    '/home',
+    '/srv/data',
+    '/opt',
+    '/usr/local',
+    '/usr/local/bin',
+    '/var/spool/slurm',
+    '/var/lib/slurm',
+    '/root',
+    '/etcetera',
+    '/a.b/c+d@e_f-g',
+  ])('like %s can be shared', (path) => expect(sharedPathProblem(path)).toBeUndefined());
 
   test.each([
     ['home', 'expected a path such as /home'],
@@ -28,12 +42,18 @@ describe('a path', () => {
     ['/tmp', '/tmp cannot be shared: each node needs its own'],
     ['/var', '/var cannot be shared: /var/lib/dbus is in it, and each node needs its own'],
     ['/var/lib/nfs', '/var/lib/nfs cannot be shared'],
-  ])('like %j cannot', (path, why) => expect(sharedPathProblem(path)).toMatch(new RegExp(`^${why.replace(/[+]/g, '\\+')}`)));
+  ])('like %j cannot', (path, why) =>
+    expect(sharedPathProblem(path)).toMatch(new RegExp(`^${why.replace(/[+]/g, '\\+')}`)),
+  );
 });
 
 describe('the shared paths of all profiles', () => {
   const errors = (shared: Record<string, readonly string[]>) =>
-    sharedPathErrors(Object.fromEntries(Object.entries(shared).map(([name, paths]) => [name, { shared: paths.map((path) => ({ path })) }])));
+    sharedPathErrors(
+      Object.fromEntries(
+        Object.entries(shared).map(([name, paths]) => [name, { shared: paths.map((path) => ({ path })) }]),
+      ),
+    );
 
   test('may be the same, and next to each other', () => {
     expect(errors({ one: ['/home', '/homes'], two: ['/home', '/srv/a', '/srv/b'] })).toEqual([]);
@@ -46,10 +66,22 @@ describe('the shared paths of all profiles', () => {
       { one: ['/var/lib/farm/checkpoints'] },
       "/var/lib/farm/checkpoints cannot be shared: /var/lib/farm/checkpoints is the farm's own, for checkpoints of jobs",
     ],
-    ['what that is in', { one: ['/var/lib/farm'] }, "/var/lib/farm cannot be shared: /var/lib/farm/checkpoints is the farm's own, for checkpoints of jobs"],
+    [
+      'what that is in',
+      { one: ['/var/lib/farm'] },
+      "/var/lib/farm cannot be shared: /var/lib/farm/checkpoints is the farm's own, for checkpoints of jobs",
+    ],
     ['one in another', { one: ['/srv', '/srv/a'] }, '/srv/a and /srv, which profile one shares, lie in one another'],
-    ['one around another', { one: ['/srv/a', '/srv'] }, '/srv and /srv/a, which profile one shares, lie in one another'],
-    ['one in another of another profile', { one: ['/srv'], two: ['/opt', '/srv/a'] }, '/srv/a and /srv, which profile one shares'],
+    [
+      'one around another',
+      { one: ['/srv/a', '/srv'] },
+      '/srv and /srv/a, which profile one shares, lie in one another',
+    ],
+    [
+      'one in another of another profile',
+      { one: ['/srv'], two: ['/opt', '/srv/a'] },
+      '/srv/a and /srv, which profile one shares',
+    ],
   ])('may not be %s', (_, shared, message) => {
     const found = errors(shared);
     expect(found).toHaveLength(1);

@@ -19,13 +19,20 @@ describe('a host key', () => {
   it('is what ssh-keygen -y makes of the private half', () => {
     expect(key.public).toBe('ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICRGeeQCTodtQQ/nwl56s1w6B8jlTHuuuKtXzEnJaRLL');
     const blob = Buffer.from(key.private.split('\n').slice(1, -1).join(''), 'base64');
-    expect([blob.subarray(0, 14).toString(), blob[14], blob.length % 8]).toEqual(['openssh-key-v1', 0, (14 + 1 + 8 + 8 + 4 + 4 + 4 + 51 + 4) % 8]);
+    expect([blob.subarray(0, 14).toString(), blob[14], blob.length % 8]).toEqual([
+      'openssh-key-v1',
+      0,
+      (14 + 1 + 8 + 8 + 4 + 4 + 4 + 51 + 4) % 8,
+    ]);
     expect(key.private.split('\n').every((line) => line.length <= 70)).toBe(true);
   });
 
   it('signs what its public half verifies', () => {
     const raw = Buffer.from(key.public.split(' ')[1] ?? '', 'base64').subarray(-32);
-    const publicKey = createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x: raw.toString('base64url') }, format: 'jwk' });
+    const publicKey = createPublicKey({
+      key: { kty: 'OKP', crv: 'Ed25519', x: raw.toString('base64url') },
+      format: 'jwk',
+    });
     const der = Buffer.concat([Buffer.from('302e020100300506032b657004220420', 'hex'), seed]);
     const signature = sign(null, Buffer.from('hello'), createPrivateKey({ key: der, format: 'der', type: 'pkcs8' }));
     expect(verify(null, Buffer.from('hello'), publicKey, signature)).toBe(true);

@@ -29,39 +29,76 @@ profiles:
 );
 
 function rendered(farmYaml: string, path: string, text: string): Readonly<Record<string, string>> {
-  const source: OverlaySource = { path, origin: path, mode: 0o644, size: 0, body: { kind: 'template', bytes: Buffer.from(text) } };
+  const source: OverlaySource = {
+    path,
+    origin: path,
+    mode: 0o644,
+    size: 0,
+    body: { kind: 'template', bytes: Buffer.from(text) },
+  };
   const files = renderOverlay([source], templateValues(parseFarm(farmYaml, '/f'), Buffer.alloc(32), ''));
-  return Object.fromEntries(files.map(({ path: landed, body }) => [landed, body.kind === 'bytes' ? body.bytes.toString() : body.kind]));
+  return Object.fromEntries(
+    files.map(({ path: landed, body }) => [landed, body.kind === 'bytes' ? body.bytes.toString() : body.kind]),
+  );
 }
 
 it('precedence is node, tags, profiles, farm', () => {
   const [n1, n2, n3] = parseFarm(layered, '/f').nodes.map(({ vars }) => mergeVars(vars));
-  expect(n1?.vars).toEqual({ site: 'default', ntp: { server: '10.0.0.1', key: 1 }, proxy: 'http://p:3128', disks: ['sda', 'sdb'], room: 'a', fan: 'default' });
-  expect(n2?.vars).toEqual({ site: 'tag', ntp: { server: '10.0.0.1', key: 4 }, disks: ['nvme0'], room: 'a', fan: 'tag', name: 'own' });
-  expect(n3?.vars).toMatchObject({ site: 'tag', ntp: { server: '10.0.0.1', key: 2 }, proxy: 'http://p:3128', fan: 'big' });
+  expect(n1?.vars).toEqual({
+    site: 'default',
+    ntp: { server: '10.0.0.1', key: 1 },
+    proxy: 'http://p:3128',
+    disks: ['sda', 'sdb'],
+    room: 'a',
+    fan: 'default',
+  });
+  expect(n2?.vars).toEqual({
+    site: 'tag',
+    ntp: { server: '10.0.0.1', key: 4 },
+    disks: ['nvme0'],
+    room: 'a',
+    fan: 'tag',
+    name: 'own',
+  });
+  expect(n3?.vars).toMatchObject({
+    site: 'tag',
+    ntp: { server: '10.0.0.1', key: 2 },
+    proxy: 'http://p:3128',
+    fan: 'big',
+  });
   expect(n2?.said).toContainEqual({ key: 'vars.ntp.key', value: 4, from: 'node n2' });
   expect(n2?.said).toContainEqual({ key: 'vars.ntp.server', value: '10.0.0.1', from: 'farm' });
   expect(n2?.said).toContainEqual({ key: 'vars.site', value: 'tag', from: 'tag big' });
 });
 
 it('a template for a node has the values of that node, and others have those of the farm', () => {
-  expect(rendered(layered, 'etc/a$$HOST={{node.name}}$$.hbs', '{{vars.site}} {{vars.ntp.key}}{{#if vars.name}} {{vars.name}} is {{node.name}}{{/if}}')).toEqual(
-    {
-      'etc/a$$HOST=n1$$': 'default 1',
-      'etc/a$$HOST=n2$$': 'tag 4 own is n2',
-      'etc/a$$HOST=n3$$': 'tag 2',
-    },
-  );
-  expect(rendered(layered, 'etc/b.hbs', '{{vars.site}}:{{#each nodes}} {{vars.site}}{{/each}}')).toEqual({ 'etc/b': 'north: default tag tag' });
+  expect(
+    rendered(
+      layered,
+      'etc/a$$HOST={{node.name}}$$.hbs',
+      '{{vars.site}} {{vars.ntp.key}}{{#if vars.name}} {{vars.name}} is {{node.name}}{{/if}}',
+    ),
+  ).toEqual({
+    'etc/a$$HOST=n1$$': 'default 1',
+    'etc/a$$HOST=n2$$': 'tag 4 own is n2',
+    'etc/a$$HOST=n3$$': 'tag 2',
+  });
+  expect(rendered(layered, 'etc/b.hbs', '{{vars.site}}:{{#each nodes}} {{vars.site}}{{/each}}')).toEqual({
+    'etc/b': 'north: default tag tag',
+  });
 });
 
 it('a template that is tagged with the name of one node has the values of that node', () => {
-  expect(rendered(layered, 'etc/a$$HOST=n2$$.hbs', '{{node.name}} {{vars.site}}')).toEqual({ 'etc/a$$HOST=n2$$': 'n2 tag' });
+  expect(rendered(layered, 'etc/a$$HOST=n2$$.hbs', '{{node.name}} {{vars.site}}')).toEqual({
+    'etc/a$$HOST=n2$$': 'n2 tag',
+  });
 });
 
 it('a template sees all NICs of a machine', () => {
   const farmYaml = farmText('', '  n2: { id: 2, mac: ["52:54:00:12:34:57", "52:54:00:12:34:58"], ip: 10.11.0.11 }');
-  expect(rendered(farmYaml, 'etc/cards.hbs', '{{#each nodes}}{{name}}:{{#each otherMacs}} {{this}}{{/each}}\n{{/each}}')).toEqual({
+  expect(
+    rendered(farmYaml, 'etc/cards.hbs', '{{#each nodes}}{{name}}:{{#each otherMacs}} {{this}}{{/each}}\n{{/each}}'),
+  ).toEqual({
     'etc/cards': 'n1:\nn2: 52:54:00:12:34:58\n',
   });
 });
@@ -70,8 +107,11 @@ it('a second NIC is an ordinary value', () => {
   const nics = `    vars: { cards: { ib0: { ip: 10.20.0.1, prefix: 16 }, eth1: { ip: 10.30.0.1, prefix: 24 } } }\n`;
   const farm = farmText('', `  n2:\n    id: 2\n    mac: "52:54:00:12:34:57"\n    ip: 10.11.0.11\n${nics}`);
   const path = 'etc/sysconfig/network-scripts/ifcfg-ib0$$HOST={{node.name}}$$.hbs';
-  const text = '{{#if vars.cards}}DEVICE=ib0\nIPADDR={{vars.cards.ib0.ip}}\nPREFIX={{vars.cards.ib0.prefix}}\n{{else}}{{omit}}{{/if}}';
-  expect(rendered(farm, path, text)).toEqual({ 'etc/sysconfig/network-scripts/ifcfg-ib0$$HOST=n2$$': 'DEVICE=ib0\nIPADDR=10.20.0.1\nPREFIX=16\n' });
+  const text =
+    '{{#if vars.cards}}DEVICE=ib0\nIPADDR={{vars.cards.ib0.ip}}\nPREFIX={{vars.cards.ib0.prefix}}\n{{else}}{{omit}}{{/if}}';
+  expect(rendered(farm, path, text)).toEqual({
+    'etc/sysconfig/network-scripts/ifcfg-ib0$$HOST=n2$$': 'DEVICE=ib0\nIPADDR=10.20.0.1\nPREFIX=16\n',
+  });
 });
 
 it('numbers are printed as they are written', () => {
@@ -80,13 +120,19 @@ it('numbers are printed as they are written', () => {
     `vars: { list: [${values.join(', ')}], 010: { 1.0: x } }`,
     `  n2: { id: 2, mac: "52:54:00:12:34:57", ip: 10.11.0.11, vars: { room: 012 } }\n`,
   );
-  const text = '{{#each vars.list}}{{this}} {{/each}}{{vars.010.[1.0]}}{{#if vars.room}} {{vars.room}}{{/if}}{{#if (eq vars.list.[5] 80)}} a number{{/if}}';
+  const text =
+    '{{#each vars.list}}{{this}} {{/each}}{{vars.010.[1.0]}}{{#if vars.room}} {{vars.room}}{{/if}}{{#if (eq vars.list.[5] 80)}} a number{{/if}}';
   const line = `${values.join(' ')} x`;
-  expect(rendered(farm, 'a$$HOST={{node.name}}$$.hbs', text)).toEqual({ 'a$$HOST=n1$$': `${line} a number`, 'a$$HOST=n2$$': `${line} 012 a number` });
+  expect(rendered(farm, 'a$$HOST={{node.name}}$$.hbs', text)).toEqual({
+    'a$$HOST=n1$$': `${line} a number`,
+    'a$$HOST=n2$$': `${line} 012 a number`,
+  });
 });
 
 it('JavaScript built-in names are ordinary values, or absent', () => {
-  const farm = farmText('vars: { constructor: built, toString: said, __proto__: { x: 1 } }\nprofiles:\n  default: { vars: { a: 1 } }');
+  const farm = farmText(
+    'vars: { constructor: built, toString: said, __proto__: { x: 1 } }\nprofiles:\n  default: { vars: { a: 1 } }',
+  );
   expect(mergeVars(parseFarm(farm, '/f').nodes[0]?.vars ?? []).said.map(({ key }) => key)).toEqual([
     'vars.constructor',
     'vars.toString',

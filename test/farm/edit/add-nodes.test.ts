@@ -52,15 +52,24 @@ describe('farm init', () => {
     expect(codeOf(() => initFarm(directory, {}, []))).toContain('farm.exists');
   });
 
-  it.each(['007', '1e3', '0x10', '1-000', '12e30', 'true', 'null', '2026-01-02', '~', '1_000', '12:30'])('keeps the spelling of %s, or refuses it', (word) => {
-    const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
-    const init = (name: string): unknown => initFarm(directory, { name, domain: word, interface: word.replace(':', '.'), address: '10.11.0.1/24' }, []);
-    if (!/^[\w-]+$/.test(word) || word.includes('_')) expect(codeOf(() => init(word))).toMatch(/^config.invalid: .*name: expected a host name/s);
-    else {
-      init(word);
-      expect(loadFarm(directory)).toMatchObject({ name: word, domain: word, networks: [{ link: { interface: word } }] });
-    }
-  });
+  it.each(['007', '1e3', '0x10', '1-000', '12e30', 'true', 'null', '2026-01-02', '~', '1_000', '12:30'])(
+    'keeps the spelling of %s, or refuses it',
+    (word) => {
+      const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
+      const init = (name: string): unknown =>
+        initFarm(directory, { name, domain: word, interface: word.replace(':', '.'), address: '10.11.0.1/24' }, []);
+      if (!/^[\w-]+$/.test(word) || word.includes('_'))
+        expect(codeOf(() => init(word))).toMatch(/^config.invalid: .*name: expected a host name/s);
+      else {
+        init(word);
+        expect(loadFarm(directory)).toMatchObject({
+          name: word,
+          domain: word,
+          networks: [{ link: { interface: word } }],
+        });
+      }
+    },
+  );
 
   it('proposes the interface that does not lead to the Internet, and says so', () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
@@ -69,7 +78,11 @@ describe('farm init', () => {
       { name: 'eth1', addresses: [{ address: ipv4('10.3.0.1'), prefix: 16 }], hasDefaultRoute: false },
     ];
     const { farm, proposals } = initFarm(directory, {}, nics);
-    expect(farm.networks[0]).toMatchObject({ link: { interface: 'eth1' }, server: '10.3.0.1', subnet: { address: '10.3.0.0', prefix: 16 } });
+    expect(farm.networks[0]).toMatchObject({
+      link: { interface: 'eth1' },
+      server: '10.3.0.1',
+      subnet: { address: '10.3.0.0', prefix: 16 },
+    });
     expect(proposals.join('\n')).toMatch(/eth1.*without the default route/);
   });
 
@@ -77,8 +90,12 @@ describe('farm init', () => {
     const eth0 = { name: 'eth0', addresses: [{ address: ipv4('192.168.1.5'), prefix: 24 }], hasDefaultRoute: true };
     const spare = ['eth1', 'eth2'].map((name) => ({ name, addresses: [], hasDefaultRoute: false }));
     const chosen = (nics: Parameters<typeof initFarm>[2]): string | undefined =>
-      initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, nics).proposals.find((line) => line.startsWith('interface'));
-    expect(chosen([eth0, ...spare])).toBe('interface eth1: a card without the default route; there are others, for --interface: eth2');
+      initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, nics).proposals.find((line) =>
+        line.startsWith('interface'),
+      );
+    expect(chosen([eth0, ...spare])).toBe(
+      'interface eth1: a card without the default route; there are others, for --interface: eth2',
+    );
     expect(chosen([eth0])).toMatch(/^interface eth0: the only one here; it also leads to your other network/);
     expect(chosen([eth0, { ...eth0, name: 'eth3' }])).toMatch(/^interface eth0: all here have a default route/);
   });
@@ -86,7 +103,8 @@ describe('farm init', () => {
   it('ignores link-local addresses', () => {
     const eth1 = { name: 'eth1', addresses: [{ address: ipv4('169.254.37.9'), prefix: 16 }], hasDefaultRoute: false };
     const eth2 = { ...eth1, name: 'eth2', addresses: [...eth1.addresses, { address: ipv4('10.3.0.1'), prefix: 16 }] };
-    const proposals = (nics: Parameters<typeof initFarm>[2]) => initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, nics).proposals;
+    const proposals = (nics: Parameters<typeof initFarm>[2]) =>
+      initFarm(mkdtempSync(join(tmpdir(), 'farm-test-')), {}, nics).proposals;
     expect(proposals([eth1])).toContain('address 10.11.0.1/24: eth1 has only a link-local one, which does not last');
     expect(proposals([eth1, eth2])).toContain('address 10.3.0.1/16: what eth2 has');
   });
@@ -187,7 +205,9 @@ describe('farm add-node', () => {
     expect(await refusal(addNodes(directory, [{ ...other, id: 1 }]))).toMatch(taken);
     expect(await refusal(addNodes(directory, [{ ...other, address: ipv4('10.11.0.10') }]))).toMatch(taken);
     expect(await refusal(addNodes(directory, [{ ...other, address: ipv4('10.99.0.10') }]))).toContain('node.address');
-    expect(await refusal(addNodes(directory, [{ ...other, address: ipv4('10.11.0.1') }]))).toContain("the server's own address");
+    expect(await refusal(addNodes(directory, [{ ...other, address: ipv4('10.11.0.1') }]))).toContain(
+      "the server's own address",
+    );
   });
 
   it('adds machines by a GUID, a client id or a relay port', async () => {
@@ -205,17 +225,24 @@ describe('farm add-node', () => {
       { name: 'n3', clientId: Buffer.from([0, 1]), mac: '52:54:00:00:00:03' },
       { name: 'n4', relayPort: { circuit: Buffer.from('eth0/"1"'), remote: Buffer.from([0, 1]), relay: '10.11.0.3' } },
     ]);
-    expect(await refusal(addNodes(directory, [{ uuid: '44454c4c-3500-1030-8054-b4c04f4e4431' }]))).toMatch(/node\.duplicate: GUID .* belongs to n1 already/);
+    expect(await refusal(addNodes(directory, [{ uuid: '44454c4c-3500-1030-8054-b4c04f4e4431' }]))).toMatch(
+      /node\.duplicate: GUID .* belongs to n1 already/,
+    );
     expect(await refusal(addNodes(directory, [{}]))).toContain('node.identity');
   });
 
   it('takes the address from the named network, outside its dynamic range', async () => {
     const directory = newFarm();
     const path = join(directory, 'farm.yaml');
-    const networks = '  two: { via: main, address: 10.12.0.0/24, range: 10.12.0.1-10.12.0.9, router: 10.12.0.1, dynamic: 10.12.0.20-10.12.0.30 }\n\nprofiles:';
+    const networks =
+      '  two: { via: main, address: 10.12.0.0/24, range: 10.12.0.1-10.12.0.9, router: 10.12.0.1, dynamic: 10.12.0.20-10.12.0.30 }\n\nprofiles:';
     writeFileSync(path, readFileSync(path, 'utf8').replace('\nprofiles:', networks));
-    expect((await addNodes(directory, [{ mac: mac('52:54:00:00:00:01'), network: 'two' }])).added).toMatchObject([{ name: 'n1', address: '10.12.0.2' }]);
-    expect(await refusal(addNodes(directory, [{ mac: mac('52:54:00:00:00:02'), network: 'too' }]))).toContain('there is no network too (did you mean two?)');
+    expect((await addNodes(directory, [{ mac: mac('52:54:00:00:00:01'), network: 'two' }])).added).toMatchObject([
+      { name: 'n1', address: '10.12.0.2' },
+    ]);
+    expect(await refusal(addNodes(directory, [{ mac: mac('52:54:00:00:00:02'), network: 'too' }]))).toContain(
+      'there is no network too (did you mean two?)',
+    );
     const dynamic = { mac: mac('52:54:00:00:00:02'), address: ipv4('10.12.0.25') };
     expect(await refusal(addNodes(directory, [dynamic]))).toContain('is inside `dynamic` of network two');
   });
@@ -230,7 +257,11 @@ describe('farm add-node', () => {
       network: 'wide',
       ...(nic === 3 ? { address: ipv4('10.12.0.255') } : {}),
     }));
-    expect((await addNodes(directory, machines)).added.map(({ address }) => address)).toEqual(['10.12.0.254', '10.12.1.1', '10.12.0.255']);
+    expect((await addNodes(directory, machines)).added.map(({ address }) => address)).toEqual([
+      '10.12.0.254',
+      '10.12.1.1',
+      '10.12.0.255',
+    ]);
   });
 
   it('avoids names that differ from another node’s only in case', async () => {
@@ -252,7 +283,10 @@ describe('farm add-node', () => {
   it('chooses no name under which files of a former node are kept', async () => {
     const directory = newFarm();
     mkdirSync(join(directory, 'state/private/n1'), { recursive: true });
-    const { added, inheriting } = await addNodes(directory, [{ mac: mac('52:54:00:00:00:01') }, { mac: mac('52:54:00:00:00:02') }]);
+    const { added, inheriting } = await addNodes(directory, [
+      { mac: mac('52:54:00:00:00:01') },
+      { mac: mac('52:54:00:00:00:02') },
+    ]);
     expect(inheriting).toEqual([]);
     expect(added.map(({ name, id }) => [name, id])).toEqual([
       ['n2', 1],
@@ -283,7 +317,11 @@ describe('farm add-node', () => {
 
   it('refuses a machine if no address is free', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
-    initFarm(directory, { name: 'lab', interface: 'eth1', address: '10.11.0.1/24', range: '10.11.0.10-10.11.0.10' }, []);
+    initFarm(
+      directory,
+      { name: 'lab', interface: 'eth1', address: '10.11.0.1/24', range: '10.11.0.10-10.11.0.10' },
+      [],
+    );
     await addNodes(directory, [{ mac: mac('52:54:00:00:00:01') }]);
     expect(await refusal(addNodes(directory, [{ mac: mac('52:54:00:00:00:02') }]))).toMatch(
       /node\.full: no address is free in main 10\.11\.0\.10-10\.11\.0\.10/,

@@ -47,9 +47,14 @@ it('a command says that the server and its key belong to another user, not that 
   chmodSync(join(farm, 'state'), 0);
   if (isRoot) process.seteuid?.(65_534);
   try {
-    await expect(callServer(farm, '/ctl', 1000, '{}')).rejects.toMatchObject({ code: 'serve.denied', hint: expect.stringContaining('as root') });
+    await expect(callServer(farm, '/ctl', 1000, '{}')).rejects.toMatchObject({
+      code: 'serve.denied',
+      hint: expect.stringContaining('as root'),
+    });
     await expect(isServed(farm)).rejects.toMatchObject({ code: 'serve.denied' });
-    expect(() => readKey(farm)).toThrow(expect.objectContaining({ code: 'key.missing', hint: expect.stringContaining('as root') }));
+    expect(() => readKey(farm)).toThrow(
+      expect.objectContaining({ code: 'key.missing', hint: expect.stringContaining('as root') }),
+    );
   } finally {
     if (isRoot) process.seteuid?.(0);
     chmodSync(join(farm, 'state'), 0o700);

@@ -14,7 +14,8 @@ const comment = fc.constantFrom('', ' # ours', ' # a: { b }, "c"', '   ');
 const gap = fc.constantFrom('', '\n', '  # between\n', '# at the margin\n', '\n   \n');
 
 /** The different ways to write a node. */
-const asAddNode = (number: number): string => `n${number}: { id: ${number}, mac: "${macOf(number)}", ip: 10.11.1.${number} }`;
+const asAddNode = (number: number): string =>
+  `n${number}: { id: ${number}, mac: "${macOf(number)}", ip: 10.11.1.${number} }`;
 const style = fc.constantFrom<(number: number, indent: string) => string>(
   asAddNode,
   asAddNode,
@@ -23,12 +24,18 @@ const style = fc.constantFrom<(number: number, indent: string) => string>(
   (number) => `n${number}: { ip: 10.11.1.${number}, id: ${number}, mac: ${macOf(number)}, profile: default }`,
   (number) => `n${number}: {id: ${number}, mac: '${macOf(number)}', ip: 10.11.1.${number}}`,
   (number) => `"n${number}": { id: ${number}, mac: ${macOf(number).replaceAll(':', '-')}, ip: 10.11.1.${number}, }`,
-  (number, indent) => `n${number}:\n${indent}  id: ${number}\n${indent}  mac: "${macOf(number)}" # its card\n${indent}  ip: 10.11.1.${number}`,
-  (number, indent) => `n${number}: {\n${indent}  id: ${number}, # first\n${indent}  mac: "${macOf(number)}",\n${indent}  ip: 10.11.1.${number}\n${indent}}`,
+  (number, indent) =>
+    `n${number}:\n${indent}  id: ${number}\n${indent}  mac: "${macOf(number)}" # its card\n${indent}  ip: 10.11.1.${number}`,
+  (number, indent) =>
+    `n${number}: {\n${indent}  id: ${number}, # first\n${indent}  mac: "${macOf(number)}",\n${indent}  ip: 10.11.1.${number}\n${indent}}`,
 );
 
 const block = fc
-  .tuple(fc.array(fc.tuple(style, comment, gap), { minLength: 1, maxLength: 5 }), fc.constantFrom('  ', ' ', '     '), gap)
+  .tuple(
+    fc.array(fc.tuple(style, comment, gap), { minLength: 1, maxLength: 5 }),
+    fc.constantFrom('  ', ' ', '     '),
+    gap,
+  )
   .map(
     ([nodes, indent, first]) =>
       `nodes:\n${first}${nodes.map(([write, remark, after], index) => `${indent}${write(index + 1, indent)}${remark}\n${after}`).join('')}`,
@@ -71,10 +78,14 @@ describe('a new node in the text of farm.yaml', () => {
         const after = insertNodes(before, added);
         const rest = after.replace(/(?:\r?\n +|, )new\d: \{ [^{}]*\}/g, '');
         // Only an empty map is replaced, and a missing `nodes` key is added.
-        expect([before, before.replace('nodes: {}', 'nodes:'), `${before.trimEnd()}nodes:`].map((text) => text.replace(/\s/g, ''))).toContain(
-          rest.replace(/\s/g, ''),
-        );
-        const lost = before.split(/\r?\n/).filter((line) => !/^nodes: \{/.test(line) && !after.split(/\r?\n/).includes(line));
+        expect(
+          [before, before.replace('nodes: {}', 'nodes:'), `${before.trimEnd()}nodes:`].map((text) =>
+            text.replace(/\s/g, ''),
+          ),
+        ).toContain(rest.replace(/\s/g, ''));
+        const lost = before
+          .split(/\r?\n/)
+          .filter((line) => !/^nodes: \{/.test(line) && !after.split(/\r?\n/).includes(line));
         expect(lost).toEqual([]);
       }),
       { numRuns: 100 },
@@ -85,7 +96,12 @@ describe('a new node in the text of farm.yaml', () => {
     fc.assert(
       fc.property(file, entries, (before, added) => {
         const known = parseFarm(before, '/f').nodes.map(({ name, id, mac, address }) => ({ name, id, mac, address }));
-        const now = parseFarm(insertNodes(before, added), '/f').nodes.map(({ name, id, mac, address }) => ({ name, id, mac, address }));
+        const now = parseFarm(insertNodes(before, added), '/f').nodes.map(({ name, id, mac, address }) => ({
+          name,
+          id,
+          mac,
+          address,
+        }));
         expect(now).toEqual([...known, ...added.map(({ name, id, mac, address }) => ({ name, id, mac, address }))]);
       }),
       { numRuns: 100 },
@@ -146,7 +162,10 @@ describe('nodes of the quick reader', () => {
       fc.string({ maxLength: 4 }).filter((text) => !text.includes('\n')),
     );
     const key = fc.constantFrom('id', 'mac', 'ip', 'profile', 'uuid', 'client_id', 'x', '"id"', 'id ');
-    const name = fc.oneof(fc.constantFrom('n1', 'true', 'null', '1', '0x1f', '1e3', 'N1', '"a"', '? a', 'a b'), fc.string({ maxLength: 3 }));
+    const name = fc.oneof(
+      fc.constantFrom('n1', 'true', 'null', '1', '0x1f', '1e3', 'N1', '"a"', '? a', 'a b'),
+      fc.string({ maxLength: 3 }),
+    );
     const line = fc
       .tuple(name, fc.array(fc.tuple(key, word), { maxLength: 3 }), fc.constantFrom('', ' # c', '#c', ' x'))
       .map(([of, fields, end]) => `  ${of}: { ${fields.map(([k, v]) => `${k}: ${v}`).join(', ')} }${end}`);
@@ -154,7 +173,8 @@ describe('nodes of the quick reader', () => {
       fc.property(fc.array(line, { minLength: 1, maxLength: 3 }), (content) => {
         const text = `name: lab\nnodes:\n${content.join('\n')}\nend: 1\n`;
         const lines = readNodeLines(text);
-        if (lines !== undefined) expect({ ...parse(lines.rest), nodes: Object.fromEntries(lines.nodes) }).toEqual(parse(text));
+        if (lines !== undefined)
+          expect({ ...parse(lines.rest), nodes: Object.fromEntries(lines.nodes) }).toEqual(parse(text));
       }),
       { numRuns: 1000 },
     );

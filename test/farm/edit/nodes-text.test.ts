@@ -2,7 +2,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { changeNodes, nodesAsWritten, removeNodes, renameNodes, valueFromText } from '../../../src/farm/edit/nodes-text.ts';
+import {
+  changeNodes,
+  nodesAsWritten,
+  removeNodes,
+  renameNodes,
+  valueFromText,
+} from '../../../src/farm/edit/nodes-text.ts';
 
 const quick = `name: lab # ours
 nodes:
@@ -39,7 +45,9 @@ describe('a change of a node', () => {
   });
 
   it('keeps a quoted value quoted', () => {
-    expect(changeNodes(quick, new Map([['n3', { mac: '52:54:00:00:00:99' }]]))).toBe(quick.replace('00:00:03', '00:00:99'));
+    expect(changeNodes(quick, new Map([['n3', { mac: '52:54:00:00:00:99' }]]))).toBe(
+      quick.replace('00:00:03', '00:00:99'),
+    );
   });
 
   it('keeps comments inside the node', () => {
@@ -53,7 +61,10 @@ describe('a change of a node', () => {
     expect(after).toBe(
       byHand
         .replace('id: 1', 'id: 7')
-        .replace("{id: 2, mac: '52:54:00:00:00:02', ip: 10.11.1.2}", "{ id: 2, mac: '52:54:00:00:00:02', ip: 10.11.1.2, image: debian-12 }"),
+        .replace(
+          "{id: 2, mac: '52:54:00:00:00:02', ip: 10.11.1.2}",
+          "{ id: 2, mac: '52:54:00:00:00:02', ip: 10.11.1.2, image: debian-12 }",
+        ),
     );
   });
 
@@ -65,7 +76,9 @@ describe('a change of a node', () => {
 
   it('keeps the line breaks of Windows', () => {
     const crlf = quick.replaceAll('\n', '\r\n');
-    expect(changeNodes(crlf, new Map([['n3', { boot: 'local' }]]))).toBe(crlf.replace('10.11.1.3 }', '10.11.1.3, boot: local }'));
+    expect(changeNodes(crlf, new Map([['n3', { boot: 'local' }]]))).toBe(
+      crlf.replace('10.11.1.3 }', '10.11.1.3, boot: local }'),
+    );
   });
 });
 
@@ -135,17 +148,21 @@ describe('any series of edits', () => {
   });
   it('gives the nodes that a YAML parser reads, and keeps all comments', () => {
     fc.assert(
-      fc.property(fc.array(edit, { maxLength: 6 }), fc.constantFrom(quick, quick.replaceAll('\n', '\r\n')), (edits, before) => {
-        const wanted = parse(before).nodes;
-        let text = before;
-        for (const { node, key, value } of edits) {
-          text = changeNodes(text, new Map([[node, { [key]: value }]]));
-          if (value === undefined) delete wanted[node][key];
-          else wanted[node][key] = value;
-        }
-        expect(parse(text).nodes).toEqual(wanted);
-        for (const comment of before.match(/#.*/g) ?? []) expect(text).toContain(comment);
-      }),
+      fc.property(
+        fc.array(edit, { maxLength: 6 }),
+        fc.constantFrom(quick, quick.replaceAll('\n', '\r\n')),
+        (edits, before) => {
+          const wanted = parse(before).nodes;
+          let text = before;
+          for (const { node, key, value } of edits) {
+            text = changeNodes(text, new Map([[node, { [key]: value }]]));
+            if (value === undefined) delete wanted[node][key];
+            else wanted[node][key] = value;
+          }
+          expect(parse(text).nodes).toEqual(wanted);
+          for (const comment of before.match(/#.*/g) ?? []) expect(text).toContain(comment);
+        },
+      ),
       { numRuns: 200 },
     );
   });

@@ -12,5 +12,7 @@ it('names only the packages of programs that are missing', () => {
 });
 
 it('is the line of docs/getting-started/classroom.md on a bare server', () => {
-  expect(readFileSync(new URL('../../../docs/getting-started/classroom.md', import.meta.url), 'utf8')).toContain(`    ${programFinding(() => false).remedy}\n`);
+  expect(readFileSync(new URL('../../../docs/getting-started/classroom.md', import.meta.url), 'utf8')).toContain(
+    `    ${programFinding(() => false).remedy}\n`,
+  );
 });

@@ -5,7 +5,13 @@ import { describe, expect, it } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Node } from '../../../src/farm/config/farm.ts';
-import { diagnose, type ServerNic, type ServerFacts, type TriedPort, wantedPorts } from '../../../src/farm/explain/doctor.ts';
+import {
+  diagnose,
+  type ServerFacts,
+  type ServerNic,
+  type TriedPort,
+  wantedPorts,
+} from '../../../src/farm/explain/doctor.ts';
 import { tryPorts } from '../../../src/farm/explain/doctor-ports.ts';
 import type { Finding } from '../../../src/farm/explain/finding.ts';
 import { selectNodes } from '../../../src/farm/select-nodes.ts';
@@ -40,7 +46,9 @@ const well: ServerFacts = {
 };
 
 const troubles = (findings: readonly Finding[]): readonly string[] =>
-  findings.filter(({ state }) => state !== 'ok').map(({ state, check, says, remedy }) => `${state} ${check}: ${says} -> ${remedy ?? ''}`);
+  findings
+    .filter(({ state }) => state !== 'ok')
+    .map(({ state, check, says, remedy }) => `${state} ${check}: ${says} -> ${remedy ?? ''}`);
 
 describe('farm doctor', () => {
   it('finds no problem on a healthy server', () => {
@@ -59,13 +67,21 @@ describe('farm doctor', () => {
   });
 
   it.each<[string, Partial<ServerFacts>, RegExp]>([
-    ['a card that is not there', { cards: new Map([['eth0', eth1]]) }, /^bad network main: there is no network card eth1 -> cards are eth0/],
+    [
+      'a card that is not there',
+      { cards: new Map([['eth0', eth1]]) },
+      /^bad network main: there is no network card eth1 -> cards are eth0/,
+    ],
     [
       'a template that cannot be rendered',
       { overlayFaults: [{ file: 'a.hbs', error: 'a.hbs: no value', hint: 'give it', count: 1, kept: 'nothing' }] },
       /^warn overlays: a.hbs: no value: nodes get nothing -> give it/,
     ],
-    ['a card that is down', { cards: new Map([['eth1', { ...eth1, up: false }]]) }, /^bad network main: eth1 is down -> ip link set eth1 up/],
+    [
+      'a card that is down',
+      { cards: new Map([['eth1', { ...eth1, up: false }]]) },
+      /^bad network main: eth1 is down -> ip link set eth1 up/,
+    ],
     [
       'a card without the address',
       { cards: new Map([['eth1', { ...eth1, addresses: [] }]]) },
@@ -76,7 +92,11 @@ describe('farm doctor', () => {
       { cards: new Map([['eth1', { ...eth1, addresses: [{ address: ipv4('10.11.0.1'), prefix: 16 }] }]]) },
       /^warn .* eth1 has 10\.11\.0\.1\/16, farm\.yaml says 10\.11\.0\.1\/24/,
     ],
-    ['a cable that is out', { cards: new Map([['eth1', { ...eth1, carrier: false }]]) }, /^warn .* nothing is plugged into eth1/],
+    [
+      'a cable that is out',
+      { cards: new Map([['eth1', { ...eth1, carrier: false }]]) },
+      /^warn .* nothing is plugged into eth1/,
+    ],
     [
       'another DHCP server',
       { otherServers: new Map([['main', { kind: 'heard', servers: [ipv4('10.11.0.254')] }]]) },
@@ -87,9 +107,21 @@ describe('farm doctor', () => {
       { otherServers: new Map([['main', { kind: 'unheard', why: 'eth1 is down' }]]) },
       /^warn other DHCP, main: nobody could look: eth1 is down/,
     ],
-    ['a port that is taken', { ports: ports('DHCP') }, /^bad ports: another program has UDP port 67, which DHCP needs -> see which: ss -lpun sport = :67/],
-    ['a firewall', { firewall: ['chain input drops'] }, /^warn firewall: chain input drops -> let in from the nodes: 67\/udp .*2049\/tcp/],
-    ['an image that is not built', { builtImages: new Set() }, /^bad image debian-13: not built.* -> farm image build debian-13/],
+    [
+      'a port that is taken',
+      { ports: ports('DHCP') },
+      /^bad ports: another program has UDP port 67, which DHCP needs -> see which: ss -lpun sport = :67/,
+    ],
+    [
+      'a firewall',
+      { firewall: ['chain input drops'] },
+      /^warn firewall: chain input drops -> let in from the nodes: 67\/udp .*2049\/tcp/,
+    ],
+    [
+      'an image that is not built',
+      { builtImages: new Set() },
+      /^bad image debian-13: not built.* -> farm image build debian-13/,
+    ],
     ['little space', { freeBytes: 1e9 }, /^warn space: 0\.9 GiB free/],
     ['no space', { freeBytes: 1e8 }, /^bad space: 0\.1 GiB free/],
     ['a key that others read', { keyMode: 0o644 }, /^bad key: others can read state\/key \(mode 644\).* -> chmod 600/],
@@ -103,11 +135,14 @@ describe('farm doctor', () => {
 
   it.each(['||', '&&', ';', '#note'])('warns of the kernel argument %s, which iPXE cannot pass', (word) => {
     const noted = parseFarm(text('', `profiles: { default: { kernel_args: [quiet, "${word}"] } }`), '/lab');
-    expect(troubles(diagnose(noted, well))).toEqual([expect.stringContaining(`warn farm.yaml: kernel_args of node n1: iPXE cannot pass "${word}"`)]);
+    expect(troubles(diagnose(noted, well))).toEqual([
+      expect.stringContaining(`warn farm.yaml: kernel_args of node n1: iPXE cannot pass "${word}"`),
+    ]);
   });
 
   it('warns if kernel arguments are too long once farm adds its own', () => {
-    const long = (length: number) => parseFarm(text('', `profiles: { default: { kernel_args: [${'x'.repeat(length)}] } }`), '/lab');
+    const long = (length: number) =>
+      parseFarm(text('', `profiles: { default: { kernel_args: [${'x'.repeat(length)}] } }`), '/lab');
     expect(troubles(diagnose(long(1800), well))).toEqual([]);
     expect(troubles(diagnose(long(2000), well))).toEqual([
       expect.stringMatching(/^warn farm.yaml: node n1 cannot boot: .* -> shorten the profile's kernel_args/),
@@ -118,7 +153,10 @@ describe('farm doctor', () => {
     ['all', 'ALL'],
     ['All', 'All'],
   ])('warns of a node called %s, and says how to reach it alone', (name, alone) => {
-    const named = parseFarm(text().replace('n1:', `n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.11 }\n  ${name}:`), '/lab');
+    const named = parseFarm(
+      text().replace('n1:', `n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.11 }\n  ${name}:`),
+      '/lab',
+    );
     const remedy = `-> give it another name: farm node rename ${alone} NAME`;
     expect(troubles(diagnose(named, well))).toEqual([expect.stringContaining(remedy)]);
     expect(selectNodes(named, [alone]).map((node) => node.name)).toEqual([name]);
@@ -128,10 +166,20 @@ describe('farm doctor', () => {
   it('names the sysctl if there are more nodes than entries in the ARP table, without those behind a relay', () => {
     const [node] = farm.nodes;
     if (node === undefined) throw new Error('no node');
-    const far: Node = { ...node, network: { ...node.network, link: { kind: 'relayed', via: 'main', interface: 'eth1' } } };
+    const far: Node = {
+      ...node,
+      network: { ...node.network, link: { kind: 'relayed', via: 'main', interface: 'eth1' } },
+    };
     const found = (each: Node, mostNeighbours?: number) =>
-      troubles(diagnose({ ...farm, nodes: Array.from({ length: 1000 }, () => each) }, { ...well, maxNeighbours: mostNeighbours }));
-    expect(found(node, 1024)).toEqual([expect.stringMatching(/^warn nodes: 1000 .* 1024 .* -> sysctl -w net\.ipv4\.neigh\.default\.gc_thresh3=2000/)]);
+      troubles(
+        diagnose(
+          { ...farm, nodes: Array.from({ length: 1000 }, () => each) },
+          { ...well, maxNeighbours: mostNeighbours },
+        ),
+      );
+    expect(found(node, 1024)).toEqual([
+      expect.stringMatching(/^warn nodes: 1000 .* 1024 .* -> sysctl -w net\.ipv4\.neigh\.default\.gc_thresh3=2000/),
+    ]);
     expect([found(node, 4096), found(node, undefined), found(far, 1024)]).toEqual([[], [], []]);
   });
 
@@ -143,7 +191,11 @@ describe('farm doctor', () => {
       ),
       '/lab',
     );
-    expect(troubles(diagnose(odd, well)).map((trouble) => /(\S+), \S+, is not sent to UEFI.*: (.*) -> /.exec(trouble)?.slice(1))).toEqual([
+    expect(
+      troubles(diagnose(odd, well)).map((trouble) =>
+        /(\S+), \S+, is not sent to UEFI.*: (.*) -> /.exec(trouble)?.slice(1),
+      ),
+    ).toEqual([
       ['options.router-solicitation-address', 'some versions want one byte where an address belongs'],
       ['networks.main.options.mtu', 'it has 4 bytes, not 2'],
       ['profiles.base.options.19', 'its value is neither 0 nor 1'],
@@ -164,14 +216,21 @@ describe('farm doctor', () => {
     const server = createServer().listen({ host, ipv6Only, port: 0 });
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    const here = parseFarm(`name: lab\nhttp_port: ${port}\nnetworks: { main: { interface: lo, address: 127.0.0.1/8 } }\n`, '/lab');
+    const here = parseFarm(
+      `name: lab\nhttp_port: ${port}\nnetworks: { main: { interface: lo, address: 127.0.0.1/8 } }\n`,
+      '/lab',
+    );
     const tried = await tryPorts(here);
     server.close();
     expect(tried.find(({ service }) => service === 'HTTP')?.found).toBe(state);
   });
 
   it.each<[string, ServerFacts['serverAccounts'], readonly string[]]>([
-    ['none', { kind: 'found', users: [], warnings: [] }, ['warn users of this server: none from 2000 to 2999 -> correct `uids` of `users_from_server`']],
+    [
+      'none',
+      { kind: 'found', users: [], warnings: [] },
+      ['warn users of this server: none from 2000 to 2999 -> correct `uids` of `users_from_server`'],
+    ],
     ['some', { kind: 'found', users: ['ann', 'bob'], warnings: [] }, []],
     [
       'one that nodes cannot have',
@@ -192,6 +251,13 @@ describe('farm doctor', () => {
   it('reports a missing external DHCP server in a network that needs one', () => {
     const proxy = parseFarm(text(', dhcp: proxy'), '/lab');
     expect(troubles(diagnose(proxy, well))[0]).toMatch(/^bad other DHCP, main: nobody gives addresses here/);
-    expect(troubles(diagnose(proxy, { ...well, otherServers: new Map([['main', { kind: 'heard', servers: [ipv4('10.11.0.254')] }]]) }))).toEqual([]);
+    expect(
+      troubles(
+        diagnose(proxy, {
+          ...well,
+          otherServers: new Map([['main', { kind: 'heard', servers: [ipv4('10.11.0.254')] }]]),
+        }),
+      ),
+    ).toEqual([]);
   });
 });

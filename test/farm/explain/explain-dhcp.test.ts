@@ -8,7 +8,12 @@ import { startLeaseTime } from '../../../src/dhcp/leases/lease-time.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import type { Node } from '../../../src/farm/config/farm.ts';
 import { indexFarm } from '../../../src/farm/config/registry.ts';
-import { type ExplainContext, type DhcpQuery, type DhcpExplanation, explainDhcp } from '../../../src/farm/explain/explain-dhcp.ts';
+import {
+  type DhcpExplanation,
+  type DhcpQuery,
+  type ExplainContext,
+  explainDhcp,
+} from '../../../src/farm/explain/explain-dhcp.ts';
 import { bootPlan, createDhcpCallbacks } from '../../../src/farm/planning.ts';
 
 const farm = parseFarm(
@@ -32,7 +37,8 @@ nodes:
 `,
   '/f',
 );
-const built = (node: Node): BootPlan | undefined => bootPlan(farm, node, { images: { current: (name) => `${name}/0123456789ab` }, kernelArgs: [] });
+const built = (node: Node): BootPlan | undefined =>
+  bootPlan(farm, node, { images: { current: (name) => `${name}/0123456789ab` }, kernelArgs: [] });
 const unknownMachine = mac('52:54:00:99:99:99');
 const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
 
@@ -83,15 +89,33 @@ it.each([
 });
 
 it('finds the lease of a system that sent a client id of its own', () => {
-  const lease: LeaseEntry = { lease: ipv4('10.11.0.150'), net: 'main', key: 'ff00112233', mac: unknownMachine, at: 1, end: null };
-  expect(explainDhcp(asked(built, [lease]), { mac: unknownMachine })).toMatchObject({ verdict: 'lease', address: '10.11.0.150' });
-  expect(explainDhcp(asked(built, [lease]), { mac: unknownMachine, clientId: Buffer.from('ff4455', 'hex') }).address).toBe('10.11.0.100');
+  const lease: LeaseEntry = {
+    lease: ipv4('10.11.0.150'),
+    net: 'main',
+    key: 'ff00112233',
+    mac: unknownMachine,
+    at: 1,
+    end: null,
+  };
+  expect(explainDhcp(asked(built, [lease]), { mac: unknownMachine })).toMatchObject({
+    verdict: 'lease',
+    address: '10.11.0.150',
+  });
+  expect(
+    explainDhcp(asked(built, [lease]), { mac: unknownMachine, clientId: Buffer.from('ff4455', 'hex') }).address,
+  ).toBe('10.11.0.100');
 });
 
 it('says that a machine gets no address because the dynamic range is full', () => {
   const leases = Array.from(
     { length: 100 },
-    (_, index): LeaseEntry => ({ lease: ipv4(`10.11.0.${100 + index}`), net: 'main', key: `01${index}`, at: 1, end: null }),
+    (_, index): LeaseEntry => ({
+      lease: ipv4(`10.11.0.${100 + index}`),
+      net: 'main',
+      key: `01${index}`,
+      at: 1,
+      end: null,
+    }),
   );
   const answer = explainDhcp(asked(built, leases), { mac: unknownMachine });
   expect(answer).toMatchObject({ verdict: 'silence', boot: [], options: [] });
@@ -113,8 +137,15 @@ nodes:
     const several = parseFarm(text(unknown), '/f');
     const environment = asked(built, [], several);
     const inUse = () => mac('52:54:00:00:00:01');
-    const questions = createDhcpCallbacks({ published: { ...environment.registry, farm: several } }, built, register, inUse);
-    return [1, 2].map((nic) => explainDhcp({ ...environment, callbacks: questions }, { mac: mac(`52:54:00:00:00:0${nic}`) }));
+    const questions = createDhcpCallbacks(
+      { published: { ...environment.registry, farm: several } },
+      built,
+      register,
+      inUse,
+    );
+    return [1, 2].map((nic) =>
+      explainDhcp({ ...environment, callbacks: questions }, { mac: mac(`52:54:00:00:00:0${nic}`) }),
+    );
   };
   const [own, other] = explained('lease');
   expect([own, other].map((answer) => [answer?.verdict, answer?.address])).toEqual([
@@ -123,7 +154,9 @@ nodes:
   ]);
   expect(own === undefined ? [] : about(own, 'address')).toEqual(['10.11.0.10, nodes.n1.ip']);
   expect(other?.steps.at(-1)?.says).toBe('10.11.0.100 for its operating system: another of its cards has 10.11.0.10');
-  expect(explained('ignore')[1]?.steps.at(-1)?.says).toMatch(/^none for its operating system: n1 has its address on its card 52:54:00:00:00:01/);
+  expect(explained('ignore')[1]?.steps.at(-1)?.says).toMatch(
+    /^none for its operating system: n1 has its address on its card 52:54:00:00:00:01/,
+  );
 });
 
 it('shows the name of a boot file without the NUL that ends it', () => {
@@ -141,14 +174,22 @@ it('says which options UEFI firmware does not get, because it would drop the rep
   const text =
     'name: lab\nunknown: lease\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, dynamic: 10.11.0.9-10.11.0.9, options: { 42: { type: hex, value: 0a0b00 } } } }\n';
   const { options } = explainDhcp(asked(built, [], parseFarm(text, '/f')), { mac: unknownMachine });
-  expect(options.filter(({ notForUefi }) => notForUefi !== undefined)).toMatchObject([{ code: 42, notForUefi: 'it has 3 bytes, not a multiple of 4' }]);
+  expect(options.filter(({ notForUefi }) => notForUefi !== undefined)).toMatchObject([
+    { code: 42, notForUefi: 'it has 3 bytes, not a multiple of 4' },
+  ]);
 });
 
 it('says which options of farm.yaml the answer does not hold', () => {
   const long = { code: 224, type: 'text', value: 'x'.repeat(900) };
   const text = JSON.stringify({
     name: 'lab',
-    networks: { main: { interface: 'eth1', address: '10.11.0.1/24', options: { t1: 60, 'vendor-x': long, 'vendor-y': { ...long, code: 225 } } } },
+    networks: {
+      main: {
+        interface: 'eth1',
+        address: '10.11.0.1/24',
+        options: { t1: 60, 'vendor-x': long, 'vendor-y': { ...long, code: 225 } },
+      },
+    },
     nodes: { n1: { id: 1, mac: '52:54:00:00:00:01', ip: '10.11.0.10' } },
   });
   const { options } = explainDhcp(asked(built, [], parseFarm(text, '/f')), { mac: mac('52:54:00:00:00:01') });
@@ -162,14 +203,24 @@ describe('the explanation for a node', () => {
   const answer = why({ mac: mac('52:54:00:00:00:01') });
 
   it('names network, identity, address and lease', () => {
-    expect(answer).toMatchObject({ verdict: 'node', node: 'n1', network: 'main', address: '10.11.0.10', leaseSeconds: null });
-    expect(about(answer, 'network')).toEqual(['main 10.11.0.0/24, on eth1: taken to be asking in its own network (--relay names another)']);
+    expect(answer).toMatchObject({
+      verdict: 'node',
+      node: 'n1',
+      network: 'main',
+      address: '10.11.0.10',
+      leaseSeconds: null,
+    });
+    expect(about(answer, 'network')).toEqual([
+      'main 10.11.0.0/24, on eth1: taken to be asking in its own network (--relay names another)',
+    ]);
     expect(about(answer, 'identity')).toEqual(["MAC address 52:54:00:00:00:01 is n1's"]);
     expect(about(answer, 'address')).toEqual(['10.11.0.10, nodes.n1.ip']);
   });
 
   it('says of each option where it comes from', () => {
-    expect(answer.options.map(({ code, value, from, always }) => `${code} ${value}, ${from}${always ? ' always' : ''}`)).toEqual([
+    expect(
+      answer.options.map(({ code, value, from, always }) => `${code} ${value}, ${from}${always ? ' always' : ''}`),
+    ).toEqual([
       '1 255.255.255.0, networks.main.address',
       '3 10.11.0.254, networks.main.router',
       '12 n1, nodes.n1',
@@ -183,21 +234,41 @@ describe('the explanation for a node', () => {
   it('says what each kind of firmware loads, and then iPXE', () => {
     const files = new Map(answer.boot.map(({ client, file }) => [client, file]));
     expect(files.get('BIOS, its PXE ROM')).toMatch(/loaders\/undionly\.kpxe$/);
-    expect(files.get('UEFI x64, HTTP boot')).toMatch(/^http:\/\/10\.11\.0\.1\/images\/debian-13\/0123456789ab\/loaders\/.*\.efi$/);
+    expect(files.get('UEFI x64, HTTP boot')).toMatch(
+      /^http:\/\/10\.11\.0\.1\/images\/debian-13\/0123456789ab\/loaders\/.*\.efi$/,
+    );
     expect(files.get('BIOS, iPXE')).toBe('http://10.11.0.1/boot/n1.ipxe');
-    expect(why({ mac: mac('52:54:00:00:00:01'), firmware: 'efi-x64' }).boot.every(({ client }) => client.startsWith('UEFI x64'))).toBe(true);
-    expect(why({ mac: mac('52:54:00:00:00:01'), firmware: 'rpi' }).boot).toMatchObject([{ client: 'rpi', how: expect.stringMatching(/^nothing to boot: /) }]);
+    expect(
+      why({ mac: mac('52:54:00:00:00:01'), firmware: 'efi-x64' }).boot.every(({ client }) =>
+        client.startsWith('UEFI x64'),
+      ),
+    ).toBe(true);
+    expect(why({ mac: mac('52:54:00:00:00:01'), firmware: 'rpi' }).boot).toMatchObject([
+      { client: 'rpi', how: expect.stringMatching(/^nothing to boot: /) },
+    ]);
   });
 
   it('says that its image is not built', () => {
-    expect(why({ mac: mac('52:54:00:00:00:01') }, () => undefined).boot).toMatchObject([{ how: expect.stringMatching(/debian-13 is not built/) }]);
+    expect(why({ mac: mac('52:54:00:00:00:01') }, () => undefined).boot).toMatchObject([
+      { how: expect.stringMatching(/debian-13 is not built/) },
+    ]);
   });
 });
 
 describe('client identification', () => {
   test.each<[string, DhcpQuery, string, readonly string[]]>([
-    ['its GUID, after its MAC address', { mac: unknownMachine, uuid }, 'node n2', ["MAC address 52:54:00:99:99:99 is no node's", `GUID ${uuid} is n2's`]],
-    ["its MAC address, not another node's GUID", { mac: mac('52:54:00:00:00:01'), uuid }, 'node n1', ["MAC address 52:54:00:00:00:01 is n1's"]],
+    [
+      'its GUID, after its MAC address',
+      { mac: unknownMachine, uuid },
+      'node n2',
+      ["MAC address 52:54:00:99:99:99 is no node's", `GUID ${uuid} is n2's`],
+    ],
+    [
+      "its MAC address, not another node's GUID",
+      { mac: mac('52:54:00:00:00:01'), uuid },
+      'node n1',
+      ["MAC address 52:54:00:00:00:01 is n1's"],
+    ],
     [
       'nobody',
       { mac: unknownMachine, clientId: Buffer.from('01aa', 'hex') },
@@ -210,8 +281,18 @@ describe('client identification', () => {
       'silence n1',
       ["MAC address 52:54:00:00:00:01 is n1's"],
     ],
-    ['a node where farm says nothing', { mac: mac('52:54:00:00:00:04') }, 'silence n4', ["MAC address 52:54:00:00:00:04 is n4's"]],
-    ['a node where another server gives addresses', { mac: mac('52:54:00:00:00:03') }, 'node n3', ["MAC address 52:54:00:00:00:03 is n3's"]],
+    [
+      'a node where farm says nothing',
+      { mac: mac('52:54:00:00:00:04') },
+      'silence n4',
+      ["MAC address 52:54:00:00:00:04 is n4's"],
+    ],
+    [
+      'a node where another server gives addresses',
+      { mac: mac('52:54:00:00:00:03') },
+      'node n3',
+      ["MAC address 52:54:00:00:00:03 is n3's"],
+    ],
   ])('%s', (_, question, expected, identity) => {
     const answer = why(question);
     expect(`${answer.verdict} ${answer.node ?? ''}`).toBe(expected);
@@ -223,11 +304,41 @@ describe('the explanation for an unknown machine', () => {
   test.each<[string, DhcpQuery, DhcpExplanation['verdict'], string, RegExp]>([
     ['a lease', { mac: unknownMachine }, 'lease', 'policy', /^unknown is lease/],
     ['for the time of its network', { mac: unknownMachine }, 'lease', 'lease', /^90m, networks.main.lease_time$/],
-    ['from the range of its network', { mac: unknownMachine }, 'lease', 'address', /10.11.0.100-10.11.0.199, networks.main.dynamic/],
-    ['a place in the registry', { mac: unknownMachine, relay: ipv4('10.12.0.3') }, 'register', 'policy', /^networks.lab2.unknown is register: .* up to 5, for 1h/],
-    ['nothing', { mac: unknownMachine, relay: ipv4('10.13.0.3') }, 'silence', 'policy', /^networks.quiet.unknown is ignore/],
-    ['nothing from a network that the farm does not have', { mac: unknownMachine, relay: ipv4('10.99.0.3') }, 'silence', 'network', /^none: the relay 10.99.0.3/],
-    ['nothing where another server gives addresses', { mac: unknownMachine, relay: ipv4('10.14.0.3') }, 'silence', 'policy', /proxy: another server gives/],
+    [
+      'from the range of its network',
+      { mac: unknownMachine },
+      'lease',
+      'address',
+      /10.11.0.100-10.11.0.199, networks.main.dynamic/,
+    ],
+    [
+      'a place in the registry',
+      { mac: unknownMachine, relay: ipv4('10.12.0.3') },
+      'register',
+      'policy',
+      /^networks.lab2.unknown is register: .* up to 5, for 1h/,
+    ],
+    [
+      'nothing',
+      { mac: unknownMachine, relay: ipv4('10.13.0.3') },
+      'silence',
+      'policy',
+      /^networks.quiet.unknown is ignore/,
+    ],
+    [
+      'nothing from a network that the farm does not have',
+      { mac: unknownMachine, relay: ipv4('10.99.0.3') },
+      'silence',
+      'network',
+      /^none: the relay 10.99.0.3/,
+    ],
+    [
+      'nothing where another server gives addresses',
+      { mac: unknownMachine, relay: ipv4('10.14.0.3') },
+      'silence',
+      'policy',
+      /proxy: another server gives/,
+    ],
   ])('%s', (_, question, verdict, what, says) => {
     const answer = why(question);
     expect(answer.verdict).toBe(verdict);

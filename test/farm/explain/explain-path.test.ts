@@ -47,11 +47,25 @@ let published: Published;
 
 function image(): void {
   const version = join(directory, 'images', 'debian-13', '0123456789ab');
-  const common = { mode: 0o755, uid: 0, gid: 0, size: 0, mtime: { seconds: 1, nanoseconds: 0 }, target: undefined, device: undefined, inode: undefined };
+  const common = {
+    mode: 0o755,
+    uid: 0,
+    gid: 0,
+    size: 0,
+    mtime: { seconds: 1, nanoseconds: 0 },
+    target: undefined,
+    device: undefined,
+    inode: undefined,
+  };
   const entries: ManifestEntry[] = [
     ...directories.map((path) => ({ ...common, path, kind: 'directory' as const, sha256: undefined })),
     ...regular.map((path) => ({ ...common, path, kind: 'file' as const, size: path.length, sha256: 'ab'.repeat(32) })),
-    ...Object.entries({ bin: 'usr/bin', 'usr/bin/sh': 'dash', 'etc/loop': 'loop', 'etc/away': '/usr/../etc/issue' }).map(([path, target]) => ({
+    ...Object.entries({
+      bin: 'usr/bin',
+      'usr/bin/sh': 'dash',
+      'etc/loop': 'loop',
+      'etc/away': '/usr/../etc/issue',
+    }).map(([path, target]) => ({
       ...common,
       path,
       kind: 'symlink' as const,
@@ -70,7 +84,9 @@ function served(name: string): { readonly tree: LayeredTree; readonly store: Pri
   const base = new Images(directory, published.overlay).base('debian-13/0123456789ab');
   const node = published.byName.get(name);
   if (base === undefined || node === undefined) throw new Error(`no ${name}`);
-  const store = runToCompletion(PrivateStore.opening(privateDirectory(directory, name), base, tagClient(published.farm, node)));
+  const store = runToCompletion(
+    PrivateStore.opening(privateDirectory(directory, name), base, tagClient(published.farm, node)),
+  );
   const options = {
     store,
     client: tagClient(published.farm, node),
@@ -100,7 +116,8 @@ beforeAll(async () => {
   mkdirSync(root, { recursive: true });
   writeFileSync(join(root, 'issue'), 'of the farm\n');
   writeFileSync(join(root, 'name$$HOST={{node.name}}$$.hbs'), '{{node.name}}\n');
-  published = new LiveFarm({ directory, builtinOverlay: join(directory, 'nothing'), programFiles: [], log: () => {} }).published;
+  published = new LiveFarm({ directory, builtinOverlay: join(directory, 'nothing'), programFiles: [], log: () => {} })
+    .published;
 });
 
 describe('farm explain', () => {
@@ -120,7 +137,11 @@ describe('farm explain', () => {
     ['/etc/none', 'n1', '/etc/none: all versions are for other nodes, and there is no plain file'],
     ['/srv/d/f', 'n2', '/srv/d: all versions are for other nodes, and there is no plain file'],
     ['/etc/plain', 'n1', '/etc/plain: ALWAYS hides the plain file, and the node has no version of its own'],
-    ['/etc/motd$$HOST=n2$$', 'n1', '/etc/motd$$HOST=n2$$: a tagged name is never seen as it is stored: ask for the plain name'],
+    [
+      '/etc/motd$$HOST=n2$$',
+      'n1',
+      '/etc/motd$$HOST=n2$$: a tagged name is never seen as it is stored: ask for the plain name',
+    ],
     ['/etc/issue/x', 'n1', '/etc/issue is no directory but a file'],
     ['/etc/loop', 'n1', '/etc/loop: more than 40 symlinks'],
   ])('says why there is no %s for %s', (path, node, reason) => {
@@ -135,27 +156,48 @@ describe('farm explain', () => {
         verdict: 'taken',
         says: 'rank 5, $$IP=a.b.c.d_n$$: the address is in the network, n = 0 to 32; longest prefix first',
       },
-      { layer: 'image', stored: 'etc/motd$$CLIENT$$', verdict: 'lost', says: 'rank 10, $$CLIENT$$: every client; another goes first' },
+      {
+        layer: 'image',
+        stored: 'etc/motd$$CLIENT$$',
+        verdict: 'lost',
+        says: 'rank 10, $$CLIENT$$: every client; another goes first',
+      },
       { layer: 'image', stored: 'etc/motd', verdict: 'lost', says: 'rank 11, the plain name; another goes first' },
       { layer: 'image', stored: 'etc/motd$$HOST=n2$$', verdict: 'other', says: 'not for this node' },
     ]);
     expect(why('/etc/issue').components[1]?.versions).toEqual([
-      { layer: 'overlay', stored: 'etc/issue', from: join(directory, 'overlays/root/etc/issue'), verdict: 'taken', says: 'the only one' },
+      {
+        layer: 'overlay',
+        stored: 'etc/issue',
+        from: join(directory, 'overlays/root/etc/issue'),
+        verdict: 'taken',
+        says: 'the only one',
+      },
       { layer: 'image', stored: 'etc/issue', verdict: 'lost', says: 'an overlay has a file of the same name' },
     ]);
   });
 
   it('answers for a user', () => {
     expect(why('/etc/who').object?.stored).toBe('etc/who');
-    expect(why('/etc/who').notes).toEqual(['some names have versions for users or groups: --uid and --gid ask for theirs']);
+    expect(why('/etc/who').notes).toEqual([
+      'some names have versions for users or groups: --uid and --gid ask for theirs',
+    ]);
     expect(why('/etc/who', 'n1', { user: { uid: 5, gids: [] } }).object?.stored).toBe('etc/who$$UID=5$$');
   });
 
   it('follows a path into shared paths, with tagged names where they are allowed', () => {
     const config = join(directory, 'farm.yaml');
     const before = readFileSync(config, 'utf8');
-    writeFileSync(config, before.replace(/shared: .*/, 'shared: [{ path: /var/home, tags: true }, /srv/data, /var/later]'));
-    const farm = new LiveFarm({ directory, builtinOverlay: join(directory, 'nothing'), programFiles: [], log: () => {} }).published;
+    writeFileSync(
+      config,
+      before.replace(/shared: .*/, 'shared: [{ path: /var/home, tags: true }, /srv/data, /var/later]'),
+    );
+    const farm = new LiveFarm({
+      directory,
+      builtinOverlay: join(directory, 'nothing'),
+      programFiles: [],
+      log: () => {},
+    }).published;
     for (const path of ['var/home', 'srv/data']) {
       const home = join(directory, 'shared', path);
       mkdirSync(home, { recursive: true });
@@ -169,7 +211,9 @@ describe('farm explain', () => {
     expect(asked('/srv/data/g$$HOST=n2$$').object?.stored).toBe('g$$HOST=n2$$');
     expect(asked('/srv/data/g').missing).toBe('/srv/data/g: no layer has that name');
     expect(asked('/var/home/out').object).toMatchObject({ layer: 'overlay', stored: 'etc/issue' });
-    expect(asked('/var/home/g').missing).toBe('/var/home/g: all versions are for other nodes, and there is no plain file');
+    expect(asked('/var/home/g').missing).toBe(
+      '/var/home/g: all versions are for other nodes, and there is no plain file',
+    );
     expect(asked('/var/home').components.at(-1)?.says).toBe('shared by all nodes of the profile');
     expect(asked('/var/later/f').missing).toBe('/var/later: it is shared, and made when the first node mounts it');
     writeFileSync(config, before);
@@ -232,7 +276,11 @@ describe('farm explain', () => {
   });
 });
 
-function* everything(tree: Tree, id = tree.root, path = ''): Iterable<{ readonly path: string; readonly id: ObjectId }> {
+function* everything(
+  tree: Tree,
+  id = tree.root,
+  path = '',
+): Iterable<{ readonly path: string; readonly id: ObjectId }> {
   for (const entry of tree.entries(id, 0)) {
     const at = `${path}/${entry.name}`;
     if (at === '/etc/loop') continue;

@@ -54,17 +54,22 @@ const network = fc.record({
 });
 
 /**
- * Farms of three networks, the last of them behind a relay, and four nodes, each known by something else. Leases fill the short dynamic ranges more or less.
+ * Farms of three networks, the last of them behind a relay, and four nodes, each known by something else. Leases fill
+ * the short dynamic ranges more or less.
  */
 const farms = fc.record({
   networks: fc.tuple(network, network, network),
   homes: fc.tuple(fc.nat(2), fc.nat(2), fc.nat(2), fc.nat(2)),
   unknown: fc.constantFrom('ignore', 'lease', 'lease', 'register'),
-  // `nbi` is left out: some builds of iPXE load net boot images and others do not, and only the machine itself can say which it has.
+  // `nbi` is left out: some builds of iPXE load net boot images and others do not, and only the machine itself can say
+  // which it has.
   loader: fc.constantFrom('auto', 'ipxe', 'pxelinux', 'grub', 'shim'),
   boot: fc.constantFrom('default', 'local'),
   isBuilt: fc.boolean(),
-  leases: fc.array(fc.record({ at: fc.nat(2), card: fc.constantFrom(...nics, mac('52:54:00:00:00:09')), hasEnded: fc.boolean() }), { maxLength: 6 }),
+  leases: fc.array(
+    fc.record({ at: fc.nat(2), card: fc.constantFrom(...nics, mac('52:54:00:00:00:09')), hasEnded: fc.boolean() }),
+    { maxLength: 6 },
+  ),
 });
 
 /** Machines with a MAC address and sometimes other identifiers; most are unregistered. */
@@ -81,7 +86,15 @@ const machines = fc
       { circuitId },
       { uuid, clientId, circuitId },
     ),
-    fc.constantFrom(undefined, undefined, undefined, undefined, undefined, undefined, ...['10.11.0.1', '10.12.0.1', '10.13.0.254', '10.99.0.1'].map(ipv4)),
+    fc.constantFrom(
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+      ...['10.11.0.1', '10.12.0.1', '10.13.0.254', '10.99.0.1'].map(ipv4),
+    ),
   )
   .map(([nic, says, relay]): DhcpQuery => ({ mac: nic, ...says, ...(relay === undefined ? {} : { relay }) }));
 
@@ -91,12 +104,18 @@ function farmText({ networks, homes, unknown, loader, boot }: Generated): string
   const isPossible = (policy: string | undefined, { dhcp, dynamic }: Generated['networks'][number]): boolean =>
     policy === 'ignore' || (dhcp === 'full' && (policy === 'register' || (policy === 'lease' && dynamic)));
   const lines = networks.map((each, index) => {
-    const link = index === 2 ? 'via: net0, address: 10.13.0.0/24' : `interface: eth${index}, address: 10.${11 + index}.0.1/24`;
+    const link =
+      index === 2 ? 'via: net0, address: 10.13.0.0/24' : `interface: eth${index}, address: 10.${11 + index}.0.1/24`;
     const dynamic = each.dynamic ? `, dynamic: 10.${11 + index}.0.100-10.${11 + index}.0.101` : '';
     const own = isPossible(each.unknown, each) ? `, unknown: ${each.unknown}` : '';
     return `  net${index}: { ${link}, dhcp: ${each.dhcp}, range: 10.${11 + index}.0.10-10.${11 + index}.0.20${dynamic}${own} }`;
   });
-  const identities = [`mac: "${nics[0]}"`, `uuid: ${uuid}`, `client_id: "${clientId.toString('hex')}"`, `relay_port: { circuit: "${circuitId}" }`];
+  const identities = [
+    `mac: "${nics[0]}"`,
+    `uuid: ${uuid}`,
+    `client_id: "${clientId.toString('hex')}"`,
+    `relay_port: { circuit: "${circuitId}" }`,
+  ];
   return [
     'name: lab',
     `unknown: ${networks.some((each) => isPossible(unknown, each)) ? unknown : 'ignore'}`,
@@ -104,7 +123,10 @@ function farmText({ networks, homes, unknown, loader, boot }: Generated): string
     ...lines,
     `profiles: { default: { loader: ${loader}, boot: ${boot} } }`,
     'nodes:',
-    ...identities.map((identity, index) => `  n${index + 1}: { id: ${index + 1}, ${identity}, ip: 10.${11 + (homes[index] ?? 0)}.0.${11 + index} }`),
+    ...identities.map(
+      (identity, index) =>
+        `  n${index + 1}: { id: ${index + 1}, ${identity}, ip: 10.${11 + (homes[index] ?? 0)}.0.${11 + index} }`,
+    ),
   ].join('\n');
 }
 
@@ -115,15 +137,24 @@ function sent(packet: DhcpPacket, machine: DhcpQuery, from: Network | undefined)
   options.delete(option.clientIdentifier);
   options.delete(option.clientUuid);
   if (machine.clientId !== undefined) options.set(option.clientIdentifier, machine.clientId);
-  if (machine.uuid !== undefined) options.set(option.clientUuid, Buffer.from(`00${machine.uuid.replaceAll('-', '')}`, 'hex'));
-  if (machine.circuitId !== undefined) options.set(option.relayAgentInformation, Buffer.from([1, machine.circuitId.length, ...machine.circuitId]));
+  if (machine.uuid !== undefined)
+    options.set(option.clientUuid, Buffer.from(`00${machine.uuid.replaceAll('-', '')}`, 'hex'));
+  if (machine.circuitId !== undefined)
+    options.set(option.relayAgentInformation, Buffer.from([1, machine.circuitId.length, ...machine.circuitId]));
   return encodePacket({ ...packet, giaddr: relay, chaddr: macBytes(machine.mac), options });
 }
 
 function leaseLines(leases: Generated['leases']): readonly LeaseEntry[] {
   return leases.map(({ at, card: nic, hasEnded }, index): LeaseEntry => {
     const key = `01${nic.replaceAll(':', '')}`;
-    return { lease: ipv4(`10.${11 + at}.0.${100 + (index % 2)}`), net: `net${at}`, key, mac: nic, at: now - 1000, end: hasEnded ? now - 1 : now + 60_000 };
+    return {
+      lease: ipv4(`10.${11 + at}.0.${100 + (index % 2)}`),
+      net: `net${at}`,
+      key,
+      mac: nic,
+      at: now - 1000,
+      end: hasEnded ? now - 1 : now + 60_000,
+    };
   });
 }
 
@@ -155,7 +186,10 @@ test('farm dhcp why predicts the server’s address, boot file or lack of reply'
       };
 
       const time = startLeaseTime(now, 0, undefined);
-      const why = explainDhcp({ farm, registry, callbacks: questions(), plan, leases: { table: leases(), time } }, machine);
+      const why = explainDhcp(
+        { farm, registry, callbacks: questions(), plan, leases: { table: leases(), time } },
+        machine,
+      );
       const from = farm.networks.find(({ name }) => name === why.network);
       const server = from?.server ?? ipv4('10.11.0.1');
       const answers = [...recorded].map(([client, packet]) => {

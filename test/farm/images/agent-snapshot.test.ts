@@ -29,7 +29,14 @@ function agent(text: string): readonly OverlayFile[] {
   return agentScripts.map((name) => {
     const path = join(farm, name);
     writeFileSync(path, text);
-    return { path: `usr/lib/farm/${name}`, mode: 0o755, uid: 0, gid: 0, body: { kind: 'file', path: Buffer.from(path), stamp: text }, size: text.length };
+    return {
+      path: `usr/lib/farm/${name}`,
+      mode: 0o755,
+      uid: 0,
+      gid: 0,
+      body: { kind: 'file', path: Buffer.from(path), stamp: text },
+      size: text.length,
+    };
   });
 }
 
@@ -43,7 +50,8 @@ async function buildAgain(text: string): Promise<void> {
 function served(overlay: readonly OverlayFile[]): string | undefined {
   const base = new Images(farm, overlay).base(`test/${version}`);
   let id = base?.root;
-  for (const name of ['usr', 'lib', 'farm', 'agent.snapshot']) id = id === undefined ? undefined : base?.object(id)?.directory?.raw.get(name)?.id;
+  for (const name of ['usr', 'lib', 'farm', 'agent.snapshot'])
+    id = id === undefined ? undefined : base?.object(id)?.directory?.raw.get(name)?.id;
   const content = id === undefined ? undefined : base?.object(id)?.content;
   return content?.kind === 'file' ? readFileSync(content.path, 'utf8') : undefined;
 }
@@ -61,7 +69,8 @@ test('nodes get only the snapshot that matches the server’s agent', async () =
 test('verification accepts a snapshot but reports a stray file', async () => {
   await buildAgain('one');
   const directory = join(farm, 'images/test', version);
-  const faults = () => verifyVersion(directory, version, JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')), () => {});
+  const faults = () =>
+    verifyVersion(directory, version, JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')), () => {});
   expect(faults()).toEqual([]);
   writeFileSync(join(directory, 'agent.snapshot'), '');
   expect(faults()).toEqual([{ path: 'agent.snapshot', says: 'does not belong there' }]);

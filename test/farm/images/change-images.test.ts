@@ -31,7 +31,8 @@ beforeEach(async () => {
     join(directory, 'farm.yaml'),
     'name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nprofiles: { default: { image: test } }\nnodes: { n1: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 } }\n',
   );
-  const version = (content: string, built: number) => makeImage(join(directory, 'images'), { name: 'test', files: { issue: content }, built });
+  const version = (content: string, built: number) =>
+    makeImage(join(directory, 'images'), { name: 'test', files: { issue: content }, built });
   [a, b, c] = [await version('one', 1000), await version('two', 2000), await version('three', 3000)];
   live = new LiveFarm({ directory, builtinOverlay: join(directory, 'templates'), programFiles: [], log: () => {} });
   images = new Images(directory, live.published.overlay);

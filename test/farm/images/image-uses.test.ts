@@ -6,7 +6,13 @@ const image = {
   name: 'small',
   current: 'dd',
   previous: 'bb',
-  versions: ['ee', 'dd', 'cc', 'bb', 'aa'].map((version) => ({ image: 'small', version, directory: '', manifest: undefined, built: 0 })),
+  versions: ['ee', 'dd', 'cc', 'bb', 'aa'].map((version) => ({
+    image: 'small',
+    version,
+    directory: '',
+    manifest: undefined,
+    built: 0,
+  })),
 };
 const uses = imageUses(
   new Map([

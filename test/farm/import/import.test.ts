@@ -8,7 +8,9 @@ import { listText } from '../../../src/farm/import/list-text.ts';
 
 const read = (text: string): Imported => importNodes(text, 'list', formatOf(text));
 const brief = ({ nodes }: Imported): readonly unknown[] =>
-  nodes.map(({ name, mac, address, tags }) => [name, mac, address, tags].filter((value) => value !== undefined && String(value) !== ''));
+  nodes.map(({ name, mac, address, tags }) =>
+    [name, mac, address, tags].filter((value) => value !== undefined && String(value) !== ''),
+  );
 
 /** Returns the fatal error of a list, or one line per machine error. */
 function importErrors(text: string, format: ImportFormat = formatOf(text)): string {
@@ -53,13 +55,18 @@ class "foo" { match if substring (option vendor-class-identifier, 0, 4) = "SUNW"
   });
 
   it('reports the parts that are left out', () => {
-    expect(read(text).ignored.join('\n')).toMatch(/more\.conf[\s\S]*further addresses of host ncd1: 10\.6\.5\.7[\s\S]*fantasia\.example\.com[\s\S]*nocard/);
+    expect(read(text).ignored.join('\n')).toMatch(
+      /more\.conf[\s\S]*further addresses of host ncd1: 10\.6\.5\.7[\s\S]*fantasia\.example\.com[\s\S]*nocard/,
+    );
   });
 
   it.each([
     ['host a { hardware ethernet 52:54:00:00:00:01; ', /list:1: a \{ is not closed/],
     ['}', /closes nothing/],
-    ['host a {\n  hardware ethernet 52:54:00:00:00:01; fixed-address 10.0.0.1 }', /^list:2: a ; is missing after fixed-address 10\.0\.0\.1$/],
+    [
+      'host a {\n  hardware ethernet 52:54:00:00:00:01; fixed-address 10.0.0.1 }',
+      /^list:2: a ; is missing after fixed-address 10\.0\.0\.1$/,
+    ],
     ['host a { hardware ethernet nonsense; }', /list:1: a: "nonsense" is not a MAC/],
     ['option x "y;', /quote is not closed/],
     ['{'.repeat(40), /nested too deeply/],
@@ -95,7 +102,9 @@ dhcp-hostsfile=/etc/more
   });
 
   it('reads a file of --dhcp-hostsfile, too', () => {
-    expect(brief(importNodes('# ours\n52:54:00:00:00:01,n1,10.0.0.1\n\n52:54:00:00:00:02,n2\n', 'hosts', 'dnsmasq'))).toEqual([
+    expect(
+      brief(importNodes('# ours\n52:54:00:00:00:01,n1,10.0.0.1\n\n52:54:00:00:00:02,n2\n', 'hosts', 'dnsmasq')),
+    ).toEqual([
       ['n1', '52:54:00:00:00:01', '10.0.0.1'],
       ['n2', '52:54:00:00:00:02'],
     ]);
@@ -135,19 +144,30 @@ describe('a table', () => {
       ['n1', '52:54:00:00:00:01', '10.0.0.1', ['a', 'b']],
       ['n2', '52:54:00:00:00:02'],
     ];
-    expect(brief(read('name,mac,ip,tags\r\nn1,52:54:00:00:00:01,10.0.0.1,a b\r\nn2,525400000002,,\r\n'))).toEqual(wanted);
-    expect(brief(read('\ufeffHostname;MAC address;IP address;Tags\nn1;52-54-00-00-00-01;10.0.0.1;"a;b"\n\nn2;5254.0000.0002;;'))).toEqual(wanted);
+    expect(brief(read('name,mac,ip,tags\r\nn1,52:54:00:00:00:01,10.0.0.1,a b\r\nn2,525400000002,,\r\n'))).toEqual(
+      wanted,
+    );
+    expect(
+      brief(
+        read('\ufeffHostname;MAC address;IP address;Tags\nn1;52-54-00-00-00-01;10.0.0.1;"a;b"\n\nn2;5254.0000.0002;;'),
+      ),
+    ).toEqual(wanted);
   });
 
   it('loses a GUID that many boards have if the row has another identity', () => {
     const factory = '03000200-0400-0500-0006-000700080009';
-    const { nodes, ignored } = read(`mac,uuid,client_id\n52:54:00:00:00:01,${factory},\n,${factory},text:n2\n52:54:00:00:00:03,,\n`);
+    const { nodes, ignored } = read(
+      `mac,uuid,client_id\n52:54:00:00:00:01,${factory},\n,${factory},text:n2\n52:54:00:00:00:03,,\n`,
+    );
     expect(nodes.map((node) => [node.mac, node.clientId?.toString(), node.uuid])).toEqual([
       ['52:54:00:00:00:01', undefined, undefined],
       [undefined, 'n2', undefined],
       ['52:54:00:00:00:03', undefined, undefined],
     ]);
-    expect(ignored).toEqual([`list:2: the GUID ${factory}, which many boards share`, `list:3: the GUID ${factory}, which many boards share`]);
+    expect(ignored).toEqual([
+      `list:2: the GUID ${factory}, which many boards share`,
+      `list:3: the GUID ${factory}, which many boards share`,
+    ]);
     expect(read(`mac,uuid\n,${factory}\n`).nodes[0]?.uuid).toBe(factory);
     expect(importErrors('mac,uuid\n52:54:00:00:00:01,nonsense\n')).toMatch(/nonsense is no GUID/);
   });
@@ -165,8 +185,18 @@ describe('a table', () => {
 
 describe('farm’s own list', () => {
   it('is read with keys that adding a node has no argument for', () => {
-    const { nodes } = read('nodes:\n  n1: { id: 4, mac: "52:54:00:00:00:01", ip: 10.0.0.1, profile: gpu, boot: local, options: { 42: 10.0.0.9 } }\n');
-    expect(nodes).toMatchObject([{ name: 'n1', id: 4, mac: '52:54:00:00:00:01', profile: 'gpu', extra: { boot: 'local', options: { 42: '10.0.0.9' } } }]);
+    const { nodes } = read(
+      'nodes:\n  n1: { id: 4, mac: "52:54:00:00:00:01", ip: 10.0.0.1, profile: gpu, boot: local, options: { 42: 10.0.0.9 } }\n',
+    );
+    expect(nodes).toMatchObject([
+      {
+        name: 'n1',
+        id: 4,
+        mac: '52:54:00:00:00:01',
+        profile: 'gpu',
+        extra: { boot: 'local', options: { 42: '10.0.0.9' } },
+      },
+    ]);
   });
 
   it.each([
@@ -204,7 +234,10 @@ describe('a list with several errors', () => {
   it('has notes about machines whose address is empty or a placeholder', () => {
     const text = 'name,mac\npc1,52:54:00:00:00:01\nspare,\nnew,00:00:00:00:00:00\n';
     expect(brief(read(text))).toEqual([['pc1', '52:54:00:00:00:01']]);
-    expect(read(text).ignored).toEqual(['list:3: spare, which has no MAC address', 'list:4: new, whose MAC address 00:00:00:00:00:00 is a placeholder']);
+    expect(read(text).ignored).toEqual([
+      'list:3: spare, which has no MAC address',
+      'list:4: new, whose MAC address 00:00:00:00:00:00 is a placeholder',
+    ]);
   });
 });
 
@@ -223,12 +256,22 @@ describe('a table of a spreadsheet', () => {
     ['empty cells behind the last column', 'name,mac\npc1,525400000001,,,\n', pc1, []],
     ['a comma in a heading', 'Name;MAC;IP (cellar, left)\npc1;525400000001;10.0.0.1\n', [...pc1, '10.0.0.1'], []],
     ['UTF-16 with a mark', bytes('\ufeffname\tmac\r\npc1\t525400000001\r\n', 'utf16le'), pc1, []],
-    ['UTF-16 with a mark, high bytes first', bytes('\ufeffname\tmac\r\npc1\t525400000001\r\n', 'utf16le').swap16(), pc1, []],
+    [
+      'UTF-16 with a mark, high bytes first',
+      bytes('\ufeffname\tmac\r\npc1\t525400000001\r\n', 'utf16le').swap16(),
+      pc1,
+      [],
+    ],
     ['UTF-16 without a mark', bytes('name,mac\npc1,525400000001\n', 'utf16le'), pc1, []],
     ['a byte-order mark of UTF-8', Buffer.from('\ufeffname,mac\npc1,525400000001\n'), pc1, []],
     ['line ends of old Macintoshes', 'name,mac\rpc1,525400000001\r', pc1, []],
     ['the end mark of DOS', 'name,mac\r\npc1,525400000001\r\n\x1a', pc1, []],
-    ['headings of an inventory', 'Computer Name,MAC Address,IPv4 Address\npc1,525400000001,10.0.0.1/24\n', [...pc1, '10.0.0.1'], []],
+    [
+      'headings of an inventory',
+      'Computer Name,MAC Address,IPv4 Address\npc1,525400000001,10.0.0.1/24\n',
+      [...pc1, '10.0.0.1'],
+      [],
+    ],
     ['DHCP in place of an address', 'name,mac,ip\npc1,525400000001,DHCP\n', pc1, []],
     ['a hyphen in place of an address', 'name,mac,ip\npc1,525400000001,-\n', pc1, []],
     ['full host names', 'name,mac\npc1.lab.example,525400000001\n', pc1, []],
@@ -247,7 +290,9 @@ describe('a table of a spreadsheet', () => {
   });
 
   it('has the line of a row below cells with several lines', () => {
-    expect(importErrors('\nname,mac,note\n"pc1",525400000001,"a\nb"\npc2,"x\ny",c\n"pc3",z,\n')).toMatch(/list:5: pc2: [\s\S]*list:7: pc3: /);
+    expect(importErrors('\nname,mac,note\n"pc1",525400000001,"a\nb"\npc2,"x\ny",c\n"pc3",z,\n')).toMatch(
+      /list:5: pc2: [\s\S]*list:7: pc3: /,
+    );
   });
 
   it.each([
@@ -272,8 +317,20 @@ describe('a short list', () => {
     ['ethers', 'ethers', '# the lab\n52:54:0:0:0:1\ta1.lab\n52:54:00:00:00:02 10.0.0.2 # new\n', pair, []],
     ['a hosts file of dnsmasq', 'dnsmasq', '# the lab\n52:54:00:00:00:01,a1\n52:54:00:00:00:02,10.0.0.2\n', pair, []],
     ['a hosts file with names first', 'dnsmasq', 'a1,52:54:00:00:00:01\n10.0.0.2,52:54:00:00:00:02\n', pair, []],
-    ['bare MAC addresses', 'ethers', '\n52 54 00 00 00 01\n525400-000002\n', [['52:54:00:00:00:01'], ['52:54:00:00:00:02']], []],
-    ['bare MAC addresses in one line', 'ethers', '525400000001, 525400000002', [['52:54:00:00:00:01'], ['52:54:00:00:00:02']], []],
+    [
+      'bare MAC addresses',
+      'ethers',
+      '\n52 54 00 00 00 01\n525400-000002\n',
+      [['52:54:00:00:00:01'], ['52:54:00:00:00:02']],
+      [],
+    ],
+    [
+      'bare MAC addresses in one line',
+      'ethers',
+      '525400000001, 525400000002',
+      [['52:54:00:00:00:01'], ['52:54:00:00:00:02']],
+      [],
+    ],
     [
       'a JSON list',
       'json',
@@ -309,7 +366,9 @@ describe('a short list', () => {
 
   it('has an error for each invalid line', () => {
     expect(importErrors('525400000001 a1\nx a2\n')).toMatch(/^list:2: a2: "x" is not a MAC address/);
-    expect(importErrors('[{"mac": "525400000001"},\n{"name": "a2", "mac": "x"}]')).toMatch(/^list:2: a2: "x" is not a MAC address/);
+    expect(importErrors('[{"mac": "525400000001"},\n{"name": "a2", "mac": "x"}]')).toMatch(
+      /^list:2: a2: "x" is not a MAC address/,
+    );
     expect(importErrors('[1]')).toMatch(/^list: expected names with values/);
   });
 });

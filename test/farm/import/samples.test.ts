@@ -1,4 +1,5 @@
-// Importing whole configurations of a department, a school and a cluster: all machines, and a message for each other line.
+// Importing whole configurations of a department, a school and a cluster: all machines, and a message for each other
+// line.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -30,7 +31,9 @@ describe('importing', () => {
       'lab05 00:1e:c9:3a:00:05 10.5.0.15',
       'byclient id tape-robot 10.5.0.98',
     ]);
-    expect(ignored.join('\n')).toMatch(/guests\.conf[\s\S]*lab04[\s\S]*lab05: 10\.5\.2\.15[\s\S]*printer-3rd_floor, a machine to be ignored[\s\S]*tokenring/);
+    expect(ignored.join('\n')).toMatch(
+      /guests\.conf[\s\S]*lab04[\s\S]*lab05: 10\.5\.2\.15[\s\S]*printer-3rd_floor, a machine to be ignored[\s\S]*tokenring/,
+    );
   });
 
   it('the dnsmasq.conf of a school gives all its machines', () => {
@@ -131,7 +134,13 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
       ['machine1 0c:03:bb:1a:93:22 192.168.0.11', 'core2 d0:00:67:13:0d:02 192.168.0.42'],
       undefined,
     ],
-    ['dnsmasq names that begin as a hardware type', 'dnsmasq', 'dhcp-host=80:ee:73:00:00:01,1-07,10.0.1.7\n', ['1-07 80:ee:73:00:00:01 10.0.1.7'], undefined],
+    [
+      'dnsmasq names that begin as a hardware type',
+      'dnsmasq',
+      'dhcp-host=80:ee:73:00:00:01,1-07,10.0.1.7\n',
+      ['1-07 80:ee:73:00:00:01 10.0.1.7'],
+      undefined,
+    ],
     [
       'dnsmasq client ids, which are hex only with colons',
       'dnsmasq',
@@ -139,8 +148,20 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
       ['a id 5678 10.0.1.1', 'b id beef 10.0.1.2', 'c id \x01\xbe\xef -', 'd 80:ee:73:00:00:01 -'],
       undefined,
     ],
-    ['dnsmasq lines that mark machines', 'dnsmasq', 'dhcp-mac=set:phone,80:ee:73:*:*:*\ndhcp-mac=set:tv,80:ee:73:00:00:01\n', [], undefined],
-    ['dnsmasq lines that name a hosts file', 'dnsmasq', 'domain=lan\ndhcp-hostsfile=/etc/pcs\n', [], /^x:2: the included \/etc\/pcs; import that too$/],
+    [
+      'dnsmasq lines that mark machines',
+      'dnsmasq',
+      'dhcp-mac=set:phone,80:ee:73:*:*:*\ndhcp-mac=set:tv,80:ee:73:00:00:01\n',
+      [],
+      undefined,
+    ],
+    [
+      'dnsmasq lines that name a hosts file',
+      'dnsmasq',
+      'domain=lan\ndhcp-hostsfile=/etc/pcs\n',
+      [],
+      /^x:2: the included \/etc\/pcs; import that too$/,
+    ],
     [
       'dhcpd.conf with capitals and machines that must not boot',
       'dhcpd',
@@ -155,7 +176,13 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
       ['kuche 80:ee:73:00:00:01 -', '10-0-1-2 80:ee:73:00:00:02 -'],
       /^x:1: the name k\u00fcche, .* is called kuche\nx:2: the name 10\.0\.1\.2, .* is called 10-0-1-2$/,
     ],
-    ['dhcpd.conf that has its machines elsewhere', 'dhcpd', 'Authoritative;\ninclude "/etc/pcs";\n', [], /^x:2: the included \/etc\/pcs; import that too$/],
+    [
+      'dhcpd.conf that has its machines elsewhere',
+      'dhcpd',
+      'Authoritative;\ninclude "/etc/pcs";\n',
+      [],
+      /^x:2: the included \/etc\/pcs; import that too$/,
+    ],
     [
       'nodes.conf of Warewulf 4.1, where `default` marks a device',
       'warewulf',
@@ -187,10 +214,14 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
   it.each(['dhcpd.conf', 'dnsmasq.conf', 'nodes.conf'])('%s gives names that farm.yaml can have', (name) => {
     const { machines } = read(name);
     const nodes = machines.map(
-      (line, index) => `  ${line.split(' ')[0]}: { id: ${index + 1}, mac: "02:00:00:00:00:0${index + 1}", ip: 10.11.0.${index + 10} }\n`,
+      (line, index) =>
+        `  ${line.split(' ')[0]}: { id: ${index + 1}, mac: "02:00:00:00:00:0${index + 1}", ip: 10.11.0.${index + 10} }\n`,
     );
-    expect(parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n${nodes.join('')}`, '/f').nodes).toHaveLength(
-      machines.length,
-    );
+    expect(
+      parseFarm(
+        `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n${nodes.join('')}`,
+        '/f',
+      ).nodes,
+    ).toHaveLength(machines.length);
   });
 });

@@ -12,6 +12,9 @@ it.each([
   expect(valueFor(node, value)).toBe(computed);
 });
 
-it.each(['|node(\\d+)|10.0.0.($1)|', '|pc(|x|', '|10.0.0.($2)|', '|10.0.0.($1/0)|', '|10.0.0.(hex($1))|'])('%s is left to xCAT', (value) => {
-  expect(() => valueFor('pc7', value)).toThrow('cannot be computed for pc7');
-});
+it.each(['|node(\\d+)|10.0.0.($1)|', '|pc(|x|', '|10.0.0.($2)|', '|10.0.0.($1/0)|', '|10.0.0.(hex($1))|'])(
+  '%s is left to xCAT',
+  (value) => {
+    expect(() => valueFor('pc7', value)).toThrow('cannot be computed for pc7');
+  },
+);

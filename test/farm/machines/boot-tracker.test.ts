@@ -18,7 +18,10 @@ beforeAll(() => {
   const directory = join(top, 'lab');
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
   const node = 'n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }';
-  writeFileSync(join(directory, 'farm.yaml'), `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n  ${node}\n`);
+  writeFileSync(
+    join(directory, 'farm.yaml'),
+    `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n  ${node}\n`,
+  );
   live = new LiveFarm({ directory, builtinOverlay: top, programFiles: [], log: silentLog });
   bootTracker = new BootTracker(live, { now: () => 1000 }, silentLog, () => undefined);
 });
@@ -39,8 +42,16 @@ it.each<[string, object, string]>([
     'degraded, agent 0.1.0, failed: a.mount, b.mount, c.mount and more',
   ],
   ['with a gigabit card', { system: 'running', linkSpeed: 1000 }, 'running, agent 0.1.0'],
-  ['with a card that has fallen back', { system: 'running', linkSpeed: 100 }, 'running, agent 0.1.0, network at only 100 Mbit/s'],
-  ['with a long one', { system: 'degraded', failedUnits: [long] }, `degraded, agent 0.1.0, failed: ${'x'.repeat(50)}...`],
+  [
+    'with a card that has fallen back',
+    { system: 'running', linkSpeed: 100 },
+    'running, agent 0.1.0, network at only 100 Mbit/s',
+  ],
+  [
+    'with a long one',
+    { system: 'degraded', failedUnits: [long] },
+    `degraded, agent 0.1.0, failed: ${'x'.repeat(50)}...`,
+  ],
 ])('an agent %s', (_what, told, detail) => {
   const counts = { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 };
   const memory = { total: 2, available: 1 };

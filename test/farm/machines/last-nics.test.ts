@@ -7,7 +7,10 @@ import { observe, type SeenMachine } from '../../../src/farm/machines/observed.t
 import { farmStatus, noAgentReports } from '../../../src/farm/machines/status.ts';
 import { bootPlan } from '../../../src/farm/planning.ts';
 
-const [first, second] = ['52:54:00:00:00:01', '52:54:00:00:00:02'].map(mac) as [ReturnType<typeof mac>, ReturnType<typeof mac>];
+const [first, second] = ['52:54:00:00:00:01', '52:54:00:00:00:02'].map(mac) as [
+  ReturnType<typeof mac>,
+  ReturnType<typeof mac>,
+];
 const farm = parseFarm(
   `name: lab
 networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
@@ -31,7 +34,11 @@ test.each<[string, readonly SeenMachine[], string | undefined]>([
 ])('the NIC with the address is %s', (_, machines, nic) => {
   const nics = new LastNics(machines);
   expect(nics.inUse(n1)).toBe(nic);
-  const plan = bootPlan(farm, n1, { images: { current: () => 'debian-13/0123456789ab' }, kernelArgs: [], nicInUse: (node) => nics.inUse(node) });
+  const plan = bootPlan(farm, n1, {
+    images: { current: () => 'debian-13/0123456789ab' },
+    kernelArgs: [],
+    nicInUse: (node) => nics.inUse(node),
+  });
   expect(plan?.mac).toBe(nic ?? first);
 });
 

@@ -1,13 +1,20 @@
 // Tests a machine's boot stages up to cluster membership.
 import { describe, expect, it } from 'vitest';
 import { type Ipv4, mac } from '../../../src/base/addresses.ts';
-import { type BootStage, beginsBoot, isSilent, observe, type SeenMachine } from '../../../src/farm/machines/observed.ts';
+import {
+  type BootStage,
+  beginsBoot,
+  isSilent,
+  observe,
+  type SeenMachine,
+} from '../../../src/farm/machines/observed.ts';
 
 const it1 = mac('52:54:00:00:00:01');
 
 function seen(...steps: readonly (readonly [stage: BootStage, second: number])[]): SeenMachine | undefined {
   return steps.reduce<SeenMachine | undefined>(
-    (machine, [stage, second]) => observe(machine, { mac: it1, stage, at: second * 1000, address: '10.11.0.10' as Ipv4 }),
+    (machine, [stage, second]) =>
+      observe(machine, { mac: it1, stage, at: second * 1000, address: '10.11.0.10' as Ipv4 }),
     undefined,
   );
 }
@@ -20,15 +27,26 @@ describe('a machine', () => {
   });
 
   it('does not go back because a late request arrives', () => {
-    expect(seen(['dhcp', 2], ['loader', 3], ['kernel', 4], ['loader', 5])).toMatchObject({ stage: 'kernel', lastSeen: 5000 });
+    expect(seen(['dhcp', 2], ['loader', 3], ['kernel', 4], ['loader', 5])).toMatchObject({
+      stage: 'kernel',
+      lastSeen: 5000,
+    });
   });
 
   it('starts a new boot when its ROM sends a new request', () => {
-    expect(seen(['dhcp', 2], ['kernel', 4], ['up', 21], ['dhcp', 100])).toMatchObject({ stage: 'dhcp', bootedAt: 100_000, reached: { dhcp: 100_000 } });
+    expect(seen(['dhcp', 2], ['kernel', 4], ['up', 21], ['dhcp', 100])).toMatchObject({
+      stage: 'dhcp',
+      bootedAt: 100_000,
+      reached: { dhcp: 100_000 },
+    });
   });
 
   it('stays in the same boot while its ROM retransmits', () => {
-    expect(seen(['dhcp', 2], ['dhcp', 6], ['dhcp', 14])).toMatchObject({ stage: 'dhcp', bootedAt: 2000, lastSeen: 14_000 });
+    expect(seen(['dhcp', 2], ['dhcp', 6], ['dhcp', 14])).toMatchObject({
+      stage: 'dhcp',
+      bootedAt: 2000,
+      lastSeen: 14_000,
+    });
   });
 
   it('moves on if it failed and tries again', () => {

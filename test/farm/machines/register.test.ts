@@ -10,17 +10,41 @@ import type { BootClient } from '../../../src/dhcp/pxe.ts';
 import { loadFarm } from '../../../src/farm/config/config.ts';
 import { initFarm } from '../../../src/farm/edit/init-farm.ts';
 import { Registrar } from '../../../src/farm/machines/register.ts';
-import { noRegistration, type RegisterEvent, type RegisterOutcome, type RegisterPolicy, registerStep } from '../../../src/farm/machines/register-rules.ts';
+import {
+  noRegistration,
+  type RegisterEvent,
+  type RegisterOutcome,
+  type RegisterPolicy,
+  registerStep,
+} from '../../../src/farm/machines/register-rules.ts';
 import { createDhcpCallbacks } from '../../../src/farm/planning.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 import { farmOf, message, nodeMac, pxeRom, requestedAddress, serverIdentifier } from '../../dhcp/packets.ts';
 import { verdict } from '../../dhcp/verdict.ts';
 
-const rom: BootClient = { firmware: 'bios', loader: 'rom', http: false, pxe: true, bootp: false, architectures: [0], features: new Set() };
+const rom: BootClient = {
+  firmware: 'bios',
+  loader: 'rom',
+  http: false,
+  pxe: true,
+  bootp: false,
+  architectures: [0],
+  features: new Set(),
+};
 const policy: RegisterPolicy = { scope: '', limit: 2, windowSeconds: 60, profile: 'default' };
 const nic = (number: number): Mac => mac(`52:54:00:00:00:${number.toString(16).padStart(2, '0')}`);
-const seen = (number: number, client = rom, scope = ''): RegisterEvent => ({ kind: 'seen', mac: nic(number), network: 'main', scope, client });
-const published = (...policies: readonly RegisterPolicy[]): RegisterEvent => ({ kind: 'published', policies, isNode: () => false });
+const seen = (number: number, client = rom, scope = ''): RegisterEvent => ({
+  kind: 'seen',
+  mac: nic(number),
+  network: 'main',
+  scope,
+  client,
+});
+const published = (...policies: readonly RegisterPolicy[]): RegisterEvent => ({
+  kind: 'published',
+  policies,
+  isNode: () => false,
+});
 
 /** Every outcome of events that happen at given milliseconds. */
 function run(...events: readonly (readonly [number, RegisterEvent])[]): readonly RegisterOutcome[] {
@@ -94,23 +118,27 @@ describe('registering', () => {
   });
 
   it('resets when the policy changes, but not when it adds nodes', () => {
-    expect(verdicts([0, published(policy)], [1, seen(1)], [2, seen(2)], [3, published({ ...policy })], [4, seen(3)])).toEqual([
-      'new',
-      'new',
-      'registering ended with',
-    ]);
-    expect(verdicts([0, published(policy)], [61_000, published({ ...policy, windowSeconds: 61 })], [61_001, seen(3)])).toEqual(['new']);
+    expect(
+      verdicts([0, published(policy)], [1, seen(1)], [2, seen(2)], [3, published({ ...policy })], [4, seen(3)]),
+    ).toEqual(['new', 'new', 'registering ended with']);
+    expect(
+      verdicts([0, published(policy)], [61_000, published({ ...policy, windowSeconds: 61 })], [61_001, seen(3)]),
+    ).toEqual(['new']);
   });
 
   it('does not count machines that could not be added, and pauses after them', () => {
     const [, first] = run([0, published(policy)], [1, seen(1)]);
     const newNodes = [...(first?.registration.pendingNodes.values() ?? [])];
-    expect(verdicts([0, published(policy)], [1, seen(1)], [2, { kind: 'failed', pendingNodes: newNodes }], [3, seen(1)], [31_000, seen(1)], [31_001, seen(2)])).toEqual([
-      'new',
-      'adding a machine',
-      'new',
-      'new',
-    ]);
+    expect(
+      verdicts(
+        [0, published(policy)],
+        [1, seen(1)],
+        [2, { kind: 'failed', pendingNodes: newNodes }],
+        [3, seen(1)],
+        [31_000, seen(1)],
+        [31_001, seen(2)],
+      ),
+    ).toEqual(['new', 'adding a machine', 'new', 'new']);
   });
 
   it('reports its end and the reason once', () => {
@@ -127,12 +155,15 @@ describe('registering', () => {
       fc.constant(published(policy)),
     );
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.integer({ min: -100_000, max: 100_000 }), event), { maxLength: 40 }), (events) => {
-        const outcomes = run([0, published(policy)], ...events);
-        const added = outcomes.flatMap(({ verdict }) => (verdict?.kind === 'new' ? [verdict.pendingNode.mac] : []));
-        expect(added.length).toBeLessThanOrEqual(policy.limit);
-        expect(new Set(added).size).toBe(added.length);
-      }),
+      fc.property(
+        fc.array(fc.tuple(fc.integer({ min: -100_000, max: 100_000 }), event), { maxLength: 40 }),
+        (events) => {
+          const outcomes = run([0, published(policy)], ...events);
+          const added = outcomes.flatMap(({ verdict }) => (verdict?.kind === 'new' ? [verdict.pendingNode.mac] : []));
+          expect(added.length).toBeLessThanOrEqual(policy.limit);
+          expect(new Set(added).size).toBe(added.length);
+        },
+      ),
       { numRuns: 200 },
     );
   });
@@ -146,7 +177,12 @@ describe('the registrar', () => {
     vi.useRealTimers();
   });
 
-  function farm(range: string): { readonly directory: string; readonly live: LiveFarm; readonly registrar: Registrar; readonly log: string[] } {
+  function farm(range: string): {
+    readonly directory: string;
+    readonly live: LiveFarm;
+    readonly registrar: Registrar;
+    readonly log: string[];
+  } {
     const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
     initFarm(directory, { name: 'lab', interface: 'eth1', address: '10.11.0.1/24', range }, []);
     const path = join(directory, 'farm.yaml');
@@ -155,7 +191,12 @@ describe('the registrar', () => {
     const note = (_level: string, event: string, fields: Readonly<Record<string, unknown>> = {}): void => {
       if (event.startsWith('register.')) log.push(`${event} ${fields['node'] ?? fields['mac'] ?? fields['why']}`);
     };
-    const live = new LiveFarm({ directory, builtinOverlay: join(directory, 'overlays', 'root'), programFiles: [], log: note });
+    const live = new LiveFarm({
+      directory,
+      builtinOverlay: join(directory, 'overlays', 'root'),
+      programFiles: [],
+      log: note,
+    });
     return { directory, live, registrar: new Registrar({ live, log: note, clock: { now: () => Date.now() } }), log };
   }
 
@@ -167,7 +208,12 @@ describe('the registrar', () => {
 
   it('adds machines in the order seen, with the next names, ids and addresses', async () => {
     const environment = farm('10.11.0.10-10.11.0.99');
-    expect([3, 1, 3, 2].map((number) => ask(environment, number))).toEqual(['registering', 'registering', 'registering', 'registering']);
+    expect([3, 1, 3, 2].map((number) => ask(environment, number))).toEqual([
+      'registering',
+      'registering',
+      'registering',
+      'registering',
+    ]);
     await vi.advanceTimersByTimeAsync(500);
     await environment.live.reload();
     expect(loadFarm(environment.directory).nodes.map(({ name, mac: of, address }) => [name, of, address])).toEqual([
@@ -177,7 +223,13 @@ describe('the registrar', () => {
     ]);
     expect([4, 5].map((number) => ask(environment, number))).toEqual(['registering', 'unknown-machine']);
     await environment.registrar.close();
-    expect(environment.log).toEqual(['register.node n1', 'register.node n2', 'register.node n3', 'register.closed limit', 'register.node n4']);
+    expect(environment.log).toEqual([
+      'register.node n1',
+      'register.node n2',
+      'register.node n3',
+      'register.closed limit',
+      'register.node n4',
+    ]);
   });
 
   it('adds a machine that boots with the address of another DHCP server, because farm gives none before it is a node', async () => {

@@ -4,7 +4,10 @@ import { screenLines } from '../../../src/cli/nodes/status-watch.ts';
 import type { FarmStatus, NodeStatus } from '../../../src/farm/machines/status.ts';
 import { changeText, statusChanges } from '../../../src/farm/machines/status-changes.ts';
 
-const status = (nodes: Readonly<Record<string, readonly [NodeStatus['stage'], string?]>>, unknown: readonly string[] = []): FarmStatus => ({
+const status = (
+  nodes: Readonly<Record<string, readonly [NodeStatus['stage'], string?]>>,
+  unknown: readonly string[] = [],
+): FarmStatus => ({
   farm: 'lab',
   serving: true,
   nodes: Object.entries(nodes).map(([name, [stage, detail]], index) => ({
@@ -17,7 +20,8 @@ const status = (nodes: Readonly<Record<string, readonly [NodeStatus['stage'], st
   })),
   unknown: unknown.map((mac) => ({ mac, lastSeen: 0 })),
 });
-const told = (before: FarmStatus | undefined, after: FarmStatus): readonly string[] => statusChanges(before, after).map(changeText);
+const told = (before: FarmStatus | undefined, after: FarmStatus): readonly string[] =>
+  statusChanges(before, after).map(changeText);
 
 describe('farm status --watch without a terminal', () => {
   it.each([
@@ -26,7 +30,12 @@ describe('farm status --watch without a terminal', () => {
     ['another stage', status({ n1: ['kernel'] }), status({ n1: ['root'] }), ['n1  kernel -> root']],
     ['another detail', status({ n1: ['up', 'running'] }), status({ n1: ['up', 'degraded'] }), ['n1  up  degraded']],
     ['a new node and a removed one', status({ n1: ['up'] }), status({ n2: ['off'] }), ['n2  off', 'n1  gone']],
-    ['a stranger, once', status({}, ['02:00:00:00:00:01']), status({}, ['02:00:00:00:00:01', '02:00:00:00:00:02']), ['02:00:00:00:00:02  unknown']],
+    [
+      'a stranger, once',
+      status({}, ['02:00:00:00:00:01']),
+      status({}, ['02:00:00:00:00:01', '02:00:00:00:00:02']),
+      ['02:00:00:00:00:02  unknown'],
+    ],
   ])('prints %s', (_name, before, after, lines) => {
     expect(told(before, after)).toEqual(lines);
   });

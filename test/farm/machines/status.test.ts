@@ -21,7 +21,10 @@ function seen(last: number, stage: BootStage, address: string, at: number): Seen
 
 function shown(...machines: readonly SeenMachine[]): unknown {
   const { nodes, unknown } = farmStatus(farm, machines, noAgentReports, true, 1000);
-  return { nodes: nodes.map(({ name, mac: nic, stage }) => [name, nic, stage]), unknown: unknown.map(({ mac: nic }) => nic) };
+  return {
+    nodes: nodes.map(({ name, mac: nic, stage }) => [name, nic, stage]),
+    unknown: unknown.map(({ mac: nic }) => nic),
+  };
 }
 
 const n1 = ['n1', '52:54:00:00:00:01', 'off'];
@@ -30,7 +33,10 @@ describe('a node without a MAC address', () => {
   it('is off until it asks', () => expect(shown()).toEqual({ nodes: [n1, ['n2', undefined, 'off']], unknown: [] }));
 
   it('has the stage of its NIC, which is not listed as unknown', () => {
-    expect(shown(seen(2, 'kernel', '10.11.0.12', 5))).toEqual({ nodes: [n1, ['n2', '52:54:00:00:00:02', 'kernel']], unknown: [] });
+    expect(shown(seen(2, 'kernel', '10.11.0.12', 5))).toEqual({
+      nodes: [n1, ['n2', '52:54:00:00:00:02', 'kernel']],
+      unknown: [],
+    });
   });
 
   it('has the stage of the last NIC that had its address', () => {

@@ -31,7 +31,9 @@ function open(): LiveFarm {
 }
 
 function contents(live: LiveFarm): object {
-  return Object.fromEntries(live.published.overlay.map(({ path, body }) => [path, body.kind === 'bytes' ? body.bytes.toString() : body.kind]));
+  return Object.fromEntries(
+    live.published.overlay.map(({ path, body }) => [path, body.kind === 'bytes' ? body.bytes.toString() : body.kind]),
+  );
 }
 
 beforeEach(async () => {
@@ -39,7 +41,8 @@ beforeEach(async () => {
   directory = join(top, 'lab');
   logged = [];
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
-  for (const path of [join(top, 'templates/etc'), join(directory, 'overlays/root/etc')]) mkdirSync(path, { recursive: true });
+  for (const path of [join(top, 'templates/etc'), join(directory, 'overlays/root/etc')])
+    mkdirSync(path, { recursive: true });
   await addNodes(directory, [{ mac: mac('52:54:00:00:00:01') }, { uuid: '4c4c4544-0042-3510-8051-b4c04f4d3232' }]);
   overlay('etc/good', 'good');
 });
@@ -52,7 +55,11 @@ describe('a farm whose overlays have a bad file', () => {
     const live = open();
     expect(contents(live)).toEqual({ 'etc/good': 'good', 'etc/card$$HOST=n1$$': '52:54:00:00:00:01' });
     expect(live.faults).toMatchObject([
-      { file, error: expect.stringMatching(/for node n2: "node.mac" is not there/), kept: 'this file where it can be rendered' },
+      {
+        file,
+        error: expect.stringMatching(/for node n2: "node.mac" is not there/),
+        kept: 'this file where it can be rendered',
+      },
     ]);
     expect(logged).toMatchObject([{ event: 'config.rejected', file, hint: expect.stringMatching(/farm.yaml/) }]);
     expect(() => live.assertOverlaysValid()).toThrow(/for node n2/);
@@ -67,7 +74,9 @@ describe('a farm whose overlays have a bad file', () => {
     await addNodes(directory, [{ mac: mac('52:54:00:00:00:03') }]);
     await live.reload();
     expect(contents(live)).toMatchObject({ 'etc/name$$HOST=n1$$': 'I am n1', 'etc/name$$HOST=n3$$': 'I am n3' });
-    expect(logged.filter((fields) => fields?.['event'] === 'config.rejected')).toMatchObject([{ kept: 'the last good version of this file' }]);
+    expect(logged.filter((fields) => fields?.['event'] === 'config.rejected')).toMatchObject([
+      { kept: 'the last good version of this file' },
+    ]);
     overlay(name, 'Now {{node.name}}');
     await live.reload();
     expect(contents(live)).toMatchObject({ 'etc/name$$HOST=n1$$': 'Now n1' });

@@ -27,7 +27,10 @@ function open(): LiveFarm {
 
 /** Publishes an image whose only accounts are these, and returns its version. */
 function image(name: string, passwd: string, group = ''): Promise<string> {
-  return makeImage(join(directory, 'images'), { name, files: { 'etc/passwd': `root:x:0:0::/root:/bin/sh\n${passwd}`, 'etc/group': `root:x:0:\n${group}` } });
+  return makeImage(join(directory, 'images'), {
+    name,
+    files: { 'etc/passwd': `root:x:0:0::/root:/bin/sh\n${passwd}`, 'etc/group': `root:x:0:\n${group}` },
+  });
 }
 
 /** Returns user and group of a file on the nodes of an image; undefined if they do not get it. */
@@ -52,7 +55,10 @@ afterEach(() => rmSync(top, { recursive: true }));
 const key = '{{!-- mode=0400 owner=munge group=munge --}}\nsecret\n';
 
 it('a file belongs to the user and group of that name in each image', async () => {
-  const versions = [await image('debian-13', 'munge:x:105:110::/:\n', 'munge:x:111:\n'), await image('rocky-9', 'munge:x:991:990::/:\n', 'munge:x:990:\n')];
+  const versions = [
+    await image('debian-13', 'munge:x:105:110::/:\n', 'munge:x:111:\n'),
+    await image('rocky-9', 'munge:x:991:990::/:\n', 'munge:x:990:\n'),
+  ];
   overlay('etc/key.hbs', key);
   const live = open();
   expect(live.faults).toEqual([]);
@@ -67,9 +73,15 @@ it('an unknown owner affects only that file, is reported, and resolves once an i
   const version = await image('debian-13', '', 'munge:x:111:\n');
   const file = overlay('etc/key.hbs', key);
   const live = open();
-  expect(live.faults).toMatchObject([{ file, error: `${file}:1: image debian-13 has no user munge`, kept: 'nothing of this file' }]);
+  expect(live.faults).toMatchObject([
+    { file, error: `${file}:1: image debian-13 has no user munge`, kept: 'nothing of this file' },
+  ]);
   expect(() => live.assertOverlaysValid()).toThrow(/no user munge/);
-  expect(['key', 'good', 'numbers'].map((name) => owner(live, `debian-13/${version}`, `etc/${name}`))).toEqual([undefined, [0, 0], [12, 34]]);
+  expect(['key', 'good', 'numbers'].map((name) => owner(live, `debian-13/${version}`, `etc/${name}`))).toEqual([
+    undefined,
+    [0, 0],
+    [12, 34],
+  ]);
   const next = await image('debian-13', 'munge:x:105:110::/:\n', 'munge:x:111:\n');
   expect(live.faults).toEqual([]);
   expect(owner(live, `debian-13/${next}`, 'etc/key')).toEqual([105, 111]);
@@ -87,6 +99,9 @@ it('files for another server have the number that all chosen nodes have', async 
     ['etc/numbers', 12, 34],
   ]);
   const [first, second] = farm.nodes;
-  const nodes = first === undefined || second === undefined ? [] : [first, { ...second, profile: { ...second.profile, image: 'rocky-9' } }];
+  const nodes =
+    first === undefined || second === undefined
+      ? []
+      : [first, { ...second, profile: { ...second.profile, image: 'rocky-9' } }];
   expect(() => withCommonOwners(files, { directory, nodes })).toThrow(/no common number/);
 });

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type NodeFacts, noFlags } from '../../../src/cluster/entry.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
 import { ClusterView, monitorNode } from '../../../src/farm/machines/cluster-view.ts';
-import { checkMap, farmMap, effectiveMap, ownMapPath } from '../../../src/farm/published/own-map.ts';
+import { checkMap, effectiveMap, farmMap, ownMapPath } from '../../../src/farm/published/own-map.ts';
 
 const farm = parseFarm(
   `name: lab
@@ -33,7 +33,9 @@ describe('openmosix.map', () => {
   test('is made from farm.yaml, with the same bytes each time', () => {
     const { text, file, warnings } = effectiveMap(farm, directory);
     expect([text, file, warnings]).toEqual([farmMap(farm), undefined, []]);
-    expect(text).toBe('# openmosix.map of the farm lab, made from its farm.yaml\n# n1 to n2\n1 10.11.0.11 2\n# n7\n7 10.11.0.17 1\n');
+    expect(text).toBe(
+      '# openmosix.map of the farm lab, made from its farm.yaml\n# n1 to n2\n1 10.11.0.11 2\n# n7\n7 10.11.0.17 1\n',
+    );
   });
 
   test('is taken verbatim from the overlays, with registry conflicts reported', () => {
@@ -46,7 +48,10 @@ describe('openmosix.map', () => {
       file: path,
       warnings: [
         { line: undefined, message: 'n2, 10.11.0.12, id 2 in farm.yaml, is node 3 in the map' },
-        { line: undefined, message: 'n7, 10.11.0.17, id 7 in farm.yaml, is not in the map: it will not join the cluster' },
+        {
+          line: undefined,
+          message: 'n7, 10.11.0.17, id 7 in farm.yaml, is not in the map: it will not join the cluster',
+        },
       ],
     });
     writeFileSync(path, '1 n1\n');
@@ -61,7 +66,14 @@ describe('openmosix.map', () => {
 });
 
 describe('the cluster as the server sees it', () => {
-  const facts = (speed: number): NodeFacts => ({ flags: noFlags, guests: 0, version: '0.1.0', speed, cpus: 1, measures: undefined });
+  const facts = (speed: number): NodeFacts => ({
+    flags: noFlags,
+    guests: 0,
+    version: '0.1.0',
+    speed,
+    cpus: 1,
+    measures: undefined,
+  });
 
   test('has the latest news about each node, from any other node', () => {
     const view = new ClusterView();

@@ -1,7 +1,16 @@
 // Tests private trees of a running farm: limits, wiping, external deletion and missing images.
 
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -31,7 +40,16 @@ function makeImage(directory: string, version: string): void {
   const at = join(directory, 'images', 'test', version);
   mkdirSync(join(at, 'root', 'etc'), { recursive: true });
   writeFileSync(join(at, 'root', 'etc', 'hosts'), 'localhost');
-  const common = { uid: 0, gid: 0, size: 0, mtime: { seconds: 1, nanoseconds: 0 }, target: undefined, device: undefined, inode: undefined, sha256: undefined };
+  const common = {
+    uid: 0,
+    gid: 0,
+    size: 0,
+    mtime: { seconds: 1, nanoseconds: 0 },
+    target: undefined,
+    device: undefined,
+    inode: undefined,
+    sha256: undefined,
+  };
   const manifest = formatMtree([
     { ...common, path: '.', kind: 'directory', mode: 0o755 },
     { ...common, path: 'etc', kind: 'directory', mode: 0o755 },
@@ -120,7 +138,8 @@ describe('a file that was removed while a program had it open', () => {
     const { mounted } = openFarm();
     const tree = await mounted('/test/000000000001');
     const open = '.nfs00000000800000010000002a';
-    for (const name of [open, '.nfs', '.nfs00000000800000010000002a.txt']) tree.create(tree.root, name, { kind: 'file' }, {});
+    for (const name of [open, '.nfs', '.nfs00000000800000010000002a.txt'])
+      tree.create(tree.root, name, { kind: 'file' }, {});
     tree.rename(tree.lookup(tree.root, 'etc'), 'hosts', tree.root, '.nfs00000000000000110000002b');
     expect(names(await mounted('/'))).toHaveLength(5);
     expect(names(await mounted('/test/000000000001'))).toEqual(['.nfs', '.nfs00000000800000010000002a.txt', 'etc']);
@@ -136,12 +155,22 @@ describe('a tree that is being opened', () => {
     await first.views.close();
     const farm = openFarm(first.directory);
     const { exchangeAs, handles, faults } = nfsEnvironment(tree, farm.views);
-    return { ...farm, faults, client: new Nfs3Client(exchangeAs(n1)), root: handles.encode({ owner: 1, generation: tree.generation, object: tree.root }) };
+    return {
+      ...farm,
+      faults,
+      client: new Nfs3Client(exchangeAs(n1)),
+      root: handles.encode({ owner: 1, generation: tree.generation, object: tree.root }),
+    };
   }
 
   it('lets its calls wait and then runs each once, while other calls are answered', async () => {
     const { client, root, faults } = await restarted();
-    const calls = [client.getattr(root), client.mkdir(root, 'd'), client.rename(root, 'f', root, 'g'), client.mount('/')];
+    const calls = [
+      client.getattr(root),
+      client.mkdir(root, 'd'),
+      client.rename(root, 'f', root, 'g'),
+      client.mount('/'),
+    ];
     expect(await Promise.race([...calls, client.getattr(Buffer.alloc(4))])).toMatchObject({ status: 10_001 });
     expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([0, 0, 0, 0]);
     expect(faults).toEqual([]);
@@ -168,7 +197,10 @@ describe('a tree that is being opened', () => {
     const journal = join(directory, 'state', 'private', 'n1', 'journal');
     const whole = readFileSync(journal);
     appendFileSync(journal, 'damaged\n');
-    expect(await Promise.all([client.getattr(root), client.mkdir(root, 'd')])).toMatchObject([{ status: 10_006 }, { status: 10_006 }]);
+    expect(await Promise.all([client.getattr(root), client.mkdir(root, 'd')])).toMatchObject([
+      { status: 10_006 },
+      { status: 10_006 },
+    ]);
     expect(faults[0]).toMatchObject({ code: 'journal.damaged' });
     writeFileSync(journal, whole);
     await new Promise(setImmediate);
@@ -190,7 +222,8 @@ describe('wiping', () => {
 
   it('works without a server, also for nodes that have left the farm, and is completed after a crash', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-private-'));
-    for (const name of ['n9', '.wiped-n8-00']) mkdirSync(join(directory, 'state', 'private', name, 'content'), { recursive: true });
+    for (const name of ['n9', '.wiped-n8-00'])
+      mkdirSync(join(directory, 'state', 'private', name, 'content'), { recursive: true });
     expect(privateTrees(directory)).toEqual(['n9']);
     await wipePrivate(directory, 'n9', clock);
     finishWiping(directory);

@@ -11,11 +11,17 @@ networks:
 profiles: { default: {} }
 `;
 
-const units = (farm = text) => new Map(socketUnits(parseFarm(farm, '/srv/lab')).map((unit) => [unit.name, unit.text.split('\n')]));
+const units = (farm = text) =>
+  new Map(socketUnits(parseFarm(farm, '/srv/lab')).map((unit) => [unit.name, unit.text.split('\n')]));
 
 describe('the socket units', () => {
   it('are one for addresses, one for the port mapper, and one per DHCP interface', () => {
-    expect([...units().keys()]).toEqual(['farm.socket', 'farm-portmap.socket', 'farm-ntp.socket', 'farm-dhcp-main.socket']);
+    expect([...units().keys()]).toEqual([
+      'farm.socket',
+      'farm-portmap.socket',
+      'farm-ntp.socket',
+      'farm-dhcp-main.socket',
+    ]);
   });
 
   it('have every port on the address of every network', () => {
@@ -57,17 +63,24 @@ describe('the socket units', () => {
 
   it('have the port of HTTPS if farm.yaml has `tls`', () => {
     const farm = `${text}http_port: 8080\ntls: { certificate: c.pem, key: k.pem, port: 8443 }\n`;
-    expect(units(farm).get('farm.socket')).toEqual(expect.arrayContaining(['ListenStream=10.11.0.1:8080', 'ListenStream=10.12.0.1:8443']));
+    expect(units(farm).get('farm.socket')).toEqual(
+      expect.arrayContaining(['ListenStream=10.11.0.1:8080', 'ListenStream=10.12.0.1:8443']),
+    );
   });
 });
 
 describe('the service with sockets', () => {
   const sockets = ['farm.socket', 'farm-dhcp-main.socket'];
-  const service = (farm: string): readonly string[] => unitText(parseFarm(farm, '/srv/lab'), { program: ['/usr/bin/farm'], user: 'farm', sockets }).split('\n');
+  const service = (farm: string): readonly string[] =>
+    unitText(parseFarm(farm, '/srv/lab'), { program: ['/usr/bin/farm'], user: 'farm', sockets }).split('\n');
 
   it.each([
     ['without shared paths', text, 'CAP_NET_RAW'],
-    ['with some', text.replace('default: {}', 'default: { shared: [/home] }'), 'CAP_NET_RAW CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_MKNOD'],
+    [
+      'with some',
+      text.replace('default: {}', 'default: { shared: [/home] }'),
+      'CAP_NET_RAW CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_MKNOD',
+    ],
   ])('has the raw socket capability, and file capabilities if needed: %s', (_what, farm, capabilities) => {
     expect(service(farm)).toEqual(
       expect.arrayContaining([

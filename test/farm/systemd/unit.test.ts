@@ -16,14 +16,25 @@ const files = 'CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_MKNOD';
 describe('the service', () => {
   it('runs the server for this farm, and may write there only', () => {
     expect(unit()).toEqual(
-      expect.arrayContaining(['ExecStart=/usr/bin/node /usr/bin/farm -C /srv/lab serve', 'ReadWritePaths=/srv/lab', 'ProtectSystem=strict', 'PrivateTmp=yes']),
+      expect.arrayContaining([
+        'ExecStart=/usr/bin/node /usr/bin/farm -C /srv/lab serve',
+        'ReadWritePaths=/srv/lab',
+        'ProtectSystem=strict',
+        'PrivateTmp=yes',
+      ]),
     );
   });
 
   it.each([
     ['root', undefined, '', `CapabilityBoundingSet=${network} ${files}`, undefined],
     ['a user', 'farm', '', `CapabilityBoundingSet=${network}`, `AmbientCapabilities=${network}`],
-    ['a user with shared paths', 'farm', 'shared: [/home]', `CapabilityBoundingSet=${network} ${files}`, `AmbientCapabilities=${network} ${files}`],
+    [
+      'a user with shared paths',
+      'farm',
+      'shared: [/home]',
+      `CapabilityBoundingSet=${network} ${files}`,
+      `AmbientCapabilities=${network} ${files}`,
+    ],
   ])('gives %s the capabilities that are needed', (_name, user, shared, bounding, ambient) => {
     const lines = unit(user, shared);
     expect(lines).toContain(bounding);

@@ -21,7 +21,10 @@ function write(path: string, content: string | Buffer): void {
 
 /** Builds a module with these entries: strings that end with a zero, among other strings. */
 function module(...firmware: string[]): Buffer {
-  return Buffer.from(`\x7fELF\x01${firmware.map((name) => `firmware=${name}\0`).join('')}license=GPL\0 firmware=%s\0`, 'latin1');
+  return Buffer.from(
+    `\x7fELF\x01${firmware.map((name) => `firmware=${name}\0`).join('')}license=GPL\0 firmware=%s\0`,
+    'latin1',
+  );
 }
 
 describe('the firmware of modules', () => {
@@ -33,7 +36,8 @@ describe('the firmware of modules', () => {
     ['through a link within it', ['link.fw'], ['link.fw']],
     ['never from outside of the root', ['out.fw', 'gone.fw', '../secret'], []],
   ])('is taken %s', (_what, names, paths) => {
-    for (const path of ['bnx2/a.fw', 'bnx2/b.fw', 'packed-1.bin.xz', 'packed-2.bin.zst']) write(`lib/firmware/${path}`, path);
+    for (const path of ['bnx2/a.fw', 'bnx2/b.fw', 'packed-1.bin.xz', 'packed-2.bin.zst'])
+      write(`lib/firmware/${path}`, path);
     write('lib/secret', "the server's own");
     for (const [name, target] of [
       ['link', 'bnx2/a.fw'],
@@ -83,27 +87,35 @@ function initramfsOptions(): InitramfsOptions {
   };
 }
 
-test.skipIf(busybox === undefined)('an initramfs has the firmware of its modules in /lib/firmware, and the names of modules without firmware', async () => {
-  write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
-  write('modules/kernel/bna.ko', module('ctfw.bin'));
-  write('modules/modules.dep', 'kernel/bnx2.ko:\nkernel/bna.ko:\n');
-  for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
-  write('firmware/bnx2/a.fw', 'what the card runs');
-  const { bytes, about } = await buildInitramfs(initramfsOptions());
-  expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'] });
-  expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(/lib\/firmware\/bnx2\/a\.fw\0+what the card runs/);
-});
+test.skipIf(busybox === undefined)(
+  'an initramfs has the firmware of its modules in /lib/firmware, and the names of modules without firmware',
+  async () => {
+    write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
+    write('modules/kernel/bna.ko', module('ctfw.bin'));
+    write('modules/modules.dep', 'kernel/bnx2.ko:\nkernel/bna.ko:\n');
+    for (const table of ['builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+    write('firmware/bnx2/a.fw', 'what the card runs');
+    const { bytes, about } = await buildInitramfs(initramfsOptions());
+    expect(about).toMatchObject({ modules: 2, choice: 'all', lacksFirmware: ['bna'] });
+    expect(execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1')).toMatch(
+      /lib\/firmware\/bnx2\/a\.fw\0+what the card runs/,
+    );
+  },
+);
 
-test.skipIf(busybox === undefined).each([1, 5, 9, 13])('microcode is uncompressed, first and aligned, with %i bytes for AMD', async (size) => {
-  for (const table of ['dep', 'builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
-  write('firmware/amd-ucode/microcode_amd_fam17h.bin', 'a'.repeat(size));
-  write('firmware/amd-ucode/microcode_amd_fam17h.bin.asc', 'signature');
-  write('firmware/intel-ucode/06-3c-03.initramfs', '<haswell>');
-  for (const name of ['06-97-02', '06-97-05']) write(`firmware/intel-ucode/${name}`, '<alder lake>');
-  const { bytes } = await buildInitramfs(initramfsOptions());
-  expect(String(cpioFile(bytes, 'kernel/x86/microcode/AuthenticAMD.bin'))).toBe('a'.repeat(size));
-  expect(String(cpioFile(bytes, 'kernel/x86/microcode/GenuineIntel.bin'))).toBe('<haswell><alder lake>');
-  expect(bytes.indexOf('<haswell>') % 16).toBe(0);
-  write('initramfs', bytes);
-  expect(String(cpioFile(await unpackInitramfs(join(top, 'initramfs')), 'init'))).toMatch(/^#!/);
-});
+test.skipIf(busybox === undefined).each([1, 5, 9, 13])(
+  'microcode is uncompressed, first and aligned, with %i bytes for AMD',
+  async (size) => {
+    for (const table of ['dep', 'builtin', 'softdep', 'alias']) write(`modules/modules.${table}`, '');
+    write('firmware/amd-ucode/microcode_amd_fam17h.bin', 'a'.repeat(size));
+    write('firmware/amd-ucode/microcode_amd_fam17h.bin.asc', 'signature');
+    write('firmware/intel-ucode/06-3c-03.initramfs', '<haswell>');
+    for (const name of ['06-97-02', '06-97-05']) write(`firmware/intel-ucode/${name}`, '<alder lake>');
+    const { bytes } = await buildInitramfs(initramfsOptions());
+    expect(String(cpioFile(bytes, 'kernel/x86/microcode/AuthenticAMD.bin'))).toBe('a'.repeat(size));
+    expect(String(cpioFile(bytes, 'kernel/x86/microcode/GenuineIntel.bin'))).toBe('<haswell><alder lake>');
+    expect(bytes.indexOf('<haswell>') % 16).toBe(0);
+    write('initramfs', bytes);
+    expect(String(cpioFile(await unpackInitramfs(join(top, 'initramfs')), 'init'))).toMatch(/^#!/);
+  },
+);

@@ -14,7 +14,10 @@ let donor: KernelDonor;
 const modules = 'usr/lib/modules/6.12.1-amd64';
 beforeEach(async () => {
   top = mkdtempSync(join(tmpdir(), 'farm-kernel-'));
-  const version = await makeImage(top, { name: 'donor', files: { [`${modules}/kernel/nfs.ko`]: 'a module', [`${modules}/modules.dep`]: 'table' } });
+  const version = await makeImage(top, {
+    name: 'donor',
+    files: { [`${modules}/kernel/nfs.ko`]: 'a module', [`${modules}/modules.dep`]: 'table' },
+  });
   const directory = join(top, 'donor', version);
   donor = { directory, manifest: JSON.parse(readFileSync(join(directory, 'manifest.json'), 'utf8')) };
 });
@@ -42,9 +45,17 @@ describe('the modules', () => {
   });
 
   it.each<[string, (writer: RootWriter) => void, string]>([
-    ['where there are some already', (writer) => writer.addParents('lib/modules/6.12.1-amd64/x', metadata.mtime), 'image.kernel'],
+    [
+      'where there are some already',
+      (writer) => writer.addParents('lib/modules/6.12.1-amd64/x', metadata.mtime),
+      'image.kernel',
+    ],
     ['where /lib leads elsewhere', (writer) => writer.addSymlink('lib', metadata, '/etc'), 'image.kernel'],
-    ['of a damaged image', () => writeFileSync(join(donor.directory, 'root', modules, 'modules.dep'), 'other'), 'image.damaged'],
+    [
+      'of a damaged image',
+      () => writeFileSync(join(donor.directory, 'root', modules, 'modules.dep'), 'other'),
+      'image.damaged',
+    ],
     ['of an image that has none', () => rmSync(join(donor.directory, 'root.mtree')), 'ENOENT'],
   ])('do not go %s', async (_what, prepare, code) => {
     await expect(addModules(root(prepare), donor)).rejects.toMatchObject({ code });
@@ -65,7 +76,9 @@ describe('the initramfs', () => {
   it.each([
     ['the farm signs nothing, and it is not signed', undefined, undefined],
     ["it is signed with the farm's key", own, own],
-  ])('is taken if %s', async (_what, by, signedBy) => expect(await taken(by, signedBy)).toEqual(['initramfs', 'kernel']));
+  ])('is taken if %s', async (_what, by, signedBy) =>
+    expect(await taken(by, signedBy)).toEqual(['initramfs', 'kernel']),
+  );
 
   it.each([
     ['it is not signed', own, undefined],

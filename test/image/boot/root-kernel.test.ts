@@ -22,7 +22,13 @@ const silent = (): undefined => undefined;
 
 describe('the kernel of a root', () => {
   it.each<[string, string, string, readonly string[], string | undefined]>([
-    ['Debian', 'boot/vmlinuz-6.12.1+deb13-amd64', '6.12.1+deb13-amd64', ['vmlinuz -> boot/vmlinuz-6.12.1+deb13-amd64'], undefined],
+    [
+      'Debian',
+      'boot/vmlinuz-6.12.1+deb13-amd64',
+      '6.12.1+deb13-amd64',
+      ['vmlinuz -> boot/vmlinuz-6.12.1+deb13-amd64'],
+      undefined,
+    ],
     [
       'Rocky',
       'boot/vmlinuz-5.14.0-503.el9.x86_64',
@@ -30,29 +36,47 @@ describe('the kernel of a root', () => {
       ['boot/vmlinuz-0-rescue-1234', 'boot/.vmlinuz-5.14.0-503.el9.x86_64.hmac'],
       undefined,
     ],
-    ['a container of Fedora', 'usr/lib/modules/6.11.4-301.fc41.x86_64/vmlinuz', '6.11.4-301.fc41.x86_64', [], undefined],
+    [
+      'a container of Fedora',
+      'usr/lib/modules/6.11.4-301.fc41.x86_64/vmlinuz',
+      '6.11.4-301.fc41.x86_64',
+      [],
+      undefined,
+    ],
     ['Fedora with systemd-boot', 'boot/0123abcd/6.11.4-301.fc41.x86_64/linux', '6.11.4-301.fc41.x86_64', [], undefined],
     [
       'openSUSE',
       'usr/lib/modules/6.4.0-150600.21-default/vmlinuz',
       '6.4.0-150600.21-default',
-      ['boot/vmlinuz -> vmlinuz-6.4.0-150600.21-default', 'boot/vmlinuz-6.4.0-150600.21-default -> ../usr/lib/modules/6.4.0-150600.21-default/vmlinuz'],
+      [
+        'boot/vmlinuz -> vmlinuz-6.4.0-150600.21-default',
+        'boot/vmlinuz-6.4.0-150600.21-default -> ../usr/lib/modules/6.4.0-150600.21-default/vmlinuz',
+      ],
       undefined,
     ],
     ['Alpine', 'boot/vmlinuz-lts', '6.6.58-0-lts', [], '6.6.58-0-lts'],
     ['Arch', 'boot/vmlinuz-linux', '6.11.5-arch1-1', ['usr/lib/modules/6.11.5-arch1-1/vmlinuz'], '6.11.5-arch1-1'],
   ])('of %s is %s', (_name, path, release, others, says) => {
     const root = files(path, ...others, `usr/lib/modules/${release}/modules.dep`);
-    expect(chooseKernel(root, undefined, (each) => (each === path ? says : undefined))).toEqual({ release, path, modules: `usr/lib/modules/${release}` });
+    expect(chooseKernel(root, undefined, (each) => (each === path ? says : undefined))).toEqual({
+      release,
+      path,
+      modules: `usr/lib/modules/${release}`,
+    });
     expect(isKernelPath(path)).toBe(true);
   });
 
   it('is the newest that has modules, by the numbers in its release', () => {
     const kernels = ['6.1.0-9', '6.1.0-10', '6.1.0-11'].map((release) => `boot/vmlinuz-${release}`);
     const root = files(...kernels, 'usr/lib/modules/6.1.0-9/modules.dep', 'lib/modules/6.1.0-10/modules.dep');
-    expect(chooseKernel(root, undefined, silent)).toMatchObject({ release: '6.1.0-10', modules: 'lib/modules/6.1.0-10' });
+    expect(chooseKernel(root, undefined, silent)).toMatchObject({
+      release: '6.1.0-10',
+      modules: 'lib/modules/6.1.0-10',
+    });
     expect(chooseKernel(root, '6.1.0-9', silent).release).toBe('6.1.0-9');
-    expect(() => chooseKernel(root, '6.1.0-11', silent)).toThrow('the root has no kernel 6.1.0-11 with modules in /lib/modules, but without: 6.1.0-11');
+    expect(() => chooseKernel(root, '6.1.0-11', silent)).toThrow(
+      'the root has no kernel 6.1.0-11 with modules in /lib/modules, but without: 6.1.0-11',
+    );
   });
 });
 
@@ -73,49 +97,60 @@ describe('a root on the disk', () => {
     kernel.writeUInt16LE(4096 - 0x200, 0x20e);
     write('kernel', kernel);
     write('short', 'no kernel');
-    expect(['kernel', 'silent', 'short'].map((name) => releaseInKernel(join(top, name)))).toEqual(['6.6.58-0-lts', undefined, undefined]);
+    expect(['kernel', 'silent', 'short'].map((name) => releaseInKernel(join(top, name)))).toEqual([
+      '6.6.58-0-lts',
+      undefined,
+      undefined,
+    ]);
   });
 
   const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
-  it.skipIf(busybox === undefined)('gives the initramfs its modules, also by links to those of another kernel', { timeout: 60_000 }, async () => {
-    const modules = 'usr/lib/modules/2';
-    const links = {
-      [`${modules}/weak-updates/nic.ko.gz`]: '/lib/modules/1/extra/nic.ko.gz',
-      [`${modules}/weak-updates/gone.ko`]: '/lib/modules/0/extra/gone.ko',
-      [`${modules}/weak-updates/own.ko`]: `../../../../../..${top}/server.ko`,
-    };
-    write('root/usr/lib/modules/1/extra/nic.ko.gz', gzipSync('driver of the card'));
-    write('server.ko', 'a file of this server');
-    write(`root/${modules}/kernel/a.ko`, 'another driver');
-    const names = [...Object.keys(links), `${modules}/kernel/a.ko`].map((path) => path.slice(modules.length + 1));
-    write(`root/${modules}/modules.dep`, names.map((path) => `${path}:${path.startsWith('kernel') ? ' weak-updates/gone.ko' : ''}\n`).join(''));
-    for (const table of ['builtin', 'softdep', 'alias']) write(`root/${modules}/modules.${table}`, '');
-    mkdirSync(join(top, `root/${modules}/weak-updates`));
-    for (const [path, target] of Object.entries(links)) symlinkSync(target, join(top, 'root', path));
-    const tables = ['dep', 'builtin', 'softdep', 'alias'].map((table) => `${modules}/modules.${table}`);
-    const entries = files(
-      'lib -> usr/lib',
-      'usr/lib/modules/1/extra/nic.ko.gz',
-      `${modules}/kernel/a.ko`,
-      ...tables,
-      ...Object.entries(links).map((link) => link.join(' -> ')),
-    );
-    const { bytes, about } = await buildInitramfs({
-      moduleFile: moduleFiles(entries, join(top, 'root'), modules),
-      release: '2',
-      firmwareDirectory: join(top, 'none'),
-      modules: 'all',
-      busybox: busybox ?? '',
-      workDirectory: join(top, 'work'),
-      modulus: undefined,
-      epoch: 0,
-      onProgress: () => {},
-      signal: AbortSignal.timeout(60_000),
-    });
-    expect(about.modules).toBe(2);
-    const text = execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1');
-    expect(text).toMatch(/lib\/modules\/2\/weak-updates\/nic\.ko\0+driver of the card/);
-    expect(text).toContain('kernel/a.ko:\n');
-    expect(text).not.toContain('a file of this server');
-  });
+  it.skipIf(busybox === undefined)(
+    'gives the initramfs its modules, also by links to those of another kernel',
+    { timeout: 60_000 },
+    async () => {
+      const modules = 'usr/lib/modules/2';
+      const links = {
+        [`${modules}/weak-updates/nic.ko.gz`]: '/lib/modules/1/extra/nic.ko.gz',
+        [`${modules}/weak-updates/gone.ko`]: '/lib/modules/0/extra/gone.ko',
+        [`${modules}/weak-updates/own.ko`]: `../../../../../..${top}/server.ko`,
+      };
+      write('root/usr/lib/modules/1/extra/nic.ko.gz', gzipSync('driver of the card'));
+      write('server.ko', 'a file of this server');
+      write(`root/${modules}/kernel/a.ko`, 'another driver');
+      const names = [...Object.keys(links), `${modules}/kernel/a.ko`].map((path) => path.slice(modules.length + 1));
+      write(
+        `root/${modules}/modules.dep`,
+        names.map((path) => `${path}:${path.startsWith('kernel') ? ' weak-updates/gone.ko' : ''}\n`).join(''),
+      );
+      for (const table of ['builtin', 'softdep', 'alias']) write(`root/${modules}/modules.${table}`, '');
+      mkdirSync(join(top, `root/${modules}/weak-updates`));
+      for (const [path, target] of Object.entries(links)) symlinkSync(target, join(top, 'root', path));
+      const tables = ['dep', 'builtin', 'softdep', 'alias'].map((table) => `${modules}/modules.${table}`);
+      const entries = files(
+        'lib -> usr/lib',
+        'usr/lib/modules/1/extra/nic.ko.gz',
+        `${modules}/kernel/a.ko`,
+        ...tables,
+        ...Object.entries(links).map((link) => link.join(' -> ')),
+      );
+      const { bytes, about } = await buildInitramfs({
+        moduleFile: moduleFiles(entries, join(top, 'root'), modules),
+        release: '2',
+        firmwareDirectory: join(top, 'none'),
+        modules: 'all',
+        busybox: busybox ?? '',
+        workDirectory: join(top, 'work'),
+        modulus: undefined,
+        epoch: 0,
+        onProgress: () => {},
+        signal: AbortSignal.timeout(60_000),
+      });
+      expect(about.modules).toBe(2);
+      const text = execFileSync('zstd', ['-dcq'], { input: bytes, maxBuffer: 1e8 }).toString('latin1');
+      expect(text).toMatch(/lib\/modules\/2\/weak-updates\/nic\.ko\0+driver of the card/);
+      expect(text).toContain('kernel/a.ko:\n');
+      expect(text).not.toContain('a file of this server');
+    },
+  );
 });

@@ -19,7 +19,9 @@ function readNewc(archive: Buffer) {
   const records: { path: string; fields: number[]; data: Buffer }[] = [];
   for (let at = 0; ; ) {
     expect(archive.toString('latin1', at, at + 6)).toBe('070701');
-    const fields = Array.from({ length: 13 }, (_, i) => Number.parseInt(archive.toString('latin1', at + 6 + 8 * i, at + 14 + 8 * i), 16));
+    const fields = Array.from({ length: 13 }, (_, i) =>
+      Number.parseInt(archive.toString('latin1', at + 6 + 8 * i, at + 14 + 8 * i), 16),
+    );
     const nameEnd = at + 110 + fields[11]!;
     const path = archive.toString('latin1', at + 110, nameEnd - 1);
     expect(archive[nameEnd - 1]).toBe(0);
@@ -30,10 +32,15 @@ function readNewc(archive: Buffer) {
   }
 }
 
-const pathPart = fc.string({ minLength: 1, maxLength: 12, unit: fc.constantFrom(...'abcxyz019._-~é\n ') }).filter((part) => part !== '.' && part !== '..');
-const files = fc.uniqueArray(fc.record({ path: pathPart, mode: fc.integer({ min: 0, max: 0o7777 }), data: fc.uint8Array({ maxLength: 40 }) }), {
-  selector: ({ path }) => path,
-});
+const pathPart = fc
+  .string({ minLength: 1, maxLength: 12, unit: fc.constantFrom(...'abcxyz019._-~é\n ') })
+  .filter((part) => part !== '.' && part !== '..');
+const files = fc.uniqueArray(
+  fc.record({ path: pathPart, mode: fc.integer({ min: 0, max: 0o7777 }), data: fc.uint8Array({ maxLength: 40 }) }),
+  {
+    selector: ({ path }) => path,
+  },
+);
 
 describe('an initramfs archive', () => {
   test('returns every file, aligned to four bytes and padded to a block', () => {
@@ -44,7 +51,9 @@ describe('an initramfs archive', () => {
         expect(archive.length % 512).toBe(0);
         expect(rest.every((byte) => byte === 0)).toBe(true);
         expect(records.map(({ path, fields, data }) => [path, fields[1], data.toString('hex')])).toEqual(
-          [...list].sort((a, b) => (a.path < b.path ? -1 : 1)).map(({ path, mode, data }) => [path, 0o100000 | mode, Buffer.from(data).toString('hex')]),
+          [...list]
+            .sort((a, b) => (a.path < b.path ? -1 : 1))
+            .map(({ path, mode, data }) => [path, 0o100000 | mode, Buffer.from(data).toString('hex')]),
         );
       }),
     );
@@ -61,7 +70,11 @@ describe('an initramfs archive', () => {
   });
 
   test('is the same, byte for byte, whatever the order of the entries', () => {
-    fc.assert(fc.property(fc.shuffledSubarray([...sample], { minLength: sample.length }), (entries) => encodeCpio(entries, 1).equals(encodeCpio(sample, 1))));
+    fc.assert(
+      fc.property(fc.shuffledSubarray([...sample], { minLength: sample.length }), (entries) =>
+        encodeCpio(entries, 1).equals(encodeCpio(sample, 1)),
+      ),
+    );
   });
 
   test('numbers inodes in sequence and belongs to root', () => {
@@ -70,35 +83,50 @@ describe('an initramfs archive', () => {
     expect(records.every(({ fields }) => fields[2] === 0 && fields[3] === 0 && fields[5] === 1_767_225_600)).toBe(true);
   });
 
-  test.skipIf(!hasCpio && process.env['CI'] === undefined)('is listed by GNU cpio, device nodes and all (cpio is needed)', () => {
-    const listing = execFileSync('cpio', ['-tv', '--numeric-uid-gid', '--quiet'], {
-      input: encodeCpio(sample),
-      env: { TZ: 'UTC', LC_ALL: 'C', PATH: process.env['PATH'] },
-    });
-    const lines = listing.toString().trim().split('\n');
-    expect(lines.map((line) => line.replace(/\s+/g, ' '))).toEqual([
-      'drwxr-xr-x 2 0 0 0 Jan 1 1970 bin',
-      'lrwxrwxrwx 1 0 0 12 Jan 1 1970 bin/sh -> /bin/busybox',
-      'drwxr-xr-x 2 0 0 0 Jan 1 1970 dev',
-      'crw------- 1 0 0 5, 1 Jan 1 1970 dev/console',
-      'brw-rw---- 1 0 0 8, 0 Jan 1 1970 dev/sda',
-      '-rwxr-xr-x 1 0 0 10 Jan 1 1970 init',
-    ]);
-  });
+  test.skipIf(!hasCpio && process.env['CI'] === undefined)(
+    'is listed by GNU cpio, device nodes and all (cpio is needed)',
+    () => {
+      const listing = execFileSync('cpio', ['-tv', '--numeric-uid-gid', '--quiet'], {
+        input: encodeCpio(sample),
+        env: { TZ: 'UTC', LC_ALL: 'C', PATH: process.env['PATH'] },
+      });
+      const lines = listing.toString().trim().split('\n');
+      expect(lines.map((line) => line.replace(/\s+/g, ' '))).toEqual([
+        'drwxr-xr-x 2 0 0 0 Jan 1 1970 bin',
+        'lrwxrwxrwx 1 0 0 12 Jan 1 1970 bin/sh -> /bin/busybox',
+        'drwxr-xr-x 2 0 0 0 Jan 1 1970 dev',
+        'crw------- 1 0 0 5, 1 Jan 1 1970 dev/console',
+        'brw-rw---- 1 0 0 8, 0 Jan 1 1970 dev/sda',
+        '-rwxr-xr-x 1 0 0 10 Jan 1 1970 init',
+      ]);
+    },
+  );
 
   const huge = Object.defineProperty(new Uint8Array(0), 'length', { value: 2 ** 32 });
   test.each<[string, CpioEntry[], RegExp]>([
-    ['a file of 4 GiB, whose size newc cannot hold', [{ path: 'big', mode: 0o644, kind: 'file', data: huge }], /less than 4 GiB/],
+    [
+      'a file of 4 GiB, whose size newc cannot hold',
+      [{ path: 'big', mode: 0o644, kind: 'file', data: huge }],
+      /less than 4 GiB/,
+    ],
     ['a path given twice', [sample[0]!, sample[0]!], /init is twice/],
     [
       'a file without its directory, which the kernel would leave out',
       [{ path: 'a/b', mode: 0o644, kind: 'file', data: Buffer.of() }],
       /a\/b has no directory/,
     ],
-    ['a file in a file', [{ path: 'init/x', mode: 0o644, kind: 'file', data: Buffer.of() }, sample[0]!], /has no directory/],
+    [
+      'a file in a file',
+      [{ path: 'init/x', mode: 0o644, kind: 'file', data: Buffer.of() }, sample[0]!],
+      /has no directory/,
+    ],
     ['a way out', [{ path: '../etc', mode: 0o755, kind: 'directory' }], /cannot be a path/],
     ['an absolute path', [{ path: '/etc', mode: 0o755, kind: 'directory' }], /cannot be a path/],
-    ['the name of the trailer', [{ path: 'TRAILER!!!', mode: 0o644, kind: 'file', data: Buffer.of() }], /cannot be a path/],
+    [
+      'the name of the trailer',
+      [{ path: 'TRAILER!!!', mode: 0o644, kind: 'file', data: Buffer.of() }],
+      /cannot be a path/,
+    ],
   ])('refuses %s', (_what, entries, message) => {
     expect(() => encodeCpio(entries)).toThrow(message);
   });

@@ -1,7 +1,14 @@
 // Tests the choice of kernel modules for an initramfs.
 import { describe, expect, test } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
-import { formatModulesAlias, formatModulesDep, moduleName, plainModulePath, readModuleIndex, selectModules } from '../../../src/image/formats/modules.ts';
+import {
+  formatModulesAlias,
+  formatModulesDep,
+  moduleName,
+  plainModulePath,
+  readModuleIndex,
+  selectModules,
+} from '../../../src/image/formats/modules.ts';
 
 const net = 'kernel/drivers/net';
 const files = {
@@ -48,7 +55,12 @@ describe('the modules of an initramfs', () => {
   });
 
   test('for disks include the PATA drivers, and every module that has the alias of a soft dependency', () => {
-    const wanted = ['kernel/arch/x86/crypto/crc32c-intel.ko', 'kernel/crypto/crc32c_generic.ko', 'kernel/drivers/ata/pata_via.ko', 'kernel/fs/ext4/ext4.ko'];
+    const wanted = [
+      'kernel/arch/x86/crypto/crc32c-intel.ko',
+      'kernel/crypto/crc32c_generic.ko',
+      'kernel/drivers/ata/pata_via.ko',
+      'kernel/fs/ext4/ext4.ko',
+    ];
     const kernel = readModuleIndex({
       dep: [...wanted, 'kernel/crypto/md4.ko'].map((path) => `${path}:\n`).join(''),
       builtin: '',
@@ -69,7 +81,10 @@ describe('the modules of an initramfs', () => {
   });
 
   test('leave out modules that the kernel has built in or was built without', () => {
-    expect(selectModules(index, ['virtual', 'keyboard'])).toEqual(['kernel/drivers/net/virtio_net.ko.xz', 'kernel/net/core/failover.ko.xz']);
+    expect(selectModules(index, ['virtual', 'keyboard'])).toEqual([
+      'kernel/drivers/net/virtio_net.ko.xz',
+      'kernel/net/core/failover.ko.xz',
+    ]);
   });
 
   test('are the same whatever the order of the classes', () => {
@@ -98,7 +113,9 @@ kernel/fs/nfs/nfs.ko: kernel/fs/lockd/lockd.ko kernel/net/sunrpc/sunrpc.ko
 kernel/fs/nfs/nfsv3.ko: kernel/fs/nfs/nfs.ko kernel/net/sunrpc/sunrpc.ko
 kernel/net/sunrpc/sunrpc.ko:
 `);
-    expect(formatModulesAlias(index, chosen)).toBe('alias pci:v000010ECd00008168sv*sd*bc*sc*i* r8169\nalias fs-nfs nfs\nalias phy-core-alias phy_core\n');
+    expect(formatModulesAlias(index, chosen)).toBe(
+      'alias pci:v000010ECd00008168sv*sd*bc*sc*i* r8169\nalias fs-nfs nfs\nalias phy-core-alias phy_core\n',
+    );
     expect(plainModulePath('a/b.ko.zst')).toBe('a/b.ko');
   });
 

@@ -25,7 +25,13 @@ const sample: readonly ManifestEntry[] = [
   { ...plain, path: 'usr', kind: 'directory', mode: 0o1777, sha256: undefined },
   { ...plain, path: 'usr/perl', kind: 'file', mode: 0o4755, size: 3, inode: 1, sha256: 'ab'.repeat(32) },
   { ...plain, path: 'usr/perl5', kind: 'file', mode: 0o4755, size: 3, inode: 1, sha256: 'ab'.repeat(32) },
-  { ...plain, path: 'usr/with blank=#*?[\\\n\xc3\xa9', kind: 'file', mtime: { seconds: -5, nanoseconds: 7 }, sha256: 'cd'.repeat(32) },
+  {
+    ...plain,
+    path: 'usr/with blank=#*?[\\\n\xc3\xa9',
+    kind: 'file',
+    mtime: { seconds: -5, nanoseconds: 7 },
+    sha256: 'cd'.repeat(32),
+  },
 ];
 const hasBsdtar = spawnSync('bsdtar', ['--version']).error === undefined;
 
@@ -51,11 +57,22 @@ describe('the image manifest', () => {
   });
 
   test('holds names and targets of any bytes', () => {
-    const byteString = fc.uint8Array({ minLength: 1, maxLength: 30 }).map((bytes) => Buffer.from(bytes).toString('latin1'));
+    const byteString = fc
+      .uint8Array({ minLength: 1, maxLength: 30 })
+      .map((bytes) => Buffer.from(bytes).toString('latin1'));
     const name = byteString.filter((text) => !/[/\0]/.test(text) && text !== '.' && text !== '..');
     fc.assert(
       fc.property(fc.uniqueArray(fc.tuple(name, byteString), { selector: ([path]) => path, maxLength: 5 }), (links) => {
-        const entries = links.map(([path, target]): ManifestEntry => ({ ...plain, path, kind: 'symlink', target, size: target.length, sha256: undefined }));
+        const entries = links.map(
+          ([path, target]): ManifestEntry => ({
+            ...plain,
+            path,
+            kind: 'symlink',
+            target,
+            size: target.length,
+            sha256: undefined,
+          }),
+        );
         const read = parseMtree(formatMtree(entries));
         expect(read).toHaveLength(entries.length);
         expect(read).toEqual(expect.arrayContaining(entries));
@@ -76,8 +93,17 @@ describe('the image manifest', () => {
   });
 
   test('takes the defaults that bsdtar and mtree write as /set', () => {
-    const text = '#mtree\n/set type=file uid=0 gid=0 mode=644\n./a time=1.0 size=5\n/unset mode\n./b mode=0600 time=2.5 size=0\n';
-    expect(parseMtree(Buffer.from(text)).map(({ path, mode, size, mtime }) => [path, mode, size, mtime.seconds, mtime.nanoseconds])).toEqual([
+    const text =
+      '#mtree\n/set type=file uid=0 gid=0 mode=644\n./a time=1.0 size=5\n/unset mode\n./b mode=0600 time=2.5 size=0\n';
+    expect(
+      parseMtree(Buffer.from(text)).map(({ path, mode, size, mtime }) => [
+        path,
+        mode,
+        size,
+        mtime.seconds,
+        mtime.nanoseconds,
+      ]),
+    ).toEqual([
       ['a', 0o644, 5, 1, 0],
       ['b', 0o600, 0, 2, 5],
     ]);
@@ -119,7 +145,9 @@ describe('the image manifest', () => {
       '#',
       '=',
     );
-    const text = fc.array(fc.oneof(word, fc.string({ maxLength: 6 })), { maxLength: 12 }).map((parts) => parts.join(' '));
+    const text = fc
+      .array(fc.oneof(word, fc.string({ maxLength: 6 })), { maxLength: 12 })
+      .map((parts) => parts.join(' '));
     fc.assert(
       fc.property(fc.array(text, { maxLength: 5 }), (lines) => {
         try {

@@ -10,7 +10,10 @@ import { readTar } from '../../../src/image/formats/tar-reader.ts';
 const plain = { mode: 0o644, uid: 0, gid: 0, mtime: 1_767_225_600, size: 0 } as const;
 
 function archive(entries: readonly (TarEntry & { readonly data?: Buffer })[]): Buffer {
-  return Buffer.concat([...entries.flatMap((entry) => [tarHead(entry), entry.data ?? Buffer.alloc(0), tarPadding(entry.size)]), tarEnd]);
+  return Buffer.concat([
+    ...entries.flatMap((entry) => [tarHead(entry), entry.data ?? Buffer.alloc(0), tarPadding(entry.size)]),
+    tarEnd,
+  ]);
 }
 
 const capability = Buffer.from('0100000200200080000000000000000000000000', 'hex');
@@ -36,7 +39,9 @@ const entries: readonly (TarEntry & { readonly data?: Buffer })[] = [
 
 describe('a tar written here', () => {
   test('is read by GNU tar with types, owners, modes, devices and long names', () => {
-    const listed = execFileSync('tar', ['--list', '--verbose', '--numeric-owner', '--utc', '--full-time'], { input: archive(entries) }).toString();
+    const listed = execFileSync('tar', ['--list', '--verbose', '--numeric-owner', '--utc', '--full-time'], {
+      input: archive(entries),
+    }).toString();
     expect(listed.split('\n').map((line) => line.replace(/\s+/g, ' '))).toEqual([
       'drwxr-xr-x 0/0 0 2026-01-01 00:00:00 usr',
       '-rwsr-xr-x 65534/12 5 2026-01-01 00:00:00 usr/ping',
@@ -56,7 +61,14 @@ describe('a tar written here', () => {
       names.push(`${entry.header.type} ${entry.header.name}`);
       entry.resume();
     }
-    expect(names).toEqual(['directory usr', 'file usr/ping', 'link usr/again', `symlink ${long}`, 'character-device null', 'fifo fifo']);
+    expect(names).toEqual([
+      'directory usr',
+      'file usr/ping',
+      'link usr/again',
+      `symlink ${long}`,
+      'character-device null',
+      'fifo fifo',
+    ]);
   });
 
   test.each([
@@ -80,11 +92,16 @@ describe('a tar written here', () => {
 describe('extended attributes', () => {
   test('are read back with the same bytes, whatever their length', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.dictionary(fc.stringMatching(/^user\.[a-z]{1,20}$/), fc.uint8Array({ maxLength: 1200 })), async (values) => {
-        const attributes = new Map(Object.entries(values).map(([name, value]) => [name, Buffer.from(value)]));
-        for await (const member of readTar(Readable.from([archive([{ ...plain, path: 'x', kind: 'file', attributes }])])))
-          expect(member.attributes).toEqual(attributes);
-      }),
+      fc.asyncProperty(
+        fc.dictionary(fc.stringMatching(/^user\.[a-z]{1,20}$/), fc.uint8Array({ maxLength: 1200 })),
+        async (values) => {
+          const attributes = new Map(Object.entries(values).map(([name, value]) => [name, Buffer.from(value)]));
+          for await (const member of readTar(
+            Readable.from([archive([{ ...plain, path: 'x', kind: 'file', attributes }])]),
+          ))
+            expect(member.attributes).toEqual(attributes);
+        },
+      ),
     );
   });
 });

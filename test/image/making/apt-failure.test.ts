@@ -10,5 +10,7 @@ it.each([
   ],
   ['E: Sub-process env returned an error code (1)', undefined],
 ])('%s', (line, message) => {
-  expect(aptFailure(['Reading package lists...', line, 'E: mmdebstrap failed to run'], 'trixie')?.message).toBe(message);
+  expect(aptFailure(['Reading package lists...', line, 'E: mmdebstrap failed to run'], 'trixie')?.message).toBe(
+    message,
+  );
 });

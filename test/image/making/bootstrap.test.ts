@@ -12,13 +12,19 @@ const release = '6.12.1-amd64';
 let top: string;
 beforeEach(() => {
   top = mkdtempSync(join(tmpdir(), 'farm-hook-'));
-  for (const path of ['root/usr/lib', 'bin', 'kernel/DEBIAN', `kernel/lib/modules/${release}`]) mkdirSync(join(top, path), { recursive: true });
+  for (const path of ['root/usr/lib', 'bin', 'kernel/DEBIAN', `kernel/lib/modules/${release}`])
+    mkdirSync(join(top, path), { recursive: true });
   writeFileSync(
     join(top, 'kernel/DEBIAN/control'),
     'Package: linux-image-amd64\nVersion: 6.12.1-1\nArchitecture: amd64\nMaintainer: x <x@x>\nDescription: x\n',
   );
-  const programs = { 'apt-cache': '', 'apt-get': `dpkg-deb --build ${top}/kernel . >&2`, depmod: `: >"$2/usr/lib/modules/$3/modules.dep"` };
-  for (const [name, script] of Object.entries(programs)) writeFileSync(join(top, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  const programs = {
+    'apt-cache': '',
+    'apt-get': `dpkg-deb --build ${top}/kernel . >&2`,
+    depmod: `: >"$2/usr/lib/modules/$3/modules.dep"`,
+  };
+  for (const [name, script] of Object.entries(programs))
+    writeFileSync(join(top, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 });
 afterEach(() => rmSync(top, { recursive: true }));
 
@@ -41,7 +47,8 @@ describe('the modules of the kernel', () => {
   it('go beside the links of the kernel’s headers', () => {
     for (const name of ['kernel', '.config']) mkdirSync(packed(name));
     mkdirSync(join(top, 'root/usr/lib/modules', release), { recursive: true });
-    for (const name of ['build', 'source']) symlinkSync('/usr/src/linux-headers', join(top, 'root/usr/lib/modules', release, name));
+    for (const name of ['build', 'source'])
+      symlinkSync('/usr/src/linux-headers', join(top, 'root/usr/lib/modules', release, name));
     expect(modules()).toEqual(['.config', 'build', 'kernel', 'modules.dep', 'source']);
   });
 

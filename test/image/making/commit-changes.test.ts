@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { cpioFile, encodeCpio } from '../../../src/image/formats/cpio.ts';
 import type { ManifestEntry } from '../../../src/image/formats/mtree.ts';
-import { preserveTimes, updateBootFiles, prepareCommit } from '../../../src/image/making/commit-changes.ts';
+import { prepareCommit, preserveTimes, updateBootFiles } from '../../../src/image/making/commit-changes.ts';
 import { generateImageKey, readImageKey, signFile } from '../../../src/image/sign.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { makeTinyRoot } from '../../support/tiny-root.ts';
@@ -40,7 +40,10 @@ describe('a path that a command in an image has not changed keeps its time:', ()
   });
 
   test('a new path has its own time', () => {
-    expect(preserveTimes([directory], [directory, { ...file, mtime: at(5) }])).toEqual([directory, { ...file, mtime: at(5) }]);
+    expect(preserveTimes([directory], [directory, { ...file, mtime: at(5) }])).toEqual([
+      directory,
+      { ...file, mtime: at(5) },
+    ]);
   });
 });
 
@@ -72,10 +75,17 @@ describe('a version that is changed', () => {
     mkdirSync(building);
     makeTinyRoot(join(building, 'root'));
     const tables = ['dep', 'builtin', 'softdep', 'alias'].map((table) => `modules.${table}`);
-    const modules = [...tables, 'kernel/fs/nfs.ko'].map((name) => ({ ...file, path: `usr/lib/modules/6.1.0-1/${name}` }));
+    const modules = [...tables, 'kernel/fs/nfs.ko'].map((name) => ({
+      ...file,
+      path: `usr/lib/modules/6.1.0-1/${name}`,
+    }));
     const kernel = { ...file, path: 'boot/vmlinuz-6.1.0-1' };
     const signal = AbortSignal.timeout(20_000);
-    const { release } = await updateBootFiles({ from, building, signingKey: undefined, onProgress: () => {}, signal }, [], [kernel, ...modules]);
+    const { release } = await updateBootFiles(
+      { from, building, signingKey: undefined, onProgress: () => {}, signal },
+      [],
+      [kernel, ...modules],
+    );
     const made = execFileSync('zstd', ['-dc', join(building, 'initramfs')]);
     expect({ release, busybox: cpioFile(made, 'bin/busybox'), applet: cpioFile(made, 'bin/own')?.toString() }).toEqual({
       release: '6.1.0-1',
@@ -90,12 +100,19 @@ describe('a version that is changed', () => {
     ['it is older than the key', 'own', undefined, 'is not signed with the farm’s key'],
     ['the key is another one now', 'own', 'other', 'is not signed with the farm’s key'],
     ['the key is gone', undefined, 'own', 'the farm has no key any more'],
-  ])('is checked before the commands run, so that their work is not lost: %s', async (_what, key, signedBy, refusal) => {
-    const signer = readImageKey(join(keys, signedBy ?? 'none'));
-    const initramfs = join(from.directory, 'initramfs');
-    if (signer !== undefined) writeFileSync(`${initramfs}.sig`, await signFile(signer, initramfs));
-    const ready = prepareCommit('small', from, join(keys, key ?? 'none'));
-    if (refusal === undefined) expect((await ready) === undefined).toBe(key === undefined);
-    else await expect(ready).rejects.toMatchObject({ code: 'image.unsigned', message: expect.stringContaining(refusal.replace('’', "'")) });
-  });
+  ])(
+    'is checked before the commands run, so that their work is not lost: %s',
+    async (_what, key, signedBy, refusal) => {
+      const signer = readImageKey(join(keys, signedBy ?? 'none'));
+      const initramfs = join(from.directory, 'initramfs');
+      if (signer !== undefined) writeFileSync(`${initramfs}.sig`, await signFile(signer, initramfs));
+      const ready = prepareCommit('small', from, join(keys, key ?? 'none'));
+      if (refusal === undefined) expect((await ready) === undefined).toBe(key === undefined);
+      else
+        await expect(ready).rejects.toMatchObject({
+          code: 'image.unsigned',
+          message: expect.stringContaining(refusal.replace('’', "'")),
+        });
+    },
+  );
 });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parseMtree } from '../../../src/image/formats/mtree.ts';
 import { importImage } from '../../../src/image/making/import.ts';
-import { hasApt, findMissingPrograms } from '../../../src/image/making/missing-programs.ts';
+import { findMissingPrograms, hasApt } from '../../../src/image/making/missing-programs.ts';
 import { resolveFileInRoot } from '../../../src/image/root/links.ts';
 import { rootSource } from '../../../src/image/root/root-source.ts';
 import type { Kind } from '../../../src/tree/tree.ts';
@@ -53,7 +53,9 @@ describe('a root of a container', () => {
     'usr/lib/x86_64-linux-gnu/libnss_systemd.so.2': 'libnss-systemd',
   };
   const rootOf = (paths: readonly string[]) =>
-    new Map<string, { readonly kind: Kind; readonly target: undefined }>(paths.map((path) => [path, { kind: 'file', target: undefined }]));
+    new Map<string, { readonly kind: Kind; readonly target: undefined }>(
+      paths.map((path) => [path, { kind: 'file', target: undefined }]),
+    );
 
   it('lacks nothing if it has what a node needs', () => {
     expect(findMissingPrograms(rootOf(Object.keys(system)))).toEqual([]);
@@ -68,7 +70,14 @@ describe('a root of a container', () => {
   it('with only a shell lacks everything, /sbin/init first', () => {
     const lacks = findMissingPrograms(rootOf(['bin/sh']));
     expect(lacks[0]?.clause).toContain('no /sbin/init');
-    expect(lacks.map((lack) => lack.package)).toEqual(['systemd-sysv', 'nodejs', 'udev', 'kmod', 'nfs-common', 'libnss-systemd']);
+    expect(lacks.map((lack) => lack.package)).toEqual([
+      'systemd-sysv',
+      'nodejs',
+      'udev',
+      'kmod',
+      'nfs-common',
+      'libnss-systemd',
+    ]);
   });
 });
 
@@ -122,7 +131,12 @@ describe('a root that is imported', { timeout: 60_000 }, () => {
     const beside = readdirSync(directory).filter((name) => name !== 'root');
     for (const path of ['..', '.', ...beside, 'loaders/ipxe.efi']) {
       const { uid, gid, mode } = lstatSync(join(directory, path));
-      expect({ path, uid, gid, mode: mode & 0o777 }).toEqual({ path, uid: 1234, gid: 5678, mode: mode & 0o040000 ? 0o755 : 0o644 });
+      expect({ path, uid, gid, mode: mode & 0o777 }).toEqual({
+        path,
+        uid: 1234,
+        gid: 5678,
+        mode: mode & 0o040000 ? 0o755 : 0o644,
+      });
     }
   });
 });

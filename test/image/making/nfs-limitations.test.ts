@@ -2,7 +2,10 @@
 import { expect, it } from 'vitest';
 import { findNfsLimitations, withoutLabelled } from '../../../src/image/making/nfs-limitations.ts';
 
-const [label, capability] = [['security.selinux', Buffer.from('l')] as const, ['security.capability', Buffer.from('c')] as const];
+const [label, capability] = [
+  ['security.selinux', Buffer.from('l')] as const,
+  ['security.capability', Buffer.from('c')] as const,
+];
 const attributes = new Map([
   ['usr/bin/ping', new Map([label, capability])],
   ['etc/hosts', new Map([label])],
@@ -13,7 +16,8 @@ it('programs with capabilities are reported with a hint', () => {
   expect(findNfsLimitations('rocky', attributes, undefined)).toEqual([
     {
       says: 'with `root: nfs` these lose their capabilities, and may work for root only: /usr/bin/arping /usr/bin/ping',
-      remedy: '`root: ram` keeps them; or let a program run as root: farm image exec rocky -- chmod u+s /usr/bin/arping',
+      remedy:
+        '`root: ram` keeps them; or let a program run as root: farm image exec rocky -- chmod u+s /usr/bin/arping',
     },
   ]);
   expect(findNfsLimitations('rocky', new Map([['etc/hosts', new Map([label])]]), undefined)).toEqual([]);

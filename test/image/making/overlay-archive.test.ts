@@ -42,7 +42,10 @@ if (address === undefined) throw new Error('no address');
 const n1 = { address, host: 'n1', fqdn: 'n1.farm.lan', mac: undefined, groups: [] };
 
 function list(archive: Buffer): readonly string[] {
-  const text = execFileSync('tar', ['--list', '--verbose', '--numeric-owner'], { input: archive, env: { ...process.env, TZ: 'UTC' } }).toString();
+  const text = execFileSync('tar', ['--list', '--verbose', '--numeric-owner'], {
+    input: archive,
+    env: { ...process.env, TZ: 'UTC' },
+  }).toString();
   return text
     .trim()
     .split('\n')
@@ -51,7 +54,11 @@ function list(archive: Buffer): readonly string[] {
 
 describe('the overlay archive of a node', () => {
   test("has the node's versions under plain names, with owners and modes, and only the tagged files of the image", () => {
-    const archive = overlayArchive(graft(image, [overlay('motd$$HOST=n9$$', 'no')]), { ...n1, host: 'n2', fqdn: 'n2.farm.lan' });
+    const archive = overlayArchive(graft(image, [overlay('motd$$HOST=n9$$', 'no')]), {
+      ...n1,
+      host: 'n2',
+      fqdn: 'n2.farm.lan',
+    });
     expect(archive.every((byte) => byte === 0)).toBe(true);
     expect(list(overlayArchive(base, n1))).toEqual([
       'drwxr-xr-x 0/0 0 etc/farm',
@@ -70,14 +77,25 @@ describe('the overlay archive of a node', () => {
   });
 
   test('is refused when it is too large for memory', () => {
-    const huge = graft(image, [{ ...overlay('data', ''), body: { kind: 'file', path: Buffer.from('/dev/null') }, size: 100_000_000 }]);
+    const huge = graft(image, [
+      { ...overlay('data', ''), body: { kind: 'file', path: Buffer.from('/dev/null') }, size: 100_000_000 },
+    ]);
     expect(() => overlayArchive(huge, n1)).toThrow(/100 MB/);
   });
 });
 
 test('the world-readable archive lacks what some user of the node cannot read', () => {
-  const closed = imageBase('debian-13/000000000000', imageRoot, parseMtree(Buffer.from(`${mtree}./root type=dir mode=0700 uid=0 gid=0 time=5.0\n`, 'latin1')));
-  const files = [overlay('etc/open', 'public'), overlay('etc/key', 'secret', 0o600), overlay('etc/shadow', 'secret', 0o640), overlay('root/note', 'secret')];
+  const closed = imageBase(
+    'debian-13/000000000000',
+    imageRoot,
+    parseMtree(Buffer.from(`${mtree}./root type=dir mode=0700 uid=0 gid=0 time=5.0\n`, 'latin1')),
+  );
+  const files = [
+    overlay('etc/open', 'public'),
+    overlay('etc/key', 'secret', 0o600),
+    overlay('etc/shadow', 'secret', 0o640),
+    overlay('root/note', 'secret'),
+  ];
   const layers = graft(closed, files);
   expect(
     overlayArchive(layers, n1)

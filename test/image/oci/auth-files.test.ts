@@ -55,6 +55,9 @@ describe('a login', () => {
     write('.docker/config.json', { credsStore: 'absent' });
     expect(await find()).toBeUndefined();
     write('.docker/config.json', { auths: { 'r.lan': {} }, credsStore: 'absent' });
-    await expect(find()).rejects.toMatchObject({ code: 'program.missing', message: expect.stringContaining('docker-credential-absent') });
+    await expect(find()).rejects.toMatchObject({
+      code: 'program.missing',
+      message: expect.stringContaining('docker-credential-absent'),
+    });
   });
 });

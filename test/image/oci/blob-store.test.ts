@@ -14,6 +14,7 @@ it.runIf(isRoot)('blobs pulled by root belong to the owner of images/', () => {
     writeFileSync(join(images, what), '');
     cacheBlob(store, what, join(images, what), what);
   }
-  for (const path of ['.', 'whole', 'beginning.part']) expect(lstatSync(join(store, path))).toMatchObject({ uid: 1234, gid: 5678 });
+  for (const path of ['.', 'whole', 'beginning.part'])
+    expect(lstatSync(join(store, path))).toMatchObject({ uid: 1234, gid: 5678 });
   rmSync(images, { recursive: true });
 });

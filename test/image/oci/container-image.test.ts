@@ -1,7 +1,17 @@
 // Tests container images on the disk: which image is chosen, what becomes of it, and what is refused.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -72,23 +82,48 @@ describe('a layout', () => {
 
   const one = layerTar([file('a')]);
   it.each<[string, LayoutParts, string]>([
-    ['a layer with other bytes', { layers: [one], damage: (packed) => Buffer.from(packed).fill(1, packed.length - 9) }, 'image.digest|image.packed'],
-    ['a layer that is too short', { layers: [one], damage: (packed) => packed.subarray(0, -1) }, 'image.digest|image.packed'],
-    ['a layer that is too long', { layers: [one], damage: (packed) => Buffer.concat([packed, packed]) }, 'image.digest'],
     [
-      'a layer that is not what the configuration says',
-      { layers: [one], change: ({ config }) => Object.assign(config, { rootfs: { type: 'layers', diff_ids: [`sha256:${hex('x')}`] } }) },
+      'a layer with other bytes',
+      { layers: [one], damage: (packed) => Buffer.from(packed).fill(1, packed.length - 9) },
+      'image.digest|image.packed',
+    ],
+    [
+      'a layer that is too short',
+      { layers: [one], damage: (packed) => packed.subarray(0, -1) },
+      'image.digest|image.packed',
+    ],
+    [
+      'a layer that is too long',
+      { layers: [one], damage: (packed) => Buffer.concat([packed, packed]) },
       'image.digest',
     ],
-    ['more layers than digests', { layers: [one], change: ({ config }) => Object.assign(config, { rootfs: { type: 'layers', diff_ids: [] } }) }, 'image.oci'],
+    [
+      'a layer that is not what the configuration says',
+      {
+        layers: [one],
+        change: ({ config }) => Object.assign(config, { rootfs: { type: 'layers', diff_ids: [`sha256:${hex('x')}`] } }),
+      },
+      'image.digest',
+    ],
+    [
+      'more layers than digests',
+      { layers: [one], change: ({ config }) => Object.assign(config, { rootfs: { type: 'layers', diff_ids: [] } }) },
+      'image.oci',
+    ],
     [
       'a layer that it has not',
-      { layers: [one], change: ({ manifest }) => Object.assign(manifest.layers[0] ?? {}, { digest: `sha256:${hex('x')}` }) },
+      {
+        layers: [one],
+        change: ({ manifest }) => Object.assign(manifest.layers[0] ?? {}, { digest: `sha256:${hex('x')}` }),
+      },
       'image.oci',
     ],
     [
       'a layer of a kind to come',
-      { layers: [one], change: ({ manifest }) => Object.assign(manifest.layers[0] ?? {}, { mediaType: 'application/vnd.x+encrypted' }) },
+      {
+        layers: [one],
+        change: ({ manifest }) => Object.assign(manifest.layers[0] ?? {}, { mediaType: 'application/vnd.x+encrypted' }),
+      },
       'image.oci',
     ],
     ['a layer that is no tar', { layers: [Buffer.alloc(2000, 'x')] }, 'image.layer'],
@@ -119,9 +154,15 @@ describe('a layout', () => {
     for (const layers of fc.sample(fc.array(fc.array(entry, { maxLength: 6 }), { minLength: 1, maxLength: 3 }), 300)) {
       if (performance.now() > end) break;
       const tars = layers.map((entries) =>
-        layerTar(entries.map(({ path, kind, target }) => (kind === 'file' ? file(path) : { path, kind: kind as 'link', target }))),
+        layerTar(
+          entries.map(({ path, kind, target }) =>
+            kind === 'file' ? file(path) : { path, kind: kind as 'link', target },
+          ),
+        ),
       );
-      await unpacked(laid({ layers: tars })).catch((error: unknown) => expect(error).toMatchObject({ code: 'image.layer' }));
+      await unpacked(laid({ layers: tars })).catch((error: unknown) =>
+        expect(error).toMatchObject({ code: 'image.layer' }),
+      );
       expect(readdirSync(top).sort()).toEqual(['layout', 'root', 'witness']);
     }
   });
@@ -129,7 +170,8 @@ describe('a layout', () => {
 
 /** GNU.sparse.size with an empty sparse map. */
 function hole(size: number): Buffer {
-  const record = (line: string): string => `${[line.length + 3, line.length + 4].find((each) => `${each} ${line}\n`.length === each)} ${line}\n`;
+  const record = (line: string): string =>
+    `${[line.length + 3, line.length + 4].find((each) => `${each} ${line}\n`.length === each)} ${line}\n`;
   const records = record(`GNU.sparse.size=${size}`) + record('GNU.sparse.map=');
   const head = layerTar([file('hole', records)]);
   head.write('x', 156, 'latin1');
@@ -149,7 +191,10 @@ function hole(size: number): Buffer {
 describe('a docker save', () => {
   const tar = layerTar([file('a')]);
   const diff = createHash('sha256').update(tar).digest('hex');
-  const config = JSON.stringify({ ...amd64, rootfs: { type: 'layers', diff_ids: [`sha256:${diff}`, `sha256:${diff}`] } });
+  const config = JSON.stringify({
+    ...amd64,
+    rootfs: { type: 'layers', diff_ids: [`sha256:${diff}`, `sha256:${diff}`] },
+  });
   const save = (configName: string): string => {
     const directory = join(top, 'save');
     mkdirSync(join(directory, '0'.repeat(64)), { recursive: true });
@@ -158,7 +203,10 @@ describe('a docker save', () => {
     writeFileSync(join(directory, '0'.repeat(64), 'layer.tar'), tar);
     symlinkSync(`../${'0'.repeat(64)}/layer.tar`, join(directory, '1'.repeat(64), 'layer.tar'));
     const Layers = ['0', '1'].map((digit) => `${digit.repeat(64)}/layer.tar`);
-    writeFileSync(join(directory, 'manifest.json'), JSON.stringify([{ Config: configName, RepoTags: ['lab/x:1'], Layers }]));
+    writeFileSync(
+      join(directory, 'manifest.json'),
+      JSON.stringify([{ Config: configName, RepoTags: ['lab/x:1'], Layers }]),
+    );
     execFileSync('tar', ['-C', directory, '--sort=name', '-cf', join(top, 'save.tar'), '.']);
     return join(top, 'save.tar');
   };
@@ -187,7 +235,8 @@ describe('the source argument', () => {
     const layout = laid({ layers: [layerTar([file('a')])] });
     mkdirSync(join(top, 'plain'));
     writeFileSync(join(top, 'plain/etc'), '');
-    for (const each of ['plain', 'layout']) execFileSync('tar', ['-C', join(top, each), '-cf', join(top, `${each}.tar`), '.']);
+    for (const each of ['plain', 'layout'])
+      execFileSync('tar', ['-C', join(top, each), '-cf', join(top, `${each}.tar`), '.']);
     writeFileSync(join(top, 'layout.tgz'), gzipSync(readFileSync(join(top, 'layout.tar'))));
     expect(await kindOf(layout)).toBe('layout');
     expect(await kindOf(`oci:${layout}`)).toBe('layout');
@@ -205,11 +254,16 @@ describe('the source argument', () => {
     ['server.lan:5000/x', true, 'registry plain'],
     ['http://server.lan:5000/x', false, 'registry plain'],
     ['https://server.lan/x', false, 'registry TLS'],
-  ])('%s is an image in a registry', async (text, insecure, wanted) => expect(await kindOf(text, insecure)).toBe(wanted));
+  ])('%s is an image in a registry', async (text, insecure, wanted) =>
+    expect(await kindOf(text, insecure)).toBe(wanted),
+  );
 
-  it.each(['debian', 'lab/render', './nothing/here', '/nothing', 'oci:/nothing', 'root.tar'])('%s is refused, and no registry is asked', async (text) => {
-    await expect(kindOf(text)).rejects.toMatchObject({ code: 'image.source' });
-  });
+  it.each(['debian', 'lab/render', './nothing/here', '/nothing', 'oci:/nothing', 'root.tar'])(
+    '%s is refused, and no registry is asked',
+    async (text) => {
+      await expect(kindOf(text)).rejects.toMatchObject({ code: 'image.source' });
+    },
+  );
 });
 
 describe('the chosen image', () => {
@@ -231,14 +285,18 @@ describe('the chosen image', () => {
     expect(manifestFor(index(entry(undefined)), amd64, 'x')).toEqual(entry(undefined));
     const wanted = (): unknown => manifestFor(many, { os: 'linux', architecture: 's390x' }, 'x');
     expect(wanted).toThrow('x has no image for linux/s390x');
-    expect(wanted).toThrow(expect.objectContaining({ hint: 'it is for: linux/arm/v7, linux/amd64; choose with --platform' }));
+    expect(wanted).toThrow(
+      expect.objectContaining({ hint: 'it is for: linux/arm/v7, linux/amd64; choose with --platform' }),
+    );
     expect(() => manifestFor(index(), amd64, 'x')).toThrow('no image');
   });
 
   it('is the only one, or the one with the name', () => {
     const two = index(entry(undefined, 'v1'), entry(undefined, 'v2'));
     expect(selectByName(two, 'v2', 'x').manifests).toEqual([entry(undefined, 'v2')]);
-    expect(() => selectByName(two, undefined, 'x')).toThrow(expect.objectContaining({ code: 'image.tag', hint: 'choose with --tag: v1, v2' }));
+    expect(() => selectByName(two, undefined, 'x')).toThrow(
+      expect.objectContaining({ code: 'image.tag', hint: 'choose with --tag: v1, v2' }),
+    );
     expect(() => selectByName(two, 'v3', 'x')).toThrow('x has no image v3');
     expect(selectByName(index(entry(arm), entry(amd64)), undefined, 'x').manifests).toHaveLength(2);
     const saved = ['docker.io/library/x:1', 'y:1'].map((tag) => ({ Config: tag, RepoTags: [tag], Layers: [] }));
@@ -253,11 +311,23 @@ describe('a document', () => {
     ['a list', [], /specification/],
     ['a manifest of Docker 1.9', { schemaVersion: 1, layers: [] }, /first format/],
     ['an index and a manifest at once', { schemaVersion: 2, manifests: [], layers: [] }, /at once/],
-    ['a digest that is a path', { schemaVersion: 2, manifests: [{ mediaType: 'x', digest: '../../x', size: 1 }] }, /manifests\.0\.digest/],
-    ['a negative size', { schemaVersion: 2, manifests: [{ mediaType: 'x', digest: `sha256:${hex('')}`, size: -1 }] }, /manifests\.0\.size/],
+    [
+      'a digest that is a path',
+      { schemaVersion: 2, manifests: [{ mediaType: 'x', digest: '../../x', size: 1 }] },
+      /manifests\.0\.digest/,
+    ],
+    [
+      'a negative size',
+      { schemaVersion: 2, manifests: [{ mediaType: 'x', digest: `sha256:${hex('')}`, size: -1 }] },
+      /manifests\.0\.size/,
+    ],
     [
       'a chart',
-      { schemaVersion: 2, layers: [], config: { mediaType: 'application/vnd.cncf.helm.config.v1+json', digest: `sha256:${hex('')}`, size: 1 } },
+      {
+        schemaVersion: 2,
+        layers: [],
+        config: { mediaType: 'application/vnd.cncf.helm.config.v1+json', digest: `sha256:${hex('')}`, size: 1 },
+      },
       /no container image/,
     ],
   ])('that is %s is refused', (_what, value, message) => {
@@ -268,7 +338,8 @@ describe('a document', () => {
   it('of any JSON is read or refused', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
-        for (const read of [readManifest, readConfig]) expect(() => read(Buffer.from(JSON.stringify(value)), 'x')).toThrow(FarmError);
+        for (const read of [readManifest, readConfig])
+          expect(() => read(Buffer.from(JSON.stringify(value)), 'x')).toThrow(FarmError);
       }),
     );
   });

@@ -44,7 +44,12 @@ async function serve(answer: Answer): Promise<string> {
   return `127.0.0.1:${typeof address === 'object' && address !== null ? address.port : 0}`;
 }
 
-function open(host: string, credential?: Credential, plain = true, places: { readonly directory: string; readonly store?: string } = { directory: top }) {
+function open(
+  host: string,
+  credential?: Credential,
+  plain = true,
+  places: { readonly directory: string; readonly store?: string } = { directory: top },
+) {
   return openRegistry({
     reference: parseReference(`${host}/lab/x:v1`),
     plain,
@@ -77,7 +82,10 @@ describe('a registry', () => {
     const host = await serve((request, response) => {
       if (request.url?.startsWith('/token') === true) response.end(JSON.stringify({ token: valid }));
       else if (request.headers.authorization === `Bearer ${valid}`) response.end(manifest);
-      else response.writeHead(401, { 'www-authenticate': `Bearer realm="http://${request.headers.host}/token",service="lab"` }).end();
+      else
+        response
+          .writeHead(401, { 'www-authenticate': `Bearer realm="http://${request.headers.host}/token",service="lab"` })
+          .end();
     });
     const { manifest: get } = open(host, { kind: 'password', user: 'u', password: 'p' });
     await get();
@@ -86,7 +94,15 @@ describe('a registry', () => {
     await get();
     const token = '/token?service=lab&scope=repository%3Alab%2Fx%3Apull Basic dTpw';
     const of = '/v2/lab/x/manifests/v1';
-    expect(asked).toEqual([of, token, `${of} Bearer one`, `${of} Bearer one`, `${of} Bearer one`, token, `${of} Bearer two`]);
+    expect(asked).toEqual([
+      of,
+      token,
+      `${of} Bearer one`,
+      `${of} Bearer one`,
+      `${of} Bearer one`,
+      token,
+      `${of} Bearer two`,
+    ]);
   });
 
   it('may exchange a refresh token for a token, by POST', async () => {
@@ -107,16 +123,29 @@ describe('a registry', () => {
   });
 
   it.each<[string, Answer, string]>([
-    ['nobody may read', (_request, response) => void response.writeHead(401, { 'www-authenticate': 'Basic realm="lab"' }).end(), 'registry.denied'],
+    [
+      'nobody may read',
+      (_request, response) => void response.writeHead(401, { 'www-authenticate': 'Basic realm="lab"' }).end(),
+      'registry.denied',
+    ],
     [
       'is not there',
-      (_request, response) => void response.writeHead(404).end('{"errors":[{"code":"MANIFEST_UNKNOWN","message":"unknown"}]}'),
+      (_request, response) =>
+        void response.writeHead(404).end('{"errors":[{"code":"MANIFEST_UNKNOWN","message":"unknown"}]}'),
       'registry.unknown',
     ],
     ['the registry does not understand', (_request, response) => void response.writeHead(400).end(), 'registry.answer'],
     ['has no end', (_request, response) => void response.end(Buffer.alloc((4 << 20) + 1)), 'registry.answer'],
-    ['is always somewhere else', (request, response) => void response.writeHead(307, { location: `${request.url}x` }).end(), 'registry.answer'],
-    ['is in a file', (_request, response) => void response.writeHead(302, { location: 'file:///etc/shadow' }).end(), 'registry.answer'],
+    [
+      'is always somewhere else',
+      (request, response) => void response.writeHead(307, { location: `${request.url}x` }).end(),
+      'registry.answer',
+    ],
+    [
+      'is in a file',
+      (_request, response) => void response.writeHead(302, { location: 'file:///etc/shadow' }).end(),
+      'registry.answer',
+    ],
     [
       'needs a token from a place in the clear',
       (_request, response) => void response.writeHead(401, { 'www-authenticate': 'Bearer realm="ftp://x/"' }).end(),
@@ -129,7 +158,10 @@ describe('a registry', () => {
 
   it('is reported if it does not answer, or does not speak TLS', async () => {
     const host = await serve((_request, response) => response.end());
-    await expect(open(host, undefined, false).manifest()).rejects.toMatchObject({ code: 'registry.unreachable', hint: expect.stringMatching('http://') });
+    await expect(open(host, undefined, false).manifest()).rejects.toMatchObject({
+      code: 'registry.unreachable',
+      hint: expect.stringMatching('http://'),
+    });
     servers.splice(0)[0]?.close();
     await expect(open(host).manifest()).rejects.toMatchObject({ code: 'registry.unreachable' });
   });
@@ -147,7 +179,8 @@ describe('a registry', () => {
 });
 
 describe('a blob', () => {
-  const from = (request: IncomingMessage): number => Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0);
+  const from = (request: IncomingMessage): number =>
+    Number(/^bytes=(\d+)-$/.exec(request.headers.range ?? '')?.[1] ?? 0);
   const partly = (request: IncomingMessage, response: ServerResponse, end: number): void => {
     const start = from(request);
     response.writeHead(start === 0 ? 200 : 206, {
@@ -172,7 +205,9 @@ describe('a blob', () => {
     const pull = async (answer: Answer, work: string): Promise<Buffer> => {
       const host = await serve(answer);
       mkdirSync(join(top, work));
-      const span = await open(host, undefined, true, { directory: join(top, work), store: join(top, 'store') }).blob(blob);
+      const span = await open(host, undefined, true, { directory: join(top, work), store: join(top, 'store') }).blob(
+        blob,
+      );
       return readFileSync(span.path);
     };
 
@@ -188,7 +223,8 @@ describe('a blob', () => {
     });
 
     it('continues where the last import gave up', async () => {
-      const once: Answer = (request, response, count) => (count === 1 ? partly(request, response, 100_000) : response.destroy());
+      const once: Answer = (request, response, count) =>
+        count === 1 ? partly(request, response, 100_000) : response.destroy();
       await expect(pull(once, 'one')).rejects.toMatchObject({ code: 'registry.unreachable' });
       asked.length = 0;
       expect((await pull(whole, 'two')).equals(bytes)).toBe(true);
@@ -201,7 +237,10 @@ describe('a blob', () => {
       ['a beginning', '.part'],
     ])('is pulled again, at the latest at the next attempt, if it was damaged there: %s', async (_, ending) => {
       mkdirSync(join(top, 'store'));
-      writeFileSync(join(top, 'store', blob.digest.replace(':', '-') + ending), Buffer.alloc(ending === '' ? bytes.length : 1000, 'x'));
+      writeFileSync(
+        join(top, 'store', blob.digest.replace(':', '-') + ending),
+        Buffer.alloc(ending === '' ? bytes.length : 1000, 'x'),
+      );
       if (ending !== '') await expect(pull(whole, 'one')).rejects.toMatchObject({ code: 'image.digest' });
       expect((await pull(whole, 'two')).equals(bytes)).toBe(true);
       expect(asked.at(-1)).toBe(path);
@@ -211,7 +250,9 @@ describe('a blob', () => {
   it('is complete from a server without ranges', async () => {
     const host = await serve((_request, response, count) => {
       response.writeHead(200, { 'content-length': bytes.length });
-      response.write(bytes.subarray(0, count === 1 ? 50_000 : undefined), () => (count === 1 ? response.destroy() : response.end()));
+      response.write(bytes.subarray(0, count === 1 ? 50_000 : undefined), () =>
+        count === 1 ? response.destroy() : response.end(),
+      );
     });
     expect(readFileSync((await open(host).blob(blob)).path).equals(bytes)).toBe(true);
     expect(asked).toEqual([path, `${path} bytes=50000-`]);
@@ -220,7 +261,8 @@ describe('a blob', () => {
   it('comes from the storage that the registry names, and the storage gets no password', async () => {
     const storage = await serve((_request, response) => response.end(bytes));
     const host = await serve((request, response) => {
-      if (request.headers.authorization === undefined) response.writeHead(401, { 'www-authenticate': 'Basic realm="lab"' }).end();
+      if (request.headers.authorization === undefined)
+        response.writeHead(401, { 'www-authenticate': 'Basic realm="lab"' }).end();
       else response.writeHead(307, { location: `http://${storage}/there` }).end();
     });
     await open(host, { kind: 'password', user: 'u', password: 'p' }).blob(blob);

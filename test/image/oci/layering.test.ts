@@ -2,14 +2,26 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { TarMember } from '../../../src/image/formats/tar-reader.ts';
-import { applyLayer, emptyRoot, accountMember, namesOf } from '../../../src/image/oci/layering.ts';
+import { accountMember, applyLayer, emptyRoot, namesOf } from '../../../src/image/oci/layering.ts';
 
 /** `a/` directory, `a` file, `a -> b` symlink, `a = b` hard link. */
 function member(text: string, mode = 0o644): TarMember {
   const [path = '', sign, target = ''] = text.split(' ');
   const kind = sign === '->' ? 'symlink' : sign === '=' ? 'link' : path.endsWith('/') ? 'directory' : 'file';
   const time = { seconds: 0, nanoseconds: 0 };
-  return { path, kind, target, mode, uid: 0, gid: 0, mtime: time, size: 0, device: { major: 0, minor: 0 }, attributes: new Map(), acl: false };
+  return {
+    path,
+    kind,
+    target,
+    mode,
+    uid: 0,
+    gid: 0,
+    mtime: time,
+    size: 0,
+    device: { major: 0, minor: 0 },
+    attributes: new Map(),
+    acl: false,
+  };
 }
 
 /** Lists each name with the layer it comes from. */
@@ -66,9 +78,21 @@ describe('layers', () => {
     ['link to a lower layer', [['a'], ['b = a']], ['a 0', 'b 0']],
     ['link to what is removed later', [['a'], ['b = ./a'], ['.wh.a']], ['b 0']],
     ['link, and replace one of the names', [['a', 'b = a'], ['a']], ['a 1', 'b 0']],
-    ['write through a symlink of the image', [['usr/', 'usr/lib/', 'lib -> usr/lib'], ['lib/x']], ['lib 0', 'usr/ 0', 'usr/lib/ 0', 'usr/lib/x 1']],
-    ['write through an absolute one', [['run/', 'var/', 'var/run -> /run'], ['var/run/x']], ['run/ 0', 'run/x 1', 'var/ 0', 'var/run 0']],
-    ['stay in the image whatever a symlink says', [['a -> ../../../etc'], ['a/passwd']], ['a 0', 'etc/ 1', 'etc/passwd 1']],
+    [
+      'write through a symlink of the image',
+      [['usr/', 'usr/lib/', 'lib -> usr/lib'], ['lib/x']],
+      ['lib 0', 'usr/ 0', 'usr/lib/ 0', 'usr/lib/x 1'],
+    ],
+    [
+      'write through an absolute one',
+      [['run/', 'var/', 'var/run -> /run'], ['var/run/x']],
+      ['run/ 0', 'run/x 1', 'var/ 0', 'var/run 0'],
+    ],
+    [
+      'stay in the image whatever a symlink says',
+      [['a -> ../../../etc'], ['a/passwd']],
+      ['a 0', 'etc/ 1', 'etc/passwd 1'],
+    ],
     ['remove through a symlink', [['usr/', 'usr/x', 'lib -> usr'], ['lib/.wh.x']], ['lib 0', 'usr/ 0']],
   ])('%s', (_what, layers, wanted) => {
     expect(layered(...layers)).toEqual(wanted);
@@ -86,7 +110,11 @@ describe('layers', () => {
     ['symlinks in a circle', [['a -> b', 'b -> a', 'a/x']], /no directory/],
     ['a top that is a file', [['./ -> /etc']], /top/],
     ['a name that is too long', [['a'.repeat(256)]], /the path/],
-    ['a path that is too long', [[Array.from({ length: 20 }, () => 'a'.repeat(200)).join('/')]], /more than 3500 bytes/],
+    [
+      'a path that is too long',
+      [[Array.from({ length: 20 }, () => 'a'.repeat(200)).join('/')]],
+      /more than 3500 bytes/,
+    ],
   ])('with %s are refused', (_what, layers, message) => {
     expect(() => layered(...layers)).toThrow(message);
   });
@@ -117,12 +145,15 @@ describe('layers', () => {
         const root = emptyRoot();
         let model: Model = new Set();
         for (const [layer, [kind, path]] of changes.entries()) {
-          if (path.some((_, depth) => depth > 0 && model.has(path.slice(0, depth).join('/')))) continue; // an ancestor is a file
+          // An ancestor is a file.
+          if (path.some((_, depth) => depth > 0 && model.has(path.slice(0, depth).join('/')))) continue;
           model = modelled[kind](model, path.join('/'));
           applyLayer(root, layer, [member(asMember[kind](path.join('/')))]);
         }
         const found = namesOf(root).slice(1);
-        expect(found.map(({ path, object }) => `${path}${object.member.kind === 'directory' ? '/' : ''}`).sort()).toEqual([...model].sort());
+        expect(
+          found.map(({ path, object }) => `${path}${object.member.kind === 'directory' ? '/' : ''}`).sort(),
+        ).toEqual([...model].sort());
       }),
     );
   });
@@ -132,8 +163,10 @@ describe('layers', () => {
 type Model = ReadonlySet<string>;
 type Change = 'file' | 'directory' | 'remove' | 'empty';
 
-const above = (path: string): readonly string[] => [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index + 1));
-const without = (model: Model, path: string): readonly string[] => [...model].filter((each) => each !== path && !each.startsWith(`${path}/`));
+const above = (path: string): readonly string[] =>
+  [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index + 1));
+const without = (model: Model, path: string): readonly string[] =>
+  [...model].filter((each) => each !== path && !each.startsWith(`${path}/`));
 
 const modelled: Readonly<Record<Change, (model: Model, path: string) => Model>> = {
   file: (model, path) => new Set([...without(model, path), ...above(path), path]),

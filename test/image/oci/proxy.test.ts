@@ -61,7 +61,8 @@ describe('a request through a proxy', () => {
     const proxy = createServer(({ url = '', headers, method }, response) => {
       asked.push(`${method} ${url} ${headers['proxy-authorization']} ${headers.host}`);
       const { pathname } = new URL(url);
-      if (status === undefined) request({ host: '127.0.0.1', port, path: pathname }, (answer) => answer.pipe(response)).end();
+      if (status === undefined)
+        request({ host: '127.0.0.1', port, path: pathname }, (answer) => answer.pipe(response)).end();
       else response.writeHead(status).end();
     });
     proxy.on('connect', ({ url, headers }, socket: Socket) => {
@@ -74,7 +75,8 @@ describe('a request through a proxy', () => {
     });
     return `ann:se%3Acret@127.0.0.1:${await listening(proxy)}`;
   }
-  const ask = (url: string, env: NodeJS.ProcessEnv) => sendRegistryRequest({ url: new URL(url), method: 'GET', headers: {}, env, signal: AbortSignal.timeout(10_000) });
+  const ask = (url: string, env: NodeJS.ProcessEnv) =>
+    sendRegistryRequest({ url: new URL(url), method: 'GET', headers: {}, env, signal: AbortSignal.timeout(10_000) });
   const login = `Basic ${Buffer.from('ann:se:cret').toString('base64')}`;
 
   it('without TLS names the whole address', async () => {
@@ -95,17 +97,31 @@ describe('a request through a proxy', () => {
     };
     const registry = await listening(createTlsServer({ SNICallback }, (_request, response) => response.end()));
     const answer = ask('https://registry.invalid/v2/', { HTTPS_PROXY: await proxyTo(registry, asked) });
-    await expect(answer).rejects.toMatchObject({ code: 'registry.certificate', message: expect.stringContaining('registry.invalid') });
-    expect([asked, names]).toEqual([[`CONNECT registry.invalid:443 ${login} registry.invalid:443`], ['registry.invalid']]);
+    await expect(answer).rejects.toMatchObject({
+      code: 'registry.certificate',
+      message: expect.stringContaining('registry.invalid'),
+    });
+    expect([asked, names]).toEqual([
+      [`CONNECT registry.invalid:443 ${login} registry.invalid:443`],
+      ['registry.invalid'],
+    ]);
   });
 
-  it.each(['registry.invalid', 'registry.invalid:5000'])('with TLS names the host %s as without a proxy', async (host) => {
-    const proxy = new URL(`http://${await proxyTo(await listening(createServer()), [])}`);
-    const begin = await prepareRequest(new URL(`https://${host}/`), proxy, { method: 'GET', headers: {}, timeout: 10_000, signal: AbortSignal.timeout(10_000) });
-    const request = begin().on('error', () => {});
-    expect(request.getHeader('host')).toBe(host);
-    request.destroy();
-  });
+  it.each(['registry.invalid', 'registry.invalid:5000'])(
+    'with TLS names the host %s as without a proxy',
+    async (host) => {
+      const proxy = new URL(`http://${await proxyTo(await listening(createServer()), [])}`);
+      const begin = await prepareRequest(new URL(`https://${host}/`), proxy, {
+        method: 'GET',
+        headers: {},
+        timeout: 10_000,
+        signal: AbortSignal.timeout(10_000),
+      });
+      const request = begin().on('error', () => {});
+      expect(request.getHeader('host')).toBe(host);
+      request.destroy();
+    },
+  );
 
   it.each([
     ['http', 407, 'registry.proxy', 'wants a user and password'],
@@ -114,14 +130,21 @@ describe('a request through a proxy', () => {
   ])('by %s that the proxy refuses with %i names the proxy', async (scheme, status, code, says) => {
     const proxy = await proxyTo(0, [], status);
     const message = expect.stringMatching(new RegExp(`^the proxy 127.0.0.1:\\d+ ${says}`));
-    await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject({ code, message });
+    await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject(
+      { code, message },
+    );
   });
 
   it.each(['http', 'https'])('by %s reports an unreachable proxy', async (scheme) => {
     const port = await listening(createServer());
     await new Promise((done) => servers.splice(0)[0]?.close(done));
     const proxy = `127.0.0.1:${port}`;
-    const refused = { code: 'registry.proxy', message: expect.stringContaining(`the proxy ${proxy} cannot be reached`) };
-    await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject(refused);
+    const refused = {
+      code: 'registry.proxy',
+      message: expect.stringContaining(`the proxy ${proxy} cannot be reached`),
+    };
+    await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject(
+      refused,
+    );
   });
 });

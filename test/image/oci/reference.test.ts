@@ -74,7 +74,9 @@ describe('a platform', () => {
     ['linux/amd64', { os: 'linux', architecture: 'amd64' }],
     ['linux/arm/v7', { os: 'linux', architecture: 'arm', variant: 'v7' }],
   ])('%s', (text, platform) => expect(parsePlatform(text)).toEqual(platform));
-  it.each(['', 'amd64', 'linux/', 'linux/arm/v7/x', 'linux/arm/'])('%j is refused', (text) => expect(() => parsePlatform(text)).toThrow('no platform'));
+  it.each(['', 'amd64', 'linux/', 'linux/arm/v7/x', 'linux/arm/'])('%j is refused', (text) =>
+    expect(() => parsePlatform(text)).toThrow('no platform'),
+  );
 });
 
 describe('a challenge', () => {
@@ -119,20 +121,49 @@ describe('a challenge', () => {
 describe('a login', () => {
   const auth = Buffer.from('u:p:q').toString('base64');
   const found = { kind: 'password', user: 'u', password: 'p:q' };
-  const helper = (server: string, certain: boolean) => ({ kind: 'helper', program: 'docker-credential-pass', server, certain });
+  const helper = (server: string, certain: boolean) => ({
+    kind: 'helper',
+    program: 'docker-credential-pass',
+    server,
+    certain,
+  });
   it.each<[string, unknown, string, string, unknown]>([
     ['of a host', { auths: { 'r.lan:5000': { auth } } }, 'r.lan:5000', 'a/b', found],
     ['of a host with a scheme', { auths: { 'https://r.lan/v2/': { auth } } }, 'r.lan', 'a/b', found],
     ['of Docker Hub', { auths: { 'https://index.docker.io/v1/': { auth } } }, 'docker.io', 'library/debian', found],
-    ['of the longest path', { auths: { 'r.lan': { auth: 'eDp5' }, 'r.lan/a': { auth }, 'r.lan/a/c': { auth: 'eDp5' } } }, 'r.lan', 'a/b', found],
+    [
+      'of the longest path',
+      { auths: { 'r.lan': { auth: 'eDp5' }, 'r.lan/a': { auth }, 'r.lan/a/c': { auth: 'eDp5' } } },
+      'r.lan',
+      'a/b',
+      found,
+    ],
     ['of another host', { auths: { 'r.lan.evil.org': { auth } } }, 'r.lan', 'a/b', undefined],
     ['by a token', { auths: { 'r.lan': { auth, identitytoken: 't' } } }, 'r.lan', 'a', { kind: 'refresh', token: 't' }],
     ['by a helper', { credHelpers: { 'r.lan': 'pass' } }, 'r.lan', 'a', helper('r.lan', true)],
     ['in a store', { auths: { 'r.lan': {} }, credsStore: 'pass' }, 'r.lan', 'a', helper('r.lan', true)],
     ['in a store that may have this one', { auths: {}, credsStore: 'pass' }, 'r.lan', 'a', helper('r.lan', false)],
-    ['of Docker Hub in a store', { credsStore: 'pass' }, 'docker.io', 'a', helper('https://index.docker.io/v1/', false)],
-    ['with user and password as they are', { auths: { 'r.lan': { username: 'u', password: 'p:q' } } }, 'r.lan', 'a', found],
-    ['by a token for the registry itself', { auths: { 'r.lan': { registrytoken: 't' } } }, 'r.lan', 'a', { kind: 'bearer', token: 't' }],
+    [
+      'of Docker Hub in a store',
+      { credsStore: 'pass' },
+      'docker.io',
+      'a',
+      helper('https://index.docker.io/v1/', false),
+    ],
+    [
+      'with user and password as they are',
+      { auths: { 'r.lan': { username: 'u', password: 'p:q' } } },
+      'r.lan',
+      'a',
+      found,
+    ],
+    [
+      'by a token for the registry itself',
+      { auths: { 'r.lan': { registrytoken: 't' } } },
+      'r.lan',
+      'a',
+      { kind: 'bearer', token: 't' },
+    ],
     ['in an empty file', {}, 'r.lan', 'a', undefined],
     ['in a list', [], 'r.lan', 'a', undefined],
   ])('%s', (_what, config, domain, repository, wanted) => {
@@ -155,7 +186,11 @@ describe('a login', () => {
   });
 
   it('of a helper is a password, or a token', () => {
-    expect(parseHelperOutput('{"Username":"u","Secret":"s"}', 'x')).toEqual({ kind: 'password', user: 'u', password: 's' });
+    expect(parseHelperOutput('{"Username":"u","Secret":"s"}', 'x')).toEqual({
+      kind: 'password',
+      user: 'u',
+      password: 's',
+    });
     expect(parseHelperOutput('{"Username":"<token>","Secret":"s"}', 'x')).toEqual({ kind: 'refresh', token: 's' });
     expect(() => parseHelperOutput('{}', 'x')).toThrow('no user and password');
   });

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createSizeCheck } from '../../../src/image/root/size-limits.ts';
-import { RootWriter } from '../../../src/image/root/root-writer.ts';
 import { assertRootAtTop } from '../../../src/image/root/nested-root.ts';
+import { RootWriter } from '../../../src/image/root/root-writer.ts';
+import { createSizeCheck } from '../../../src/image/root/size-limits.ts';
 
 const metadata = { mode: 0o755, uid: 0, gid: 0, mtime: { seconds: 0, nanoseconds: 0 } };
 let top: string;
@@ -30,13 +30,20 @@ describe('an unpacked root', () => {
   ])('of %j is rejected, naming the directory that contains the root', (paths, folder) => {
     const root = rootOf(...paths);
     const hint = `pack what is in it: tar -C ${folder} -czf root.tar.gz .`;
-    expect(() => assertRootAtTop(root, 'old.tar', 'tar')).toThrow(expect.objectContaining({ message: expect.stringContaining(`is below ${folder},`), hint }));
-    expect(() => assertRootAtTop(root, '/old', 'directory')).toThrow(expect.objectContaining({ hint: `name that directory: /old/${folder}` }));
+    expect(() => assertRootAtTop(root, 'old.tar', 'tar')).toThrow(
+      expect.objectContaining({ message: expect.stringContaining(`is below ${folder},`), hint }),
+    );
+    expect(() => assertRootAtTop(root, '/old', 'directory')).toThrow(
+      expect.objectContaining({ hint: `name that directory: /old/${folder}` }),
+    );
   });
 
-  it.each([[['usr/bin']], [['etc', 'home']], [['a/etc', 'b']], [['a/b', 'a/c']]])('of %j is taken as it is', (paths) => {
-    expect(() => assertRootAtTop(rootOf(...paths), 'old.tar', 'tar')).not.toThrow();
-  });
+  it.each([[['usr/bin']], [['etc', 'home']], [['a/etc', 'b']], [['a/b', 'a/c']]])(
+    'of %j is taken as it is',
+    (paths) => {
+      expect(() => assertRootAtTop(rootOf(...paths), 'old.tar', 'tar')).not.toThrow();
+    },
+  );
 
   it('is refused if it is empty', () => {
     expect(() => assertRootAtTop(rootOf(), 'old.tar', 'tar')).toThrow('old.tar is empty');
@@ -50,7 +57,10 @@ describe('a root that grows', () => {
     const endless = (function* () {
       for (;;) yield Buffer.alloc(10_000);
     })();
-    await expect(root.addFile('zeros', metadata, endless)).rejects.toMatchObject({ code: 'image.size', hint: expect.stringContaining('--max-size') });
+    await expect(root.addFile('zeros', metadata, endless)).rejects.toMatchObject({
+      code: 'image.size',
+      hint: expect.stringContaining('--max-size'),
+    });
     expect(root.bytes).toBe(100_000);
     const many = (): void => {
       for (let count = 0; ; count++) root.addDirectory(`d${count}`, metadata);
@@ -60,6 +70,8 @@ describe('a root that grows', () => {
 
   it('ends before the disk is full', () => {
     expect(() => createSizeCheck(top, undefined)(1, 10_000_000)).not.toThrow();
-    expect(() => createSizeCheck(top, undefined)(1e18, 1)).toThrow(/^there is no room for the image: \d+ MB were free on the disk of /);
+    expect(() => createSizeCheck(top, undefined)(1e18, 1)).toThrow(
+      /^there is no room for the image: \d+ MB were free on the disk of /,
+    );
   });
 });

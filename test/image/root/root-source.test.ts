@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { readTar } from '../../../src/image/formats/tar-reader.ts';
 import { decompressed } from '../../../src/image/root/decompress.ts';
-import { separateMounts, readRoot } from '../../../src/image/root/root-source.ts';
+import { readRoot, separateMounts } from '../../../src/image/root/root-source.ts';
 
 let top: string;
 beforeEach(() => {
@@ -51,21 +51,34 @@ describe('a packed tar', () => {
     for (const bytes of [whole.subarray(0, 500_000), whole.subarray(0, 12), damaged]) {
       writeFileSync(path, bytes);
       const reading = readRoot({ kind: 'tar', path }, [], AbortSignal.timeout(30_000), names);
-      await expect(reading).rejects.toMatchObject({ code: 'program.failed', message: expect.stringContaining(`${path} cannot be unpacked: ${packer}`) });
+      await expect(reading).rejects.toMatchObject({
+        code: 'program.failed',
+        message: expect.stringContaining(`${path} cannot be unpacked: ${packer}`),
+      });
     }
   });
 
   it('is rejected if it is not a tar', async () => {
     writeFileSync(join(top, 'noise'), randomBytes(1 << 20));
     const reading = readRoot({ kind: 'tar', path: join(top, 'noise') }, [], AbortSignal.timeout(30_000), names);
-    await expect(reading).rejects.toMatchObject({ code: 'image.source', message: expect.stringMatching(/noise is no tar: /) });
+    await expect(reading).rejects.toMatchObject({
+      code: 'image.source',
+      message: expect.stringMatching(/noise is no tar: /),
+    });
   });
 });
 
 describe('the tar of a directory', () => {
   it('leaves out the running system and the server’s own directories, whatever their names', async () => {
-    for (const path of ['proc/1', 'srv/lab[1]*/state', 'srv/lab1', 'srv/lab[1]*2', 'images']) mkdirSync(join(top, path), { recursive: true });
-    expect(await read([join(top, 'srv/lab[1]*'), join(top, 'images'), tmpdir(), top], names)).toEqual(['.', './proc', './srv', './srv/lab1', './srv/lab[1]*2']);
+    for (const path of ['proc/1', 'srv/lab[1]*/state', 'srv/lab1', 'srv/lab[1]*2', 'images'])
+      mkdirSync(join(top, path), { recursive: true });
+    expect(await read([join(top, 'srv/lab[1]*'), join(top, 'images'), tmpdir(), top], names)).toEqual([
+      '.',
+      './proc',
+      './srv',
+      './srv/lab1',
+      './srv/lab[1]*2',
+    ]);
   });
 
   it('has the parts of a system that are on file systems of their own', () => {

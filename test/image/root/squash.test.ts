@@ -98,7 +98,9 @@ describe('a packed root', () => {
   });
 
   test("is refused for files that cannot be packed, with that reason and not the packer's", async () => {
-    await expect(pack('socket', [...entries, { ...common, path: 'log', kind: 'socket', mode: 0o666 }])).rejects.toThrow('log is a socket');
+    await expect(pack('socket', [...entries, { ...common, path: 'log', kind: 'socket', mode: 0o666 }])).rejects.toThrow(
+      'log is a socket',
+    );
   });
 
   test('is refused if the packer fails', async () => {

@@ -23,9 +23,13 @@ afterEach(() => {
 
 async function unpackInto(root: RootWriter, inputs: readonly Input[]) {
   const tar = pack();
-  for (const { content, ...header } of inputs) tar.entry({ mtime, mode: 0o644, uid: 0, gid: 0, ...header }, content ?? '');
+  for (const { content, ...header } of inputs)
+    tar.entry({ mtime, mode: 0o644, uid: 0, gid: 0, ...header }, content ?? '');
   tar.finalize();
-  const unpacked = await unpack(Readable.from(tar), { route: (path) => (path.startsWith('skip') ? undefined : { writer: root, path }), onEntry: () => {} });
+  const unpacked = await unpack(Readable.from(tar), {
+    route: (path) => (path.startsWith('skip') ? undefined : { writer: root, path }),
+    onEntry: () => {},
+  });
   return { unpacked, entries: root.finish() };
 }
 
@@ -45,7 +49,13 @@ describe('the tar of a root file system', () => {
         { name: './su2', type: 'link', linkname: './su' },
         { name: './pipe', type: 'fifo' },
         { name: './closed/', type: 'directory', mode: 0o555 },
-        { name: './closed/note', type: 'file', mode: 0o440, content: 'x'.repeat(100_000), pax: { 'SCHILY.xattr.security.capability': 'c' } },
+        {
+          name: './closed/note',
+          type: 'file',
+          mode: 0o440,
+          content: 'x'.repeat(100_000),
+          pax: { 'SCHILY.xattr.security.capability': 'c' },
+        },
         { name: './skipped', type: 'file', content: 'y' },
         { name: './skip', type: 'file', content: 'from the build host' },
         { name: long, type: 'file', pax: { path: './Főtanúsítvány' } },
@@ -59,7 +69,9 @@ describe('the tar of a root file system', () => {
     expect(() => lstatSync(join(root, 'dev/null'))).toThrow('ENOENT');
     expect(readFileSync(join(root, 'Főtanúsítvány'), 'utf8')).toBe('');
     expect(unpacked.lost).toEqual(['closed/note']);
-    expect(unpacked.attributes).toEqual(new Map([['closed/note', new Map([['security.capability', Buffer.from('c')]])]]));
+    expect(unpacked.attributes).toEqual(
+      new Map([['closed/note', new Map([['security.capability', Buffer.from('c')]])]]),
+    );
 
     const read = parseMtree(formatMtree(entries));
     const byPath = new Map(read.map((entry) => [entry.path, entry]));
@@ -75,7 +87,11 @@ describe('the tar of a root file system', () => {
       'su',
       'su2',
     ]);
-    expect(byPath.get('su')).toMatchObject({ mode: 0o4755, size: 11, mtime: { seconds: 1_767_225_599, nanoseconds: 250_000_000 } });
+    expect(byPath.get('su')).toMatchObject({
+      mode: 0o4755,
+      size: 11,
+      mtime: { seconds: 1_767_225_599, nanoseconds: 250_000_000 },
+    });
     expect(byPath.get('su')?.inode).toBe(byPath.get('su2')?.inode);
     expect(byPath.get('dev/null')).toMatchObject({ kind: 'character', device: { major: 1, minor: 3 }, mode: 0o666 });
     const base = imageBase('test/0', root, read);
@@ -86,7 +102,11 @@ describe('the tar of a root file system', () => {
   test.each<[string, Input[], RegExp]>([
     ['a path out of the root', [top, { name: '../passwd', type: 'file' }], /is no path/],
     ['a path with a way out inside', [top, { name: './a/../../b', type: 'file' }], /is no path/],
-    ['a path through a symlink', [top, { name: './out', type: 'symlink', linkname: '/tmp' }, { name: './out/file', type: 'file' }], /no directory/],
+    [
+      'a path through a symlink',
+      [top, { name: './out', type: 'symlink', linkname: '/tmp' }, { name: './out/file', type: 'file' }],
+      /no directory/,
+    ],
     ['a path twice', [top, { name: './a', type: 'file' }, { name: './a', type: 'file' }], /is twice/],
     ['a hard link to nothing', [top, { name: './a', type: 'link', linkname: '/etc/shadow' }], /not there/],
     ['a hard link to what is left out', [top, { name: './a', type: 'link', linkname: 'skip' }], /left out/],
@@ -117,7 +137,10 @@ describe('the tar of a root file system', () => {
     for await (const chunk of Readable.from(tar)) chunks.push(chunk);
     const root = new RootWriter(join(directory, 'root'));
     root.addDirectory('.', { mode: 0o755, uid: 0, gid: 0, mtime: { seconds: 0, nanoseconds: 0 } });
-    const cut = unpack(Readable.from([Buffer.concat(chunks).subarray(0, 2000)]), { route: (path) => ({ writer: root, path }), onEntry: () => {} });
+    const cut = unpack(Readable.from([Buffer.concat(chunks).subarray(0, 2000)]), {
+      route: (path) => ({ writer: root, path }),
+      onEntry: () => {},
+    });
     await expect(cut).rejects.toThrow('ends in the middle of a member');
   });
 

@@ -1,4 +1,5 @@
-// Tests checkpoints on three machines by powering off a job's host, then a job's home. Jobs resume and deliver each byte once.
+// Tests checkpoints on three machines by powering off a job's host, then a job's home. Jobs resume and deliver each
+// byte once.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +19,12 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
   const n1 = (line: string, seconds?: number) => nodes().on('n1', line, seconds);
   /** Its status is 2 while a machine that was switched off is not yet known to be silent. */
   const jobs = (): JobOverview =>
-    JSON.parse(spawnSync(process.execPath, [command, '-C', nodes().directory, 'job', 'list', '--json'], { encoding: 'utf8', timeout: 60_000 }).stdout);
+    JSON.parse(
+      spawnSync(process.execPath, [command, '-C', nodes().directory, 'job', 'list', '--json'], {
+        encoding: 'utf8',
+        timeout: 60_000,
+      }).stdout,
+    );
 
   /** Polls until `ask` returns a value. */
   async function eventually<Value>(ask: () => Value | undefined, seconds: number, what: string): Promise<Value> {
@@ -37,7 +43,11 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
           240,
         ),
       ).toBe('there');
-      const job = await eventually(() => jobs().jobs.find(({ state, node }) => state === 'running' && node === 2), 60, 'the job runs on n2');
+      const job = await eventually(
+        () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 2),
+        60,
+        'the job runs on n2',
+      );
       expect(farm(nodes().directory, 'job', 'checkpoint', job.id)).toMatch(/^job 1-\d+-\d+: checkpoint 1, \d/);
       expect(farm(nodes().directory, 'job', 'show', job.id)).toMatch(/checkpoint +number 1, \d+ s ago, .* made on n2/);
       // Output since the checkpoint will be repeated and must be dropped.
@@ -45,7 +55,8 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       expect(before).toBeGreaterThan(3);
       await nodes().lab.power('n2', 'off');
       // The job is listed on its next node as `starting` while criu restores it and takes its lock.
-      const runsAgain = () => jobs().jobs.find(({ id, node, state }) => id === job.id && node !== 2 && state === 'running');
+      const runsAgain = () =>
+        jobs().jobs.find(({ id, node, state }) => id === job.id && node !== 2 && state === 'running');
       const again = await eventually(runsAgain, lostSeconds, 'it runs on another node');
       expect(again.home).toBe(1);
       expect(await n1('flock -n /run/counting echo free || echo held')).toBe('held');
@@ -58,12 +69,22 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       await n1(
         `mosrun -A 30 -h sh -c "read a; echo \\$a; read b; echo \\$b; while echo more; do sleep 0.2; done > /run/grows" < /etc/services > /run/read & echo begun`,
       );
-      const job = await eventually(() => jobs().jobs.find(({ state, home }) => state === 'running' && home === 1), 60, 'a job runs');
+      const job = await eventually(
+        () => jobs().jobs.find(({ state, home }) => state === 'running' && home === 1),
+        60,
+        'a job runs',
+      );
       await n1('until [ -s /run/grows ]; do sleep 1; done');
       farm(nodes().directory, 'job', 'checkpoint', job.id);
       await n1('size=$(wc -c < /run/grows); until [ $(wc -c < /run/grows) -gt $size ]; do sleep 1; done');
-      expect(farm(nodes().directory, 'job', 'restart', job.id, '--node', 'n3')).toBe(`job ${job.id} is made again on n3\n`);
-      await eventually(() => jobs().jobs.find(({ id, node, state }) => id === job.id && node === 3 && state === 'running'), 60, 'it runs on n3');
+      expect(farm(nodes().directory, 'job', 'restart', job.id, '--node', 'n3')).toBe(
+        `job ${job.id} is made again on n3\n`,
+      );
+      await eventually(
+        () => jobs().jobs.find(({ id, node, state }) => id === job.id && node === 3 && state === 'running'),
+        60,
+        'it runs on n3',
+      );
       farm(nodes().directory, 'job', 'kill', job.id, '--signal', 'KILL');
       await eventually(() => (jobs().jobs.length === 0 ? true : undefined), 60, 'it has ended');
       expect(await n1('head -2 /etc/services | cmp - /run/read && echo same')).toBe('same');
@@ -71,11 +92,21 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
 
     it('gets another home when its own is lost, where farm.yaml says so', async () => {
       // The new home lacks this user mount.
-      await n1(`mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`);
-      const job = await eventually(() => jobs().jobs.find(({ state, node }) => state === 'running' && node === 3), 90, 'a job runs on n3');
+      await n1(
+        `mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`,
+      );
+      const job = await eventually(
+        () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 3),
+        90,
+        'a job runs on n3',
+      );
       farm(nodes().directory, 'job', 'checkpoint', job.id);
       await nodes().lab.power('n1', 'off');
-      const adopted = await eventually(() => jobs().jobs.find(({ home, state }) => home !== 1 && state === 'running'), lostSeconds, 'it has another home');
+      const adopted = await eventually(
+        () => jobs().jobs.find(({ home, state }) => home !== 1 && state === 'running'),
+        lostSeconds,
+        'it has another home',
+      );
       expect(adopted.id).not.toBe(job.id);
       const output = join(nodes().directory, 'shared', 'var', 'lib', 'farm', 'checkpoints', job.id, 'output');
       const lines = await eventually(

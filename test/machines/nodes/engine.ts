@@ -1,4 +1,5 @@
-// Jobs that move with criu in real kernels: from one engine to another on the same node, and from n1 to n2. What the programs are: test/support/job-fixtures.ts.
+// Jobs that move with criu in real kernels: from one engine to another on the same node, and from n1 to n2. What the
+// programs are: test/support/job-fixtures.ts.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PreCopyRound } from '../../../src/agent/jobs/job/types.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
@@ -14,9 +15,18 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
   const on: ThreeNodes['on'] = (...asked) => nodes().on(...asked);
 
   /** Runs fixtures or trials and returns their results by name. */
-  async function trials(where: string, ...names: readonly string[]): Promise<Readonly<Record<string, Record<string, unknown>>>> {
-    const said = await on('n1', `node /root/job-node.mjs move ${where} ${names.join(' ')} 2> /run/jobs.err; cat /run/jobs.err >&2`, fixtureSeconds);
-    const lines = said.split('\n').flatMap((line) => (line.startsWith('{') ? [JSON.parse(line) as Record<string, unknown>] : []));
+  async function trials(
+    where: string,
+    ...names: readonly string[]
+  ): Promise<Readonly<Record<string, Record<string, unknown>>>> {
+    const said = await on(
+      'n1',
+      `node /root/job-node.mjs move ${where} ${names.join(' ')} 2> /run/jobs.err; cat /run/jobs.err >&2`,
+      fixtureSeconds,
+    );
+    const lines = said
+      .split('\n')
+      .flatMap((line) => (line.startsWith('{') ? [JSON.parse(line) as Record<string, unknown>] : []));
     return Object.fromEntries(lines.map((line) => [String(line['name']), line]));
   }
 
@@ -29,7 +39,8 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
   });
   afterAll(async () => {
     await on('n2', 'kill $(cat /run/serve.pid)');
-    for (const name of ['n1', 'n2'] as const) await on(name, 'umount -l /run/test-source /run/test-target 2> /dev/null; true');
+    for (const name of ['n1', 'n2'] as const)
+      await on(name, 'umount -l /run/test-source /run/test-target 2> /dev/null; true');
   });
 
   describe('a job', () => {
@@ -73,7 +84,10 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
     });
 
     it('survives the agent, and the next finds it', async () => {
-      const said = await on('n1', 'node /root/job-node.mjs leave 2> /dev/null; node /root/job-node.mjs find 2> /dev/null');
+      const said = await on(
+        'n1',
+        'node /root/job-node.mjs leave 2> /dev/null; node /root/job-node.mjs find 2> /dev/null',
+      );
       expect(said).toContain('{"id":"50","text":"one\\ntwo\\n","status":5}');
     });
   });

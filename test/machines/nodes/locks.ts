@@ -1,10 +1,11 @@
-// File locks of jobs that are away or on the move, in real kernels: programs at home and on other nodes must never get a lock that a job holds.
+// File locks of jobs that are away or on the move, in real kernels: programs at home and on other nodes must never get
+// a lock that a job holds.
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /**
- * Opens the file `lock` with O_RDWR and O_SYNC, and runs each line of its input as Perl. The arguments of `range` are the command of fcntl(2), the kind, the
- * offset and the length.
+ * Opens the file `lock` with O_RDWR and O_SYNC, and runs each line of its input as Perl. The arguments of `range` are
+ * the command of fcntl(2), the kind, the offset and the length.
  */
 const locker = /* perl */ String.raw`#!/usr/bin/perl
 $| = 1;
@@ -14,7 +15,10 @@ sysopen L, "lock", 04010002 or die "lock: $!\n";
 while (<STDIN>) { my $result = eval; print /TEST/ ? $result : $result ? "yes" : "no", "\n" }
 `;
 
-/** `begin` starts a locker in a new directory below $1, and `ask` gives it a line. `whole` and `part` say whether a program at home would get a lock. */
+/**
+ * `begin` starts a locker in a new directory below $1, and `ask` gives it a line. `whole` and `part` say whether a
+ * program at home would get a lock.
+ */
 const functions = /* sh */ `begin() {
   cd "$(mktemp -d -p "$1")" || return; shift; : > lock; mkfifo /run/orders /run/answers
   cat < /run/orders | "$@" /root/locker | cat > /run/answers & LOCKER=$!
@@ -37,52 +41,72 @@ export const lockScripts = { 'root/locker': locker, 'root/locks.sh': functions }
 
 export function locksHold(nodes: () => ThreeNodes): void {
   /** Runs a line on n1, and returns its output as one line. */
-  const n1 = async (line: string): Promise<string> => (await nodes().on('n1', `. /root/locks.sh; ${line}`, 300)).replaceAll('\n', ', ');
-  const restart = 'systemctl kill -s KILL --kill-whom=main farm-agent; sleep 3; until mosrun -h true 2> /dev/null; do sleep 1; done';
+  const n1 = async (line: string): Promise<string> =>
+    (await nodes().on('n1', `. /root/locks.sh; ${line}`, 300)).replaceAll('\n', ', ');
+  const restart =
+    'systemctl kill -s KILL --kill-whom=main farm-agent; sleep 3; until mosrun -h true 2> /dev/null; do sleep 1; done';
 
   afterEach(async () => {
-    expect(await n1('end; whole; part 0; cd /; cat /run/farm-agent/locks/locks.json; echo')).toBe('free, free, {"files":[]}');
+    expect(await n1('end; whole; part 0; cd /; cat /run/farm-agent/locks/locks.json; echo')).toBe(
+      'free, free, {"files":[]}',
+    );
   });
 
   describe.each(['/tmp', '/home'])('a job that is away, on a file in %s,', (place) => {
     it('keeps programs of its home out, and waits for theirs', async () => {
       expect(
-        await n1(`begin ${place} mosrun -L -j2; ask 'flock L, 2'; whole; ask 'flock L, 1'; flock -sn lock echo both; whole; ask 'flock L, 8'; whole`),
+        await n1(
+          `begin ${place} mosrun -L -j2; ask 'flock L, 2'; whole; ask 'flock L, 1'; flock -sn lock echo both; whole; ask 'flock L, 8'; whole`,
+        ),
       ).toBe('yes, held, yes, both, held, yes, free');
       const waiting = `echo 'flock L, 2 and syswrite L, 1' >&7; sleep 2; won`;
-      expect(await n1(`exec 6< lock; flock 6; ask 'flock L, 6'; ${waiting}; exec 6<&-; heard; won; whole`)).toBe('no, waits, yes, won, held');
+      expect(await n1(`exec 6< lock; flock 6; ask 'flock L, 6'; ${waiting}; exec 6<&-; heard; won; whole`)).toBe(
+        'no, waits, yes, won, held',
+      );
     });
 
     it('locks ranges, sees those of a third node, and gives up a wait when a signal comes', async () => {
-      expect(await n1(`begin ${place} mosrun -L -j2; ask 'range(TRY, WRITE, 10, 10)'; ask 'range(TRY, FREE, 12, 2)'; part 9; part 10; part 12; part 19`)).toBe(
-        'yes, yes, free, held, free, held',
-      );
+      expect(
+        await n1(
+          `begin ${place} mosrun -L -j2; ask 'range(TRY, WRITE, 10, 10)'; ask 'range(TRY, FREE, 12, 2)'; part 9; part 10; part 12; part 19`,
+        ),
+      ).toBe('yes, yes, free, held, free, held');
       const lines = [
         'range(TRY, READ, 15, 1)',
         'range(TEST, READ, 15, 1)',
         '$SIG{ALRM} = sub {}; alarm 2; range(WAIT, READ, 15, 1)',
         'range(WAIT, WRITE, 12, 2)',
       ];
-      expect(await n1(`printf '%s\\n' ${lines.map((line) => `'${line}'`).join(' ')} | mosrun -j3 /root/locker`)).toBe('no, 1 14 6, no, yes');
+      expect(await n1(`printf '%s\\n' ${lines.map((line) => `'${line}'`).join(' ')} | mosrun -j3 /root/locker`)).toBe(
+        'no, 1 14 6, no, yes',
+      );
     });
 
     it('moves with the flock that it has taken at home, and a rival that waits all the time gets it only when the job lets go', async () => {
-      expect(await n1(`begin ${place} mosrun -L -h; ask 'flock L, 2'; rival; go 2; go 3; go 1; won; ask 'flock L, 8'; rival_ends; won`)).toBe(
-        'yes, 2, 3, 0, waits, yes, won',
-      );
+      expect(
+        await n1(
+          `begin ${place} mosrun -L -h; ask 'flock L, 2'; rival; go 2; go 3; go 1; won; ask 'flock L, 8'; rival_ends; won`,
+        ),
+      ).toBe('yes, 2, 3, 0, waits, yes, won');
     });
   });
 
   it('a job moves with exclusive and shared ranges, and while it waits for a lock', async () => {
-    expect(await n1(`begin /tmp mosrun -L -j2; ask 'range(TRY, WRITE, 0, 1)'; ask 'range(TRY, READ, 5, 1)'; go 3; part 0; part 1; part 5`)).toBe(
-      'yes, yes, 3, held, free, held',
-    );
+    expect(
+      await n1(
+        `begin /tmp mosrun -L -j2; ask 'range(TRY, WRITE, 0, 1)'; ask 'range(TRY, READ, 5, 1)'; go 3; part 0; part 1; part 5`,
+      ),
+    ).toBe('yes, yes, 3, held, free, held');
     const waiting = `exec 6< lock; flock 6; echo 'flock L, 2' >&7; sleep 1`;
-    expect(await n1(`ask 'range(TRY, FREE, 0, 0)'; ${waiting}; go 2; exec 6<&-; heard; whole`)).toBe('yes, 2, yes, held');
+    expect(await n1(`ask 'range(TRY, FREE, 0, 0)'; ${waiting}; go 2; exec 6<&-; heard; whole`)).toBe(
+      'yes, 2, yes, held',
+    );
   });
 
   it('a plain program is adopted with its flock', async () => {
-    expect(await n1(`begin /tmp; ask 'flock L, 2'; rival; go 2; won; ask 'flock L, 8'; rival_ends; won`)).toBe('yes, 2, waits, yes, won');
+    expect(await n1(`begin /tmp; ask 'flock L, 2'; rival; go 2; won; ask 'flock L, 8'; rival_ends; won`)).toBe(
+      'yes, 2, waits, yes, won',
+    );
   });
 
   it('programs on three nodes count in one file, and no step is lost', async () => {

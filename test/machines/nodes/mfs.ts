@@ -5,7 +5,14 @@ import type { ThreeNodes } from '../../support/three-nodes.ts';
 /** Uses other paths and ports than the node's own agent. Commands arrive through a FIFO. */
 function starting(self: number, other: number): string {
   const settings = JSON.stringify({
-    ...{ self, host: `10.11.0.1${self}`, peers: { [other]: `10.11.0.1${other}` }, top: '/', scratch: '/run/test-mfs', mountPoint: '/test-mfs' },
+    ...{
+      self,
+      host: `10.11.0.1${self}`,
+      peers: { [other]: `10.11.0.1${other}` },
+      top: '/',
+      scratch: '/run/test-mfs',
+      mountPoint: '/test-mfs',
+    },
     ...{ linkPort: 4700, mfsPort: 4702 },
   });
   return [
@@ -17,7 +24,8 @@ function starting(self: number, other: number): string {
     'grep -q mfs.mounted /run/test-mfs/out',
   ].join('\n');
 }
-const order = (line: string) => `: > /run/test-mfs/out; echo ${line} > /run/test-mfs/in; until grep -q . /run/test-mfs/out; do sleep 0.2; done`;
+const order = (line: string) =>
+  `: > /run/test-mfs/out; echo ${line} > /run/test-mfs/in; until grep -q . /run/test-mfs/out; do sleep 0.2; done`;
 
 /** By path below the root of a node. */
 export const mfsScripts = { 'root/mfs-1.sh': starting(1, 2), 'root/mfs-2.sh': starting(2, 1) };
@@ -30,26 +38,46 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
 
   describe('/mfs between two nodes', () => {
     it('shows both as one zero-size file system, with pseudo file systems empty', async () => {
-      expect(await n1('ls -1 /test-mfs; readlink /test-mfs/here /test-mfs/home')).toBe('1\n2\nhere\nhome\nlastexec\nmagic\nselected\n1\n/');
+      expect(await n1('ls -1 /test-mfs; readlink /test-mfs/here /test-mfs/home')).toBe(
+        '1\n2\nhere\nhome\nlastexec\nmagic\nselected\n1\n/',
+      );
       expect(await n1('stat -f -c %b /test-mfs; [ $(stat -f -c %b /test-mfs/2) -gt 0 ] && echo room')).toBe('0\nroom');
-      expect(await n1('ls -A /test-mfs/2/proc /test-mfs/2/sys /test-mfs/2/test-mfs | grep -cv :; cat /test-mfs/2/etc/hostname')).toBe('2\nn2');
-      expect(await n1('ls -la /test-mfs/2/ /test-mfs/2/dev > /dev/null && echo listed; grep -c " /test-mfs" /proc/self/mountinfo')).toBe('listed\n1');
+      expect(
+        await n1(
+          'ls -A /test-mfs/2/proc /test-mfs/2/sys /test-mfs/2/test-mfs | grep -cv :; cat /test-mfs/2/etc/hostname',
+        ),
+      ).toBe('2\nn2');
+      expect(
+        await n1(
+          'ls -la /test-mfs/2/ /test-mfs/2/dev > /dev/null && echo listed; grep -c " /test-mfs" /proc/self/mountinfo',
+        ),
+      ).toBe('listed\n1');
     });
 
     it('shows each node’s writes to the other on the next call', async () => {
       await n2('mkdir -m 777 /tmp/d; echo first > /tmp/d/f');
-      expect(await n1('cat /test-mfs/2/tmp/d/f; echo second, from n1 > /test-mfs/2/tmp/d/f; cat /test-mfs/2/tmp/d/f')).toBe('first\nsecond, from n1');
-      expect(await n2('cat /tmp/d/f; echo third, longer than that > /tmp/d/f; mv /tmp/d/f /tmp/d/g')).toBe('second, from n1');
+      expect(
+        await n1('cat /test-mfs/2/tmp/d/f; echo second, from n1 > /test-mfs/2/tmp/d/f; cat /test-mfs/2/tmp/d/f'),
+      ).toBe('first\nsecond, from n1');
+      expect(await n2('cat /tmp/d/f; echo third, longer than that > /tmp/d/f; mv /tmp/d/f /tmp/d/g')).toBe(
+        'second, from n1',
+      );
       expect(await n1('ls /test-mfs/2/tmp/d; cat /test-mfs/2/tmp/d/g')).toBe('g\nthird, longer than that');
       expect(
-        await n1('cd /test-mfs/2/tmp/d; mv g h; ln h i; ln -s h j; mkdir k; chown 1000:1000 h; stat -c "%h %u" h; rmdir k; cd /; ls -1A /test-mfs/2/tmp/d'),
+        await n1(
+          'cd /test-mfs/2/tmp/d; mv g h; ln h i; ln -s h j; mkdir k; chown 1000:1000 h; stat -c "%h %u" h; rmdir k; cd /; ls -1A /test-mfs/2/tmp/d',
+        ),
       ).toBe('2 1000\nh\ni\nj');
       expect(await n2('ls -1 /tmp/d; cat /tmp/d/j; rm -r /tmp/d')).toBe('h\ni\nj\nthird, longer than that');
     });
 
     it('carries large files both ways, and mv from node to node copies', async () => {
-      const sum = await n1('dd if=/dev/urandom of=/tmp/large bs=64k count=64 2> /dev/null; cp /tmp/large /test-mfs/2/tmp/large; sha256sum < /tmp/large');
-      expect(await n2('sha256sum < /tmp/large; mv /tmp/large /test-mfs/1/tmp/back; ls /tmp/large 2>&1 | grep -c "No such"')).toBe(`${sum}\n1`);
+      const sum = await n1(
+        'dd if=/dev/urandom of=/tmp/large bs=64k count=64 2> /dev/null; cp /tmp/large /test-mfs/2/tmp/large; sha256sum < /tmp/large',
+      );
+      expect(
+        await n2('sha256sum < /tmp/large; mv /tmp/large /test-mfs/1/tmp/back; ls /tmp/large 2>&1 | grep -c "No such"'),
+      ).toBe(`${sum}\n1`);
       expect(await n1('sha256sum < /tmp/back')).toBe(sum);
     });
 
@@ -67,13 +95,27 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
 
     it('resolves the node selected by a process or its ancestor, and explains why lastexec is unsupported', async () => {
       const selecting = (node: number, line: string) => `bash -c 'exec 511< /test-mfs/${node}; exec sh -c "${line}"'`;
-      expect(await n1(`${selecting(2, 'cat /test-mfs/selected/etc/hostname')}; ${selecting(1, 'cat /test-mfs/selected/etc/hostname')}`)).toBe('n2\nn1');
-      expect(await n1(`${selecting(2, 'echo kept > /test-mfs/selected/tmp/s')}; cat /test-mfs/2/tmp/s; rm /test-mfs/2/tmp/s`)).toBe('kept');
+      expect(
+        await n1(
+          `${selecting(2, 'cat /test-mfs/selected/etc/hostname')}; ${selecting(1, 'cat /test-mfs/selected/etc/hostname')}`,
+        ),
+      ).toBe('n2\nn1');
+      expect(
+        await n1(
+          `${selecting(2, 'echo kept > /test-mfs/selected/tmp/s')}; cat /test-mfs/2/tmp/s; rm /test-mfs/2/tmp/s`,
+        ),
+      ).toBe('kept');
       expect(await n1('cat /test-mfs/selected/etc/hostname 2>&1; ls /test-mfs/lastexec/ 2>&1; true')).toMatch(
         /No such file or directory\n.*No such file or directory$/,
       );
-      expect(await n1('readlink /test-mfs/lastexec; echo x 2>&1 > /test-mfs/lastexec; true')).toMatch(/^unknown: .*\n.*(?:not permitted|cannot create)/);
-      expect(await n1('echo made > /test-mfs/magic/tmp/m; cat /tmp/m; rm /test-mfs/magic/tmp/m; ls /tmp/m 2>&1 | grep -c "No such"')).toBe('made\n1');
+      expect(await n1('readlink /test-mfs/lastexec; echo x 2>&1 > /test-mfs/lastexec; true')).toMatch(
+        /^unknown: .*\n.*(?:not permitted|cannot create)/,
+      );
+      expect(
+        await n1(
+          'echo made > /test-mfs/magic/tmp/m; cat /tmp/m; rm /test-mfs/magic/tmp/m; ls /tmp/m 2>&1 | grep -c "No such"',
+        ),
+      ).toBe('made\n1');
     });
 
     it('fails at once if the node refuses access', async () => {
@@ -88,12 +130,23 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
     it('has programs that run, and shows their home', async () => {
       await n1(order('root 2'));
       expect(await n1('cat /run/test-mfs/out')).toMatch(/"at":"\/run\/test-mfs\/roots\/2"/);
-      await n1('mount --bind /dev /run/test-mfs/roots/2/dev'); // as a job has one, on the empty directory that is there for it
+      // As a job has one, on the empty directory that is there for it.
+      await n1('mount --bind /dev /run/test-mfs/roots/2/dev');
       const inRoot = (line: string) => `chroot /run/test-mfs/roots/2 /bin/sh -c '${line}'`;
-      expect(await n1(inRoot('cat /etc/hostname; ls -l /bin/sh | wc -l; awk "BEGIN { print 6 * 7 }"; perl -e "print 1 + 1, chr(10)"'))).toBe('n2\n1\n42\n2');
-      expect(await n1(inRoot('dd if=/dev/zero of=/tmp/x bs=1k count=3 2>&1 | tail -n 1; echo home > /tmp/x; ls -A /proc; ls -A /sys'))).toMatch(
-        /^3072 bytes.*$/,
-      );
+      expect(
+        await n1(
+          inRoot(
+            'cat /etc/hostname; ls -l /bin/sh | wc -l; awk "BEGIN { print 6 * 7 }"; perl -e "print 1 + 1, chr(10)"',
+          ),
+        ),
+      ).toBe('n2\n1\n42\n2');
+      expect(
+        await n1(
+          inRoot(
+            'dd if=/dev/zero of=/tmp/x bs=1k count=3 2>&1 | tail -n 1; echo home > /tmp/x; ls -A /proc; ls -A /sys',
+          ),
+        ),
+      ).toMatch(/^3072 bytes.*$/);
       expect(await n2('cat /tmp/x')).toBe('home');
     });
 
@@ -109,7 +162,9 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       await n2('echo kept > /tmp/kept');
       await n1('exec 8< /test-mfs/2/tmp/kept');
       await n2('kill -9 $(cat /run/test-mfs/pid)');
-      const said = await n1('s=$(date +%s); cat /test-mfs/2/etc/hostname 2>&1; cat /test-mfs/1/etc/hostname; echo $(( $(date +%s) - s ))');
+      const said = await n1(
+        's=$(date +%s); cat /test-mfs/2/etc/hostname 2>&1; cat /test-mfs/1/etc/hostname; echo $(( $(date +%s) - s ))',
+      );
       expect(said).toMatch(/Input\/output error\nn1\n\d+$/);
       expect(Number(said.split('\n').at(-1))).toBeLessThan(20);
       await n2('. /root/mfs-2.sh');

@@ -1,4 +1,5 @@
-// Finds expected values that are missing or different. Additional values are fine, because a later version may say more.
+// Finds expected values that are missing or different. Additional values are fine, because a later version may say
+// more.
 //   node compare.mjs EXPECTED GOT
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +13,9 @@ const isObject = (value) => typeof value === 'object' && value !== null;
 /** Names an element of a list, for messages and to find its counterpart. */
 const nameOf = (value) => {
   if (!isObject(value)) return undefined;
-  const key = ['name', 'node', 'path', 'address', 'mac', 'version', 'job', 'file', 'about', 'key'].find((each) => typeof value[each] === 'string');
+  const key = ['name', 'node', 'path', 'address', 'mac', 'version', 'job', 'file', 'about', 'key'].find(
+    (each) => typeof value[each] === 'string',
+  );
   return key === undefined ? undefined : `${value[key]}${typeof value.image === 'string' ? ` of ${value.image}` : ''}`;
 };
 
@@ -52,7 +55,8 @@ function compare(expected, got, say, place = '') {
     return 1;
   }
   let count = 0;
-  for (const [key, value] of Object.entries(expected)) count += compare(value, got[key], say, key.startsWith('/') ? `${place} ${key}` : `${place}.${key}`);
+  for (const [key, value] of Object.entries(expected))
+    count += compare(value, got[key], say, key.startsWith('/') ? `${place} ${key}` : `${place}.${key}`);
   return count;
 }
 
@@ -62,7 +66,10 @@ function filesBelow(top, path = '') {
   );
 }
 
-/** Compares all JSON files below `expected` with those below `got`. Prints the differences; returns how many values were compared, and how many are missing. */
+/**
+ * Compares all JSON files below `expected` with those below `got`. Prints the differences; returns how many values were
+ * compared, and how many are missing.
+ */
 function compareDirectories(expected, got) {
   let compared = 0;
   let missing = 0;

@@ -1,5 +1,6 @@
-// A small client of NFSv3, MOUNT and NLM over TCP (RFC 1813, XNFS C702). It shares no code with farm, and calls from ports below 1024 as nodes do.
-// Run as a program, it reads { server, from, ask: [...] } as JSON from stdin, and prints the answers as JSON.
+// A small client of NFSv3, MOUNT and NLM over TCP (RFC 1813, XNFS C702). It shares no code with farm, and calls from
+// ports below 1024 as nodes do. Run as a program, it reads { server, from, ask: [...] } as JSON from stdin, and prints
+// the answers as JSON.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -77,21 +78,32 @@ const statuses = {
 const kinds = [undefined, 'file', 'directory', 'block', 'character', 'symlink', 'socket', 'fifo'];
 
 function refuse(status, what) {
-  throw Object.assign(new Error(`${what}: ${statuses[status] ?? status}`), { status: statuses[status] ?? String(status) });
+  throw Object.assign(new Error(`${what}: ${statuses[status] ?? status}`), {
+    status: statuses[status] ?? String(status),
+  });
 }
 
 /** Shows a file name, which is any bytes: bytes that are not printable UTF-8 become \xNN. */
 export function shown(name) {
   const text = name.toString('utf8');
-  if (Buffer.from(text).equals(name) && [...text].every((character) => character >= ' ' && character !== '\x7f' && character !== '\\')) return text;
+  if (
+    Buffer.from(text).equals(name) &&
+    [...text].every((character) => character >= ' ' && character !== '\x7f' && character !== '\\')
+  )
+    return text;
   return [...name]
-    .map((byte) => (byte < 0x20 || byte > 0x7e || byte === 0x5c ? `\\x${byte.toString(16).padStart(2, '0')}` : String.fromCharCode(byte)))
+    .map((byte) =>
+      byte < 0x20 || byte > 0x7e || byte === 0x5c
+        ? `\\x${byte.toString(16).padStart(2, '0')}`
+        : String.fromCharCode(byte),
+    )
     .join('');
 }
 
 export function meant(text) {
   const parts = [];
-  for (const [part] of text.matchAll(/\\x[0-9a-f]{2}|[^\\]+|\\/gs)) parts.push(/^\\x..$/.test(part) ? Buffer.from(part.slice(2), 'hex') : Buffer.from(part));
+  for (const [part] of text.matchAll(/\\x[0-9a-f]{2}|[^\\]+|\\/gs))
+    parts.push(/^\\x..$/.test(part) ? Buffer.from(part.slice(2), 'hex') : Buffer.from(part));
   return Buffer.concat(parts);
 }
 
@@ -118,7 +130,8 @@ export class Client {
   static async open(host, localAddress, port = 2049) {
     const client = new Client();
     client.socket = await openSocket(host, port, localAddress);
-    client.xid = Math.floor(Math.random() * 2 ** 31); // a number of its own for each run: the server keeps answers by xid, for clients that ask again
+    // A number of its own for each run: the server keeps answers by xid, for clients that ask again.
+    client.xid = Math.floor(Math.random() * 2 ** 31);
     client.waiting = new Map();
     client.user = { uid: 0, gid: 0 };
     let held = Buffer.alloc(0);
@@ -153,7 +166,10 @@ export class Client {
   async call(program, version, procedure, args) {
     const xid = ++this.xid;
     const user = new Writer().u32(0).opaque('check').u32(this.user.uid, this.user.gid, 0).bytes();
-    const message = Buffer.concat([new Writer().u32(xid, 0, 2, program, version, procedure, 1).opaque(user).u32(0, 0).bytes(), args.bytes()]);
+    const message = Buffer.concat([
+      new Writer().u32(xid, 0, 2, program, version, procedure, 1).opaque(user).u32(0, 0).bytes(),
+      args.bytes(),
+    ]);
     const reply = new Promise((resolve, reject) => {
       this.waiting.set(xid, { resolve, reject });
       setTimeout(() => reject(new Error(`no answer to procedure ${procedure} of ${program} in 10 s`)), 10_000).unref();
@@ -339,7 +355,10 @@ function readAttributes(from) {
 
 const sha = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
-/** Describes an object as a client sees it: a file by the hash of its content, a symlink by its target, a device by its numbers. */
+/**
+ * Describes an object as a client sees it: a file by the hash of its content, a symlink by its target, a device by its
+ * numbers.
+ */
 async function about(client, handle) {
   const { kind, mode, links, owner, size, device, mtime } = await client.attributes(handle);
   const content =
@@ -351,7 +370,15 @@ async function about(client, handle) {
           ? device
           : '';
   // A server may choose the size and the link count of a directory, so they are left out.
-  return { kind, mode, owner, size: kind === 'directory' ? undefined : size, links: kind === 'directory' ? undefined : links, mtime, content };
+  return {
+    kind,
+    mode,
+    owner,
+    size: kind === 'directory' ? undefined : size,
+    links: kind === 'directory' ? undefined : links,
+    mtime,
+    content,
+  };
 }
 
 async function list(client, root) {
@@ -360,13 +387,15 @@ async function list(client, root) {
     const seen = await about(client, handle);
     entries[path === '' ? '/' : path] = seen;
     if (seen.kind !== 'directory') return;
-    for (const name of await client.names(handle)) await visit(await client.lookup(handle, name), `${path}/${shown(name)}`);
+    for (const name of await client.names(handle))
+      await visit(await client.lookup(handle, name), `${path}/${shown(name)}`);
   };
   await visit(root, '');
   return Object.fromEntries(Object.entries(entries).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-const dataOf = ({ text, repeat = 1, hex }) => (hex === undefined ? Buffer.from(text.repeat(repeat)) : Buffer.from(hex, 'hex'));
+const dataOf = ({ text, repeat = 1, hex }) =>
+  hex === undefined ? Buffer.from(text.repeat(repeat)) : Buffer.from(hex, 'hex');
 
 const deeds = {
   mount: async (client, { path }) => {
@@ -470,7 +499,16 @@ const deeds = {
   lock: async (client, { path, caller, server, from }) => {
     const handle = await client.walk(client.root, path);
     const locker = await Client.open(server, from, 4045);
-    const args = new Writer().opaque('c').u32(0, 1).opaque(caller).opaque(handle).opaque('owner').u32(4711).u64(0).u64(0).u32(0, 3);
+    const args = new Writer()
+      .opaque('c')
+      .u32(0, 1)
+      .opaque(caller)
+      .opaque(handle)
+      .opaque('owner')
+      .u32(4711)
+      .u64(0)
+      .u64(0)
+      .u32(0, 3);
     const answer = await locker.call(100021, 4, 2, args);
     answer.opaque();
     const status = answer.u32();
@@ -486,7 +524,8 @@ export async function run({ server, from, ask }) {
     try {
       answers.push((await deeds[deed](client, { server, from, ...rest })) ?? 'done');
     } catch (error) {
-      if (error.status === undefined || fine === false) throw new Error(`${deed} ${JSON.stringify(rest)}: ${error.message}`, { cause: error });
+      if (error.status === undefined || fine === false)
+        throw new Error(`${deed} ${JSON.stringify(rest)}: ${error.message}`, { cause: error });
       answers.push({ refused: error.status });
     }
   }

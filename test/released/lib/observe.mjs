@@ -1,4 +1,5 @@
-// Writes to JSON files what farm's commands print about a farm directory, and what its server serves from that directory.
+// Writes to JSON files what farm's commands print about a farm directory, and what its server serves from that
+// directory.
 //   node observe.mjs CHECKOUT DIRECTORY OUT HANDLES [killed]
 // lib/run.mjs starts this program in the namespaces that check.sh makes. The program changes DIRECTORY.
 import { spawn, spawnSync } from 'node:child_process';
@@ -13,10 +14,13 @@ const isWhole = mode !== 'killed';
 const listeners = [];
 process.on('uncaughtException', ({ message }) => {
   for (const child of listeners) child.kill('SIGKILL');
-  console.log(`${isWhole ? 'stopped' : 'killed'}: it cannot go on\n    ${message.trim().split('\n').slice(0, 3).join('\n    ')}`);
+  console.log(
+    `${isWhole ? 'stopped' : 'killed'}: it cannot go on\n    ${message.trim().split('\n').slice(0, 3).join('\n    ')}`,
+  );
   process.exit(1);
 });
-const timed = (what) => process.env.FARM_TIMES === undefined || console.error(`${(performance.now() / 1000).toFixed(1)} s ${what}`);
+const timed = (what) =>
+  process.env.FARM_TIMES === undefined || console.error(`${(performance.now() / 1000).toFixed(1)} s ${what}`);
 const farm = new Farm(checkout, directory);
 const handles = JSON.parse(readFileSync(handlesFile, 'utf8'));
 
@@ -31,7 +35,10 @@ function keep(name, value) {
 
 function run(args) {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, [farm.command, '-C', directory, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(process.execPath, [farm.command, '-C', directory, ...args], {
+      env,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     let text = '';
     let complaint = '';
     child.stdout.setEncoding('utf8').on('data', (more) => (text += more));
@@ -95,7 +102,18 @@ await askAll({
         'explain-shared': ['explain', 'n1', '/srv/old/where', '--json'],
         'why-n2': ['dhcp', 'why', machines.n2.mac, '--json'],
         'why-board': ['dhcp', 'why', '52:54:00:99:99:99', '--uuid', '4c4c4544-0035-3010-8054-b4c04f4e4431', '--json'],
-        'why-port7': ['dhcp', 'why', '52:54:00:99:99:98', '--relay', '10.12.0.1', '--circuit', 'eth0/7', '--remote', 'hex:01:02', '--json'],
+        'why-port7': [
+          'dhcp',
+          'why',
+          '52:54:00:99:99:98',
+          '--relay',
+          '10.12.0.1',
+          '--circuit',
+          'eth0/7',
+          '--remote',
+          'hex:01:02',
+          '--json',
+        ],
         'why-laptop': ['dhcp', 'why', machines.laptop.mac, '--json'],
       }
     : {}),
@@ -103,7 +121,9 @@ await askAll({
   leases: ['leases', '--json'],
   boot: ['boot', '--json'],
   'private-list': ['private', 'list', '--json'],
-  ...Object.fromEntries(nodes.slice(0, isWhole ? 3 : 2).map((name) => [`private-diff-${name}`, ['private', 'diff', name, '--json']])),
+  ...Object.fromEntries(
+    nodes.slice(0, isWhole ? 3 : 2).map((name) => [`private-diff-${name}`, ['private', 'diff', name, '--json']]),
+  ),
 });
 if (isWhole && existsSync(`${out}.render`)) keep('render', Object.fromEntries(filesBelow(`${out}.render`)));
 
@@ -117,14 +137,20 @@ if (!isWhole) {
   }
 }
 
-/** Listens as the port mapper of a node that held locks: the restarted server asks there for the node's status monitor (XNFS C702, SM_NOTIFY). */
+/**
+ * Listens as the port mapper of a node that held locks: the restarted server asks there for the node's status monitor
+ * (XNFS C702, SM_NOTIFY).
+ */
 timed('commands');
 const asked = Object.fromEntries(['n1', 'n2'].map((name) => [name, spawnAsked(name)]));
 function spawnAsked(name) {
   const program = `const { createSocket } = require('node:dgram'); const { createServer } = require('node:net');
     const yes = () => { process.stdout.write('asked'); process.exit(); };
     createSocket('udp4').on('message', yes).bind(111); createServer(yes).listen(111);`;
-  const child = spawn('ip', ['netns', 'exec', name, process.execPath, '-e', program], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn('ip', ['netns', 'exec', name, process.execPath, '-e', program], {
+    env,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   listeners.push(child);
   const answer = new Promise((resolve) => child.stdout.once('data', () => resolve(true)));
   return { child, answer };
@@ -153,13 +179,20 @@ if (isWhole) {
     keep(`shared${path.replaceAll('/', '-')}`, tree);
   }
   const texts = {};
-  for (const [name, tree] of ['n1', 'n2'].map((name) => [name, JSON.parse(readFileSync(join(out, `trees/${name}.json`), 'utf8'))])) {
+  for (const [name, tree] of ['n1', 'n2'].map((name) => [
+    name,
+    JSON.parse(readFileSync(join(out, `trees/${name}.json`), 'utf8')),
+  ])) {
     const paths = Object.keys(tree).filter(
       (path) =>
         tree[path].kind === 'file' &&
-        /^\/(etc\/(hosts|fstab|userdb\/|openmosix|ssh\/authorized_keys\.d\/|tmpfiles\.d\/farm-users|chrony|systemd\/timesyncd|resolv)|root\/.ssh)/.test(path),
+        /^\/(etc\/(hosts|fstab|userdb\/|openmosix|ssh\/authorized_keys\.d\/|tmpfiles\.d\/farm-users|chrony|systemd\/timesyncd|resolv)|root\/.ssh)/.test(
+          path,
+        ),
     );
-    const answers = nfs(name, [{ deed: 'mount', path: '/' }, ...paths.map((path) => ({ deed: 'read', path }))]).slice(1);
+    const answers = nfs(name, [{ deed: 'mount', path: '/' }, ...paths.map((path) => ({ deed: 'read', path }))]).slice(
+      1,
+    );
     texts[name] = Object.fromEntries(paths.map((path, index) => [path, parsed(answers[index])]));
   }
   keep('texts', texts);
@@ -177,7 +210,8 @@ function parsed(text) {
 timed('trees');
 const http = `http://${server}:8088`;
 const curl = (name, ...args) => {
-  const { out: body, status } = name === undefined ? spawnCurl(args) : on(name, 'curl', '-sS', '--fail', '--max-time', '10', ...args);
+  const { out: body, status } =
+    name === undefined ? spawnCurl(args) : on(name, 'curl', '-sS', '--fail', '--max-time', '10', ...args);
   return status === 0 ? body : `curl: ${status}`;
 };
 function spawnCurl(args) {
@@ -189,10 +223,12 @@ const kernelWords = (menu) => /^kernel (.*?)(?: \|\| .*)?$/m.exec(menu)?.[1].spl
 
 if (isWhole) {
   const menus = {};
-  for (const name of ['n1', 'n2', 'kiosk', 'board', 'rack1n03', 'port7', 'n9']) menus[name] = kernelWords(String(curl(undefined, `${http}/boot/${name}.ipxe`)));
+  for (const name of ['n1', 'n2', 'kiosk', 'board', 'rack1n03', 'port7', 'n9'])
+    menus[name] = kernelWords(String(curl(undefined, `${http}/boot/${name}.ipxe`)));
   keep('menus-for-others', menus);
   timed('menus');
-  // The nodes themselves boot now, which uses up boot actions: n2 tests its memory once, and boots from its disk ever after.
+  // The nodes themselves boot now, which uses up boot actions: n2 tests its memory once, and boots from its disk ever
+  // after.
   const own = {};
   for (const name of ['n1', 'n2', 'kiosk']) {
     const address = askAddress(name, '-V', 'PXEClient:Arch:00000:UNDI:002001');
@@ -201,12 +237,27 @@ if (isWhole) {
   }
   askAddress('n2', '-V', 'PXEClient:Arch:00000:UNDI:002001');
   await delay(100);
-  keep('boots', { ...own, strangers: { laptop: askAddress('laptop', '-x', 'hostname:laptop'), printer: askAddress('printer', '-x', 'hostname:laser') } });
+  keep('boots', {
+    ...own,
+    strangers: {
+      laptop: askAddress('laptop', '-x', 'hostname:laptop'),
+      printer: askAddress('printer', '-x', 'hostname:laser'),
+    },
+  });
   timed('boots');
   const current = JSON.parse(readFileSync(join(out, 'commands/image-list.json'), 'utf8')).says.find(
     ({ image, state }) => image === 'hall' && state === 'current',
   )?.version;
-  const files = ['kernel', 'initramfs', 'root.squashfs', 'kernel.sig', 'initramfs.sig', 'root.squashfs.sig', 'kernel.nbi', 'loaders/ipxe.efi'];
+  const files = [
+    'kernel',
+    'initramfs',
+    'root.squashfs',
+    'kernel.sig',
+    'initramfs.sig',
+    'root.squashfs.sig',
+    'kernel.nbi',
+    'loaders/ipxe.efi',
+  ];
   keep('image-files', {
     http: Object.fromEntries(
       files.map((file) => [
@@ -225,11 +276,22 @@ if (isWhole) {
       ]),
     ),
     https: String(
-      spawnCurl(['--cacert', join(directory, 'tls/server.pem'), '--connect-to', `hall-server:8443:${server}:8443`, 'https://hall-server:8443/healthz']).out,
+      spawnCurl([
+        '--cacert',
+        join(directory, 'tls/server.pem'),
+        '--connect-to',
+        `hall-server:8443:${server}:8443`,
+        'https://hall-server:8443/healthz',
+      ]).out,
     ),
   });
   const job = await run(['job', 'list', '--json']);
-  keep('commands/job-list', { command: 'farm job list --json', status: job.status, complaint: job.complaint, says: JSON.parse(job.text || 'null') });
+  keep('commands/job-list', {
+    command: 'farm job list --json',
+    status: job.status,
+    complaint: job.complaint,
+    says: JSON.parse(job.text || 'null'),
+  });
 }
 timed('files');
 if (isWhole) {
@@ -244,7 +306,8 @@ if (isWhole) {
   const { flags, speed, gateways, incarnation } = await runAgent(farm, 'n1', place);
   keep('agent', { flags, speed, gateways, isLater: incarnation > JSON.parse(text).incarnation });
   timed('agent');
-  // Work goes on: a node writes into its old tree and into the old shared path, and a command changes one line of farm.yaml.
+  // Work goes on: a node writes into its old tree and into the old shared path, and a command changes one line of
+  // farm.yaml.
   const later = { deed: 'write', path: '/written-later', text: 'later\n' };
   const read = { deed: 'read', path: '/written-later' };
   keep(

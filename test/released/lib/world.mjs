@@ -1,5 +1,6 @@
-// Makes a small network for one farm: this process's own network namespace is the server's, and each machine is another namespace.
-// There is a bridge for each card in farm.yaml. Everything ends with the namespaces that check.sh has made around this program.
+// Makes a small network for one farm: this process's own network namespace is the server's, and each machine is another
+// namespace. There is a bridge for each card in farm.yaml. Everything ends with the namespaces that check.sh has made
+// around this program.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -13,7 +14,9 @@ export const cards = { farm0: '10.11.0.1/24', farm1: '10.13.0.1/24', farm2: '10.
 
 export const server = '10.11.0.1';
 
-/** Machines by name. `card` is the server's card on the same network; `address` is set before the machine asks by DHCP. */
+/**
+ * Machines by name. `card` is the server's card on the same network; `address` is set before the machine asks by DHCP.
+ */
 export const machines = {
   n1: { card: 'farm0', mac: '52:54:00:11:00:01', address: '10.11.0.10' },
   n2: { card: 'farm0', mac: '52:54:00:11:00:02', address: '10.11.0.11' },
@@ -28,7 +31,8 @@ const ip = (...args) => execFileSync('ip', args, { stdio: ['ignore', 'ignore', '
 export function makeWorld(names = Object.keys(machines)) {
   ip('link', 'set', 'lo', 'up');
   for (const [card, address] of Object.entries(cards)) {
-    // A bridge without a MAC address of its own takes the address of a port, and changes it with the ports: the machines' ARP entries would be wrong.
+    // A bridge without a MAC address of its own takes the address of a port, and changes it with the ports: the
+    // machines' ARP entries would be wrong.
     ip('link', 'add', card, 'address', `52:54:00:11:ff:0${card.at(-1)}`, 'type', 'bridge');
     ip('addr', 'add', address, 'dev', card);
     ip('link', 'set', card, 'up');
@@ -45,7 +49,10 @@ export function addMachine(name, { card, mac, address }) {
   if (address !== undefined) ip('-n', name, 'addr', 'add', `${address}/24`, 'dev', 'eth0');
 }
 
-/** The environment of farm and of the clients: nothing of the user's own, except the variables of libfaketime, with which a test turns the clock. */
+/**
+ * The environment of farm and of the clients: nothing of the user's own, except the variables of libfaketime, with
+ * which a test turns the clock.
+ */
 export const env = {
   PATH: `/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
   HOME: '/root',
@@ -86,7 +93,22 @@ export function nfs(name, ask, from = machines[name].address, to = server) {
 
 /** Runs udhcpc once; returns the address that the machine was given, or undefined. */
 export function askAddress(name, ...options) {
-  const { out, complaint } = on(name, 'busybox', 'udhcpc', '-i', 'eth0', '-n', '-q', '-t', '4', '-T', '1', '-s', '/bin/true', ...options);
+  const { out, complaint } = on(
+    name,
+    'busybox',
+    'udhcpc',
+    '-i',
+    'eth0',
+    '-n',
+    '-q',
+    '-t',
+    '4',
+    '-T',
+    '1',
+    '-s',
+    '/bin/true',
+    ...options,
+  );
   return /lease of ([\d.]+) obtained/.exec(`${out}${complaint}`)?.[1];
 }
 
@@ -120,7 +142,10 @@ export class Farm {
   }
 
   async serve() {
-    const child = spawn(process.execPath, [this.command, '-C', this.directory, 'serve', '--log-format', 'json'], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(process.execPath, [this.command, '-C', this.directory, 'serve', '--log-format', 'json'], {
+      env,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     this.child = child;
     this.ended = once(child, 'exit');
     let complaint = '';
@@ -150,7 +175,10 @@ export class Farm {
   }
 }
 
-/** Runs a node's agent, with its state in `place`, until the server has its first report and `then` is done. Returns the state that the agent leaves. */
+/**
+ * Runs a node's agent, with its state in `place`, until the server has its first report and `then` is done. Returns the
+ * state that the agent leaves.
+ */
 export async function runAgent(farm, name, place, then = () => {}) {
   mkdirSync(place, { recursive: true });
   const { address } = machines[name];
@@ -161,10 +189,26 @@ export async function runAgent(farm, name, place, then = () => {}) {
   ]);
   writeFileSync(join(place, 'key'), key, { mode: 0o600 });
   writeFileSync(join(place, 'map'), map);
-  writeFileSync(join(place, 'boot.env'), `FARM_SERVER=${server}:8088\nFARM_INTERFACE=eth0\nFARM_MAC=${machines[name].mac}\nFARM_ADDRESS=${address}\n`);
+  writeFileSync(
+    join(place, 'boot.env'),
+    `FARM_SERVER=${server}:8088\nFARM_INTERFACE=eth0\nFARM_MAC=${machines[name].mac}\nFARM_ADDRESS=${address}\n`,
+  );
   writeFileSync(join(place, 'config'), 'NODESPEED=12000\nMOSGATES=1\n');
-  const files = { map: 'map', 'key-file': 'key', 'boot-env': 'boot.env', config: 'config', 'state-dir': '.', socket: 'agent.sock' };
-  const args = [...Object.entries(files).flatMap(([option, file]) => [`--${option}`, join(place, file)]), '--hpc', 'none', '--report-interval', '300'];
+  const files = {
+    map: 'map',
+    'key-file': 'key',
+    'boot-env': 'boot.env',
+    config: 'config',
+    'state-dir': '.',
+    socket: 'agent.sock',
+  };
+  const args = [
+    ...Object.entries(files).flatMap(([option, file]) => [`--${option}`, join(place, file)]),
+    '--hpc',
+    'none',
+    '--report-interval',
+    '300',
+  ];
   // The agent sees the node's host name, as on a machine.
   const start = [
     'netns',

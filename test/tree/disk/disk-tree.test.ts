@@ -30,10 +30,10 @@ import { runToCompletion } from '../../../src/base/steps.ts';
 import { cookieOf, ListingCache, withCookies } from '../../../src/tree/disk/listing.ts';
 import { ObjectNumbers } from '../../../src/tree/disk/object-numbers.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
-import { TagIndexes } from '../../../src/tree/disk/tag-indexes.ts';
 import { RecentInodes } from '../../../src/tree/disk/recent-inodes.ts';
+import { TagIndexes } from '../../../src/tree/disk/tag-indexes.ts';
 import type { NewObject, Timestamp } from '../../../src/tree/tree.ts';
-import { at, isRoot, openDiskFixture, treeErrorCode, text, type Environment } from './fixture.ts';
+import { at, type Environment, isRoot, openDiskFixture, text, treeErrorCode } from './fixture.ts';
 
 let environment: Environment;
 beforeEach(() => {
@@ -102,7 +102,12 @@ describe('an object number identifies one object', () => {
     make('f', 'one');
     const { birthtimeMs, ino } = statSync(join(environment.directory, 'f'));
     const state = join(environment.outside, 'state');
-    const tree = openDiskTree({ directory: environment.directory, state, clock: { now: () => birthtimeMs + 5 }, unprivileged: !isRoot });
+    const tree = openDiskTree({
+      directory: environment.directory,
+      state,
+      clock: { now: () => birthtimeMs + 5 },
+      unprivileged: !isRoot,
+    });
     at(tree, 'f');
     unlinkSync(join(environment.directory, 'f'));
     for (let index = 0; index < 20; index += 1) {
@@ -240,7 +245,9 @@ describe('nothing outside is reached', () => {
     const before = snapshot(environment.outside);
     const program = `const fs=require('fs');process.chdir(process.argv[1]);process.stdout.write('x');
       for(;;){fs.renameSync('d','e');fs.symlinkSync(process.argv[2],'d');fs.unlinkSync('d');fs.renameSync('e','d');}`;
-    const swapper = spawn(process.execPath, ['-e', program, environment.directory, environment.outside], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const swapper = spawn(process.execPath, ['-e', program, environment.directory, environment.outside], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     await new Promise((resolve) => swapper.stdout.once('data', resolve));
     const seen = new Map<string, number>();
     const [least, most] = [Date.now() + 500, Date.now() + 10_000];
@@ -368,18 +375,21 @@ describe('a listing', () => {
     }
   });
 
-  it.each([5, 1000])('is not trusted if a change in the same tick could have left the times unchanged (scanned after %i ms)', (age) => {
-    make('a$$CLIENT$$');
-    const directory = openSync(environment.directory, 'r');
-    const stat = fstatSync(directory, { bigint: true });
-    const now = () => Number(stat.ctimeNs / 1_000_000n) + age;
-    const [listings, tags] = [new ListingCache(now), new TagIndexes(now)];
-    const seen = () => [listings.of(1, directory, stat, false).names.length, tags.of(1, directory, stat).raw.size];
-    expect(seen()).toEqual([1, 1]);
-    make('b$$CLIENT$$');
-    expect(seen()).toEqual(age < 20 ? [2, 2] : [1, 1]);
-    closeSync(directory);
-  });
+  it.each([5, 1000])(
+    'is not trusted if a change in the same tick could have left the times unchanged (scanned after %i ms)',
+    (age) => {
+      make('a$$CLIENT$$');
+      const directory = openSync(environment.directory, 'r');
+      const stat = fstatSync(directory, { bigint: true });
+      const now = () => Number(stat.ctimeNs / 1_000_000n) + age;
+      const [listings, tags] = [new ListingCache(now), new TagIndexes(now)];
+      const seen = () => [listings.of(1, directory, stat, false).names.length, tags.of(1, directory, stat).raw.size];
+      expect(seen()).toEqual([1, 1]);
+      make('b$$CLIENT$$');
+      expect(seen()).toEqual(age < 20 ? [2, 2] : [1, 1]);
+      closeSync(directory);
+    },
+  );
 
   it('names with the same hash get different cookies, also after one is removed', () => {
     const [one, other] = sameHash();
@@ -429,13 +439,18 @@ function sameHash(): [string, string] {
 describe('objects', () => {
   it('names can have 255 bytes, all but `/` and NUL', () => {
     const { tree } = environment;
-    const odd = Array.from({ length: 255 }, (_, index) => String.fromCharCode(index + 1)).filter((character) => character !== '/');
+    const odd = Array.from({ length: 255 }, (_, index) => String.fromCharCode(index + 1)).filter(
+      (character) => character !== '/',
+    );
     const name = odd.join('');
     const id = tree.create(tree.root, name, file, {});
     expect(tree.lookup(tree.root, name)).toBe(id);
     expect([...tree.entries(tree.root, 0)].map((entry) => entry.name)).toEqual([name]);
     tree.create(tree.root, 'x'.repeat(255), folder, {});
-    for (const act of [() => tree.create(tree.root, 'x'.repeat(256), file, {}), () => tree.lookup(tree.root, 'x'.repeat(256))]) {
+    for (const act of [
+      () => tree.create(tree.root, 'x'.repeat(256), file, {}),
+      () => tree.lookup(tree.root, 'x'.repeat(256)),
+    ]) {
       expect(treeErrorCode(act)).toBe('NAMETOOLONG');
     }
   });
@@ -471,7 +486,11 @@ describe('objects', () => {
     const id = tree.create(tree.root, 'f', file, {});
     tree.write(id, 0, Buffer.from('x'));
     tree.remove(tree.root, 'f');
-    for (const act of [() => tree.read(id, 0, Buffer.alloc(1)), () => tree.write(id, 0, Buffer.alloc(1)), () => tree.attributes(id)]) {
+    for (const act of [
+      () => tree.read(id, 0, Buffer.alloc(1)),
+      () => tree.write(id, 0, Buffer.alloc(1)),
+      () => tree.attributes(id),
+    ]) {
       expect(treeErrorCode(act)).toBe('STALE');
     }
   });
@@ -559,7 +578,10 @@ describe('when the disk is full', () => {
   });
 
   it('on a full disk, no more new numbers are given than are skipped after a crash', async () => {
-    const open = () => runToCompletion(ObjectNumbers.opening(join(environment.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} }));
+    const open = () =>
+      runToCompletion(
+        ObjectNumbers.opening(join(environment.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} }),
+      );
     const place = { parent: 1, name: 'f' };
     const lost = open();
     const full = fill();
@@ -582,7 +604,13 @@ describe('when the disk is full', () => {
     let reserve = 0;
     const clock = { now: () => Date.now() };
     const state = join(environment.outside, 'state');
-    const tree = openDiskTree({ directory: environment.directory, state, clock, unprivileged: !isRoot, reserve: () => reserve });
+    const tree = openDiskTree({
+      directory: environment.directory,
+      state,
+      clock,
+      unprivileged: !isRoot,
+      reserve: () => reserve,
+    });
     const id = tree.create(tree.root, 'new', file, {});
     tree.write(id, 0, Buffer.from('some'));
     const { freeBytes } = tree.space();
@@ -604,13 +632,21 @@ describe('when the disk is full', () => {
 describe('opening fails', () => {
   it('a tree without its directory cannot be opened', () => {
     const clock = { now: () => 0 };
-    expect(() => openDiskTree({ directory: '/nowhere/at/all', state: join(environment.outside, 's'), clock, unprivileged: true })).toThrow('cannot be opened');
+    expect(() =>
+      openDiskTree({ directory: '/nowhere/at/all', state: join(environment.outside, 's'), clock, unprivileged: true }),
+    ).toThrow('cannot be opened');
   });
 
   it('a tree cannot be opened without permission to change owners', () => {
     if (isRoot) process.seteuid?.(65_534);
     try {
-      expect(() => openDiskTree({ directory: environment.directory, state: join(environment.outside, 's'), clock: { now: () => 0 } })).toThrow('root only');
+      expect(() =>
+        openDiskTree({
+          directory: environment.directory,
+          state: join(environment.outside, 's'),
+          clock: { now: () => 0 },
+        }),
+      ).toThrow('root only');
     } finally {
       if (isRoot) process.seteuid?.(0);
     }

@@ -63,7 +63,9 @@ export function text(tree: Tree, id: ObjectId): string {
   return bytes.toString('latin1', 0, tree.read(id, 0, bytes));
 }
 
-/** Returns the code of the `TreeError` that a call throws; undefined if it throws none. Other exceptions are thrown on. */
+/**
+ * Returns the code of the `TreeError` that a call throws; undefined if it throws none. Other exceptions are thrown on.
+ */
 export function treeErrorCode(act: () => unknown): string | undefined {
   try {
     act();

@@ -21,7 +21,7 @@ import { expect, it } from 'vitest';
 import { systemCode } from '../../../src/base/errors.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
 import { assertInTime } from '../../support/fuzz.ts';
-import { at, openDiskFixture, text, type Environment } from './fixture.ts';
+import { at, type Environment, openDiskFixture, text } from './fixture.ts';
 
 const names = ['a', 'b', 'c', '\xe9\xff', 'x (deleted)'];
 const name = fc.constantFrom(...names);
@@ -29,7 +29,12 @@ const path = fc.array(name, { minLength: 1, maxLength: 3 }).map((parts) => parts
 const mode = fc.constantFrom(0o600, 0o644, 0o755, 0o4755, 0o1777);
 
 type Operation =
-  | { readonly do: 'file' | 'directory' | 'symlink'; readonly path: string; readonly mode: number; readonly behind: boolean }
+  | {
+      readonly do: 'file' | 'directory' | 'symlink';
+      readonly path: string;
+      readonly mode: number;
+      readonly behind: boolean;
+    }
   | { readonly do: 'remove' | 'removeDirectory' | 'replace'; readonly path: string; readonly behind: boolean }
   | { readonly do: 'rename' | 'link'; readonly path: string; readonly to: string; readonly behind: boolean }
   | { readonly do: 'mode'; readonly path: string; readonly mode: number; readonly behind: boolean }
@@ -41,13 +46,44 @@ const behind = fc.boolean();
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.record({ do: fc.constantFrom('file' as const, 'directory' as const, 'directory' as const, 'symlink' as const), path, mode, behind }),
+    arbitrary: fc.record({
+      do: fc.constantFrom('file' as const, 'directory' as const, 'directory' as const, 'symlink' as const),
+      path,
+      mode,
+      behind,
+    }),
   },
-  { weight: 3, arbitrary: fc.record({ do: fc.constantFrom('remove' as const, 'removeDirectory' as const, 'replace' as const), path, behind }) },
-  { weight: 5, arbitrary: fc.record({ do: fc.constantFrom('rename' as const, 'link' as const), path, to: path, behind }) },
+  {
+    weight: 3,
+    arbitrary: fc.record({
+      do: fc.constantFrom('remove' as const, 'removeDirectory' as const, 'replace' as const),
+      path,
+      behind,
+    }),
+  },
+  {
+    weight: 5,
+    arbitrary: fc.record({ do: fc.constantFrom('rename' as const, 'link' as const), path, to: path, behind }),
+  },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('mode' as const), path, mode, behind }) },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('time' as const), path, seconds: fc.constantFrom(-1000, 0, 1_700_000_000, 4_000_000_000), behind }) },
-  { weight: 2, arbitrary: fc.record({ do: fc.constantFrom('size' as const, 'write' as const), path, size: fc.integer({ min: 0, max: 9000 }), behind }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      do: fc.constant('time' as const),
+      path,
+      seconds: fc.constantFrom(-1000, 0, 1_700_000_000, 4_000_000_000),
+      behind,
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      do: fc.constantFrom('size' as const, 'write' as const),
+      path,
+      size: fc.integer({ min: 0, max: 9000 }),
+      behind,
+    }),
+  },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('restart' as const), inOrder: fc.boolean() }) },
 );
 
@@ -64,7 +100,8 @@ function throughNoSymlink(base: string, path: string): void {
 
 /** Runs an operation by node:fs below `base`. `mark` makes contents differ. */
 function applyWithFs(base: string, operation: Exclude<Operation, { do: 'restart' }>, mark: string): void {
-  for (const path of 'to' in operation ? [operation.path, operation.to] : [operation.path]) throughNoSymlink(base, path);
+  for (const path of 'to' in operation ? [operation.path, operation.to] : [operation.path])
+    throughNoSymlink(base, path);
   const here = bytes(`${base}/${operation.path}`);
   switch (operation.do) {
     case 'file':
@@ -195,7 +232,9 @@ function dumpDirectory(base: string, inodes: Map<string, bigint>, below = ''): s
     inodes.set(here, stat.ino);
     const line = `${here} ${(Number(stat.mode) & 0o7777).toString(8)} ${stat.nlink}`;
     if (stat.isDirectory()) return [line, ...dumpDirectory(base, inodes, here)];
-    const content = stat.isSymbolicLink() ? readlinkSync(bytes(`${base}${here}`)) : readFileSync(bytes(`${base}${here}`), 'latin1');
+    const content = stat.isSymbolicLink()
+      ? readlinkSync(bytes(`${base}${here}`))
+      : readFileSync(bytes(`${base}${here}`), 'latin1');
     return [`${line} ${JSON.stringify(content)} ${stat.isSymbolicLink() ? '' : setTime(Number(stat.mtimeMs) / 1000)}`];
   });
 }
@@ -251,8 +290,14 @@ class Check {
     }
   }
 
-  /** Checks earlier numbers before any name is looked up: renamed objects must be found, and removed ones must be stale. */
-  private oldNumbers(before: ReadonlyMap<string, ObjectId>, presentBefore: ReadonlySet<bigint>, present: ReadonlySet<bigint>): void {
+  /**
+   * Checks earlier numbers before any name is looked up: renamed objects must be found, and removed ones must be stale.
+   */
+  private oldNumbers(
+    before: ReadonlyMap<string, ObjectId>,
+    presentBefore: ReadonlySet<bigint>,
+    present: ReadonlySet<bigint>,
+  ): void {
     for (const id of before.values()) {
       const meaning = this.meanings.get(id);
       if (meaning === undefined || !presentBefore.has(meaning)) continue;
@@ -279,7 +324,11 @@ it('a disk tree does the same as node:fs, also after restarts and changes by oth
           } else {
             const mark = `<${index}>`;
             const expected = outcome(() => applyWithFs(environment.twin, operation, mark));
-            const done = outcome(() => (operation.behind ? applyWithFs(environment.directory, operation, mark) : applyWithTree(environment.tree, operation, mark)));
+            const done = outcome(() =>
+              operation.behind
+                ? applyWithFs(environment.directory, operation, mark)
+                : applyWithTree(environment.tree, operation, mark),
+            );
             // link(2) says PERM of a directory, a tree ISDIR; and the kernel looks at the two paths in another order.
             const isLink = operation.do === 'link' || operation.do === 'rename';
             if (isLink && done !== 'done') expect(expected).not.toBe('done');

@@ -6,7 +6,10 @@ import { type KnownObject, ObjectTable } from '../../../src/tree/disk/object-tab
 const number = fc.integer({ min: 1, max: 0xffff_ffff });
 const nanoseconds = fc.bigInt({ min: -(2n ** 62n), max: 2n ** 62n });
 const time = fc.option(fc.record({ disk: nanoseconds, exact: nanoseconds }), { nil: undefined });
-const name = fc.string({ maxLength: 255, unit: fc.integer({ min: 1, max: 255 }).map((byte) => String.fromCharCode(byte)) });
+const name = fc.string({
+  maxLength: 255,
+  unit: fc.integer({ min: 1, max: 255 }).map((byte) => String.fromCharCode(byte)),
+});
 const object: fc.Arbitrary<KnownObject> = fc.record({
   id: fc.oneof(fc.integer({ min: 1, max: 9 }), number),
   identity: fc.constantFrom('0', '1700000000123456789'),
@@ -21,7 +24,9 @@ const object: fc.Arbitrary<KnownObject> = fc.record({
 test('the table finds objects by number and by identity until they are replaced or removed', () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(object, fc.integer({ min: 1, max: 9 })), { maxLength: 200 }), (random) => {
-      const steps = random.map((step, inode) => (typeof step === 'number' ? step : { ...step, identity: `${inode}.${step.identity}` }));
+      const steps = random.map((step, inode) =>
+        typeof step === 'number' ? step : { ...step, identity: `${inode}.${step.identity}` },
+      );
       const records = new ObjectTable();
       const expected = new Map<number, KnownObject>();
       for (const step of steps) {
@@ -35,13 +40,22 @@ test('the table finds objects by number and by identity until they are replaced 
       }
       expect(records.count).toBe(expected.size);
       expect([...records.ids()].sort()).toEqual([...expected.keys()].sort());
-      for (const known of expected.values()) expect([records.get(known.id), records.find(known.identity)]).toEqual([known, known]);
-      for (const gone of steps) if (typeof gone !== 'number' && expected.get(gone.id) !== gone) expect(records.find(gone.identity)).toBeUndefined();
+      for (const known of expected.values())
+        expect([records.get(known.id), records.find(known.identity)]).toEqual([known, known]);
+      for (const gone of steps)
+        if (typeof gone !== 'number' && expected.get(gone.id) !== gone)
+          expect(records.find(gone.identity)).toBeUndefined();
     }),
   );
 });
 
-const made = (id: number): KnownObject => ({ id, identity: `${id}.0`, kind: 'file', places: [{ parent: 1, name: `file-${id}` }], times: undefined });
+const made = (id: number): KnownObject => ({
+  id,
+  identity: `${id}.0`,
+  kind: 'file',
+  places: [{ parent: 1, name: `file-${id}` }],
+  times: undefined,
+});
 
 test('no object is missed by a search or a listing while the records move to larger memory', () => {
   const records = new ObjectTable();
@@ -51,7 +65,8 @@ test('no object is missed by a search or a listing while the records move to lar
   for (const id of records.ids()) {
     listed.add(id);
     for (let more = 0; more < 5 && count < 10_000; more++) records.put(made(++count));
-    if (records.find(`${id}.0`)?.id !== id || records.get(count >> 1) === undefined) throw new Error(`${id} or ${count >> 1} is missing`);
+    if (records.find(`${id}.0`)?.id !== id || records.get(count >> 1) === undefined)
+      throw new Error(`${id} or ${count >> 1} is missing`);
   }
   expect([listed.size, records.count]).toEqual([10_000, 10_000]);
 });
@@ -64,5 +79,6 @@ test('the table grows, and then drops removed objects', () => {
   }
   expect(records.count).toBe(6666);
   for (const id of [3, 9999, 19_998]) expect([records.get(id), records.find(`${id}.0`)]).toEqual([made(id), made(id)]);
-  for (const id of [0, 1, 10_000, 20_000]) expect([records.get(id), records.find(`${id}.0`)]).toEqual([undefined, undefined]);
+  for (const id of [0, 1, 10_000, 20_000])
+    expect([records.get(id), records.find(`${id}.0`)]).toEqual([undefined, undefined]);
 });

@@ -34,12 +34,21 @@ afterEach(async () => {
 async function open(quota: number | undefined): Promise<void> {
   if (quota !== undefined) limits.set(uid, quota);
   const log = (_level: string, event: string) => void events.push(event);
-  tree = openDiskTree({ directory, state: join(top, 'state'), clock: { now: () => now }, log, quotas: () => limits, unprivileged: !isRoot });
+  tree = openDiskTree({
+    directory,
+    state: join(top, 'state'),
+    clock: { now: () => now },
+    log,
+    quotas: () => limits,
+    unprivileged: !isRoot,
+  });
   await tree.limits.quotas?.counted;
 }
 
-const create = (name: string, owner = uid) => tree.create(tree.root, name, { kind: 'file' }, { uid: owner, mode: 0o600 });
-const fill = (name: string, length: number, offset = 0) => tree.write(tree.lookup(tree.root, name), offset, Buffer.alloc(length, 1));
+const create = (name: string, owner = uid) =>
+  tree.create(tree.root, name, { kind: 'file' }, { uid: owner, mode: 0o600 });
+const fill = (name: string, length: number, offset = 0) =>
+  tree.write(tree.lookup(tree.root, name), offset, Buffer.alloc(length, 1));
 
 function outcome(act: () => unknown): string {
   try {
@@ -56,7 +65,10 @@ test('an owner at quota can overwrite, truncate and remove, then write again, an
   create('a');
   create('b');
   fill('a', 80 * KiB);
-  expect([outcome(() => fill('b', 40 * KiB)), outcome(() => fill('a', 40 * KiB, 80 * KiB))]).toEqual(['DQUOT', 'DQUOT']);
+  expect([outcome(() => fill('b', 40 * KiB)), outcome(() => fill('a', 40 * KiB, 80 * KiB))]).toEqual([
+    'DQUOT',
+    'DQUOT',
+  ]);
   expect(outcome(() => fill('a', 80 * KiB))).toBe('done');
   tree.change(tree.lookup(tree.root, 'a'), { size: 40 * KiB });
   fill('b', 40 * KiB);
@@ -139,5 +151,8 @@ test('remaining quota matches a full scan after any changes', async () => {
   );
   for (const change of fc.sample(changes, { seed: 24, numRuns: 500, unbiased: true })) outcome(change);
   const left = quota - ((await countUsage(directory)).get(uid) ?? 0);
-  expect([left, left + 1].map((bytes) => outcome(() => tree.limits.quotas?.check(uid, bytes)))).toEqual(['done', 'DQUOT']);
+  expect([left, left + 1].map((bytes) => outcome(() => tree.limits.quotas?.check(uid, bytes)))).toEqual([
+    'done',
+    'DQUOT',
+  ]);
 });

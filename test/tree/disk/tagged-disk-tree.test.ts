@@ -6,13 +6,25 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { taggedDiskTree } from '../../../src/tree/disk/tagged-disk-tree.ts';
-import { rankTag, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
+import { parseDirective, parseTaggedName, rankTag, type TagClient } from '../../../src/tree/tags/tags.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
 import { assertInTime } from '../../support/fuzz.ts';
-import { at, openDiskFixture, treeErrorCode, text, type Environment } from './fixture.ts';
+import { at, type Environment, openDiskFixture, text, treeErrorCode } from './fixture.ts';
 
-const one: TagClient = { address: '10.0.0.7' as Ipv4, host: 'n1', fqdn: 'n1.farm.lan', mac: '52:54:00:00:00:01' as Mac, groups: ['lab'] };
-const two: TagClient = { address: '10.0.1.8' as Ipv4, host: 'n2', fqdn: 'n2.farm.lan', mac: undefined, groups: ['hpc', 'gpu'] };
+const one: TagClient = {
+  address: '10.0.0.7' as Ipv4,
+  host: 'n1',
+  fqdn: 'n1.farm.lan',
+  mac: '52:54:00:00:00:01' as Mac,
+  groups: ['lab'],
+};
+const two: TagClient = {
+  address: '10.0.1.8' as Ipv4,
+  host: 'n2',
+  fqdn: 'n2.farm.lan',
+  mac: undefined,
+  groups: ['hpc', 'gpu'],
+};
 
 let environment: Environment;
 beforeEach(() => {
@@ -83,7 +95,8 @@ function toggle(raw: string, stored: Set<string>, by: 'hand' | 'tree'): void {
 }
 
 function compare(view: Tree, client: TagClient, stored: ReadonlySet<string>): void {
-  for (const name of ['a', 'b']) expect([name, seen(view, name)]).toEqual([name, naive(stored, name, client) ?? 'NOENT']);
+  for (const name of ['a', 'b'])
+    expect([name, seen(view, name)]).toEqual([name, naive(stored, name, client) ?? 'NOENT']);
   const shown = listed(view).filter((name) => !name.startsWith('filler'));
   expect(shown).toEqual(['a', 'b'].filter((name) => naive(stored, name, client) !== undefined));
 }
@@ -91,7 +104,11 @@ function compare(view: Tree, client: TagClient, stored: ReadonlySet<string>): vo
 describe('a client of a tagged tree', () => {
   it('a client sees the version that the rules give it, after changes by anybody', async () => {
     const rawName = fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...tags)).map((parts) => parts.join(''));
-    const step = fc.record({ raw: rawName, by: fc.constantFrom('hand' as const, 'tree' as const), filler: fc.boolean() });
+    const step = fc.record({
+      raw: rawName,
+      by: fc.constantFrom('hand' as const, 'tree' as const),
+      filler: fc.boolean(),
+    });
     await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25, size: 'max' }), async (steps) => {
         const { tree, directory } = environment;

@@ -10,7 +10,8 @@ test('trees that share their open files keep no more of them open than one tree,
   const top = temporaryDirectory();
   const files = new OpenFiles(10);
   const trees = ['n1', 'n2', 'n3'].map((node) => new Contents(join(top, node), 'owner', files));
-  const open = (node = '') => readdirSync('/proc/self/fd').filter((fd) => linkOf(fd).startsWith(join(top, node, '/'))).length;
+  const open = (node = '') =>
+    readdirSync('/proc/self/fd').filter((fd) => linkOf(fd).startsWith(join(top, node, '/'))).length;
   for (const contents of trees) for (let file = 1; file <= 8; file++) contents.write(file, Buffer.from('x'), 0, 0);
   expect([open(), open('n1'), open('n2'), open('n3')]).toEqual([10, 0, 2, 8]);
   trees[2]?.close();

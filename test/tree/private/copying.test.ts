@@ -19,7 +19,15 @@ function imageWithLargeFile(): Base {
   const top = temporaryDirectory();
   writeFileSync(join(top, 'disk'), Buffer.alloc(size - 1, 'bytes of the image '));
   truncateSync(join(top, 'disk'), size);
-  const common = { mode: 0o644, uid: 0, gid: 0, mtime: { seconds: 1, nanoseconds: 0 }, target: undefined, device: undefined, inode: undefined };
+  const common = {
+    mode: 0o644,
+    uid: 0,
+    gid: 0,
+    mtime: { seconds: 1, nanoseconds: 0 },
+    target: undefined,
+    device: undefined,
+    inode: undefined,
+  };
   const entries: readonly ImageEntry[] = [
     { ...common, path: '.', kind: 'directory', size: 0 },
     { ...common, path: 'disk', kind: 'file', size },
@@ -30,7 +38,13 @@ function imageWithLargeFile(): Base {
 async function environment() {
   const directory = temporaryDirectory();
   const store = runToCompletion(PrivateStore.opening(directory, imageWithLargeFile(), node));
-  const tree = new LayeredTree({ store, client: node, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
+  const tree = new LayeredTree({
+    store,
+    client: node,
+    imageFiles: new OpenFiles(),
+    clock: { now: () => 0 },
+    disk: testDisk(),
+  });
   const { client, root } = nfsEnvironment(tree);
   const { handle } = await client.lookup(root, 'disk');
   if (handle === undefined) throw new Error('the file is not there');
@@ -40,7 +54,9 @@ async function environment() {
 test('a large file is copied once, without blocking other calls, and appears only when complete', async () => {
   const { store, tree, client, root, file, contents } = await environment();
   const order: string[] = [];
-  const writes = [0, size - 5].map((offset) => client.write(file, offset, Buffer.from('WRITE')).then(() => order.push('written')));
+  const writes = [0, size - 5].map((offset) =>
+    client.write(file, offset, Buffer.from('WRITE')).then(() => order.push('written')),
+  );
   for (let call = 0; call < 5; call++) {
     await client.getattr(root);
     order.push('read');

@@ -17,11 +17,23 @@ function open(directory: string, isHeld = false) {
   const store = runToCompletion(PrivateStore.opening(directory, image, client));
   if (isHeld) store.hold();
   const clock = { now: () => 1_800_000_000_000 };
-  return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock, disk: testDisk(), quota: () => unlimited }) };
+  return {
+    store,
+    tree: new LayeredTree({
+      store,
+      client,
+      imageFiles: new OpenFiles(),
+      clock,
+      disk: testDisk(),
+      quota: () => unlimited,
+    }),
+  };
 }
 
 function write(tree: Tree, name: string, text: string, offset = 0): ObjectId {
-  const id = [...tree.entries(tree.root, 0)].find((entry) => entry.name === name)?.id ?? tree.create(tree.root, name, { kind: 'file' }, {});
+  const id =
+    [...tree.entries(tree.root, 0)].find((entry) => entry.name === name)?.id ??
+    tree.create(tree.root, name, { kind: 'file' }, {});
   tree.write(id, offset, Buffer.from(text));
   return id;
 }
@@ -47,7 +59,15 @@ async function changeAll(tree: Tree): Promise<void> {
   await tree.stable();
 }
 
-const before = { written: 'as it was', appended: 'begin', cut: 'long text', removed: 'still there', moved: 'from here', replaced: 'the old one', empty: '' };
+const before = {
+  written: 'as it was',
+  appended: 'begin',
+  cut: 'long text',
+  removed: 'still there',
+  moved: 'from here',
+  replaced: 'the old one',
+  empty: '',
+};
 
 /** Copies a tree as a slow backup does: the journal up to the moment `size`, the contents much later. */
 function slowCopy(from: string, size: number): string {
@@ -69,7 +89,14 @@ it.each(['goes on', 'is opened again'])('a held tree is copied as of one moment,
     ({ store, tree } = open(directory, true));
   }
   await changeAll(tree);
-  const after = { written: 'aXXit was', appended: 'begin and more', cut: 'Co', replaced: 'from here', empty: '', new: 'new' };
+  const after = {
+    written: 'aXXit was',
+    appended: 'begin and more',
+    cut: 'Co',
+    replaced: 'from here',
+    empty: '',
+    new: 'new',
+  };
   expect(texts(tree)).toEqual(after);
   const copy = open(slowCopy(directory, size));
   expect(texts(copy.tree)).toEqual(before);

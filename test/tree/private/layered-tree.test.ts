@@ -62,7 +62,12 @@ function dump(tree: Tree, directory: ObjectId = tree.root, path = ''): string[] 
         return [`${here} ${kind} ${mode.toString(8)} ${links} ${uid}`, ...dump(tree, id, here)];
       }
       const bytes = Buffer.alloc(size);
-      const content = kind === 'file' ? bytes.toString('latin1', 0, tree.read(id, 0, bytes)) : kind === 'symlink' ? tree.readlink(id) : '';
+      const content =
+        kind === 'file'
+          ? bytes.toString('latin1', 0, tree.read(id, 0, bytes))
+          : kind === 'symlink'
+            ? tree.readlink(id)
+            : '';
       return [`${here} ${kind} ${mode.toString(8)} ${links} ${uid} ${size} ${JSON.stringify(content)}`];
     });
 }
@@ -133,7 +138,12 @@ describe('a node writes to its root', () => {
 });
 
 describe('a new version of the image', () => {
-  const files = (extra: Record<string, string>): Record<string, string> => ({ 'aaa/': '', 'aaa/first': '1', ...layout, ...extra });
+  const files = (extra: Record<string, string>): Record<string, string> => ({
+    'aaa/': '',
+    'aaa/first': '1',
+    ...layout,
+    ...extra,
+  });
 
   it('a new version of the image keeps the changes of the node, although all ids differ', () => {
     const directory = temporaryDirectory();
@@ -186,7 +196,11 @@ describe('rendered overlays', () => {
     expect(text(tree, 'etc/hostname')).toBe('n7\n');
     expect(text(tree, 'etc/hosts')).toBe('new\n');
     expect(text(tree, 'usr/bin/tool')).toBe('t');
-    expect([...tree.entries(at(tree, 'etc'), 0)].map(({ name }) => name).sort()).toEqual(['hostname', 'hosts', 'passwd']);
+    expect([...tree.entries(at(tree, 'etc'), 0)].map(({ name }) => name).sort()).toEqual([
+      'hostname',
+      'hosts',
+      'passwd',
+    ]);
   });
 
   it('overlay files keep their ids when others change, and get a new time when they change', () => {
@@ -228,7 +242,12 @@ describe('the layered tree behaves as the memory tree', () => {
     fc.record({ do: fc.constant('file' as const), path, name }),
     fc.record({ do: fc.constant('directory' as const), path, name }),
     fc.record({ do: fc.constant('symlink' as const), path, name }),
-    fc.record({ do: fc.constant('write' as const), path, offset: fc.nat(20), bytes: fc.string({ minLength: 1, maxLength: 8 }) }),
+    fc.record({
+      do: fc.constant('write' as const),
+      path,
+      offset: fc.nat(20),
+      bytes: fc.string({ minLength: 1, maxLength: 8 }),
+    }),
     fc.record({ do: fc.constant('truncate' as const), path, size: fc.nat(12) }),
     fc.record({ do: fc.constant('mode' as const), path, mode: fc.nat(0o777) }),
     fc.record({ do: fc.constant('remove' as const), path, name }),
@@ -287,13 +306,21 @@ describe('the layered tree behaves as the memory tree', () => {
       const last = parts.pop() ?? '';
       const directory = at(tree, parts.join('/'));
       if (full.endsWith('/')) tree.create(directory, last, { kind: 'directory' }, { mode: 0o755, uid: 0, gid: 0 });
-      else if (content.startsWith('-> ')) tree.create(directory, last, { kind: 'symlink', target: content.slice(3) }, { mode: 0o644, uid: 0, gid: 0 });
+      else if (content.startsWith('-> '))
+        tree.create(directory, last, { kind: 'symlink', target: content.slice(3) }, { mode: 0o644, uid: 0, gid: 0 });
       else if (content.startsWith('= ')) tree.link(at(tree, content.slice(2)), directory, last);
-      else tree.write(tree.create(directory, last, { kind: 'file' }, { mode: 0o644, uid: 0, gid: 0 }), 0, Buffer.from(content));
+      else
+        tree.write(
+          tree.create(directory, last, { kind: 'file' }, { mode: 0o644, uid: 0, gid: 0 }),
+          0,
+          Buffer.from(content),
+        );
     }
   }
 
-  it('the layered tree does the same as the memory tree through random calls and restarts', { timeout: 600_000 }, async () => {
+  it('the layered tree does the same as the memory tree through random calls and restarts', {
+    timeout: 600_000,
+  }, async () => {
     const base = testImage('test/000000000001', layout);
     await fc.assert(
       fc.asyncProperty(fc.array(action, { maxLength: 30 }), async (actions) => {

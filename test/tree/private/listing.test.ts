@@ -9,11 +9,20 @@ import type { DirectoryEntry, Name, ObjectId } from '../../../src/tree/tree.ts';
 import { client, temporaryDirectory, testDisk, testImage } from '../fixtures.ts';
 
 const files = Array.from({ length: 50 }, (_, index) => `f${index}`);
-const base = testImage('test/000000000001', { 'image/': '', ...Object.fromEntries(files.map((name) => [`image/${name}`, name])) });
+const base = testImage('test/000000000001', {
+  'image/': '',
+  ...Object.fromEntries(files.map((name) => [`image/${name}`, name])),
+});
 
 function openTree(): LayeredTree {
   const store = runToCompletion(PrivateStore.opening(temporaryDirectory(), base, client));
-  const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
+  const tree = new LayeredTree({
+    store,
+    client,
+    imageFiles: new OpenFiles(),
+    clock: { now: () => 0 },
+    disk: testDisk(),
+  });
   const own = tree.create(tree.root, 'own', { kind: 'directory' }, {});
   for (const name of files) tree.create(own, name, { kind: 'file' }, {});
   return tree;
@@ -22,9 +31,18 @@ function openTree(): LayeredTree {
 test('a large directory is listed in many calls without looking at all names in each', () => {
   const count = 1500;
   const many = Array.from({ length: count }, (_, index) => `image/f${index}`);
-  const image = testImage('test/000000000001', { 'image/': '', ...Object.fromEntries(many.map((name) => [name, '-> x'])) });
+  const image = testImage('test/000000000001', {
+    'image/': '',
+    ...Object.fromEntries(many.map((name) => [name, '-> x'])),
+  });
   const store = runToCompletion(PrivateStore.opening(temporaryDirectory(), image, client));
-  const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() });
+  const tree = new LayeredTree({
+    store,
+    client,
+    imageFiles: new OpenFiles(),
+    clock: { now: () => 0 },
+    disk: testDisk(),
+  });
   const directory = tree.lookup(tree.root, 'image');
   for (let file = 0; file < count; file++) tree.create(directory, `own${file}`, { kind: 'symlink', target: 'x' }, {});
   const next = Object.getPrototypeOf(new Map().entries()).next;
@@ -44,7 +62,11 @@ test('a large directory is listed in many calls without looking at all names in 
   }
   const seen: Name[] = [];
   try {
-    for (let cookie = 0, listed = [...take(tree, directory, cookie)]; listed.length > 0; listed = [...take(tree, directory, cookie)]) {
+    for (
+      let cookie = 0, listed = [...take(tree, directory, cookie)];
+      listed.length > 0;
+      listed = [...take(tree, directory, cookie)]
+    ) {
       for (const entry of listed) seen.push(entry.name);
       cookie = listed.at(-1)?.cookie ?? 0;
     }

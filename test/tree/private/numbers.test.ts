@@ -15,7 +15,10 @@ const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhos
 
 function open(directory: string, over = base) {
   const store = runToCompletion(PrivateStore.opening(directory, over, client));
-  return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() }) };
+  return {
+    store,
+    tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now: () => 0 }, disk: testDisk() }),
+  };
 }
 
 function write(tree: Tree, name: string): ObjectId {
@@ -29,7 +32,11 @@ function texts(tree: Tree): Record<string, string> {
     const target = Buffer.alloc(tree.attributes(id).size);
     return target.toString('latin1', 0, tree.read(id, 0, target));
   };
-  return Object.fromEntries([...tree.entries(tree.root, 0)].filter(({ id }) => tree.attributes(id).kind === 'file').map(({ name, id }) => [name, text(id)]));
+  return Object.fromEntries(
+    [...tree.entries(tree.root, 0)]
+      .filter(({ id }) => tree.attributes(id).kind === 'file')
+      .map(({ name, id }) => [name, text(id)]),
+  );
 }
 
 describe('a tree that has run out of object numbers', () => {
@@ -46,7 +53,10 @@ describe('a tree that has run out of object numbers', () => {
       const next = open(directory, image);
       const ids = Array.from({ length: 10 }, (_, index) => write(next.tree, `f${round}-${index}`));
       for (const id of ids) made.add(id);
-      const expected = Array.from({ length: 10 * (round + 1) }, (_, index) => `f${Math.floor(index / 10)}-${index % 10}`);
+      const expected = Array.from(
+        { length: 10 * (round + 1) },
+        (_, index) => `f${Math.floor(index / 10)}-${index % 10}`,
+      );
       const found = texts(next.tree);
       expect(found).toMatchObject({ old: 'old', ...Object.fromEntries(expected.map((name) => [name, name])) });
       await next.store.close();

@@ -14,6 +14,11 @@ test('10,000 names are found and listed, the newest first, after removals and af
   const left = all.filter((id) => !isRemoved(id) || id % 100 === 0);
   expect(all.filter((id) => names.has(`f${id}`))).toEqual(left);
   const listed: number[] = [];
-  for (let [entry] = names.listed(0); entry !== undefined && listed.length < all.length; [entry] = names.listed(entry.cookie)) listed.push(entry.id);
+  for (
+    let [entry] = names.listed(0);
+    entry !== undefined && listed.length < all.length;
+    [entry] = names.listed(entry.cookie)
+  )
+    listed.push(entry.id);
   expect(listed).toEqual(left.reverse());
 });

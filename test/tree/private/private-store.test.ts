@@ -1,6 +1,18 @@
 // Private trees: quotas, crashes, changed bases and full disks.
 
-import { appendFileSync, chownSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  chownSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { Journal } from '../../../src/base/journal/journal.ts';
@@ -25,7 +37,11 @@ interface Options {
   readonly now?: () => number;
 }
 
-function open(directory: string, base: Base, { quota = () => unlimited, disk = testDisk(), now = () => 1_800_000_000_000 }: Options = {}) {
+function open(
+  directory: string,
+  base: Base,
+  { quota = () => unlimited, disk = testDisk(), now = () => 1_800_000_000_000 }: Options = {},
+) {
   const store = runToCompletion(PrivateStore.opening(directory, base, client));
   return { store, tree: new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: { now }, disk, quota }) };
 }
@@ -58,17 +74,22 @@ const overlay = (path: string, content: string): OverlayFile => ({
   body: { kind: 'bytes', bytes: Buffer.from(content) },
 });
 
-it.runIf(process.geteuid?.() === 0)('node files stored by root belong to the owner of the parent directory', async () => {
-  const top = temporaryDirectory();
-  chownSync(top, 64_123, 64_124);
-  const { store, tree } = open(join(top, 'private/n1'), testImage('test/000000000001', layout));
-  tree.write(tree.create(tree.root, 'f', { kind: 'file' }, {}), 0, Buffer.from('new'));
-  tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('copied up'));
-  await store.close();
-  const made = readdirSync(top, { recursive: true, encoding: 'utf8' });
-  expect(made).toHaveLength(6);
-  expect(made.filter((path) => statSync(join(top, path)).uid !== 64_123 || statSync(join(top, path)).gid !== 64_124)).toEqual([]);
-});
+it.runIf(process.geteuid?.() === 0)(
+  'node files stored by root belong to the owner of the parent directory',
+  async () => {
+    const top = temporaryDirectory();
+    chownSync(top, 64_123, 64_124);
+    const { store, tree } = open(join(top, 'private/n1'), testImage('test/000000000001', layout));
+    tree.write(tree.create(tree.root, 'f', { kind: 'file' }, {}), 0, Buffer.from('new'));
+    tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('copied up'));
+    await store.close();
+    const made = readdirSync(top, { recursive: true, encoding: 'utf8' });
+    expect(made).toHaveLength(6);
+    expect(
+      made.filter((path) => statSync(join(top, path)).uid !== 64_123 || statSync(join(top, path)).gid !== 64_124),
+    ).toEqual([]);
+  },
+);
 
 describe('times', () => {
   const times = [
@@ -122,7 +143,15 @@ describe('a file with holes', () => {
     mkdirSync(join(top, 'root'));
     writeFileSync(join(top, 'root', 'disk'), 'begin');
     truncateSync(join(top, 'root', 'disk'), 64 * 1024 * 1024);
-    const common = { mode: 0o644, uid: 0, gid: 0, mtime: { seconds: 1, nanoseconds: 0 }, target: undefined, device: undefined, inode: undefined };
+    const common = {
+      mode: 0o644,
+      uid: 0,
+      gid: 0,
+      mtime: { seconds: 1, nanoseconds: 0 },
+      target: undefined,
+      device: undefined,
+      inode: undefined,
+    };
     const entries: readonly ImageEntry[] = [
       { ...common, path: '.', kind: 'directory', size: 0 },
       { ...common, path: 'disk', kind: 'file', size: 64 * 1024 * 1024 },
@@ -149,7 +178,10 @@ describe('a tree of many files', () => {
     const id = tree.create(tree.root, 'f', { kind: 'file' }, {});
     await store.close();
     const unname = [tree.root, 'gone'];
-    const changes = [...Array.from({ length: 130_000 }, () => ({ unname })), { name: [tree.root, 'last', id, id + 100] }];
+    const changes = [
+      ...Array.from({ length: 130_000 }, () => ({ unname })),
+      { name: [tree.root, 'last', id, id + 100] },
+    ];
     appendFileSync(join(directory, 'journal'), `${JSON.stringify(changes)}\n`);
     const after = open(directory, base);
     expect(at(after.tree, 'last')).toBe(id);
@@ -268,7 +300,9 @@ describe('another base', () => {
     const names = (tree: Tree) => [...tree.entries(at(tree, 'etc'), 0)].map(({ name }) => name);
     expect(names(old)).toEqual([]);
     expect(names(open(directory, testImage('test/000000000001', layout)).tree)).toEqual([]);
-    expect(names(open(directory, testImage('test/000000000002', { 'aaa/': '', ...layout, 'etc/new': 'new' })).tree)).toEqual([]);
+    expect(
+      names(open(directory, testImage('test/000000000002', { 'aaa/': '', ...layout, 'etc/new': 'new' })).tree),
+    ).toEqual([]);
   });
 
   it('an object that was changed and removed is forgotten when the image does not have it any more', () => {
@@ -287,7 +321,9 @@ describe('another base', () => {
     tree.change(at(tree, 'etc/motd'), { mode: 0o600 });
     tree.create(at(tree, 'etc'), 'own', { kind: 'file' }, {});
     const before = tree.attributes(at(tree, 'etc'));
-    runToCompletion(store.replacingBase(graft(image, [overlay('etc/motd', 'a longer text'), overlay('etc/more/x', 'x')])));
+    runToCompletion(
+      store.replacingBase(graft(image, [overlay('etc/motd', 'a longer text'), overlay('etc/more/x', 'x')])),
+    );
     expect(text(tree, at(tree, 'etc/motd'))).toBe('a longer text');
     expect(tree.attributes(at(tree, 'etc/motd')).mode).toBe(0o600);
     const after = tree.attributes(at(tree, 'etc'));
@@ -315,7 +351,9 @@ describe('without space for the journal', () => {
     const refuse = () => {
       throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });
     };
-    const append = vi.spyOn(Journal.prototype, 'appendAll').mockImplementation((entries) => (entries.length > 0 ? refuse() : undefined));
+    const append = vi
+      .spyOn(Journal.prototype, 'appendAll')
+      .mockImplementation((entries) => (entries.length > 0 ? refuse() : undefined));
     const compact = vi.spyOn(Journal.prototype, 'compact').mockImplementation(refuse);
     return () => {
       append.mockRestore();
@@ -352,7 +390,12 @@ describe('without space for the journal', () => {
     tree.create(at(tree, 'etc'), 'later', { kind: 'file' }, {});
     await store.close();
     const after = open(directory, base).tree;
-    expect([...after.entries(at(after, 'etc'), 0)].map(({ name }) => name).sort()).toEqual(['hosts', 'later', 'motd', 'own']);
+    expect([...after.entries(at(after, 'etc'), 0)].map(({ name }) => name).sort()).toEqual([
+      'hosts',
+      'later',
+      'motd',
+      'own',
+    ]);
     expect(text(after, at(after, 'etc/hosts'))).toBe('Localhost');
   });
 });
@@ -361,7 +404,8 @@ describe('a power cut', () => {
   it('a replaced file comes back after a power failure before the journal is on disk, and is removed after that', async () => {
     const [directory, base] = [temporaryDirectory(), testImage('test/000000000001', layout)];
     const { tree } = open(directory, base);
-    for (const name of ['status', 'status-new']) tree.write(tree.create(tree.root, name, { kind: 'file' }, {}), 0, Buffer.from(name));
+    for (const name of ['status', 'status-new'])
+      tree.write(tree.create(tree.root, name, { kind: 'file' }, {}), 0, Buffer.from(name));
     await tree.stable();
     const onDisk = readFileSync(join(directory, 'journal'));
     tree.rename(tree.root, 'status-new', tree.root, 'status');
@@ -414,7 +458,13 @@ describe('a power cut', () => {
 describe('differences', () => {
   it('differences are listed by path, with the earlier values', () => {
     const directory = temporaryDirectory();
-    const base = testImage('test/000000000001', { ...layout, 'usr/': '', 'usr/lib/': '', 'usr/lib/a': 'aaa', 'usr/lib/b': 'b' });
+    const base = testImage('test/000000000001', {
+      ...layout,
+      'usr/': '',
+      'usr/lib/': '',
+      'usr/lib/a': 'aaa',
+      'usr/lib/b': 'b',
+    });
     const { tree } = open(directory, base);
     tree.write(at(tree, 'etc/hosts'), 20, Buffer.from('x'));
     tree.change(at(tree, 'bin'), { mode: 0o700, uid: 5 });

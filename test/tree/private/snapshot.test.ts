@@ -18,13 +18,24 @@ function stateOf(entries: Iterable<unknown>): PrivateState {
 
 function described({ objects, names, written, dropped, paths, usage, ids }: PrivateState) {
   const entries = [...names].flatMap(([directory, own]) => [...own].map((entry) => [directory, ...entry]));
-  return { objects: [...objects.values()], entries, written: [...written.keys()], dropped, paths, usage, next: ids.unused };
+  return {
+    objects: [...objects.values()],
+    entries,
+    written: [...written.keys()],
+    dropped,
+    paths,
+    usage,
+    next: ids.unused,
+  };
 }
 
 test('the trees of the released version are the same after their journals were rewritten', () => {
   const top = temporaryDirectory();
   const fixture = fileURLToPath(new URL('../../released/farm-7853964.tar.xz', import.meta.url));
-  const journals = execFileSync('tar', ['-xvf', fixture, '-C', top, '--wildcards', '*/private/n[12]/*'], { encoding: 'utf8' }).match(/.*\/journal$/gm) ?? [];
+  const journals =
+    execFileSync('tar', ['-xvf', fixture, '-C', top, '--wildcards', '*/private/n[12]/*'], { encoding: 'utf8' }).match(
+      /.*\/journal$/gm,
+    ) ?? [];
   expect(journals).toHaveLength(4);
   for (const journal of journals) {
     const { state } = readPrivate(join(top, journal, '..'));
@@ -43,7 +54,11 @@ test('stored lines for many files keep their meaning', () => {
     [{ names: [16, ['a', 'b'], [id + 1, -1], [id, 5]] }],
   ];
   const state = stateOf(lines);
-  const times = { atime: { seconds: -4, nanoseconds: 1 }, mtime: { seconds: 5, nanoseconds: 2 }, ctime: { seconds: 6, nanoseconds: 3 } };
+  const times = {
+    atime: { seconds: -4, nanoseconds: 1 },
+    mtime: { seconds: 5, nanoseconds: 2 },
+    ctime: { seconds: 6, nanoseconds: 3 },
+  };
   const common = { kind: 'file', parent: 16, mode: 0o644, uid: 1000, gid: 100, ...times };
   expect([...state.objects.values()]).toEqual([
     { ...common, id, content: 77, links: 2, size: Number.MAX_SAFE_INTEGER, allocated: 4096 },

@@ -3,7 +3,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { TagIndex } from '../../../src/tree/tags/tag-index.ts';
-import { rankTag, isHiddenName, tagPrecedence, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
+import {
+  isHiddenName,
+  parseDirective,
+  parseTaggedName,
+  rankTag,
+  type TagClient,
+  tagPrecedence,
+} from '../../../src/tree/tags/tags.ts';
 
 const octet = fc.constantFrom(0, 1, 7, 128, 255);
 const address = fc.tuple(fc.constantFrom(10, 192), octet, octet, octet).map((parts) => parts.join('.') as Ipv4);
@@ -24,7 +31,11 @@ const client: fc.Arbitrary<TagClient> = fc
     gids: fc.uniqueArray(id),
     known: fc.boolean(),
   })
-  .map(({ domain: after, uid, gids, known, ...rest }) => ({ ...rest, fqdn: rest.host + after, ...(known ? { user: { uid, gids } } : {}) }));
+  .map(({ domain: after, uid, gids, known, ...rest }) => ({
+    ...rest,
+    fqdn: rest.host + after,
+    ...(known ? { user: { uid, gids } } : {}),
+  }));
 
 const tag = fc.oneof(
   id.map((uid) => `UID=${uid}`),
@@ -60,7 +71,9 @@ function scan(names: readonly string[], wanted: string, who: TagClient): string 
   versions.sort((a, b) => a.row - b.row || a.within - b.within || (a.stored < b.stored ? -1 : 1));
   if (versions[0] !== undefined) return versions[0].stored;
   if (!names.includes(wanted) || isHiddenName(wanted)) return undefined;
-  const always = names.map(parseDirective).some((rule) => rule?.rule === 'ALWAYS' && (rule.plain === wanted || rule.plain === ''));
+  const always = names
+    .map(parseDirective)
+    .some((rule) => rule?.rule === 'ALWAYS' && (rule.plain === wanted || rule.plain === ''));
   return always ? undefined : wanted;
 }
 
@@ -103,7 +116,9 @@ describe('the index of a directory', () => {
         for (const { seen, stored } of shown) expect(index.resolve(seen, who)).toBe(stored);
         expect(new Set(shown.map(({ seen }) => seen)).size).toBe(shown.length);
         const plainNames = new Set(names.map((stored) => parseTaggedName(stored)?.plain ?? stored));
-        const found = [...plainNames].filter((text) => index.stored(text, who) !== undefined && plainTwin(names, text) === undefined);
+        const found = [...plainNames].filter(
+          (text) => index.stored(text, who) !== undefined && plainTwin(names, text) === undefined,
+        );
         expect(shown.map(({ seen }) => seen).sort()).toEqual(found.sort());
       }),
       { numRuns: 300 },
@@ -112,7 +127,9 @@ describe('the index of a directory', () => {
 
   /** Returns true for a stored name that hides itself: `f$$$$` beside `f`, because that name means `f`. */
   function plainTwin(names: readonly string[], text: string): string | undefined {
-    return text.endsWith('$$$$') && names.includes(text.slice(0, -4)) && !isHiddenName(text.slice(0, -4)) ? text.slice(0, -4) : undefined;
+    return text.endsWith('$$$$') && names.includes(text.slice(0, -4)) && !isHiddenName(text.slice(0, -4))
+      ? text.slice(0, -4)
+      : undefined;
   }
 
   it('a name that a client creates is found by the same client', () => {

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
 import { BaseDirectory } from '../../../src/tree/base.ts';
-import { rankTag, parseDirective, parseTaggedName, type TagClient } from '../../../src/tree/tags/tags.ts';
+import { parseDirective, parseTaggedName, rankTag, type TagClient } from '../../../src/tree/tags/tags.ts';
 
 const client: TagClient = {
   address: '10.11.0.7' as Ipv4,
@@ -75,7 +75,10 @@ describe('of several versions a client gets', () => {
   ];
 
   function chosen(names: readonly string[]): string | undefined {
-    return new BaseDirectory(names.map((name, index) => ({ name, id: index + 100, cookie: index + 100 }))).resolve('f', client)?.name;
+    return new BaseDirectory(names.map((name, index) => ({ name, id: index + 100, cookie: index + 100 }))).resolve(
+      'f',
+      client,
+    )?.name;
   }
 
   for (const [index, best] of ranking.entries()) {
@@ -106,7 +109,11 @@ describe('of several versions a client gets', () => {
 
   it('a client sees each plain name once in a listing', () => {
     const directory = new BaseDirectory(
-      ['a', 'f', ...ranking.slice(0, 3), 'g$$HOST=n8$$', 'h$$CLIENT$$'].map((name, index) => ({ name, id: index + 100, cookie: index + 100 })),
+      ['a', 'f', ...ranking.slice(0, 3), 'g$$HOST=n8$$', 'h$$CLIENT$$'].map((name, index) => ({
+        name,
+        id: index + 100,
+        cookie: index + 100,
+      })),
     );
     expect([...directory.visible(client, 0)].map(({ name }) => name).sort()).toEqual(['a', 'f', 'h']);
   });
@@ -138,8 +145,10 @@ it('a tagged name is split as a regular expression would do', () => {
       const [, plain, key, value] = shape.exec(name) ?? [];
       const tagged = parseTaggedName(name);
       if (plain === undefined || (value === undefined) !== (key === 'CLIENT')) expect(tagged).toBeUndefined();
-      if (key === 'HOST' && value !== undefined) expect(tagged).toEqual({ plain, tag: { kind: 'host', name: value.toLowerCase() } });
-      if (key === 'GROUP' && value !== undefined) expect(tagged).toEqual({ plain, tag: { kind: 'group', group: value } });
+      if (key === 'HOST' && value !== undefined)
+        expect(tagged).toEqual({ plain, tag: { kind: 'host', name: value.toLowerCase() } });
+      if (key === 'GROUP' && value !== undefined)
+        expect(tagged).toEqual({ plain, tag: { kind: 'group', group: value } });
       if (tagged !== undefined) expect(tagged.plain).toBe(plain);
       expect(parseDirective(name)?.plain).toBe(/^(.*)\$\$(ALWAYS|CREATE)=(IP|CLIENT)\$\$$/s.exec(name)?.[1]);
     }),

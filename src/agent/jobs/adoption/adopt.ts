@@ -1,34 +1,42 @@
-// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as its deputy. docs/jobs/adoption.md
-// The copy stands frozen until the deputy is in place. Any failure before that leaves the program as it was, also when this agent is killed.
+// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as
+// its deputy. docs/jobs/adoption.md The copy stands frozen until the deputy is in place. Any failure before that leaves
+// the program as it was, also when this agent is killed.
 
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, ignoreGone, errorMessage } from '../../../base/errors.ts';
-import { readJson, signed, text, integer } from '../../../base/fields.ts';
+import { errorMessage, FarmError, ignoreGone } from '../../../base/errors.ts';
+import { integer, readJson, signed, text } from '../../../base/fields.ts';
 import type { Log } from '../../../base/log.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import { run } from '../../../base/processes.ts';
 import { isJobId, type JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
-import { optional, objectSchema } from '../../../cluster/messages/schema.ts';
+import { objectSchema, optional } from '../../../cluster/messages/schema.ts';
 import deputyScript from '../../../helpers/adoption/deputy.pl' with { type: 'text' };
 import framesScript from '../../../helpers/adoption/frames.pl' with { type: 'text' };
 import freezeScript from '../../../helpers/adoption/freeze.sh' with { type: 'text' };
 import injectScript from '../../../helpers/adoption/inject.pl' with { type: 'text' };
 import relayScript from '../../../helpers/adoption/relay.pl' with { type: 'text' };
-import { cgroupOf, dumpCgroupOf, holdersCgroupName, type JobSlot, type EnginePaths, systemPath } from '../criu/job-resources.ts';
 import { Cgroup } from '../criu/cgroup.ts';
 import { commonCriuOptions } from '../criu/criu.ts';
 import { criuError } from '../criu/criu-log.ts';
 import type { JobEngineService } from '../criu/engine.ts';
-import type { PipeEnds } from '../criu/pipe-holder.ts';
-import { removeJobRecord } from '../criu/job-record.ts';
-import { type InitProgram, launch } from '../criu/launch.ts';
 import { locksOf } from '../criu/inspect.ts';
-import { clearTerminalSession, patchImages } from '../criu/patch-images.ts';
+import { removeJobRecord } from '../criu/job-record.ts';
+import {
+  cgroupOf,
+  dumpCgroupOf,
+  type EnginePaths,
+  holdersCgroupName,
+  type JobSlot,
+  systemPath,
+} from '../criu/job-resources.ts';
+import { type InitProgram, launch } from '../criu/launch.ts';
 import { passLocks } from '../criu/lock-handover.ts';
-import { statOf, readTextOrEmpty } from '../criu/processes.ts';
+import { clearTerminalSession, patchImages } from '../criu/patch-images.ts';
+import type { PipeEnds } from '../criu/pipe-holder.ts';
+import { readTextOrEmpty, statOf } from '../criu/processes.ts';
 import { checkSameFiles } from '../criu/same-files.ts';
 import { restartSleeps, sleepersOf } from '../criu/sleepers.ts';
 import { deputyOf } from '../home/specification.ts';
@@ -47,7 +55,10 @@ export interface AdoptOptions {
   readonly log: Log;
 }
 
-/** Parses the state needed to roll back an adoption: the original cgroup and, once reniced, the start time and original nice value. */
+/**
+ * Parses the state needed to roll back an adoption: the original cgroup and, once reniced, the start time and original
+ * nice value.
+ */
 const readOrigin = objectSchema({ origin: text, start: optional(integer), nice: optional(signed) });
 type Origin = ReturnType<typeof readOrigin>;
 
@@ -56,8 +67,17 @@ const [originName, doneName] = ['origin.json', 'adopted'];
 /** How long a killed agent's CRIU or injector may use no CPU before the next agent kills it. */
 const helperIdleTimeoutMs = 60_000;
 
-/** Adopts process `spec.deputy` (start time `start`) and its descendants; resolves once the job runs. Calls `copied` before the process becomes the deputy. Throws `FarmError` `process.immovable`, `job.immovable` or `job.unrestorable`, leaving the program running. */
-export async function adopt(spec: JobSpec, start: number, copied: () => void, options: AdoptOptions): Promise<RunningJob> {
+/**
+ * Adopts process `spec.deputy` (start time `start`) and its descendants; resolves once the job runs. Calls `copied`
+ * before the process becomes the deputy. Throws `FarmError` `process.immovable`, `job.immovable` or `job.unrestorable`,
+ * leaving the program running.
+ */
+export async function adopt(
+  spec: JobSpec,
+  start: number,
+  copied: () => void,
+  options: AdoptOptions,
+): Promise<RunningJob> {
   const { places } = options.engine;
   const pid = spec.deputy;
   const origin = join(cgroupsTop(), checkTree(pid, start)[0].cgroup);
@@ -75,7 +95,9 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
     writeOrigin(place, { origin, start, nice });
     if (nice !== undefined) renice(held.threads(), hurriedNice);
     const images = join(place.directory, 'images');
-    const successor = await passLocks(await locksOf(held.pids(), true), (passing) => places.passLocks(spec.home, passing));
+    const successor = await passLocks(await locksOf(held.pids(), true), (passing) =>
+      places.passLocks(spec.home, passing),
+    );
     const sleepers = sleepersOf(held.threads(), before);
     await dump(spec, held, images, channels, helpersOf(places, spec.id)).finally(() => restartSleeps(sleepers));
     await patchImages(images, sleepers);
@@ -87,12 +109,34 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
   };
   const replace = async ({ directory, cgroup }: JobSlot): Promise<void> => {
     copied();
-    const deputy = ['/usr/bin/perl', scriptIn(options.deputies), options.deputies, String(nice ?? ''), ...channels.map(channelWord)];
-    const argv = ['-e', perlProgram(injectScript), '--', String(pid), origin, join(directory, doneName), channels.map(({ fd }) => fd).join(','), ...deputy];
+    const deputy = [
+      '/usr/bin/perl',
+      scriptIn(options.deputies),
+      options.deputies,
+      String(nice ?? ''),
+      ...channels.map(channelWord),
+    ];
+    const argv = [
+      '-e',
+      perlProgram(injectScript),
+      '--',
+      String(pid),
+      origin,
+      join(directory, doneName),
+      channels.map(({ fd }) => fd).join(','),
+      ...deputy,
+    ];
     await apart(helpersOf(places, spec.id), 'perl', argv).catch((error: unknown) => {
-      throw new FarmError('process.immovable', `no deputy can take its place: ${errorMessage(error).split('\n').at(-1)?.trim()}`, 'try again', error);
+      throw new FarmError(
+        'process.immovable',
+        `no deputy can take its place: ${errorMessage(error).split('\n').at(-1)?.trim()}`,
+        'try again',
+        error,
+      );
     });
-    await cgroup.thaw().catch((error: unknown) => options.log('error', 'adoption.stuck', { job: spec.id, reason: errorMessage(error) }));
+    await cgroup
+      .thaw()
+      .catch((error: unknown) => options.log('error', 'adoption.stuck', { job: spec.id, reason: errorMessage(error) }));
   };
 
   let isAdopted = false;
@@ -106,15 +150,19 @@ export async function adopt(spec: JobSpec, start: number, copied: () => void, op
 }
 
 const heldIn = (origin: string, id: JobId): Cgroup => new Cgroup(join(origin, `farm-adopted-${id}`));
-const helpersOf = (places: EnginePaths, id: JobId): Cgroup => dumpCgroupOf({ cgroup: cgroupOf(places, id), spec: { id } });
+const helpersOf = (places: EnginePaths, id: JobId): Cgroup =>
+  dumpCgroupOf({ cgroup: cgroupOf(places, id), spec: { id } });
 const scriptIn = (deputies: string): string => join(deputies, '..', 'deputy.pl');
 
-const writeOrigin = ({ directory }: JobSlot, origin: Origin): void => replaceFile(join(directory, originName), JSON.stringify(origin));
+const writeOrigin = ({ directory }: JobSlot, origin: Origin): void =>
+  replaceFile(join(directory, originName), JSON.stringify(origin));
 
 /** Runs a program in a cgroup that outlives the agent. Killing CRIU or the injector midway would destroy its target. */
 async function apart(group: Cgroup, program: string, args: readonly string[]): Promise<void> {
   await group.create();
-  await run('sh', ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path, program, ...args], { env: { PATH: systemPath } });
+  await run('sh', ['-c', /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"', group.path, program, ...args], {
+    env: { PATH: systemPath },
+  });
 }
 
 /** Makes all files that the deputy needs, so that nothing can fail once it has taken the program's place. */
@@ -124,18 +172,44 @@ async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSp
   const directory = join(deputies, `new.${deputy}`);
   await rm(directory, { recursive: true, force: true });
   await mkdir(directory, { mode: 0o711 });
-  await run('sh', ['-c', /* sh */ 'mkfifo -m 600 in out err ctl ret && chown "$0" in out err ctl ret', `${uid}:${gid}`], { cwd: directory });
+  await run(
+    'sh',
+    ['-c', /* sh */ 'mkfifo -m 600 in out err ctl ret && chown "$0" in out err ctl ret', `${uid}:${gid}`],
+    { cwd: directory },
+  );
 }
 
-async function dump({ deputy }: JobSpec, held: Cgroup, images: string, channels: readonly Channel[], helpers: Cgroup): Promise<void> {
+async function dump(
+  { deputy }: JobSpec,
+  held: Cgroup,
+  images: string,
+  channels: readonly Channel[],
+  helpers: Cgroup,
+): Promise<void> {
   await mkdir(images, { mode: 0o700 });
-  const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => ['--external', name]);
-  const argv = ['-t', String(deputy), '-D', images, '-o', 'criu.log', '--shell-job', '--freeze-cgroup', held.path, '--leave-running', ...external];
+  const external = [...new Set(channels.flatMap((each) => each.external ?? []))].flatMap((name) => [
+    '--external',
+    name,
+  ]);
+  const argv = [
+    '-t',
+    String(deputy),
+    '-D',
+    images,
+    '-o',
+    'criu.log',
+    '--shell-job',
+    '--freeze-cgroup',
+    held.path,
+    '--leave-running',
+    ...external,
+  ];
   await apart(helpers, 'criu', ['dump', ...commonCriuOptions, ...argv]).catch((error: unknown) => {
     throw criuError('job.immovable', 'made', `${logIn(images)}\n${errorMessage(error)}`);
   });
   if (channels.some(({ isTerminal }) => isTerminal)) await clearTerminalSession(images);
-  // criu would give the program a time namespace apart from the job's, and could never save both together. At home the clocks are the same anyway.
+  // criu would give the program a time namespace apart from the job's, and could never save both together. At home the
+  // clocks are the same anyway.
   await rm(join(images, 'timens-0.img'), { force: true });
   await rm(join(images, 'criu.log'));
 }
@@ -145,11 +219,23 @@ interface Dumped extends Pick<InitProgram, 'heir'> {
   readonly channels: readonly Channel[];
 }
 
-/** Starts the relay, the job's first process, which restores the program. Returns the relay's pid with the job frozen. */
-async function restore(places: EnginePaths, spec: JobSpec, place: JobSlot, ends: PipeEnds, { images, channels, heir: successor }: Dumped): Promise<number> {
+/**
+ * Starts the relay, the job's first process, which restores the program. Returns the relay's pid with the job frozen.
+ */
+async function restore(
+  places: EnginePaths,
+  spec: JobSpec,
+  place: JobSlot,
+  ends: PipeEnds,
+  { images, channels, heir: successor }: Dumped,
+): Promise<number> {
   await writeFile(join(images, 'standing'), freezeScript, { mode: 0o700 });
   const { path } = place.cgroup;
-  const cgroupFiles = [join(path, 'cgroup.procs'), join(path, 'cgroup.freeze'), join(places.cgroups, holdersCgroupName, 'cgroup.procs')];
+  const cgroupFiles = [
+    join(path, 'cgroup.procs'),
+    join(path, 'cgroup.freeze'),
+    join(places.cgroups, holdersCgroupName, 'cgroup.procs'),
+  ];
   const fds = [openSync(images, 'r'), ...cgroupFiles.map((file) => openSync(file, constants.O_WRONLY))];
   const criu = [...commonCriuOptions, '-o', 'criu.log', '-d', '--restore-sibling', '--shell-job', '--auto-dedup'];
   const argv = [
@@ -159,7 +245,13 @@ async function restore(places: EnginePaths, spec: JobSpec, place: JobSlot, ends:
   ];
   try {
     const main = /* sh */ 'exec perl -e "$FARM_RELAY" -- "$@"';
-    const first = await launch(places, spec, place, ends, { main, words: argv, environment: { FARM_RELAY: perlProgram(framesScript + relayScript) }, fds, heir: successor });
+    const first = await launch(places, spec, place, ends, {
+      main,
+      words: argv,
+      environment: { FARM_RELAY: perlProgram(framesScript + relayScript) },
+      fds,
+      heir: successor,
+    });
     await checkSameFiles(images, place.cgroup.pids());
     await place.cgroup.addProcess(first);
     return first;
@@ -176,8 +268,16 @@ function logIn(images: string): string {
   return readTextOrEmpty(join(images, 'criu.log'));
 }
 
-/** On success, kills the original descendants and publishes the deputy's directory. On failure, resumes the original processes. */
-async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boolean, { engine, deputies }: AdoptOptions): Promise<void> {
+/**
+ * On success, kills the original descendants and publishes the deputy's directory. On failure, resumes the original
+ * processes.
+ */
+async function finish(
+  id: JobId,
+  { origin, start, nice }: Origin,
+  isAdopted: boolean,
+  { engine, deputies }: AdoptOptions,
+): Promise<void> {
   const held = heldIn(origin, id);
   const made = join(deputies, `new.${deputyOf(id)}`);
   if (isAdopted) {
@@ -187,7 +287,8 @@ async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boo
   } else {
     // An injection that has failed has taken the first process out of `held` already.
     const pid = Number(deputyOf(id));
-    if (nice !== undefined) renice([...held.threads(), ...(statOf(pid)?.start === start ? numbersIn(`/proc/${pid}/task`) : [])], nice);
+    if (nice !== undefined)
+      renice([...held.threads(), ...(statOf(pid)?.start === start ? numbersIn(`/proc/${pid}/task`) : [])], nice);
     await releaseTree(held, new Cgroup(origin));
     await rm(made, { recursive: true, force: true });
   }
@@ -199,7 +300,9 @@ async function finish(id: JobId, { origin, start, nice }: Origin, isAdopted: boo
 /** Ends the adoptions that the previous agent had begun. Called before the engine looks for that agent's jobs. */
 export async function settleAdoptions(options: AdoptOptions): Promise<void> {
   const { places } = options.engine;
-  for (const id of (await readdir(places.jobs)).filter((name) => isJobId(name) && existsSync(join(places.jobs, name, originName)))) {
+  for (const id of (await readdir(places.jobs)).filter(
+    (name) => isJobId(name) && existsSync(join(places.jobs, name, originName)),
+  )) {
     const directory = join(places.jobs, id);
     const origin = readJson(await readFile(join(directory, originName), 'utf8'), readOrigin);
     if (!(await helpersOf(places, id).whenEmptyOrIdle(helperIdleTimeoutMs))) await helpersOf(places, id).kill();

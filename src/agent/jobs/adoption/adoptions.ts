@@ -1,20 +1,21 @@
-// Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an adoption has failed.
-// The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to move. docs/jobs/adoption.md
+// Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an
+// adoption has failed. The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to
+// move. docs/jobs/adoption.md
 
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Job } from '../../../cluster/balancing/job.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
+import { defaultJobOptions, initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
-import { initialJobMetadata, defaultJobOptions } from '../../../cluster/messages/job-metadata.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../../hpc/job-files.ts';
 import type { AdoptMode } from '../../settings/openmosix-config.ts';
-import { statOf, readTextOrEmpty } from '../criu/processes.ts';
+import { readTextOrEmpty, statOf } from '../criu/processes.ts';
 import { callerOf } from '../home/deputy.ts';
 import type { HomeTable } from '../home/home-table.ts';
 import type { HomeFacts } from '../home/specification.ts';
-import { jobIdOf, buildJobSpec } from '../home/specification.ts';
+import { buildJobSpec, jobIdOf } from '../home/specification.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { type AdoptOptions, adopt } from './adopt.ts';
@@ -47,7 +48,10 @@ export interface AdoptionsOptions extends AdoptOptions {
 export interface Adoptions {
   /** Rescans if due and returns the migratable processes as balancer jobs. `isBusy`: plain processes are using CPU. */
   candidates(isBusy: boolean): readonly Job[];
-  /** Adopts a process; settles with the job's id when the job is the balancer's. Throws `FarmError`, and remembers the reason. */
+  /**
+   * Adopts a process; settles with the job's id when the job is the balancer's. Throws `FarmError`, and remembers the
+   * reason.
+   */
   adopt(pid: number): Promise<JobId>;
   /** Describes a plain process as /hpc shows a job; undefined if there is none with this pid. */
   describe(pid: number): Omit<HpcJob, 'thinks'> | undefined;
@@ -93,10 +97,16 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
   }
 
   function findBlockers(tree: readonly PlainProcess[]): readonly MigrationBlocker[] {
-    if (process.arch !== 'x64') return [{ code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' }];
+    if (process.arch !== 'x64')
+      return [
+        { code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' },
+      ];
     const needed = memoryNeededFor(memoryOf(tree));
     const message = `a copy of it needs ${Math.ceil(needed / 2 ** 20)} MiB for a moment, more than this node has free`;
-    return [...refusalsOf(tree, agentProcess()), ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : [])];
+    return [
+      ...refusalsOf(tree, agentProcess()),
+      ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : []),
+    ];
   }
 
   const isMeant = (process: PlainProcess): boolean => options.which === 'all' || originOf(process) === 'session';
@@ -106,21 +116,35 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     if (one.look !== undefined && now() - one.look.at < age) return one.look;
     const tree = readTree(pid);
     const [first] = tree;
-    one.look = first && { first, memory: memoryOf(tree), obstacles: one.adopting === undefined ? findBlockers(tree) : [], at: now() };
+    one.look = first && {
+      first,
+      memory: memoryOf(tree),
+      obstacles: one.adopting === undefined ? findBlockers(tree) : [],
+      at: now(),
+    };
     return one.look;
   }
 
-  const without = (pid: number): ReadonlyMap<number, Computing> => new Map([...computing].filter(([each]) => each !== pid));
+  const without = (pid: number): ReadonlyMap<number, Computing> =>
+    new Map([...computing].filter(([each]) => each !== pid));
 
   function candidates(isBusy: boolean): readonly Job[] {
     if (!isBusy) computing = new Map();
     else if (now() - lookedAt >= pollIntervalMs) {
       const before = computing;
-      computing = new Map([...readCounters(before)].map(([pid, counters]) => [pid, computed(before.get(pid), counters, now() - lookedAt)]));
+      computing = new Map(
+        [...readCounters(before)].map(([pid, counters]) => [
+          pid,
+          computed(before.get(pid), counters, now() - lookedAt),
+        ]),
+      );
       lookedAt = now();
     }
-    const busy = [...computing].flatMap(([pid, counters]) => (counters.steady < steadyLeast ? [] : [{ pid, ...counters, one: knownOf({ pid, ...counters }) }]));
-    // A snapshot reads dozens of files, so refresh only the oldest per round and skip known jobs. Adoption rechecks anyway.
+    const busy = [...computing].flatMap(([pid, counters]) =>
+      counters.steady < steadyLeast ? [] : [{ pid, ...counters, one: knownOf({ pid, ...counters }) }],
+    );
+    // A snapshot reads dozens of files, so refresh only the oldest per round and skip known jobs. Adoption rechecks
+    // anyway.
     const [due] = busy
       .filter(({ one }) => one.look === undefined || !isInJob(one.look.first))
       .sort((first, second) => (first.one.look?.at ?? -1) - (second.one.look?.at ?? -1));
@@ -131,9 +155,28 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
       const { memory } = look;
       if (one.adopting === undefined && now() < one.restUntil) return [];
       // Adoption adds a second freeze to the first migration, so count only half the CPU time as benefit.
-      const past = { used: used / 2, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: self, ratio: 0 } };
+      const past = {
+        used: used / 2,
+        since: Number.NEGATIVE_INFINITY,
+        moves: 0,
+        left: [],
+        dirtyRate: 0,
+        traffic: { node: self, ratio: 0 },
+      };
       const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
-      return [{ id: jobIdOf(self, { pid, start }), home: self, cpu, memory, ...past, locked: locks.has(pid), cantMove, allowed: undefined, recalled: false }];
+      return [
+        {
+          id: jobIdOf(self, { pid, start }),
+          home: self,
+          cpu,
+          memory,
+          ...past,
+          locked: locks.has(pid),
+          cantMove,
+          allowed: undefined,
+          recalled: false,
+        },
+      ];
     });
   }
 
@@ -146,15 +189,30 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     await checkUntouched(tree);
     const jobOptions = { ...defaultJobOptions, locked: locks.has(pid) };
     const caller = await callerOf(pid, true);
-    const described = buildJobSpec({ id: jobIdOf(self, caller), caller, streams: 'separate' }, { args: caller.args.slice(0, maxArgs) }, options.facts());
+    const described = buildJobSpec(
+      { id: jobIdOf(self, caller), caller, streams: 'separate' },
+      { args: caller.args.slice(0, maxArgs) },
+      options.facts(),
+    );
     const spec = { ...described, environment: [], adopted: true };
     // Register the job first, or no agent would accept its deputy.
-    const job = await adopt(spec, one.start, () => options.table.enter(spec, jobOptions, self), options).catch((error: unknown) => {
-      options.table.remove(spec.id);
-      throw error;
+    const job = await adopt(spec, one.start, () => options.table.enter(spec, jobOptions, self), options).catch(
+      (error: unknown) => {
+        options.table.remove(spec.id);
+        throw error;
+      },
+    );
+    log('info', 'adoption.done', {
+      job: spec.id,
+      user: spec.uid,
+      processes: tree.length,
+      ms: Math.round(now() - began),
     });
-    log('info', 'adoption.done', { job: spec.id, user: spec.uid, processes: tree.length, ms: Math.round(now() - began) });
-    options.hosting.take(job, undefined, { ...initialJobMetadata(jobOptions), used: tree[0].ticks * 10, cpu: Math.max(1, computing.get(pid)?.cpu ?? 0) });
+    options.hosting.take(job, undefined, {
+      ...initialJobMetadata(jobOptions),
+      used: tree[0].ticks * 10,
+      cpu: Math.max(1, computing.get(pid)?.cpu ?? 0),
+    });
     computing = without(pid);
     return spec.id;
   }
@@ -189,7 +247,9 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     if (one.adopting !== undefined) return ['it is being adopted'];
     if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
     if (isBound) return ['it reads and writes so much that it would be slower elsewhere'];
-    return steady < steadyLeast ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${pollIntervalMs / 1000} s`] : [];
+    return steady < steadyLeast
+      ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${pollIntervalMs / 1000} s`]
+      : [];
   }
 
   return {
@@ -220,7 +280,8 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
         obstacles: blockers,
         isPlain: true,
         holds: seen.length > 0 ? [] : holdsOf(first, one),
-        asked: one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,
+        asked:
+          one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,
       };
     },
     lock: locks.set,

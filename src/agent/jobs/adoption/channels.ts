@@ -1,4 +1,5 @@
-// Decides which descriptors of an adopted program stay at home with its deputy, because other programs have a part in them. Pure. docs/jobs/adoption.md
+// Decides which descriptors of an adopted program stay at home with its deputy, because other programs have a part in
+// them. Pure. docs/jobs/adoption.md
 import { FarmError } from '../../../base/errors.ts';
 import type { Descriptor } from './plain-process.ts';
 import { isTerminal } from './refusals.ts';
@@ -14,7 +15,10 @@ export interface Surveyed extends Descriptor {
   readonly others: readonly (Descriptor & { readonly isShared: boolean })[];
 }
 
-/** `w`: the deputy forwards writes. `r`: it reads while the program is blocked reading. `a`: it reads ahead, as the only reader. `p`: the program keeps the file, and the deputy updates the offset for the parent. */
+/**
+ * `w`: the deputy forwards writes. `r`: it reads while the program is blocked reading. `a`: it reads ahead, as the only
+ * reader. `p`: the program keeps the file, and the deputy updates the offset for the parent.
+ */
 type ChannelKind = 'w' | 'r' | 'a' | 'p';
 
 export interface Channel {
@@ -27,19 +31,27 @@ export interface Channel {
   readonly inherited: string;
 }
 
-export const channelWord = ({ kind, fd, isTerminal: terminal }: Channel): string => `${kind}${fd}${terminal ? 't' : ''}`;
+export const channelWord = ({ kind, fd, isTerminal: terminal }: Channel): string =>
+  `${kind}${fd}${terminal ? 't' : ''}`;
 
 const [readOnly, writeOnly, appends] = [0, 1, 0o2000];
 const accessOf = ({ flags }: Descriptor): number => flags & 3;
 
 /**
- * Returns the channels of the program `pid`. `waiting`: its ancestors that do nothing until it ends. Throws `FarmError` `process.immovable` for a descriptor
- * that a deputy cannot stand in for.
+ * Returns the channels of the program `pid`. `waiting`: its ancestors that do nothing until it ends. Throws `FarmError`
+ * `process.immovable` for a descriptor that a deputy cannot stand in for.
  */
-export function channelsOf(pid: number, descriptors: readonly Surveyed[], waiting: ReadonlySet<number>): readonly Channel[] {
+export function channelsOf(
+  pid: number,
+  descriptors: readonly Surveyed[],
+  waiting: ReadonlySet<number>,
+): readonly Channel[] {
   const byFile = new Map<string, Surveyed[]>();
   for (const each of descriptors)
-    byFile.set(`${each.mount} ${each.inode} ${each.link}`, [...(byFile.get(`${each.mount} ${each.inode} ${each.link}`) ?? []), each]);
+    byFile.set(`${each.mount} ${each.inode} ${each.link}`, [
+      ...(byFile.get(`${each.mount} ${each.inode} ${each.link}`) ?? []),
+      each,
+    ]);
   return [...byFile.values()].flatMap((same) => {
     const [one] = same;
     if (one === undefined) return [];
@@ -53,7 +65,8 @@ export function channelsOf(pid: number, descriptors: readonly Surveyed[], waitin
     if (one.type === 'file') return ofFile(one, same, keptOf, waiting);
     if (same.some(isLocked)) throw refusal(`it holds a lock on ${one.link}, which is no regular file`);
     if (one.type === 'fifo') throw refusal(`it has the named pipe ${one.link} open`);
-    if (one.link.startsWith('anon_inode:') && same.some(isShared)) throw refusal(`it shares ${one.link} with another program`);
+    if (one.link.startsWith('anon_inode:') && same.some(isShared))
+      throw refusal(`it shares ${one.link} with another program`);
     return [];
   });
 }
@@ -65,41 +78,57 @@ function ofTerminal({ device }: Surveyed, same: readonly Surveyed[], keptOf: Kep
     { kind: 'r', some: same.filter((each) => accessOf(each) !== writeOnly) },
     { kind: 'w', some: same.filter((each) => accessOf(each) !== readOnly) },
   ] as const;
-  return sides.flatMap(({ kind, some }) => (some.length === 0 ? [] : [{ kind, fd: keptOf(some), isTerminal: true, external: device, inherited: device }]));
+  return sides.flatMap(({ kind, some }) =>
+    some.length === 0 ? [] : [{ kind, fd: keptOf(some), isTerminal: true, external: device, inherited: device }],
+  );
 }
 
 function ofPipe(one: Surveyed, same: readonly Surveyed[], keptOf: Kept): readonly Channel[] {
   const { link, others } = one;
   if (others.length === 0) return []; // both ends move, or the other end is closed
-  if (accessOf(one) > writeOnly || same.some((each) => accessOf(each) !== accessOf(one))) throw refusal(`it reads and writes ${link}, as other programs do`);
+  if (accessOf(one) > writeOnly || same.some((each) => accessOf(each) !== accessOf(one)))
+    throw refusal(`it reads and writes ${link}, as other programs do`);
   const hasOtherReaders = others.some((other) => accessOf(other) !== writeOnly);
   const kind = accessOf(one) === writeOnly ? 'w' : hasOtherReaders ? 'r' : 'a';
   return [{ kind, fd: keptOf(same), isTerminal: false, external: undefined, inherited: link }];
 }
 
-function ofFile(one: Surveyed, same: readonly Surveyed[], keptOf: Kept, waiting: ReadonlySet<number>): readonly Channel[] {
+function ofFile(
+  one: Surveyed,
+  same: readonly Surveyed[],
+  keptOf: Kept,
+  waiting: ReadonlySet<number>,
+): readonly Channel[] {
   const { link, mount, inode } = one;
   const isRemoved = link.endsWith(' (deleted)') || /\/\.nfs[0-9a-f]{16,}$/.test(link);
   const isAppended = (each: Surveyed): boolean => (each.flags & appends) !== 0 && accessOf(each) !== readOnly;
   // Two nodes that append to one file overwrite each other's lines: open(2), O_APPEND on NFS.
   const needsDeputy = (each: Surveyed): boolean =>
-    (isAppended(each) && (each.fd <= 2 || each.others.length > 0)) || each.others.some((other) => isRemoved || (other.isShared && !waiting.has(other.pid)));
+    (isAppended(each) && (each.fd <= 2 || each.others.length > 0)) ||
+    each.others.some((other) => isRemoved || (other.isShared && !waiting.has(other.pid)));
   // The lock would stay with the deputy or the neighbour when the program lets it go.
   if (same.some(isLocked) && same.some((each) => needsDeputy(each) || isShared(each) || each.fd === 2))
-    throw refusal(`it holds a lock on ${link} together with other programs`, 'start it with mosrun, or with flock --close');
-  const descriptions = [...new Set(same.map(({ description }) => description))].map((name) => same.filter(({ description }) => description === name));
+    throw refusal(
+      `it holds a lock on ${link} together with other programs`,
+      'start it with mosrun, or with flock --close',
+    );
+  const descriptions = [...new Set(same.map(({ description }) => description))].map((name) =>
+    same.filter(({ description }) => description === name),
+  );
   if (!same.some(needsDeputy))
     return descriptions
       .filter((some) => some.some(isShared))
       .map((some) => ({ kind: 'p', fd: keptOf(some), isTerminal: false, external: undefined, inherited: '' }));
   // Programs expect that a standard stream may be a pipe. In another file they may seek.
-  if (!same.some((each) => each.fd <= 2 || isAppended(each))) throw refusal(`it shares its position in ${link} with other programs`);
+  if (!same.some((each) => each.fd <= 2 || isAppended(each)))
+    throw refusal(`it shares its position in ${link} with other programs`);
   const kinds = new Set(same.map(directionOf));
   const [kind] = kinds;
   if (kind === undefined || kinds.size > 1 || (descriptions.length > 1 && !same.every(isAppended)))
     throw refusal(`it uses ${link} in several ways, together with other programs`);
   const external = `file[${mount.toString(16)}:${BigInt(inode).toString(16)}]`;
-  // criu takes the name for a path, and drops the slash with which a path begins. Only under that name does it take a pipe for a file.
+  // criu takes the name for a path, and drops the slash with which a path begins. Only under that name does it take a
+  // pipe for a file.
   return [{ kind, fd: keptOf(same), isTerminal: false, external, inherited: external.slice(1) }];
 }
 

@@ -1,4 +1,5 @@
-// Finds plain processes that have been CPU-bound for some seconds and so may be worth migrating. See proc_pid_stat(5), proc_pid_io(5), sched-stats.rst.
+// Finds plain processes that have been CPU-bound for some seconds and so may be worth migrating. See proc_pid_stat(5),
+// proc_pid_io(5), sched-stats.rst.
 import { systemCode } from '../../../base/errors.ts';
 import { parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
 import { numbersIn } from './plain-process.ts';
@@ -39,7 +40,10 @@ export function readCounters(before: ReadonlyMap<number, Counters>): ReadonlyMap
     if (text === '') continue;
     const { start, ticks } = parseProcessStat(text);
     const old = before.get(pid);
-    all.set(pid, old?.start === start && old.used === ticks * tick ? old : { start, used: ticks * tick, ...moreOf(pid, ticks) });
+    all.set(
+      pid,
+      old?.start === start && old.used === ticks * tick ? old : { start, used: ticks * tick, ...moreOf(pid, ticks) },
+    );
   }
   return all;
 }
@@ -66,6 +70,8 @@ export function computed(before: Computing | undefined, now: Counters, elapsed: 
   if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, steady: 0, isBound: false };
   const used = now.used - before.used;
   const cpu = Math.max(used / elapsed, Math.min(1, (now.wanted - before.wanted) / elapsed));
-  const isBound = (['bytes', 'calls'] as const).some((name) => now[name] - before[name] > (boundFrom[name] * Math.max(used, tick)) / 1000);
+  const isBound = (['bytes', 'calls'] as const).some(
+    (name) => now[name] - before[name] > (boundFrom[name] * Math.max(used, tick)) / 1000,
+  );
   return { ...now, cpu, isBound, steady: cpu >= busyLeast && !isBound ? before.steady + elapsed : 0 };
 }

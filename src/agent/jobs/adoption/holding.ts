@@ -1,4 +1,5 @@
-// Freezes and resumes a process tree, invisibly to its parent and terminal. Uses a child cgroup so that the service manager never sees an empty session.
+// Freezes and resumes a process tree, invisibly to its parent and terminal. Uses a child cgroup so that the service
+// manager never sees an empty session.
 import { readFileSync } from 'node:fs';
 import { FarmError } from '../../../base/errors.ts';
 import type { Cgroup } from '../criu/cgroup.ts';
@@ -11,11 +12,15 @@ const roundsMax = 20;
 /** Returns the place at which cgroup2 is mounted. Throws `FarmError` `job.cgroup`. */
 export function cgroupsTop(): string {
   const top = /^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/self/mounts', 'utf8'))?.[1];
-  if (top === undefined) throw new FarmError('job.cgroup', 'this node has no cgroup2', 'mount cgroup2 at /sys/fs/cgroup');
+  if (top === undefined)
+    throw new FarmError('job.cgroup', 'this node has no cgroup2', 'mount cgroup2 at /sys/fs/cgroup');
   return top;
 }
 
-/** Puts a process and all its descendants into `held`, and freezes them. Throws `FarmError` `process.immovable`, and what `Cgroup.freeze` throws. */
+/**
+ * Puts a process and all its descendants into `held`, and freezes them. Throws `FarmError` `process.immovable`, and
+ * what `Cgroup.freeze` throws.
+ */
 export async function holdTree(pid: number, held: Cgroup): Promise<void> {
   await held.create();
   const outside = (): readonly number[] => {
@@ -27,11 +32,16 @@ export async function holdTree(pid: number, held: Cgroup): Promise<void> {
     await held.freeze();
     if (outside().length === 0) return;
   }
-  throw new FarmError('process.immovable', 'it starts processes faster than they can be stopped', 'name the program that computes');
+  throw new FarmError(
+    'process.immovable',
+    'it starts processes faster than they can be stopped',
+    'name the program that computes',
+  );
 }
 
 /** Puts all processes of `held` back into `origin`, where they run on. */
 export async function releaseTree(held: Cgroup, origin: Cgroup): Promise<void> {
   // A process that is still in `held` may start another one there, unless it is frozen.
-  for (let left = held.pids(); left.length > 0; left = held.pids()) for (const pid of left) await origin.addProcess(pid);
+  for (let left = held.pids(); left.length > 0; left = held.pids())
+    for (const pid of left) await origin.addProcess(pid);
 }

@@ -1,4 +1,5 @@
-// Raises a program's priority during adoption (setpriority(2)). The program itself runs part of CRIU's work and starts the deputy; among forty busy programs it would get 1/40 of the CPU.
+// Raises a program's priority during adoption (setpriority(2)). The program itself runs part of CRIU's work and starts
+// the deputy; among forty busy programs it would get 1/40 of the CPU.
 import { setPriority } from 'node:os';
 import { statOf } from '../criu/processes.ts';
 

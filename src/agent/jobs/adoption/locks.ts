@@ -1,4 +1,5 @@
-// Keeps the plain processes that their users have locked, as empty files on a tmpfs, so that the next agent knows them too.
+// Keeps the plain processes that their users have locked, as empty files on a tmpfs, so that the next agent knows them
+// too.
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
@@ -6,7 +7,10 @@ import { statOf } from '../criu/processes.ts';
 import { treeOf } from './plain-process.ts';
 
 export interface Locks {
-  /** Returns true if the process is locked, or an ancestor, as in openMosix, or a descendant, which would have to go with it. */
+  /**
+   * Returns true if the process is locked, or an ancestor, as in openMosix, or a descendant, which would have to go
+   * with it.
+   */
   has(pid: number): boolean;
   /** Throws `FarmError` `process.unknown`. */
   set(pid: number, locked: boolean): void;
@@ -26,7 +30,8 @@ export function openLocks(directory: string): Locks {
     },
     set(pid, locked) {
       if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`);
-      for (const name of readdirSync(directory)) if (name === nameOf(pid) || name !== nameOf(Number.parseInt(name, 10))) rmSync(join(directory, name));
+      for (const name of readdirSync(directory))
+        if (name === nameOf(pid) || name !== nameOf(Number.parseInt(name, 10))) rmSync(join(directory, name));
       if (locked) writeFileSync(join(directory, nameOf(pid)), '');
     },
   };

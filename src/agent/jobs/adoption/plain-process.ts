@@ -59,7 +59,8 @@ let agent: PlainProcess | undefined;
 /** Returns the agent's own process. Cached, because its namespaces never change and it has many descriptors. */
 export function agentProcess(): PlainProcess {
   agent ??= readPlain(process.pid);
-  if (agent === undefined) throw new FarmError('process.unknown', 'the agent cannot read its own process', 'mount /proc');
+  if (agent === undefined)
+    throw new FarmError('process.unknown', 'the agent cannot read its own process', 'mount /proc');
   return agent;
 }
 
@@ -79,7 +80,9 @@ export function treeOf(pid: number): readonly number[] {
 }
 
 export function childrenOf(pid: number): readonly number[] {
-  const fields = numbersIn(`/proc/${pid}/task`).flatMap((thread) => readTextOrEmpty(`/proc/${pid}/task/${thread}/children`).split(' '));
+  const fields = numbersIn(`/proc/${pid}/task`).flatMap((thread) =>
+    readTextOrEmpty(`/proc/${pid}/task/${thread}/children`).split(' '),
+  );
   return fields.filter((word) => word.trim() !== '').map(Number);
 }
 
@@ -97,7 +100,15 @@ export function describe(pid: number, fd: number, link: string): Descriptor | un
   const info = readTextOrEmpty(`/proc/${pid}/fdinfo/${fd}`);
   const field = (name: string): string => new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(info)?.[1] ?? '0';
   if (info === '' || link === '') return undefined;
-  return { pid, fd, link, flags: Number.parseInt(field('flags'), 8), mount: Number(field('mnt_id')), inode: field('ino'), locks: parseLocks(info) };
+  return {
+    pid,
+    fd,
+    link,
+    flags: Number.parseInt(field('flags'), 8),
+    mount: Number(field('mnt_id')),
+    inode: field('ino'),
+    locks: parseLocks(info),
+  };
 }
 
 function linkOf(path: string): string {

@@ -5,7 +5,7 @@ import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';
 import { admit, projectedMachine } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveRates } from '../../../cluster/balancing/migration-time.ts';
-import { updateRates, initialRates, decayRates } from '../../../cluster/balancing/migration-time.ts';
+import { decayRates, initialRates, updateRates } from '../../../cluster/balancing/migration-time.ts';
 import type { NodeView } from '../../../cluster/balancing/node-view.ts';
 import type { MoveReason, PendingMigrations } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -16,8 +16,8 @@ import type { ThisNode } from '../job/this-node.ts';
 import { runPeriodically } from '../job/this-node.ts';
 import { type DriverOptions, MigrationDriver } from '../migration/driver.ts';
 import { jobMeter } from './job-meter.ts';
-import type { MachineSnapshot, BalancerInputs } from './local-node.ts';
-import { contention, nextBackgroundLoad, describeLocalNode } from './local-node.ts';
+import type { BalancerInputs, MachineSnapshot } from './local-node.ts';
+import { contention, describeLocalNode, nextBackgroundLoad } from './local-node.ts';
 import { createJobPlacer } from './placement.ts';
 import type { PlainProcesses } from './plain-migrations.ts';
 import { createPlainProcessBalancer } from './plain-migrations.ts';
@@ -26,7 +26,10 @@ import { createStatusReporter } from './status-reports.ts';
 
 /** After a migration, background load is not sampled for this long, to exclude CRIU's and the agent's work. */
 const settleTimeMs = 4000;
-/** Demand at which a local user's job counts as active. The jobs' parent cgroup then keeps its weight and only guests are deprioritized. */
+/**
+ * Demand at which a local user's job counts as active. The jobs' parent cgroup then keeps its weight and only guests
+ * are deprioritized.
+ */
 const minActiveCpus = 0.1;
 
 export interface BalancerOptions extends Pick<DriverOptions, 'incarnation' | 'fault'> {
@@ -61,7 +64,8 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   const driver: MigrationDriver = new MigrationDriver(node, hosting, {
     incarnation: options.incarnation,
     fault: options.fault,
-    verdict: (from, offered) => (isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered)),
+    verdict: (from, offered) =>
+      isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered),
     onMoved({ plain, total }) {
       learned = { rates: updateRates(rates(), { bytes: plain, total }), at: now() };
     },
@@ -91,11 +95,14 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     const machine = options.machine();
     const jobUsage = await measureJobs(contention(machine));
     if (isMoving()) background.quietUntil = now() + settleTimeMs;
-    if (jobUsage !== undefined && now() >= background.quietUntil) background.value = nextBackgroundLoad(background.value, machine, jobUsage);
+    if (jobUsage !== undefined && now() >= background.quietUntil)
+      background.value = nextBackgroundLoad(background.value, machine, jobUsage);
   }
 
   async function balance(): Promise<void> {
-    const free = inputs.jobs().map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['a user has requested its migration'] } : job));
+    const free = inputs
+      .jobs()
+      .map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['a user has requested its migration'] } : job));
     const decision = decideMigration(inputs.own(), free, inputs.views(), underWay(), now());
     lastDecision = decisionText(decision);
     // Prefer jobs, which need no adoption.
@@ -114,7 +121,12 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     hosted.job.giveWay(false);
     const { id, home, cpu, memory, traffic } = toBalancerJob(hosted, now());
     const source = projectedMachine(inputs.own(), inputs.jobs(), inputs.underWay());
-    return driver.offer(to, { job: { id, home, cpu, memory, traffic }, source, reason, nodes: inputs.views().length + 1 });
+    return driver.offer(to, {
+      job: { id, home, cpu, memory, traffic },
+      source,
+      reason,
+      nodes: inputs.views().length + 1,
+    });
   }
 
   function adopted(id: JobId, to: number, cpu: number): Promise<void> {

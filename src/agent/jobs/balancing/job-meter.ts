@@ -2,7 +2,7 @@
 
 import { errorMessage } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { type HostedJob, refreshBlockers, recordUsageSample } from '../job/hosted.ts';
+import { type HostedJob, recordUsageSample, refreshBlockers } from '../job/hosted.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { callMeter } from './nfs-waits.ts';
 
@@ -15,7 +15,10 @@ const blockersCheckedAt = ({ blockersAt, since }: HostedJob): number => Math.max
 
 type Work = Omit<NonNullable<HostedJob['work']>, 'at'>;
 
-/** Returns a per-round function that samples the least recently measured jobs and returns the total usage, or undefined if no time has passed. `contention`: runnable tasks per running task. */
+/**
+ * Returns a per-round function that samples the least recently measured jobs and returns the total usage, or undefined
+ * if no time has passed. `contention`: runnable tasks per running task.
+ */
 export function jobMeter(
   { self, now, log }: Pick<ThisNode, 'self' | 'now' | 'log'>,
   jobs: ReadonlyMap<JobId, HostedJob>,
@@ -31,12 +34,21 @@ export function jobMeter(
     return (calls?.get(home) ?? 0) / [...jobs.values()].filter((other) => other.job.spec.home === home).length;
   }
 
-  async function measure(hosted: HostedJob, elapsed: number, contention: number, calls: number | undefined): Promise<void> {
+  async function measure(
+    hosted: HostedJob,
+    elapsed: number,
+    contention: number,
+    calls: number | undefined,
+  ): Promise<void> {
     const { usedHere, waitedHere } = hosted;
     hosted.work = { working: 0, waiting: 0, at: lastRound };
     try {
       recordUsageSample(hosted, await hosted.job.usage(), elapsed, contention, calls);
-      hosted.work = { working: (hosted.usedHere - usedHere) / elapsed, waiting: (hosted.waitedHere - waitedHere) / elapsed, at: lastRound };
+      hosted.work = {
+        working: (hosted.usedHere - usedHere) / elapsed,
+        waiting: (hosted.waitedHere - waitedHere) / elapsed,
+        at: lastRound,
+      };
     } catch (error) {
       // The job is exiting or migrating.
       log('debug', 'job.unmeasured', { job: hosted.job.spec.id, reason: errorMessage(error) });
@@ -50,7 +62,14 @@ export function jobMeter(
     const calls = all.some(({ job }) => job.spec.home !== self) ? callsSince(elapsed) : undefined;
     const due = all.toSorted((one, other) => (one.work?.at ?? -1) - (other.work?.at ?? -1)).slice(0, jobsPerRound);
     await Promise.all(
-      due.map((hosted) => measure(hosted, Math.max(elapsed, lastRound - (hosted.work?.at ?? hosted.since)), contention, callsOf(hosted, calls))),
+      due.map((hosted) =>
+        measure(
+          hosted,
+          Math.max(elapsed, lastRound - (hosted.work?.at ?? hosted.since)),
+          contention,
+          callsOf(hosted, calls),
+        ),
+      ),
     );
     const [stale] = all
       .filter(({ blockersAt, goingTo }) => goingTo === undefined && now() - blockersAt >= maxBlockerAgeMs)

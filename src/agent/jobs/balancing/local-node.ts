@@ -41,8 +41,16 @@ const reservedMemoryFraction = 1 / 20;
 /** Averaging period, so that a compiler's pauses do not admit guests and a short burst does not evict them. */
 const smoothingSeconds = 8;
 
-/** Advances the smoothed CPU demand of non-job programs by one second. `jobs`: CPUs used by jobs, and jobs waiting for a CPU. Assumes average contention, capped by the waiting not due to jobs or the agent: high-priority tasks such as kernel threads hardly wait. */
-export function nextBackgroundLoad(before: number, machine: MachineSnapshot, jobs: { readonly working: number; readonly waiting: number }): number {
+/**
+ * Advances the smoothed CPU demand of non-job programs by one second. `jobs`: CPUs used by jobs, and jobs waiting for a
+ * CPU. Assumes average contention, capped by the waiting not due to jobs or the agent: high-priority tasks such as
+ * kernel threads hardly wait.
+ */
+export function nextBackgroundLoad(
+  before: number,
+  machine: MachineSnapshot,
+  jobs: { readonly working: number; readonly waiting: number },
+): number {
   const { runnable, working, agent } = machine;
   const worked = Math.max(0, working - jobs.working - agent.working);
   const waited = Math.max(0, runnable - working - jobs.waiting - agent.waiting);
@@ -50,7 +58,12 @@ export function nextBackgroundLoad(before: number, machine: MachineSnapshot, job
   return (before * (smoothingSeconds - 1) + now) / smoothingSeconds;
 }
 
-export function describeLocalNode(id: number, machine: MachineSnapshot, background: number, rates: MoveRates): LocalNode {
+export function describeLocalNode(
+  id: number,
+  machine: MachineSnapshot,
+  background: number,
+  rates: MoveRates,
+): LocalNode {
   const { flags, cpus, speed, memory, memoryPressure } = machine;
   const usable = Math.floor(memory.free - memory.total * reservedMemoryFraction);
   return { id, flags, cpus, speed, background, memory: { total: memory.total, usable }, memoryPressure, rates };

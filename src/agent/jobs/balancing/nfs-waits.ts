@@ -1,11 +1,15 @@
-// Measures how long guests wait for NFS calls to their home nodes, from the per-mount counters of proc_pid_mountstats(5).
+// Measures how long guests wait for NFS calls to their home nodes, from the per-mount counters of
+// proc_pid_mountstats(5).
 import { dirname } from 'node:path';
 import { nodeNumber } from '../../mfs/node-relay.ts';
 
 /** Column of an operation's total milliseconds from first attempt to reply (net/sunrpc/stats.c). */
 const executeColumn = 7;
 
-/** Returns the cumulative call time per home node in milliseconds. `directory` holds the root mounts, named by node number. */
+/**
+ * Returns the cumulative call time per home node in milliseconds. `directory` holds the root mounts, named by node
+ * number.
+ */
 export function parseCallTimes(mountstats: string, directory: string): ReadonlyMap<number, number> {
   const times = new Map<number, number>();
   for (const mount of mountstats.split(/^device /m)) {
@@ -20,8 +24,13 @@ export function parseCallTimes(mountstats: string, directory: string): ReadonlyM
   return times;
 }
 
-/** Returns a function giving the fraction of time that guests waited for each home node since its last call. Waits are summed, so it can exceed 1. */
-export function callMeter(readCallTimes: () => ReadonlyMap<number, number>): (elapsed: number) => ReadonlyMap<number, number> {
+/**
+ * Returns a function giving the fraction of time that guests waited for each home node since its last call. Waits are
+ * summed, so it can exceed 1.
+ */
+export function callMeter(
+  readCallTimes: () => ReadonlyMap<number, number>,
+): (elapsed: number) => ReadonlyMap<number, number> {
   let before = readCallTimes();
   return (elapsed) => {
     const now = readCallTimes();

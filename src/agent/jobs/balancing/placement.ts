@@ -5,8 +5,8 @@ import type { NodeView } from '../../../cluster/balancing/node-view.ts';
 import { rankStartNodes } from '../../../cluster/balancing/placement.ts';
 import { noPendingMigrations } from '../../../cluster/balancing/situation.ts';
 import { standardSpeed } from '../../../cluster/load.ts';
-import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { BalancerInputs } from './local-node.ts';
 
@@ -14,7 +14,10 @@ import type { BalancerInputs } from './local-node.ts';
 const loadLagMs = 10_000;
 
 /** Returns a function that chooses the node for a new job, among those that its user allows. */
-export function createJobPlacer({ self, now }: Pick<ThisNode, 'self' | 'now'>, inputs: BalancerInputs): (spec: JobSpec, jobOptions: JobOptions) => number {
+export function createJobPlacer(
+  { self, now }: Pick<ThisNode, 'self' | 'now'>,
+  inputs: BalancerInputs,
+): (spec: JobSpec, jobOptions: JobOptions) => number {
   /** Recently placed jobs. */
   let placed: readonly { readonly job: Job; readonly node: number }[] = [];
 
@@ -43,7 +46,14 @@ export function createJobPlacer({ self, now }: Pick<ThisNode, 'self' | 'now'>, i
       recalled: false,
       allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),
     };
-    const [node = self] = rankStartNodes(inputs.own(), [...here, ...starting], job, inputs.views().map(withPlaced), noPendingMigrations, now());
+    const [node = self] = rankStartNodes(
+      inputs.own(),
+      [...here, ...starting],
+      job,
+      inputs.views().map(withPlaced),
+      noPendingMigrations,
+      now(),
+    );
     placed = [...placed, { job, node }];
     return node;
   };

@@ -40,17 +40,29 @@ export function createPlainProcessBalancer(
   function round(): string | undefined {
     const machine = inputs.own();
     const jobs = inputs.jobs();
-    const candidates = plain.candidates(machine.background >= minBackgroundCpus).filter(({ id }) => !jobs.some((job) => job.id === id));
+    const candidates = plain
+      .candidates(machine.background >= minBackgroundCpus)
+      .filter(({ id }) => !jobs.some((job) => job.id === id));
     if (candidates.length === 0) return undefined;
     const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
-    const held = jobs.filter((job) => !isTransientGuest(job, machine.id, now())).map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
-    const decision = decideMigration({ ...machine, background }, [...held, ...candidates], inputs.views(), underWay(), now());
+    const held = jobs
+      .filter((job) => !isTransientGuest(job, machine.id, now()))
+      .map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
+    const decision = decideMigration(
+      { ...machine, background },
+      [...held, ...candidates],
+      inputs.views(),
+      underWay(),
+      now(),
+    );
     // Adoption needs memory, so it cannot relieve a shortage.
-    if (decision.kind !== 'move' || decision.reason !== 'cost') return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);
+    if (decision.kind !== 'move' || decision.reason !== 'cost')
+      return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);
     const { job: id, to } = decision;
     adopting.set(id, to);
     const cpu = candidates.find((each) => each.id === id)?.cpu ?? 0;
-    const offer = () => adopted(id, to, cpu).catch((error: unknown) => log('error', 'move.round', { reason: errorMessage(error) }));
+    const offer = () =>
+      adopted(id, to, cpu).catch((error: unknown) => log('error', 'move.round', { reason: errorMessage(error) }));
     void plain
       .adopt(Number(deputyOf(id)))
       .then(offer, () => {}) // already logged, and shown in `why`

@@ -1,13 +1,20 @@
-// Handles migrations requested by a user on the home node or by root on this node. They take priority over the balancer's own.
+// Handles migrations requested by a user on the home node or by root on this node. They take priority over the
+// balancer's own.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { busyReason, decisionText } from '../../../cluster/balancing/decision-text.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { serveCall } from '../../../cluster/link/link.ts';
-import { migrateCall, lockCall, recallCall } from '../../../cluster/messages/jobs.ts';
-import { type HostedJob, immovableError, refreshBlockers, recordFailedMigration, saveJobMetadata } from '../job/hosted.ts';
+import { lockCall, migrateCall, recallCall } from '../../../cluster/messages/jobs.ts';
+import {
+  type HostedJob,
+  immovableError,
+  recordFailedMigration,
+  refreshBlockers,
+  saveJobMetadata,
+} from '../job/hosted.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { BalancerInputs } from './local-node.ts';
@@ -41,13 +48,25 @@ export function serveMigrationRequests(
     else refuse(hosted, busyReason(request.to));
   }
 
-  /** Returns the balancer's choice of node, or a message that the job should stay. Throws `FarmError` `job.unplaced`. */
+  /**
+   * Returns the balancer's choice of node, or a message that the job should stay. Throws `FarmError` `job.unplaced`.
+   */
   function balancerChoice(id: JobId): number | string {
     const only = inputs
       .jobs()
-      .map((job) => (job.id === id ? { ...job, since: Number.NEGATIVE_INFINITY, locked: false } : { ...job, cantMove: ['nobody asked'] }));
+      .map((job) =>
+        job.id === id
+          ? { ...job, since: Number.NEGATIVE_INFINITY, locked: false }
+          : { ...job, cantMove: ['nobody asked'] },
+      );
     const own = inputs.own();
-    const decision = decideMigration({ ...own, flags: { ...own.flags, stay: false, lstay: false } }, only, inputs.views(), inputs.underWay(), now());
+    const decision = decideMigration(
+      { ...own, flags: { ...own.flags, stay: false, lstay: false } },
+      only,
+      inputs.views(),
+      inputs.underWay(),
+      now(),
+    );
     if (decision.kind === 'move') return decision.to;
     if (decision.why === 'settled') return decisionText(decision);
     throw new FarmError('job.unplaced', decisionText(decision), 'specify the target node');
@@ -57,9 +76,14 @@ export function serveMigrationRequests(
   async function startRequested(hosted: HostedJob, to: number | 'balance'): Promise<string | undefined> {
     const error = hosted.goingTo === undefined ? immovableError(await refreshBlockers(hosted, now())) : undefined;
     if ((hosted.goingTo ?? self) === to) return undefined;
-    if (hosted.goingTo !== undefined) throw new FarmError('job.moving', `it is on its way to node ${hosted.goingTo} already`, 'try again in a second');
+    if (hosted.goingTo !== undefined)
+      throw new FarmError('job.moving', `it is on its way to node ${hosted.goingTo} already`, 'try again in a second');
     if (to !== 'balance' && member(to)?.state !== 'alive')
-      throw new FarmError('node.down', `node ${to} is ${member(to) === undefined ? 'not in the map' : 'not up'}`, 'mosctl status ID shows it');
+      throw new FarmError(
+        'node.down',
+        `node ${to} is ${member(to) === undefined ? 'not in the map' : 'not up'}`,
+        'mosctl status ID shows it',
+      );
     if (error !== undefined) throw error;
     const target = to === 'balance' ? balancerChoice(hosted.job.spec.id) : to;
     if (typeof target === 'string') return target;
@@ -68,7 +92,9 @@ export function serveMigrationRequests(
     return undefined;
   }
 
-  serveCall(link, migrateCall, async (from, { job, to }) => ({ settled: await startRequested(hosting.ofHome(from, job), to) }));
+  serveCall(link, migrateCall, async (from, { job, to }) => ({
+    settled: await startRequested(hosting.ofHome(from, job), to),
+  }));
 
   serveCall(link, recallCall, (from, { job }) => {
     hosting.ofHome(from, job).recalled = from !== self;

@@ -4,7 +4,7 @@ import { errorMessage } from '../../../base/errors.ts';
 import { residencyOf } from '../../../cluster/balancing/job.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { callNode } from '../../../cluster/link/link.ts';
-import { type JobStatusReport, jobStatusCall, maxJobsPerReport, maxBlockers } from '../../../cluster/messages/jobs.ts';
+import { type JobStatusReport, jobStatusCall, maxBlockers, maxJobsPerReport } from '../../../cluster/messages/jobs.ts';
 import { type HostedJob, toBalancerJob } from '../job/hosted.ts';
 import type { ThisNode } from '../job/this-node.ts';
 
@@ -12,7 +12,10 @@ const maxReportIntervalMs = 5000;
 /** How long a home node must report a job as unknown before it is killed. */
 const unknownJobGraceMs = 10_000;
 
-/** Returns a function that sends status changes and the balancer's last decision. `runsHere` is false for a job frozen for migration. */
+/**
+ * Returns a function that sends status changes and the balancer's last decision. `runsHere` is false for a job frozen
+ * for migration.
+ */
 export function createStatusReporter(
   { link, now, log }: ThisNode,
   jobs: ReadonlyMap<JobId, HostedJob>,
@@ -31,7 +34,8 @@ export function createStatusReporter(
     }
   }
 
-  const hostedOf = (news: readonly JobStatusReport[]): readonly HostedJob[] => news.flatMap(({ id }) => jobs.get(id) ?? []);
+  const hostedOf = (news: readonly JobStatusReport[]): readonly HostedJob[] =>
+    news.flatMap(({ id }) => jobs.get(id) ?? []);
 
   /** Kills an unknown job after the grace period: its home node is up but has no deputy waiting for it. */
   async function handleReply(hosted: HostedJob, isDenied: boolean): Promise<void> {
@@ -74,9 +78,11 @@ function buildJobStatus(hosted: HostedJob, thinks: string, now: number): JobStat
     failure: failure?.slice(0, maxMessageLength),
     unsaved: hosted.checkpoint.failure?.slice(0, maxMessageLength),
     life: job.spec.life ?? 0,
-    obstacles: blockers
-      .slice(0, maxBlockers)
-      .map(({ code, message, remedy }) => ({ code: code.slice(0, 64), message: message.slice(0, maxMessageLength), remedy: remedy.slice(0, maxMessageLength) })),
+    obstacles: blockers.slice(0, maxBlockers).map(({ code, message, remedy }) => ({
+      code: code.slice(0, 64),
+      message: message.slice(0, maxMessageLength),
+      remedy: remedy.slice(0, maxMessageLength),
+    })),
     holds: [...toBalancerJob(hosted, now).cantMove, ...delayReasons(hosted, now)]
       .filter((reason) => !messages.has(reason))
       .slice(0, maxBlockers)
@@ -90,7 +96,11 @@ function delayReasons({ failure, backoffUntil, since, moves, goingTo }: HostedJo
   if (goingTo !== undefined) return [];
   const remainingMs = since + residencyOf(moves) - now;
   return [
-    ...(moves > 0 && remainingMs > 0 ? [`it arrived recently; the balancer reconsiders it within ${Math.ceil(remainingMs / maxReportIntervalMs) * (maxReportIntervalMs / 1000)} s`] : []),
+    ...(moves > 0 && remainingMs > 0
+      ? [
+          `it arrived recently; the balancer reconsiders it within ${Math.ceil(remainingMs / maxReportIntervalMs) * (maxReportIntervalMs / 1000)} s`,
+        ]
+      : []),
     ...(failure !== undefined && now >= backoffUntil ? [`its last migration failed: ${failure}`] : []),
   ];
 }

@@ -1,20 +1,24 @@
 // Checkpoints local jobs, periodically (mosrun -A) or on request.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { type Checkpoint, checkpointKeyOf } from '../../../cluster/formats/checkpoint.ts';
 import type { CheckpointDraft, CheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import { callNode } from '../../../cluster/link/link.ts';
-import { retainInputCall, lockBlockerCode } from '../../../cluster/messages/jobs.ts';
 import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
+import { lockBlockerCode, retainInputCall } from '../../../cluster/messages/jobs.ts';
 import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
 import { nextDue } from '../job/checkpoint-schedule.ts';
-import { type HostedJob, immovableError, refreshBlockers, outgoingMetadata } from '../job/hosted.ts';
+import { type HostedJob, immovableError, outgoingMetadata, refreshBlockers } from '../job/hosted.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 
 const supersededCheckIntervalMs = 10_000;
 
-export function createCheckpointer({ self, link, versions, now, log }: ThisNode, { jobs }: Pick<Hosting, 'jobs'>, store: CheckpointStore) {
+export function createCheckpointer(
+  { self, link, versions, now, log }: ThisNode,
+  { jobs }: Pick<Hosting, 'jobs'>,
+  store: CheckpointStore,
+) {
   let checkedAt = now();
   let inProgress: Promise<unknown> = Promise.resolve();
 
@@ -24,7 +28,12 @@ export function createCheckpointer({ self, link, versions, now, log }: ThisNode,
     if (due !== undefined) {
       await make(due).catch((error: unknown) => {
         const known = error instanceof FarmError ? error : undefined;
-        log('warn', 'checkpoint.failed', { job: due.job.spec.id, code: known?.code, reason: errorMessage(error), hint: known?.hint });
+        log('warn', 'checkpoint.failed', {
+          job: due.job.spec.id,
+          code: known?.code,
+          reason: errorMessage(error),
+          hint: known?.hint,
+        });
       });
     }
     if (now() - checkedAt < supersededCheckIntervalMs) return;
@@ -50,9 +59,14 @@ export function createCheckpointer({ self, link, versions, now, log }: ThisNode,
 
   /** Takes a checkpoint now. Throws `FarmError` `job.moving`, `job.immovable`, `checkpoint.*`. */
   async function make(hosted: HostedJob): Promise<CheckpointSummary> {
-    if (hosted.goingTo !== undefined) throw new FarmError('job.moving', `it is on its way to node ${hosted.goingTo}`, 'try again in a second');
+    if (hosted.goingTo !== undefined)
+      throw new FarmError('job.moving', `it is on its way to node ${hosted.goingTo}`, 'try again in a second');
     if ([...jobs.values()].some(({ checkpoint }) => checkpoint.isBusy)) {
-      throw new FarmError('checkpoint.busy', `node ${self} is making a checkpoint already`, 'try again when it has finished');
+      throw new FarmError(
+        'checkpoint.busy',
+        `node ${self} is making a checkpoint already`,
+        'try again when it has finished',
+      );
     }
     const startedAt = now();
     hosted.checkpoint = { ...hosted.checkpoint, triedAt: startedAt, isBusy: true };
@@ -75,7 +89,9 @@ export function createCheckpointer({ self, link, versions, now, log }: ThisNode,
     const { spec } = job;
     const { id, life = 0, home } = spec;
     const startedAt = now();
-    const refusal = immovableError((await refreshBlockers(hosted, now())).filter(({ code }) => code !== lockBlockerCode));
+    const refusal = immovableError(
+      (await refreshBlockers(hosted, now())).filter(({ code }) => code !== lockBlockerCode),
+    );
     if (refusal !== undefined) throw refusal;
     await callNode(link, home, retainInputCall, { job: id, life });
     const draft = await store.begin(checkpointKeyOf(spec), hosted.memory);
@@ -89,16 +105,30 @@ export function createCheckpointer({ self, link, versions, now, log }: ThisNode,
       const jobMetadata = { ...outgoingMetadata(hosted, self, now()), checkpointed: 0, features: undefined };
       const made = await draft.publish({ spec, positions, luggage: jobMetadata, node: self, versions, at: Date.now() });
       await notifyHome(made);
-      log('info', 'checkpoint.made', { job: id, number: made.number, bytes: made.bytes, ms: Math.round(now() - startedAt), frozen: Math.round(stood) });
+      log('info', 'checkpoint.made', {
+        job: id,
+        number: made.number,
+        bytes: made.bytes,
+        ms: Math.round(now() - startedAt),
+        frozen: Math.round(stood),
+      });
       return made;
     } catch (error) {
-      await draft.drop().catch((cleanupError: unknown) => log('debug', 'checkpoint.unswept', { job: id, reason: errorMessage(cleanupError) })); // the next checkpoint sweeps it
+      // The next checkpoint sweeps it.
+      await draft
+        .drop()
+        .catch((cleanupError: unknown) =>
+          log('debug', 'checkpoint.unswept', { job: id, reason: errorMessage(cleanupError) }),
+        );
       throw error;
     }
   }
 
   /** Freezes the job and writes its images. Returns the stream offsets and the freeze time in milliseconds. */
-  async function saveImages({ job, attached }: HostedJob, draft: CheckpointDraft): Promise<{ readonly positions: StreamPositions; readonly stood: number }> {
+  async function saveImages(
+    { job, attached }: HostedJob,
+    draft: CheckpointDraft,
+  ): Promise<{ readonly positions: StreamPositions; readonly stood: number }> {
     let positions: StreamPositions | undefined;
     const startedAt = now();
     attached.pause();
@@ -113,13 +143,21 @@ export function createCheckpointer({ self, link, versions, now, log }: ThisNode,
     return { positions, stood: now() - startedAt };
   }
 
-  /** Reports the checkpoint to the home node, with the oldest checkpoint's offsets from which input must be retained. If this is lost, the home node just retains more. */
+  /**
+   * Reports the checkpoint to the home node, with the oldest checkpoint's offsets from which input must be retained. If
+   * this is lost, the home node just retains more.
+   */
   async function notifyHome({ spec, number, at, bytes }: Checkpoint): Promise<void> {
     const { id, life = 0, home } = spec;
     try {
       const oldest = (await store.checkpoints(checkpointKeyOf(spec))).at(-1);
       const { input = 0, control = 0 } = oldest?.positions ?? {};
-      await callNode(link, home, retainInputCall, { job: id, life, from: { input, control }, made: { number, at, bytes } });
+      await callNode(link, home, retainInputCall, {
+        job: id,
+        life,
+        from: { input, control },
+        made: { number, at, bytes },
+      });
     } catch (error) {
       log('debug', 'checkpoint.untold', { job: id, reason: errorMessage(error) });
     }

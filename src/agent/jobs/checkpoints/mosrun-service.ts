@@ -1,4 +1,5 @@
-// Restores a job without a terminal by running `mosrun -R` as its user in a transient unit that outlives the agent (systemd-run(1)).
+// Restores a job without a terminal by running `mosrun -R` as its user in a transient unit that outlives the agent
+// (systemd-run(1)).
 
 import { run } from '../../../base/processes.ts';
 import { checkpointKeyOf } from '../../../cluster/formats/checkpoint.ts';
@@ -17,7 +18,21 @@ export async function restoreAsService(store: CheckpointStore, spec: JobSpec): P
   // Unit names must be unique, so include the new generation.
   const unit = `farm-job-${key}-${(spec.life ?? 0) + 1}`;
   const userArgs = ['--uid', String(spec.uid), '--gid', String(spec.gid)];
-  await run('systemd-run', ['--quiet', '--collect', '--unit', unit, ...userArgs, ...properties.flatMap((each) => ['-p', each]), mosrun, '-R', spec.id], {
-    signal: AbortSignal.timeout(systemdTimeoutMs),
-  });
+  await run(
+    'systemd-run',
+    [
+      '--quiet',
+      '--collect',
+      '--unit',
+      unit,
+      ...userArgs,
+      ...properties.flatMap((each) => ['-p', each]),
+      mosrun,
+      '-R',
+      spec.id,
+    ],
+    {
+      signal: AbortSignal.timeout(systemdTimeoutMs),
+    },
+  );
 }

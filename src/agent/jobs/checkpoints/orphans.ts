@@ -1,21 +1,32 @@
-// Restores jobs whose home node is lost, if HOMELOST=restart. One surviving node restores each job with a detached mosrun -R. A rebooted home node restores its own former jobs.
+// Restores jobs whose home node is lost, if HOMELOST=restart. One surviving node restores each job with a detached
+// mosrun -R. A rebooted home node restores its own former jobs.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { CheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { isOfThisBoot } from '../home/specification.ts';
 import { restoreRank } from '../job/checkpoint-schedule.ts';
-import type { ThisNode } from '../job/this-node.ts';
 import { findNodeWithJob } from '../job/locate.ts';
+import type { ThisNode } from '../job/this-node.ts';
 
-/** Delay before the first attempt and between nodes' attempts. Nodes running the jobs must kill them first, and may detect the loss this much later. Also lets the network come up after boot. */
+/**
+ * Delay before the first attempt and between nodes' attempts. Nodes running the jobs must kill them first, and may
+ * detect the loss this much later. Also lets the network come up after boot.
+ */
 const staggerMs = 20_000;
 const maxCandidateNodes = 8;
 /** Retries while the job may still be running elsewhere. */
 const [maxAttempts, retryDelayMs] = [24, 5000];
 
-/** Returns a function to call for each lost home node, and for this node at startup, since peers may miss a quick reboot. `adopt` starts `mosrun -R` as the job's user. */
-export function orphanRestorer(node: ThisNode, store: Pick<CheckpointStore, 'keys' | 'current'>, adopt: (spec: JobSpec) => Promise<void>): (home: number) => void {
+/**
+ * Returns a function to call for each lost home node, and for this node at startup, since peers may miss a quick
+ * reboot. `adopt` starts `mosrun -R` as the job's user.
+ */
+export function orphanRestorer(
+  node: ThisNode,
+  store: Pick<CheckpointStore, 'keys' | 'current'>,
+  adopt: (spec: JobSpec) => Promise<void>,
+): (home: number) => void {
   const { self, others, after, log } = node;
 
   async function attempt(key: string, home: number, tries: number): Promise<void> {
@@ -23,7 +34,10 @@ export function orphanRestorer(node: ThisNode, store: Pick<CheckpointStore, 'key
       const spec = await store.current(key);
       if (spec?.home !== home || (home === self ? isOfThisBoot(spec.id) : others().includes(home))) return;
       // A peer that booted at the same time may still be starting its agent.
-      const why = await findNodeWithJob(node, spec).then((holder) => holder && `node ${holder} has it still`, errorMessage);
+      const why = await findNodeWithJob(node, spec).then(
+        (holder) => holder && `node ${holder} has it still`,
+        errorMessage,
+      );
       if (why && tries < maxAttempts) return void after(retryDelayMs, () => void attempt(key, home, tries + 1));
       if (why) throw new FarmError('job.runs', why);
       log('info', 'job.adopting', { job: spec.id, home });
@@ -40,5 +54,12 @@ export function orphanRestorer(node: ThisNode, store: Pick<CheckpointStore, 'key
     }
   }
 
-  return (home) => void after(staggerMs, () => void scheduleRestores(home).catch((error: unknown) => log('warn', 'job.unadopted', { home, reason: errorMessage(error) })));
+  return (home) =>
+    void after(
+      staggerMs,
+      () =>
+        void scheduleRestores(home).catch((error: unknown) =>
+          log('warn', 'job.unadopted', { home, reason: errorMessage(error) }),
+        ),
+    );
 }

@@ -1,13 +1,20 @@
-// Restarts this home node's jobs from their last checkpoint, after a node failure or on request. The new generation starts on the best node that can restore it.
+// Restarts this home node's jobs from their last checkpoint, after a node failure or on request. The new generation
+// starts on the best node that can restore it.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { checkpointKeyOf } from '../../../cluster/formats/checkpoint.ts';
 import type { CheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { serveCall, callNode } from '../../../cluster/link/link.ts';
-import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
-import { discardCall, holdsCall, retainInputCall, restorableCall, restoreCall } from '../../../cluster/messages/jobs.ts';
+import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
+import {
+  discardCall,
+  holdsCall,
+  restorableCall,
+  restoreCall,
+  retainInputCall,
+} from '../../../cluster/messages/jobs.ts';
 import type { Home } from '../home/home.ts';
 import type { HomeJob } from '../home/home-table.ts';
 import type { ThisNode } from '../job/this-node.ts';
@@ -30,7 +37,8 @@ export function createJobRecovery(
   // Retain the job's input since the checkpoint, for replay.
   serveCall(link, retainInputCall, (from, { job: id, life: generation, from: offsets, made }) => {
     const job = table.get(id);
-    if (job.node !== from || (job.spec.life ?? 0) !== generation) throw new FarmError('job.unknown', `node ${self} has no such job there`);
+    if (job.node !== from || (job.spec.life ?? 0) !== generation)
+      throw new FarmError('job.unknown', `node ${self} has no such job there`);
     home.streamsOf(id).retainFrom(offsets);
     table.change(job, { checkpoint: made === undefined ? (job.checkpoint ?? 'kept') : { ...made, node: from } });
   });
@@ -38,7 +46,9 @@ export function createJobRecovery(
   /** Returns candidates in order: the best node, live peers, this node. Excludes `lost`. */
   function nodesFor(job: HomeJob, lost?: number): readonly number[] {
     const { allowed } = job.options;
-    return [...new Set([place(job.spec, job.options), ...others(), self])].filter((node) => node !== lost && (allowed === undefined || allowed.includes(node)));
+    return [...new Set([place(job.spec, job.options), ...others(), self])].filter(
+      (node) => node !== lost && (allowed === undefined || allowed.includes(node)),
+    );
   }
 
   /** Only one node can claim each generation. */
@@ -71,7 +81,10 @@ export function createJobRecovery(
     throw failure;
   }
 
-  /** Kills the running copy. A lost reply is tolerated, since `next` supersedes the copy. Throws if the copy is known to survive. */
+  /**
+   * Kills the running copy. A lost reply is tolerated, since `next` supersedes the copy. Throws if the copy is known to
+   * survive.
+   */
   async function discard({ spec, node }: HomeJob, next: JobSpec): Promise<void> {
     try {
       await callNode(link, node, discardCall, { job: spec.id, home: self });
@@ -82,11 +95,16 @@ export function createJobRecovery(
     }
   }
 
-  /** Restarts a job from its last checkpoint on `node` or the best node, and returns the node used. Throws `FarmError`; failed prechecks leave the job running. */
+  /**
+   * Restarts a job from its last checkpoint on `node` or the best node, and returns the node used. Throws `FarmError`;
+   * failed prechecks leave the job running.
+   */
   async function rollBack(id: JobId, node: number | undefined): Promise<number> {
     const job = table.get(id);
-    if (recovering.has(id)) throw new FarmError('job.returning', 'it is already being restored', 'try again in a second');
-    if (node !== undefined && node !== self && !others().includes(node)) throw new FarmError('node.down', `node ${node} is not up`, 'farm status shows it');
+    if (recovering.has(id))
+      throw new FarmError('job.returning', 'it is already being restored', 'try again in a second');
+    if (node !== undefined && node !== self && !others().includes(node))
+      throw new FarmError('node.down', `node ${node} is not up`, 'farm status shows it');
     recovering.add(id);
     let isDiscarded = false;
     try {
@@ -94,7 +112,8 @@ export function createJobRecovery(
       const capable = await findCapableNodes(job, node === undefined ? nodesFor(job) : [node]);
       // Fall back to other nodes rather than lose the job.
       const rest = node === undefined ? [] : await findCapableNodes(job, nodesFor(job)).catch(() => []);
-      await callNode(link, job.node, holdsCall, { job: id }); // check reachability first: an unreachable node would kill its job on seeing a later generation
+      // Check reachability first: an unreachable node would kill its job on seeing a later generation.
+      await callNode(link, job.node, holdsCall, { job: id });
       const next = await claimNextGeneration(job); // before killing anything: the disk may be full
       await discard(job, next);
       isDiscarded = true;
@@ -132,7 +151,11 @@ export function createJobRecovery(
 
   async function recover(job: HomeJob): Promise<void> {
     const [newest] = await store.checkpoints(checkpointKeyOf(job.spec));
-    if (newest === undefined) throw new FarmError('checkpoint.none', `node ${job.node}, where it ran, is down, and there is no checkpoint of it yet`);
+    if (newest === undefined)
+      throw new FarmError(
+        'checkpoint.none',
+        `node ${job.node}, where it ran, is down, and there is no checkpoint of it yet`,
+      );
     const capable = await findCapableNodes(job, nodesFor(job, job.node === self ? undefined : job.node));
     await startGeneration(job, await claimNextGeneration(job), capable);
   }
@@ -149,7 +172,8 @@ export function createJobRecovery(
     recovering.add(id);
     log('warn', 'job.returning', { job: id, node });
     after(recoveryDelayMs, async () => {
-      if (table.jobs.has(id) && job.heardAt === heardAt) await recover(job).catch((error: unknown) => home.giveUp(id, errorMessage(error)));
+      if (table.jobs.has(id) && job.heardAt === heardAt)
+        await recover(job).catch((error: unknown) => home.giveUp(id, errorMessage(error)));
       recovering.delete(id);
     });
     return true;

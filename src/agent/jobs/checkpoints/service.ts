@@ -4,10 +4,10 @@ import { errorMessage } from '../../../base/errors.ts';
 import { checkpointKeyOf } from '../../../cluster/formats/checkpoint.ts';
 import { noCheckpoint, openCheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { serveCall, callNode } from '../../../cluster/link/link.ts';
+import { callNode, serveCall } from '../../../cluster/link/link.ts';
+import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { checkpointCall } from '../../../cluster/messages/jobs.ts';
-import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
 import type { Home } from '../home/home.ts';
 import type { HomeJob } from '../home/home-table.ts';
@@ -18,8 +18,8 @@ import { createCheckpointer } from './checkpointer.ts';
 import { restoreAsService } from './mosrun-service.ts';
 import { lazyCheckpointMount } from './mount.ts';
 import { orphanRestorer } from './orphans.ts';
-import { createCheckpointRestorer } from './restore.ts';
 import { createJobRecovery } from './recovery.ts';
+import { createCheckpointRestorer } from './restore.ts';
 import { sweeper } from './sweeper.ts';
 
 const sweepIntervalMs = 3600_000;
@@ -33,7 +33,12 @@ export interface CheckpointsOptions {
 }
 
 /** Starts the checkpoint service. The directory is mounted on first use. */
-export function startCheckpoints(node: ThisNode, hosting: Hosting, home: Home, { server, homeLost, place }: CheckpointsOptions) {
+export function startCheckpoints(
+  node: ThisNode,
+  hosting: Hosting,
+  home: Home,
+  { server, homeLost, place }: CheckpointsOptions,
+) {
   const { self, link, log } = node;
   const { table } = home;
   const isOwn = (id: JobId): boolean => table.jobs.has(id);
@@ -44,12 +49,14 @@ export function startCheckpoints(node: ThisNode, hosting: Hosting, home: Home, {
     return mounted();
   });
   const checkpointer = createCheckpointer(node, hosting, store);
-  const restoreOrphans = homeLost === 'restart' ? orphanRestorer(node, store, (spec) => restoreAsService(store, spec)) : () => {};
+  const restoreOrphans =
+    homeLost === 'restart' ? orphanRestorer(node, store, (spec) => restoreAsService(store, spec)) : () => {};
   restoreOrphans(self);
 
   /** Avoids mounting the store if checkpoints are unused. */
   async function sweep(): Promise<void> {
-    if (isStoreUsed || [...table.jobs.values()].some(({ checkpoint }) => checkpoint !== undefined)) await sweeper(node, store, isOwn)();
+    if (isStoreUsed || [...table.jobs.values()].some(({ checkpoint }) => checkpoint !== undefined))
+      await sweeper(node, store, isOwn)();
   }
 
   serveCall(link, checkpointCall, (from, { job }) => checkpointer.make(hosting.ofHome(from, job)));
@@ -61,7 +68,8 @@ export function startCheckpoints(node: ThisNode, hosting: Hosting, home: Home, {
     restore: createCheckpointRestorer(node, hosting, store, isOwn),
     restoreOrphans,
     /** Checkpoints a job of this home node, wherever it runs. Throws `FarmError`. */
-    make: async (id: JobId): Promise<CheckpointSummary> => await callNode(link, table.get(id).node, checkpointCall, { job: id }),
+    make: async (id: JobId): Promise<CheckpointSummary> =>
+      await callNode(link, table.get(id).node, checkpointCall, { job: id }),
     /** Restores a job without a terminal. */
     async adopt(id: JobId): Promise<void> {
       const found = await store.find(id);

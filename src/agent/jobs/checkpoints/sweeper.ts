@@ -1,6 +1,7 @@
-// Removes checkpoints left unclaimed for a week because their home node rebooted or is gone. Home nodes renew their checkpoints daily, so these survive agent restarts and partitions.
+// Removes checkpoints left unclaimed for a week because their home node rebooted or is gone. Home nodes renew their
+// checkpoints daily, so these survive agent restarts and partitions.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { CheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { callNode } from '../../../cluster/link/link.ts';
@@ -14,7 +15,11 @@ export const unclaimedRetentionMs: number = 7 * 24 * 3600 * 1000;
 const renewIntervalMs = 24 * 3600 * 1000;
 
 /** Returns a function that sweeps once. Safe to run on several nodes concurrently. Propagates store errors. */
-export function sweeper({ self, others, link, log }: ThisNode, store: CheckpointStore, isOwn: (id: JobId) => boolean): () => Promise<void> {
+export function sweeper(
+  { self, others, link, log }: ThisNode,
+  store: CheckpointStore,
+  isOwn: (id: JobId) => boolean,
+): () => Promise<void> {
   async function isClaimed({ id, home }: JobSpec): Promise<boolean> {
     if (home === self) return isOwn(id);
     if (!others().includes(home)) return false;

@@ -1,4 +1,5 @@
-// Receives a migrating job, or restores one from a checkpoint. Rounds of pages arrive first, then the other images. The restored job stays frozen until `run`.
+// Receives a migrating job, or restores one from a checkpoint. Rounds of pages arrive first, then the other images. The
+// restored job stays frozen until `run`.
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,14 +10,21 @@ import { readJson } from '../../../base/fields.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { boostedNice } from '../../machine/cpu-priority.ts';
 import type { ArrivingJob, LargeImage } from '../job/types.ts';
-import { holdersCgroupName, createJobSlot, type JobSlot, type EnginePaths, removeJobSlot } from './job-resources.ts';
 import type { Cgroup } from './cgroup.ts';
 import { type PageServer, type Restorer, startPageServer, startRestorer } from './criu.ts';
 import { dumpMetadataName } from './dumps.ts';
-import { closePipeEnds, closeAgentFds, type PipeEnds, pipeNamesOf, type AgentPipeFds, startHolder } from './pipe-holder.ts';
 import { unpackImages } from './images.ts';
 import type { JobResources } from './job-record.ts';
 import { readDumpMetadata, writeRecord } from './job-record.ts';
+import { createJobSlot, type EnginePaths, holdersCgroupName, type JobSlot, removeJobSlot } from './job-resources.ts';
+import {
+  type AgentPipeFds,
+  closeAgentFds,
+  closePipeEnds,
+  type PipeEnds,
+  pipeNamesOf,
+  startHolder,
+} from './pipe-holder.ts';
 import { type Job, unreadName } from './running-job.ts';
 import { checkSameFiles } from './same-files.ts';
 
@@ -62,7 +70,11 @@ export class Arrival implements ArrivingJob {
   /** Starts the helper processes before the job is frozen, to shorten its downtime. */
   private async prepare(): Promise<PipeEnds> {
     const { places, spec, directory } = this;
-    const { holder, ends, sides } = await startHolder(directory, join(places.cgroups, holdersCgroupName), spec.streams === 'separate');
+    const { holder, ends, sides } = await startHolder(
+      directory,
+      join(places.cgroups, holdersCgroupName),
+      spec.streams === 'separate',
+    );
     this.holder = holder;
     this.sides = sides;
     try {
@@ -81,7 +93,12 @@ export class Arrival implements ArrivingJob {
   }
 
   /** Recovers a job that the previous agent restored but did not resume. */
-  static async found(places: EnginePaths, body: JobResources, sides: AgentPipeFds, build: JobFactory): Promise<Arrival> {
+  static async found(
+    places: EnginePaths,
+    body: JobResources,
+    sides: AgentPipeFds,
+    build: JobFactory,
+  ): Promise<Arrival> {
     const arrival = new Arrival(places, body.spec, build, body);
     arrival.holder = body.holder;
     arrival.body = body;
@@ -105,7 +122,9 @@ export class Arrival implements ArrivingJob {
       await this.awaitRounds();
       if (this.rounds.length === 0) throw new FarmError('job.unrestorable', 'the images came without pages');
       const directory = this.imageDirectory(this.rounds.length);
-      await Promise.all(unpackImages(images).map(({ name, content }) => writeFile(join(directory, name), content, { mode: 0o600 })));
+      await Promise.all(
+        unpackImages(images).map(({ name, content }) => writeFile(join(directory, name), content, { mode: 0o600 })),
+      );
       for (const image of large) await writeFile(join(directory, image.name), image.chunks(), { mode: 0o600 });
       await this.restoreFrozen(directory, unread, true);
       await rm(join(this.directory, 'rounds'), { recursive: true, force: true });
@@ -126,7 +145,12 @@ export class Arrival implements ArrivingJob {
   }
 
   private async restoreFrozen(images: string, unread: Buffer, consume: boolean): Promise<void> {
-    const { pipes, cpuTime, heir: lockSuccessor, hasLocks } = readJson(await readFile(join(images, dumpMetadataName), 'utf8'), readDumpMetadata);
+    const {
+      pipes,
+      cpuTime,
+      heir: lockSuccessor,
+      hasLocks,
+    } = readJson(await readFile(join(images, dumpMetadataName), 'utf8'), readDumpMetadata);
     const { spec, directory, cgroup } = this;
     const ends = await this.ends;
     const { holder, restorer } = this;
@@ -134,7 +158,10 @@ export class Arrival implements ArrivingJob {
       throw new FarmError('job.unrestorable', `job ${spec.id} is not awaited here`, 'it can be restored once');
     this.ends = undefined;
     try {
-      const activeRestorer = lockSuccessor === undefined ? restorer : await restorer.dismiss().then(() => this.startRestorer(ends, lockSuccessor));
+      const activeRestorer =
+        lockSuccessor === undefined
+          ? restorer
+          : await restorer.dismiss().then(() => this.startRestorer(ends, lockSuccessor));
       const restoring = withRaisedPriority(cgroup, activeRestorer.restore(images, pipes, consume));
       const pid = await (hasLocks === true ? Promise.race([restoring, lockTimeout()]) : restoring);
       if (!cgroup.events().frozen) await cgroup.freeze();
@@ -150,7 +177,8 @@ export class Arrival implements ArrivingJob {
 
   async run(): Promise<Job> {
     const { body, sides } = this;
-    if (body === undefined || sides === undefined) throw new FarmError('job.unrestorable', `job ${this.spec.id} is not here`, 'restore it first');
+    if (body === undefined || sides === undefined)
+      throw new FarmError('job.unrestorable', `job ${this.spec.id} is not here`, 'restore it first');
     writeRecord(body, 'running');
     this.sides = undefined;
     const job = this.build(body, sides);
@@ -198,5 +226,9 @@ async function withRaisedPriority<Value>(cgroup: Cgroup, restoring: Promise<Valu
 
 async function lockTimeout(): Promise<never> {
   await delay(lockRestoreTimeoutMs, undefined, { ref: false });
-  throw new FarmError('job.unrestorable', 'it could not reacquire its locks here within a minute', 'see whether another program locks the same file by another call');
+  throw new FarmError(
+    'job.unrestorable',
+    'it could not reacquire its locks here within a minute',
+    'see whether another program locks the same file by another call',
+  );
 }

@@ -1,4 +1,5 @@
-// Finds a job's migration blockers in its /proc data. Pure. See proc_pid_fd(5), proc_pid_status(5), sched(7), proc_net(5).
+// Finds a job's migration blockers in its /proc data. Pure. See proc_pid_fd(5), proc_pid_status(5), sched(7),
+// proc_net(5).
 import { lockBlockerCode, type MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 
 export interface ProcessFacts {
@@ -46,7 +47,15 @@ export interface JobFacts {
 const commonDevices = /^\/dev\/(?:null|zero|full|random|urandom|tty|ptmx|pts\/\w+|shm\/.*|mqueue\/.*)$/;
 
 /** Anonymous inodes that CRIU 4.1 can dump (criu/files.c). */
-const supportedAnonInodes: ReadonlySet<string> = new Set(['eventfd', 'eventpoll', 'signalfd', 'timerfd', 'inotify', 'fanotify', 'pidfd']);
+const supportedAnonInodes: ReadonlySet<string> = new Set([
+  'eventfd',
+  'eventpoll',
+  'signalfd',
+  'timerfd',
+  'inotify',
+  'fanotify',
+  'pidfd',
+]);
 
 const policies: Readonly<Record<number, string>> = { 1: 'SCHED_FIFO', 2: 'SCHED_RR', 6: 'SCHED_DEADLINE' };
 
@@ -56,7 +65,9 @@ export function findMigrationBlockers(job: JobFacts): readonly MigrationBlocker[
   const found = job.processes.flatMap((process) => [
     ...processBlockers(process, job.namespaces),
     ...process.files.flatMap((file) => fileBlockers(process, file, job, inside)),
-    ...process.maps.flatMap((path) => (isDevice(path) ? [deviceBlocker(process, path, 'has mapped')] : deletedFileBlockers(process, path, 'has mapped'))),
+    ...process.maps.flatMap((path) =>
+      isDevice(path) ? [deviceBlocker(process, path, 'has mapped')] : deletedFileBlockers(process, path, 'has mapped'),
+    ),
   ]);
   return [...new Map(found.map((each) => [`${each.code} ${each.message}`, each])).values()];
 }
@@ -70,15 +81,26 @@ function processBlockers(process: ProcessFacts, namespaces: readonly string[]): 
   const found: MigrationBlocker[] = [];
   const policyName = policies[policy];
   if (policyName !== undefined)
-    found.push({ code: 'realtime', message: `${describeProcess(process)} runs in real time (${policyName})`, remedy: `chrt --other --pid 0 ${process.pid}` });
+    found.push({
+      code: 'realtime',
+      message: `${describeProcess(process)} runs in real time (${policyName})`,
+      remedy: `chrt --other --pid 0 ${process.pid}`,
+    });
   if (lockLimit !== undefined && locked > lockLimit)
     found.push({
       code: 'mlock',
       message: `${describeProcess(process)} has locked ${locked} bytes of memory, more than its limit of ${lockLimit}`,
       remedy: 'unlock memory, or raise the limit: ulimit -l',
     });
-  if (tracer !== 0) found.push({ code: 'traced', message: `${describeProcess(process)} is being debugged by process ${tracer}`, remedy: 'end the debugger or strace' });
-  const other = process.namespaces.filter((name) => !namespaces.includes(name)).map((name) => name.slice(0, name.indexOf(':')));
+  if (tracer !== 0)
+    found.push({
+      code: 'traced',
+      message: `${describeProcess(process)} is being debugged by process ${tracer}`,
+      remedy: 'end the debugger or strace',
+    });
+  const other = process.namespaces
+    .filter((name) => !namespaces.includes(name))
+    .map((name) => name.slice(0, name.indexOf(':')));
   if (other.length > 0)
     found.push({
       code: 'namespace',
@@ -88,27 +110,49 @@ function processBlockers(process: ProcessFacts, namespaces: readonly string[]): 
   return found;
 }
 
-function fileBlockers(process: ProcessFacts, { path, isBound }: OpenFile, job: JobFacts, inside: ReadonlySet<string>): readonly MigrationBlocker[] {
+function fileBlockers(
+  process: ProcessFacts,
+  { path, isBound }: OpenFile,
+  job: JobFacts,
+  inside: ReadonlySet<string>,
+): readonly MigrationBlocker[] {
   const inode = socketInode(path);
   if (inode !== undefined) return socketBlockers(process, job.sockets.get(inode), inside);
   const object = /^anon_inode:\[?([^\]]+)\]?$/.exec(path)?.[1];
   if (object !== undefined) {
     if (supportedAnonInodes.has(object)) return [];
     const remedy =
-      object === 'io_uring' ? 'disable it: sysctl kernel.io_uring_disabled=2; programs fall back to other calls' : 'run it without that, or with mosrun -h';
-    return [{ code: 'kernel-object', message: `${describeProcess(process)} has a ${object}, whose state criu cannot save`, remedy }];
+      object === 'io_uring'
+        ? 'disable it: sysctl kernel.io_uring_disabled=2; programs fall back to other calls'
+        : 'run it without that, or with mosrun -h';
+    return [
+      {
+        code: 'kernel-object',
+        message: `${describeProcess(process)} has a ${object}, whose state criu cannot save`,
+        remedy,
+      },
+    ];
   }
   if (isDevice(path)) return [deviceBlocker(process, path, 'has open')];
   const removed = deletedFileBlockers(process, path, 'has open');
   if (removed.length > 0) return removed;
   if (isBound === true) {
     const message = `${describeProcess(process)} holds a lock on ${path}, which cannot be handed over to another node`;
-    return [{ code: lockBlockerCode, message, remedy: 'it can migrate once it releases the lock; take the lock outside of the job: flock FILE mosrun PROGRAM' }];
+    return [
+      {
+        code: lockBlockerCode,
+        message,
+        remedy: 'it can migrate once it releases the lock; take the lock outside of the job: flock FILE mosrun PROGRAM',
+      },
+    ];
   }
   return [];
 }
 
-/** The NFS silly-rename of an open deleted file (fs/nfs/unlink.c). CRIU restores the old name only without --leave-running, which we use. */
+/**
+ * The NFS silly-rename of an open deleted file (fs/nfs/unlink.c). CRIU restores the old name only without
+ * --leave-running, which we use.
+ */
 const removedOnNfs = /\/\.nfs[0-9a-f]{16,}$/;
 
 function deletedFileBlockers(process: ProcessFacts, path: string, verb: string): readonly MigrationBlocker[] {
@@ -123,7 +167,11 @@ function deletedFileBlockers(process: ProcessFacts, path: string, verb: string):
   ];
 }
 
-function socketBlockers(process: ProcessFacts, socket: SocketFacts | undefined, inside: ReadonlySet<string>): readonly MigrationBlocker[] {
+function socketBlockers(
+  process: ProcessFacts,
+  socket: SocketFacts | undefined,
+  inside: ReadonlySet<string>,
+): readonly MigrationBlocker[] {
   if (socket === undefined || socket.kind === 'netlink') return [];
   if (socket.kind === 'unix' && (socket.peer === undefined || inside.has(socket.peer))) return [];
   return [

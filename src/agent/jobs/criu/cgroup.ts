@@ -1,4 +1,5 @@
-// Freezes, measures and kills a job's cgroup (Documentation/admin-guide/cgroup-v2.rst). It is outside the agent's cgroup so that it outlives the agent. Reads never block, so they are synchronous, at a tenth of the cost.
+// Freezes, measures and kills a job's cgroup (Documentation/admin-guide/cgroup-v2.rst). It is outside the agent's
+// cgroup so that it outlives the agent. Reads never block, so they are synchronous, at a tenth of the cost.
 
 import { watch } from 'node:fs';
 import { mkdir, rmdir, writeFile } from 'node:fs/promises';
@@ -6,8 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, ignoreGone, systemCode, unlessGone } from '../../../base/errors.ts';
 import { normalNice, setSessionNice, setWeight } from '../../machine/cpu-priority.ts';
-import { parseCpuTime } from '../../machine/proc.ts';
 import { type CgroupCpuUsage, readCgroupCpuUsage } from '../../machine/cpu-usage.ts';
+import { parseCpuTime } from '../../machine/proc.ts';
 import { parseProcessStat, readTextOrEmpty } from './processes.ts';
 
 /** A process blocked on a disk or dead server freezes only when the I/O completes. */
@@ -76,14 +77,23 @@ export class Cgroup {
     return readCgroupCpuUsage(this.path);
   }
 
-  /** Freezes the cgroup such that ptrace(2) can stop every process. A parent in vfork(2) (a shell, posix_spawn(3)) counts as frozen but cannot be stopped until its child calls execve(2), so this retries. On failure, thaws and throws FarmError `job.immovable`. */
+  /**
+   * Freezes the cgroup such that ptrace(2) can stop every process. A parent in vfork(2) (a shell, posix_spawn(3))
+   * counts as frozen but cannot be stopped until its child calls execve(2), so this retries. On failure, thaws and
+   * throws FarmError `job.immovable`.
+   */
   async freeze(): Promise<void> {
     const timeout = AbortSignal.timeout(freezeTimeoutMs);
     for (let pause: number = execDelayMs.first; ; pause = Math.min(pause * 2, execDelayMs.most)) {
       await this.stopAll(timeout);
       if (!this.hasVforked()) return;
       await this.release();
-      if (timeout.aborted) throw new FarmError('job.immovable', 'a process of the job waits for its child of vfork(2)', 'try again when the child runs');
+      if (timeout.aborted)
+        throw new FarmError(
+          'job.immovable',
+          'a process of the job waits for its child of vfork(2)',
+          'try again when the child runs',
+        );
       await delay(pause);
     }
   }
@@ -94,12 +104,16 @@ export class Cgroup {
     if (frozen?.frozen === true) return;
     await this.thaw();
     if (frozen?.populated === false) throw new FarmError('job.gone', 'the job has ended');
-    throw new FarmError('job.immovable', 'a process of the job waits for a disk or a server and cannot be stopped', 'try again when the I/O has completed');
+    throw new FarmError(
+      'job.immovable',
+      'a process of the job waits for a disk or a server and cannot be stopped',
+      'try again when the I/O has completed',
+    );
   }
 
   /**
-   * Returns true if a process is in vfork(2). Among frozen processes, only such a parent is in an uninterruptible sleep, state D (kernel/fork.c,
-   * wait_for_vfork_done).
+   * Returns true if a process is in vfork(2). Among frozen processes, only such a parent is in an uninterruptible
+   * sleep, state D (kernel/fork.c, wait_for_vfork_done).
    */
   private hasVforked(): boolean {
     return this.threads().some((thread) => parseProcessStat(readTextOrEmpty(`/proc/${thread}/stat`)).state === 'D');
@@ -115,7 +129,10 @@ export class Cgroup {
     await this.write('cgroup.freeze', '0').catch(ignoreGone);
   }
 
-  /** Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19 (machine/cpu-priority.ts). */
+  /**
+   * Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19
+   * (machine/cpu-priority.ts).
+   */
   setPriority(nice: number): void {
     setSessionNice(this.pids(), nice);
     setWeight(this.path, nice);
@@ -157,7 +174,10 @@ export class Cgroup {
   }
 
   /** Waits until `test` holds, and returns the events. Returns undefined if `signal` ends the wait first. */
-  private async until(test: (events: CgroupEvents) => boolean, signal?: AbortSignal): Promise<CgroupEvents | undefined> {
+  private async until(
+    test: (events: CgroupEvents) => boolean,
+    signal?: AbortSignal,
+  ): Promise<CgroupEvents | undefined> {
     let changed = (): void => {};
     const first = this.events();
     if (test(first)) return first;

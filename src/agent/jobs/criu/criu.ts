@@ -6,7 +6,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage, systemCode } from '../../../base/errors.ts';
+import { errorMessage, FarmError, systemCode } from '../../../base/errors.ts';
 import { shellProgram } from '../../../base/shell.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import criuDump from '../../../helpers/criu-dump.sh' with { type: 'text' };
@@ -14,14 +14,17 @@ import criuFreeze from '../../../helpers/criu-freeze.sh' with { type: 'text' };
 import criuRestore from '../../../helpers/criu-restore.sh' with { type: 'text' };
 import { highestPriorityNice, setWeight } from '../../machine/cpu-priority.ts';
 import type { PageStreamHandler } from '../job/types.ts';
-import { dumpCgroupOf, holdersCgroupName, mountSources, type EnginePaths, systemPath } from './job-resources.ts';
 import { criuError } from './criu-log.ts';
 import type { JobResources, PipeNames } from './job-record.ts';
+import { dumpCgroupOf, type EnginePaths, holdersCgroupName, mountSources, systemPath } from './job-resources.ts';
 
 /** Largest open deleted file (ghost file) that migrates with a job. */
 const ghostLimit = '1G';
 
-/** Options of every dump and restore. The agent freezes the cgroup itself. No job has a TCP connection when it moves, so no firewall is needed. */
+/**
+ * Options of every dump and restore. The agent freezes the cgroup itself. No job has a TCP connection when it moves, so
+ * no firewall is needed.
+ */
 export const commonCriuOptions: readonly string[] = [
   '-v1',
   '--manage-cgroups=ignore',
@@ -40,7 +43,10 @@ function externalMounts(spec: JobSpec): readonly string[] {
 
 /** Maps the external mounts to local directories. */
 function boundMounts(places: EnginePaths, spec: JobSpec, root: string): readonly string[] {
-  return [places.devices, ...mountSources(places, spec, root)].flatMap((path, index) => ['--external', `mnt[m${index}]:${path}`]);
+  return [places.devices, ...mountSources(places, spec, root)].flatMap((path, index) => [
+    '--external',
+    `mnt[m${index}]:${path}`,
+  ]);
 }
 
 export interface DumpOptions {
@@ -54,16 +60,24 @@ export interface DumpOptions {
 
 export interface Dumper {
   /**
-   * Dumps the job; called once. `pre-dump` saves the memory while the job runs on; criu stops parents before their children, so no process is in vfork(2) then.
-   * `dump` saves everything; the job must be frozen, and stays frozen. Throws FarmError `job.immovable`.
+   * Dumps the job; called once. `pre-dump` saves the memory while the job runs on; criu stops parents before their
+   * children, so no process is in vfork(2) then. `dump` saves everything; the job must be frozen, and stays frozen.
+   * Throws FarmError `job.immovable`.
    */
   dump(): Promise<void>;
   /** Kills CRIU and removes its cgroup. */
   end(): Promise<void>;
 }
 
-/** Starts a shell that enters its own cgroup and waits to exec CRIU. Done early because entering a cgroup takes an RCU grace period: 10 ms when idle, 100 ms when busy. */
-export async function startDumper(kind: 'pre-dump' | 'dump', body: JobResources, { directory, previous, pages }: DumpOptions): Promise<Dumper> {
+/**
+ * Starts a shell that enters its own cgroup and waits to exec CRIU. Done early because entering a cgroup takes an RCU
+ * grace period: 10 ms when idle, 100 ms when busy.
+ */
+export async function startDumper(
+  kind: 'pre-dump' | 'dump',
+  body: JobResources,
+  { directory, previous, pages }: DumpOptions,
+): Promise<Dumper> {
   const args = [
     kind,
     ...commonCriuOptions,
@@ -96,7 +110,10 @@ export async function startDumper(kind: 'pre-dump' | 'dump', body: JobResources,
   };
 }
 
-/** First free descriptor in a child; carries the page server connection over the socketpair(2) that Node.js creates for `pipe`. With TCP, CRIU would leave the socket corked and delay the last pages by 200 ms. */
+/**
+ * First free descriptor in a child; carries the page server connection over the socketpair(2) that Node.js creates for
+ * `pipe`. With TCP, CRIU would leave the socket corked and delay the last pages by 200 ms.
+ */
 const firstFd = 3;
 
 function socketOf({ stdio }: ChildProcess): Socket {
@@ -114,12 +131,20 @@ export interface RestorerOptions {
   /** Lock successor: the address of this job's dedicated root mount. */
   readonly heir?: string | undefined;
   /** Descriptors that the job gets as its pipes. */
-  readonly ends: { readonly input: number; readonly output: number; readonly errors: number | undefined; readonly status: number };
+  readonly ends: {
+    readonly input: number;
+    readonly output: number;
+    readonly errors: number | undefined;
+    readonly status: number;
+  };
 }
 
 /** A prepared process waiting to exec `criu restore`. */
 export interface Restorer {
-  /** Restores the job frozen and returns its init pid; call once. `images`: image directory. `pipes`: pipe names in the images. `consume`: free image pages as they are restored. Throws FarmError `job.unrestorable`. */
+  /**
+   * Restores the job frozen and returns its init pid; call once. `images`: image directory. `pipes`: pipe names in the
+   * images. `consume`: free image pages as they are restored. Throws FarmError `job.unrestorable`.
+   */
   restore(images: string, pipes: PipeNames, consume: boolean): Promise<number>;
   /** Exits without restoring. */
   dismiss(): Promise<unknown>;
@@ -135,20 +160,33 @@ async function createMountPoints(paths: readonly string[]): Promise<void> {
       await mkdir(path, { recursive: true });
     } catch (error) {
       if (systemCode(error) !== 'EEXIST')
-        throw new FarmError('job.unrestorable', `${path}, a mount point on its home node, cannot be created: ${errorMessage(error)}`);
+        throw new FarmError(
+          'job.unrestorable',
+          `${path}, a mount point on its home node, cannot be created: ${errorMessage(error)}`,
+        );
     }
   }
 }
 
-/** Starts the restore helper before the job is frozen, to shorten its downtime. The helper dies with the job's cgroup. */
-export async function startRestorer({ places, spec, directory, cgroup, heir: successor, ends }: RestorerOptions): Promise<Restorer> {
+/**
+ * Starts the restore helper before the job is frozen, to shorten its downtime. The helper dies with the job's cgroup.
+ */
+export async function startRestorer({
+  places,
+  spec,
+  directory,
+  cgroup,
+  heir: successor,
+  ends,
+}: RestorerOptions): Promise<Restorer> {
   const root = await places.rootOf(spec.home, successor);
   if (root === '/') await createMountPoints(mountSources(places, spec, root));
   const mountPoint = join(directory, 'root');
   const action = join(directory, 'standing');
   const actionScript = shellProgram(criuFreeze, { cgroup, others: join(places.cgroups, holdersCgroupName) });
   await writeFile(action, `#!/bin/sh\n${actionScript}`, { mode: 0o700 });
-  // The agents have already compared CPU features (job/versions.ts). CRIU's check would also reject registers that the job never uses.
+  // The agents have already compared CPU features (job/versions.ts). CRIU's check would also reject registers that the
+  // job never uses.
   const args = [
     ...commonCriuOptions,
     '--cpu-cap=none',
@@ -162,7 +200,19 @@ export async function startRestorer({ places, spec, directory, cgroup, heir: suc
     action,
   ];
   const fds = [ends.input, ends.output, ends.status, ends.errors].filter((fd) => fd !== undefined);
-  const argv = ['--mount', '--propagation', 'private', 'sh', '-c', shellProgram(criuRestore), 'farm-restore', cgroup, root, mountPoint, ...args];
+  const argv = [
+    '--mount',
+    '--propagation',
+    'private',
+    'sh',
+    '-c',
+    shellProgram(criuRestore),
+    'farm-restore',
+    cgroup,
+    root,
+    mountPoint,
+    ...args,
+  ];
   const { child, ended } = startCriu('unshare', argv, ['pipe', 'pipe', 'pipe', ...fds]);
   child.stdin?.on('error', () => {}); // reported through the exit status
   await waitUntilReady(child, ended); // until then, killing the cgroup might miss the process
@@ -173,9 +223,12 @@ export async function startRestorer({ places, spec, directory, cgroup, heir: suc
     },
     async restore(images, pipes, consume) {
       const names = [pipes.input, pipes.output, pipes.status, pipes.errors].filter((name) => name !== undefined);
-      if (!names.every((name) => pipeNamePattern.test(name))) throw new FarmError('job.unrestorable', 'the images contain invalid pipe names');
+      if (!names.every((name) => pipeNamePattern.test(name)))
+        throw new FarmError('job.unrestorable', 'the images contain invalid pipe names');
       const inherited = names.flatMap((name, index) => ['--inherit-fd', `fd[${firstFd + index}]:${name}`]);
-      child.stdin?.end(`${images}\n${['-o', 'criu.log', ...inherited, ...(consume ? ['--auto-dedup'] : [])].join(' ')}\n`);
+      child.stdin?.end(
+        `${images}\n${['-o', 'criu.log', ...inherited, ...(consume ? ['--auto-dedup'] : [])].join(' ')}\n`,
+      );
       await expectSuccess(ended, 'job.unrestorable', 'restored', images);
       return Number(await readFile(join(directory, 'pid'), 'utf8'));
     },
@@ -207,7 +260,12 @@ async function waitUntilReady(child: ChildProcess, ended: CriuProcess['ended']):
 }
 
 /** Waits for exit. On failure, throws with the cause from the CRIU log in `directory`. */
-async function expectSuccess(ended: CriuProcess['ended'], code: CriuErrorCode, action: string, directory: string): Promise<void> {
+async function expectSuccess(
+  ended: CriuProcess['ended'],
+  code: CriuErrorCode,
+  action: string,
+  directory: string,
+): Promise<void> {
   const { status, said: output } = await ended;
   if (status === '0') return;
   const log = await readFile(join(directory, 'criu.log'), 'utf8').catch(() => '');
@@ -217,7 +275,9 @@ async function expectSuccess(ended: CriuProcess['ended'], code: CriuErrorCode, a
 /** Returns the exit status, or the signal that ended the process. */
 async function exitOf(child: ChildProcess): Promise<string> {
   return new Promise((resolve, reject) => {
-    child.once('error', (error) => reject(new FarmError('job.criu', `criu cannot be started: ${error.message}`, 'apt-get install criu', error)));
+    child.once('error', (error) =>
+      reject(new FarmError('job.criu', `criu cannot be started: ${error.message}`, 'apt-get install criu', error)),
+    );
     // `exit`, not `close`: processes that criu has restored may keep its output open.
     child.once('exit', (exit, signal) => resolve(signal ?? String(exit)));
   });
@@ -233,7 +293,17 @@ export interface PageServer {
 
 /** Starts a page server that writes one round into the existing `directory`. The socket buffers early pages. */
 export function startPageServer(directory: string, previous: string | undefined): PageServer {
-  const args = ['page-server', '-v1', '-D', directory, '-o', 'criu.log', '--ps-socket', String(firstFd), '--auto-dedup'];
+  const args = [
+    'page-server',
+    '-v1',
+    '-D',
+    directory,
+    '-o',
+    'criu.log',
+    '--ps-socket',
+    String(firstFd),
+    '--auto-dedup',
+  ];
   const parent = previous === undefined ? [] : ['--prev-images-dir', `../${previous}`];
   const { child, ended } = startCriu('criu', [...args, ...parent], ['ignore', 'ignore', 'ignore', 'pipe']);
   const finished = expectSuccess(ended, 'job.unrestorable', 'taken over', directory);

@@ -2,11 +2,11 @@
 
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { normalNice, boostedNice } from '../../machine/cpu-priority.ts';
-import type { PreCopyRound, PageStreamHandler } from '../job/types.ts';
+import { boostedNice, normalNice } from '../../machine/cpu-priority.ts';
+import type { PageStreamHandler, PreCopyRound } from '../job/types.ts';
 import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
 import { parseDumpStatistics } from './criu-log.ts';
-import type { JobResources, DumpMetadata } from './job-record.ts';
+import type { DumpMetadata, JobResources } from './job-record.ts';
 import { patchImages } from './patch-images.ts';
 import type { Sleeper } from './sleepers.ts';
 import { dirtyBytesOf } from './soft-dirty.ts';
@@ -15,8 +15,14 @@ const pageBytes = 4096;
 
 export const dumpMetadataName = 'passport.json';
 
-/** Freezes the job and calls `dump`, which writes restorable images to `directory`. The dumper is already waiting, to keep the freeze short. */
-type FreezeAndDump<Value> = (dump: (sleepers: readonly Sleeper[], locks?: Pick<DumpMetadata, 'heir' | 'hasLocks'>) => Promise<void>, directory: string) => Promise<Value>;
+/**
+ * Freezes the job and calls `dump`, which writes restorable images to `directory`. The dumper is already waiting, to
+ * keep the freeze short.
+ */
+type FreezeAndDump<Value> = (
+  dump: (sleepers: readonly Sleeper[], locks?: Pick<DumpMetadata, 'heir' | 'hasLocks'>) => Promise<void>,
+  directory: string,
+) => Promise<Value>;
 
 export class Dumps {
   private readonly body: JobResources;
@@ -65,7 +71,10 @@ export class Dumps {
       freezeAndDump(async (sleepers, locks) => {
         await dumper.dump();
         await patchImages(directory, sleepers);
-        await writeFile(join(directory, dumpMetadataName), JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks } satisfies DumpMetadata));
+        await writeFile(
+          join(directory, dumpMetadataName),
+          JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks } satisfies DumpMetadata),
+        );
       }, directory),
     );
   }
@@ -77,7 +86,11 @@ export class Dumps {
     return { directory, previous: this.rounds === 0 ? undefined : String(this.rounds), pages };
   }
 
-  private async withDumper<Value>(kind: 'pre-dump' | 'dump', options: DumpOptions, act: (dumper: Dumper) => Promise<Value>): Promise<Value> {
+  private async withDumper<Value>(
+    kind: 'pre-dump' | 'dump',
+    options: DumpOptions,
+    act: (dumper: Dumper) => Promise<Value>,
+  ): Promise<Value> {
     const dumper = await startDumper(kind, this.body, options);
     try {
       // CRIU's parasite code runs inside the job's processes, so they need CPU time.

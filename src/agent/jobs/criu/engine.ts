@@ -2,19 +2,33 @@
 
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { run } from '../../../base/processes.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
-import { normalNice, highestPriorityNice, lowestPriorityNice, setWeight, enableCpuController } from '../../machine/cpu-priority.ts';
+import {
+  enableCpuController,
+  highestPriorityNice,
+  lowestPriorityNice,
+  normalNice,
+  setWeight,
+} from '../../machine/cpu-priority.ts';
 import type { JobEngine, RootOf, RunningJob } from '../job/types.ts';
 import { Arrival } from './arriving-job.ts';
-import { holdersCgroupName, createJobSlot, type JobSlot, type EnginePaths, removeJobSlot } from './job-resources.ts';
-import { closePipeEnds, closeAgentFds, type PipeEnds, type PipeHolder, pipeNamesOf, type AgentPipeFds, startHolder } from './pipe-holder.ts';
 import type { JobResources } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
+import { createJobSlot, type EnginePaths, holdersCgroupName, type JobSlot, removeJobSlot } from './job-resources.ts';
 import { initProgramFor, launch } from './launch.ts';
 import type { PassLocks } from './lock-handover.ts';
+import {
+  type AgentPipeFds,
+  closeAgentFds,
+  closePipeEnds,
+  type PipeEnds,
+  type PipeHolder,
+  pipeNamesOf,
+  startHolder,
+} from './pipe-holder.ts';
 import { Job } from './running-job.ts';
 import { type RecoveredJob, takeOverJobs } from './takeover.ts';
 
@@ -48,13 +62,22 @@ const devices: readonly (readonly [string, number, number])[] = [
 
 export interface JobEngineService extends JobEngine {
   readonly places: EnginePaths;
-  /** Creates a job; `startInit` returns its init pid. `recorded` runs once the job record is written. If either throws, the job is removed. */
-  make(spec: JobSpec, startInit: (place: JobSlot, ends: PipeEnds) => Promise<number>, recorded?: (place: JobSlot) => Promise<void>): Promise<RunningJob>;
+  /**
+   * Creates a job; `startInit` returns its init pid. `recorded` runs once the job record is written. If either throws,
+   * the job is removed.
+   */
+  make(
+    spec: JobSpec,
+    startInit: (place: JobSlot, ends: PipeEnds) => Promise<number>,
+    recorded?: (place: JobSlot) => Promise<void>,
+  ): Promise<RunningJob>;
   /** Takes over the jobs of the previous agent; called once, before any other function. */
   takeOver(): Promise<readonly RecoveredJob[]>;
 }
 
-/** Mounts tmpfs for images and the jobs' /dev, and creates the cgroup. Throws FarmError `job.cgroup`, `program.failed`. */
+/**
+ * Mounts tmpfs for images and the jobs' /dev, and creates the cgroup. Throws FarmError `job.cgroup`, `program.failed`.
+ */
 export async function startJobEngine(options: JobEngineOptions): Promise<JobEngineService> {
   const jobs = options.directory ?? '/run/farm-agent/jobs';
   const places: EnginePaths = {
@@ -63,7 +86,9 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     devices: `${jobs}/dev`,
     self: options.self,
     rootOf: options.rootOf,
-    passLocks: options.passLocks ?? (() => Promise.reject(new FarmError('job.immovable', 'it holds a lock, and this node has no lock manager'))),
+    passLocks:
+      options.passLocks ??
+      (() => Promise.reject(new FarmError('job.immovable', 'it holds a lock, and this node has no lock manager'))),
     isOwn: options.isOwn ?? (() => false),
   };
   await prepare(places);
@@ -73,10 +98,21 @@ export async function startJobEngine(options: JobEngineOptions): Promise<JobEngi
     const place = await createJobSlot(places, spec.id);
     let pipeHolder: PipeHolder | undefined;
     try {
-      pipeHolder = await startHolder(place.directory, join(places.cgroups, holdersCgroupName), spec.streams === 'separate');
+      pipeHolder = await startHolder(
+        place.directory,
+        join(places.cgroups, holdersCgroupName),
+        spec.streams === 'separate',
+      );
       const { holder, ends, sides } = pipeHolder;
       try {
-        const body: JobResources = { spec, ...place, pid: await startInit(place, ends), holder, pipes: pipeNamesOf(ends), cpuTime: 0 };
+        const body: JobResources = {
+          spec,
+          ...place,
+          pid: await startInit(place, ends),
+          holder,
+          pipes: pipeNamesOf(ends),
+          cpuTime: 0,
+        };
         writeRecord(body, 'running');
         await recorded?.(place);
         return build(body, sides);
@@ -113,17 +149,30 @@ async function prepare({ jobs, cgroups, devices: devDirectory }: EnginePaths): P
   const mounts = await readFile('/proc/self/mountinfo', 'utf8');
   const mounted = (path: string): boolean => mounts.split('\n').some((line) => line.split(' ')[4] === path);
   await mkdir(jobs, { recursive: true, mode: 0o700 });
-  if (!mounted(jobs)) await run('mount', ['-t', 'tmpfs', '-o', `mode=0700,nosuid,size=${tmpfsSize}`, 'farm-jobs', jobs]);
+  if (!mounted(jobs))
+    await run('mount', ['-t', 'tmpfs', '-o', `mode=0700,nosuid,size=${tmpfsSize}`, 'farm-jobs', jobs]);
   await mkdir(devDirectory, { recursive: true });
   if (!mounted(devDirectory)) {
     await run('mount', ['-t', 'tmpfs', '-o', 'mode=0755,nosuid,noexec,size=64k', 'farm-dev', devDirectory]);
-    for (const [name, major, minor] of devices) await run('mknod', ['-m', '0666', join(devDirectory, name), 'c', String(major), String(minor)]);
+    for (const [name, major, minor] of devices)
+      await run('mknod', ['-m', '0666', join(devDirectory, name), 'c', String(major), String(minor)]);
     for (const name of ['pts', 'shm', 'mqueue']) await mkdir(join(devDirectory, name));
-    const links = { ptmx: 'pts/ptmx', fd: '/proc/self/fd', stdin: '/proc/self/fd/0', stdout: '/proc/self/fd/1', stderr: '/proc/self/fd/2' };
+    const links = {
+      ptmx: 'pts/ptmx',
+      fd: '/proc/self/fd',
+      stdin: '/proc/self/fd/0',
+      stdout: '/proc/self/fd/1',
+      stderr: '/proc/self/fd/2',
+    };
     for (const [name, target] of Object.entries(links)) await run('ln', ['-s', target, join(devDirectory, name)]);
   }
   await mkdir(join(cgroups, holdersCgroupName), { recursive: true }).catch((error: unknown) => {
-    throw new FarmError('job.cgroup', `${cgroups} cannot be created: ${errorMessage(error)}`, 'mount cgroup2 at /sys/fs/cgroup', error);
+    throw new FarmError(
+      'job.cgroup',
+      `${cgroups} cannot be created: ${errorMessage(error)}`,
+      'mount cgroup2 at /sys/fs/cgroup',
+      error,
+    );
   });
   setWeight(cgroups, normalNice); // the previous agent may have left the weight lowered
 }

@@ -27,7 +27,12 @@ export interface HeldLock extends FileLock {
 
 export function parseLocks(fdinfo: string): readonly FileLock[] {
   const lines = [...fdinfo.matchAll(/^lock:\s+\d+: (\w+) +\w+ +(\w+) +\S+ \w+:\w+:(\d+) (\d+) /gm)];
-  return lines.map(([, call = '', kind, file = '0', start = '0']) => ({ call, exclusive: kind === 'WRITE', file: BigInt(file), start: BigInt(start) }));
+  return lines.map(([, call = '', kind, file = '0', start = '0']) => ({
+    call,
+    exclusive: kind === 'WRITE',
+    file: BigInt(file),
+    start: BigInt(start),
+  }));
 }
 
 /** Returns true if a lock taken on the home node cannot be transferred. A remote job uses its host's /usr and /mfs. */
@@ -36,10 +41,23 @@ export function isBoundAtHome({ call, exclusive }: FileLock, path: string): bool
 }
 
 /** Returns the locks that must be visible on the home node. `files`: the process's descriptors. */
-export async function locksOfProcess(pid: number, files: readonly Pick<HeldLock, 'fd' | 'path'>[], isAtHome: boolean): Promise<readonly HeldLock[]> {
+export async function locksOfProcess(
+  pid: number,
+  files: readonly Pick<HeldLock, 'fd' | 'path'>[],
+  isAtHome: boolean,
+): Promise<readonly HeldLock[]> {
   const found = files.flatMap(({ fd, path }) => {
-    const fdinfo = path.startsWith('/') && !path.startsWith('/dev/') ? (unlessGone(() => readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'latin1')) ?? '') : '';
-    return parseLocks(fdinfo).map((lock) => ({ ...lock, pid, fd, path, mount: Number(/^mnt_id:\s+(\d+)/m.exec(fdinfo)?.[1]) }));
+    const fdinfo =
+      path.startsWith('/') && !path.startsWith('/dev/')
+        ? (unlessGone(() => readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'latin1')) ?? '')
+        : '';
+    return parseLocks(fdinfo).map((lock) => ({
+      ...lock,
+      pid,
+      fd,
+      path,
+      mount: Number(/^mnt_id:\s+(\d+)/m.exec(fdinfo)?.[1]),
+    }));
   });
   if (found.length === 0) return [];
   const mounts = parseMounts(readFileSync(`/proc/${pid}/mountinfo`, 'latin1'));
@@ -53,7 +71,8 @@ export async function locksOfProcess(pid: number, files: readonly Pick<HeldLock,
     const isDropped = call === 'POSIX' && maps.includes(` ${path}\n`);
     // NFS sends only regular files' locks to the server, where flock(2) and fcntl(2) locks conflict.
     const isMixed = exclusive && found.some((other) => other.path === path && other.call !== call);
-    const staysHome = root === undefined && (isBoundAtHome(lock, path) || isMixed || !(await stat(`/proc/${pid}/fd/${fd}`)).isFile());
+    const staysHome =
+      root === undefined && (isBoundAtHome(lock, path) || isMixed || !(await stat(`/proc/${pid}/fd/${fd}`)).isFile());
     locks.push({ ...lock, root, isBound: isDropped || staysHome });
   }
   return locks;

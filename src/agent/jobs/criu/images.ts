@@ -1,5 +1,6 @@
 // Packs the files of a directory of criu images into one buffer, and unpacks them.
-// Format: u32 number of files; then for each file u16 length of the name, u32 length of the content, the name and the content.
+// Format: u32 number of files; then for each file u16 length of the name, u32 length of the content, the name and the
+// content.
 import { WireError } from '../../../base/errors.ts';
 import { isImageName } from '../../../cluster/messages/moves.ts';
 
@@ -28,7 +29,8 @@ export function packImages(files: readonly ImageFile[]): Buffer {
 export function unpackImages(bytes: Buffer): readonly ImageFile[] {
   let offset = 0;
   const take = (length: number): Buffer => {
-    if (offset + length > bytes.length) throw new WireError('images.short', offset, `${length} bytes at ${offset}, but there are ${bytes.length}`);
+    if (offset + length > bytes.length)
+      throw new WireError('images.short', offset, `${length} bytes at ${offset}, but there are ${bytes.length}`);
     offset += length;
     return bytes.subarray(offset - length, offset);
   };
@@ -38,9 +40,11 @@ export function unpackImages(bytes: Buffer): readonly ImageFile[] {
   for (let index = 0; index < count; index += 1) {
     const lengths = take(6);
     const name = take(lengths.readUInt16BE(0)).toString('latin1');
-    if (!isImageName(name)) throw new WireError('images.name', offset, `"${name.slice(0, 80)}" is not a valid image name`);
+    if (!isImageName(name))
+      throw new WireError('images.name', offset, `"${name.slice(0, 80)}" is not a valid image name`);
     files.push({ name, content: take(lengths.readUInt32BE(2)) });
   }
-  if (offset !== bytes.length) throw new WireError('images.long', offset, `${bytes.length - offset} bytes follow the last file`);
+  if (offset !== bytes.length)
+    throw new WireError('images.long', offset, `${bytes.length - offset} bytes follow the last file`);
   return files;
 }

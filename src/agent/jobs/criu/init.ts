@@ -10,48 +10,76 @@ import { terminalArgs } from './terminal.ts';
 
 /** Returns the arguments of perl(1) that begin a job's init process. Throws `FarmError` `job.start`. */
 export function initArguments(): readonly string[] {
-  if (!perlArchitectures.includes(process.arch)) throw new FarmError('job.start', `jobs cannot be started on the ${process.arch} architecture`);
+  if (!perlArchitectures.includes(process.arch))
+    throw new FarmError('job.start', `jobs cannot be started on the ${process.arch} architecture`);
   return ['-e', perlProgram(jobInit), '--', String(boostedNice)];
 }
 
-/** Working directory of a job's init. The agent measures this tmpfs through /proc/PID/cwd, since a path in the job's root could block on the home node. */
+/**
+ * Working directory of a job's init. The agent measures this tmpfs through /proc/PID/cwd, since a path in the job's
+ * root could block on the home node.
+ */
 export const sharedMemoryPath = '/dev/shm';
 
 /** Variables that dash would modify or reject. */
 const dashSpecialVariables = new Set(['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 'PS2', 'PS4', 'ENV']);
 
 /** prlimit(1) names, indexed as in asm-generic/resource.h. */
-const resources = 'cpu fsize data stack core rss nproc nofile memlock as locks sigpending msgqueue nice rtprio rttime'.split(' ');
+const resources =
+  'cpu fsize data stack core rss nproc nofile memlock as locks sigpending msgqueue nice rtprio rttime'.split(' ');
 
 /** Returns the commands between the first process and the user's program: limits, niceness, identity and terminal. */
 export function wrapperArgs(spec: JobSpec): readonly string[] {
   const limits = spec.limits.map(({ resource, soft = -1, hard = -1 }) => {
-    if (!resources.includes(resource)) throw new FarmError('job.limit', `there is no limit "${resource}"`, 'see prlimit(1)');
+    if (!resources.includes(resource))
+      throw new FarmError('job.limit', `there is no limit "${resource}"`, 'see prlimit(1)');
     return [resource, resources.indexOf(resource), soft, hard].join();
   });
   return [
-    ...['perl', '-e', perlProgram(jobUser), '--', String(spec.niceness), limits.join(' '), String(spec.uid), String(spec.gid), spec.groups.join()],
+    ...[
+      'perl',
+      '-e',
+      perlProgram(jobUser),
+      '--',
+      String(spec.niceness),
+      limits.join(' '),
+      String(spec.uid),
+      String(spec.gid),
+      spec.groups.join(),
+    ],
     ...(spec.streams === 'terminal' ? terminalArgs(spec.args, spec.window) : []),
   ];
 }
 
-/** Starts a program (first argument) under another name (second argument): env(1) has --argv0 since coreutils 9.5 only. The same line is in tools/mosrun. */
-const namedScript = /* perl */ 'my $program = shift; exec {$program} @ARGV; warn "mosrun: $program: $!\\n"; exit($! == 2 ? 127 : 126)';
+/**
+ * Starts a program (first argument) under another name (second argument): env(1) has --argv0 since coreutils 9.5 only.
+ * The same line is in tools/mosrun.
+ */
+const namedScript =
+  /* perl */ 'my $program = shift; exec {$program} @ARGV; warn "mosrun: $program: $!\\n"; exit($! == 2 ? 127 : 126)';
 
-/** Returns the script that runs as the user and execs the program. It is not passed in argv, because the environment may hold secrets that ps would show. */
+/**
+ * Returns the script that runs as the user and execs the program. It is not passed in argv, because the environment may
+ * hold secrets that ps would show.
+ */
 export function startScript(spec: JobSpec): string {
   const workingDirectory = quoted(spec.directory);
   const variables = spec.environment.filter((entry) => entry.indexOf('=') > 0);
-  const plain = variables.filter((entry) => /^[A-Za-z_][A-Za-z0-9_]*=/.test(entry) && !dashSpecialVariables.has(entry.slice(0, entry.indexOf('='))));
+  const plain = variables.filter(
+    (entry) => /^[A-Za-z_][A-Za-z0-9_]*=/.test(entry) && !dashSpecialVariables.has(entry.slice(0, entry.indexOf('='))),
+  );
   const viaEnv = variables.filter((entry) => !plain.includes(entry));
   const [program = '', ...args] = spec.args;
-  const argv = spec.name === undefined ? spec.args : ['/usr/bin/perl', '-e', namedScript, '--', program, spec.name, ...args];
+  const argv =
+    spec.name === undefined ? spec.args : ['/usr/bin/perl', '-e', namedScript, '--', program, spec.name, ...args];
   const command = [...(viaEnv.length === 0 ? [] : ['/usr/bin/env', ...viaEnv]), ...argv].map(quoted).join(' ');
   return [
     `umask ${spec.umask.toString(8).padStart(4, '0')}`,
     `cd -P ${workingDirectory} 2>/dev/null || { echo "mosrun: "${workingDirectory}": there is no such directory, or it may not be entered" >&2; exit 126; }`,
     'unset PATH PWD OLDPWD GLIBC_TUNABLES',
-    ...plain.map((entry) => `export ${entry.slice(0, entry.indexOf('='))}=${quoted(entry.slice(entry.indexOf('=') + 1))}`),
+    ...plain.map(
+      (entry) => `export ${entry.slice(0, entry.indexOf('='))}=${quoted(entry.slice(entry.indexOf('=') + 1))}`,
+    ),
     `exec ${command}`,
   ].join('\n');
 }
@@ -60,12 +88,20 @@ export function startScript(spec: JobSpec): string {
 const chunkLength = 32 * 1024;
 
 /** Splits the script `start` across environment variables, and returns them with the command that joins and runs it. */
-export function scriptEnvironment(start: string): { readonly environment: Readonly<Record<string, string>>; readonly shell: readonly string[] } {
+export function scriptEnvironment(start: string): {
+  readonly environment: Readonly<Record<string, string>>;
+  readonly shell: readonly string[];
+} {
   const chunks: string[] = [];
   for (let at = 0; at < start.length; at += chunkLength) chunks.push(start.slice(at, at + chunkLength));
   const names = chunks.map((_, index) => `FARM_START_${index}`);
   return {
     environment: Object.fromEntries(names.map((name, index) => [name, chunks[index] ?? ''])),
-    shell: ['sh', '-c', `set -- "${names.map((name) => `$${name}`).join('')}"; unset ${names.join(' ')}; eval "$1"`, 'mosrun'],
+    shell: [
+      'sh',
+      '-c',
+      `set -- "${names.map((name) => `$${name}`).join('')}"; unset ${names.join(' ')}; eval "$1"`,
+      'mosrun',
+    ],
   };
 }

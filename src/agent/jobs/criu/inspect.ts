@@ -1,13 +1,14 @@
-// Collects the /proc data for blockers.ts, skipping processes that exit meanwhile. Reads are synchronous, at a tenth of the cost, except for `maps`, which can block while the process waits for a server.
+// Collects the /proc data for blockers.ts, skipping processes that exit meanwhile. Reads are synchronous, at a tenth of
+// the cost, except for `maps`, which can block while the process waits for a server.
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { ignoreGone, systemCode } from '../../../base/errors.ts';
 import { run } from '../../../base/processes.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
+import { findMigrationBlockers, type ProcessFacts, type SocketFacts, socketInode } from './blockers.ts';
 import { type HeldLock, locksOfProcess } from './file-locks.ts';
 import type { JobResources } from './job-record.ts';
-import { findMigrationBlockers, type ProcessFacts, type SocketFacts, socketInode } from './blockers.ts';
 import { parseProcessStat } from './processes.ts';
 import { parseInetSockets, parseInodes, parseUnixSockets } from './sockets.ts';
 
@@ -17,13 +18,21 @@ const namespaceNames = ['cgroup', 'ipc', 'mnt', 'net', 'pid', 'time', 'user', 'u
 /** Returns a job's migration blockers. */
 export async function inspectJob(body: JobResources, isAtHome: boolean): Promise<readonly MigrationBlocker[]> {
   const pids = body.cgroup.pids().filter((pid) => pid !== body.pid);
-  const processes = (await Promise.all(pids.map((pid) => processFacts(pid, isAtHome).catch(ignoreExited)))).filter((facts) => facts !== undefined);
+  const processes = (await Promise.all(pids.map((pid) => processFacts(pid, isAtHome).catch(ignoreExited)))).filter(
+    (facts) => facts !== undefined,
+  );
   const hasSockets = processes.some(({ files }) => files.some(({ path }) => socketInode(path) !== undefined));
-  return findMigrationBlockers({ processes, sockets: hasSockets ? await socketsOf(body.pid) : new Map(), namespaces: namespacesOf(body.pid) });
+  return findMigrationBlockers({
+    processes,
+    sockets: hasSockets ? await socketsOf(body.pid) : new Map(),
+    namespaces: namespacesOf(body.pid),
+  });
 }
 
 async function processFacts(pid: number, isAtHome: boolean): Promise<ProcessFacts> {
-  const [stat = '', status = '', limits = ''] = ['stat', 'status', 'limits'].map((name) => readFileSync(`/proc/${pid}/${name}`, 'utf8'));
+  const [stat = '', status = '', limits = ''] = ['stat', 'status', 'limits'].map((name) =>
+    readFileSync(`/proc/${pid}/${name}`, 'utf8'),
+  );
   const files = descriptorsOf(pid);
   const locks = await locksOfProcess(pid, files, isAtHome);
   const lockLimit = /^Max locked memory +(\S+)/m.exec(limits)?.[1];
@@ -46,7 +55,9 @@ export function mappedFiles(maps: string): readonly string[] {
 }
 
 function descriptorsOf(pid: number): readonly { readonly fd: number; readonly path: string }[] {
-  return readdirSync(`/proc/${pid}/fd`).flatMap((fd) => ifExists(() => ({ fd: Number(fd), path: readlinkSync(`/proc/${pid}/fd/${fd}`) })) ?? []);
+  return readdirSync(`/proc/${pid}/fd`).flatMap(
+    (fd) => ifExists(() => ({ fd: Number(fd), path: readlinkSync(`/proc/${pid}/fd/${fd}`) })) ?? [],
+  );
 }
 
 /** Returns the locks that must be visible on the home node. */
@@ -60,7 +71,9 @@ function namespacesOf(pid: number): readonly string[] {
 }
 
 async function socketsOf(pid: number): Promise<ReadonlyMap<string, SocketFacts>> {
-  const inet = (['tcp', 'udp', 'raw'] as const).flatMap((kind) => [`${kind}`, `${kind}6`].map(async (file) => parseInetSockets(await readNetTable(pid, file), kind)));
+  const inet = (['tcp', 'udp', 'raw'] as const).flatMap((kind) =>
+    [`${kind}`, `${kind}6`].map(async (file) => parseInetSockets(await readNetTable(pid, file), kind)),
+  );
   const others = [
     readNetTable(pid, 'packet').then((text) => parseInodes(text, 'packet', 8)),
     readNetTable(pid, 'netlink').then((text) => parseInodes(text, 'netlink', 9)),

@@ -1,4 +1,6 @@
-// Determines whether a job is restricted to a subset of this CPU's instructions (proc_pid_maps(5), proc_pid_environ(5)). It is if a tunable restricts glibc and all other code is baseline x86-64 from the distribution that never executes CPUID.
+// Determines whether a job is restricted to a subset of this CPU's instructions (proc_pid_maps(5),
+// proc_pid_environ(5)). It is if a tunable restricts glibc and all other code is baseline x86-64 from the distribution
+// that never executes CPUID.
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { featuresAllowedBy } from '../../../cluster/cpu-features.ts';
@@ -27,8 +29,13 @@ interface CodeMapping {
 /** Covers only files of the image, so it stays small. */
 const cpuidCache = new Map<string, boolean>();
 
-/** Returns the CPU features that these processes depend on; undefined for exactly those of `cpu`. Throws read errors. */
-export async function instructionsOf(pids: readonly number[], cpu = ownFeatures()): Promise<readonly string[] | undefined> {
+/**
+ * Returns the CPU features that these processes depend on; undefined for exactly those of `cpu`. Throws read errors.
+ */
+export async function instructionsOf(
+  pids: readonly number[],
+  cpu = ownFeatures(),
+): Promise<readonly string[] | undefined> {
   const all = new Set<string>();
   for (const pid of pids) {
     const allowed = await allowedIn(pid);
@@ -41,7 +48,8 @@ export async function instructionsOf(pids: readonly number[], cpu = ownFeatures(
 
 async function hasOnlyGenericCode(pids: readonly number[]): Promise<boolean> {
   for (const pid of pids) {
-    for (const code of parseCodeMappings(await readFile(`/proc/${pid}/maps`, 'utf8'))) if (!distributionPaths.test(code.path) || (await usesCpuid(pid, code))) return false;
+    for (const code of parseCodeMappings(await readFile(`/proc/${pid}/maps`, 'utf8')))
+      if (!distributionPaths.test(code.path) || (await usesCpuid(pid, code))) return false;
   }
   return true;
 }
@@ -49,14 +57,19 @@ async function hasOnlyGenericCode(pids: readonly number[]): Promise<boolean> {
 /** Returns the extensions that glibc was allowed at exec time. */
 async function allowedIn(pid: number): Promise<readonly string[] | undefined> {
   // Some versions of the library cut the value at each colon, so that a later tunable looks like another variable.
-  const [setting, ...more] = (await readFile(`/proc/${pid}/environ`, 'latin1')).split('\0').filter((entry) => /^(?:GLIBC_TUNABLES=|glibc\.)/.test(entry));
+  const [setting, ...more] = (await readFile(`/proc/${pid}/environ`, 'latin1'))
+    .split('\0')
+    .filter((entry) => /^(?:GLIBC_TUNABLES=|glibc\.)/.test(entry));
   if (!setting?.startsWith(tunablesPrefix) || more.length > 0) return undefined;
-  return isSecure(await readFile(`/proc/${pid}/auxv`)) ? undefined : featuresAllowedBy(setting.slice(tunablesPrefix.length));
+  return isSecure(await readFile(`/proc/${pid}/auxv`))
+    ? undefined
+    : featuresAllowedBy(setting.slice(tunablesPrefix.length));
 }
 
 /** Tests AT_SECURE (getauxval(3)). glibc ignores the tunable in privileged programs, such as setuid ones. */
 function isSecure(vector: Buffer): boolean {
-  for (let at = 0; at + 16 <= vector.length; at += 16) if (vector.readBigUInt64LE(at) === atSecure) return vector.readBigUInt64LE(at + 8) !== 0n;
+  for (let at = 0; at + 16 <= vector.length; at += 16)
+    if (vector.readBigUInt64LE(at) === atSecure) return vector.readBigUInt64LE(at + 8) !== 0n;
   return true;
 }
 
@@ -65,7 +78,13 @@ function parseCodeMappings(maps: string): readonly CodeMapping[] {
   return [...maps.matchAll(/^(\w+)-(\w+) ..x. (\w+) \S+ (\d+) *(.*)$/gm)]
     .map(([, from, to, offset, inode = '', path = '']) => {
       const [first, end] = [BigInt(`0x${from}`), BigInt(`0x${to}`)];
-      return { range: `${first.toString(16)}-${end.toString(16)}`, path, inode, start: Number(`0x${offset}`), length: Number(end - first) };
+      return {
+        range: `${first.toString(16)}-${end.toString(16)}`,
+        path,
+        inode,
+        start: Number(`0x${offset}`),
+        length: Number(end - first),
+      };
     })
     .filter(({ path }) => !kernelCode.includes(path) && !glibcFiles.test(path));
 }

@@ -8,7 +8,11 @@ import { type ImageFile, packImages } from './images.ts';
 import { readTextOrEmpty } from './processes.ts';
 
 /** Waits for another process to write a line to a file. Returns undefined if cancelled. */
-export async function waitForLine(directory: string, name: string, isCancelled: () => boolean): Promise<string | undefined> {
+export async function waitForLine(
+  directory: string,
+  name: string,
+  isCancelled: () => boolean,
+): Promise<string | undefined> {
   let changed = (): void => {};
   const watcher = watch(directory, () => changed());
   watcher.on('error', () => changed());
@@ -30,11 +34,19 @@ export async function waitForLine(directory: string, name: string, isCancelled: 
 /** Leaves space for the file names. Released agents accept only packed images. */
 const maxPackedBytes = maxPackedImagesBytes - 2 ** 20;
 
-/** Returns criu's images in a directory, without the log. The pages are not among them, because they went to the page server. */
+/**
+ * Returns criu's images in a directory, without the log. The pages are not among them, because they went to the page
+ * server.
+ */
 export function collectImages(directory: string): Pick<FrozenJob, 'images' | 'large'> {
-  const names = readdirSync(directory, { withFileTypes: true }).flatMap((entry) => (entry.isFile() && entry.name !== 'criu.log' ? [entry.name] : []));
-  if (!names.includes('inventory.img')) throw new FarmError('job.immovable', 'criu left no images', 'see the log of the agent');
-  const all = names.map((name) => ({ name, bytes: statSync(join(directory, name)).size })).sort((one, other) => one.bytes - other.bytes);
+  const names = readdirSync(directory, { withFileTypes: true }).flatMap((entry) =>
+    entry.isFile() && entry.name !== 'criu.log' ? [entry.name] : [],
+  );
+  if (!names.includes('inventory.img'))
+    throw new FarmError('job.immovable', 'criu left no images', 'see the log of the agent');
+  const all = names
+    .map((name) => ({ name, bytes: statSync(join(directory, name)).size }))
+    .sort((one, other) => one.bytes - other.bytes);
   const packed: ImageFile[] = [];
   const large: LargeImage[] = [];
   let sum = 0;

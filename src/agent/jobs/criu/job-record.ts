@@ -2,10 +2,10 @@
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nonNegative, flag, text, integer } from '../../../base/fields.ts';
+import { flag, integer, nonNegative, text } from '../../../base/fields.ts';
 import { readSpec } from '../../../cluster/messages/job-spec.ts';
 import { rootAddress } from '../../../cluster/messages/locks.ts';
-import { inner, optional, objectSchema, integerIn, enumOf } from '../../../cluster/messages/schema.ts';
+import { enumOf, inner, integerIn, objectSchema, optional } from '../../../cluster/messages/schema.ts';
 import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
 import type { JobSlot } from './job-resources.ts';
 
@@ -27,7 +27,10 @@ export type DumpMetadata = ReturnType<typeof readDumpMetadata>;
 export type PipeNames = DumpMetadata['pipes'];
 
 const readJobRecord = objectSchema({
-  /** `running`: running here, or exited since. `frozen`: frozen for migration. `given`: frozen, and node `to` may run it. `arrived`: restored but not yet resumed. */
+  /**
+   * `running`: running here, or exited since. `frozen`: frozen for migration. `given`: frozen, and node `to` may run
+   * it. `arrived`: restored but not yet resumed.
+   */
   stage: enumOf(['running', 'frozen', 'given', 'arrived']),
   to: optional(integer),
   spec: inner(readSpec),
@@ -44,8 +47,15 @@ export type JobResources = JobSlot & Omit<JobRecord, 'stage' | 'to'>;
 const recordName = 'job.json';
 
 /** Writes the record atomically. */
-export function writeRecord({ directory, spec, pid, holder, pipes, cpuTime }: JobResources, stage: JobRecord['stage'], to?: number): void {
-  replaceFile(join(directory, recordName), JSON.stringify({ stage, spec, pid, holder, pipes, cpuTime, to } satisfies JobRecord));
+export function writeRecord(
+  { directory, spec, pid, holder, pipes, cpuTime }: JobResources,
+  stage: JobRecord['stage'],
+  to?: number,
+): void {
+  replaceFile(
+    join(directory, recordName),
+    JSON.stringify({ stage, spec, pid, holder, pipes, cpuTime, to } satisfies JobRecord),
+  );
 }
 
 /** Removes the record of a copy that must never run. */
@@ -53,7 +63,10 @@ export async function removeJobRecord(directory: string): Promise<void> {
   await rm(join(directory, recordName), { force: true });
 }
 
-/** Returns undefined only if setup never got as far as the record. Throws system errors, or `WireError` `objectSchema` for a corrupt file. */
+/**
+ * Returns undefined only if setup never got as far as the record. Throws system errors, or `WireError` `objectSchema`
+ * for a corrupt file.
+ */
 export function readRecord(directory: string): JobRecord | undefined {
   return readJsonIfExists(join(directory, recordName), readJobRecord);
 }

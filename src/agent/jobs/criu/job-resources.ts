@@ -1,4 +1,5 @@
-// A job's resources on a node: directory, cgroup, init process and pipe holder. They outlive the agent, and the next agent recovers them.
+// A job's resources on a node: directory, cgroup, init process and pipe holder. They outlive the agent, and the next
+// agent recovers them.
 
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -46,7 +47,8 @@ export async function createJobSlot(places: EnginePaths, id: JobId): Promise<Job
   try {
     mkdirSync(directory, { mode: 0o700 });
   } catch (error) {
-    if (systemCode(error) === 'EEXIST') throw new FarmError('job.exists', `job ${id} is here already`, 'a job has one copy');
+    if (systemCode(error) === 'EEXIST')
+      throw new FarmError('job.exists', `job ${id} is here already`, 'a job has one copy');
     throw error;
   }
   mkdirSync(join(directory, 'root'), { mode: 0o700 });
@@ -58,7 +60,9 @@ export function cgroupOf(places: EnginePaths, id: JobId): Cgroup {
   return new Cgroup(join(places.cgroups, id));
 }
 
-/** With delays of 20 ms, 40 ms ..., four seconds in total. A leftover directory would prevent the job from returning. */
+/**
+ * With delays of 20 ms, 40 ms ..., four seconds in total. A leftover directory would prevent the job from returning.
+ */
 const removalRetries = 20;
 
 /** Removes a job's processes, pipe holder, cgroup and files. */
@@ -79,8 +83,17 @@ export const holdersCgroupName = 'holders';
 /** Has a child cgroup per job being dumped. */
 const dumpersCgroupName = 'criu';
 
-/** Returns the cgroup for the CRIU that dumps a job. It must outlive the agent: a CRIU killed mid-dump leaves parasite code in the processes. */
-export function dumpCgroupOf({ cgroup, spec }: { readonly cgroup: Cgroup; readonly spec: Pick<JobSpec, 'id'> }): Cgroup {
+/**
+ * Returns the cgroup for the CRIU that dumps a job. It must outlive the agent: a CRIU killed mid-dump leaves parasite
+ * code in the processes.
+ */
+export function dumpCgroupOf({
+  cgroup,
+  spec,
+}: {
+  readonly cgroup: Cgroup;
+  readonly spec: Pick<JobSpec, 'id'>;
+}): Cgroup {
   return new Cgroup(join(dirname(cgroup.path), dumpersCgroupName, spec.id));
 }
 

@@ -7,10 +7,10 @@ import { shellProgram } from '../../../base/shell.ts';
 import { portableTunables } from '../../../cluster/cpu-features.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import jobMain from '../../../helpers/job-main.sh' with { type: 'text' };
-import { normalNice, boostedNice, setSessionNice } from '../../machine/cpu-priority.ts';
-import { mountSources, type JobSlot, type EnginePaths, waitForSpawn, systemPath } from './job-resources.ts';
+import { boostedNice, normalNice, setSessionNice } from '../../machine/cpu-priority.ts';
+import { initArguments, scriptEnvironment, startScript, wrapperArgs } from './init.ts';
+import { type EnginePaths, type JobSlot, mountSources, systemPath, waitForSpawn } from './job-resources.ts';
 import type { PipeEnds } from './pipe-holder.ts';
-import { initArguments, wrapperArgs, scriptEnvironment, startScript } from './init.ts';
 
 const maxSetupOutputLength = 2000;
 
@@ -33,9 +33,23 @@ export function initProgramFor(spec: JobSpec): InitProgram {
 }
 
 /** Returns init's pid. Throws FarmError `job.start`; any leftover processes are in the job's cgroup. */
-export async function launch(places: EnginePaths, spec: JobSpec, { directory, cgroup }: JobSlot, ends: PipeEnds, program: InitProgram): Promise<number> {
+export async function launch(
+  places: EnginePaths,
+  spec: JobSpec,
+  { directory, cgroup }: JobSlot,
+  ends: PipeEnds,
+  program: InitProgram,
+): Promise<number> {
   const root = await places.rootOf(spec.home, program.heir);
-  const init = [...initArguments(), cgroup.path, root, join(directory, 'root'), spec.hostname, places.devices, String(spec.mounts.length)];
+  const init = [
+    ...initArguments(),
+    cgroup.path,
+    root,
+    join(directory, 'root'),
+    spec.hostname,
+    places.devices,
+    String(spec.mounts.length),
+  ];
   const sources = mountSources(places, spec, root);
   const args = [...spec.mounts.flatMap((path, index) => [sources[index] ?? path, path]), ...program.words];
   const errors = ends.errors ?? ends.output;
@@ -55,7 +69,11 @@ export async function launch(places: EnginePaths, spec: JobSpec, { directory, cg
     const first = Number(number);
     if (!/^ready$/m.test(output) || number === undefined) {
       const why = output.replace(line, '').trim() || 'its first process ended';
-      throw new FarmError('job.start', `the job cannot be started: ${why}`, 'check criu, mounts and cgroups on the node');
+      throw new FarmError(
+        'job.start',
+        `the job cannot be started: ${why}`,
+        'check criu, mounts and cgroups on the node',
+      );
     }
     setSessionNice([first], normalNice);
     await writeAndWait(child.stdio[4], 'go\n');

@@ -9,10 +9,13 @@ import type { HeldLock } from './file-locks.ts';
 export type PassLocks = (home: number, passing: LockHandover) => Promise<void>;
 
 /**
- * Returns the address of the root on which the job has to be restored; undefined if any root will do. Throws `FarmError` `job.immovable`, and the errors of
- * `pass`.
+ * Returns the address of the root on which the job has to be restored; undefined if any root will do. Throws
+ * `FarmError` `job.immovable`, and the errors of `pass`.
  */
-export async function passLocks(locks: readonly HeldLock[], pass: (passing: LockHandover) => Promise<void>): Promise<string | undefined> {
+export async function passLocks(
+  locks: readonly HeldLock[],
+  pass: (passing: LockHandover) => Promise<void>,
+): Promise<string | undefined> {
   const bound = locks.find(({ isBound }) => isBound);
   if (bound !== undefined)
     throw new FarmError(

@@ -1,8 +1,9 @@
-// Patches CRIU images: sizes of writable files, interrupted timed waits and the terminal's session. Field numbers are from CRIU's images/regfile.proto, fdinfo.proto, tty.proto, core.proto and core-x86.proto.
+// Patches CRIU images: sizes of writable files, interrupted timed waits and the terminal's session. Field numbers are
+// from CRIU's images/regfile.proto, fdinfo.proto, tty.proto, core.proto and core-x86.proto.
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { updateNested, mapImageEntries, type Message, numberAt } from './protobuf.ts';
-import { sleepSyscalls, callSiteOf, type Sleeper } from './sleepers.ts';
+import { type Message, mapImageEntries, numberAt, updateNested } from './protobuf.ts';
+import { callSiteOf, type Sleeper, sleepSyscalls } from './sleepers.ts';
 
 const file = { path: [3], flags: 2, size: 8 } as const;
 /** The fields `sid` and `pgrp`. */
@@ -24,13 +25,22 @@ async function patchImage(name: string, path: readonly number[], change: (inner:
 /** Patches a dump in place. */
 export async function patchImages(directory: string, sleepers: readonly Sleeper[]): Promise<void> {
   const threads = (await readdir(directory)).filter((name) => /^core-\d+\.img$/.test(name));
-  await Promise.all(threads.map((name) => patchImage(join(directory, name), registers.path, (each) => withRestartedSleep(each, sleepers))));
+  await Promise.all(
+    threads.map((name) =>
+      patchImage(join(directory, name), registers.path, (each) => withRestartedSleep(each, sleepers)),
+    ),
+  );
   await patchImage(join(directory, 'files.img'), file.path, withoutSize);
 }
 
-/** Detaches the terminal from its session. Otherwise CRIU would look for the session leader, a shell that does not migrate. */
+/**
+ * Detaches the terminal from its session. Otherwise CRIU would look for the session leader, a shell that does not
+ * migrate.
+ */
 export function clearTerminalSession(directory: string): Promise<void> {
-  return patchImage(join(directory, 'tty-info.img'), [], (entry) => entry.map(([field, value]) => [field, terminalOwners.includes(field) ? 0n : value]));
+  return patchImage(join(directory, 'tty-info.img'), [], (entry) =>
+    entry.map(([field, value]) => [field, terminalOwners.includes(field) ? 0n : value]),
+  );
 }
 
 /** CRIU refuses to restore if a file's size changed, but writable files grow after a checkpoint. */
@@ -38,7 +48,10 @@ export function withoutSize(entry: Message): Message {
   return (numberAt(entry, file.flags) & 3n) === 0n ? entry : entry.filter(([field]) => field !== file.size);
 }
 
-/** CRIU fails timed waits with a spurious EINTR. Restarts the call with the remaining time if the thread supplied a buffer for it, else with the full time. */
+/**
+ * CRIU fails timed waits with a spurious EINTR. Restarts the call with the remaining time if the thread supplied a
+ * buffer for it, else with the full time.
+ */
 export function withRestartedSleep(thread: Message, sleepers: readonly Sleeper[]): Message {
   const of = (field: number): bigint => numberAt(thread, field);
   const { ax, dx, si, di, r10, ip, sp } = registers;

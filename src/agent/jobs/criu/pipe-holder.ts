@@ -1,4 +1,6 @@
-// The pipe holder creates a job's pipes and keeps the agent's ends open across agent restarts. They are anonymous pipes because CRIU cannot restore external FIFOs or sockets. Node.js cannot create them, but can open them through proc_pid_fd(5).
+// The pipe holder creates a job's pipes and keeps the agent's ends open across agent restarts. They are anonymous pipes
+// because CRIU cannot restore external FIFOs or sockets. Node.js cannot create them, but can open them through
+// proc_pid_fd(5).
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,8 +9,8 @@ import { FarmError, systemCode } from '../../../base/errors.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import pipeHolder from '../../../helpers/pipe-holder.pl' with { type: 'text' };
 import { reopen } from '../streams/pipes.ts';
-import { waitForSpawn, systemPath } from './job-resources.ts';
 import type { PipeNames } from './job-record.ts';
+import { systemPath, waitForSpawn } from './job-resources.ts';
 
 const holderFds = { input: 3, output: 4, errors: 5, status: 6 } as const;
 
@@ -61,9 +63,18 @@ export async function startHolder(directory: string, cgroup: string, separate: b
     };
     const pipe = (fd: number): Pipe => {
       const path = `/proc/${holder}/fd/${fd}`;
-      return { name: readlinkSync(path), reader: track(openSync(path, constants.O_RDONLY)), writer: track(openSync(path, constants.O_WRONLY)) };
+      return {
+        name: readlinkSync(path),
+        reader: track(openSync(path, constants.O_RDONLY)),
+        writer: track(openSync(path, constants.O_WRONLY)),
+      };
     };
-    const ends = { input: pipe(holderFds.input), output: pipe(holderFds.output), errors: separate ? pipe(holderFds.errors) : undefined, status: pipe(holderFds.status) };
+    const ends = {
+      input: pipe(holderFds.input),
+      output: pipe(holderFds.output),
+      errors: separate ? pipe(holderFds.errors) : undefined,
+      status: pipe(holderFds.status),
+    };
     child.unref();
     return { holder, ends, sides: openAgentFds((fd, side) => track(reopen(holder, fd, side)), separate) };
   } catch (error) {
@@ -89,12 +100,20 @@ export function reopenAgentFds(holder: number, separate: boolean): AgentPipeFds 
   }, separate);
 }
 
-function openAgentFds(open: (fd: number, side: 'read' | 'write') => number | undefined, separate: boolean): AgentPipeFds {
-  return { input: open(holderFds.input, 'write'), output: open(holderFds.output, 'read'), errors: separate ? open(holderFds.errors, 'read') : undefined };
+function openAgentFds(
+  open: (fd: number, side: 'read' | 'write') => number | undefined,
+  separate: boolean,
+): AgentPipeFds {
+  return {
+    input: open(holderFds.input, 'write'),
+    output: open(holderFds.output, 'read'),
+    errors: separate ? open(holderFds.errors, 'read') : undefined,
+  };
 }
 
 export function closePipeEnds({ input, output, errors, status }: PipeEnds): void {
-  for (const pipe of [input, output, errors, status]) if (pipe !== undefined) for (const fd of [pipe.reader, pipe.writer]) closeSync(fd);
+  for (const pipe of [input, output, errors, status])
+    if (pipe !== undefined) for (const fd of [pipe.reader, pipe.writer]) closeSync(fd);
 }
 
 export function closeAgentFds({ input, output, errors }: AgentPipeFds): void {

@@ -76,9 +76,15 @@ export function parseMemory(status: string, which: 'all' | 'private' = 'all'): n
 /** PF_FORKNOEXEC: no execve(2) since fork. Set in all processes restored by CRIU. */
 const forkNoExecFlag = 0x40;
 
-/** Returns a fingerprint of the code sizes, which changes on exec or library load; either may probe the CPU. Undefined if the process has exited. */
+/**
+ * Returns a fingerprint of the code sizes, which changes on exec or library load; either may probe the CPU. Undefined
+ * if the process has exited.
+ */
 export function codeFingerprintOf(pid: number): string | undefined {
-  const [stat, sizes] = [readTextOrEmpty(`/proc/${pid}/stat`), readTextOrEmpty(`/proc/${pid}/status`).match(/^Vm(?:Exe|Lib):.*$/gm)];
+  const [stat, sizes] = [
+    readTextOrEmpty(`/proc/${pid}/stat`),
+    readTextOrEmpty(`/proc/${pid}/status`).match(/^Vm(?:Exe|Lib):.*$/gm),
+  ];
   if (stat === '' || sizes === null) return undefined;
   return `${Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkNoExecFlag} ${sizes.join()}`;
 }
@@ -86,24 +92,42 @@ export function codeFingerprintOf(pid: number): string | undefined {
 /** Signals that the driver of a terminal sends to the foreground. */
 const terminalSignals: ReadonlySet<string> = new Set(['SIGINT', 'SIGQUIT', 'SIGTSTP', 'SIGWINCH']);
 
-/** Returns kill(2) targets (negative for groups), as a shell would choose them: normally the program's group. With a terminal, keyboard signals go to the foreground group and SIGHUP to all processes. `first` is init, which is never signalled. `isSessionLeader`: the program itself leads the terminal's session. */
-export function signalTargets(signal: NodeJS.Signals, processes: readonly ProcessStat[], first: number, terminal: boolean, isSessionLeader = false): readonly number[] {
+/**
+ * Returns kill(2) targets (negative for groups), as a shell would choose them: normally the program's group. With a
+ * terminal, keyboard signals go to the foreground group and SIGHUP to all processes. `first` is init, which is never
+ * signalled. `isSessionLeader`: the program itself leads the terminal's session.
+ */
+export function signalTargets(
+  signal: NodeJS.Signals,
+  processes: readonly ProcessStat[],
+  first: number,
+  terminal: boolean,
+  isSessionLeader = false,
+): readonly number[] {
   const others = processes.filter(({ pid }) => pid !== first);
   const main = oldest(others.filter(({ parent, pid, group }) => parent === first && pid === group));
   if (main === undefined || (signal === 'SIGHUP' && terminal)) return others.map(({ pid }) => pid);
   if (!terminal) return [-main.group];
   const leader = oldest(others.filter(({ parent, pid, session }) => parent === main.pid && pid === session));
-  const program = isSessionLeader ? leader : oldest(others.filter(({ parent, pid, group }) => parent === leader?.pid && pid === group));
+  const program = isSessionLeader
+    ? leader
+    : oldest(others.filter(({ parent, pid, group }) => parent === leader?.pid && pid === group));
   if (program === undefined) return [-main.group];
   const foreground = terminalSignals.has(signal) && program.foreground > 0 ? program.foreground : program.group;
   return [-foreground];
 }
 
 function oldest(processes: readonly ProcessStat[]): ProcessStat | undefined {
-  return processes.reduce<ProcessStat | undefined>((first, each) => (first === undefined || each.start < first.start ? each : first), undefined);
+  return processes.reduce<ProcessStat | undefined>(
+    (first, each) => (first === undefined || each.start < first.start ? each : first),
+    undefined,
+  );
 }
 
-/** Reads a file in /proc or /run; returns '' if the process or job is gone. Synchronous, at a tenth of the cost, so not for files that can block, such as maps or cmdline. */
+/**
+ * Reads a file in /proc or /run; returns '' if the process or job is gone. Synchronous, at a tenth of the cost, so not
+ * for files that can block, such as maps or cmdline.
+ */
 export function readTextOrEmpty(path: string): string {
   return unlessGone(() => readFileSync(path, 'utf8')) ?? '';
 }

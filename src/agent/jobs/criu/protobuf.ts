@@ -1,4 +1,5 @@
-// Reads and writes the protobuf messages in criu's images, without their schemas: protobuf.dev/programming-guides/encoding, criu.org/Images. Pure.
+// Reads and writes the protobuf messages in criu's images, without their schemas:
+// protobuf.dev/programming-guides/encoding, criu.org/Images. Pure.
 import { WireError } from '../../../base/errors.ts';
 
 /** A varint, length-delimited bytes, or a fixed-size number. */
@@ -13,7 +14,8 @@ const [varintType, fixed64Type, lengthType, fixed32Type] = [0, 1, 2, 5];
 export function readMessage(bytes: Buffer): Message {
   let offset = 0;
   const take = (length: number): Buffer => {
-    if (offset + length > bytes.length) throw new WireError('images.message', offset, 'a message of criu ends too early');
+    if (offset + length > bytes.length)
+      throw new WireError('images.message', offset, 'a message of criu ends too early');
     offset += length;
     return bytes.subarray(offset - length, offset);
   };
@@ -69,7 +71,11 @@ export function messageAt(message: Message, field: number): Message {
 }
 
 /** Applies `change` to the nested message at a path of field numbers, if present. */
-export function updateNested(message: Message, [first, ...path]: readonly number[], change: (inner: Message) => Message): Message {
+export function updateNested(
+  message: Message,
+  [first, ...path]: readonly number[],
+  change: (inner: Message) => Message,
+): Message {
   if (first === undefined) return change(message);
   return message.map(([field, value]) => [
     field,

@@ -1,7 +1,8 @@
-// Provides each job's root directory: the local root, or a remote home node's file tree, mounted on demand while its jobs are here.
+// Provides each job's root directory: the local root, or a remote home node's file tree, mounted on demand while its
+// jobs are here.
 import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { run } from '../../../base/processes.ts';
 import { mountError, unmount } from '../../mfs/loopback-mount.ts';
@@ -26,7 +27,10 @@ const minRebootMs = 10_000;
 /** Mount operations, replaceable in tests. */
 export interface RootMounts {
   readonly has: (at: string) => Promise<boolean>;
-  /** Throws if the home node does not reply, the mount is stale after its reboot, or an older agent mounted it without locking. */
+  /**
+   * Throws if the home node does not reply, the mount is stale after its reboot, or an older agent mounted it without
+   * locking.
+   */
   readonly probe: (at: string) => Promise<unknown>;
   /** Mounts the root of `home`, replacing any existing mount. Throws FarmError `hpc.mount`. */
   readonly mount: (at: string, home: number, address: string) => Promise<void>;
@@ -35,11 +39,13 @@ export interface RootMounts {
 }
 
 export function kernelMounts(server: Pick<RootsServer, 'mount'>): RootMounts {
-  const mountAt = async (at: string) => parseMounts(await readFile('/proc/self/mountinfo', 'latin1')).find((mount) => mount.at === at);
+  const mountAt = async (at: string) =>
+    parseMounts(await readFile('/proc/self/mountinfo', 'latin1')).find((mount) => mount.at === at);
   return {
     has: async (at) => (await mountAt(at)) !== undefined,
     async probe(at) {
-      if (rootAddressIn((await mountAt(at))?.options ?? '') === undefined) throw new FarmError('hpc.mount', 'it is mounted without locks');
+      if (rootAddressIn((await mountAt(at))?.options ?? '') === undefined)
+        throw new FarmError('hpc.mount', 'it is mounted without locks');
       // Use a killable process: a thread would block until the home node replies.
       await run('stat', ['-f', at], { signal: AbortSignal.timeout(probeTimeoutMs) });
     },
@@ -75,7 +81,13 @@ export interface Roots {
   readonly close: () => Promise<void>;
 }
 
-export async function startRoots({ self, mounts, inUse, log, directory = rootsDirectory }: RootsOptions): Promise<Roots> {
+export async function startRoots({
+  self,
+  mounts,
+  inUse,
+  log,
+  directory = rootsDirectory,
+}: RootsOptions): Promise<Roots> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   /** Keyed by directory name. */
   const requestedAt = new Map<string, number>();
@@ -95,7 +107,10 @@ export async function startRoots({ self, mounts, inUse, log, directory = rootsDi
     }
   };
 
-  /** Mounts a home node's root unless a valid mount exists, possibly from a previous agent. Mounts go stale when the home node reboots. Running jobs keep their old root. */
+  /**
+   * Mounts a home node's root unless a valid mount exists, possibly from a previous agent. Mounts go stale when the
+   * home node reboots. Running jobs keep their old root.
+   */
   const mountRoot = async (home: number): Promise<string> => {
     await sweeping;
     const at = join(directory, String(home));
@@ -131,7 +146,12 @@ export async function startRoots({ self, mounts, inUse, log, directory = rootsDi
       const [number = '', lockSuccessor] = name.split('-');
       const home = nodeNumber(number);
       const at = join(directory, name);
-      if (home === undefined || (lockSuccessor === undefined && used.has(home)) || performance.now() - (requestedAt.get(name) ?? Number.NEGATIVE_INFINITY) < grace) continue;
+      if (
+        home === undefined ||
+        (lockSuccessor === undefined && used.has(home)) ||
+        performance.now() - (requestedAt.get(name) ?? Number.NEGATIVE_INFINITY) < grace
+      )
+        continue;
       requestedAt.delete(name);
       verifiedAt.delete(home);
       try {
@@ -144,7 +164,9 @@ export async function startRoots({ self, mounts, inUse, log, directory = rootsDi
     }
   };
   const sweep = (grace: number): Promise<void> => {
-    sweeping = sweeping.then(() => sweepOnce(grace)).catch((error: unknown) => log('warn', 'root.not-unmounted', { at: directory, reason: errorMessage(error) }));
+    sweeping = sweeping
+      .then(() => sweepOnce(grace))
+      .catch((error: unknown) => log('warn', 'root.not-unmounted', { at: directory, reason: errorMessage(error) }));
     return sweeping;
   };
   const timer = setInterval(() => void sweep(graceMs), sweepIntervalMs).unref();

@@ -9,21 +9,28 @@ import { run } from '../../../base/processes.ts';
 import type { Window } from '../../../cluster/messages/job-spec.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import type { Ended } from '../../../cluster/messages/streams.ts';
-import { normalNice, lowestPriorityNice } from '../../machine/cpu-priority.ts';
+import { lowestPriorityNice, normalNice } from '../../machine/cpu-priority.ts';
 import { type JobNotes, jobNotes } from '../job/notes.ts';
-import type { FrozenJob, PreCopyRound, RunningJob, PageStreamHandler, Usage } from '../job/types.ts';
-import { InputPipe, peekPipe, OutputPipe } from '../streams/pipes.ts';
-import { killIfAlive, type EnginePaths, removeJobSlot } from './job-resources.ts';
+import type { FrozenJob, PageStreamHandler, PreCopyRound, RunningJob, Usage } from '../job/types.ts';
+import { InputPipe, OutputPipe, peekPipe } from '../streams/pipes.ts';
 import { Dumps } from './dumps.ts';
-import type { AgentPipeFds } from './pipe-holder.ts';
 import { sharedMemoryPath } from './init.ts';
+import { inspectJob, locksOf } from './inspect.ts';
 import { instructionsOf } from './instructions.ts';
 import { collectImages, waitForLine } from './job-directory.ts';
 import type { JobResources } from './job-record.ts';
 import { writeRecord } from './job-record.ts';
-import { locksOf, inspectJob } from './inspect.ts';
+import { type EnginePaths, killIfAlive, removeJobSlot } from './job-resources.ts';
 import { passLocks } from './lock-handover.ts';
-import { codeFingerprintOf, type ProcessStat, parseMemory, signalTargets, statOf, readTextOrEmpty } from './processes.ts';
+import type { AgentPipeFds } from './pipe-holder.ts';
+import {
+  codeFingerprintOf,
+  type ProcessStat,
+  parseMemory,
+  readTextOrEmpty,
+  signalTargets,
+  statOf,
+} from './processes.ts';
 import { restartSleeps, type Sleeper, sleepersOf, wouldBeWoken } from './sleepers.ts';
 import { hasSoftDirty } from './soft-dirty.ts';
 import { leadsSession } from './terminal.ts';
@@ -62,7 +69,8 @@ export class Job implements RunningJob {
     this.notes = jobNotes(body.directory);
     this.input = new InputPipe(sides.input, () => this.closeHolderPipe('SIGUSR1'));
     this.output = new OutputPipe(sides.output, () => this.closeHolderPipe('SIGUSR2'));
-    this.errors = body.spec.streams === 'separate' ? new OutputPipe(sides.errors, () => this.closeHolderPipe('SIGHUP')) : undefined;
+    this.errors =
+      body.spec.streams === 'separate' ? new OutputPipe(sides.errors, () => this.closeHolderPipe('SIGHUP')) : undefined;
     this.ended = new Promise((resolve, reject) => {
       this.whenEnded().then((ended) => ended !== undefined && resolve(ended), reject);
     });
@@ -82,7 +90,8 @@ export class Job implements RunningJob {
   async signal(name: NodeJS.Signals): Promise<void> {
     if (name === 'SIGKILL') return this.body.cgroup.kill();
     const { streams, args } = this.spec;
-    for (const pid of signalTargets(name, this.processes(), this.pid, streams === 'terminal', leadsSession(args))) killIfAlive(pid, name);
+    for (const pid of signalTargets(name, this.processes(), this.pid, streams === 'terminal', leadsSession(args)))
+      killIfAlive(pid, name);
   }
 
   /** Resizes the job's terminal; the kernel sends SIGWINCH. */
@@ -95,9 +104,15 @@ export class Job implements RunningJob {
     const { used, waited } = this.body.cgroup.share();
     const pids = this.body.cgroup.pids().filter((pid) => pid !== this.pid);
     const statuses = pids.map((pid) => readTextOrEmpty(`/proc/${pid}/status`));
-    const sum = (which: 'all' | 'private'): number => statuses.reduce((bytes, status) => bytes + parseMemory(status, which), 0);
+    const sum = (which: 'all' | 'private'): number =>
+      statuses.reduce((bytes, status) => bytes + parseMemory(status, which), 0);
     // A file in /dev/shm that a process has mapped counts once.
-    return { cpuTime: used, waited, memory: Math.max(sum('all'), sum('private') + sharedBytes(this.pid)), processes: pids.length };
+    return {
+      cpuTime: used,
+      waited,
+      memory: Math.max(sum('all'), sum('private') + sharedBytes(this.pid)),
+      processes: pids.length,
+    };
   }
 
   /** Records a restored job's code fingerprints before it resumes. */
@@ -114,7 +129,8 @@ export class Job implements RunningJob {
 
   async instructions(): Promise<readonly string[] | undefined> {
     // Without the tunable, only the startup scripts could appear restricted.
-    const mayHaveTunable = this.spec.adopted || this.spec.environment.some((entry) => entry.startsWith('GLIBC_TUNABLES='));
+    const mayHaveTunable =
+      this.spec.adopted || this.spec.environment.some((entry) => entry.startsWith('GLIBC_TUNABLES='));
     return mayHaveTunable ? await instructionsOf(this.body.cgroup.pids()) : undefined;
   }
 
@@ -145,7 +161,10 @@ export class Job implements RunningJob {
         const { home } = this.spec;
         const locks = await locksOf(this.body.cgroup.pids(), home === this.places.self);
         const hasLocks = locks.length > 0;
-        await dump(this.sleepers, { hasLocks, heir: await passLocks(locks, (passing) => this.places.passLocks(home, passing)) });
+        await dump(this.sleepers, {
+          hasLocks,
+          heir: await passLocks(locks, (passing) => this.places.passLocks(home, passing)),
+        });
         return { ...(await collectImages(directory)), hasLocks };
       });
     });
@@ -174,14 +193,21 @@ export class Job implements RunningJob {
   private async unreadAfterEnd(): Promise<readonly Buffer[]> {
     if (!this.input.isClosed) return [];
     for (const pid of [this.pid, ...this.body.cgroup.pids()]) {
-      const name = await readlink(`/proc/${pid}/fd/0`).catch(ignoreGone); // a process that has closed its input has nothing unread
+      // A process that has closed its input has nothing unread.
+      const name = await readlink(`/proc/${pid}/fd/0`).catch(ignoreGone);
       if (name === this.body.pipes.input) return [peekPipe(pid, 0)];
     }
     return [];
   }
 
   private frozen(images: Images, unread: Buffer): FrozenJob {
-    return { ...images, unread, give: async (node) => writeRecord(this.body, 'given', node), thaw: () => this.unfreeze(unread), discard: () => this.leave() };
+    return {
+      ...images,
+      unread,
+      give: async (node) => writeRecord(this.body, 'given', node),
+      thaw: () => this.unfreeze(unread),
+      discard: () => this.leave(),
+    };
   }
 
   /** Recovers a job that the previous agent froze. Its migration and images are lost. */
@@ -201,7 +227,10 @@ export class Job implements RunningJob {
     await this.body.cgroup.thaw();
   }
 
-  /** Resumes the job transparently. If this agent has already detached, the job stays frozen for the next agent, matching its record. */
+  /**
+   * Resumes the job transparently. If this agent has already detached, the job stays frozen for the next agent,
+   * matching its record.
+   */
   private async unfreeze(unread: Buffer): Promise<void> {
     if (this.isDetached) return;
     this.input.release(unread);
@@ -227,8 +256,11 @@ export class Job implements RunningJob {
 
   async checkpoint(directory: string, onFrozen: () => void = () => {}): Promise<void> {
     // Replayed output is deduplicated by byte offset, but an adopted program's relay frames it differently each time.
-    if (this.spec.adopted) throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
-    const frozenJob = await this.dumps.fullDump(join(directory, 'images'), (dump) => this.freezeToSave(() => dump(this.sleepers).then(() => noImages)));
+    if (this.spec.adopted)
+      throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
+    const frozenJob = await this.dumps.fullDump(join(directory, 'images'), (dump) =>
+      this.freezeToSave(() => dump(this.sleepers).then(() => noImages)),
+    );
     try {
       onFrozen();
       await writeFile(join(directory, unreadName), frozenJob.unread, { mode: 0o600 });
@@ -248,7 +280,11 @@ export class Job implements RunningJob {
     await this.body.cgroup.whenEmpty();
     const cpuTime = this.body.cpuTime + this.body.cgroup.cpuTime();
     // Keep the job until its output is drained, in case the agent restarts.
-    await Promise.all([this.output, ...(this.errors === undefined ? [] : [this.errors])].map((stream) => finished(stream).catch(() => {})));
+    await Promise.all(
+      [this.output, ...(this.errors === undefined ? [] : [this.errors])].map((stream) =>
+        finished(stream).catch(() => {}),
+      ),
+    );
     await this.remove();
     return { status: Number(status), cpuTime };
   }

@@ -1,10 +1,11 @@
-// Verifies that a restored job has the same files open. CRIU reopens paths as root and follows symlinks, so a user could gain access to any file by planting a link between dump and restore. /proc shows the resolved paths.
+// Verifies that a restored job has the same files open. CRIU reopens paths as root and follows symlinks, so a user
+// could gain access to any file by planting a link between dump and restore. /proc shows the resolved paths.
 import { readdirSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
 import { mappedFiles } from './inspect.ts';
-import { readImageEntries, messageAt } from './protobuf.ts';
+import { messageAt, readImageEntries } from './protobuf.ts';
 
 /** The fields `reg` of criu's file_entry, and `name` of its reg_file_entry. */
 const [fileField, nameField] = [3, 6];
@@ -12,16 +13,23 @@ const [fileField, nameField] = [3, 6];
 /** Paths that CRIU recreates and the images do not list: deleted files, and the job's own devices and terminals. */
 const recreatedPaths = / \(deleted\)$|\/\.nfs[0-9a-f]{16,}$|^\/dev\/(?:pts\/\w+|ptmx|tty)$/;
 
-/** Throws `FarmError` `job.unrestorable` if one of these frozen processes has a file that the images in `directory` do not name. */
+/**
+ * Throws `FarmError` `job.unrestorable` if one of these frozen processes has a file that the images in `directory` do
+ * not name.
+ */
 export async function checkSameFiles(directory: string, pids: readonly number[]): Promise<void> {
   const entries = readImageEntries(await readFile(join(directory, 'files.img')));
   const names = new Set(
     entries.flatMap((entry) =>
-      messageAt(entry, fileField).flatMap(([field, name]) => (field === nameField && Buffer.isBuffer(name) ? [name.toString('latin1')] : [])),
+      messageAt(entry, fileField).flatMap(([field, name]) =>
+        field === nameField && Buffer.isBuffer(name) ? [name.toString('latin1')] : [],
+      ),
     ),
   );
   for (const pid of pids) {
-    const links = ['cwd', 'exe', ...readdirSync(`/proc/${pid}/fd`).map((fd) => `fd/${fd}`)].map((name) => readlinkSync(`/proc/${pid}/${name}`, 'latin1'));
+    const links = ['cwd', 'exe', ...readdirSync(`/proc/${pid}/fd`).map((fd) => `fd/${fd}`)].map((name) =>
+      readlinkSync(`/proc/${pid}/${name}`, 'latin1'),
+    );
     const paths = [...links, ...mappedFiles(await readFile(`/proc/${pid}/maps`, 'latin1'))];
     if (paths.some((path) => path.startsWith('/') && !names.has(path) && !recreatedPaths.test(path)))
       throw new FarmError(

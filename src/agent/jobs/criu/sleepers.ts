@@ -1,4 +1,5 @@
-// Prevents CRIU from waking sleeping threads. The kernel does not expose the state of a timed wait, so CRIU fails it with EINTR, both in the images (patch-images.ts) and in the dumped process. x86-64 only.
+// Prevents CRIU from waking sleeping threads. The kernel does not expose the state of a timed wait, so CRIU fails it
+// with EINTR, both in the images (patch-images.ts) and in the dumped process. x86-64 only.
 
 import { perlProgram } from '../../../base/perl.ts';
 import { run } from '../../../base/processes.ts';
@@ -19,22 +20,31 @@ export interface Sleeper {
   readonly place: string;
 }
 
-export const callSiteOf = (...numbers: readonly bigint[]): string => numbers.map((each) => BigInt.asUintN(64, each)).join(' ');
+export const callSiteOf = (...numbers: readonly bigint[]): string =>
+  numbers.map((each) => BigInt.asUintN(64, each)).join(' ');
 
-/** Returns the threads blocked in `sleepSyscalls` (proc_pid_syscall(5)). `before`: the result just before the freeze. */
+/**
+ * Returns the threads blocked in `sleepSyscalls` (proc_pid_syscall(5)). `before`: the result just before the freeze.
+ */
 export function sleepersOf(threads: readonly number[], before?: readonly Sleeper[]): readonly Sleeper[] {
   return threads.flatMap((thread) => {
     const fields = readTextOrEmpty(`/proc/${thread}/syscall`).trim().split(' ');
     if (fields.length < 9) return [];
     const [now = 0n, di = 0n, si = 0n, dx = 0n, , , , sp = 0n, ip = 0n] = fields.map(BigInt);
     const callSite = callSiteOf(di, si, dx, sp, ip);
-    const restarted = () => (before === undefined ? restartedCall(readTextOrEmpty(`/proc/${thread}/wchan`), di) : before.find((each) => each.place === callSite)?.call);
+    const restarted = () =>
+      before === undefined
+        ? restartedCall(readTextOrEmpty(`/proc/${thread}/wchan`), di)
+        : before.find((each) => each.place === callSite)?.call;
     const call = Object.values(sleepSyscalls).find((each) => each === (now === restartCall ? restarted() : now));
     return call === undefined ? [] : [{ thread, call, place: callSite }];
   });
 }
 
-/** Infers the call behind restart_syscall(2) from proc_pid_wchan(5). That does not identify the two nanosleeps, which differ in their first argument: a clock id or an address. */
+/**
+ * Infers the call behind restart_syscall(2) from proc_pid_wchan(5). That does not identify the two nanosleeps, which
+ * differ in their first argument: a clock id or an address.
+ */
 export function restartedCall(wchan: string, first: bigint): bigint | undefined {
   if (['', '0'].includes(wchan) || /freez|signal|ptrace/.test(wchan)) return undefined;
   if (wchan.includes('poll')) return sleepSyscalls.poll;
@@ -50,5 +60,9 @@ export function wouldBeWoken(cgroup: Cgroup): boolean {
 /** Makes frozen threads repeat the sleeps that CRIU interrupted. */
 export async function restartSleeps(sleepers: readonly Sleeper[]): Promise<void> {
   if (sleepers.length > 0 && process.arch === 'x64')
-    await run('perl', ['-e', perlProgram(restartSleep), ...sleepers.flatMap(({ thread, call }) => [thread, call].map(String))]);
+    await run('perl', [
+      '-e',
+      perlProgram(restartSleep),
+      ...sleepers.flatMap(({ thread, call }) => [thread, call].map(String)),
+    ]);
 }

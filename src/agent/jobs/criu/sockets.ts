@@ -10,7 +10,11 @@ export function parseInetSockets(text: string, kind: Kind): ReadonlyMap<string, 
     const [, local, remote, , , , , , , inode] = line.trim().split(/\s+/);
     if (local === undefined || remote === undefined || inode === undefined) continue;
     const hasNoPeer = /^0+:0000$/.test(remote);
-    found.set(inode, { kind, words: hasNoPeer ? `listens at ${address(local)}` : `${address(local)} to ${address(remote)}`, peer: undefined });
+    found.set(inode, {
+      kind,
+      words: hasNoPeer ? `listens at ${address(local)}` : `${address(local)} to ${address(remote)}`,
+      peer: undefined,
+    });
   }
   return found;
 }
@@ -43,7 +47,11 @@ export function parseUnixSockets(text: string): ReadonlyMap<string, SocketFacts>
   for (const line of text.split('\n')) {
     const [, , , , path, inode, , peer] = line.trim().split(/\s+/);
     if (path === undefined || inode === undefined) continue;
-    found.set(inode, { kind: 'unix', words: path === '*' ? '' : path, peer: peer === undefined || peer === '0' ? undefined : peer });
+    found.set(inode, {
+      kind: 'unix',
+      words: path === '*' ? '' : path,
+      peer: peer === undefined || peer === '0' ? undefined : peer,
+    });
   }
   return found;
 }

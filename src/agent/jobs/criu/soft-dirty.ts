@@ -8,7 +8,10 @@ const pageBytes = 4096;
 const entryBytes = 8;
 /** One pagemap read covers 512 MiB of memory. */
 const chunkBytes = 2 ** 20;
-/** A region over `bytes` and over `times` its populated size is assumed dirty without a scan. AddressSanitizer maps 20 TB. */
+/**
+ * A region over `bytes` and over `times` its populated size is assumed dirty without a scan. AddressSanitizer maps 20
+ * TB.
+ */
 const sparse = { bytes: 2 ** 30, times: 16 } as const;
 
 /** A mapping with `anonymous` bytes of private pages. */
@@ -25,7 +28,8 @@ export function parseRegions(smaps: string): readonly Region[] {
     const [, from = '', to = ''] = /^([0-9a-f]+)-([0-9a-f]+) /.exec(text) ?? [];
     let kilobytes = 0;
     for (const [, number] of text.matchAll(/^(?:Anonymous|Swap):\s+(\d+) kB$/gm)) kilobytes += Number(number);
-    if (kilobytes > 0) regions.push({ from: Number.parseInt(from, 16), to: Number.parseInt(to, 16), anonymous: kilobytes * 1024 });
+    if (kilobytes > 0)
+      regions.push({ from: Number.parseInt(from, 16), to: Number.parseInt(to, 16), anonymous: kilobytes * 1024 });
   }
   return regions;
 }

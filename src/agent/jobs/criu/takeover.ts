@@ -2,20 +2,30 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoreGone, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, ignoreGone } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { isJobId, type JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import type { ArrivingJob, FrozenJob, RunningJob } from '../job/types.ts';
 import { Arrival } from './arriving-job.ts';
-import { cgroupOf, dumpCgroupOf, killIfAlive, holdersCgroupName, type EnginePaths, removeJobSlot } from './job-resources.ts';
 import { Cgroup } from './cgroup.ts';
-import { type AgentPipeFds, reopenAgentFds } from './pipe-holder.ts';
 import type { JobResources } from './job-record.ts';
 import { type JobRecord, readRecord } from './job-record.ts';
+import {
+  cgroupOf,
+  dumpCgroupOf,
+  type EnginePaths,
+  holdersCgroupName,
+  killIfAlive,
+  removeJobSlot,
+} from './job-resources.ts';
+import { type AgentPipeFds, reopenAgentFds } from './pipe-holder.ts';
 import type { Job } from './running-job.ts';
 
-/** A job as the previous agent left it. The migration protocol decides whether `given` and `arrived` jobs run here. A job with an `unreadable` record is left untouched; `again` retries. */
+/**
+ * A job as the previous agent left it. The migration protocol decides whether `given` and `arrived` jobs run here. A
+ * job with an `unreadable` record is left untouched; `again` retries.
+ */
 export type RecoveredJob =
   | { readonly kind: 'running'; readonly job: RunningJob }
   | { readonly kind: 'given'; readonly to: number; readonly job: RunningJob; readonly frozen: FrozenJob }
@@ -28,7 +38,11 @@ const criuIdleTimeoutMs = 60_000;
 type BuildJob = (body: JobResources, sides: AgentPipeFds) => Job;
 
 /** Call once, before starting any job. Removes incomplete jobs. */
-export async function takeOverJobs(places: EnginePaths, buildJob: BuildJob, log: Log): Promise<readonly RecoveredJob[]> {
+export async function takeOverJobs(
+  places: EnginePaths,
+  buildJob: BuildJob,
+  log: Log,
+): Promise<readonly RecoveredJob[]> {
   const found: RecoveredJob[] = [];
   for (const id of (await readdir(places.jobs)).filter(isJobId)) {
     const one = await takeOverJob(id, places, buildJob, log);
@@ -38,7 +52,12 @@ export async function takeOverJobs(places: EnginePaths, buildJob: BuildJob, log:
 }
 
 /** Removes a job that is incomplete or has lost its pipes, and returns undefined. */
-async function takeOverJob(id: JobId, places: EnginePaths, buildJob: BuildJob, log: Log): Promise<RecoveredJob | undefined> {
+async function takeOverJob(
+  id: JobId,
+  places: EnginePaths,
+  buildJob: BuildJob,
+  log: Log,
+): Promise<RecoveredJob | undefined> {
   const directory = join(places.jobs, id);
   let record: JobRecord | undefined;
   let isIntact: boolean;
@@ -61,7 +80,8 @@ async function takeOverJob(id: JobId, places: EnginePaths, buildJob: BuildJob, l
   await waitForOldCriu(body, log);
   const sides = reopenAgentFds(record.holder, spec.streams === 'separate');
   log('info', 'job.adopted', { job: id, stage });
-  if (stage === 'arrived') return { kind: 'arrived', spec, arriving: await Arrival.found(places, body, sides, buildJob) };
+  if (stage === 'arrived')
+    return { kind: 'arrived', spec, arriving: await Arrival.found(places, body, sides, buildJob) };
   const job = buildJob(body, sides);
   if (to !== undefined) return { kind: 'given', to, job, frozen: await job.takeOverFrozen() };
   // The job was not handed over, so resume it here.
@@ -74,7 +94,11 @@ async function takeOverJob(id: JobId, places: EnginePaths, buildJob: BuildJob, l
   return { kind: 'running', job };
 }
 
-/** Waits for the previous agent's CRIU to exit. It notices the closed connection only when sending pages, which can take long on a busy node. Killing it early could leave its injected breakpoint in the job's code, causing SIGTRAP on resume. */
+/**
+ * Waits for the previous agent's CRIU to exit. It notices the closed connection only when sending pages, which can take
+ * long on a busy node. Killing it early could leave its injected breakpoint in the job's code, causing SIGTRAP on
+ * resume.
+ */
 async function waitForOldCriu(body: JobResources, log: Log): Promise<void> {
   const dumper = dumpCgroupOf(body);
   if (!(await dumper.whenEmptyOrIdle(criuIdleTimeoutMs))) {
@@ -86,7 +110,8 @@ async function waitForOldCriu(body: JobResources, log: Log): Promise<void> {
 
 /** Searches all pipe holders, because an agent killed during job startup has not recorded the pid. */
 async function killHolders({ cgroups }: EnginePaths, directory: string): Promise<void> {
-  for (const pid of await new Cgroup(join(cgroups, holdersCgroupName)).pids()) if (await isHolderOf(pid, directory)) killIfAlive(pid);
+  for (const pid of await new Cgroup(join(cgroups, holdersCgroupName)).pids())
+    if (await isHolderOf(pid, directory)) killIfAlive(pid);
 }
 
 /** Guards against pid reuse. */

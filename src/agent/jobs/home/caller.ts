@@ -1,4 +1,5 @@
-// Identifies mosrun's caller from /proc, which prevents impersonation. Pure. See proc_pid_status(5), proc_pid_stat(5), proc_pid_limits(5).
+// Identifies mosrun's caller from /proc, which prevents impersonation. Pure. See proc_pid_status(5), proc_pid_stat(5),
+// proc_pid_limits(5).
 import { isUtf8 } from 'node:buffer';
 import { basename } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
@@ -58,8 +59,16 @@ const resources: Readonly<Record<string, string>> = {
   'Max realtime timeout': 'rttime',
 };
 
-/** Throws `FarmError` `job.caller` if the process is not mosrun, or is in a container or sandbox. `own` describes the agent's process. `isAdopted` accepts any program or its deputy. */
-export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTexts, 'status' | 'namespaces'>, isAdopted = false): Caller {
+/**
+ * Throws `FarmError` `job.caller` if the process is not mosrun, or is in a container or sandbox. `own` describes the
+ * agent's process. `isAdopted` accepts any program or its deputy.
+ */
+export function readCaller(
+  pid: number,
+  texts: ProcessTexts,
+  own: Pick<ProcessTexts, 'status' | 'namespaces'>,
+  isAdopted = false,
+): Caller {
   const status = fields(texts.status);
   const { start, nice: niceness } = parseProcessStat(texts.stat);
   const ids = (name: string) =>
@@ -72,7 +81,8 @@ export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTe
   const [uid] = uids;
   const [gid] = gids;
   if (uid === undefined || gid === undefined || texts.stat === '') throw refused(`process ${pid} cannot be read`);
-  if (uids.some((id) => id !== uid) || gids.some((id) => id !== gid)) throw refused('it runs with the privileges of two users');
+  if (uids.some((id) => id !== uid) || gids.some((id) => id !== gid))
+    throw refused('it runs with the privileges of two users');
   const argv = texts.cmdline.replace(/\0$/, '').split('\0');
   const [name, args] = isAdopted ? ['farm', argv] : [basename(argv[1] ?? ''), argv.slice(2)];
   if (!isAdopted && !mosrunNames.includes(name)) throw refused(`process ${pid} is not mosrun`);
@@ -91,7 +101,10 @@ export function readCaller(pid: number, texts: ProcessTexts, own: Pick<ProcessTe
     umask: Number.parseInt(status.get('Umask') ?? '0022', 8),
     environment: environment.map(decoded),
     directory: decoded(texts.cwd),
-    fault: encodingError('argument', args) ?? encodingError('working directory', [texts.cwd]) ?? encodingError('variable', environment),
+    fault:
+      encodingError('argument', args) ??
+      encodingError('working directory', [texts.cwd]) ??
+      encodingError('variable', environment),
   };
 }
 
@@ -100,12 +113,21 @@ function decoded(bytes: string): string {
 }
 
 /** Returns an error if a string is not UTF-8. Job specs are UTF-8, so other bytes would be corrupted. */
-function encodingError(what: 'argument' | 'working directory' | 'variable', all: readonly string[]): FarmError | undefined {
+function encodingError(
+  what: 'argument' | 'working directory' | 'variable',
+  all: readonly string[],
+): FarmError | undefined {
   const invalid = all.find((bytes) => !isUtf8(Buffer.from(bytes, 'latin1')));
   if (invalid === undefined) return undefined;
-  const shown = (what === 'variable' ? invalid.slice(0, invalid.indexOf('=')) : invalid).replace(/[^\x20-\x7e]/g, '?').slice(0, maxQuotedLength);
+  const shown = (what === 'variable' ? invalid.slice(0, invalid.indexOf('=')) : invalid)
+    .replace(/[^\x20-\x7e]/g, '?')
+    .slice(0, maxQuotedLength);
   const hint = what === 'variable' ? 'unset it' : 'convmv(1) renames files to UTF-8';
-  return new FarmError('job.caller', `the ${what} ${shown} is not UTF-8, which jobs require`, `${hint}, or start the program without mosrun`);
+  return new FarmError(
+    'job.caller',
+    `the ${what} ${shown} is not UTF-8, which jobs require`,
+    `${hint}, or start the program without mosrun`,
+  );
 }
 
 /** The agent starts the job, so it would escape the caller's container or sandbox. */
@@ -116,24 +138,33 @@ function assertNotSandboxed(
   own: ReadonlyMap<string, string>,
   ownNamespaces: readonly string[],
 ): void {
-  if (namespaces.some((name, index) => name !== ownNamespaces[index])) throw refused('it runs in a container, or its files are not those of the node');
+  if (namespaces.some((name, index) => name !== ownNamespaces[index]))
+    throw refused('it runs in a container, or its files are not those of the node');
   for (const restriction of ['NoNewPrivs', 'Seccomp']) {
-    if (Number(status.get(restriction) ?? 0) > Number(own.get(restriction) ?? 0)) throw refused(`it runs in a sandbox (${restriction})`);
+    if (Number(status.get(restriction) ?? 0) > Number(own.get(restriction) ?? 0))
+      throw refused(`it runs in a sandbox (${restriction})`);
   }
   if (uid === 0 && status.get('CapEff') !== own.get('CapEff')) throw refused('it is root with reduced capabilities');
 }
 
 function refused(why: string): FarmError {
-  return new FarmError('job.caller', `this process cannot start a job: ${why}`, 'start the program without mosrun, or mosrun from a login of its user');
+  return new FarmError(
+    'job.caller',
+    `this process cannot start a job: ${why}`,
+    'start the program without mosrun, or mosrun from a login of its user',
+  );
 }
 
 function fields(text: string): ReadonlyMap<string, string> {
-  return new Map(text.split('\n').map((line) => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1).trim()]));
+  return new Map(
+    text.split('\n').map((line) => [line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1).trim()]),
+  );
 }
 
 export function readLimits(text: string): readonly Limit[] {
   return text.split('\n').flatMap((line) => {
-    const [, name = '', soft = '', hard = ''] = /^(Max [a-z ]*[a-z])\s{2,}(\d+|unlimited)\s+(\d+|unlimited)/.exec(line) ?? [];
+    const [, name = '', soft = '', hard = ''] =
+      /^(Max [a-z ]*[a-z])\s{2,}(\d+|unlimited)\s+(\d+|unlimited)/.exec(line) ?? [];
     const resource = resources[name];
     const value = (word: string) => (word === 'unlimited' ? undefined : Number(word));
     return resource === undefined ? [] : [{ resource, soft: value(soft), hard: value(hard) }];
@@ -147,15 +178,26 @@ const kernelFsTypes = new Set(
   ),
 );
 
-/** Returns a job's submounts from /proc/self/mountinfo, parents first. `without`: node-local subtrees to exclude, such as /hpc. */
+/**
+ * Returns a job's submounts from /proc/self/mountinfo, parents first. `without`: node-local subtrees to exclude, such
+ * as /hpc.
+ */
 export function jobMounts(mountinfo: string, without: readonly string[]): readonly string[] {
   const below = (path: string, top: string) => path === top || path.startsWith(`${top}/`);
   const found = mountinfo.split('\n').flatMap((line) => {
     const [head = '', tail = ''] = line.split(' - ');
-    const path = (head.split(' ')[4] ?? '').replace(/\\([0-7]{3})/g, (_all, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
+    const path = (head.split(' ')[4] ?? '').replace(/\\([0-7]{3})/g, (_all, digits: string) =>
+      String.fromCharCode(Number.parseInt(digits, 8)),
+    );
     const [kind = ''] = tail.split(' ');
-    const isHidden = path === '' || path === '/' || kernelFsTypes.has(kind) || ['/proc', '/sys', '/dev', ...without].some((top) => below(path, top));
+    const isHidden =
+      path === '' ||
+      path === '/' ||
+      kernelFsTypes.has(kind) ||
+      ['/proc', '/sys', '/dev', ...without].some((top) => below(path, top));
     return isHidden ? [] : [path];
   });
-  return [...new Set(found)].sort((one, other) => one.split('/').length - other.split('/').length || (one < other ? -1 : 1));
+  return [...new Set(found)].sort(
+    (one, other) => one.split('/').length - other.split('/').length || (one < other ? -1 : 1),
+  );
 }

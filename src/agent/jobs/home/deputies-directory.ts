@@ -1,4 +1,5 @@
-// Watches the directory in which each deputy (mosrun process) creates a subdirectory named by its pid. The file `agent` identifies the serving agent.
+// Watches the directory in which each deputy (mosrun process) creates a subdirectory named by its pid. The file `agent`
+// identifies the serving agent.
 
 import { randomUUID } from 'node:crypto';
 import {
@@ -31,7 +32,10 @@ export function createDeputiesDirectory(directory: string): void {
   chmodSync(directory, 0o1733); // users can create entries but not list them
 }
 
-/** Removes an entry and its files. Never recurses, since the owner could swap in a symlink; an entry with subdirectories is renamed to a non-pid instead. */
+/**
+ * Removes an entry and its files. Never recurses, since the owner could swap in a symlink; an entry with subdirectories
+ * is renamed to a non-pid instead.
+ */
 export function removeEntry(path: string): void {
   try {
     if (!lstatSync(path).isDirectory()) {
@@ -52,8 +56,16 @@ export function removeEntry(path: string): void {
   }
 }
 
-/** Calls `onFound` for each deputy directory: initially, on creation, and every second along with `onPoll`. Returns a stop function. */
-export function watchDeputies(directory: string, log: Log, onFound: (name: string) => void, onPoll = (): void => {}): () => void {
+/**
+ * Calls `onFound` for each deputy directory: initially, on creation, and every second along with `onPoll`. Returns a
+ * stop function.
+ */
+export function watchDeputies(
+  directory: string,
+  log: Log,
+  onFound: (name: string) => void,
+  onPoll = (): void => {},
+): () => void {
   const watcher = watch(directory, (_event, name) => {
     if (name !== null && isPid(name)) onFound(name);
   });

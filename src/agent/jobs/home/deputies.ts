@@ -1,24 +1,27 @@
-// Accepts this node's deputies: mosrun processes and those left by adoption. A new deputy's job is started (start-job.ts); a known job reconnects by itself (home.ts).
+// Accepts this node's deputies: mosrun processes and those left by adoption. A new deputy's job is started
+// (start-job.ts); a known job reconnects by itself (home.ts).
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { statOf } from '../criu/processes.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import type { StartJobOptions, NewDeputy } from './start-job.ts';
-import { startDeputyJob } from './start-job.ts';
 import type { Caller } from './caller.ts';
 import { createDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
 import { callerOf, Deputy } from './deputy.ts';
-import { waitForDeputyDrain, isResourceError } from './deputy-files.ts';
+import { isResourceError, waitForDeputyDrain } from './deputy-files.ts';
 import type { Home } from './home.ts';
 import { lostStatus } from './home.ts';
 import type { HomeJob } from './home-table.ts';
 import { deputyOf, isOfSameProcess, jobIdOf } from './specification.ts';
+import type { NewDeputy, StartJobOptions } from './start-job.ts';
+import { startDeputyJob } from './start-job.ts';
 
 export const deputiesDirectory = '/run/farm-agent/deputies';
-/** Returns the directory for adopted programs' deputies. Only the agent can write it, so users cannot squat on names. */
+/**
+ * Returns the directory for adopted programs' deputies. Only the agent can write it, so users cannot squat on names.
+ */
 export const adoptedDirectory = (deputies = deputiesDirectory): string => join(dirname(deputies), 'adopted');
 /** Guards against runaway loops: each deputy costs the agent several descriptors. */
 const maxDeputies = 1000;
@@ -83,8 +86,13 @@ export class Deputies {
   }
 
   private pathOf(name: string): string {
-    const isRegistered = [...this.home.table.jobs.values()].some(({ spec }) => spec.adopted && String(spec.deputy) === name);
-    return join(isRegistered || existsSync(join(this.adoptedPath, name)) ? this.adoptedPath : this.options.directory, name);
+    const isRegistered = [...this.home.table.jobs.values()].some(
+      ({ spec }) => spec.adopted && String(spec.deputy) === name,
+    );
+    return join(
+      isRegistered || existsSync(join(this.adoptedPath, name)) ? this.adoptedPath : this.options.directory,
+      name,
+    );
   }
 
   private async accept(name: string): Promise<void> {
@@ -103,7 +111,8 @@ export class Deputies {
       const deputy = this.open(path, caller);
       this.deputies.set(name, deputy);
       this.unreadable.delete(name);
-      if (this.deputies.size > maxDeputies) deputy.end(startFailureStatus, new FarmError('job.many', `this node has ${maxDeputies} jobs already`));
+      if (this.deputies.size > maxDeputies)
+        deputy.end(startFailureStatus, new FarmError('job.many', `this node has ${maxDeputies} jobs already`));
     } catch (error) {
       this.deputies.delete(name);
       this.refuse(name, path, error);
@@ -123,7 +132,8 @@ export class Deputies {
         });
       },
       stopped: (isStopped) => {
-        if (this.home.table.jobs.has(id)) this.home.table.change(this.home.table.get(id), { state: isStopped ? 'stopped' : 'running' });
+        if (this.home.table.jobs.has(id))
+          this.home.table.change(this.home.table.get(id), { state: isStopped ? 'stopped' : 'running' });
       },
       ended: ({ status, cpuTime }) => {
         this.node.log('info', 'job.ended', { job: id, status, cpuTime });
@@ -141,12 +151,14 @@ export class Deputies {
   private async startOrResume(deputy: Deputy, fresh: NewDeputy): Promise<void> {
     const { id, window } = fresh;
     const last = this.home.table.last(id);
-    if (last !== undefined) return deputy.end(last.status, last.why === undefined ? undefined : new FarmError('job.lost', last.why));
+    if (last !== undefined)
+      return deputy.end(last.status, last.why === undefined ? undefined : new FarmError('job.lost', last.why));
     this.home.deputies.set(id, deputy);
     const left = this.home.table.left(id);
     if (left !== undefined) deputy.streams?.restoreState(left);
     const known = [...this.home.table.jobs.keys()].find((old) => isOfSameProcess(old, id));
-    if (known === undefined) await startDeputyJob(this.node, fresh, { ...this.options, table: this.home.table }, () => this.isStopped);
+    if (known === undefined)
+      await startDeputyJob(this.node, fresh, { ...this.options, table: this.home.table }, () => this.isStopped);
     else if (known !== id) {
       this.home.table.remove(known); // the job's program has run already
       this.home.giveUp(id, `this node is number ${this.node.self} now, and was another when it began`);
@@ -162,7 +174,8 @@ export class Deputies {
   /** Removes a stale or invalid deputy directory. Resource shortages are retried on the next poll. */
   private refuse(name: string, path: string, error: unknown): void {
     if (isResourceError(error)) {
-      if (!this.unreadable.has(name)) this.node.log('warn', 'deputy.unreadable', { file: path, reason: errorMessage(error) });
+      if (!this.unreadable.has(name))
+        this.node.log('warn', 'deputy.unreadable', { file: path, reason: errorMessage(error) });
       this.unreadable.add(name);
       return;
     }
@@ -179,9 +192,12 @@ export class Deputies {
     this.home.table.remove(id); // no deputy remains to collect the exit status
   }
 
-  /** Forgets an exited deputy's jobs. Connected jobs stay until they exit, since the kill request may be slow to arrive. */
+  /**
+   * Forgets an exited deputy's jobs. Connected jobs stay until they exit, since the kill request may be slow to arrive.
+   */
   private abandonAll(name: string): void {
-    for (const id of this.home.table.known()) if (deputyOf(id) === name && !this.home.deputies.has(id)) this.abandon(id);
+    for (const id of this.home.table.known())
+      if (deputyOf(id) === name && !this.home.deputies.has(id)) this.abandon(id);
   }
 
   private opened(): readonly Deputy[] {

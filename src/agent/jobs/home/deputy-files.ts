@@ -1,4 +1,5 @@
-// Opens the FIFOs between the agent and a deputy (fifo(7)). Checks their type and owner, since the user controls the directory.
+// Opens the FIFOs between the agent and a deputy (fifo(7)). Checks their type and owner, since the user controls the
+// directory.
 import { closeSync, constants, fstatSync, lstatSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
@@ -19,7 +20,10 @@ export function isResourceError(error: unknown): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'EIO'].includes(code ?? '');
 }
 
-/** Returns true if the deputy is still reading the previous agent's output. It accepts a new agent only after EOF, which reopening the FIFO would hide. Probes every FIFO, to unblock a deputy stuck in open(2). */
+/**
+ * Returns true if the deputy is still reading the previous agent's output. It accepts a new agent only after EOF, which
+ * reopening the FIFO would hide. Probes every FIFO, to unblock a deputy stuck in open(2).
+ */
 function anyHasReader(directory: string, names: readonly string[]): boolean {
   const hasReader = (name: string): boolean => {
     try {
@@ -42,31 +46,56 @@ const [drainPollMs, statusTimeoutMs] = [50, 2000];
 export async function waitForDeputyDrain(directory: string, isCancelled: () => boolean): Promise<void> {
   const pause = () => delay(drainPollMs, undefined, { ref: false });
   while (anyHasReader(directory, ['out', 'err']) && !isCancelled()) await pause();
-  for (let waited = 0; waited < statusTimeoutMs && anyHasReader(directory, ['ret']) && !isCancelled(); waited += drainPollMs) await pause();
+  for (
+    let waited = 0;
+    waited < statusTimeoutMs && anyHasReader(directory, ['ret']) && !isCancelled();
+    waited += drainPollMs
+  )
+    await pause();
 }
 
-/** Opens the FIFOs without blocking, by also holding the deputy's ends until `settle`. Throws `FarmError` `job.files`. */
+/**
+ * Opens the FIFOs without blocking, by also holding the deputy's ends until `settle`. Throws `FarmError` `job.files`.
+ */
 export function openDeputyFiles(directory: string, uid: number) {
   const held: number[] = [];
   const open = (name: string, side: number): number => {
     const fd = openSync(join(directory, name), side | O_NONBLOCK | O_NOFOLLOW);
     held.push(fd);
     const stat = fstatSync(fd);
-    if (!stat.isFIFO() || stat.uid !== uid) throw new FarmError('job.files', `${join(directory, name)} is not a FIFO of user ${uid}`);
+    if (!stat.isFIFO() || stat.uid !== uid)
+      throw new FarmError('job.files', `${join(directory, name)} is not a FIFO of user ${uid}`);
     return fd;
   };
   const openBoth = (name: string, side: number): number => {
     open(name, O_RDWR);
     return open(name, side);
   };
-  let fds: { readonly control: number; readonly input: number; readonly output: number; readonly errors: number | undefined; readonly result: number };
+  let fds: {
+    readonly control: number;
+    readonly input: number;
+    readonly output: number;
+    readonly errors: number | undefined;
+    readonly result: number;
+  };
   try {
     const errors = lstatSync(join(directory, 'err'), { throwIfNoEntry: false }) ? openBoth('err', O_WRONLY) : undefined;
-    fds = { control: openBoth('ctl', O_RDONLY), input: open('in', O_RDONLY), output: openBoth('out', O_WRONLY), result: openBoth('ret', O_WRONLY), errors };
+    fds = {
+      control: openBoth('ctl', O_RDONLY),
+      input: open('in', O_RDONLY),
+      output: openBoth('out', O_WRONLY),
+      result: openBoth('ret', O_WRONLY),
+      errors,
+    };
   } catch (error) {
     for (const fd of held) closeSync(fd);
     if (error instanceof FarmError) throw error;
-    throw new FarmError('job.files', `the files of ${directory} cannot be opened: ${systemCode(error)}`, undefined, error);
+    throw new FarmError(
+      'job.files',
+      `the files of ${directory} cannot be opened: ${systemCode(error)}`,
+      undefined,
+      error,
+    );
   }
   const { control: controlFd, input: inputFd, output: outputFd, errors: errorsFd, result: resultFd } = fds;
   const used = new Set<number | undefined>([controlFd, inputFd, outputFd, errorsFd, resultFd]);
@@ -90,7 +119,9 @@ export function openDeputyFiles(directory: string, uid: number) {
     /** Flushes output, sends the status and closes the FIFOs. */
     finish(status: number): void {
       settle().input.destroy();
-      void Promise.all([endAndFlush(output), errors === undefined ? undefined : endAndFlush(errors)]).then(() => result.end(`${status}\n`));
+      void Promise.all([endAndFlush(output), errors === undefined ? undefined : endAndFlush(errors)]).then(() =>
+        result.end(`${status}\n`),
+      );
     },
     /** Closes the FIFOs without a status and returns unread input. Before `settle`, input stays in the FIFO. */
     close(): Buffer {

@@ -1,12 +1,13 @@
-// The agent's connection to one deputy (mosrun process): reads its messages and delivers the job's exit status. Deputies survive agent restarts.
+// The agent's connection to one deputy (mosrun process): reads its messages and delivers the job's exit status.
+// Deputies survive agent restarts.
 import { readFileSync, readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createInterface, type Interface } from 'node:readline';
-import { type FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, type FarmError } from '../../../base/errors.ts';
 import type { StreamKind, Window } from '../../../cluster/messages/job-spec.ts';
 import type { Ended } from '../../../cluster/messages/streams.ts';
 import { killIfAlive } from '../criu/job-resources.ts';
-import { isInForeground, statOf, readTextOrEmpty } from '../criu/processes.ts';
+import { isInForeground, readTextOrEmpty, statOf } from '../criu/processes.ts';
 import type { HomeStreamsState } from '../job/saved-streams.ts';
 import { HomeStreams } from '../streams/home-streams.ts';
 import { type Caller, readCaller } from './caller.ts';
@@ -14,7 +15,17 @@ import { removeEntry } from './deputies-directory.ts';
 import { openDeputyFiles } from './deputy-files.ts';
 
 /** Other signals come only from the kernel. */
-const forwardedSignals = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGTSTP', 'SIGCONT', 'SIGWINCH'] as const;
+const forwardedSignals = [
+  'SIGHUP',
+  'SIGINT',
+  'SIGQUIT',
+  'SIGTERM',
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGTSTP',
+  'SIGCONT',
+  'SIGWINCH',
+] as const;
 /** Longer lines cannot come from mosrun and are ignored. */
 const maxLineLength = 80;
 
@@ -71,7 +82,9 @@ export class Deputy {
     const stream = pipes.errors ?? pipes.output;
     this.homeStreams?.close();
     if (error !== undefined && !stream.destroyed)
-      stream.write(`${this.caller.name}: ${errorMessage(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`);
+      stream.write(
+        `${this.caller.name}: ${errorMessage(error)}\n${error.hint === undefined ? '' : `  ${error.hint}\n`}`,
+      );
     this.finish(status);
   }
 
@@ -116,7 +129,10 @@ export class Deputy {
     this.events.stopped(now);
   }
 
-  /** The deputy cannot trap SIGSTOP, so detect it by polling. Waiting for a second poll lets the report of a self-stopped deputy arrive first. */
+  /**
+   * The deputy cannot trap SIGSTOP, so detect it by polling. Waiting for a second poll lets the report of a
+   * self-stopped deputy arrive first.
+   */
   private forwardSigstop(isDeputyStopped: boolean): void {
     if (isDeputyStopped && this.wasDeputyStopped && !this.isStopped && this.homeStreams !== undefined) {
       this.homeStreams.control({ signal: 'SIGSTOP' });
@@ -178,9 +194,26 @@ function windowOf([rows = '', columns = '']: readonly string[]): Window | undefi
 /** Throws `FarmError` `job.caller`, and a system error where the process is gone. */
 export async function callerOf(pid: number, isAdopted: boolean): Promise<Caller> {
   // Only these two files can block on a page fault. The others are read synchronously, at a tenth of the cost.
-  const [cmdline = '', environ = ''] = await Promise.all(['cmdline', 'environ'].map((name) => readFile(`/proc/${pid}/${name}`, 'latin1')));
-  const [status = '', stat = '', limits = ''] = ['status', 'stat', 'limits'].map((name) => readFileSync(`/proc/${pid}/${name}`, 'latin1'));
+  const [cmdline = '', environ = ''] = await Promise.all(
+    ['cmdline', 'environ'].map((name) => readFile(`/proc/${pid}/${name}`, 'latin1')),
+  );
+  const [status = '', stat = '', limits = ''] = ['status', 'stat', 'limits'].map((name) =>
+    readFileSync(`/proc/${pid}/${name}`, 'latin1'),
+  );
   const namespacesOf = (of: number | 'self') => ['mnt', 'user'].map((name) => readlinkSync(`/proc/${of}/ns/${name}`));
-  const texts = { status, stat, limits, cmdline, environ, cwd: readlinkSync(`/proc/${pid}/cwd`, 'latin1'), namespaces: namespacesOf(pid) };
-  return readCaller(pid, texts, { status: readTextOrEmpty('/proc/self/status'), namespaces: namespacesOf('self') }, isAdopted);
+  const texts = {
+    status,
+    stat,
+    limits,
+    cmdline,
+    environ,
+    cwd: readlinkSync(`/proc/${pid}/cwd`, 'latin1'),
+    namespaces: namespacesOf(pid),
+  };
+  return readCaller(
+    pid,
+    texts,
+    { status: readTextOrEmpty('/proc/self/status'), namespaces: namespacesOf('self') },
+    isAdopted,
+  );
 }

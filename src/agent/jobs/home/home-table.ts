@@ -1,28 +1,30 @@
-// The home node's job table: each job's spec, location, options and last status. Part of each record is persisted for the next agent.
+// The home node's job table: each job's spec, location, options and last status. Part of each record is persisted for
+// the next agent.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
-import { fields, readJson, text, integer } from '../../../base/fields.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
+import { fields, integer, readJson, text } from '../../../base/fields.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { isJobId } from '../../../cluster/job-id.ts';
+import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import { readJobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { readSpec } from '../../../cluster/messages/job-spec.ts';
 import type { JobStatusReport } from '../../../cluster/messages/jobs.ts';
-import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
-import { readJobOptions } from '../../../cluster/messages/job-metadata.ts';
-import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
-import { readJobState, readCheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
 import type { FieldReader } from '../../../cluster/messages/schema.ts';
-import { inner, optional, objectSchema, integerIn } from '../../../cluster/messages/schema.ts';
-import { saveHandoverFile, replaceFile, consumeHandoverFile } from '../job/state-file.ts';
+import { inner, integerIn, objectSchema, optional } from '../../../cluster/messages/schema.ts';
+import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
+import { readCheckpointSummary, readJobState } from '../../../cluster/messages/server/jobs.ts';
 import type { HomeStreamsState } from '../job/saved-streams.ts';
 import { readHomeStreams } from '../job/saved-streams.ts';
+import { consumeHandoverFile, replaceFile, saveHandoverFile } from '../job/state-file.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { MigrationRequest } from './requests.ts';
 import { isOfSameProcess } from './specification.ts';
 
-const checkpoint: FieldReader<CheckpointSummary | 'kept'> = (from, name) => (from.get(name) === 'kept' ? 'kept' : readCheckpointSummary(from.get(name)));
+const checkpoint: FieldReader<CheckpointSummary | 'kept'> = (from, name) =>
+  from.get(name) === 'kept' ? 'kept' : readCheckpointSummary(from.get(name));
 
 const readPersistedJob = objectSchema({
   spec: inner(readSpec),
@@ -54,7 +56,10 @@ export interface HomeJob extends PersistedJob {
   isRecalled?: boolean;
 }
 
-/** Parses a job's exit status and message. Retained until the deputy exits; otherwise a restarted agent would rerun the program for a deputy that missed the status. */
+/**
+ * Parses a job's exit status and message. Retained until the deputy exits; otherwise a restarted agent would rerun the
+ * program for a deputy that missed the status.
+ */
 const readJobExit = objectSchema({ status: integerIn(0, 255), why: optional(text) });
 export type JobExit = ReturnType<typeof readJobExit>;
 
@@ -79,7 +84,11 @@ export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, direc
   function change(job: HomeJob, changes: Partial<PersistedJob>): void {
     const { spec, options, node, moves, state, began, since, checkpoint } = Object.assign(job, changes);
     if (changes.node !== undefined) markSeen(job);
-    if (jobs.get(spec.id) === job) replaceFile(join(directory, spec.id), JSON.stringify({ spec, options, node, moves, state, began, since, checkpoint }));
+    if (jobs.get(spec.id) === job)
+      replaceFile(
+        join(directory, spec.id),
+        JSON.stringify({ spec, options, node, moves, state, began, since, checkpoint }),
+      );
   }
 
   function markSeen(job: HomeJob): void {
@@ -92,12 +101,27 @@ export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, direc
     /** Throws `FarmError` `job.unknown`. */
     get(id: JobId): HomeJob {
       const job = jobs.get(id);
-      if (job === undefined) throw new FarmError('job.unknown', `job ${id} has ended, or has its home on another node`, 'mps lists the jobs');
+      if (job === undefined)
+        throw new FarmError(
+          'job.unknown',
+          `job ${id} has ended, or has its home on another node`,
+          'mps lists the jobs',
+        );
       return job;
     },
     /** Adds a job that is about to start on `node`. */
     enter(spec: JobSpec, options: JobOptions, node: number, checkpoint?: 'kept'): void {
-      const job: HomeJob = { spec, options, node, moves: 0, state: 'starting', began: Date.now(), since: Date.now(), checkpoint, heardAt: now() };
+      const job: HomeJob = {
+        spec,
+        options,
+        node,
+        moves: 0,
+        state: 'starting',
+        began: Date.now(),
+        since: Date.now(),
+        checkpoint,
+        heardAt: now(),
+      };
       jobs.set(spec.id, job);
       change(job, {});
     },
@@ -136,10 +160,15 @@ export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, direc
   };
 }
 
-/** Throws `FarmError` `job.unreadable`, which disables jobs on this node until the file is fixed or removed: without the record, a running program could be started twice. */
+/**
+ * Throws `FarmError` `job.unreadable`, which disables jobs on this node until the file is fixed or removed: without the
+ * record, a running program could be started twice.
+ */
 function recordIn(path: string): PersistedJob | JobExit {
   try {
-    return readJson(readFileSync(path, 'utf8'), (value) => (fields(value, 'a job').has('spec') ? readPersistedJob(value) : readJobExit(value)));
+    return readJson(readFileSync(path, 'utf8'), (value) =>
+      fields(value, 'a job').has('spec') ? readPersistedJob(value) : readJobExit(value),
+    );
   } catch (error) {
     const message = `${path}, which says where a job of this node runs, cannot be read: ${errorMessage(error)}`;
     throw new FarmError('job.unreadable', message, 'end that mosrun and remove the file', error);

@@ -1,7 +1,7 @@
 // Connects this home node's jobs, local or remote alike, to their deputies: the processes that wait for them to exit.
 
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { serveCall } from '../../../cluster/link/link.ts';
 import { homeCall, positionsCall } from '../../../cluster/messages/jobs.ts';
@@ -30,7 +30,8 @@ export function openHome(node: ThisNode, directory: string) {
   /** Returns the streams of a job. Throws `FarmError` `job.unknown`, `job.starting`. */
   function streamsOf(id: JobId): HomeStreams {
     const streams = deputies.get(table.get(id).spec.id)?.streams;
-    if (streams === undefined) throw new FarmError('job.starting', 'its deputy has not reconnected yet', 'try again in a second');
+    if (streams === undefined)
+      throw new FarmError('job.starting', 'its deputy has not reconnected yet', 'try again in a second');
     return streams;
   }
 
@@ -55,7 +56,8 @@ export function openHome(node: ThisNode, directory: string) {
     const job = table.jobs.get(header.id);
     const streams = deputies.get(header.id)?.streams;
     // A job starting on an unexpected node is a duplicate caused by a lost start reply.
-    if (job === undefined || header.life !== (job.spec.life ?? 0) || (header.begins && job.node !== from)) rejectUnknownJob(stream);
+    if (job === undefined || header.life !== (job.spec.life ?? 0) || (header.begins && job.node !== from))
+      rejectUnknownJob(stream);
     else if (streams === undefined || isClosed) stream.destroy();
     else if (!streams.canResume(header)) {
       rejectUnknownJob(stream);

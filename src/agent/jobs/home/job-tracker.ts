@@ -1,15 +1,15 @@
 // Tracks this home node's jobs through status reports and forwards user requests.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { serveCall, callNode } from '../../../cluster/link/link.ts';
+import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import type { Call } from '../../../cluster/messages/envelope.ts';
 import type { JobStatusReport } from '../../../cluster/messages/jobs.ts';
-import { migrateCall, lockCall, jobStatusCall, recallCall } from '../../../cluster/messages/jobs.ts';
+import { jobStatusCall, lockCall, migrateCall, recallCall } from '../../../cluster/messages/jobs.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { HomeJob, HomeTable } from './home-table.ts';
 import type { MigrationRequest } from './requests.ts';
-import { requestOutcome, markIfDone } from './requests.ts';
+import { markIfDone, requestOutcome } from './requests.ts';
 
 /** Requests for a job that is still starting or arriving are retried every second for this long. */
 const arrivalTimeoutMs = 15_000;
@@ -21,7 +21,9 @@ export function trackJobs({ self, link, now, after, log }: ThisNode, table: Home
 
   /** Sends a request without awaiting the reply. */
   function notify<Payload>(node: number, call: Call<Payload, void>, payload: Payload): void {
-    callNode(link, node, call, payload).catch((error: unknown) => log('debug', 'job.unasked', { node, name: call.name, reason: errorMessage(error) }));
+    callNode(link, node, call, payload).catch((error: unknown) =>
+      log('debug', 'job.unasked', { node, name: call.name, reason: errorMessage(error) }),
+    );
   }
 
   /** The higher migration count wins, since a report from the previous node may arrive late. */
@@ -31,7 +33,8 @@ export function trackJobs({ self, link, now, after, log }: ThisNode, table: Home
     table.seenAt(job, from);
     if (job.request !== undefined) job.request = markIfDone(job.request, from, news);
     const { locked } = job.options;
-    if (locked !== news.wishes.locked) notify(from, lockCall, { job: news.id, locked }); // the lock request went to the job's previous node
+    // The lock request went to the job's previous node.
+    if (locked !== news.wishes.locked) notify(from, lockCall, { job: news.id, locked });
   }
 
   serveCall(link, jobStatusCall, (from, { jobs }) => {
@@ -48,7 +51,11 @@ export function trackJobs({ self, link, now, after, log }: ThisNode, table: Home
   /** Requests migration to a node or the balancer's choice. `at`: time of the user's request. */
   function request(id: JobId, to: number | 'balance', at = now()): void {
     const job = table.get(id);
-    const pending = markIfDone({ to, at, moves: job.news?.moves ?? 0, attempts: job.news?.attempts ?? 0 }, job.node, job.news);
+    const pending = markIfDone(
+      { to, at, moves: job.news?.moves ?? 0, attempts: job.news?.attempts ?? 0 },
+      job.node,
+      job.news,
+    );
     job.request = pending;
     const recordReply = (more: Partial<MigrationRequest>): void => {
       if (job.request === pending) job.request = { ...pending, ...more };

@@ -1,4 +1,6 @@
-// Detects lost jobs: this home node's silent jobs, and guests whose home node is gone. Both sides give up after a minute, so a partition leaves no orphan running. A live node is queried about a silent job, since it may have rebooted.
+// Detects lost jobs: this home node's silent jobs, and guests whose home node is gone. Both sides give up after a
+// minute, so a partition leaves no orphan running. A live node is queried about a silent job, since it may have
+// rebooted.
 
 import { errorMessage } from '../../../base/errors.ts';
 import { callNode } from '../../../cluster/link/link.ts';
@@ -19,10 +21,15 @@ export function isGivenUp({ state, since }: Pick<Member, 'state' | 'since'>, now
   return (state === 'dead' || state === 'left') && now - since >= nodeLostAfterMs;
 }
 
-/** Returns true if a node is down and `heardAt` is a minute old. A node unknown to gossip was removed from the map or died before this agent started. */
+/**
+ * Returns true if a node is down and `heardAt` is a minute old. A node unknown to gossip was removed from the map or
+ * died before this agent started.
+ */
 export function isGone({ member, now }: Pick<ThisNode, 'member' | 'now'>, id: number, heardAt: number): boolean {
   const known = member(id);
-  return (known === undefined || known.state === 'unknown' || isGivenUp(known, now())) && now() - heardAt >= nodeLostAfterMs;
+  return (
+    (known === undefined || known.state === 'unknown' || isGivenUp(known, now())) && now() - heardAt >= nodeLostAfterMs
+  );
 }
 
 export interface LostOptions {
@@ -36,7 +43,10 @@ export interface LostOptions {
 }
 
 /** Returns the check to run every second. */
-export function createLostJobDetector({ self, link, member, now, log }: ThisNode, { home, hosting, members, returns, nodeLost }: LostOptions): () => void {
+export function createLostJobDetector(
+  { self, link, member, now, log }: ThisNode,
+  { home, hosting, members, returns, nodeLost }: LostOptions,
+): () => void {
   const lost = new Set<number>();
 
   function declareNodeLost(id: number): void {
@@ -65,14 +75,17 @@ export function createLostJobDetector({ self, link, member, now, log }: ThisNode
     const asked: HomeJob['asked'] = { at: now() };
     job.asked = asked;
     asked.isMissing = (await callNode(link, job.node, holdsCall, { job: job.spec.id })).holds === 'none';
-    if (asked.isMissing && wasMissing && job.asked === asked) declareJobLost(job, `node ${job.node}, where it ran, does not have it any more`);
+    if (asked.isMissing && wasMissing && job.asked === asked)
+      declareJobLost(job, `node ${job.node}, where it ran, does not have it any more`);
   }
 
   function checkJob(job: HomeJob): void {
     const { node, heardAt, asked } = job;
     if (isLost(node, heardAt)) declareJobLost(job, `node ${node}, where it ran, is down`);
     else if (now() - heardAt >= minSilenceMs && (asked === undefined || now() - asked.at >= queryIntervalMs))
-      queryJob(job).catch((error: unknown) => log('debug', 'job.unasked', { node, name: holdsCall.name, reason: errorMessage(error) }));
+      queryJob(job).catch((error: unknown) =>
+        log('debug', 'job.unasked', { node, name: holdsCall.name, reason: errorMessage(error) }),
+      );
   }
 
   return () => {
@@ -86,7 +99,9 @@ export function createLostJobDetector({ self, link, member, now, log }: ThisNode
       if (!isLost(at, hosted.heardAt)) continue;
       log('warn', 'job.orphaned', { job: id, home: at });
       // Not awaited: a job blocked on its home node's files must not delay the others.
-      hosting.discard(hosted).catch((error: unknown) => log('warn', 'job.unended', { home: at, reason: errorMessage(error) }));
+      hosting
+        .discard(hosted)
+        .catch((error: unknown) => log('warn', 'job.unended', { home: at, reason: errorMessage(error) }));
     }
   };
 }

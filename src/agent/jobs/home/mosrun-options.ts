@@ -7,7 +7,10 @@ import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import { wrappers } from '../../../cluster/mosrun-names.ts';
 
 /** Where a job starts. `here`: its home node. `best`: the balancer's choice. `one`: a random one of `nodes`. */
-export type Placement = { readonly kind: 'here' } | { readonly kind: 'best' } | { readonly kind: 'one'; readonly nodes: readonly number[] };
+export type Placement =
+  | { readonly kind: 'here' }
+  | { readonly kind: 'best' }
+  | { readonly kind: 'one'; readonly nodes: readonly number[] };
 
 export interface MosrunCommand {
   readonly args: readonly [string, ...string[]];
@@ -23,7 +26,10 @@ export interface MosrunCommand {
   readonly options: JobOptions;
 }
 
-/** Share of a job's statistics retained per decay step, for -n, -s and -f. openMosix's values, as in src/cluster/balancing/job.ts. */
+/**
+ * Share of a job's statistics retained per decay step, for -n, -s and -f. openMosix's values, as in
+ * src/cluster/balancing/job.ts.
+ */
 const decayPerMille = { n: 1000, s: 975, f: 926 } as const;
 const maxCheckpointMinutes = 7 * 24 * 60;
 const maxDecaySeconds = 3600;
@@ -54,7 +60,10 @@ interface ParsedOptions {
   portable?: true;
 }
 
-/** Options without a value. -k keeps the lock state, initially unlocked. openMosix's -e, -E, -r and -R control statistics across execve and fork; they are ignored because a job has one set for its whole process tree. */
+/**
+ * Options without a value. -k keeps the lock state, initially unlocked. openMosix's -e, -E, -r and -R control
+ * statistics across execve and fork; they are ignored because a job has one set for its whole process tree.
+ */
 const flags: Readonly<Record<string, Partial<ParsedOptions>>> = {
   F: { force: true },
   l: { lock: false },
@@ -84,7 +93,8 @@ const valueOptions: Readonly<Record<string, (parsed: ParsedOptions, value: strin
     parsed.checkpoint = parseInteger('-A', value, 1, maxCheckpointMinutes, 'minutes');
   },
   R(parsed, value) {
-    if (!/^\d{1,10}-\d{1,10}-\d{1,20}$/.test(value)) throw usageError(`-R requires a job id from farm job list, not "${shown(value)}"`);
+    if (!/^\d{1,10}-\d{1,10}-\d{1,20}$/.test(value))
+      throw usageError(`-R requires a job id from farm job list, not "${shown(value)}"`);
     parsed.restore = value;
   },
 };
@@ -118,7 +128,15 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCo
   const argv0 = parsed.named ? rest.shift() : undefined;
   if (parsed.named && argv0 === undefined) throw usageError('-z requires the argv[0] name after the program');
   const { restore, place = { kind: 'here' }, force, portable } = parsed;
-  return { args: [program, ...rest], restore, name: argv0, place, force, options: toJobOptions(parsed), ...(portable && { portable }) };
+  return {
+    args: [program, ...rest],
+    restore,
+    name: argv0,
+    place,
+    force,
+    options: toJobOptions(parsed),
+    ...(portable && { portable }),
+  };
 }
 
 /** -R is ambiguous: openMosix's takes no value, farm's takes a job id. */
@@ -153,14 +171,16 @@ function toJobOptions({ place, force, lock, fixed, hint, keep, interval, checkpo
 }
 
 function readFlag(parsed: ParsedOptions, letter: string): void {
-  if (letter === 'h' || letter === 'b') setPlacement(parsed, { kind: letter === 'h' ? 'here' : 'best' }, letter === 'h');
+  if (letter === 'h' || letter === 'b')
+    setPlacement(parsed, { kind: letter === 'h' ? 'here' : 'best' }, letter === 'h');
   else if (Object.hasOwn(flags, letter)) Object.assign(parsed, flags[letter]);
   else throw usageError(`-${letter.replace(/[^\x21-\x7e]/, '?')} is not an option`);
 }
 
 function setPlacement(parsed: ParsedOptions, place: Placement, fixed: boolean): void {
   // Repeating the same placement is allowed: runhome -h.
-  if (parsed.place !== undefined && JSON.stringify(parsed.place) !== JSON.stringify(place)) throw usageError('specify only one of -h, -ID, -jLIST or -b');
+  if (parsed.place !== undefined && JSON.stringify(parsed.place) !== JSON.stringify(place))
+    throw usageError('specify only one of -h, -ID, -jLIST or -b');
   parsed.place = place;
   parsed.fixed = fixed;
 }

@@ -1,8 +1,9 @@
-// Records why this node cannot run jobs, for mosrun to print when no agent accepts it. The file is valid only while its writer runs.
+// Records why this node cannot run jobs, for mosrun to print when no agent accepts it. The file is valid only while its
+// writer runs.
 
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { statOf } from '../criu/processes.ts';
 import { replaceFile } from '../job/state-file.ts';
 
@@ -21,7 +22,11 @@ export function writeNoJobsReason(error: unknown, file = defaultFile): void {
   const reason = errorMessage(error).replaceAll(/\s*\n\s*/g, ' ');
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
-    replaceFile(file, `${process.pid} ${statOf('self')?.start}\n${reason}\n${hint ?? 'journalctl -u farm-agent says more'}\n`, 0o644);
+    replaceFile(
+      file,
+      `${process.pid} ${statOf('self')?.start}\n${reason}\n${hint ?? 'journalctl -u farm-agent says more'}\n`,
+      0o644,
+    );
   } catch {
     // mosrun then reports that there is no agent
   }

@@ -1,20 +1,26 @@
-// Resolves the previous agent's jobs. Running jobs, and frozen ones not yet handed over, resume. Arrived jobs that never ran are dropped. A handed-over job stays frozen until it is known whether the target runs it.
+// Resolves the previous agent's jobs. Running jobs, and frozen ones not yet handed over, resume. Arrived jobs that
+// never ran are dropped. A handed-over job stays frozen until it is known whether the target runs it.
 
 import { errorMessage } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
+import { defaultJobOptions, initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
 import type { JobPresence } from '../../../cluster/messages/jobs.ts';
-import { initialJobMetadata, defaultJobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { RecoveredJob } from '../criu/takeover.ts';
 import type { Hosting } from '../job/hosting.ts';
+import { queryHandoverOutcome } from '../job/locate.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { RunningJob } from '../job/types.ts';
-import { queryHandoverOutcome } from '../job/locate.ts';
 import type { HomeTable } from './home-table.ts';
 
 const [queryRetryMs, readRetryMs] = [2000, 60_000];
 
 /** Registers all jobs synchronously, so that even the first query about them is answered correctly. */
-export function resumeRecoveredJobs(node: ThisNode, hosting: Hosting, table: Pick<HomeTable, 'jobs'>, found: readonly RecoveredJob[]): void {
+export function resumeRecoveredJobs(
+  node: ThisNode,
+  hosting: Hosting,
+  table: Pick<HomeTable, 'jobs'>,
+  found: readonly RecoveredJob[],
+): void {
   const { after, log } = node;
   const pause = (milliseconds: number) => new Promise<void>((resolve) => after(milliseconds, resolve));
 
@@ -26,10 +32,12 @@ export function resumeRecoveredJobs(node: ThisNode, hosting: Hosting, table: Pic
   }
 
   function settle(one: RecoveredJob): void {
-    const meanwhile = (id: JobId, holds: JobPresence, work: () => Promise<void>): void => void hosting.expecting(id, work, holds).catch(failed);
+    const meanwhile = (id: JobId, holds: JobPresence, work: () => Promise<void>): void =>
+      void hosting.expecting(id, work, holds).catch(failed);
     if (one.kind === 'running') resume(one.job);
     else if (one.kind === 'arrived') meanwhile(one.spec.id, 'stands', () => one.arriving.drop());
-    else if (one.kind === 'given') meanwhile(one.job.spec.id, 'given', () => untilDone(queryRetryMs, () => decide(one)));
+    else if (one.kind === 'given')
+      meanwhile(one.job.spec.id, 'given', () => untilDone(queryRetryMs, () => decide(one)));
     else meanwhile(one.id, 'stands', () => pause(readRetryMs).then(() => untilDone(readRetryMs, () => retryRead(one))));
   }
 

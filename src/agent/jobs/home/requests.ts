@@ -22,21 +22,32 @@ export interface MigrationRequest {
 const requestTimeoutMs = 120_000;
 
 /** Returns the request, marked as done if the job has reached its target. */
-export function markIfDone(request: MigrationRequest, where: number, news: JobStatusReport | undefined): MigrationRequest {
+export function markIfDone(
+  request: MigrationRequest,
+  where: number,
+  news: JobStatusReport | undefined,
+): MigrationRequest {
   const { to, moves, isDone } = request;
   if (isDone) return request;
-  const hasArrived = to === 'balance' ? news !== undefined && news.moves > moves : where === to && (news?.goingTo ?? to) === to;
+  const hasArrived =
+    to === 'balance' ? news !== undefined && news.moves > moves : where === to && (news?.goingTo ?? to) === to;
   return hasArrived ? { ...request, isDone: true } : request;
 }
 
 /** Returns `done`, `moving` or `failed: ...` for the job's `asked` file. `where`: the job's current node. */
-export function requestOutcome(request: MigrationRequest | undefined, where: number, news: JobStatusReport | undefined, now: number): string {
+export function requestOutcome(
+  request: MigrationRequest | undefined,
+  where: number,
+  news: JobStatusReport | undefined,
+  now: number,
+): string {
   if (request === undefined) return '';
   if (markIfDone(request, where, news).isDone) return 'done';
   if (request.settled !== undefined) return `done: ${request.settled}`;
   if (request.refused !== undefined) return `failed: ${request.refused}`;
   if (news?.goingTo !== undefined && (request.to === 'balance' || news.goingTo === request.to)) return 'moving';
-  if (news !== undefined && news.attempts > request.attempts && news.moves === request.moves) return `failed: ${news.failure ?? 'for an unknown reason'}`;
+  if (news !== undefined && news.attempts > request.attempts && news.moves === request.moves)
+    return `failed: ${news.failure ?? 'for an unknown reason'}`;
   return now - request.at > requestTimeoutMs ? 'failed: no word of it' : 'moving';
 }
 

@@ -6,7 +6,10 @@ import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { bootId } from '../locks/service.ts';
 import type { Caller } from './caller.ts';
 
-/** Digits of the boot id (random(4)) keep job ids unique: pid and start time can repeat after a reboot, and checkpoints outlive it. */
+/**
+ * Digits of the boot id (random(4)) keep job ids unique: pid and start time can repeat after a reboot, and checkpoints
+ * outlive it.
+ */
 function bootDigits(): string {
   return String(Number.parseInt(bootId().slice(0, 8), 16) % 1e6).padStart(6, '0');
 }
@@ -40,13 +43,34 @@ export function buildJobSpec(
   homeFacts: HomeFacts,
 ): JobSpec {
   const { pid: deputy, uid, gid, groups, umask, niceness, limits, directory } = caller;
-  const environment = [...(portable ? withPortableTunables(caller.environment) : caller.environment), `FARM_JOB=${base.id}`];
-  return { ...homeFacts, ...base, deputy, args, name, environment, directory, umask, uid, gid, groups, niceness, limits, portable };
+  const environment = [
+    ...(portable ? withPortableTunables(caller.environment) : caller.environment),
+    `FARM_JOB=${base.id}`,
+  ];
+  return {
+    ...homeFacts,
+    ...base,
+    deputy,
+    args,
+    name,
+    environment,
+    directory,
+    umask,
+    uid,
+    gid,
+    groups,
+    niceness,
+    limits,
+    portable,
+  };
 }
 
 /** Appends to the user's tunables; glibc uses the last value of each. */
 function withPortableTunables(environment: readonly string[]): readonly string[] {
   const name = 'GLIBC_TUNABLES=';
   const own = environment.find((entry) => entry.startsWith(name));
-  return [...environment.filter((entry) => entry !== own), `${own === undefined ? name : `${own}:`}${portableTunables}`];
+  return [
+    ...environment.filter((entry) => entry !== own),
+    `${own === undefined ? name : `${own}:`}${portableTunables}`,
+  ];
 }

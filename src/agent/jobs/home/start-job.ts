@@ -3,9 +3,9 @@
 import { FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { callNode } from '../../../cluster/link/link.ts';
+import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { startCall } from '../../../cluster/messages/jobs.ts';
-import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { Caller } from './caller.ts';
@@ -30,22 +30,39 @@ export interface StartJobOptions {
   readonly place: (spec: JobSpec, jobOptions: JobOptions) => number | Promise<number>;
   /** Starts the job locally, avoiding the link's limit on argument size. */
   readonly startHere: Hosting['start'];
-  /** Restores the job `old` under a new id, for mosrun -R. `enter` is called before the job runs. Throws `FarmError`. */
-  readonly restore: (old: JobId, deputy: NewDeputy, enter: (spec: JobSpec, jobOptions: JobOptions) => void) => Promise<void>;
+  /**
+   * Restores the job `old` under a new id, for mosrun -R. `enter` is called before the job runs. Throws `FarmError`.
+   */
+  readonly restore: (
+    old: JobId,
+    deputy: NewDeputy,
+    enter: (spec: JobSpec, jobOptions: JobOptions) => void,
+  ) => Promise<void>;
 }
 
 /** Tries each candidate node unless the agent is stopping. Throws the last node's `FarmError`. */
-export async function startDeputyJob({ self, link, whyJobsStay }: ThisNode, deputy: NewDeputy, options: StartJobOptions, isStopping: () => boolean): Promise<void> {
+export async function startDeputyJob(
+  { self, link, whyJobsStay }: ThisNode,
+  deputy: NewDeputy,
+  options: StartJobOptions,
+  isStopping: () => boolean,
+): Promise<void> {
   const { table } = options;
   const { caller } = deputy;
   if (caller.fault !== undefined) throw caller.fault;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
-  if (run.restore !== undefined) return await options.restore(run.restore, deputy, (spec, jobOptions) => table.enter(spec, jobOptions, self, 'kept'));
+  if (run.restore !== undefined)
+    return await options.restore(run.restore, deputy, (spec, jobOptions) =>
+      table.enter(spec, jobOptions, self, 'kept'),
+    );
   const spec = buildJobSpec(deputy, run, options.facts());
-  const nodes = run.place.kind === 'best' ? [...new Set([await options.place(spec, run.options), self])] : namedNodes(run, self);
+  const nodes =
+    run.place.kind === 'best' ? [...new Set([await options.place(spec, run.options), self])] : namedNodes(run, self);
   const hint = run.place.kind === 'one' && !run.force ? 'mosrun -F falls back to another node' : undefined;
   const startAt = (node: number) =>
-    whyJobsStay === undefined ? callNode(link, node, startCall, { spec, options: run.options }) : Promise.reject(new FarmError('job.immovable', whyJobsStay));
+    whyJobsStay === undefined
+      ? callNode(link, node, startCall, { spec, options: run.options })
+      : Promise.reject(new FarmError('job.immovable', whyJobsStay));
   for (const node of nodes) {
     if (isStopping()) throw new FarmError('job.fault', 'the agent is stopping; the next agent will start the job');
     table.enter(spec, run.options, node);

@@ -40,7 +40,9 @@ export function checkpointDueAt({ wishes: { checkpoint: minutes }, checkpoint: s
 export function nextDue<Job extends Candidate>(jobs: readonly Job[], now: number): Job | undefined {
   if (jobs.some(({ checkpoint }) => checkpoint.isBusy)) return undefined;
   const timeOf = (job: Job): number => checkpointDueAt(job) ?? Number.POSITIVE_INFINITY;
-  return jobs.filter((job) => timeOf(job) <= now && job.goingTo === undefined).sort((one, other) => timeOf(one) - timeOf(other))[0];
+  return jobs
+    .filter((job) => timeOf(job) <= now && job.goingTo === undefined)
+    .sort((one, other) => timeOf(one) - timeOf(other))[0];
 }
 
 /** Returns the position of `node` in the order in which live nodes try to restore a job (rendezvous hashing). */

@@ -1,9 +1,10 @@
-// The record of a job running on this node: resource use, history, migration blockers, and exchanges with its home node.
+// The record of a job running on this node: resource use, history, migration blockers, and exchanges with its home
+// node.
 
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { decayed, decayFactors, type Job } from '../../../cluster/balancing/job.ts';
-import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { type JobMetadata, maxNodeHistory } from '../../../cluster/messages/job-metadata.ts';
+import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { usesXsave } from '../../../cluster/xsave.ts';
 import type { CheckpointState } from './checkpoint-schedule.ts';
 import type { AttachedStreams, RunningJob, Usage } from './types.ts';
@@ -32,7 +33,9 @@ export interface HostedJob {
   samples: number;
   /** Bytes dirtied per second during the last pre-copy. */
   dirtyRate: number;
-  /** Smoothed fraction of time spent in NFS calls to the home node when last remote; 1 for a process doing nothing else. */
+  /**
+   * Smoothed fraction of time spent in NFS calls to the home node when last remote; 1 for a process doing nothing else.
+   */
   calls: number;
   readonly moves: number;
   left: readonly { readonly node: number; readonly at: number }[];
@@ -49,7 +52,10 @@ export interface HostedJob {
   blockersAt: number;
   /** Target of the migration in progress. */
   goingTo?: number | undefined;
-  /** Unsuccessful migrations from this node. `failures` counts those that had started; `failure` is the last reason. The balancer skips the job until `backoffUntil`. */
+  /**
+   * Unsuccessful migrations from this node. `failures` counts those that had started; `failure` is the last reason. The
+   * balancer skips the job until `backoffUntil`.
+   */
   attempts: number;
   failures: number;
   failure?: string;
@@ -59,13 +65,21 @@ export interface HostedJob {
   work?: { readonly working: number; readonly waiting: number; readonly at: number };
   /** A requested migration waiting for a busy node, with its deadline. */
   request?: { readonly to: number; readonly until: number } | undefined;
-  /** The last status sent to the home node. `heardAt`: its last reply. `deniedAt`: when it first reported the job unknown. */
+  /**
+   * The last status sent to the home node. `heardAt`: its last reply. `deniedAt`: when it first reported the job
+   * unknown.
+   */
   told?: { readonly text: string; readonly at: number } | undefined;
   heardAt: number;
   deniedAt?: number | undefined;
 }
 
-export function createHostedJob(job: RunningJob, attached: AttachedStreams, metadata: JobMetadata, now: number): HostedJob {
+export function createHostedJob(
+  job: RunningJob,
+  attached: AttachedStreams,
+  metadata: JobMetadata,
+  now: number,
+): HostedJob {
   const { moves, used, cpu, dirtyRate, calls = 0, left, wishes: jobOptions, recalled } = metadata;
   return {
     job,
@@ -100,14 +114,31 @@ const warmupSamples = 40;
 function currentMetadata(hosted: HostedJob, now: number): JobMetadata {
   const { moves, usedBefore: used, cpu, dirtyRate, calls, wishes: jobOptions, recalled } = hosted;
   const left = hosted.left.map(({ node, at }) => ({ node, ago: now - at }));
-  return { moves, used, cpu, dirtyRate, calls, left, wishes: jobOptions, recalled, checkpointed: now - hosted.checkpoint.lastAt };
+  return {
+    moves,
+    used,
+    cpu,
+    dirtyRate,
+    calls,
+    left,
+    wishes: jobOptions,
+    recalled,
+    checkpointed: now - hosted.checkpoint.lastAt,
+  };
 }
 
 /** Returns the metadata sent with a job leaving node `self`. */
 export function outgoingMetadata(hosted: HostedJob, self: number, now: number): JobMetadata {
   const here = currentMetadata(hosted, now);
   const left = [...here.left, { node: self, ago: 0 }].slice(-maxNodeHistory);
-  return { ...here, moves: here.moves + 1, used: here.used + hosted.usedHere, left, recalled: false, features: hosted.offeredFeatures };
+  return {
+    ...here,
+    moves: here.moves + 1,
+    used: here.used + hosted.usedHere,
+    left,
+    recalled: false,
+    features: hosted.offeredFeatures,
+  };
 }
 
 /** Records the CPU features a target needs: all that the job's programs could detect at startup. `own`: this node's. */
@@ -162,7 +193,13 @@ export function toBalancerJob(hosted: HostedJob, now: number): Job {
     left,
     recalled,
     locked: jobOptions.locked,
-    traffic: { node: home, ratio: jobOptions.hint === 'cpu' ? hintedIoRatio.cpu : Math.max(calls, jobOptions.hint === 'io' ? hintedIoRatio.io : 0) },
+    traffic: {
+      node: home,
+      ratio:
+        jobOptions.hint === 'cpu'
+          ? hintedIoRatio.cpu
+          : Math.max(calls, jobOptions.hint === 'io' ? hintedIoRatio.io : 0),
+    },
     used: hosted.usedBefore + hosted.usedHere,
     cantMove: [...hosted.obstacles.map(({ message }) => message), ...backoffReasons(hosted, now)],
     allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),
@@ -170,21 +207,46 @@ export function toBalancerJob(hosted: HostedJob, now: number): Job {
 }
 
 function backoffReasons({ failure, backoffUntil }: HostedJob, now: number): readonly string[] {
-  return now < backoffUntil ? [`its last move failed (${failure ?? 'for an unknown reason'}); tried again in ${Math.ceil((backoffUntil - now) / 1000)} s`] : [];
+  return now < backoffUntil
+    ? [
+        `its last move failed (${failure ?? 'for an unknown reason'}); tried again in ${Math.ceil((backoffUntil - now) / 1000)} s`,
+      ]
+    : [];
 }
 
-/** Updates the job's demand from its usage since the last sample. `contention`: runnable tasks per running task. `calls`: fraction of time in NFS calls, undefined on the home node. */
-export function recordUsageSample(hosted: HostedJob, usage: Usage, elapsed: number, contention: number, calls: number | undefined): void {
+/**
+ * Updates the job's demand from its usage since the last sample. `contention`: runnable tasks per running task.
+ * `calls`: fraction of time in NFS calls, undefined on the home node.
+ */
+export function recordUsageSample(
+  hosted: HostedJob,
+  usage: Usage,
+  elapsed: number,
+  contention: number,
+  calls: number | undefined,
+): void {
   const usedCpus = elapsed > 0 ? Math.max(0, usage.cpuTime - hosted.usedHere) / elapsed : 0;
   const keep = hosted.wishes.decay?.keep ?? decayFactors.slow;
   const interval = hosted.wishes.decay?.interval ?? 1;
   const decayWeight = 1000 * (keep / 1000) ** (elapsed / 1000 / interval);
   // Use the plain mean at first, or a CPU-bound job would take a minute to recognize.
   const meanWeight = (1000 * hosted.samples) / (hosted.samples + 1);
-  hosted.cpu = decayed(hosted.cpu, Math.min(usedCpus * contention, Math.max(1, usage.processes)), Math.min(decayWeight, meanWeight));
-  hosted.calls = calls === undefined ? hosted.calls * callsDecayPerSecond ** (elapsed / 1000) : decayed(hosted.calls, Math.min(calls, usage.processes), decayWeight);
+  hosted.cpu = decayed(
+    hosted.cpu,
+    Math.min(usedCpus * contention, Math.max(1, usage.processes)),
+    Math.min(decayWeight, meanWeight),
+  );
+  hosted.calls =
+    calls === undefined
+      ? hosted.calls * callsDecayPerSecond ** (elapsed / 1000)
+      : decayed(hosted.calls, Math.min(calls, usage.processes), decayWeight);
   hosted.samples = Math.min(hosted.samples + 1, 1_000_000);
-  Object.assign(hosted, { usedHere: usage.cpuTime, waitedHere: usage.waited, memory: usage.memory, processes: usage.processes });
+  Object.assign(hosted, {
+    usedHere: usage.cpuTime,
+    waitedHere: usage.waited,
+    memory: usage.memory,
+    processes: usage.processes,
+  });
 }
 
 /** Records a refused or failed migration. Only one that had started triggers backoff. */
@@ -203,12 +265,20 @@ export async function refreshBlockers(hosted: HostedJob, now: number): Promise<r
     hosted.obstacles = await hosted.job.obstacles();
     hosted.instructions = hosted.job.spec.portable ? undefined : await instructionsNow(hosted);
   } catch (error) {
-    hosted.obstacles = [{ code: 'unknown', message: `it cannot be inspected: ${errorMessage(error)}`, remedy: 'see journalctl -u farm-agent' }];
+    hosted.obstacles = [
+      {
+        code: 'unknown',
+        message: `it cannot be inspected: ${errorMessage(error)}`,
+        remedy: 'see journalctl -u farm-agent',
+      },
+    ];
   }
   return hosted.obstacles;
 }
 
 /** Converts blockers to a migration or checkpoint error; undefined if there are none. */
 export function immovableError(blockers: readonly MigrationBlocker[]): FarmError | undefined {
-  return blockers[0] && new FarmError('job.immovable', blockers.map(({ message }) => message).join('; '), blockers[0].remedy);
+  return (
+    blockers[0] && new FarmError('job.immovable', blockers.map(({ message }) => message).join('; '), blockers[0].remedy)
+  );
 }

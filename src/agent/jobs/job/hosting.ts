@@ -1,13 +1,14 @@
-// The registry of jobs running on this node. All enter through `take`, whether started, adopted, migrated, restored or recovered from the previous agent.
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+// The registry of jobs running on this node. All enter through `take`, whether started, adopted, migrated, restored or
+// recovered from the previous agent.
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { homeOf } from '../../../cluster/job-id.ts';
 import { serveCall } from '../../../cluster/link/link.ts';
+import type { JobMetadata, JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import { initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import type { JobPresence } from '../../../cluster/messages/jobs.ts';
 import { discardCall, startCall } from '../../../cluster/messages/jobs.ts';
-import type { JobMetadata, JobOptions } from '../../../cluster/messages/job-metadata.ts';
-import { initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
 import type { HostedJob } from './hosted.ts';
 import { createHostedJob, saveJobMetadata } from './hosted.ts';
 import type { ThisNode } from './this-node.ts';
@@ -38,11 +39,16 @@ export class Hosting {
       return this.start(spec, options);
     });
     serveCall(node.link, discardCall, async (from, { job: id, home }) => {
-      if (home !== from || homeOf(id) !== from) throw new FarmError('job.home', `node ${from} tried to discard another node's job`);
+      if (home !== from || homeOf(id) !== from)
+        throw new FarmError('job.home', `node ${from} tried to discard another node's job`);
       const hosted = this.attached().find(({ job }) => job.spec.id === id);
       if (hosted !== undefined) await this.discard(hosted);
       else if (this.holds(id) !== 'none')
-        throw new FarmError('job.starting', `node ${node.self} does not know yet whether the job runs there`, 'try again in a second');
+        throw new FarmError(
+          'job.starting',
+          `node ${node.self} does not know yet whether the job runs there`,
+          'try again in a second',
+        );
     });
   }
 
@@ -56,7 +62,8 @@ export class Hosting {
   /** Registers a local job and connects it to its home node. It may then migrate. */
   take(job: RunningJob, from: Parameters<Attach>[1], metadata: JobMetadata): void {
     const hosted = createHostedJob(job, this.attach(job, from), metadata, this.node.now());
-    if (metadata.features !== undefined && missingFeatures(metadata.features, this.node.versions.features).length > 0) hosted.fewerFeatures = metadata.features;
+    if (metadata.features !== undefined && missingFeatures(metadata.features, this.node.versions.features).length > 0)
+      hosted.fewerFeatures = metadata.features;
     this.running.set(job.spec.id, hosted);
     saveJobMetadata(hosted, this.node.now());
     if (this.isDetached) void this.leaveOne(hosted); // an adoption or migration outlasted the shutdown timeout
@@ -86,22 +93,38 @@ export class Hosting {
   /** Throws unless `from` is the job's home node and this node accepts the job. */
   admit(from: number, { home }: JobSpec): void {
     if (home !== from) throw new FarmError('job.home', `node ${from} sends a job of node ${home}`);
-    if (this.isDetached) throw new FarmError('job.refused', `node ${this.node.self} takes no jobs: its agent is ending`, 'try again in a few seconds');
+    if (this.isDetached)
+      throw new FarmError(
+        'job.refused',
+        `node ${this.node.self} takes no jobs: its agent is ending`,
+        'try again in a few seconds',
+      );
     if (home !== this.node.self && this.isBlocked())
-      throw new FarmError('job.refused', `node ${this.node.self} takes no jobs of other nodes`, 'a user is sitting there, or the node is blocked: run mosctl noblock there');
+      throw new FarmError(
+        'job.refused',
+        `node ${this.node.self} takes no jobs of other nodes`,
+        'a user is sitting there, or the node is blocked: run mosctl noblock there',
+      );
   }
 
   /** Looks up a job for its home node `from`. Throws `FarmError` `job.elsewhere`. */
   ofHome(from: number, id: JobId): HostedJob {
     const hosted = this.running.get(id);
     if (hosted?.job.spec.home === from) return hosted;
-    throw new FarmError('job.elsewhere', `node ${this.node.self} does not run this job`, 'it is migrating; try again in a second');
+    throw new FarmError(
+      'job.elsewhere',
+      `node ${this.node.self} does not run this job`,
+      'it is migrating; try again in a second',
+    );
   }
 
   /** Starts a new job. Throws `FarmError` `job.known` or engine errors. */
   async start(spec: JobSpec, jobOptions: JobOptions): Promise<void> {
-    if (this.holds(spec.id) !== 'none') throw new FarmError('job.known', `node ${this.node.self} has the job ${spec.id} already`);
-    await this.expecting(spec.id, async () => this.take(await this.engine.start(spec), undefined, initialJobMetadata(jobOptions)));
+    if (this.holds(spec.id) !== 'none')
+      throw new FarmError('job.known', `node ${this.node.self} has the job ${spec.id} already`);
+    await this.expecting(spec.id, async () =>
+      this.take(await this.engine.start(spec), undefined, initialJobMetadata(jobOptions)),
+    );
     this.node.log('info', 'job.started', { job: spec.id, home: spec.home, user: spec.uid });
   }
 
@@ -111,7 +134,9 @@ export class Hosting {
   }
 
   holds(id: JobId): JobPresence {
-    return this.attached().some(({ job }) => job.spec.id === id) ? 'runs' : ([...this.undecided].find((each) => each.id === id)?.holds ?? 'none');
+    return this.attached().some(({ job }) => job.spec.id === id)
+      ? 'runs'
+      : ([...this.undecided].find((each) => each.id === id)?.holds ?? 'none');
   }
 
   /** Kills an orphaned copy without reporting its exit, and waits for cleanup. */
@@ -143,6 +168,10 @@ export class Hosting {
 
   /** Hands a job to the next agent. Failing to save its streams (out of memory) is equivalent to an agent crash. */
   private leaveOne({ job, attached }: HostedJob): Promise<void> {
-    return attached.leave().catch((error: unknown) => this.node.log('warn', 'job.unkept', { job: job.spec.id, reason: errorMessage(error) }));
+    return attached
+      .leave()
+      .catch((error: unknown) =>
+        this.node.log('warn', 'job.unkept', { job: job.spec.id, reason: errorMessage(error) }),
+      );
   }
 }

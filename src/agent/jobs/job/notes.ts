@@ -1,15 +1,23 @@
-// Saves a job's metadata and stream offsets in its directory for the next agent. A clean shutdown saves the full stream state.
+// Saves a job's metadata and stream offsets in its directory for the next agent. A clean shutdown saves the full stream
+// state.
 
 import { join } from 'node:path';
 import { systemCode } from '../../../base/errors.ts';
-import { type JobMetadata, readJobMetadata, readPositions, type StreamPositions } from '../../../cluster/messages/job-metadata.ts';
-import { ifParsable, readJsonIfExists, saveHandoverFile, replaceFile, consumeHandoverFile } from './state-file.ts';
-import { type SavedStreams, readSavedStreams } from './saved-streams.ts';
+import {
+  type JobMetadata,
+  readJobMetadata,
+  readPositions,
+  type StreamPositions,
+} from '../../../cluster/messages/job-metadata.ts';
+import { readSavedStreams, type SavedStreams } from './saved-streams.ts';
+import { consumeHandoverFile, ifParsable, readJsonIfExists, replaceFile, saveHandoverFile } from './state-file.ts';
 
 const saveIntervalMs = 1000;
 
 /** `streamsPath`: saved at clean shutdown. `positionsPath`: offsets saved at most a second before a crash. */
-export type RecoveredStreams = { readonly kind: 'whole'; readonly state: SavedStreams } | { readonly kind: 'noted'; readonly at: StreamPositions };
+export type RecoveredStreams =
+  | { readonly kind: 'whole'; readonly state: SavedStreams }
+  | { readonly kind: 'noted'; readonly at: StreamPositions };
 
 export interface JobNotes {
   /** Returns undefined if nothing was saved or it was already consumed. */

@@ -1,8 +1,8 @@
 // The stream state handed from one agent to the next: each channel's offsets and undelivered bytes.
 
-import { nonNegative, bytes, flag, integer } from '../../../base/fields.ts';
+import { bytes, flag, integer, nonNegative } from '../../../base/fields.ts';
 import type { FieldReader, InferSchema } from '../../../cluster/messages/schema.ts';
-import { inner, listOf, optional, objectSchema } from '../../../cluster/messages/schema.ts';
+import { inner, listOf, objectSchema, optional } from '../../../cluster/messages/schema.ts';
 import type { Channel } from '../../../cluster/messages/stream-frames.ts';
 import { channelNames } from '../../../cluster/messages/stream-frames.ts';
 import { readControl, readEnded } from '../../../cluster/messages/streams.ts';
@@ -11,14 +11,24 @@ import { readControl, readEnded } from '../../../cluster/messages/streams.ts';
 const held: FieldReader<number> = (from, name) => nonNegative(from, name, Number.POSITIVE_INFINITY);
 
 /** Parses a channel's sender state; see streams/channel.ts for the offsets. `kept`: the bytes from `base` on. */
-const readOutgoing = objectSchema({ base: integer, used: integer, received: integer, repeated: integer, held, ended: flag, kept: bytes });
+const readOutgoing = objectSchema({
+  base: integer,
+  used: integer,
+  received: integer,
+  repeated: integer,
+  held,
+  ended: flag,
+  kept: bytes,
+});
 export type OutgoingState = ReturnType<typeof readOutgoing>;
 
 /** Parses a channel's receiver state. `rest`: unconsumed bytes from `used` on. */
 const readArriving = objectSchema({ used: integer, end: optional(integer), isEnded: flag, rest: bytes });
 export type ArrivingState = ReturnType<typeof readArriving>;
 
-function byChannel<State>(read: (value: unknown) => State): FieldReader<Readonly<Partial<Record<Channel, State | undefined>>>> {
+function byChannel<State>(
+  read: (value: unknown) => State,
+): FieldReader<Readonly<Partial<Record<Channel, State | undefined>>>> {
   return inner(Object.fromEntries(channelNames.map((channel) => [channel, optional(inner(read))])));
 }
 
@@ -26,7 +36,10 @@ const endpoint = { sends: byChannel(readOutgoing), receives: byChannel(readArriv
 /** The state of one end of a job's streams. */
 export type EndpointState = InferSchema<typeof endpoint>;
 
-/** Parses the state on the job's current node. `isSure`: the offsets match the home node's and are not estimates after a crash. */
+/**
+ * Parses the state on the job's current node. `isSure`: the offsets match the home node's and are not estimates after a
+ * crash.
+ */
 export const readSavedStreams = objectSchema({ ...endpoint, isSure: flag });
 export type SavedStreams = ReturnType<typeof readSavedStreams>;
 

@@ -29,7 +29,10 @@ export function saveHandoverFile(path: string, value: object): void {
   replaceFile(path, serialize({ format, value }));
 }
 
-/** Parses a saved value with `read`; undefined if missing or incompatible. Deletes the file, which would be stale after a crash. */
+/**
+ * Parses a saved value with `read`; undefined if missing or incompatible. Deletes the file, which would be stale after
+ * a crash.
+ */
 export function consumeHandoverFile<Value>(path: string, read: (value: unknown) => Value): Value | undefined {
   const bytes = unlessGone(() => readFileSync(path));
   if (bytes === undefined) return undefined;

@@ -27,7 +27,12 @@ export interface ThisNode {
 }
 
 /** Skips a tick while the previous round is still running. */
-export function runPeriodically({ after }: Pick<ThisNode, 'after'>, intervalMs: number, round: () => Promise<void>, failed: (reason: string) => void): void {
+export function runPeriodically(
+  { after }: Pick<ThisNode, 'after'>,
+  intervalMs: number,
+  round: () => Promise<void>,
+  failed: (reason: string) => void,
+): void {
   let isBusy = false;
   after(intervalMs, tick);
   async function tick(): Promise<void> {

@@ -1,8 +1,9 @@
-// Interfaces for starting jobs, migrating them and connecting their streams. A job is a process tree, started by `mosrun` or adopted, in its own pid, mount, IPC, UTS and time namespaces, with streams to a deputy on its home node.
+// Interfaces for starting jobs, migrating them and connecting their streams. A job is a process tree, started by
+// `mosrun` or adopted, in its own pid, mount, IPC, UTS and time namespaces, with streams to a deputy on its home node.
 import type { Duplex, Readable, Writable } from 'node:stream';
+import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec, Window } from '../../../cluster/messages/job-spec.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
-import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import type { Ended } from '../../../cluster/messages/streams.ts';
 import type { JobNotes } from './notes.ts';
 
@@ -26,7 +27,10 @@ export interface RunningJob {
   readonly output: Readable;
   /** Standard error, if the spec's streams are `separate`. */
   readonly errors: Readable | undefined;
-  /** Resolves once all processes have exited and their output is drained. Never rejects, and stays pending after a migration. */
+  /**
+   * Resolves once all processes have exited and their output is drained. Never rejects, and stays pending after a
+   * migration.
+   */
   readonly ended: Promise<Ended>;
   /** Sends a signal to the processes of the job, by its name in signal(7): 'SIGINT'. */
   signal(name: NodeJS.Signals): Promise<void>;
@@ -43,15 +47,27 @@ export interface RunningJob {
   hasKeptLocks?(): Promise<boolean>;
   /** Returns false if pre-copy would fail or disturb the job. Default: true. */
   mayBeCopied?(): boolean;
-  /** Sends one pre-copy round while the job runs. After an error the target lacks pages, so abort with `ArrivingJob.drop`; the job is unaffected. */
+  /**
+   * Sends one pre-copy round while the job runs. After an error the target lacks pages, so abort with
+   * `ArrivingJob.drop`; the job is unaffected.
+   */
   copy(pages: PageStreamHandler): Promise<PreCopyRound>;
-  /** Calls `onStart`, freezes the job, drains its output into `output` and `errors`, and dumps the remaining pages. On failure, resumes it and throws `FarmError` `job.immovable`. */
+  /**
+   * Calls `onStart`, freezes the job, drains its output into `output` and `errors`, and dumps the remaining pages. On
+   * failure, resumes it and throws `FarmError` `job.immovable`.
+   */
   freeze(pages: PageStreamHandler, onStart: () => void): Promise<FrozenJob>;
-  /** Closes the agent's ends of the streams at shutdown, leaving the job running. Returns output read but not yet forwarded. */
+  /**
+   * Closes the agent's ends of the streams at shutdown, leaving the job running. Returns output read but not yet
+   * forwarded.
+   */
   letBe(): { readonly output: Buffer; readonly errors: Buffer };
   /** Metadata and stream offsets for the next agent. */
   readonly notes: JobNotes;
-  /** Writes a checkpoint for `restart` into `directory` and resumes the job. Calls `standing` while the job is frozen and its output drained. */
+  /**
+   * Writes a checkpoint for `restart` into `directory` and resumes the job. Calls `standing` while the job is frozen
+   * and its output drained.
+   */
   checkpoint(directory: string, standing?: () => void): Promise<void>;
 }
 
@@ -95,7 +111,10 @@ export interface FrozenJob {
 export interface ArrivingJob {
   /** Returns the page server stream for the next round. */
   listen(): Promise<Duplex>;
-  /** Restores the job, frozen, once all pages have arrived. On failure, cleans up and throws `FarmError` `job.unrestorable`. */
+  /**
+   * Restores the job, frozen, once all pages have arrived. On failure, cleans up and throws `FarmError`
+   * `job.unrestorable`.
+   */
   restore(images: Buffer, unread: Buffer, large?: readonly LargeImage[]): Promise<void>;
   /** Resumes the restored job. */
   run(): Promise<RunningJob>;
@@ -109,11 +128,16 @@ export interface JobEngine {
   receive(spec: JobSpec): Promise<ArrivingJob>;
   /** Restores and resumes a job from a `checkpoint` directory. */
   restart(spec: JobSpec, directory: string): Promise<RunningJob>;
-  /** Switches all jobs, as a group, between lowest and normal CPU priority. Absent if the engine does not group them. */
+  /**
+   * Switches all jobs, as a group, between lowest and normal CPU priority. Absent if the engine does not group them.
+   */
   giveWay?(isOn: boolean): void;
 }
 
-/** Returns the local path of a home node's root (`/` for this node), mounting it if necessary. With `lockSuccessor`, creates a dedicated mount under that address, even on the home node. */
+/**
+ * Returns the local path of a home node's root (`/` for this node), mounting it if necessary. With `lockSuccessor`,
+ * creates a dedicated mount under that address, even on the home node.
+ */
 export type RootOf = (home: number, lockSuccessor?: string) => Promise<string>;
 
 /** The streams of a job between the node where it runs and its home. */
@@ -125,7 +149,9 @@ export interface AttachedStreams {
   unpause(): void;
   /** Resolves once the home node has received these offsets. Throws `FarmError` `job.streams`. */
   delivered(to: StreamPositions): Promise<void>;
-  /** After `freeze`, flushes output to the home node and returns the offsets for migration. Input stops until `resume`. */
+  /**
+   * After `freeze`, flushes output to the home node and returns the offsets for migration. Input stops until `resume`.
+   */
   detach(): Promise<StreamPositions>;
   /** Resumes after a failed migration. */
   resume(): void;
@@ -137,5 +163,8 @@ export interface AttachedStreams {
   readonly over: Promise<void>;
 }
 
-/** Connects a local job to its deputy. `from`: the stream offsets; undefined for a new job; `found` to load those saved by the previous agent. */
+/**
+ * Connects a local job to its deputy. `from`: the stream offsets; undefined for a new job; `found` to load those saved
+ * by the previous agent.
+ */
 export type Attach = (job: RunningJob, from: StreamPositions | 'found' | undefined) => AttachedStreams;

@@ -1,13 +1,20 @@
-// Decides whether this node can restore another node's dump, by comparing kernel, CPU features, CRIU and job protocol. CRIU restores at best within one kernel series. See criu.org/Simple_TCP_pair and CRIU's cpuinfo images.
+// Decides whether this node can restore another node's dump, by comparing kernel, CPU features, CRIU and job protocol.
+// CRIU restores at best within one kernel series. See criu.org/Simple_TCP_pair and CRIU's cpuinfo images.
 import { readFile } from 'node:fs/promises';
 import type { Versions } from '../../../cluster/messages/job-metadata.ts';
 import { overflowingRegisters } from '../../../cluster/xsave.ts';
 import { readKernelFile } from '../../machine/cpu-usage.ts';
 
-/** Version of the migration and checkpoint format, independent of farm's version. Released agents compare it exactly, so a change breaks migration with them and invalidates all checkpoints. */
+/**
+ * Version of the migration and checkpoint format, independent of farm's version. Released agents compare it exactly, so
+ * a change breaks migration with them and invalidates all checkpoints.
+ */
 const jobProtocol = '0.1.0';
 
-/** /proc/cpuinfo flags for user-space instructions. The others (kernel, power, virtualization, CPU bugs) vary even with the firmware. */
+/**
+ * /proc/cpuinfo flags for user-space instructions. The others (kernel, power, virtualization, CPU bugs) vary even with
+ * the firmware.
+ */
 const instructionFlags = new RegExp(
   `^(?:${[
     'fpu|cx8|cx16|cmov|mmx.*|fxsr|3dnow.*|sse.*|ssse3|pni|misalignsse|lahf_lm|popcnt|abm|movbe|bmi[12]|adx|tbm|lwp|xop|fma4?|f16c|avx.*|amx.*|apx.*|mpx',
@@ -21,12 +28,20 @@ export function missingFeatures(features: readonly string[], needed: readonly st
   return needed.filter((feature) => instructionFlags.test(feature) && !features.includes(feature));
 }
 
-/** Returns why `here` cannot restore a job dumped at `there`, or undefined. A job returning home (`isHome`) skips the protocol check, so that upgrades do not strand it. */
+/**
+ * Returns why `here` cannot restore a job dumped at `there`, or undefined. A job returning home (`isHome`) skips the
+ * protocol check, so that upgrades do not strand it.
+ */
 export function versionMismatch(here: Versions, there: Versions, isHome = false): string | undefined {
-  if (here.kernel !== there.kernel && !(isHome && isSameImage(here, there))) return `kernel ${here.kernel} here, ${there.kernel} there`;
-  if (here.criu !== there.criu) return here.criu === '' ? 'no criu here' : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
+  if (here.kernel !== there.kernel && !(isHome && isSameImage(here, there)))
+    return `kernel ${here.kernel} here, ${there.kernel} there`;
+  if (here.criu !== there.criu)
+    return here.criu === ''
+      ? 'no criu here'
+      : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
   const missing = missingFeatures(here.features, there.features);
-  if (missing.length > 0) return `the CPU here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
+  if (missing.length > 0)
+    return `the CPU here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
   const registers = overflowingRegisters(here.features, there.features);
   if (registers.length > 0) {
     return `the CPU here has a larger XSAVE area (${registers.join(', ')}), which would corrupt the job's stack; start the job with mosrun --portable`;

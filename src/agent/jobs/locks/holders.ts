@@ -1,9 +1,16 @@
-// Resolves conflicts between the locks of one home node's remote jobs, and computes the combined locks that the keeper must hold. Pure.
+// Resolves conflicts between the locks of one home node's remote jobs, and computes the combined locks that the keeper
+// must hold. Pure.
 
-import { text, integer } from '../../../base/fields.ts';
-import { type LockRequest, maxLocksPerHome, lockOwnerFields, readRange, rootAddress } from '../../../cluster/messages/locks.ts';
-import { inner, listOf, optional, type InferSchema, objectSchema, enumOf } from '../../../cluster/messages/schema.ts';
-import { type HeldRange, lastByte, type Range, spliceForLock, rangesWithin } from '../../../nlm/byte-ranges.ts';
+import { integer, text } from '../../../base/fields.ts';
+import {
+  type LockRequest,
+  lockOwnerFields,
+  maxLocksPerHome,
+  readRange,
+  rootAddress,
+} from '../../../cluster/messages/locks.ts';
+import { enumOf, type InferSchema, inner, listOf, objectSchema, optional } from '../../../cluster/messages/schema.ts';
+import { type HeldRange, lastByte, type Range, rangesWithin, spliceForLock } from '../../../nlm/byte-ranges.ts';
 import type { LockKind } from './keeper.ts';
 
 const holder = {
@@ -20,7 +27,11 @@ const lockedFileFields = {
   /** The keeper's name for the open file. */
   name: text,
   handle: text,
-  /** Which calls lock the file, since NFS does not reveal the job's choice. `both`: flock(2) and fcntl(2) are independent, so a whole-file lock takes both. `either`: they are equivalent, as on a shared path. `flock`: the job's own open file, with only a flock. */
+  /**
+   * Which calls lock the file, since NFS does not reveal the job's choice. `both`: flock(2) and fcntl(2) are
+   * independent, so a whole-file lock takes both. `either`: they are equivalent, as on a shared path. `flock`: the
+   * job's own open file, with only a flock.
+   */
   calls: enumOf(['both', 'either', 'flock']),
   holders: listOf(maxLocksPerHome, inner(holder)),
 };
@@ -40,7 +51,9 @@ export function isRequester(each: Holder, { node, boot, root, svid }: NodeLockRe
 /** Returns a conflicting lock of another holder. */
 export function conflictIn(holders: readonly Holder[], request: NodeLockRequest): HeldRange | undefined {
   const others = holders.filter((each) => !isRequester(each, request) && each.heir !== request.root);
-  return others.flatMap(({ ranges }) => ranges).find((range) => rangesWithin([range], request).length > 0 && (range.exclusive || request.exclusive));
+  return others
+    .flatMap(({ ranges }) => ranges)
+    .find((range) => rangesWithin([range], request).length > 0 && (range.exclusive || request.exclusive));
 }
 
 /** Returns the holders after a lock or unlock, omitting those without locks. */
@@ -58,8 +71,13 @@ export function wholeFileLockKind(holders: readonly Holder[]): LockKind {
 }
 
 /** Splits a range into segments, each with the strongest lock held on it. */
-export function lockSegments(holders: readonly Holder[], range: Range): readonly (Range & { readonly kind: LockKind })[] {
-  const parts = holders.flatMap(({ ranges }) => rangesWithin(ranges, range)).sort((one, other) => Number(one.exclusive) - Number(other.exclusive));
+export function lockSegments(
+  holders: readonly Holder[],
+  range: Range,
+): readonly (Range & { readonly kind: LockKind })[] {
+  const parts = holders
+    .flatMap(({ ranges }) => rangesWithin(ranges, range))
+    .sort((one, other) => Number(one.exclusive) - Number(other.exclusive));
   const all: (Range & { readonly kind: LockKind })[] = [];
   let next = range.start;
   for (const part of parts.reduce<readonly HeldRange[]>((union, each) => withRange(union, each, kindOf(each)), [])) {

@@ -1,29 +1,35 @@
-// Mirrors remote jobs' locks as real locks on this home node, visible to all programs. The holder list is on a tmpfs and the keeper owns the locks, so both outlive the agent.
+// Mirrors remote jobs' locks as real locks on this home node, visible to all programs. The holder list is on a tmpfs
+// and the keeper owns the locks, so both outlive the agent.
 
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Log } from '../../../base/log.ts';
-import { type LockOutcome, maxLocksPerHome, type LockHandover, stringifyBigInts } from '../../../cluster/messages/locks.ts';
+import {
+  type LockHandover,
+  type LockOutcome,
+  maxLocksPerHome,
+  stringifyBigInts,
+} from '../../../cluster/messages/locks.ts';
 import { handleFileId } from '../../../nfs/handles.ts';
 import { extentOf, type Range, rangeOf, rangesWithin } from '../../../nlm/byte-ranges.ts';
 import type { LocatedFile } from '../../mfs/local-exports.ts';
 import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
 import {
-  type NodeLockRequest,
   applyLockRequest,
   conflictIn,
   type Holder,
   isRequester,
   isWholeFile,
-  type LockedFile,
   kindOf,
+  type LockedFile,
   lockSegments,
+  type NodeLockRequest,
   readLockedFiles,
   wholeFile,
   wholeFileLockKind,
 } from './holders.ts';
-import { type Keeper, connectToKeeper } from './keeper.ts';
+import { connectToKeeper, type Keeper } from './keeper.ts';
 import { createKeyedQueue } from './queues.ts';
 
 export interface HomeLocksOptions {
@@ -74,7 +80,12 @@ export class HomeLocks {
             file === handleFileId(Buffer.from(handle, 'hex')) &&
             rangesWithin(each.ranges, { start, end: start })[0]?.exclusive,
         );
-      this.save(this.files.map((file) => ({ ...file, holders: file.holders.map((each) => (has(file.handle, each) ? { ...each, heir: successor } : each)) })));
+      this.save(
+        this.files.map((file) => ({
+          ...file,
+          holders: file.holders.map((each) => (has(file.handle, each) ? { ...each, heir: successor } : each)),
+        })),
+      );
       if (own.length > 0) this.handoverFds.set(successor, own);
       for (const old of [...this.handoverFds.keys()].slice(0, -maxHandovers)) this.handoverFds.delete(old);
     });
@@ -103,9 +114,11 @@ export class HomeLocks {
   private async connect(): Promise<Keeper> {
     this.connection = await connectToKeeper(join(this.options.directory, 'keeper'), this.options.cgroup);
     const [, ...open] = await this.connection.send('list');
-    for (const name of open) if (!this.files.some((file) => file.name === name)) await this.connection.send('close', name);
+    for (const name of open)
+      if (!this.files.some((file) => file.name === name)) await this.connection.send('close', name);
     const left = this.files.filter(({ name }) => open.includes(name));
-    if (left.length < this.files.length) this.options.log('error', 'locks.lost', { files: this.files.length - left.length });
+    if (left.length < this.files.length)
+      this.options.log('error', 'locks.lost', { files: this.files.length - left.length });
     this.save(left);
     return this.connection;
   }
@@ -131,7 +144,12 @@ export class HomeLocks {
   private async borrowFile(keeper: Keeper, request: NodeLockRequest): Promise<LockedFile | undefined> {
     const { handle, root, act, exclusive } = request;
     if (act !== 'lock' || !exclusive || !isWholeFile(request)) return undefined;
-    const known = this.files.find((file) => file.handle === handle && file.calls === 'flock' && file.holders.some(({ heir: successor }) => successor === root));
+    const known = this.files.find(
+      (file) =>
+        file.handle === handle &&
+        file.calls === 'flock' &&
+        file.holders.some(({ heir: successor }) => successor === root),
+    );
     const fds = this.handoverFds.get(root);
     if (known !== undefined || fds === undefined) return known;
     const [name, found] = [randomUUID(), await this.options.locate(Buffer.from(handle, 'hex'))];
@@ -153,13 +171,23 @@ export class HomeLocks {
     const [name, found] = [randomUUID(), await this.options.locate(Buffer.from(handle, 'hex'))];
     if (found === undefined) return { outcome: 'stale' };
     const path = Buffer.from(found.path, 'latin1').toString('hex');
-    const opened = this.outcomeOf(await keeper.send('open', name, found.identity, path, isWholeFile(request) ? 'whole' : 'part'));
-    return opened.outcome === 'granted' ? { name, handle, calls: found.hasOneKindOfLock ? 'either' : 'both', holders: [] } : opened;
+    const opened = this.outcomeOf(
+      await keeper.send('open', name, found.identity, path, isWholeFile(request) ? 'whole' : 'part'),
+    );
+    return opened.outcome === 'granted'
+      ? { name, handle, calls: found.hasOneKindOfLock ? 'either' : 'both', holders: [] }
+      : opened;
   }
 
   /** Changes the real locks in `range` to match the holders `next`. A refusal leaves them unchanged. */
-  private async relock(keeper: Keeper, { name, calls, holders: before }: LockedFile, next: readonly Holder[], range: Range): Promise<LockOutcome> {
-    const whole = async (holders: readonly Holder[]) => this.outcomeOf(await keeper.send('whole', name, wholeFileLockKind(holders)));
+  private async relock(
+    keeper: Keeper,
+    { name, calls, holders: before }: LockedFile,
+    next: readonly Holder[],
+    range: Range,
+  ): Promise<LockOutcome> {
+    const whole = async (holders: readonly Holder[]) =>
+      this.outcomeOf(await keeper.send('whole', name, wholeFileLockKind(holders)));
     const isFlocked = calls !== 'either' && wholeFileLockKind(next) !== wholeFileLockKind(before);
     let result: LockOutcome = isFlocked ? await whole(next) : { outcome: 'granted' };
     for (const segment of calls === 'flock' ? [] : lockSegments(next, range)) {
@@ -172,10 +200,20 @@ export class HomeLocks {
   }
 
   /** Replaces a file's holders if the real locks can follow. Closes a file without holders, releasing its locks. */
-  private async setHolders(keeper: Keeper, file: LockedFile, next: readonly Holder[], range: Range): Promise<LockOutcome> {
-    const result: LockOutcome = next.length === 0 ? { outcome: 'granted' } : await this.relock(keeper, file, next, range);
+  private async setHolders(
+    keeper: Keeper,
+    file: LockedFile,
+    next: readonly Holder[],
+    range: Range,
+  ): Promise<LockOutcome> {
+    const result: LockOutcome =
+      next.length === 0 ? { outcome: 'granted' } : await this.relock(keeper, file, next, range);
     const holders = result.outcome === 'granted' ? next : file.holders;
-    if (holders !== file.holders) this.save([...this.files.filter((each) => each !== file), ...(holders.length === 0 ? [] : [{ ...file, holders }])]);
+    if (holders !== file.holders)
+      this.save([
+        ...this.files.filter((each) => each !== file),
+        ...(holders.length === 0 ? [] : [{ ...file, holders }]),
+      ]);
     if (holders.length === 0) await keeper.send('close', file.name);
     return result;
   }
@@ -186,7 +224,9 @@ export class HomeLocks {
     if (file.holders.length === 0) await keeper.send('close', file.name);
     const [word, kind, start = '0', bytes = '0'] = reply;
     const range = word === 'busy' ? rangeOf({ offset: BigInt(start), length: BigInt(bytes) }) : undefined;
-    return range === undefined ? this.outcomeOf(reply) : { outcome: 'denied', conflict: { ...range, exclusive: kind === '1' } };
+    return range === undefined
+      ? this.outcomeOf(reply)
+      : { outcome: 'denied', conflict: { ...range, exclusive: kind === '1' } };
   }
 
   private async handleRequest(keeper: Keeper, request: NodeLockRequest): Promise<LockOutcome> {
@@ -195,10 +235,15 @@ export class HomeLocks {
     const conflict = request.act === 'unlock' ? undefined : conflictIn(all, request);
     if (conflict !== undefined) return { outcome: 'denied', conflict };
     // Unlocking the middle of a range splits it in two.
-    const isFull = this.holders().reduce((sum, { ranges }) => sum + ranges.length, 0) + (request.act === 'lock' ? 2 : 1) > maxLocksPerHome;
-    if (isFull && request.act !== 'test' && !(request.act === 'unlock' && isWholeFile(request))) return this.outcomeOf(['failed', `jobs have ${maxLocksPerHome} locks already`]);
+    const isFull =
+      this.holders().reduce((sum, { ranges }) => sum + ranges.length, 0) + (request.act === 'lock' ? 2 : 1) >
+      maxLocksPerHome;
+    if (isFull && request.act !== 'test' && !(request.act === 'unlock' && isWholeFile(request)))
+      return this.outcomeOf(['failed', `jobs have ${maxLocksPerHome} locks already`]);
     const file = await this.fileFor(keeper, request);
     if ('outcome' in file) return file;
-    return request.act === 'test' ? this.testLock(keeper, file, request) : this.setHolders(keeper, file, applyLockRequest(file.holders, request), request);
+    return request.act === 'test'
+      ? this.testLock(keeper, file, request)
+      : this.setHolders(keeper, file, applyLockRequest(file.holders, request), request);
   }
 }

@@ -1,4 +1,5 @@
-// The keeper is a helper process that holds remote jobs' locks on their home node, because Node.js cannot lock files and locks must outlive the agent. See flock(2), OFD locks in fcntl(2), pidfd_getfd(2).
+// The keeper is a helper process that holds remote jobs' locks on their home node, because Node.js cannot lock files
+// and locks must outlive the agent. See flock(2), OFD locks in fcntl(2), pidfd_getfd(2).
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +12,10 @@ import lockKeeper from '../../../helpers/lock-keeper.pl' with { type: 'text' };
 
 export type LockKind = 'shared' | 'exclusive' | 'none';
 
-/** All commands but `list` name an open file. `open` takes `DEVICE:INODE` and the path in hex. `borrow` duplicates a process's descriptor with its flock. `whole` is flock(2); `range` and `test` are fcntl(2) with offset and length. */
+/**
+ * All commands but `list` name an open file. `open` takes `DEVICE:INODE` and the path in hex. `borrow` duplicates a
+ * process's descriptor with its flock. `whole` is flock(2); `range` and `test` are fcntl(2) with offset and length.
+ */
 export type KeeperCommand =
   | readonly ['list']
   | readonly ['close', string]
@@ -22,7 +26,9 @@ export type KeeperCommand =
 
 export interface Keeper {
   readonly isConnected: boolean;
-  /** Returns the reply's fields. Send one command at a time. After `FarmError` `locks.keeper` the outcome is unknown. */
+  /**
+   * Returns the reply's fields. Send one command at a time. After `FarmError` `locks.keeper` the outcome is unknown.
+   */
   send(...command: KeeperCommand): Promise<readonly string[]>;
   close(): void;
 }
@@ -67,5 +73,9 @@ async function startKeeper(socketPath: string, cgroup: string): Promise<void> {
   child.stdout.destroy();
   child.stderr.destroy();
   child.unref();
-  if (String(output) !== '\n') throw new FarmError('locks.keeper', `the process that holds the locks of jobs cannot be started: ${String(output).trim()}`);
+  if (String(output) !== '\n')
+    throw new FarmError(
+      'locks.keeper',
+      `the process that holds the locks of jobs cannot be started: ${String(output).trim()}`,
+    );
 }

@@ -1,4 +1,5 @@
-// An NLM v4 server for job root mounts that forwards each request to the file's home node. Home nodes never block, so blocking requests are polled. It stores no locks, so an agent restart loses none.
+// An NLM v4 server for job root mounts that forwards each request to the file's home node. Home nodes never block, so
+// blocking requests are polled. It stores no locks, so an agent restart loses none.
 
 import type { Ipv4 } from '../../../base/addresses.ts';
 import { errorMessage } from '../../../base/errors.ts';
@@ -6,9 +7,21 @@ import type { Log } from '../../../base/log.ts';
 import type { Link } from '../../../cluster/link/link.ts';
 import { fileLockCall, type LockRequest, stringifyBigInts } from '../../../cluster/messages/locks.ts';
 import { handleBytes, handleOwner } from '../../../nfs/handles.ts';
-import { readCancelArguments, readLockArguments, readTestArguments, readUnlockArguments } from '../../../nlm/arguments.ts';
+import {
+  readCancelArguments,
+  readLockArguments,
+  readTestArguments,
+  readUnlockArguments,
+} from '../../../nlm/arguments.ts';
 import { extentOf, rangeOf } from '../../../nlm/byte-ranges.ts';
-import { type NlmStatus, nlmProcedures, nlmProgram, type TestArguments, type TestResult, type NlmLock } from '../../../nlm/nlm.ts';
+import {
+  type NlmLock,
+  type NlmStatus,
+  nlmProcedures,
+  nlmProgram,
+  type TestArguments,
+  type TestResult,
+} from '../../../nlm/nlm.ts';
 import { writeStatusResult, writeTestResult } from '../../../nlm/results.ts';
 import type { Body } from '../../../rpc/message.ts';
 import { type Program, programOf } from '../../../rpc/program.ts';
@@ -45,26 +58,45 @@ interface Wait {
   mayBeGranted: boolean;
 }
 
-export function lockManager({ link, directory, boot, isLost, grant, log }: ManagerOptions): { readonly program: Program; readonly close: () => void } {
+export function lockManager({ link, directory, boot, isLost, grant, log }: ManagerOptions): {
+  readonly program: Program;
+  readonly close: () => void;
+} {
   /** Preserves request order per owner and file. */
   const inOrder = createKeyedQueue();
   const waits = new Map<string, Wait>();
   const silentHomes = new Set<number>();
   let isClosed = false;
   const pendingUnlocks = openPendingUnlocks(directory);
-  const flushUnlocks = (home: number) => pendingUnlocks.flush(home, (request) => link.call(home, fileLockCall.name, request));
+  const flushUnlocks = (home: number) =>
+    pendingUnlocks.flush(home, (request) => link.call(home, fileLockCall.name, request));
   const flushTimer = setInterval(() => {
-    for (const home of pendingUnlocks.homes()) if (!isLost(home)) flushUnlocks(home).catch((error: unknown) => logNoReply(home, error));
+    for (const home of pendingUnlocks.homes())
+      if (!isLost(home)) flushUnlocks(home).catch((error: unknown) => logNoReply(home, error));
   }, flushIntervalMs).unref();
   const ownerKey = (root: Ipv4, { svid, handle }: NlmLock): string => `${root} ${svid} ${handle.toString('hex')}`;
-  const waitKey = (root: Ipv4, { lock, exclusive }: TestArguments): string => `${ownerKey(root, lock)} ${lock.offset} ${lock.length} ${exclusive}`;
+  const waitKey = (root: Ipv4, { lock, exclusive }: TestArguments): string =>
+    `${ownerKey(root, lock)} ${lock.offset} ${lock.length} ${exclusive}`;
 
-  async function forwardToHome(root: Ipv4, act: LockRequest['act'], lock: NlmLock, exclusive: boolean): Promise<Omit<TestResult, 'cookie'>> {
+  async function forwardToHome(
+    root: Ipv4,
+    act: LockRequest['act'],
+    lock: NlmLock,
+    exclusive: boolean,
+  ): Promise<Omit<TestResult, 'cookie'>> {
     const range = rangeOf(lock);
     if (range === undefined) return { status: 'FBIG' };
     if (lock.handle.length !== handleBytes) return { status: 'STALE_FH' };
     const home = ownerOf(handleOwner(lock.handle)).node;
-    const request = stringifyBigInts({ boot, root, svid: lock.svid, handle: lock.handle.toString('hex'), act, ...range, exclusive } satisfies LockRequest);
+    const request = stringifyBigInts({
+      boot,
+      root,
+      svid: lock.svid,
+      handle: lock.handle.toString('hex'),
+      act,
+      ...range,
+      exclusive,
+    } satisfies LockRequest);
     if (isLost(home)) {
       if (act !== 'unlock') return { status: 'STALE_FH' };
       pendingUnlocks.add(home, request);
@@ -74,7 +106,15 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
       await flushUnlocks(home);
       const { outcome, conflict } = fileLockCall.readReply(await link.call(home, fileLockCall.name, request));
       silentHomes.delete(home);
-      return { status: statuses[outcome], holder: conflict && { ...extentOf(conflict), exclusive: conflict.exclusive, svid: 0, ownerHandle: Buffer.alloc(0) } };
+      return {
+        status: statuses[outcome],
+        holder: conflict && {
+          ...extentOf(conflict),
+          exclusive: conflict.exclusive,
+          svid: 0,
+          ownerHandle: Buffer.alloc(0),
+        },
+      };
     } catch (error) {
       logNoReply(home, error);
       return { status: noReplyStatus };
@@ -102,7 +142,11 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
     const wait: Wait = { mayBeGranted: status === noReplyStatus };
     const retry = async (): Promise<void> => {
       // The kernel learns of failures on its own retry.
-      if (waits.get(key) === wait && (await lockOrWait(root, args, Math.min(delayMs * 2, retryDelaysMs.most))) === 'GRANTED') await grant(root, args);
+      if (
+        waits.get(key) === wait &&
+        (await lockOrWait(root, args, Math.min(delayMs * 2, retryDelaysMs.most))) === 'GRANTED'
+      )
+        await grant(root, args);
     };
     const failed = (error: unknown) => log('warn', 'root.socket', { reason: errorMessage(error) });
     if (!isClosed) wait.timer = setTimeout(() => inOrder(ownerKey(root, args.lock), retry).catch(failed), delayMs);
@@ -110,7 +154,11 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
     return 'BLOCKED';
   }
 
-  async function replyWith(root: Ipv4, { cookie, lock }: Omit<TestArguments, 'exclusive'>, act: () => Promise<NlmStatus>): Promise<Body> {
+  async function replyWith(
+    root: Ipv4,
+    { cookie, lock }: Omit<TestArguments, 'exclusive'>,
+    act: () => Promise<NlmStatus>,
+  ): Promise<Body> {
     const status = await inOrder(ownerKey(root, lock), act);
     return { encode: (writer) => writeStatusResult(writer, 4, { cookie, status }) };
   }
@@ -129,7 +177,9 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
     // DENIED makes the kernel unlock, which is needed if the lock may have been granted.
     CANCEL({ client }, reader) {
       const args = readCancelArguments(reader, 4);
-      return replyWith(client, args, async () => (endWait(waitKey(client, args))?.mayBeGranted === false ? 'GRANTED' : 'DENIED'));
+      return replyWith(client, args, async () =>
+        endWait(waitKey(client, args))?.mayBeGranted === false ? 'GRANTED' : 'DENIED',
+      );
     },
     UNLOCK({ client }, reader) {
       const args = readUnlockArguments(reader, 4);

@@ -7,7 +7,9 @@ import { anything, inner, listOf, objectSchema } from '../../../cluster/messages
 import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
 import { createKeyedQueue } from './queues.ts';
 
-const readPendingUnlocks = objectSchema({ owed: listOf(maxLocksPerHome, inner({ home: integer, question: anything })) });
+const readPendingUnlocks = objectSchema({
+  owed: listOf(maxLocksPerHome, inner({ home: integer, question: anything })),
+});
 
 export interface PendingUnlocks {
   add(home: number, question: unknown): void;

@@ -1,4 +1,5 @@
-// The network namespace for job root mounts, and the agent's sockets in it. The kernel finds an NFS server's lock manager through port 111, which rpcbind occupies in the host namespace. See network_namespaces(7).
+// The network namespace for job root mounts, and the agent's sockets in it. The kernel finds an NFS server's lock
+// manager through port 111, which rpcbind occupies in the host namespace. See network_namespaces(7).
 
 import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -47,7 +48,10 @@ export async function openSockets(network: string, accept: (connection: Socket) 
   const exists = hasNetwork(network);
   if (!exists) writeFileSync(network, '');
   const args = [`--net=${network}`, 'perl', '-e', perlProgram(rootSockets), '--', String(portmapPort)];
-  const child = spawn(exists ? 'nsenter' : 'unshare', args, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], timeout: helperTimeoutMs });
+  const child = spawn(exists ? 'nsenter' : 'unshare', args, {
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    timeout: helperTimeoutMs,
+  });
   const handles: unknown[] = [];
   let stderr = '';
   // Attach the handler at once: after an agent restart the kernel is already connecting.
@@ -56,7 +60,10 @@ export async function openSockets(network: string, accept: (connection: Socket) 
     stderr += chunk;
   });
   await once(child, 'close');
-  const [listener, datagrams] = [handles.find((each) => each instanceof Server), handles.find((each) => each instanceof Datagrams)];
+  const [listener, datagrams] = [
+    handles.find((each) => each instanceof Server),
+    handles.find((each) => each instanceof Datagrams),
+  ];
   if (listener !== undefined && datagrams !== undefined) return { listener, datagrams };
   for (const each of [listener, datagrams]) each?.close();
   throw new FarmError(
@@ -67,9 +74,19 @@ export async function openSockets(network: string, accept: (connection: Socket) 
 }
 
 /** Mounts the agent's export `path` on `at`. The sockets must be open. Throws `FarmError` `program.failed`. */
-export async function mountIn(network: string, at: string, address: string, path: string, options: string): Promise<void> {
+export async function mountIn(
+  network: string,
+  at: string,
+  address: string,
+  path: string,
+  options: string,
+): Promise<void> {
   const all = `${options},addr=${address},port=${portmapPort},mountport=${portmapPort}`;
-  await run('nsenter', [`--net=${network}`, 'perl', '-e', perlProgram(rootMount), '--', at, `${address}:${path}`, all], {
-    signal: AbortSignal.timeout(helperTimeoutMs),
-  });
+  await run(
+    'nsenter',
+    [`--net=${network}`, 'perl', '-e', perlProgram(rootMount), '--', at, `${address}:${path}`, all],
+    {
+      signal: AbortSignal.timeout(helperTimeoutMs),
+    },
+  );
 }

@@ -43,13 +43,19 @@ export async function startRootsServer({ directory, nfs, wake, ...options }: Roo
   const [network, portFile] = [join(directory, 'network'), join(directory, 'lockd.json')];
   let sockets: Promise<Sockets> | undefined;
   const manager = lockManager({ ...options, directory, grant });
-  const programs = [...nfs.programs, manager.program, statusMonitor, portMapper((port) => replaceFile(portFile, JSON.stringify({ port })))];
+  const programs = [
+    ...nfs.programs,
+    manager.program,
+    statusMonitor,
+    portMapper((port) => replaceFile(portFile, JSON.stringify({ port }))),
+  ];
   const acceptor = openAcceptor({ ...nfs, name: 'roots', programs, log });
 
   function open(): Promise<Sockets> {
     sockets ??= openSockets(network, acceptor.accept).then(
       (opened) => {
-        for (const each of [opened.listener, opened.datagrams]) each.on('error', (error) => log('warn', 'root.socket', { reason: errorMessage(error) }));
+        for (const each of [opened.listener, opened.datagrams])
+          each.on('error', (error) => log('warn', 'root.socket', { reason: errorMessage(error) }));
         return opened;
       },
       (error: unknown) => {
@@ -63,11 +69,14 @@ export async function startRootsServer({ directory, nfs, wake, ...options }: Roo
   /** Sends the GRANTED callback. If it is lost, the kernel retries after 30 s. */
   async function grant(root: Ipv4, granted: TestArguments): Promise<void> {
     const { port } = readJsonIfExists(portFile, objectSchema({ port: integer })) ?? {};
-    const call = encodeCall(0, { program: nlmProgram, version: 4, procedure: nlmProcedures.GRANTED }, (writer) => writeTestArguments(writer, 4, granted));
+    const call = encodeCall(0, { program: nlmProgram, version: 4, procedure: nlmProcedures.GRANTED }, (writer) =>
+      writeTestArguments(writer, 4, granted),
+    );
     (await open()).datagrams.send(call, port, root);
   }
 
-  if (hasNetwork(network)) open().catch((error: unknown) => log('error', 'root.socket', { reason: errorMessage(error) }));
+  if (hasNetwork(network))
+    open().catch((error: unknown) => log('error', 'root.socket', { reason: errorMessage(error) }));
   return {
     async mount(at, home, address) {
       await Promise.all([open(), wake(home)]);
@@ -87,11 +96,19 @@ const maxStringBytes = 256;
 
 const number = (value: number): Body => ({ encode: (writer) => writer.u32(value) });
 
-/** The subset of RFC 1833 that the kernel uses. Version 2 returns the agent's port for every program; version 4 receives lockd's callback port. */
+/**
+ * The subset of RFC 1833 that the kernel uses. Version 2 returns the agent's port for every program; version 4 receives
+ * lockd's callback port.
+ */
 function portMapper(onLockdPort: (port: number) => void): Program {
   const version2 = programOf(portmapProgram, 2, { GETPORT: 3 }, { GETPORT: () => number(portmapPort) });
   const SET: Procedure['run'] = (_caller, args) => {
-    const [program, _version, network, address] = [args.u32(), args.u32(), readString(args, maxStringBytes), readString(args, maxStringBytes)];
+    const [program, _version, network, address] = [
+      args.u32(),
+      args.u32(),
+      readString(args, maxStringBytes),
+      readString(args, maxStringBytes),
+    ];
     const [high = 0, low = 0] = address.split('.').slice(-2).map(Number);
     if (program === nlmProgram && network === 'udp') onLockdPort(high * 256 + low);
     return number(1);
@@ -100,7 +117,10 @@ function portMapper(onLockdPort: (port: number) => void): Program {
   return { number: portmapProgram, versions: new Map([...version2.versions, ...version4.versions]) };
 }
 
-/** Stub for rpc.statd, which the kernel requires for locking. Echoes the kernel's state number, which is global across namespaces and overwritten by each reply. */
+/**
+ * Stub for rpc.statd, which the kernel requires for locking. Echoes the kernel's state number, which is global across
+ * namespaces and overwritten by each reply.
+ */
 const statusMonitor = programOf(nsmProgram, nsmVersion, nsmProcedures, {
   MON: () => ({ encode: (writer) => writeMonitorResult(writer, { accepted: true, state: kernelState() }) }),
   UNMON: () => number(kernelState()),

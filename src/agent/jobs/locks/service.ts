@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { errorMessage } from '../../../base/errors.ts';
-import { serveCall, callNode } from '../../../cluster/link/link.ts';
+import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import { bootCall, fileLockCall, lockHandoverCall, stringifyBigInts } from '../../../cluster/messages/locks.ts';
 import { runPeriodically, type ThisNode } from '../job/this-node.ts';
 import type { HomeLocks } from './home-locks.ts';
@@ -24,7 +24,10 @@ export interface LockServiceOptions {
   readonly isGone: (node: number, heardAt: number) => boolean;
 }
 
-export function serveLocks(node: Pick<ThisNode, 'self' | 'link' | 'now' | 'after' | 'log'>, { locks, boot, isGone }: LockServiceOptions): void {
+export function serveLocks(
+  node: Pick<ThisNode, 'self' | 'link' | 'now' | 'after' | 'log'>,
+  { locks, boot, isGone }: LockServiceOptions,
+): void {
   const { self, link, now, log } = node;
   const startedAt = now();
   const lastSeen = new Map<number, number>();
@@ -35,7 +38,9 @@ export function serveLocks(node: Pick<ThisNode, 'self' | 'link' | 'now' | 'after
     lastSeen.set(from, now());
     return stringifyBigInts(await locks.act({ ...fileLockCall.readRequest(body), node: from }));
   });
-  serveCall(link, lockHandoverCall, (from, passing) => locks.pass(from, { ...passing, own: from === self ? passing.own : [] }));
+  serveCall(link, lockHandoverCall, (from, passing) =>
+    locks.pass(from, { ...passing, own: from === self ? passing.own : [] }),
+  );
 
   async function checkNode(id: number): Promise<void> {
     const known = new Set(locks.holders().flatMap((each) => (each.node === id ? [each.boot] : [])));
@@ -54,7 +59,9 @@ export function serveLocks(node: Pick<ThisNode, 'self' | 'link' | 'now' | 'after
       if (checking.has(id)) continue;
       checking.add(id);
       checkNode(id)
-        .catch((error: unknown) => log('debug', 'job.unasked', { node: id, name: bootCall.name, reason: errorMessage(error) }))
+        .catch((error: unknown) =>
+          log('debug', 'job.unasked', { node: id, name: bootCall.name, reason: errorMessage(error) }),
+        )
         .finally(() => checking.delete(id));
     }
   };

@@ -1,14 +1,14 @@
 // Accepts the streams of granted migrations, closes all others, and runs or drops the received jobs.
 
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage, WireError } from '../../../base/errors.ts';
+import { errorMessage, FarmError, WireError } from '../../../base/errors.ts';
 import type { MoveId } from '../../../cluster/balancing/handshake.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { movePurpose, pagesPurpose, readMoveHeader, readPagesHeader } from '../../../cluster/messages/moves.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import { IncomingMigration } from './incoming-migration.ts';
 import type { BackgroundTasks } from './background.ts';
+import { IncomingMigration } from './incoming-migration.ts';
 import type { FaultInjector } from './outgoing-migration.ts';
 
 export interface IncomingOptions {
@@ -22,7 +22,11 @@ export interface IncomingOptions {
   readonly runs: (from: number, move: MoveId) => void;
 }
 
-export function acceptMigrations({ link, log }: ThisNode, hosting: Hosting, { background, fault, isGranted, report, runs }: IncomingOptions) {
+export function acceptMigrations(
+  { link, log }: ThisNode,
+  hosting: Hosting,
+  { background, fault, isGranted, report, runs }: IncomingOptions,
+) {
   /** Undecided migrations, by source node. */
   const arrivals = new Map<number, IncomingMigration>();
   /** Source nodes whose jobs are being resumed. */
@@ -44,20 +48,23 @@ export function acceptMigrations({ link, log }: ThisNode, hosting: Hosting, { ba
   serve(movePurpose, (from, value, stream) => {
     const header = readMoveHeader(value);
     const { id } = header.spec;
-    if (!isGranted(from, header.move, id) || hosting.jobs.has(id)) throw new FarmError('move.unknown', 'no such move was agreed on');
+    if (!isGranted(from, header.move, id) || hosting.jobs.has(id))
+      throw new FarmError('move.unknown', 'no such move was agreed on');
     report(from, 'begun');
     const arrival: IncomingMigration = new IncomingMigration(header, stream, {
       engine: hosting.engine,
       fault,
       after: background.cleared(id),
-      onDone: (why) => (arrivals.get(from) === arrival ? report(from, why === undefined ? 'complete' : 'broken', why) : undefined),
+      onDone: (why) =>
+        arrivals.get(from) === arrival ? report(from, why === undefined ? 'complete' : 'broken', why) : undefined,
     });
     arrivals.set(from, arrival);
   });
 
   serve(pagesPurpose, (from, header, stream) => {
     const arrival = arrivals.get(from);
-    if (arrival?.header.move.serial !== readPagesHeader(header).move.serial) throw new FarmError('move.unknown', 'pages for an unknown migration');
+    if (arrival?.header.move.serial !== readPagesHeader(header).move.serial)
+      throw new FarmError('move.unknown', 'pages for an unknown migration');
     arrival.pages(stream);
   });
 

@@ -12,11 +12,14 @@ export function createBackgroundTasks(log: Log) {
   return {
     /** Tracks a task and logs its error. */
     work(promise: Promise<unknown>, clears?: JobId): void {
-      const tracked = promise.finally(() => working.delete(tracked)).catch((error: unknown) => log('error', 'move.stuck', { reason: errorMessage(error) }));
+      const tracked = promise
+        .finally(() => working.delete(tracked))
+        .catch((error: unknown) => log('error', 'move.stuck', { reason: errorMessage(error) }));
       working.set(tracked, clears);
     },
     /** Resolves when a returning job's old copies are removed. */
-    cleared: (job: JobId): Promise<unknown> => Promise.all([...working].flatMap(([promise, clears]) => (clears === job ? [promise] : []))),
+    cleared: (job: JobId): Promise<unknown> =>
+      Promise.all([...working].flatMap(([promise, clears]) => (clears === job ? [promise] : []))),
     async idle(): Promise<void> {
       while (working.size > 0) await Promise.all(working.keys());
     },

@@ -1,22 +1,23 @@
-// Executes the effects of cluster/balancing/handshake.ts: sends its messages and transfers jobs. Reports `running` only once the job has resumed. Also serves `job.holds`.
+// Executes the effects of cluster/balancing/handshake.ts: sends its messages and transfers jobs. Reports `running` only
+// once the job has resumed. Also serves `job.holds`.
 
 import { errorMessage } from '../../../base/errors.ts';
-import type { MoveEffect, MoveEvent, MoveMessage, HandshakeState } from '../../../cluster/balancing/handshake.ts';
+import type { HandshakeState, MoveEffect, MoveEvent, MoveMessage } from '../../../cluster/balancing/handshake.ts';
 import { advanceHandshake, busyWith, initialHandshakeState, isArriving } from '../../../cluster/balancing/handshake.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
 import type { PendingMigrations } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { serveCall, callNode } from '../../../cluster/link/link.ts';
+import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import type { JobPresence } from '../../../cluster/messages/jobs.ts';
 import { holdsCall } from '../../../cluster/messages/jobs.ts';
 import { moveCall } from '../../../cluster/messages/moves.ts';
-import { recordOfferedFeatures, recordFailedMigration } from '../job/hosted.ts';
+import { recordFailedMigration, recordOfferedFeatures } from '../job/hosted.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { versionMismatch } from '../job/versions.ts';
+import { acceptMigrations } from './acceptor.ts';
 import { type BackgroundTasks, createBackgroundTasks } from './background.ts';
 import { type FaultInjector, type MigrationStats, OutgoingMigration } from './outgoing-migration.ts';
-import { acceptMigrations } from './acceptor.ts';
 import { refusalText } from './refusals.ts';
 import { createMigrationResolver } from './resolver.ts';
 
@@ -62,7 +63,12 @@ export class MigrationDriver {
       fault: this.fault,
       isGranted: (from, move, job) => {
         const known = this.moves.incoming.get(from);
-        return known?.state === 'granted' && known.move.serial === move.serial && known.move.incarnation === move.incarnation && known.offered.job.id === job;
+        return (
+          known?.state === 'granted' &&
+          known.move.serial === move.serial &&
+          known.move.incarnation === move.incarnation &&
+          known.offered.job.id === job
+        );
       },
       report: (from, kind, why) => {
         if (why !== undefined) this.failureReasons.set(from, why);
@@ -75,7 +81,10 @@ export class MigrationDriver {
     serveCall(node.link, moveCall, (from, { message, versions, detail }) => {
       if (message.kind === 'refuse') this.failureReasons.set(from, detail ?? refusalText(from, message.why));
       const verdict = (offered: JobOffer): RefusalReason | undefined => {
-        const why = versions === undefined ? 'the source did not send its versions' : versionMismatch(node.versions, versions, offered.job.home === node.self);
+        const why =
+          versions === undefined
+            ? 'the source did not send its versions'
+            : versionMismatch(node.versions, versions, offered.job.home === node.self);
         this.failureReasons.delete(from);
         if (why === undefined) return options.verdict(from, offered);
         this.failureReasons.set(from, `node ${node.self} cannot take it: ${why}`);
@@ -86,7 +95,8 @@ export class MigrationDriver {
   }
 
   holds(id: JobId): JobPresence {
-    if ([...this.moves.outgoing.values()].some(({ state, offered }) => state === 'given' && offered.job.id === id)) return 'stands';
+    if ([...this.moves.outgoing.values()].some(({ state, offered }) => state === 'given' && offered.job.id === id))
+      return 'stands';
     const here = this.hosting.holds(id);
     return here === 'none' && this.incoming.has(id) ? 'stands' : here;
   }
@@ -94,7 +104,14 @@ export class MigrationDriver {
   /** Offers a job to a node. Returns false if either is already involved in a migration. */
   offer(to: number, offered: JobOffer): boolean {
     const hosted = this.hosting.jobs.get(offered.job.id);
-    if (hosted === undefined || hosted.goingTo !== undefined || hosted.checkpoint.isBusy || busyWith(this.moves, to) || to === this.node.self) return false;
+    if (
+      hosted === undefined ||
+      hosted.goingTo !== undefined ||
+      hosted.checkpoint.isBusy ||
+      busyWith(this.moves, to) ||
+      to === this.node.self
+    )
+      return false;
     hosted.goingTo = to;
     recordOfferedFeatures(hosted, this.node.versions.features);
     this.node.log('info', 'move.offered', { job: offered.job.id, to, reason: offered.reason });
@@ -156,11 +173,23 @@ export class MigrationDriver {
     if (this.inFlight.has(key)) return;
     this.inFlight.add(key);
     const detail = message.kind === 'refuse' ? this.failureReasons.get(to) : undefined;
-    const features = message.kind === 'offer' ? (this.hosting.jobs.get(message.offered.job.id)?.offeredFeatures ?? this.node.versions.features) : undefined;
+    const features =
+      message.kind === 'offer'
+        ? (this.hosting.jobs.get(message.offered.job.id)?.offeredFeatures ?? this.node.versions.features)
+        : undefined;
     const before = message.kind === 'yours' ? this.outgoing.get(to)?.give() : undefined;
     Promise.resolve(before)
-      .then(() => callNode(this.node.link, to, moveCall, { message: toLegacyMessage(message), versions: features && { ...this.node.versions, features }, detail }))
-      .catch((error: unknown) => this.node.log('debug', 'move.unheard', { to, message: message.kind, reason: errorMessage(error) })) // repeated next second
+      .then(() =>
+        callNode(this.node.link, to, moveCall, {
+          message: toLegacyMessage(message),
+          versions: features && { ...this.node.versions, features },
+          detail,
+        }),
+      )
+      // Repeated next second.
+      .catch((error: unknown) =>
+        this.node.log('debug', 'move.unheard', { to, message: message.kind, reason: errorMessage(error) }),
+      )
       .finally(() => this.inFlight.delete(key));
   }
 
@@ -175,7 +204,16 @@ export class MigrationDriver {
       this.failureReasons.set(to, why);
       if (this.moves.outgoing.get(to)?.move.serial === move.serial) this.apply({ kind: 'failed', to });
     };
-    this.outgoing.set(to, new OutgoingMigration(this.node, hosted, { to, move, fault: this.fault, precopy: this.options.precopy?.() ?? true, onFailed }));
+    this.outgoing.set(
+      to,
+      new OutgoingMigration(this.node, hosted, {
+        to,
+        move,
+        fault: this.fault,
+        precopy: this.options.precopy?.() ?? true,
+        onFailed,
+      }),
+    );
   }
 
   /** Returns the removed migration if its transfer had started. */
@@ -208,7 +246,16 @@ export class MigrationDriver {
     this.hosting.forget(departure.hosted);
     const done = (stats: MigrationStats): void => {
       const { total, frozen, rounds, plain, sent, parts } = stats;
-      this.node.log('info', 'move.done', { job: id, to, ms: Math.round(total), frozen: Math.round(frozen), rounds, bytes: plain, sent, parts });
+      this.node.log('info', 'move.done', {
+        job: id,
+        to,
+        ms: Math.round(total),
+        frozen: Math.round(frozen),
+        rounds,
+        bytes: plain,
+        sent,
+        parts,
+      });
       this.options.onMoved(stats);
     };
     this.background.work(departure.discard().then(done), id);
@@ -217,5 +264,7 @@ export class MigrationDriver {
 
 /** Old agents do not know the reason `slower`, so send `memory`, which a home node admits the same way. */
 function toLegacyMessage(message: MoveMessage): MoveMessage {
-  return message.kind === 'offer' && message.offered.reason === 'slower' ? { ...message, offered: { ...message.offered, reason: 'memory' } } : message;
+  return message.kind === 'offer' && message.offered.reason === 'slower'
+    ? { ...message, offered: { ...message.offered, reason: 'memory' } }
+    : message;
 }

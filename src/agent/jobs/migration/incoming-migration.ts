@@ -1,13 +1,14 @@
-// The target side of a migration: feeds pages to CRIU's page server, receives the images and restores the job. It stays frozen until the handshake decides where it runs.
+// The target side of a migration: feeds pages to CRIU's page server, receives the images and restores the job. It stays
+// frozen until the handshake decides where it runs.
 
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage, systemCode, WireError } from '../../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, WireError } from '../../../base/errors.ts';
 import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import type { MoveHeader, Progress } from '../../../cluster/messages/moves.ts';
 import { progressLine, readImagesHead } from '../../../cluster/messages/moves.ts';
 import type { ArrivingJob, JobEngine, RunningJob } from '../job/types.ts';
-import type { FaultInjector } from './outgoing-migration.ts';
 import { readerOf, write } from './lines.ts';
+import type { FaultInjector } from './outgoing-migration.ts';
 import { receivePages } from './tunnel.ts';
 
 export interface IncomingMigrationOptions {
@@ -48,7 +49,8 @@ export class IncomingMigration {
         await this.sendFinalReply({ ok: true }); // only now: the source may act on this reply at once
       },
       async (error: unknown) => {
-        const code = error instanceof FarmError || error instanceof WireError ? error.code : (systemCode(error) ?? 'move.broken');
+        const code =
+          error instanceof FarmError || error instanceof WireError ? error.code : (systemCode(error) ?? 'move.broken');
         await this.sendFinalReply({ ok: false, code, why: errorMessage(error) });
         options.onDone(errorMessage(error));
       },
@@ -64,7 +66,8 @@ export class IncomingMigration {
   async run(): Promise<{ readonly job: RunningJob; readonly positions: StreamPositions }> {
     this.isDecided = true;
     await this.finished;
-    if (this.arriving === undefined || this.positions === undefined) throw new FarmError('move.broken', 'it is not here');
+    if (this.arriving === undefined || this.positions === undefined)
+      throw new FarmError('move.broken', 'it is not here');
     try {
       await this.options.fault('run', this.header.spec.id);
       return { job: await this.arriving.run(), positions: this.positions };

@@ -2,23 +2,41 @@
 // The job stays frozen here until the handshake decides which node may run it.
 
 import type { Duplex } from 'node:stream';
-import { FarmError, errorMessage } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { initialCompression } from '../../../cluster/balancing/adaptive-compression.ts';
 import type { MoveId } from '../../../cluster/balancing/handshake.ts';
 import { shouldPrecopyAgain } from '../../../cluster/balancing/precopy.ts';
 import { callNode } from '../../../cluster/link/link.ts';
-import { bootCall } from '../../../cluster/messages/locks.ts';
 import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
-import { type ImagesHead, type MoveHeader, movePurpose, type PagesHeader, pagesPurpose, readProgress } from '../../../cluster/messages/moves.ts';
+import { bootCall } from '../../../cluster/messages/locks.ts';
+import {
+  type ImagesHead,
+  type MoveHeader,
+  movePurpose,
+  type PagesHeader,
+  pagesPurpose,
+  readProgress,
+} from '../../../cluster/messages/moves.ts';
 import { type HostedJob, hasOutgrownOffer, outgoingMetadata } from '../job/hosted.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import type { FrozenJob, PreCopyRound, PageStreamHandler } from '../job/types.ts';
+import type { FrozenJob, PageStreamHandler, PreCopyRound } from '../job/types.ts';
 import { type Reader, readerOf, write } from './lines.ts';
 import type { TransferCounters } from './page-frames.ts';
 import { type PageSender, sendPages } from './tunnel.ts';
 
 /** Fault injection points. */
-export const steps = ['open', 'ready', 'copy', 'freeze', 'detach', 'send', 'receive', 'restore', 'run', 'discard'] as const;
+export const steps = [
+  'open',
+  'ready',
+  'copy',
+  'freeze',
+  'detach',
+  'send',
+  'receive',
+  'restore',
+  'run',
+  'discard',
+] as const;
 export type Step = (typeof steps)[number];
 
 /** Test hook called at each step; throwing fails the migration. */
@@ -35,7 +53,10 @@ export interface MigrationStats extends TransferCounters {
   readonly parts: Readonly<Partial<Record<Part, number>>>;
 }
 
-/** `open`: target ready. `copy`: pre-copy done. `dump`: job frozen and all memory sent. `restore`: job restored on the target, still frozen. */
+/**
+ * `open`: target ready. `copy`: pre-copy done. `dump`: job frozen and all memory sent. `restore`: job restored on the
+ * target, still frozen.
+ */
 type Part = 'open' | 'copy' | 'dump' | 'detach' | 'send' | 'restore' | 'begin' | 'discard';
 
 export interface OutgoingMigrationOptions {
@@ -127,7 +148,13 @@ export class OutgoingMigration {
     await this.frozen?.discard();
     this.recordTime('discard');
     this.hosted.attached.release();
-    return { ...this.bytes, total: now() - this.startedAt, frozen: frozenMs, rounds: this.rounds.length, parts: this.timings };
+    return {
+      ...this.bytes,
+      total: now() - this.startedAt,
+      frozen: frozenMs,
+      rounds: this.rounds.length,
+      parts: this.timings,
+    };
   }
 
   private async transfer(): Promise<void> {
@@ -182,7 +209,8 @@ export class OutgoingMigration {
     };
     this.frozen = await this.dumpToTarget((pages) => hosted.job.freeze(pages, onFrozen));
     this.recordTime('dump');
-    if (await hasOutgrownOffer(hosted)) throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this CPU');
+    if (await hasOutgrownOffer(hosted))
+      throw new FarmError('job.immovable', 'it has just started a program, which may use all instructions of this CPU');
     // An older agent, which would run the job without its locks, rejects this request.
     if (this.frozen.hasLocks === true) await callNode(node.link, this.options.to, bootCall, {});
     return this.frozen;
@@ -197,7 +225,12 @@ export class OutgoingMigration {
     return positions;
   }
 
-  private async sendImages(control: Duplex, replies: Reader, frozen: FrozenJob, positions: StreamPositions): Promise<void> {
+  private async sendImages(
+    control: Duplex,
+    replies: Reader,
+    frozen: FrozenJob,
+    positions: StreamPositions,
+  ): Promise<void> {
     await this.injectFault('send');
     this.throwIfCancelled();
     const { images, unread, large = [] } = frozen;

@@ -25,7 +25,8 @@ const highWaterBytes = 2 * maxFrameBytes;
 /** Pipes `from` through `convert` until EOF. Throws `convert`'s errors and `FarmError` `link.down`. */
 function pump(from: Readable, to: Writable, convert: (chunk: Buffer) => readonly Buffer[]): Promise<void> {
   return new Promise<void>((resolve, reject) => {
-    const broken = (error?: unknown): void => reject(error || new FarmError('link.down', 'the connection for the pages broke'));
+    const broken = (error?: unknown): void =>
+      reject(error || new FarmError('link.down', 'the connection for the pages broke'));
     from.on('data', (chunk: Buffer) => {
       if (to.writableCorked === 0) {
         to.cork();
@@ -49,10 +50,17 @@ function pump(from: Readable, to: Writable, convert: (chunk: Buffer) => readonly
 }
 
 /** Sends `from` in frames, and ends `to` after the end of `from`. */
-export async function framePages(from: Readable, to: Writable, counters: TransferCounters, compression: { now: CompressionState }, clock: () => number): Promise<void> {
+export async function framePages(
+  from: Readable,
+  to: Writable,
+  counters: TransferCounters,
+  compression: { now: CompressionState },
+  clock: () => number,
+): Promise<void> {
   let windowStart = { ...counters, began: clock() };
   await pump(from, to, function frames(chunk): readonly Buffer[] {
-    if (chunk.length > maxFrameBytes) return [...frames(chunk.subarray(0, maxFrameBytes)), ...frames(chunk.subarray(maxFrameBytes))];
+    if (chunk.length > maxFrameBytes)
+      return [...frames(chunk.subarray(0, maxFrameBytes)), ...frames(chunk.subarray(maxFrameBytes))];
     const compressed = compression.now.mode === 'deflated' ? deflateRawSync(chunk, { level: 1 }) : chunk;
     const body = compressed.length < chunk.length ? compressed : chunk;
     const head = Buffer.alloc(headBytes, body === chunk ? 0 : 1);
@@ -72,7 +80,9 @@ export async function framePages(from: Readable, to: Writable, counters: Transfe
 
 /** Decodes frames until EOF, leaving `to` open. Throws `WireError` `frame`. */
 export async function unframePages(from: Readable, to: Writable): Promise<void> {
-  /** The current frame part and its remaining bytes. Plain data is forwarded at once; the rest is buffered in `held`. */
+  /**
+   * The current frame part and its remaining bytes. Plain data is forwarded at once; the rest is buffered in `held`.
+   */
   let [part, left]: ['head' | 'plain' | 'deflated', number] = ['head', headBytes];
   const held: Buffer[] = [];
   await pump(from, to, (chunk) => {

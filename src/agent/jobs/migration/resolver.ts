@@ -1,25 +1,35 @@
-// Resolves migrations whose peer died or restarted. Before the handover only the source can have the job. After it, queries the peer (`job.holds`) and, if that is inconclusive, the home node (`job.home`).
+// Resolves migrations whose peer died or restarted. Before the handover only the source can have the job. After it,
+// queries the peer (`job.holds`) and, if that is inconclusive, the home node (`job.home`).
 
-import type { MoveEvent, MoveId, HandshakeState } from '../../../cluster/balancing/handshake.ts';
+import type { HandshakeState, MoveEvent, MoveId } from '../../../cluster/balancing/handshake.ts';
 import { isArriving } from '../../../cluster/balancing/handshake.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import type { ThisNode } from '../job/this-node.ts';
 import { type HandoverOutcome, queryHandoverOutcome } from '../job/locate.ts';
+import type { ThisNode } from '../job/this-node.ts';
 
 /**
- * Time after which the home alone knows of a job, in milliseconds: a dead node that was only cut off has then given up the home as well, and ended what it had
- * of the job (agent/jobs/home/lost-jobs.ts).
+ * Time after which the home alone knows of a job, in milliseconds: a dead node that was only cut off has then given up
+ * the home as well, and ended what it had of the job (agent/jobs/home/lost-jobs.ts).
  */
 const homeAuthoritativeAfterMs = 90_000;
 
 /** `moves` returns the handshake state; `apply` feeds it an event. */
-export function createMigrationResolver(node: ThisNode, moves: () => HandshakeState, apply: (event: MoveEvent) => void) {
+export function createMigrationResolver(
+  node: ThisNode,
+  moves: () => HandshakeState,
+  apply: (event: MoveEvent) => void,
+) {
   /** The peer's incarnation at the start of each migration. */
   const peerIncarnations = new WeakMap<MoveId, number>();
   const open = () => [...moves().outgoing, ...[...moves().incoming].filter(([, known]) => isArriving(known))];
 
   /** `isInWarning`: the job is `given` or `stored`, so other nodes must be queried. */
-  async function outcomeOf(peer: number, move: MoveId, job: JobId, isInWarning: boolean): Promise<HandoverOutcome | undefined> {
+  async function outcomeOf(
+    peer: number,
+    move: MoveId,
+    job: JobId,
+    isInWarning: boolean,
+  ): Promise<HandoverOutcome | undefined> {
     const known = node.member(peer);
     if (known === undefined) return undefined;
     const hasRestarted = known.incarnation > (peerIncarnations.get(move) ?? known.incarnation);
@@ -33,7 +43,11 @@ export function createMigrationResolver(node: ThisNode, moves: () => HandshakeSt
     /** Call after each event, since the peer may restart before the next round. An offer can be newer than gossip. */
     note(): void {
       for (const [peer, { move }] of open()) {
-        if (!peerIncarnations.has(move)) peerIncarnations.set(move, Math.max(node.member(peer)?.incarnation ?? 0, move.from === peer ? move.incarnation : 0));
+        if (!peerIncarnations.has(move))
+          peerIncarnations.set(
+            move,
+            Math.max(node.member(peer)?.incarnation ?? 0, move.from === peer ? move.incarnation : 0),
+          );
       }
     },
     async round(): Promise<void> {
@@ -42,7 +56,12 @@ export function createMigrationResolver(node: ThisNode, moves: () => HandshakeSt
         if (outcome === 'gone') apply({ kind: 'gone', node: peer });
         // Synthesize the message that the peer would have sent.
         else if (outcome !== undefined)
-          apply({ kind: 'heard', from: peer, message: { kind: state === 'given' ? 'running' : 'withdraw', move }, verdict: () => 'late' });
+          apply({
+            kind: 'heard',
+            from: peer,
+            message: { kind: state === 'given' ? 'running' : 'withdraw', move },
+            verdict: () => 'late',
+          });
       }
     },
   };

@@ -1,8 +1,9 @@
-// Tunnels CRIU's page server protocol over the link. Pages are framed and compressed (page-frames.ts); replies pass unchanged. The target first sends one byte to confirm its page server, so that no job is frozen in vain.
+// Tunnels CRIU's page server protocol over the link. Pages are framed and compressed (page-frames.ts); replies pass
+// unchanged. The target first sends one byte to confirm its page server, so that no job is frozen in vain.
 import type { Duplex } from 'node:stream';
 import { FarmError, WireError } from '../../../base/errors.ts';
 import type { CompressionState } from '../../../cluster/balancing/adaptive-compression.ts';
-import { type TransferCounters, framePages, unframePages } from './page-frames.ts';
+import { framePages, type TransferCounters, unframePages } from './page-frames.ts';
 
 const readyByte = 0x06;
 
@@ -12,10 +13,19 @@ export interface PageSender {
   close(): void;
 }
 
-/** Sets up the source end. `compression` is shared by all streams of a migration. Throws `FarmError` `link.down`, `WireError` `frame`. */
-export async function sendPages(link: Duplex, counters: TransferCounters, compression: { now: CompressionState }, clock: () => number): Promise<PageSender> {
+/**
+ * Sets up the source end. `compression` is shared by all streams of a migration. Throws `FarmError` `link.down`,
+ * `WireError` `frame`.
+ */
+export async function sendPages(
+  link: Duplex,
+  counters: TransferCounters,
+  compression: { now: CompressionState },
+  clock: () => number,
+): Promise<PageSender> {
   link.on('error', () => {}); // handled on close
-  if ((await firstByte(link)) !== readyByte) throw new WireError('frame', 0, 'the target did not confirm that it is ready');
+  if ((await firstByte(link)) !== readyByte)
+    throw new WireError('frame', 0, 'the target did not confirm that it is ready');
   let criuSocket: Duplex | undefined;
   return {
     take(criu) {

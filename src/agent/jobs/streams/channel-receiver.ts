@@ -1,4 +1,5 @@
-// Delivers one channel's incoming bytes to a sink, one chunk at a time. Bytes are acknowledged as consumed only when the sink completes.
+// Delivers one channel's incoming bytes to a sink, one chunk at a time. Bytes are acknowledged as consumed only when
+// the sink completes.
 import type { ArrivingState } from '../job/saved-streams.ts';
 import { Incoming } from './channel.ts';
 
@@ -38,7 +39,8 @@ export class ChannelReceiver {
 
   /** Throws `WireError` `job.offset`, `job.backlog`. */
   take(offset: number, bytes: Buffer): void {
-    // The sender ended the channel when its reader closed, but after a migration the job may write again before it notices.
+    // The sender ended the channel when its reader closed, but after a migration the job may write again before it
+    // notices.
     if (this.isGone) this.incoming.end = undefined;
     this.enqueue(this.incoming.take(offset, bytes));
     this.deliverNext();
@@ -66,10 +68,17 @@ export class ChannelReceiver {
     this.deliverNext();
   }
 
-  /** Returns the state for the next agent. `rest` includes the unfinished chunk, so the sink must not write afterwards. */
+  /**
+   * Returns the state for the next agent. `rest` includes the unfinished chunk, so the sink must not write afterwards.
+   */
   state(): ArrivingState {
     const { used, end } = this.incoming;
-    return { used, end, isEnded: this.isEnded, rest: Buffer.concat([...(this.inFlight === undefined ? [] : [this.inFlight]), ...this.queue]) };
+    return {
+      used,
+      end,
+      isEnded: this.isEnded,
+      rest: Buffer.concat([...(this.inFlight === undefined ? [] : [this.inFlight]), ...this.queue]),
+    };
   }
 
   private enqueue(bytes: Buffer): void {

@@ -1,16 +1,22 @@
-// Sequences a channel's bytes and buffers them until consumed, for exactly-once delivery across reconnects and migrations. Pure state; endpoint.ts does the I/O.
+// Sequences a channel's bytes and buffers them until consumed, for exactly-once delivery across reconnects and
+// migrations. Pure state; endpoint.ts does the I/O.
 import { WireError } from '../../../base/errors.ts';
 import type { OutgoingState } from '../job/saved-streams.ts';
 
 /** Flow control window of unconsumed bytes; the size of a Linux pipe. */
 const windowBytes = 64 * 1024;
-/** Hard limit on unconsumed bytes. Exceeds the window because a frozen job's pipe, possibly enlarged, is sent in full. */
+/**
+ * Hard limit on unconsumed bytes. Exceeds the window because a frozen job's pipe, possibly enlarged, is sent in full.
+ */
 export const maxBacklogBytes = 4 * 1024 * 1024;
 
 /** Limit on bytes retained for a checkpoint. Beyond it the oldest are dropped and rollback becomes impossible. */
 export const maxReplayBytes = 4 * 1024 * 1024;
 
-/** What to do if the receiver is ahead of a sender restored from a checkpoint. `exact`: fail. `repeats`: skip the bytes that the job rewrites. `follows`: append everything as new. */
+/**
+ * What to do if the receiver is ahead of a sender restored from a checkpoint. `exact`: fail. `repeats`: skip the bytes
+ * that the job rewrites. `follows`: append everything as new.
+ */
 export type ReplayMode = 'exact' | 'repeats' | 'follows';
 
 /** The sending side of a channel. Offsets count from the job's first byte. */
@@ -85,7 +91,8 @@ export class Outgoing {
 
   /** Returns the next chunk to send, if any. */
   next(maxBytes: number): { readonly offset: number; readonly bytes: Buffer } | undefined {
-    if (this.sent - this.used >= maxBacklogBytes - maxBytes) return undefined; // reached only when replaying after a checkpoint
+    // Reached only when replaying after a checkpoint.
+    if (this.sent - this.used >= maxBacklogBytes - maxBytes) return undefined;
     let at = this.base;
     for (const chunk of this.kept) {
       const after = at + chunk.length;
@@ -177,17 +184,21 @@ export class Incoming {
 
   /** Returns the new part of `bytes`. Throws `WireError` `job.offset` on a gap, or `job.backlog` on overrun. */
   take(offset: number, bytes: Buffer): Buffer {
-    if (offset > this.received) throw new WireError('job.offset', 0, `bytes from ${offset} on after the first ${this.received}`);
+    if (offset > this.received)
+      throw new WireError('job.offset', 0, `bytes from ${offset} on after the first ${this.received}`);
     const fresh = bytes.subarray(this.received - offset);
-    if (this.end !== undefined && this.received + fresh.length > this.end) throw new WireError('job.offset', 0, 'bytes after the end');
-    if (this.received + fresh.length - this.used > maxBacklogBytes) throw new WireError('job.backlog', 0, 'more bytes than were asked for');
+    if (this.end !== undefined && this.received + fresh.length > this.end)
+      throw new WireError('job.offset', 0, 'bytes after the end');
+    if (this.received + fresh.length - this.used > maxBacklogBytes)
+      throw new WireError('job.backlog', 0, 'more bytes than were asked for');
     this.received += fresh.length;
     return fresh;
   }
 
   /** Notes that the channel ends at `offset`. Throws `WireError` `job.offset`. */
   finish(offset: number): void {
-    if (offset !== this.received) throw new WireError('job.offset', 0, `an end at ${offset} after ${this.received} bytes`);
+    if (offset !== this.received)
+      throw new WireError('job.offset', 0, `an end at ${offset} after ${this.received} bytes`);
     this.end = offset;
   }
 }

@@ -1,11 +1,18 @@
-// One end of a job's streams, on its home node or current node. Survives reconnects and retransmits unacknowledged bytes.
+// One end of a job's streams, on its home node or current node. Survives reconnects and retransmits unacknowledged
+// bytes.
 
 import type { Duplex, Readable } from 'node:stream';
 import { WireError } from '../../../base/errors.ts';
-import { type Channel, encodeStreamFrame, maxFramePayloadBytes, type StreamFrame, streamFrameDecoder } from '../../../cluster/messages/stream-frames.ts';
+import {
+  type Channel,
+  encodeStreamFrame,
+  maxFramePayloadBytes,
+  type StreamFrame,
+  streamFrameDecoder,
+} from '../../../cluster/messages/stream-frames.ts';
 import type { EndpointState } from '../job/saved-streams.ts';
+import { type Incoming, Outgoing, type ReplayMode } from './channel.ts';
 import { ChannelReceiver, type Sink } from './channel-receiver.ts';
-import { type ReplayMode, type Incoming, Outgoing } from './channel.ts';
 
 export interface EndpointOptions {
   /** Outgoing channels with their starting offsets. */
@@ -13,7 +20,14 @@ export interface EndpointOptions {
   /** Per-channel behaviour after a restore from a checkpoint. */
   readonly again?: Readonly<Partial<Record<Channel, ReplayMode>>>;
   /** Incoming channels with their starting offsets, sinks and maximum write sizes. */
-  readonly receives: Readonly<Partial<Record<Channel, { readonly from: number; readonly sink: Sink; readonly onEnd?: () => void; readonly chunkBytes?: number }>>>;
+  readonly receives: Readonly<
+    Partial<
+      Record<
+        Channel,
+        { readonly from: number; readonly sink: Sink; readonly onEnd?: () => void; readonly chunkBytes?: number }
+      >
+    >
+  >;
   /** Called when a channel's window may have opened. */
   readonly onWritable: () => void;
   /** Called when the peer stops reading a channel. */
@@ -42,11 +56,24 @@ export class Endpoint {
     this.options = options;
     for (const [name, from] of Object.entries(options.sends)) {
       const [channel, state] = [name as Channel, before?.sends[name as Channel]];
-      this.out.set(channel, state === undefined ? new Outgoing(from, options.again?.[channel]) : Outgoing.from(state, options.again?.[channel]));
+      this.out.set(
+        channel,
+        state === undefined
+          ? new Outgoing(from, options.again?.[channel])
+          : Outgoing.from(state, options.again?.[channel]),
+      );
     }
-    for (const [name, { from, sink, onEnd = () => {}, chunkBytes = maxFramePayloadBytes }] of Object.entries(options.receives)) {
+    for (const [name, { from, sink, onEnd = () => {}, chunkBytes = maxFramePayloadBytes }] of Object.entries(
+      options.receives,
+    )) {
       const channel = name as Channel;
-      this.receivers.set(channel, new ChannelReceiver({ from, sink, onEnd, chunkBytes, onUsed: () => this.scheduleAck(channel) }, before?.receives[channel]));
+      this.receivers.set(
+        channel,
+        new ChannelReceiver(
+          { from, sink, onEnd, chunkBytes, onUsed: () => this.scheduleAck(channel) },
+          before?.receives[channel],
+        ),
+      );
     }
   }
 

@@ -11,7 +11,10 @@ import type { JobStreams } from './job-streams.ts';
 /** Doubles after each attempt. */
 const minRetryDelayMs = 200;
 const maxRetryDelayMs = 3000;
-/** Per-channel limit on unconsumed bytes returned to the home node, so that two channels fit in the header. Only checkpoint replay exceeds it. */
+/**
+ * Per-channel limit on unconsumed bytes returned to the home node, so that two channels fit in the header. Only
+ * checkpoint replay exceeds it.
+ */
 const maxUnconsumedBytes = 256 * 1024;
 
 /** `begins`: the job is new, so its home node has no stream state. */
@@ -68,13 +71,17 @@ export function homeConnection(streams: JobStreams, link: Pick<Link, 'open' | 'c
     });
     const saved = streams.positions();
     if (homeOffsets?.input !== undefined) {
-      for (const channel of ['output', 'errors', 'events'] as const) endpoint.sending(channel).resumeAt(homeOffsets[channel] ?? 0);
+      for (const channel of ['output', 'errors', 'events'] as const)
+        endpoint.sending(channel).resumeAt(homeOffsets[channel] ?? 0);
       // The saved offsets may be newer than the last acknowledgement that the home node received.
-      for (const channel of ['input', 'control'] as const) endpoint.receiving(channel).resumeAt(Math.max(homeOffsets[channel] ?? 0, saved[channel] ?? 0));
+      for (const channel of ['input', 'control'] as const)
+        endpoint.receiving(channel).resumeAt(Math.max(homeOffsets[channel] ?? 0, saved[channel] ?? 0));
     }
     streams.isSure = true;
     const { output, errors, input } = streams.confirmed();
-    const lost = Math.max(0, saved.output - endpoint.sending('output').end) + Math.max(0, saved.errors - endpoint.sending('errors').end);
+    const lost =
+      Math.max(0, saved.output - endpoint.sending('output').end) +
+      Math.max(0, saved.errors - endpoint.sending('errors').end);
     const known = homeOffsets !== undefined && homeOffsets.input === undefined ? 'here' : 'there';
     log('warn', 'job.doubtful', { job: spec.id, home: spec.home, known, input, output, errors, lost });
     streams.progress();

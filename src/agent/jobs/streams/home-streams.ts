@@ -1,10 +1,17 @@
-// The home node's end of a job's streams. Relays between the job and the FIFOs of its deputy, the user's mosrun process.
+// The home node's end of a job's streams. Relays between the job and the FIFOs of its deputy, the user's mosrun
+// process.
 
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { FarmError } from '../../../base/errors.ts';
 import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import { encodeStreamFrame } from '../../../cluster/messages/stream-frames.ts';
-import { type Control, type Ended, type JobEvent, readJobEvent, type StreamsHeader } from '../../../cluster/messages/streams.ts';
+import {
+  type Control,
+  type Ended,
+  type JobEvent,
+  readJobEvent,
+  type StreamsHeader,
+} from '../../../cluster/messages/streams.ts';
 import type { EndpointState, HomeStreamsState } from '../job/saved-streams.ts';
 import { Endpoint, type EndpointOptions } from './endpoint.ts';
 import { atomicWriteBytes, readAll } from './pipes.ts';
@@ -56,7 +63,8 @@ export class HomeStreams {
   connect(stream: Duplex, header: StreamsHeader): void {
     if (this.endpoint === undefined) {
       this.endpoint = this.newEndpoint(header);
-      for (const channel of ['input', 'control'] as const) this.endpoint.write(channel, Buffer.from(header.unused[channel], 'base64'));
+      for (const channel of ['input', 'control'] as const)
+        this.endpoint.write(channel, Buffer.from(header.unused[channel], 'base64'));
     }
     this.endpoint.connect(stream);
     this.readInput();
@@ -71,7 +79,8 @@ export class HomeStreams {
 
   /** Retains input and control messages from these offsets for checkpoint replay; by default all still buffered. */
   retainFrom(from: { readonly input: number; readonly control: number } | undefined): void {
-    if (this.endpoint === undefined) throw new FarmError('job.starting', 'the job is not connected with its home yet', 'try again in a second');
+    if (this.endpoint === undefined)
+      throw new FarmError('job.starting', 'the job is not connected with its home yet', 'try again in a second');
     for (const channel of ['input', 'control'] as const) this.endpoint.sending(channel).hold(from?.[channel] ?? 0);
   }
 
@@ -82,12 +91,22 @@ export class HomeStreams {
     const used = (channel: 'input' | 'control') => from.sending(channel).used;
     const received = (channel: 'output' | 'errors' | 'events') => from.receiving(channel).received;
     const [input, control] = [used('input'), used('control')];
-    return { input, control, inputEnded: false, output: received('output'), errors: received('errors'), events: received('events') };
+    return {
+      input,
+      control,
+      inputEnded: false,
+      output: received('output'),
+      errors: received('errors'),
+      events: received('events'),
+    };
   }
 
   /** Returns true if all bytes from these offsets on are still buffered. */
   canResume({ at }: StreamsHeader): boolean {
-    return this.endpoint === undefined || (['input', 'control'] as const).every((channel) => this.endpoint?.sending(channel).canResendFrom(at[channel]));
+    return (
+      this.endpoint === undefined ||
+      (['input', 'control'] as const).every((channel) => this.endpoint?.sending(channel).canResendFrom(at[channel]))
+    );
   }
 
   /** True once the exit and all output have arrived, even if the deputy has not read them. */
@@ -108,7 +127,8 @@ export class HomeStreams {
     this.pendingControls.unshift(...state.orders);
     this.inheritedInput = state.input;
     if (state.endpoint === undefined) return;
-    for (const channel of this.openOutputs) if (state.endpoint.receives[channel]?.isEnded === true) this.openOutputs.delete(channel);
+    for (const channel of this.openOutputs)
+      if (state.endpoint.receives[channel]?.isEnded === true) this.openOutputs.delete(channel);
     this.isInputEnded = state.endpoint.sends.input?.ended === true;
     this.endpoint = this.newEndpoint({ at: { input: 0, control: 0, output: 0, errors: 0, events: 0 } }, state.endpoint);
     this.endpoint.unpause();
@@ -118,7 +138,9 @@ export class HomeStreams {
   /** Detaches and returns the state for the next agent. `unread` closes the FIFOs and returns the remaining input. */
   async leave(unread: () => Buffer): Promise<HomeStreamsState> {
     await this.endpoint?.quiesce();
-    const taken = this.isInputDiscarded ? [this.inheritedInput] : [this.inheritedInput, readAll(this.options.pipes.input)];
+    const taken = this.isInputDiscarded
+      ? [this.inheritedInput]
+      : [this.inheritedInput, readAll(this.options.pipes.input)];
     const state = { endpoint: this.endpoint?.state(), orders: this.pendingControls, ended: this.ended };
     this.endpoint?.drop();
     this.endpoint = undefined;
@@ -129,8 +151,18 @@ export class HomeStreams {
     const options: EndpointOptions = {
       sends: { input: at.input, control: at.control },
       receives: {
-        output: { from: at.output, sink: (bytes) => writeAndWait(this.outputs.output, bytes), onEnd: () => this.endOutput('output'), chunkBytes: atomicWriteBytes },
-        errors: { from: at.errors, sink: (bytes) => writeAndWait(this.outputs.errors, bytes), onEnd: () => this.endOutput('errors'), chunkBytes: atomicWriteBytes },
+        output: {
+          from: at.output,
+          sink: (bytes) => writeAndWait(this.outputs.output, bytes),
+          onEnd: () => this.endOutput('output'),
+          chunkBytes: atomicWriteBytes,
+        },
+        errors: {
+          from: at.errors,
+          sink: (bytes) => writeAndWait(this.outputs.errors, bytes),
+          onEnd: () => this.endOutput('errors'),
+          chunkBytes: atomicWriteBytes,
+        },
         events: { from: at.events, sink: lineReader(readJobEvent, (event) => this.handleEvent(event)) },
       },
       onWritable: () => this.readInput(),
@@ -158,7 +190,8 @@ export class HomeStreams {
   }
 
   private endInput(): void {
-    if (!this.isInputDiscarded && !this.options.pipes.input.readableEnded && !this.options.pipes.input.destroyed) return;
+    if (!this.isInputDiscarded && !this.options.pipes.input.readableEnded && !this.options.pipes.input.destroyed)
+      return;
     if (this.isInputEnded || this.endpoint === undefined) return;
     this.isInputEnded = true;
     this.endpoint.end('input');
@@ -167,7 +200,8 @@ export class HomeStreams {
   private async handleEvent(event: JobEvent): Promise<void> {
     if ('stopped' in event) this.options.onStopped();
     else if (this.ended === undefined) {
-      // Exit is the last event. Do not wait for the channel's end: the peer disconnects once this event is acknowledged.
+      // Exit is the last event. Do not wait for the channel's end: the peer disconnects once this event is
+      // acknowledged.
       this.ended = event.ended;
       this.reportIfComplete();
     }

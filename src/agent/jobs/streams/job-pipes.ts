@@ -44,7 +44,10 @@ export function jobPipes(streams: JobStreams, isStopped: (job: RunningJob) => Pr
     }
   }
 
-  /** Reports a stop by Ctrl-Z, which can only be detected by polling. Requires two hits in a row, because a shell in the job reclaims the terminal when its child stops. */
+  /**
+   * Reports a stop by Ctrl-Z, which can only be detected by polling. Requires two hits in a row, because a shell in the
+   * job reclaims the terminal when its child stops.
+   */
   async function watchForStop(): Promise<void> {
     let before = false;
     for (const pause of suspendPollDelaysMs) {

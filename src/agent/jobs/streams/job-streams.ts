@@ -25,7 +25,10 @@ export class JobStreams {
   /** Called when the home has acknowledged something. */
   progress = (): void => {};
 
-  /** Starts at zero, at a migration's offsets, or from the previous agent's state. That is complete after a clean shutdown; after a crash the home node has newer offsets. */
+  /**
+   * Starts at zero, at a migration's offsets, or from the previous agent's state. That is complete after a clean
+   * shutdown; after a crash the home node has newer offsets.
+   */
   constructor(job: RunningJob, from: Parameters<Attach>[1], optionsAt: (at: StreamPositions) => EndpointOptions) {
     const saved = from === 'found' ? job.notes.left() : undefined;
     const before = saved?.kind === 'whole' ? saved.state : undefined;
@@ -45,14 +48,30 @@ export class JobStreams {
   confirmed(): Readonly<Record<Channel, number>> {
     const sent = (channel: Channel) => this.endpoint.sending(channel).base;
     const used = (channel: Channel) => this.endpoint.receiving(channel).used;
-    return { input: used('input'), control: used('control'), output: sent('output'), errors: sent('errors'), events: sent('events') };
+    return {
+      input: used('input'),
+      control: used('control'),
+      output: sent('output'),
+      errors: sent('errors'),
+      events: sent('events'),
+    };
   }
 
-  /** Returns the offsets as the job sees them, where the next node or agent resumes. Output counts once read from the job. */
+  /**
+   * Returns the offsets as the job sees them, where the next node or agent resumes. Output counts once read from the
+   * job.
+   */
   positions(): StreamPositions {
     const read = (channel: Channel) => this.endpoint.sending(channel).position;
     const { input, control } = this.confirmed();
-    return { input, inputEnded: this.inputEnded, output: read('output'), errors: read('errors'), control, events: read('events') };
+    return {
+      input,
+      inputEnded: this.inputEnded,
+      output: read('output'),
+      errors: read('errors'),
+      control,
+      events: read('events'),
+    };
   }
 
   /** For recovery after an agent crash. */
@@ -60,14 +79,20 @@ export class JobStreams {
     this.job.notes.note(() => this.positions());
   }
 
-  /** Waits for `condition`, rechecking on each acknowledgement. Throws `FarmError` `job.streams` on timeout. Supports one waiter at a time. */
+  /**
+   * Waits for `condition`, rechecking on each acknowledgement. Throws `FarmError` `job.streams` on timeout. Supports
+   * one waiter at a time.
+   */
   async until(condition: () => boolean, timeoutMs: number): Promise<void> {
     if (condition()) return;
     const { id, home } = this.job.spec;
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve, reject) => {
       const why = `the job ${id} cannot move now: its home, node ${home}, is not accepting its output`;
-      timer = setTimeout(() => reject(new FarmError('job.streams', why, 'is its home reachable? mosctl status')), timeoutMs);
+      timer = setTimeout(
+        () => reject(new FarmError('job.streams', why, 'is its home reachable? mosctl status')),
+        timeoutMs,
+      );
       this.progress = () => condition() && resolve();
     }).finally(() => clearTimeout(timer));
   }

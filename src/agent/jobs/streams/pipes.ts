@@ -7,7 +7,10 @@ import { systemCode } from '../../../base/errors.ts';
 
 /** Reopens a process's descriptor in non-blocking mode. */
 export function reopen(pid: number | 'self', fd: number, side: 'read' | 'write'): number {
-  return openSync(`/proc/${pid}/fd/${fd}`, (side === 'read' ? constants.O_RDONLY : constants.O_WRONLY) | constants.O_NONBLOCK);
+  return openSync(
+    `/proc/${pid}/fd/${fd}`,
+    (side === 'read' ? constants.O_RDONLY : constants.O_WRONLY) | constants.O_NONBLOCK,
+  );
 }
 
 /** The default pipe capacity (pipe(7)). */
@@ -31,7 +34,10 @@ export function drainPipe(fd: number, maxBytes = Number.POSITIVE_INFINITY): Buff
   return Buffer.concat(parts);
 }
 
-/** Returns the contents of a writerless pipe, through its reader's descriptor. The bytes are read and written back, so there must be no concurrent reader. */
+/**
+ * Returns the contents of a writerless pipe, through its reader's descriptor. The bytes are read and written back, so
+ * there must be no concurrent reader.
+ */
 export function peekPipe(pid: number, fd: number): Buffer {
   const reader = reopen(pid, fd, 'read');
   try {
@@ -63,7 +69,10 @@ export class InputPipe extends Writable {
   private readonly socket: Socket | undefined;
   private readonly onEnd: () => void;
   private readonly fd: number | undefined;
-  /** Pending writes, issued one at a time so that the pipe's contents are known. Entries without `done` were reclaimed for a migration and requeued by `release`. */
+  /**
+   * Pending writes, issued one at a time so that the pipe's contents are known. Entries without `done` were reclaimed
+   * for a migration and requeued by `release`.
+   */
   private readonly queue: { readonly chunk: Buffer; readonly done?: () => void }[] = [];
   private isWriting = false;
   /** Writes made during `reclaim`, which includes them in its result. */
@@ -73,7 +82,10 @@ export class InputPipe extends Writable {
   private waiting: { readonly chunk: Buffer; readonly done: () => void } | undefined;
   private closing: (() => void) | undefined;
 
-  /** Takes ownership of the non-blocking `fd`, which is undefined after EOF. `onEnd` must close the last other write descriptor. */
+  /**
+   * Takes ownership of the non-blocking `fd`, which is undefined after EOF. `onEnd` must close the last other write
+   * descriptor.
+   */
   constructor(fd: number | undefined, onEnd: () => void) {
     super();
     this.fd = fd;
@@ -149,7 +161,8 @@ export class InputPipe extends Writable {
       const fd = reopen('self', this.fd, 'read');
       try {
         // Blocked writes proceed as the pipe drains.
-        for (parts.push(drainPipe(fd)); this.queue.length > 0 || this.writableLength > 0; parts.push(drainPipe(fd))) await setImmediate();
+        for (parts.push(drainPipe(fd)); this.queue.length > 0 || this.writableLength > 0; parts.push(drainPipe(fd)))
+          await setImmediate();
       } finally {
         closeSync(fd);
       }
@@ -162,7 +175,8 @@ export class InputPipe extends Writable {
   release(unread: Buffer): void {
     this.isTaken = false;
     this.captured = undefined;
-    for (let at = 0; at < unread.length; at += atomicWriteBytes) this.deliver(unread.subarray(at, at + atomicWriteBytes));
+    for (let at = 0; at < unread.length; at += atomicWriteBytes)
+      this.deliver(unread.subarray(at, at + atomicWriteBytes));
     const { closing, waiting } = this;
     this.closing = undefined;
     this.waiting = undefined;
@@ -170,7 +184,9 @@ export class InputPipe extends Writable {
     closing?.();
   }
 
-  /** Closes the stream at agent shutdown. Returns reclaimed bytes not yet rewritten; the writer still has all others. */
+  /**
+   * Closes the stream at agent shutdown. Returns reclaimed bytes not yet rewritten; the writer still has all others.
+   */
   letBe(): Buffer {
     const left = this.queue.filter(({ done }) => done === undefined).map(({ chunk }) => chunk);
     this.queue.length = 0;
@@ -185,7 +201,10 @@ export class OutputPipe extends Readable {
   private readonly fd: number | undefined;
   private readonly onGone: () => void;
 
-  /** Takes ownership of the non-blocking `fd`, which is undefined if already closed. On destroy, `onGone` must close the last other read descriptor, so that the job gets SIGPIPE. */
+  /**
+   * Takes ownership of the non-blocking `fd`, which is undefined if already closed. On destroy, `onGone` must close the
+   * last other read descriptor, so that the job gets SIGPIPE.
+   */
   constructor(fd: number | undefined, onGone: () => void) {
     super();
     this.fd = fd;
@@ -218,13 +237,16 @@ export class OutputPipe extends Readable {
 
   /** Buffers all of a frozen job's output, ignoring backpressure. */
   drain(): void {
-    if (this.socket === undefined || this.fd === undefined || this.socket.destroyed || this.socket.readableEnded) return;
+    if (this.socket === undefined || this.fd === undefined || this.socket.destroyed || this.socket.readableEnded)
+      return;
     while (this.socket.read() !== null); // each read() also emits `data`, whose listener takes the bytes
     const rest = drainPipe(this.fd);
     if (rest.length > 0) this.push(rest);
   }
 
-  /** Closes the stream at agent shutdown and returns its buffered bytes. The rest stays in the pipe for the next agent. */
+  /**
+   * Closes the stream at agent shutdown and returns its buffered bytes. The rest stays in the pipe for the next agent.
+   */
   letBe(): Buffer {
     const taken = readAll(this);
     const more = this.socket === undefined ? emptyBuffer : readAll(this.socket.removeAllListeners('data'));

@@ -1,5 +1,6 @@
 // The job's end of its streams, including handover for migrations, checkpoints and agent restarts.
-// Output is read from the pipe (job-pipes.ts), buffered until consumed (channel.ts), sent over a reconnecting link (endpoint.ts, home-connection.ts) and written to the deputy's FIFO (home-streams.ts).
+// Output is read from the pipe (job-pipes.ts), buffered until consumed (channel.ts), sent over a reconnecting link
+// (endpoint.ts, home-connection.ts) and written to the deputy's FIFO (home-streams.ts).
 
 import { FarmError } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
@@ -28,7 +29,11 @@ export function createStreamAttacher(options: AttachOptions): Attach {
   return (job, from) => attach(job, from, options);
 }
 
-function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isStopped }: AttachOptions): AttachedStreams {
+function attach(
+  job: RunningJob,
+  from: Parameters<Attach>[1],
+  { link, log, isStopped }: AttachOptions,
+): AttachedStreams {
   const { spec } = job;
   let markFinished = (): void => {};
   const over = new Promise<void>((resolve) => {
@@ -39,7 +44,12 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
     again: (spec.life ?? 0) > 0 ? { output: 'repeats', errors: 'repeats', events: 'follows' } : {},
     receives: {
       // Pipe writes of this size are atomic.
-      input: { from: at.input, sink: (bytes) => pipes.write(bytes), onEnd: () => pipes.endInput(), chunkBytes: atomicWriteBytes },
+      input: {
+        from: at.input,
+        sink: (bytes) => pipes.write(bytes),
+        onEnd: () => pipes.endInput(),
+        chunkBytes: atomicWriteBytes,
+      },
       control: { from: at.control ?? 0, sink: lineReader(readControl, (message) => pipes.obey(message)) },
     },
     onWritable: () => pipes.pull(),
@@ -94,14 +104,21 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
 
   function pausedPositions(): StreamPositions {
     if (!streams.isSure)
-      throw new FarmError('job.streams', `its home, node ${spec.home}, has not reported its stream offsets yet`, 'is its home reachable? mosctl status');
+      throw new FarmError(
+        'job.streams',
+        `its home, node ${spec.home}, has not reported its stream offsets yet`,
+        'is its home reachable? mosctl status',
+      );
     pipes.pullAll();
     return streams.positions();
   }
 
   /** Returns the number of bytes up to these positions that the home has not received. */
   function missing(to: StreamPositions, channels: readonly ('output' | 'errors' | 'events')[]): number {
-    return channels.reduce((sum, channel) => sum + Math.max(0, (to[channel] ?? 0) - endpoint.sending(channel).received), 0);
+    return channels.reduce(
+      (sum, channel) => sum + Math.max(0, (to[channel] ?? 0) - endpoint.sending(channel).received),
+      0,
+    );
   }
 
   function delivered(to: StreamPositions, timeoutMs = drainTimeoutMs): Promise<void> {
@@ -111,8 +128,12 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
   async function detach(): Promise<StreamPositions> {
     endpoint.pause();
     try {
-      // The home node resends undelivered input and control messages to the next node. If its agent crashed, it must first get them back through a reconnect.
-      await streams.until(() => endpoint.isConnected || endpoint.unused('input').length + endpoint.unused('control').length === 0, drainTimeoutMs);
+      // The home node resends undelivered input and control messages to the next node. If its agent crashed, it must
+      // first get them back through a reconnect.
+      await streams.until(
+        () => endpoint.isConnected || endpoint.unused('input').length + endpoint.unused('control').length === 0,
+        drainTimeoutMs,
+      );
       await delivered(pausedPositions());
     } catch (error) {
       endpoint.unpause();
@@ -135,7 +156,9 @@ function attach(job: RunningJob, from: Parameters<Attach>[1], { link, log, isSto
     // An exited job is not handed to the next agent, so flush it now.
     const to = streams.positions();
     if (streams.jobEnded)
-      await delivered(to, exitFlushTimeoutMs).catch(() => log('warn', 'job.unheard', { job: spec.id, home: spec.home, lost: missing(to, ['output', 'errors']) }));
+      await delivered(to, exitFlushTimeoutMs).catch(() =>
+        log('warn', 'job.unheard', { job: spec.id, home: spec.home, lost: missing(to, ['output', 'errors']) }),
+      );
     await endpoint.quiesce();
     if (streams.isIn('over')) return;
     const { output, errors } = job.letBe();

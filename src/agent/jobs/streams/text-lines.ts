@@ -10,7 +10,10 @@ export function encodeLine(value: unknown): Buffer {
 }
 
 /** Returns a sink that parses lines and awaits `onValue` for each. Skips overlong or invalid lines. */
-export function lineReader<Value>(read: (value: unknown) => Value, onValue: (value: Value) => Promise<void>): (bytes: Buffer) => Promise<void> {
+export function lineReader<Value>(
+  read: (value: unknown) => Value,
+  onValue: (value: Value) => Promise<void>,
+): (bytes: Buffer) => Promise<void> {
   const parse = (line: string): Value | undefined => {
     if (line.length > maxLineLength) return undefined;
     try {

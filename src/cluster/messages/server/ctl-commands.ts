@@ -1,7 +1,9 @@
-// `farm ctl` commands and their results, both signed with the farm key. Commands travel in the response to a node's report; results return by POST. Each command carries the node id, agent incarnation and an increasing number that is accepted once, which prevents replays without synchronized clocks.
+// `farm ctl` commands and their results, both signed with the farm key. Commands travel in the response to a node's
+// report; results return by POST. Each command carries the node id, agent incarnation and an increasing number that is
+// accepted once, which prevents replays without synchronized clocks.
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { WireError } from '../../../base/errors.ts';
-import { fields, list, malformed, readJson, text, texts, integer } from '../../../base/fields.ts';
+import { fields, integer, list, malformed, readJson, text, texts } from '../../../base/fields.ts';
 import { maxNodeId } from '../../map/map.ts';
 
 /** HTTP endpoint for results. */
@@ -44,7 +46,9 @@ export function validateCtlArgs(words: readonly string[]): string | undefined {
   if (words.length === 0) return 'no command given';
   if (words.length > maxArgs) return `more than ${maxArgs} arguments`;
   const bad = words.find((word) => !argPattern.test(word));
-  return bad === undefined ? undefined : `"${bad.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}" is not a valid mosctl argument`;
+  return bad === undefined
+    ? undefined
+    : `"${bad.replace(/[^\x20-\x7e]/g, '?').slice(0, 60)}" is not a valid mosctl argument`;
 }
 
 /** Returns the response body for a report. */
@@ -54,8 +58,13 @@ export function encodeCommands(commands: readonly CtlCommand[], key: Buffer): st
 
 /** `keys`: the farm's keys that are accepted. Throws `WireError` `order.signature` or `order.shape`. */
 export function decodeCommands(signedText: string, keys: readonly Buffer[]): readonly CtlCommand[] {
-  if (signedText.length > maxCommandsBytes) throw new WireError('order.shape', 0, `${signedText.length} characters of commands`);
-  return readJson(verifySigned('orders', signedText, keys), (value) => list(new Map([['orders', value]]), 'orders', maxCommands, readCommand), 'order.shape');
+  if (signedText.length > maxCommandsBytes)
+    throw new WireError('order.shape', 0, `${signedText.length} characters of commands`);
+  return readJson(
+    verifySigned('orders', signedText, keys),
+    (value) => list(new Map([['orders', value]]), 'orders', maxCommands, readCommand),
+    'order.shape',
+  );
 }
 
 function readCommand(value: unknown): CtlCommand {
@@ -63,7 +72,12 @@ function readCommand(value: unknown): CtlCommand {
   const words = texts(from, 'words', maxArgs);
   const problem = validateCtlArgs(words);
   if (problem !== undefined) throw malformed('words', problem);
-  return { node: integer(from, 'node', 1, maxNodeId), incarnation: integer(from, 'incarnation'), number: integer(from, 'number', 1), words };
+  return {
+    node: integer(from, 'node', 1, maxNodeId),
+    incarnation: integer(from, 'incarnation'),
+    number: integer(from, 'number', 1),
+    words,
+  };
 }
 
 export interface Results {
@@ -73,15 +87,29 @@ export interface Results {
 }
 
 export function encodeResults({ node, incarnation, results }: Results, key: Buffer): string {
-  const cut = results.slice(0, maxCommands).map((result) => ({ ...result, out: result.out.slice(0, maxOutputLength), complaint: result.complaint.slice(0, maxOutputLength) }));
+  const cut = results.slice(0, maxCommands).map((result) => ({
+    ...result,
+    out: result.out.slice(0, maxOutputLength),
+    complaint: result.complaint.slice(0, maxOutputLength),
+  }));
   return signJson(`results of ${node} ${incarnation}`, cut, key);
 }
 
 /** Throws `WireError` `order.signature` or `order.shape`. The results of another node have another signature. */
-export function decodeResults(signedText: string, node: number, incarnation: number, keys: readonly Buffer[]): readonly CtlCommandResult[] {
-  if (signedText.length > maxResultsBytes) throw new WireError('order.shape', 0, `${signedText.length} characters of results`);
+export function decodeResults(
+  signedText: string,
+  node: number,
+  incarnation: number,
+  keys: readonly Buffer[],
+): readonly CtlCommandResult[] {
+  if (signedText.length > maxResultsBytes)
+    throw new WireError('order.shape', 0, `${signedText.length} characters of results`);
   const json = verifySigned(`results of ${node} ${incarnation}`, signedText, keys);
-  return readJson(json, (value) => list(new Map([['results', value]]), 'results', maxCommands, readResult), 'order.shape');
+  return readJson(
+    json,
+    (value) => list(new Map([['results', value]]), 'results', maxCommands, readResult),
+    'order.shape',
+  );
 }
 
 /** Throws `WireError` `shape`. */
@@ -89,7 +117,12 @@ export function readResult(value: unknown): CtlCommandResult {
   const from = fields(value, 'a result');
   // Replace control characters, since this goes to a terminal.
   const plain = (name: string) => text(from, name, maxOutputLength).replace(/[^\x20-\x7e\n\t]/g, '?');
-  return { number: integer(from, 'number', 1), status: integer(from, 'status', 0, 255), out: plain('out'), complaint: plain('complaint') };
+  return {
+    number: integer(from, 'number', 1),
+    status: integer(from, 'status', 0, 255),
+    out: plain('out'),
+    complaint: plain('complaint'),
+  };
 }
 
 /** `last` is the highest command number accepted, initially 0. */
@@ -100,7 +133,10 @@ export interface CommandCursor {
 }
 
 /** Returns the new commands for this agent in ascending order, and the updated cursor. */
-export function acceptCommands(taken: CommandCursor, commands: readonly CtlCommand[]): { readonly fresh: readonly CtlCommand[]; readonly taken: CommandCursor } {
+export function acceptCommands(
+  taken: CommandCursor,
+  commands: readonly CtlCommand[],
+): { readonly fresh: readonly CtlCommand[]; readonly taken: CommandCursor } {
   const fresh: CtlCommand[] = [];
   let { last } = taken;
   for (const command of [...commands].sort((a, b) => a.number - b.number)) {

@@ -1,6 +1,6 @@
 // Validates the JSON form of a node's flags, CPUs and measurements.
-import { nonNegative, fields, list, optionalField, integer, matchingText } from '../../../base/fields.ts';
-import { type NodeFacts, flagsWhere, type Measures } from '../../entry.ts';
+import { fields, integer, list, matchingText, nonNegative, optionalField } from '../../../base/fields.ts';
+import { flagsWhere, type Measures, type NodeFacts } from '../../entry.ts';
 
 export const maxCpus = 65_535;
 export const versionPattern: RegExp = /^[\w.+-]{1,32}$/;
@@ -20,7 +20,11 @@ export function readFacts(value: unknown): NodeFacts {
 
 export function readMeasures(value: unknown): Measures {
   const from = fields(value, 'measures');
-  const [memory, rates, pressure] = [fields(from.get('memory'), 'memory'), fields(from.get('rates'), 'rates'), fields(from.get('pressure'), 'pressure')];
+  const [memory, rates, pressure] = [
+    fields(from.get('memory'), 'memory'),
+    fields(from.get('rates'), 'rates'),
+    fields(from.get('pressure'), 'pressure'),
+  ];
   return {
     load: nonNegative(from, 'load'),
     utilization: nonNegative(from, 'utilization', 1),
@@ -37,7 +41,11 @@ export function readMeasures(value: unknown): Measures {
       diskRead: nonNegative(rates, 'diskRead'),
       diskWrite: nonNegative(rates, 'diskWrite'),
     },
-    pressure: { cpu: nonNegative(pressure, 'cpu'), memory: nonNegative(pressure, 'memory'), io: nonNegative(pressure, 'io') },
+    pressure: {
+      cpu: nonNegative(pressure, 'cpu'),
+      memory: nonNegative(pressure, 'memory'),
+      io: nonNegative(pressure, 'io'),
+    },
   };
 }
 
@@ -59,6 +67,14 @@ const maxFeatures = 32;
 export function readHardware(value: unknown): Hardware {
   const from = fields(value, 'hardware');
   const count = (name: string): number => integer(from, name, 1, maxCpus);
-  const features = list(from, 'features', maxFeatures, (feature) => matchingText(new Map([['features', feature]]), 'features', /^[a-z][a-z0-9_]{0,31}$/));
-  return { sockets: count('sockets'), cores: count('cores'), threads: count('threads'), memoryMiB: integer(from, 'memoryMiB', 1, 2 ** 32), features };
+  const features = list(from, 'features', maxFeatures, (feature) =>
+    matchingText(new Map([['features', feature]]), 'features', /^[a-z][a-z0-9_]{0,31}$/),
+  );
+  return {
+    sockets: count('sockets'),
+    cores: count('cores'),
+    threads: count('threads'),
+    memoryMiB: integer(from, 'memoryMiB', 1, 2 ** 32),
+    features,
+  };
 }

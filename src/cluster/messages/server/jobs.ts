@@ -1,6 +1,18 @@
 // `farm job` requests and replies between the server and a job's home node.
 import { FarmError } from '../../../base/errors.ts';
-import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, omitUndefined, text, texts, integer } from '../../../base/fields.ts';
+import {
+  type Fields,
+  fields,
+  flag,
+  integer,
+  list,
+  nonNegative,
+  omitUndefined,
+  oneOf,
+  optionalField,
+  text,
+  texts,
+} from '../../../base/fields.ts';
 import { type JobId, readJobId } from '../../job-id.ts';
 import { maxNodeId } from '../../map/map.ts';
 
@@ -42,7 +54,11 @@ export function readJobRequest(value: unknown): JobRequest {
     case 'kill':
       return { ask, job: readJobId(from), signal: text(from, 'signal', 12) };
     default:
-      throw new FarmError('link.refused', `this agent does not know "${ask.replace(/[^\x20-\x7e]/g, '?')}"`, 'do server and node have the same version?');
+      throw new FarmError(
+        'link.refused',
+        `this agent does not know "${ask.replace(/[^\x20-\x7e]/g, '?')}"`,
+        'do server and node have the same version?',
+      );
   }
 }
 
@@ -62,7 +78,12 @@ export interface CheckpointSummary {
 /** Reads the reply to `checkpoint`. */
 export function readCheckpointSummary(value: unknown): CheckpointSummary {
   const from = fields(value, 'a checkpoint');
-  return { number: integer(from, 'number', 1), at: integer(from, 'at'), bytes: integer(from, 'bytes'), node: readNodeId(from, 'node') };
+  return {
+    number: integer(from, 'number', 1),
+    at: integer(from, 'at'),
+    bytes: integer(from, 'bytes'),
+    node: readNodeId(from, 'node'),
+  };
 }
 
 /** Reads the reply to `restart` and `move`: the job's new node. */
@@ -171,7 +192,10 @@ export function readListedJob(value: unknown): JobListed {
 }
 
 /** Job fields included in every report. */
-export type JobReported = Pick<JobListed, 'id' | 'node' | 'uid' | 'command' | 'state' | 'cpu' | 'memory' | 'used' | 'moves' | 'goingTo'>;
+export type JobReported = Pick<
+  JobListed,
+  'id' | 'node' | 'uid' | 'command' | 'state' | 'cpu' | 'memory' | 'used' | 'moves' | 'goingTo'
+>;
 
 export function readReportedJob(value: unknown): JobReported {
   const from = fields(value, 'a job');

@@ -1,10 +1,23 @@
 // The report of a node's agent to the server: JSON in the body of POST /agent/report.
-import { nonNegative, type Fields, fields, flag, list, oneOf, optionalField, omitUndefined, texts, integer, integers, matchingText } from '../../../base/fields.ts';
-import type { NodeFacts } from '../../entry.ts';
+import {
+  type Fields,
+  fields,
+  flag,
+  integer,
+  integers,
+  list,
+  matchingText,
+  nonNegative,
+  omitUndefined,
+  oneOf,
+  optionalField,
+  texts,
+} from '../../../base/fields.ts';
 import { dispatchFeaturesIn } from '../../cpu-features.ts';
+import type { NodeFacts } from '../../entry.ts';
 import { maxNodeId } from '../../map/map.ts';
 import { type MemberState, memberStates } from '../../members.ts';
-import { maxCpus, type Hardware, readFacts, readHardware, versionPattern } from './facts.ts';
+import { type Hardware, maxCpus, readFacts, readHardware, versionPattern } from './facts.ts';
 import { type JobReported, readReportedJob } from './jobs.ts';
 
 export const reportPath = '/agent/report';
@@ -117,16 +130,33 @@ export function readReport(value: unknown): AgentReport {
     load: nonNegative(from, 'load', 2 ** 32),
     cpus: integer(from, 'cpus', 1, maxCpus),
     memory: { total, available: integer(memory, 'available', 0, total) },
-    counts: { unknown: count('unknown'), alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') },
+    counts: {
+      unknown: count('unknown'),
+      alive: count('alive'),
+      suspect: count('suspect'),
+      dead: count('dead'),
+      left: count('left'),
+    },
     members: list(from, 'members', maxReportedMembers, readMember),
     seen: list(from, 'seen', maxSeenMembers, readSeen),
     version: matchingText(from, 'version', versionPattern),
-    ...omitUndefined({ failedUnits: optionalField(from, 'failedUnits', readUnits), takesJobs: optionalField(from, 'takesJobs', flag) }),
+    ...omitUndefined({
+      failedUnits: optionalField(from, 'failedUnits', readUnits),
+      takesJobs: optionalField(from, 'takesJobs', flag),
+    }),
     ...omitUndefined({ linkSpeed: optionalField(from, 'linkSpeed', integer) }),
-    ...omitUndefined({ people: optionalField(from, 'people', (all, name) => integers(all, name, maxReportedUsers, 0, 2 ** 32)) }),
+    ...omitUndefined({
+      people: optionalField(from, 'people', (all, name) => integers(all, name, maxReportedUsers, 0, 2 ** 32)),
+    }),
     ...omitUndefined({ hardware: optionalField(from, 'hardware', (all, name) => readHardware(all.get(name))) }),
-    ...omitUndefined({ instructions: optionalField(from, 'instructions', (all, name) => dispatchFeaturesIn(texts(all, name, maxCpuFeatures))) }),
-    ...omitUndefined({ jobs: optionalField(from, 'jobs', (all, name) => list(all, name, maxReportedJobs, readReportedJob)) }),
+    ...omitUndefined({
+      instructions: optionalField(from, 'instructions', (all, name) =>
+        dispatchFeaturesIn(texts(all, name, maxCpuFeatures)),
+      ),
+    }),
+    ...omitUndefined({
+      jobs: optionalField(from, 'jobs', (all, name) => list(all, name, maxReportedJobs, readReportedJob)),
+    }),
   };
 }
 
@@ -143,5 +173,10 @@ function readMember(value: unknown): ReportedMember {
 
 function readSeen(value: unknown): SeenMember {
   const from = fields(value, 'a member');
-  return { id: integer(from, 'id', 1, maxNodeId), state: oneOf(from, 'state', memberStates), age: nonNegative(from, 'age'), facts: readFacts(from.get('facts')) };
+  return {
+    id: integer(from, 'id', 1, maxNodeId),
+    state: oneOf(from, 'state', memberStates),
+    age: nonNegative(from, 'age'),
+    facts: readFacts(from.get('facts')),
+  };
 }

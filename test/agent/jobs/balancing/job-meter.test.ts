@@ -23,13 +23,26 @@ test('forty jobs sharing a CPU are sampled eight at a time, and each counts as n
         return [];
       },
     };
-    const jobMetadata = { moves: 0, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: defaultJobOptions, recalled: false };
-    jobs.set(`1-${number}-1`, createHostedJob({ ...job, spec: { home: 1 } } as RunningJob, {} as AttachedStreams, jobMetadata, 0));
+    const jobMetadata = {
+      moves: 0,
+      used: 0,
+      cpu: 1,
+      dirtyRate: 0,
+      left: [],
+      wishes: defaultJobOptions,
+      recalled: false,
+    };
+    jobs.set(
+      `1-${number}-1`,
+      createHostedJob({ ...job, spec: { home: 1 } } as RunningJob, {} as AttachedStreams, jobMetadata, 0),
+    );
   }
   const round = jobMeter({ self: 1, now: () => time, log() {} }, jobs, () => new Map());
   let work: Awaited<ReturnType<typeof round>>;
   for (time = 1000; time <= 40_000; time += 1000) work = await round(40);
-  expect([measured.length, new Set(measured.slice(-40)).size, new Set(looked).size, looked.length]).toEqual([320, 40, 40, 40]);
+  expect([measured.length, new Set(measured.slice(-40)).size, new Set(looked).size, looked.length]).toEqual([
+    320, 40, 40, 40,
+  ]);
   expect(work).toEqual({ working: expect.closeTo(1), waiting: expect.closeTo(39) });
   for (const { cpu } of jobs.values()) expect(cpu).toBeCloseTo(1);
 });

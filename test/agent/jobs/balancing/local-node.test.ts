@@ -1,13 +1,26 @@
 // Tests how much load is attributed to a machine's owner, for whom the balancer reserves it.
 import { describe, expect, test } from 'vitest';
-import { contention, type MachineSnapshot, nextBackgroundLoad } from '../../../../src/agent/jobs/balancing/local-node.ts';
+import {
+  contention,
+  type MachineSnapshot,
+  nextBackgroundLoad,
+} from '../../../../src/agent/jobs/balancing/local-node.ts';
 import { noFlags } from '../../../../src/cluster/entry.ts';
 
 describe('the owner’s load', () => {
   const none = { working: 0, waiting: 0 };
   const partAfter = (seconds: number, what: MachineSnapshot, jobs: typeof none): number =>
     Array.from({ length: seconds }).reduce<number>((part) => nextBackgroundLoad(part, what, jobs), 0);
-  const machine = { flags: noFlags, cpus: 1, speed: 10_000, runnable: 4, working: 1, memory: { total: 1, free: 1 }, memoryPressure: 0, agent: none };
+  const machine = {
+    flags: noFlags,
+    cpus: 1,
+    speed: 10_000,
+    runnable: 4,
+    working: 1,
+    memory: { total: 1, free: 1 },
+    memoryPressure: 0,
+    agent: none,
+  };
 
   test('is the non-job CPU use scaled by CPU contention', () => {
     expect(contention(machine)).toBe(4);
@@ -19,7 +32,9 @@ describe('the owner’s load', () => {
   test('is capped at non-job run and wait time, since higher-priority programs do not queue behind jobs', () => {
     const crowded = { ...machine, runnable: 15, working: 1 };
     expect(partAfter(60, crowded, { working: 0.8, waiting: 14 })).toBeCloseTo(0.2, 2);
-    expect(partAfter(60, { ...crowded, agent: { working: 0.15, waiting: 0 } }, { working: 0.8, waiting: 14 })).toBeCloseTo(0.05, 2);
+    expect(
+      partAfter(60, { ...crowded, agent: { working: 0.15, waiting: 0 } }, { working: 0.8, waiting: 14 }),
+    ).toBeCloseTo(0.05, 2);
   });
 
   test('includes all waiting programs if none is a job', () => {

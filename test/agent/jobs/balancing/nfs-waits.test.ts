@@ -1,7 +1,13 @@
 // Tests how a guest's NFS wait time is measured, and how it biases the job towards its home node.
 import { describe, expect, test } from 'vitest';
 import { callMeter, parseCallTimes } from '../../../../src/agent/jobs/balancing/nfs-waits.ts';
-import { type HostedJob, createHostedJob, outgoingMetadata, toBalancerJob, recordUsageSample } from '../../../../src/agent/jobs/job/hosted.ts';
+import {
+  createHostedJob,
+  type HostedJob,
+  outgoingMetadata,
+  recordUsageSample,
+  toBalancerJob,
+} from '../../../../src/agent/jobs/job/hosted.ts';
 import { defaultJobOptions, type JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 
@@ -35,7 +41,15 @@ test('each poll reports the wait fraction since the last, and a remounted root r
 
 async function hosted(jobOptions: Partial<JobOptions> = {}): Promise<HostedJob> {
   const job = await new FakeEngine(new FakeJobCluster(), 2).start(jobSpec(1, 100));
-  const jobMetadata = { moves: 1, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: { ...defaultJobOptions, ...jobOptions }, recalled: false };
+  const jobMetadata = {
+    moves: 1,
+    used: 0,
+    cpu: 1,
+    dirtyRate: 0,
+    left: [],
+    wishes: { ...defaultJobOptions, ...jobOptions },
+    recalled: false,
+  };
   return createHostedJob(job, fakeAttach(job, undefined), jobMetadata, 0);
 }
 

@@ -13,10 +13,30 @@ import { jobSpec } from '../../../support/fake-engine.ts';
 import { VirtualTimers } from '../../../support/virtual-timers.ts';
 
 const memory = { total: 2 ** 33, usable: 2 ** 32 };
-const own: LocalNode = { id: 1, flags: noFlags, cpus: 1, speed: 10_000, background: 0, memory, memoryPressure: 0, rates: initialRates };
+const own: LocalNode = {
+  id: 1,
+  flags: noFlags,
+  cpus: 1,
+  speed: 10_000,
+  background: 0,
+  memory,
+  memoryPressure: 0,
+  rates: initialRates,
+};
 const view = (id: number): NodeView => ({ id, age: 500, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory });
 const begun: Job = {
-  ...{ id: '', home: 1, cpu: 1, memory: 0, dirtyRate: 0, traffic: { node: 1, ratio: 0 }, used: 0, since: 0, moves: 0, left: [] },
+  ...{
+    id: '',
+    home: 1,
+    cpu: 1,
+    memory: 0,
+    dirtyRate: 0,
+    traffic: { node: 1, ratio: 0 },
+    used: 0,
+    since: 0,
+    moves: 0,
+    left: [],
+  },
   ...{ locked: false, cantMove: [], allowed: undefined, recalled: false },
 };
 
@@ -28,7 +48,11 @@ function counted(nodes: readonly number[]): readonly number[] {
   return [1, 2, 3].map((node) => nodes.filter((each) => each === node).length);
 }
 
-function node(): { readonly timers: VirtualTimers; readonly running: Job[]; readonly place: ReturnType<typeof createJobPlacer> } {
+function node(): {
+  readonly timers: VirtualTimers;
+  readonly running: Job[];
+  readonly place: ReturnType<typeof createJobPlacer>;
+} {
   const timers = new VirtualTimers();
   const running: Job[] = [];
   const place = createJobPlacer(

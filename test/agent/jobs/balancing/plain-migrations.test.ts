@@ -10,19 +10,58 @@ import { noFlags } from '../../../../src/cluster/entry.ts';
 
 const memory = { total: 2 ** 30, usable: 2 ** 29 };
 
-/** Returns the pids that are adopted in five rounds, while no adoption ends, on a node with `count` loops and two idle neighbours. */
+/**
+ * Returns the pids that are adopted in five rounds, while no adoption ends, on a node with `count` loops and two idle
+ * neighbours.
+ */
 function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0): readonly number[] {
   const asked: number[] = [];
   const loops = Array.from({ length: count }, (_, index): Job => {
-    const past = { used: 5000, since: Number.NEGATIVE_INFINITY, moves: 0, left: [], dirtyRate: 0, traffic: { node: 1, ratio: 0 }, recalled: false };
-    return { id: `1-${100 + index}-7`, home: 1, cpu: 1, memory: 2 ** 20, ...past, locked: false, cantMove: [], allowed: undefined, ...more };
+    const past = {
+      used: 5000,
+      since: Number.NEGATIVE_INFINITY,
+      moves: 0,
+      left: [],
+      dirtyRate: 0,
+      traffic: { node: 1, ratio: 0 },
+      recalled: false,
+    };
+    return {
+      id: `1-${100 + index}-7`,
+      home: 1,
+      cpu: 1,
+      memory: 2 ** 20,
+      ...past,
+      locked: false,
+      cantMove: [],
+      allowed: undefined,
+      ...more,
+    };
   });
   const fixture: BalancerInputs = {
-    own: () => ({ id: 1, flags: noFlags, cpus: 1, speed: 10_000, background: count, memory, memoryPressure: 0, rates: initialRates, ...own }),
+    own: () => ({
+      id: 1,
+      flags: noFlags,
+      cpus: 1,
+      speed: 10_000,
+      background: count,
+      memory,
+      memoryPressure: 0,
+      rates: initialRates,
+      ...own,
+    }),
     views: () => [2, 3].map((id) => ({ id, age: 0, flags: noFlags, speed: 10_000, cpus: 1, load: 0, memory })),
-    ...{ jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2, since: 0 })), underWay: () => noPendingMigrations },
+    ...{
+      jobs: () => loops.slice(0, guests).map((loop) => ({ ...loop, id: `2-${loop.id}`, home: 2, since: 0 })),
+      underWay: () => noPendingMigrations,
+    },
   };
-  const moves = createPlainProcessBalancer({ now: () => 0, log() {} }, { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) }, fixture, async () => {});
+  const moves = createPlainProcessBalancer(
+    { now: () => 0, log() {} },
+    { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) },
+    fixture,
+    async () => {},
+  );
   for (let round = 0; round < 5; round += 1) moves.round();
   return asked;
 }

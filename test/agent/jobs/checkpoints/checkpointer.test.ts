@@ -9,7 +9,7 @@ import type { HostedJob } from '../../../../src/agent/jobs/job/hosted.ts';
 import { createHostedJob } from '../../../../src/agent/jobs/job/hosted.ts';
 import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import { openCheckpointStore, type CheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
+import { type CheckpointStore, openCheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
@@ -41,7 +41,15 @@ async function maker(job: Partial<RunningJob> = {}, attached: Partial<AttachedSt
   const standing: RunningJob['checkpoint'] = (_directory, call) => Promise.resolve(call?.());
   const positions = { input: 3, inputEnded: false, output: 9, errors: 0, control: 0, events: 0 };
   const streams = { ...fakeAttach(running, undefined), standing: () => positions, ...attached };
-  const jobMetadata = { moves: 0, used: 0, cpu: 1, dirtyRate: 0, left: [], wishes: { ...defaultJobOptions, checkpoint: 1 }, recalled: false };
+  const jobMetadata = {
+    moves: 0,
+    used: 0,
+    cpu: 1,
+    dirtyRate: 0,
+    left: [],
+    wishes: { ...defaultJobOptions, checkpoint: 1 },
+    recalled: false,
+  };
   jobs.set(spec.id, createHostedJob({ ...running, checkpoint: standing, ...job }, streams, jobMetadata, time));
   const node = fakeNode(2, { link: links.of(2), now: () => time, log: (_level, event) => void events.push(event) });
   return createCheckpointer(node, { jobs }, store);
@@ -64,19 +72,37 @@ describe('a job with -A 1', () => {
   });
 
   test.each<[string, Partial<RunningJob>, Partial<AttachedStreams>, RegExp]>([
-    ['uses what cannot be saved', { obstacles: async () => [{ code: 'socket', message: 'it has a socket', remedy: 'close it' }] }, {}, /it has a socket/],
-    ['is refused by criu', { checkpoint: () => Promise.reject(new FarmError('job.immovable', 'criu refuses')) }, {}, /criu refuses/],
+    [
+      'uses what cannot be saved',
+      { obstacles: async () => [{ code: 'socket', message: 'it has a socket', remedy: 'close it' }] },
+      {},
+      /it has a socket/,
+    ],
+    [
+      'is refused by criu',
+      { checkpoint: () => Promise.reject(new FarmError('job.immovable', 'criu refuses')) },
+      {},
+      /criu refuses/,
+    ],
     ['does not stand still', { checkpoint: () => Promise.resolve() }, {}, /did not stand still/],
-    ['has a home that does not take what it wrote', {}, { delivered: () => Promise.reject(new FarmError('job.streams', 'its home is slow')) }, /is slow/],
-  ])('a job that %s keeps running, the reason is reported, and no partial checkpoint remains', async (_name, job, attached, why) => {
-    const { round } = await maker(job, attached);
-    for (time = 0; time <= minute; time += 1000) await round();
-    expect(state()?.failure).toMatch(why);
-    expect(events).toEqual(['checkpoint.failed']);
-    expect(environment.running.get(spec.id)).toBe(2);
-    expect(await store.checkpoints(spec.id)).toEqual([]);
-    expect(readdirSync(directory).flatMap((key) => readdirSync(join(directory, key)))).toEqual([]);
-  });
+    [
+      'has a home that does not take what it wrote',
+      {},
+      { delivered: () => Promise.reject(new FarmError('job.streams', 'its home is slow')) },
+      /is slow/,
+    ],
+  ])(
+    'a job that %s keeps running, the reason is reported, and no partial checkpoint remains',
+    async (_name, job, attached, why) => {
+      const { round } = await maker(job, attached);
+      for (time = 0; time <= minute; time += 1000) await round();
+      expect(state()?.failure).toMatch(why);
+      expect(events).toEqual(['checkpoint.failed']);
+      expect(environment.running.get(spec.id)).toBe(2);
+      expect(await store.checkpoints(spec.id)).toEqual([]);
+      expect(readdirSync(directory).flatMap((key) => readdirSync(join(directory, key)))).toEqual([]);
+    },
+  );
 
   test('the last good checkpoint is kept when the disk is full', async () => {
     const { make } = await maker();

@@ -5,18 +5,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { orphanRestorer } from '../../../../src/agent/jobs/checkpoints/orphans.ts';
-import { createCheckpointRestorer } from '../../../../src/agent/jobs/checkpoints/restore.ts';
 import { createJobRecovery } from '../../../../src/agent/jobs/checkpoints/recovery.ts';
+import { createCheckpointRestorer } from '../../../../src/agent/jobs/checkpoints/restore.ts';
 import type { Caller } from '../../../../src/agent/jobs/home/caller.ts';
 import type { HomeJob, HomeTable } from '../../../../src/agent/jobs/home/home-table.ts';
 import { openHomeTable } from '../../../../src/agent/jobs/home/home-table.ts';
 import type { ThisNode } from '../../../../src/agent/jobs/job/this-node.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import { openCheckpointStore, type CheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
+import { type CheckpointStore, openCheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
 import { serveCall } from '../../../../src/cluster/link/link.ts';
+import { defaultJobOptions, type Versions } from '../../../../src/cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
 import { holdsCall } from '../../../../src/cluster/messages/jobs.ts';
-import { defaultJobOptions, type Versions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { FakeJobCluster, jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
 import { fakeHosting, fakeNode, versions } from '../../../support/fake-node.ts';
@@ -24,7 +24,16 @@ import { settle } from '../../../support/virtual-timers.ts';
 
 const home = 1;
 const first = jobSpec(home, 100, { image: versions.image });
-const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: { ...defaultJobOptions, checkpoint: 5 }, recalled: false, checkpointed: 0 };
+const jobMetadata = {
+  moves: 1,
+  used: 5,
+  cpu: 1,
+  dirtyRate: 0,
+  left: [],
+  wishes: { ...defaultJobOptions, checkpoint: 5 },
+  recalled: false,
+  checkpointed: 0,
+};
 const positions = { input: 0, inputEnded: false, output: 20, errors: 0, control: 0, events: 0 };
 
 let directory: string;
@@ -58,19 +67,33 @@ const log = (_level: string, event: string): void => void events.push(event);
 
 function nodeAt(self: number): ThisNode {
   const after: ThisNode['after'] = (_milliseconds, run) => void waits.push(run);
-  return fakeNode(self, { link: links.of(self), versions: { ...versions, ...bad.get(self) }, others: () => others(self), after, log });
+  return fakeNode(self, {
+    link: links.of(self),
+    versions: { ...versions, ...bad.get(self) },
+    others: () => others(self),
+    after,
+    log,
+  });
 }
 
 /** Returns a function that does what mosrun -R does at that node, and returns the job's new specification. */
 function restorerAt(self: number): (old: string, caller?: Partial<Caller>) => Promise<JobSpec | undefined> {
   const node = nodeAt(self);
-  serveCall(node.link, holdsCall, (_from, { job: id }) => ({ holds: environment.running.get(id) === self ? 'runs' : 'none' }) as const);
+  serveCall(
+    node.link,
+    holdsCall,
+    (_from, { job: id }) => ({ holds: environment.running.get(id) === self ? 'runs' : 'none' }) as const,
+  );
   const restore = createCheckpointRestorer(node, fakeHosting(node, environment), store, () => false);
   return async (old, caller = {}) => {
     let made: JobSpec | undefined;
-    await restore(old, { id: `${self}-50-60`, caller: { uid: first.uid, pid: 50, ...caller } as Caller, streams: 'merged' }, (spec) => {
-      made = spec;
-    });
+    await restore(
+      old,
+      { id: `${self}-50-60`, caller: { uid: first.uid, pid: 50, ...caller } as Caller, streams: 'merged' },
+      (spec) => {
+        made = spec;
+      },
+    );
     return made;
   };
 }
@@ -96,7 +119,8 @@ async function lose(returning: ReturnType<typeof createJobRecovery>): Promise<vo
   links.down.add(2);
   expect(returning.returns(job(first.id))).toBe(true);
   for (const run of waits.splice(0)) run();
-  for (let turn = 0; turn < 200 && given.length === 0 && environment.running.size === 0; turn += 1) await new Promise((resolve) => setTimeout(resolve, 2));
+  for (let turn = 0; turn < 200 && given.length === 0 && environment.running.size === 0; turn += 1)
+    await new Promise((resolve) => setTimeout(resolve, 2));
   await new Promise((resolve) => setTimeout(resolve, 20));
 }
 

@@ -6,14 +6,23 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { restoreIncompatibility } from '../../../../src/agent/jobs/checkpoints/compatibility.ts';
 import { formatCheckpoint, readCheckpoint } from '../../../../src/cluster/formats/checkpoint.ts';
-import { openCheckpointStore, type CheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
+import { type CheckpointStore, openCheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 import { versions } from '../../../support/fake-node.ts';
 
 const spec = jobSpec(1, 100);
 const key = spec.id;
-const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: { ...defaultJobOptions, checkpoint: 5 }, recalled: false, checkpointed: 0 };
+const jobMetadata = {
+  moves: 1,
+  used: 5,
+  cpu: 1,
+  dirtyRate: 0,
+  left: [],
+  wishes: { ...defaultJobOptions, checkpoint: 5 },
+  recalled: false,
+  checkpointed: 0,
+};
 const positions = { input: 1, inputEnded: false, output: 20, errors: 0, control: 0, events: 0 };
 const record = { spec, positions, luggage: jobMetadata, node: 2, versions, at: 1_700_000_000_000 };
 
@@ -36,7 +45,9 @@ async function make(images = 'pages'): Promise<number> {
 describe('a checkpoint', () => {
   test('a checkpoint contains all its files and reports their size', async () => {
     await make('12345');
-    expect(await store.checkpoints(key)).toEqual([{ ...record, number: 1, bytes: 5, directory: join(directory, key, '1') }]);
+    expect(await store.checkpoints(key)).toEqual([
+      { ...record, number: 1, bytes: 5, directory: join(directory, key, '1') },
+    ]);
     expect(await store.keys()).toEqual([key]);
   });
 
@@ -80,7 +91,11 @@ describe('a checkpoint', () => {
 describe('the next generation of a job', () => {
   test('is claimed by exactly one of many nodes', async () => {
     await make();
-    const claims = await Promise.all([2, 3, 4, 5].map((home) => store.claim(key, { ...spec, id: `${home}-7-8`, home, deputy: 7, life: 1, origin: key })));
+    const claims = await Promise.all(
+      [2, 3, 4, 5].map((home) =>
+        store.claim(key, { ...spec, id: `${home}-7-8`, home, deputy: 7, life: 1, origin: key }),
+      ),
+    );
     expect(claims.filter(Boolean)).toHaveLength(1);
     const current = await store.current(key);
     expect(current?.home).toBe([2, 3, 4, 5][claims.indexOf(true)]);
@@ -145,8 +160,18 @@ describe('a job that has ended', () => {
 describe('a node that is to restore a job', () => {
   test.each([
     ['a node restores a job that was saved on a node like it', versions, 1, undefined],
-    ['a node with another kernel does not restore the job', { ...versions, kernel: '6.1.0' }, 1, 'kernel 6.1.0 here, 6.12.1 there'],
-    ['a node with fewer instructions does not restore the job', { ...versions, features: ['sse'] }, 1, 'the processor here lacks sse2'],
+    [
+      'a node with another kernel does not restore the job',
+      { ...versions, kernel: '6.1.0' },
+      1,
+      'kernel 6.1.0 here, 6.12.1 there',
+    ],
+    [
+      'a node with fewer instructions does not restore the job',
+      { ...versions, features: ['sse'] },
+      1,
+      'the processor here lacks sse2',
+    ],
     ['a node with another image restores the job for the same home', { ...versions, image: '/other/1' }, 1, undefined],
     [
       'a node with another image does not become the home of the job',

@@ -4,7 +4,7 @@ import { PassThrough, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
-import { maxBacklogBytes, Outgoing, maxReplayBytes } from '../../../../src/agent/jobs/streams/channel.ts';
+import { maxBacklogBytes, maxReplayBytes, Outgoing } from '../../../../src/agent/jobs/streams/channel.ts';
 import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
 import { createStreamAttacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import type { StreamPositions } from '../../../../src/cluster/messages/job-metadata.ts';
@@ -46,7 +46,13 @@ function doubler(life: number): RunningJob & { readonly exit: () => void; readon
     hasNewCode: () => false,
     usage: () => Promise.resolve({ cpuTime: 0, waited: 0, memory: 0, processes: 1 }),
     obstacles: () => Promise.resolve([]),
-    ...{ copy: unused, freeze: unused, checkpoint: unused, notes: memoryNotes(), letBe: () => ({ output: Buffer.alloc(0), errors: Buffer.alloc(0) }) },
+    ...{
+      copy: unused,
+      freeze: unused,
+      checkpoint: unused,
+      notes: memoryNotes(),
+      letBe: () => ({ output: Buffer.alloc(0), errors: Buffer.alloc(0) }),
+    },
   };
 }
 
@@ -59,7 +65,12 @@ function environment() {
   const pipes = { input: new PassThrough(), output: new PassThrough(), errors: undefined };
   const faults: string[] = [];
   const ends: Ended[] = [];
-  const streams = new HomeStreams({ pipes, onStopped: () => {}, onEnded: (ended) => void ends.push(ended), onProtocolError: (why) => void faults.push(why) });
+  const streams = new HomeStreams({
+    pipes,
+    onStopped: () => {},
+    onEnded: (ended) => void ends.push(ended),
+    onProtocolError: (why) => void faults.push(why),
+  });
   let refused = 0;
   network.link(home).serve(streamsPurpose, (_from, value, stream) => {
     const header = value as StreamsHeader;
@@ -79,7 +90,10 @@ function environment() {
 const begins: StreamPositions = { input: 0, inputEnded: false, output: 0, errors: 0 };
 
 /** Takes a checkpoint: the home starts retaining input, the job freezes, and its output is flushed. */
-async function checkpoint(streams: ReturnType<typeof environment>['streams'], attached: AttachedStreams): Promise<StreamPositions> {
+async function checkpoint(
+  streams: ReturnType<typeof environment>['streams'],
+  attached: AttachedStreams,
+): Promise<StreamPositions> {
   streams.retainFrom(undefined);
   attached.pause();
   await turns(6);
@@ -90,7 +104,9 @@ async function checkpoint(streams: ReturnType<typeof environment>['streams'], at
   return at;
 }
 
-type Step = { readonly kind: 'input'; readonly size: number } | { readonly kind: 'checkpoint' | 'lost' | 'cut' | 'wait' };
+type Step =
+  | { readonly kind: 'input'; readonly size: number }
+  | { readonly kind: 'checkpoint' | 'lost' | 'cut' | 'wait' };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant('input' as const), size: fc.integer({ min: 1, max: 6000 }) }),
@@ -181,7 +197,8 @@ describe('a job whose agent was started again', () => {
       attach(2, job, streams.positions());
       pipes.input.write('de');
       pipes.input.end();
-      for (let wait = 0; wait < 500 && ends.length === 0; wait += 1) await new Promise((resolve) => setTimeout(resolve, 2));
+      for (let wait = 0; wait < 500 && ends.length === 0; wait += 1)
+        await new Promise((resolve) => setTimeout(resolve, 2));
       expect([faults, text(), ends.length]).toEqual([[], 'aabbccddee', 1]);
     });
   }

@@ -9,14 +9,23 @@ import { sweeper, unclaimedRetentionMs } from '../../../../src/agent/jobs/checkp
 import { jobIdOf } from '../../../../src/agent/jobs/home/specification.ts';
 import type { ThisNode } from '../../../../src/agent/jobs/job/this-node.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import { openCheckpointStore, type CheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
+import { type CheckpointStore, openCheckpointStore } from '../../../../src/cluster/formats/checkpoint-store.ts';
 import type { Link } from '../../../../src/cluster/link/link.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
 import { fakeNode, versions } from '../../../support/fake-node.ts';
 
-const jobMetadata = { moves: 1, used: 5, cpu: 1, dirtyRate: 0, left: [], wishes: defaultJobOptions, recalled: false, checkpointed: 0 };
+const jobMetadata = {
+  moves: 1,
+  used: 5,
+  cpu: 1,
+  dirtyRate: 0,
+  left: [],
+  wishes: defaultJobOptions,
+  recalled: false,
+  checkpointed: 0,
+};
 const positions = { input: 1, inputEnded: false, output: 20, errors: 0, control: 0, events: 0 };
 let directory: string;
 let store: CheckpointStore;
@@ -52,12 +61,21 @@ describe('checkpoints', () => {
     ['checkpoints of this home stay for a week', { home: 1, age: unclaimedRetentionMs - 60_000 }, true],
     ['checkpoints of a dead home go', { home: 3, age: old }, false],
     ['checkpoints of a dead home stay for a week', { home: 3, age: 1000 }, true],
-    ['checkpoints of another home stay if it knows the job', { home: 3, age: old, alive: true, says: { known: true, where: 2 } }, true],
-    ['checkpoints of another home go if it does not know the job', { home: 3, age: old, alive: true, says: { known: false } }, false],
+    [
+      'checkpoints of another home stay if it knows the job',
+      { home: 3, age: old, alive: true, says: { known: true, where: 2 } },
+      true,
+    ],
+    [
+      'checkpoints of another home go if it does not know the job',
+      { home: 3, age: old, alive: true, says: { known: false } },
+      false,
+    ],
     ['checkpoints of another home stay if it lives and does not answer', { home: 3, age: old, alive: true }, true],
   ])('%s', async (_name, { home, age, own = false, alive = false, says }, stays) => {
     const key = await checkpointed(home, age);
-    const call = (): Promise<unknown> => (says === undefined ? Promise.reject(new FarmError('link.down', 'it does not answer')) : Promise.resolve(says));
+    const call = (): Promise<unknown> =>
+      says === undefined ? Promise.reject(new FarmError('link.down', 'it does not answer')) : Promise.resolve(says);
     await sweeper(
       nodeOf(1, () => (alive ? [2, home] : [2]), call),
       store,

@@ -1,17 +1,32 @@
 // Tests decoding, encoding and patching of CRIU's protobuf messages.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { withRestartedSleep, withoutSize } from '../../../../src/agent/jobs/criu/patch-images.ts';
-import { updateNested, type Message, messageAt, numberAt, readMessage, writeMessage } from '../../../../src/agent/jobs/criu/protobuf.ts';
+import { withoutSize, withRestartedSleep } from '../../../../src/agent/jobs/criu/patch-images.ts';
+import {
+  type Message,
+  messageAt,
+  numberAt,
+  readMessage,
+  updateNested,
+  writeMessage,
+} from '../../../../src/agent/jobs/criu/protobuf.ts';
 import { callSiteOf, restartedCall } from '../../../../src/agent/jobs/criu/sleepers.ts';
 import { WireError } from '../../../../src/base/errors.ts';
 import { untilFuzzed } from '../../../support/fuzz.ts';
 
 test('a message round-trips', () => {
-  const bytes = (minLength: number, maxLength: number) => fc.uint8Array({ minLength, maxLength }).map((each) => Buffer.from(each));
-  const value = fc.oneof(fc.bigInt(0n, 2n ** 64n - 1n), bytes(0, 300), fc.record({ fixed: fc.oneof(bytes(4, 4), bytes(8, 8)) }));
+  const bytes = (minLength: number, maxLength: number) =>
+    fc.uint8Array({ minLength, maxLength }).map((each) => Buffer.from(each));
+  const value = fc.oneof(
+    fc.bigInt(0n, 2n ** 64n - 1n),
+    bytes(0, 300),
+    fc.record({ fixed: fc.oneof(bytes(4, 4), bytes(8, 8)) }),
+  );
   fc.assert(
-    fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 5000 }), value)), (message) => void expect(readMessage(writeMessage(message))).toEqual(message)),
+    fc.property(
+      fc.array(fc.tuple(fc.integer({ min: 1, max: 5000 }), value)),
+      (message) => void expect(readMessage(writeMessage(message))).toEqual(message),
+    ),
     { seed: 22 },
   );
 });
@@ -71,6 +86,9 @@ test.each([
   ['do_syscall_64', 0x7000n, 35n],
   ['0', 1n, undefined],
   ['do_signal_stop', 1n, undefined],
-])('a thread that has been stopped and sleeps in %s with the first argument %s is in call %s', (sleepsIn, first, call) => {
-  expect(restartedCall(sleepsIn, first)).toBe(call);
-});
+])(
+  'a thread that has been stopped and sleeps in %s with the first argument %s is in call %s',
+  (sleepsIn, first, call) => {
+    expect(restartedCall(sleepsIn, first)).toBe(call);
+  },
+);

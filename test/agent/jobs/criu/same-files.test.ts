@@ -1,7 +1,17 @@
 // Tests detection of open files that differ from those in the CRIU images.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, readFileSync, readlinkSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -25,11 +35,20 @@ async function check(make: (mine: string, other: string) => void): Promise<void>
   await once(child.stdout ?? child, 'data');
   const pid = child.pid ?? 0;
   // Some builds of Node.js 24 leak a descriptor of /dev/urandom to their children.
-  const names = ['/', mine, '/dev/urandom', readlinkSync(`/proc/${pid}/exe`), ...mappedFiles(readFileSync(`/proc/${pid}/maps`, 'utf8'))];
+  const names = [
+    '/',
+    mine,
+    '/dev/urandom',
+    readlinkSync(`/proc/${pid}/exe`),
+    ...mappedFiles(readFileSync(`/proc/${pid}/maps`, 'utf8')),
+  ];
   const entries = names.map((name) => writeMessage([[3, writeMessage([[6, Buffer.from(name)]])]]));
   writeFileSync(
     join(directory, 'files.img'),
-    Buffer.concat([Buffer.alloc(8), ...entries.flatMap((entry) => [Buffer.from(Uint32Array.of(entry.length).buffer), entry])]),
+    Buffer.concat([
+      Buffer.alloc(8),
+      ...entries.flatMap((entry) => [Buffer.from(Uint32Array.of(entry.length).buffer), entry]),
+    ]),
   );
   await checkSameFiles(directory, [pid]);
 }

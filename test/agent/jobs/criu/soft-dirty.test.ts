@@ -1,7 +1,7 @@
 // The memory that a process has written, from texts and bytes of smaps and pagemap.
 // test/machines/nodes/engine.ts checks that the kernel and criu count alike.
 import { describe, expect, test } from 'vitest';
-import { countDirtyPages, parseRegions, dirtyBytesOf } from '../../../../src/agent/jobs/criu/soft-dirty.ts';
+import { countDirtyPages, dirtyBytesOf, parseRegions } from '../../../../src/agent/jobs/criu/soft-dirty.ts';
 
 const smaps = `555500000000-555500021000 r--p 00000000 08:01 1234   /usr/bin/perl
 Size:                132 kB

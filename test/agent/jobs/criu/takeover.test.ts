@@ -27,7 +27,8 @@ beforeEach(async () => {
     isOwn: () => false,
   };
   directory = join(places.jobs, id);
-  for (const path of [directory, join(places.cgroups, id), join(places.cgroups, 'holders')]) mkdirSync(path, { recursive: true });
+  for (const path of [directory, join(places.cgroups, id), join(places.cgroups, 'holders')])
+    mkdirSync(path, { recursive: true });
   holder = spawn('sh', ['-c', 'echo; read -r line'], { env: { ...process.env, FARM_JOB: directory } });
   // The event `spawn` comes amid execve(2), when /proc shows no environment yet.
   await new Promise((resolve) => holder.stdout?.once('data', resolve));
@@ -41,18 +42,22 @@ afterEach(() => {
 const never = (): never => {
   throw new Error('the job cannot be taken over');
 };
-const adopt = () => takeOverJobs(places, never, (level, event, fields) => void events.push([level, event, fields?.['job']]));
+const adopt = () =>
+  takeOverJobs(places, never, (level, event, fields) => void events.push([level, event, fields?.['job']]));
 
 describe('a job whose record', () => {
   test.each([
-    ['cannot be read', () => mkdirSync(join(directory, 'job.json'))], // EISDIR represents any read error, such as EIO or EMFILE
+    // EISDIR represents any read error, such as EIO or EMFILE.
+    ['cannot be read', () => mkdirSync(join(directory, 'job.json'))],
     ['is cut off', () => writeFileSync(join(directory, 'job.json'), '{"stage":"runn')],
     ['has another shape', () => writeFileSync(join(directory, 'job.json'), '{"stage":"running","pid":"1"}')],
   ])('%s is left alone, and can be tried again', async (_what, damage) => {
     damage();
     const [found] = await adopt();
     expect(found).toMatchObject({ kind: 'unreadable', id });
-    expect([existsSync(directory), existsSync(join(places.cgroups, id)), holder.exitCode ?? holder.signalCode]).toEqual([true, true, null]);
+    expect([existsSync(directory), existsSync(join(places.cgroups, id)), holder.exitCode ?? holder.signalCode]).toEqual(
+      [true, true, null],
+    );
     expect(events).toEqual([['error', 'job.unreadable', id]]);
     const again = found?.kind === 'unreadable' ? found.again : never;
     expect(await again()).toMatchObject({ kind: 'unreadable' });

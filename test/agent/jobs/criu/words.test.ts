@@ -2,9 +2,15 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseCgroupEvents } from '../../../../src/agent/jobs/criu/cgroup.ts';
-import { criuError, parseDumpStatistics, findRootError } from '../../../../src/agent/jobs/criu/criu-log.ts';
+import { criuError, findRootError, parseDumpStatistics } from '../../../../src/agent/jobs/criu/criu-log.ts';
 import { packImages, unpackImages } from '../../../../src/agent/jobs/criu/images.ts';
-import { isForegroundStopped, isInForeground, parseMemory, parseProcessStat, signalTargets } from '../../../../src/agent/jobs/criu/processes.ts';
+import {
+  isForegroundStopped,
+  isInForeground,
+  parseMemory,
+  parseProcessStat,
+  signalTargets,
+} from '../../../../src/agent/jobs/criu/processes.ts';
 import { WireError } from '../../../../src/base/errors.ts';
 
 /** A log of criu 4.1.1, unchanged. */
@@ -17,8 +23,12 @@ const logOfSocket = `(00.046966) Error (criu/util.c:1533): rlimit: Can't setup R
 describe("criu's report", () => {
   it('has one line that gives the reason', () => {
     expect(findRootError(logOfSocket)).toBe('inet: Connected TCP socket, consider using --tcp-established option.');
-    expect(findRootError('(00.016616) Error (criu/protobuf.c:72): Unexpected EOF on (empty-image)\n')).toBe('Unexpected EOF on (empty-image)');
-    expect(findRootError('(00.1)      7: Error (criu/files-reg.c:2230): File root/x has bad size 3 (expect 5)\n')).toBe('File root/x has bad size 3 (expect 5)');
+    expect(findRootError('(00.016616) Error (criu/protobuf.c:72): Unexpected EOF on (empty-image)\n')).toBe(
+      'Unexpected EOF on (empty-image)',
+    );
+    expect(findRootError('(00.1)      7: Error (criu/files-reg.c:2230): File root/x has bad size 3 (expect 5)\n')).toBe(
+      'File root/x has bad size 3 (expect 5)',
+    );
     expect(findRootError('Warn  (criu/kerndat.c:1): nothing\n')).toBeUndefined();
   });
 
@@ -26,7 +36,9 @@ describe("criu's report", () => {
     const error = criuError('job.immovable', 'moved', logOfSocket);
     expect(error).toMatchObject({ code: 'job.immovable', hint: 'close the connection, or start it with mosrun -h' });
     expect(error.message).toMatch(/^the job cannot be moved: it has a TCP connection \(inet: Connected/);
-    expect(criuError('job.unrestorable', 'restored', '').message).toBe('the job cannot be restored: criu refuses (criu ended without a word)');
+    expect(criuError('job.unrestorable', 'restored', '').message).toBe(
+      'the job cannot be restored: criu refuses (criu ended without a word)',
+    );
   });
 
   it('has the number of pages that were written', () => {
@@ -35,7 +47,10 @@ describe("criu's report", () => {
     expect(parseDumpStatistics(image)).toEqual({ frozenTime: 5400, pagesWritten: 75 });
     expect(parseDumpStatistics(Buffer.alloc(0))).toEqual({ frozenTime: 0, pagesWritten: 0 });
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => parseDumpStatistics(Buffer.from(bytes)).pagesWritten >= 0),
+      fc.property(
+        fc.uint8Array({ maxLength: 64 }),
+        (bytes) => parseDumpStatistics(Buffer.from(bytes)).pagesWritten >= 0,
+      ),
       { numRuns: 300 },
     );
   });
@@ -47,7 +62,10 @@ describe('images in one buffer', () => {
   it('are the same after they are unpacked', () => {
     fc.assert(
       fc.property(
-        fc.array(fc.record({ name: names, content: fc.uint8Array({ maxLength: 50 }).map((bytes) => Buffer.from(bytes)) }), { maxLength: 8 }),
+        fc.array(
+          fc.record({ name: names, content: fc.uint8Array({ maxLength: 50 }).map((bytes) => Buffer.from(bytes)) }),
+          { maxLength: 8 },
+        ),
         (files) => {
           expect(unpackImages(packImages(files))).toEqual(files);
         },
@@ -85,19 +103,32 @@ describe('a cgroup', () => {
 
 describe('the processes of a job', () => {
   const stat = (pid: number, parent: number, group: number, session: number, foreground = -1, start = pid) =>
-    parseProcessStat(`${pid} (a b) c) S ${parent} ${group} ${session} 0 ${foreground} 4194304 ${Array(12).fill(0).join(' ')} ${start} 0`);
+    parseProcessStat(
+      `${pid} (a b) c) S ${parent} ${group} ${session} 0 ${foreground} 4194304 ${Array(12).fill(0).join(' ')} ${start} 0`,
+    );
 
   it('are read correctly even if a name contains parentheses and blanks', () => {
-    expect(stat(120, 110, 120, 110)).toMatchObject({ pid: 120, state: 'S', parent: 110, group: 120, session: 110, foreground: -1, start: 120 });
+    expect(stat(120, 110, 120, 110)).toMatchObject({
+      pid: 120,
+      state: 'S',
+      parent: 110,
+      group: 120,
+      session: 110,
+      foreground: -1,
+      start: 120,
+    });
   });
 
   it('migrate with the memory that is not file-backed', () => {
-    expect(parseMemory('VmRSS:\t 9000 kB\nRssAnon:\t 100 kB\nRssFile:\t 8000 kB\nRssShmem:\t 20 kB\nVmSwap:\t 3 kB\n')).toBe(123 * 1024);
+    expect(
+      parseMemory('VmRSS:\t 9000 kB\nRssAnon:\t 100 kB\nRssFile:\t 8000 kB\nRssShmem:\t 20 kB\nVmSwap:\t 3 kB\n'),
+    ).toBe(123 * 1024);
     expect(parseMemory('')).toBe(0); // a zombie has no memory
   });
 
   const plain = [stat(100, 1, 100, 100), stat(110, 100, 110, 100), stat(111, 110, 110, 100), stat(112, 100, 110, 100)];
-  // The processes in a terminal: the copier, the leader of the session, a shell, and the shell's program in the foreground.
+  // The processes in a terminal: the copier, the leader of the session, a shell, and the shell's program in the
+  // foreground.
   const leader = [stat(100, 1, 100, 100), stat(110, 100, 110, 100), stat(115, 110, 115, 115, 130)];
   const inTerminal = [...leader, stat(120, 115, 120, 115, 130), stat(130, 120, 130, 115, 130)];
   it.each([
@@ -107,7 +138,13 @@ describe('the processes of a job', () => {
     ['SIGHUP if they are in the group of the program', 'SIGHUP', plain, false, [-110]],
     ['SIGHUP, all but the first, if their terminal is gone', 'SIGHUP', inTerminal, true, [110, 115, 120, 130]],
     ['SIGCONT if they are in the group of the program in a terminal', 'SIGCONT', inTerminal, true, [-120]],
-    ['any signal if they are left after the end of the program', 'SIGTERM', [stat(100, 1, 100, 100), stat(111, 100, 110, 100)], false, [111]],
+    [
+      'any signal if they are left after the end of the program',
+      'SIGTERM',
+      [stat(100, 1, 100, 100), stat(111, 100, 110, 100)],
+      false,
+      [111],
+    ],
     ['SIGINT if they are in the foreground of a terminal', 'SIGINT', inTerminal, true, [-130]],
     ['SIGTERM if they are in the group of the program in a terminal', 'SIGTERM', inTerminal, true, [-120]],
     ['no signal if there is only the first process', 'SIGTERM', [stat(100, 1, 100, 100)], false, []],
@@ -117,7 +154,8 @@ describe('the processes of a job', () => {
 });
 
 describe('the foreground of a terminal', () => {
-  const stat = (state: string, group: number, front: number) => parseProcessStat(`5 (x) ${state} 1 ${group} 1 34816 ${front} 0`);
+  const stat = (state: string, group: number, front: number) =>
+    parseProcessStat(`5 (x) ${state} 1 ${group} 1 34816 ${front} 0`);
   it.each([
     ['is stopped if all its processes are stopped', [stat('S', 1, 2), stat('T', 2, 2)], true],
     ['is not stopped if one of its processes runs', [stat('T', 2, 2), stat('S', 2, 2)], false],

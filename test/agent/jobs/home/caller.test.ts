@@ -5,14 +5,32 @@ import { jobMounts, type ProcessTexts, readCaller, readLimits } from '../../../.
 
 const stat = '77 (a) b ( c) S 70 77 77 34816 77 4194304 1 0 0 0 0 0 0 0 20 5 1 0 4242 9 9';
 const status = (more: Record<string, string> = {}) => {
-  const all = { Umask: '0027', Uid: '1000\t1000\t1000\t1000', Gid: '100\t100\t100\t100', Groups: '4 27 ', CapEff: '0', NoNewPrivs: '0', Seccomp: '0', ...more };
+  const all = {
+    Umask: '0027',
+    Uid: '1000\t1000\t1000\t1000',
+    Gid: '100\t100\t100\t100',
+    Groups: '4 27 ',
+    CapEff: '0',
+    NoNewPrivs: '0',
+    Seccomp: '0',
+    ...more,
+  };
   return Object.entries(all)
     .map(([name, value]) => `${name}:\t${value}\n`)
     .join('');
 };
 const texts = (more: Partial<ProcessTexts> = {}): ProcessTexts => ({
-  ...{ status: status(), stat, limits: 'Max open files            1024                 unlimited            files     \n', cwd: '/home/ann' },
-  ...{ cmdline: '/bin/sh\0/usr/bin/mosrun\0-h\0prog\0\0a b\0', environ: 'A=1\0B=x=y\0odd\0', namespaces: ['mnt:[1]', 'user:[2]'] },
+  ...{
+    status: status(),
+    stat,
+    limits: 'Max open files            1024                 unlimited            files     \n',
+    cwd: '/home/ann',
+  },
+  ...{
+    cmdline: '/bin/sh\0/usr/bin/mosrun\0-h\0prog\0\0a b\0',
+    environ: 'A=1\0B=x=y\0odd\0',
+    namespaces: ['mnt:[1]', 'user:[2]'],
+  },
   ...more,
 });
 const own = { status: status({ CapEff: 'ff' }), namespaces: ['mnt:[1]', 'user:[2]'] };
@@ -20,8 +38,22 @@ const own = { status: status({ CapEff: 'ff' }), namespaces: ['mnt:[1]', 'user:[2
 describe('a caller', () => {
   test('a caller is identified by the kernel', () => {
     expect(readCaller(77, texts(), own)).toEqual({
-      ...{ pid: 77, start: 4242, name: 'mosrun', args: ['-h', 'prog', '', 'a b'], uid: 1000, gid: 100, groups: [4, 27], umask: 0o27, niceness: 5 },
-      ...{ limits: [{ resource: 'nofile', soft: 1024, hard: undefined }], environment: ['A=1', 'B=x=y'], directory: '/home/ann' },
+      ...{
+        pid: 77,
+        start: 4242,
+        name: 'mosrun',
+        args: ['-h', 'prog', '', 'a b'],
+        uid: 1000,
+        gid: 100,
+        groups: [4, 27],
+        umask: 0o27,
+        niceness: 5,
+      },
+      ...{
+        limits: [{ resource: 'nofile', soft: 1024, hard: undefined }],
+        environment: ['A=1', 'B=x=y'],
+        directory: '/home/ann',
+      },
     });
   });
 
@@ -38,8 +70,16 @@ describe('a caller', () => {
   });
 
   test.each<[string, Partial<ProcessTexts>, string]>([
-    ['an argument', { cmdline: '/bin/sh\0/usr/bin/mosrun\0gzip\0caf\xe9.dat\0' }, 'the argument caf?.dat is not UTF-8, and a job can have no other'],
-    ['the working directory', { cwd: '/home/caf\xe9' }, 'the working directory /home/caf? is not UTF-8, and a job can have no other'],
+    [
+      'an argument',
+      { cmdline: '/bin/sh\0/usr/bin/mosrun\0gzip\0caf\xe9.dat\0' },
+      'the argument caf?.dat is not UTF-8, and a job can have no other',
+    ],
+    [
+      'the working directory',
+      { cwd: '/home/caf\xe9' },
+      'the working directory /home/caf? is not UTF-8, and a job can have no other',
+    ],
     ['a variable', { environ: 'A=1\0PLACE=caf\xe9\0' }, 'the variable PLACE is not UTF-8, and a job can have no other'],
   ])('a caller is told that %s is not UTF-8', (_name, more, message) => {
     expect(readCaller(77, texts(more), own).fault).toMatchObject({ code: 'job.caller', message });
@@ -47,13 +87,24 @@ describe('a caller', () => {
 
   test('UTF-8 arguments are read unchanged', () => {
     const bytes = Buffer.from('/home/café').toString('latin1');
-    const found = readCaller(77, texts({ cwd: bytes, environ: `HOME=${bytes}\0`, cmdline: `/bin/sh\0/usr/bin/mosrun\0${bytes}\0` }), own);
-    expect(found).toMatchObject({ args: ['/home/café'], environment: ['HOME=/home/café'], directory: '/home/café', fault: undefined });
+    const found = readCaller(
+      77,
+      texts({ cwd: bytes, environ: `HOME=${bytes}\0`, cmdline: `/bin/sh\0/usr/bin/mosrun\0${bytes}\0` }),
+      own,
+    );
+    expect(found).toMatchObject({
+      args: ['/home/café'],
+      environment: ['HOME=/home/café'],
+      directory: '/home/café',
+      fault: undefined,
+    });
   });
 
   test('the limits of this very process are read', () => {
     const found = readLimits(readFileSync('/proc/self/limits', 'utf8'));
-    expect(found.map(({ resource }) => resource)).toEqual(expect.arrayContaining(['nofile', 'stack', 'core', 'as', 'rttime']));
+    expect(found.map(({ resource }) => resource)).toEqual(
+      expect.arrayContaining(['nofile', 'stack', 'core', 'as', 'rttime']),
+    );
     expect(found.length).toBe(16);
   });
 });
@@ -61,7 +112,14 @@ describe('a caller', () => {
 test('a job sees its home’s mounts, parents first, except kernel and node-local ones', () => {
   const line = (path: string, kind: string) => `30 1 0:26 / ${path} rw,relatime shared:1 - ${kind} none rw`;
   const all = [
-    ...[line('/', 'nfs'), line('/proc', 'proc'), line('/home/a\\040b', 'nfs'), line('/dev/shm', 'tmpfs'), line('/hpc', 'nfs'), line('/home', 'nfs')],
+    ...[
+      line('/', 'nfs'),
+      line('/proc', 'proc'),
+      line('/home/a\\040b', 'nfs'),
+      line('/dev/shm', 'tmpfs'),
+      line('/hpc', 'nfs'),
+      line('/home', 'nfs'),
+    ],
     ...[line('/tmp', 'tmpfs'), line('/sys/fs/cgroup', 'cgroup2'), line('/tmp', 'tmpfs'), ''],
   ];
   expect(jobMounts(all.join('\n'), ['/hpc'])).toEqual(['/home', '/tmp', '/home/a b']);

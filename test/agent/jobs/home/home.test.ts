@@ -1,4 +1,5 @@
-// Tests that a home forgets no job whose mosrun may still ask for it: that mosrun would start its program a second time.
+// Tests that a home forgets no job whose mosrun may still ask for it: that mosrun would start its program a second
+// time.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

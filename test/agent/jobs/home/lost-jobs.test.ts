@@ -1,4 +1,5 @@
-// Tests when jobs and nodes are declared lost: dead nodes, nodes missing from the map, and nodes that no longer hold a job.
+// Tests when jobs and nodes are declared lost: dead nodes, nodes missing from the map, and nodes that no longer hold a
+// job.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,8 +13,8 @@ import type { Hosting } from '../../../../src/agent/jobs/job/hosting.ts';
 import { runPeriodically } from '../../../../src/agent/jobs/job/this-node.ts';
 import type { MemberState, MemberTable } from '../../../../src/cluster/members.ts';
 import { newMemberTable } from '../../../../src/cluster/members.ts';
-import type { JobPresence } from '../../../../src/cluster/messages/jobs.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+import type { JobPresence } from '../../../../src/cluster/messages/jobs.ts';
 import { facts } from '../../../cluster/facts.ts';
 import { FakeJobCluster, jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
@@ -35,7 +36,11 @@ beforeEach(() => {
   [timers, deputies, gone, answers, hasCheckpoint] = [new VirtualTimers(0), new Map(), [], ['runs'], false];
   members = newMemberTable('lab', 1, [1, 2, 3], 7, facts, 1000, 0);
   const call = async () => ({ holds: answers.length > 1 ? answers.shift() : answers[0] });
-  const node = fakeNode(1, { ...clockOf(timers), member: (id) => members.members.get(id), link: { ...new FakeLinks().of(1), call } });
+  const node = fakeNode(1, {
+    ...clockOf(timers),
+    member: (id) => members.members.get(id),
+    link: { ...new FakeLinks().of(1), call },
+  });
   directory = mkdtempSync(join(tmpdir(), 'farm-lost-'));
   table = openHomeTable(node, directory);
   hosting = fakeHosting(node, new FakeJobCluster());
@@ -86,14 +91,17 @@ describe('a job of this home', () => {
   test.each([
     ['the map lacks', 9],
     ['gossip does not mention', 2],
-  ])('a job on a node that %s is lost after a minute of silence, and no other silent node is given up', async (_name, node) => {
-    await seconds(300);
-    ownJobAt(node);
-    await seconds(59);
-    expect([gone, members.checks.has(2)]).toEqual([[], node === 2]);
-    await seconds(1);
-    expect(gone).toEqual(isDown(node));
-  });
+  ])(
+    'a job on a node that %s is lost after a minute of silence, and no other silent node is given up',
+    async (_name, node) => {
+      await seconds(300);
+      ownJobAt(node);
+      await seconds(59);
+      expect([gone, members.checks.has(2)]).toEqual([[], node === 2]);
+      await seconds(1);
+      expect(gone).toEqual(isDown(node));
+    },
+  );
 
   test('a job is not lost while it reports, regardless of gossip', async () => {
     const job = ownJobAt(2);

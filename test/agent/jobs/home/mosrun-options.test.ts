@@ -3,7 +3,13 @@ import { describe, expect, test } from 'vitest';
 import { type Placement, parseMosrun as parse } from '../../../../src/agent/jobs/home/mosrun-options.ts';
 import type { JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 
-const nothing: JobOptions = { locked: false, allowed: undefined, hint: undefined, decay: undefined, checkpoint: undefined };
+const nothing: JobOptions = {
+  locked: false,
+  allowed: undefined,
+  hint: undefined,
+  decay: undefined,
+  checkpoint: undefined,
+};
 const here: Placement = { kind: 'here' };
 const on = (...nodes: number[]): Placement => ({ kind: 'one', nodes });
 const named = ['n1.farm.lan', 'pc-2.farm.lan', 'twin.a.lan', 'twin.b.lan', '10.11.0.5', '1'].map((name, index) => ({
@@ -70,11 +76,18 @@ describe('mosrun', () => {
 
   test('with -F the given node is only a preference', () => {
     expect(parseMosrun('mosrun', ['-5F', 'a'])).toMatchObject({ place: on(5), force: true });
-    expect(parseMosrun('mosrun', ['-j1,2', '-F', 'a'])).toMatchObject({ place: on(1, 2), force: true, options: { locked: true, allowed: undefined } });
+    expect(parseMosrun('mosrun', ['-j1,2', '-F', 'a'])).toMatchObject({
+      place: on(1, 2),
+      force: true,
+      options: { locked: true, allowed: undefined },
+    });
   });
 
   test('-z takes the program name from the next argument, as inetd passes it', () => {
-    expect(parseMosrun('mosrun', ['-l', '-z', '/usr/sbin/tcpd', 'in.rshd', '-L'])).toMatchObject({ args: ['/usr/sbin/tcpd', '-L'], name: 'in.rshd' });
+    expect(parseMosrun('mosrun', ['-l', '-z', '/usr/sbin/tcpd', 'in.rshd', '-L'])).toMatchObject({
+      args: ['/usr/sbin/tcpd', '-L'],
+      name: 'in.rshd',
+    });
   });
 
   test.each([

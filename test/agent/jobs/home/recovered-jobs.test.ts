@@ -2,12 +2,12 @@
 
 import { describe, expect, test } from 'vitest';
 import type { RecoveredJob } from '../../../../src/agent/jobs/criu/takeover.ts';
-import { resumeRecoveredJobs } from '../../../../src/agent/jobs/home/recovered-jobs.ts';
 import type { HomeJob } from '../../../../src/agent/jobs/home/home-table.ts';
+import { resumeRecoveredJobs } from '../../../../src/agent/jobs/home/recovered-jobs.ts';
 import type { FrozenJob, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
 import type { Link } from '../../../../src/cluster/link/link.ts';
-import type { JobPresence } from '../../../../src/cluster/messages/jobs.ts';
 import type { JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+import type { JobPresence } from '../../../../src/cluster/messages/jobs.ts';
 import { FakeJobCluster, jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
 import { clockOf, fakeHosting, fakeNode } from '../../../support/fake-node.ts';
@@ -21,7 +21,11 @@ const { id } = spec;
 type Answers = Readonly<Record<string, readonly object[]>>;
 
 /** Lets a node take over what `found` makes of a job. */
-async function nodeWith(found: (job: RunningJob, frozen: FrozenJob) => RecoveredJob, answers: Answers = {}, jobOptions?: JobOptions) {
+async function nodeWith(
+  found: (job: RunningJob, frozen: FrozenJob) => RecoveredJob,
+  answers: Answers = {},
+  jobOptions?: JobOptions,
+) {
   const happened: string[] = [];
   const timers = new VirtualTimers();
   const left = new Map(Object.entries(answers).map(([name, all]) => [name, [...all]]));
@@ -47,14 +51,44 @@ const nothingThere = { 'job.holds': [{ holds: 'none' }] };
 
 describe('a job handed over before its agent was killed', () => {
   test.each<[string, Answers, readonly string[], JobPresence]>([
-    ['the copy here goes if the job runs on the other node', { 'job.holds': [{ holds: 'runs' }] }, ['discarded'], 'none'],
-    ['the job runs on here if it never came to the other node', { ...nothingThere, 'job.home': [{ known: true, where: self }] }, ['thawed'], 'runs'],
-    ['the job runs on here if it has not begun on the other node', { ...nothingThere, 'job.home': [{ known: true, where: target }] }, ['thawed'], 'runs'],
-    ['the copy here goes if the job went on to a third node', { ...nothingThere, 'job.home': [{ known: true, where: 3 }] }, ['discarded'], 'none'],
-    ['the copy here goes if the job has ended on the other node', { ...nothingThere, 'job.home': [{ known: false }] }, ['discarded'], 'none'],
+    [
+      'the copy here goes if the job runs on the other node',
+      { 'job.holds': [{ holds: 'runs' }] },
+      ['discarded'],
+      'none',
+    ],
+    [
+      'the job runs on here if it never came to the other node',
+      { ...nothingThere, 'job.home': [{ known: true, where: self }] },
+      ['thawed'],
+      'runs',
+    ],
+    [
+      'the job runs on here if it has not begun on the other node',
+      { ...nothingThere, 'job.home': [{ known: true, where: target }] },
+      ['thawed'],
+      'runs',
+    ],
+    [
+      'the copy here goes if the job went on to a third node',
+      { ...nothingThere, 'job.home': [{ known: true, where: 3 }] },
+      ['discarded'],
+      'none',
+    ],
+    [
+      'the copy here goes if the job has ended on the other node',
+      { ...nothingThere, 'job.home': [{ known: false }] },
+      ['discarded'],
+      'none',
+    ],
     ['nothing is decided while the job stands on the other node', { 'job.holds': [{ holds: 'stands' }] }, [], 'given'],
     ['nothing is decided while the other node is silent', {}, [], 'given'],
-    ['nothing is decided if the home does not say where the job is', { ...nothingThere, 'job.home': [{ known: true }] }, [], 'given'],
+    [
+      'nothing is decided if the home does not say where the job is',
+      { ...nothingThere, 'job.home': [{ known: true }] },
+      [],
+      'given',
+    ],
     ['nothing is decided while the home of the job is silent', nothingThere, [], 'given'],
   ])('%s', async (_name, answers, expected, holds) => {
     const { happened, hosting } = await nodeWith(given, answers);

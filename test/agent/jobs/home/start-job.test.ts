@@ -3,8 +3,8 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { startDeputyJob } from '../../../../src/agent/jobs/home/start-job.ts';
 import { openHome } from '../../../../src/agent/jobs/home/home.ts';
+import { startDeputyJob } from '../../../../src/agent/jobs/home/start-job.ts';
 import { ipv4 } from '../../../../src/base/addresses.ts';
 import { FakeJobCluster, jobSpec } from '../../../support/fake-engine.ts';
 import { fakeHosting, fakeNode } from '../../../support/fake-node.ts';
@@ -24,7 +24,12 @@ async function mosrun(...options: readonly string[]): Promise<number | undefined
     startHere: hosting.start.bind(hosting),
     restore: () => Promise.reject(new Error('nothing is restored here')),
   };
-  await startDeputyJob(node, { id: spec.id, streams: spec.streams, window: spec.window, caller }, beginning, () => false);
+  await startDeputyJob(
+    node,
+    { id: spec.id, streams: spec.streams, window: spec.window, caller },
+    beginning,
+    () => false,
+  );
   return environment.running.get(spec.id);
 }
 

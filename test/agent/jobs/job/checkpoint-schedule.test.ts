@@ -1,7 +1,12 @@
 // Tests checkpoint scheduling, and which node restores an orphaned job.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type CheckpointState, checkpointDueAt, nextDue, restoreRank } from '../../../../src/agent/jobs/job/checkpoint-schedule.ts';
+import {
+  type CheckpointState,
+  checkpointDueAt,
+  nextDue,
+  restoreRank,
+} from '../../../../src/agent/jobs/job/checkpoint-schedule.ts';
 
 const fresh: CheckpointState = { lastAt: 0, isBusy: false };
 const minute = 60_000;
@@ -10,9 +15,24 @@ describe('the time of a checkpoint', () => {
   test.each([
     ['a job without -A gets no checkpoint by itself', undefined, fresh, undefined],
     ['the first checkpoint is due so many minutes after the job began', 5, fresh, 5 * minute],
-    ['the next checkpoint is due so many minutes after the last one', 5, { ...fresh, lastAt: minute, triedAt: minute }, 6 * minute],
-    ['a failed checkpoint is tried again after a minute', 5, { ...fresh, triedAt: 5 * minute, failure: 'full' }, 6 * minute],
-    ['a failed checkpoint of a job with -A 1 is tried again after a minute, too', 1, { ...fresh, triedAt: minute, failure: 'full' }, 2 * minute],
+    [
+      'the next checkpoint is due so many minutes after the last one',
+      5,
+      { ...fresh, lastAt: minute, triedAt: minute },
+      6 * minute,
+    ],
+    [
+      'a failed checkpoint is tried again after a minute',
+      5,
+      { ...fresh, triedAt: 5 * minute, failure: 'full' },
+      6 * minute,
+    ],
+    [
+      'a failed checkpoint of a job with -A 1 is tried again after a minute, too',
+      1,
+      { ...fresh, triedAt: minute, failure: 'full' },
+      2 * minute,
+    ],
   ] as const)('%s', (_name, minutes, state, at) => {
     expect(checkpointDueAt({ wishes: { checkpoint: minutes }, checkpoint: state })).toBe(at);
   });
@@ -39,9 +59,13 @@ describe('several jobs that want checkpoints', () => {
 
 test('nodes with the same membership view agree on the order, each with a distinct rank', () => {
   fc.assert(
-    fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 2000 }), { minLength: 1, maxLength: 30 }), fc.string(), (alive, key) => {
-      const places = alive.map((node) => restoreRank(key, node, alive)).sort((one, other) => one - other);
-      expect(places).toEqual(alive.map((_, index) => index));
-    }),
+    fc.property(
+      fc.uniqueArray(fc.integer({ min: 1, max: 2000 }), { minLength: 1, maxLength: 30 }),
+      fc.string(),
+      (alive, key) => {
+        const places = alive.map((node) => restoreRank(key, node, alive)).sort((one, other) => one - other);
+        expect(places).toEqual(alive.map((_, index) => index));
+      },
+    ),
   );
 });

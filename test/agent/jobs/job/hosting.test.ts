@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { Hosting } from '../../../../src/agent/jobs/job/hosting.ts';
-import { initialJobMetadata, defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+import { defaultJobOptions, initialJobMetadata } from '../../../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 import { fakeHosting, fakeNode } from '../../../support/fake-node.ts';
 import { settle } from '../../../support/virtual-timers.ts';
@@ -19,7 +19,9 @@ test('a starting job is reported as frozen, and is not started twice', async () 
 });
 
 test('an exited job is no longer a guest, but counts as running until its home is notified', async () => {
-  const hosting = fakeHosting(fakeNode(1), new FakeJobCluster(), (job, from) => fakeAttach({ ...job, ended: new Promise(() => {}) }, from));
+  const hosting = fakeHosting(fakeNode(1), new FakeJobCluster(), (job, from) =>
+    fakeAttach({ ...job, ended: new Promise(() => {}) }, from),
+  );
   await hosting.start(spec, defaultJobOptions);
   const { job, attached } = hosting.ofHome(2, spec.id);
   await job.signal('SIGKILL');
@@ -41,7 +43,10 @@ test.each([
 
 test('a job arriving after the agent has detached its jobs is detached too, and no more are admitted', async () => {
   const left: string[] = [];
-  const hosting = fakeHosting(fakeNode(1), new FakeJobCluster(), (job, from) => ({ ...fakeAttach(job, from), leave: async () => void left.push(job.spec.id) }));
+  const hosting = fakeHosting(fakeNode(1), new FakeJobCluster(), (job, from) => ({
+    ...fakeAttach(job, from),
+    leave: async () => void left.push(job.spec.id),
+  }));
   await hosting.leave();
   hosting.take(await hosting.engine.start(spec), undefined, initialJobMetadata(defaultJobOptions));
   expect(left).toEqual([spec.id]);

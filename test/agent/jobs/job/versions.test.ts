@@ -1,7 +1,7 @@
 // Tests on which nodes a job can be thawed that another node has frozen.
 
 import { describe, expect, test } from 'vitest';
-import { versionMismatch, ownVersions, parseFeatures } from '../../../../src/agent/jobs/job/versions.ts';
+import { ownVersions, parseFeatures, versionMismatch } from '../../../../src/agent/jobs/job/versions.ts';
 import { versions } from '../../../support/fake-node.ts';
 
 describe('a job that another node has frozen', () => {
@@ -9,11 +9,23 @@ describe('a job that another node has frozen', () => {
     ['a job from an equal node can be thawed', {}, undefined],
     ['a job from a node with another criu cannot be thawed', { criu: '3.17.1' }, 'criu 4.1.1 here, 3.17.1 there'],
     ['a job from a node without criu cannot be thawed', { criu: '' }, 'criu 4.1.1 here, none there'],
-    ['a job from a processor that can do more cannot be thawed', { features: ['sse', 'sse2', 'avx2'] }, 'the processor here lacks avx2'],
+    [
+      'a job from a processor that can do more cannot be thawed',
+      { features: ['sse', 'sse2', 'avx2'] },
+      'the processor here lacks avx2',
+    ],
     ['a job from a processor that can do less can be thawed', { features: ['sse'] }, undefined],
     ['a job from a node under a hypervisor can be thawed', { features: ['sse', 'hypervisor'] }, undefined],
-    ['a job from a node with newer microcode can be thawed', { features: ['sse', 'md_clear', 'flush_l1d', 'hwp', 'ept'] }, undefined],
-    ['a job from a node with another job protocol cannot be thawed', { agent: '0.2.0' }, 'job protocol 0.1.0 here, 0.2.0 there'],
+    [
+      'a job from a node with newer microcode can be thawed',
+      { features: ['sse', 'md_clear', 'flush_l1d', 'hwp', 'ept'] },
+      undefined,
+    ],
+    [
+      'a job from a node with another job protocol cannot be thawed',
+      { agent: '0.2.0' },
+      'job protocol 0.1.0 here, 0.2.0 there',
+    ],
   ])('%s', (_what, there, expected) => {
     expect(versionMismatch(versions, { ...versions, ...there })).toBe(expected);
   });
@@ -33,7 +45,9 @@ describe('a job that another node has frozen', () => {
   test('a job comes home from an agent of the same image that names another kernel, and from no other image', () => {
     const here = { ...versions, image: '/debian-13/1' };
     expect(versionMismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
-    expect(versionMismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(/^kernel .* here, 7.3 there$/);
+    expect(versionMismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(
+      /^kernel .* here, 7.3 there$/,
+    );
   });
 
   test('the flags of the first processor are read', () => {

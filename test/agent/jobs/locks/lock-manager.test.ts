@@ -30,7 +30,14 @@ function start(): void {
     return { outcome: await outcome };
   };
   const grant = async () => void heard.push('the kernel is told');
-  manager = lockManager({ link: { call }, directory, boot: 'first', isLost: () => isLost, grant, log: (_level, event) => heard.push(event) });
+  manager = lockManager({
+    link: { call },
+    directory,
+    boot: 'first',
+    isLost: () => isLost,
+    grant,
+    log: (_level, event) => heard.push(event),
+  });
 }
 
 beforeEach(() => {
@@ -46,9 +53,18 @@ afterEach(() => {
 
 async function kernel(name: 'LOCK' | 'CANCEL' | 'UNLOCK', block = true): Promise<string> {
   const [call, reply] = [new ByteWriter(), new ByteWriter()];
-  (name === 'UNLOCK' ? writeUnlockArguments : writeLockArguments)(call, 4, { cookie: Buffer.alloc(4), lock, block, exclusive: true, reclaim: false, state: 1 });
+  (name === 'UNLOCK' ? writeUnlockArguments : writeLockArguments)(call, 4, {
+    cookie: Buffer.alloc(4),
+    lock,
+    block,
+    exclusive: true,
+    reclaim: false,
+    state: 1,
+  });
   const caller = { client: root, port: 700, transport: 'tcp', credential: { flavor: 'none' } } as const;
-  (await manager.program.versions.get(4)?.[nlmProcedures[name]]?.run(caller, new ByteReader(call.bytes())))?.encode(reply);
+  (await manager.program.versions.get(4)?.[nlmProcedures[name]]?.run(caller, new ByteReader(call.bytes())))?.encode(
+    reply,
+  );
   return readStatusResult(new ByteReader(reply.bytes())).status;
 }
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { type Step, steps } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
 import { versions } from '../../../support/fake-node.ts';
-import { MovesEnvironment, type EnvironmentOptions } from '../../../support/migration-fixture.ts';
+import { type EnvironmentOptions, MovesEnvironment } from '../../../support/migration-fixture.ts';
 
 let made: MovesEnvironment[] = [];
 
@@ -40,7 +40,10 @@ describe('a job', () => {
     const [own, guest] = [await environment.job(1, 100), await environment.job(2, 200, 1)];
     environment.node(1).following.request(own, 2);
     await environment.seconds(4);
-    expect([environment.environment.running.get(own), environment.asked(own)]).toEqual([1, expect.stringContaining('its image is old')]);
+    expect([environment.environment.running.get(own), environment.asked(own)]).toEqual([
+      1,
+      expect.stringContaining('its image is old'),
+    ]);
     environment.node(2).following.request(guest, 2);
     await environment.seconds(4);
     expect([environment.environment.running.get(guest), environment.asked(guest)]).toEqual([2, 'done']);
@@ -74,7 +77,9 @@ describe('a job', () => {
   test('a job that cannot migrate stays and reports why', async () => {
     const environment = environmentOf(2);
     const job = await environment.job(1, 100);
-    environment.environment.obstacles = [{ code: 'socket', message: 'it has a connection to 10.0.0.9:80', remedy: 'end it' }];
+    environment.environment.obstacles = [
+      { code: 'socket', message: 'it has a connection to 10.0.0.9:80', remedy: 'end it' },
+    ];
     environment.node(1).following.request(job, 2);
     await environment.seconds(2);
     expect(environment.asked(job)).toBe('failed: it has a connection to 10.0.0.9:80');
@@ -82,7 +87,9 @@ describe('a job', () => {
   });
 
   test('a job stays if the target has a different kernel, and the reason is reported', async () => {
-    const environment = environmentOf(2, { versions: (node) => (node === 2 ? { ...versions, kernel: '5.10.0' } : versions) });
+    const environment = environmentOf(2, {
+      versions: (node) => (node === 2 ? { ...versions, kernel: '5.10.0' } : versions),
+    });
     const job = await environment.job(1, 100);
     await environment.seconds(1);
     environment.node(1).following.request(job, 2);
@@ -116,7 +123,9 @@ describe('the balancer', () => {
     const environment = environmentOf(3);
     for (let deputy = 100; deputy < 106; deputy += 1) await environment.job(1, deputy);
     await environment.seconds(60);
-    const perNode = [1, 2, 3].map((node) => [...environment.environment.running.values()].filter((at) => at === node).length);
+    const perNode = [1, 2, 3].map(
+      (node) => [...environment.environment.running.values()].filter((at) => at === node).length,
+    );
     expect(perNode).toEqual([2, 2, 2]);
     expect(environment.environment.faults).toEqual([]);
     const moved = environment.events.filter((event) => event === 'move.done').length;
@@ -133,7 +142,8 @@ describe('the balancer', () => {
     await environment.seconds(8);
     expect(environment.environment.running.get(job)).toBe(1);
     expect(environment.node(2).hosting.guests().length).toBe(0);
-    expect(environment.events.findLast((event) => event.startsWith('node 2 has'))).toBe('node 2 has 0 guests'); // otherwise node 2 would expel for ever
+    // Otherwise node 2 would expel for ever.
+    expect(environment.events.findLast((event) => event.startsWith('node 2 has'))).toBe('node 2 has 0 guests');
   });
 
   test('the balancer does not move a job that its user has locked', async () => {
@@ -298,7 +308,10 @@ describe('a failed migration', () => {
     await environment.node(2).balancer.close();
     environment.node(1).following.request(job, 2);
     await environment.seconds(3);
-    expect([environment.environment.running.get(job), environment.asked(job)]).toEqual([1, 'failed: node 2 gave up the move, or its agent is ending']);
+    expect([environment.environment.running.get(job), environment.asked(job)]).toEqual([
+      1,
+      'failed: node 2 gave up the move, or its agent is ending',
+    ]);
   });
 
   test('the balancer backs off after a failed migration', async () => {
@@ -326,8 +339,14 @@ describe('under arbitrary failures', () => {
       fc.asyncProperty(
         fc.integer({ min: 2, max: 4 }),
         fc.array(fc.nat(fates.length - 1), { minLength: 20, maxLength: 60 }),
-        fc.array(fc.record({ step: fc.constantFrom<Step>(...steps.filter((step) => step !== 'discard')), on: fc.nat(6) }), { maxLength: 6 }),
-        fc.array(fc.record({ job: fc.nat(3), to: fc.nat(3), wait: fc.nat(3), cut: fc.boolean() }), { minLength: 1, maxLength: 6 }),
+        fc.array(
+          fc.record({ step: fc.constantFrom<Step>(...steps.filter((step) => step !== 'discard')), on: fc.nat(6) }),
+          { maxLength: 6 },
+        ),
+        fc.array(fc.record({ job: fc.nat(3), to: fc.nat(3), wait: fc.nat(3), cut: fc.boolean() }), {
+          minLength: 1,
+          maxLength: 6,
+        }),
         async (count, losses, faults, orders) => {
           let calls = 0;
           const reached = new Map<Step, number>();
@@ -335,10 +354,16 @@ describe('under arbitrary failures', () => {
             fault: (step) => {
               const nth = reached.get(step) ?? 0;
               reached.set(step, nth + 1);
-              if (faults.some((one) => one.step === step && one.on === nth)) throw new FarmError('test.fault', `it breaks at ${step}`);
+              if (faults.some((one) => one.step === step && one.on === nth))
+                throw new FarmError('test.fault', `it breaks at ${step}`);
             },
           });
-          const jobs = [await environment.job(1, 100), await environment.job(1, 101), await environment.job(2, 102), await environment.job(2, 103)];
+          const jobs = [
+            await environment.job(1, 100),
+            await environment.job(1, 101),
+            await environment.job(2, 102),
+            await environment.job(2, 103),
+          ];
           environment.links.fate = () => {
             const fate = fates[losses[calls % losses.length] ?? 0] ?? 'arrives';
             calls += 1;
@@ -355,7 +380,8 @@ describe('under arbitrary failures', () => {
           await environment.seconds(15);
           expect(environment.environment.faults).toEqual([]);
           expect([...environment.environment.running.keys()].sort()).toEqual([...jobs].sort());
-          for (const id of jobs) expect([id, environment.believedAt(id)]).toEqual([id, environment.environment.running.get(id)]);
+          for (const id of jobs)
+            expect([id, environment.believedAt(id)]).toEqual([id, environment.environment.running.get(id)]);
           for (const { engine } of environment.nodes.values()) expect(engine.standing).toBe(0);
           await environment.close();
         },

@@ -6,7 +6,7 @@ import { IncomingMigration } from '../../../../src/agent/jobs/migration/incoming
 import { write } from '../../../../src/agent/jobs/migration/lines.ts';
 import { duplexPair } from '../../../../src/base/duplex-pair.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
-import { initialJobMetadata, defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+import { defaultJobOptions, initialJobMetadata } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
 
 const positions = { input: 0, inputEnded: false, output: 0, errors: 0, control: 0, events: 0 };
@@ -20,11 +20,22 @@ test.each([
   source.on('data', (text: Buffer) => {
     said += text;
   });
-  const arriving: Partial<ArrivingJob> = { restore: async () => (failure === undefined ? undefined : Promise.reject(failure)) };
+  const arriving: Partial<ArrivingJob> = {
+    restore: async () => (failure === undefined ? undefined : Promise.reject(failure)),
+  };
   const engine: Pick<JobEngine, 'receive'> = { receive: async () => arriving as ArrivingJob };
-  const header = { move: { from: 2, incarnation: 1, serial: 1 }, spec: jobSpec(2, 100), luggage: initialJobMetadata(defaultJobOptions) };
+  const header = {
+    move: { from: 2, incarnation: 1, serial: 1 },
+    spec: jobSpec(2, 100),
+    luggage: initialJobMetadata(defaultJobOptions),
+  };
   const ended = new Promise<string>((resolve) => {
-    new IncomingMigration(header, target, { engine, fault() {}, after: Promise.resolve(), onDone: (why = 'complete') => resolve(why) });
+    new IncomingMigration(header, target, {
+      engine,
+      fault() {},
+      after: Promise.resolve(),
+      onDone: (why = 'complete') => resolve(why),
+    });
   });
   await write(source, `${JSON.stringify({ positions, images: 1, unread: 0 })}\nx`);
   expect(await ended).toBe(failure?.message ?? 'complete');

@@ -1,8 +1,8 @@
 // Tests the state of a job at the source after a failed migration.
 import { expect, test } from 'vitest';
 import type { ThisNode } from '../../../../src/agent/jobs/job/this-node.ts';
-import type { FaultInjector } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { MigrationDriver } from '../../../../src/agent/jobs/migration/driver.ts';
+import type { FaultInjector } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { FakeJobCluster, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
@@ -13,8 +13,12 @@ test('streams resume after a failed migration even if thawing fails, so that the
   const environment = new FakeJobCluster();
   const [source, target] = [1, 2].map((self) => fakeNode(self, { link: links.of(self) })) as [ThisNode, ThisNode];
   const resumed: string[] = [];
-  const hosting = fakeHosting(source, environment, (job, from) => ({ ...fakeAttach(job, from), resume: () => void resumed.push(job.spec.id) }));
-  const fault: FaultInjector = (step) => (step === 'send' ? Promise.reject(new Error('the network breaks')) : undefined);
+  const hosting = fakeHosting(source, environment, (job, from) => ({
+    ...fakeAttach(job, from),
+    resume: () => void resumed.push(job.spec.id),
+  }));
+  const fault: FaultInjector = (step) =>
+    step === 'send' ? Promise.reject(new Error('the network breaks')) : undefined;
   const options = { incarnation: 1, verdict: () => undefined, onMoved() {}, fault };
   new MigrationDriver(target, fakeHosting(target, environment), options);
   const spec = jobSpec(1, 100);

@@ -10,7 +10,11 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { framePages, unframePages } from '../../../../src/agent/jobs/migration/page-frames.ts';
 import { WireError } from '../../../../src/base/errors.ts';
-import { isRunComplete, initialCompression, nextCompression } from '../../../../src/cluster/balancing/adaptive-compression.ts';
+import {
+  initialCompression,
+  isRunComplete,
+  nextCompression,
+} from '../../../../src/cluster/balancing/adaptive-compression.ts';
 import { shouldPrecopyAgain } from '../../../../src/cluster/balancing/precopy.ts';
 
 describe('pages on the wire', () => {
@@ -31,11 +35,17 @@ describe('pages on the wire', () => {
 
   test('pages are reassembled from arbitrary chunks', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 5 }), fc.integer({ min: 1, max: 64 }), async (bodies, piece) => {
-        const plain = bodies.map((body) => Buffer.from(body));
-        const bytes = Buffer.concat(plain.map((body, index) => (index % 2 === 0 ? frame(0, body) : frame(1, deflateRawSync(body)))));
-        expect(await read(bytes, piece)).toEqual(Buffer.concat(plain));
-      }),
+      fc.asyncProperty(
+        fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 5 }),
+        fc.integer({ min: 1, max: 64 }),
+        async (bodies, piece) => {
+          const plain = bodies.map((body) => Buffer.from(body));
+          const bytes = Buffer.concat(
+            plain.map((body, index) => (index % 2 === 0 ? frame(0, body) : frame(1, deflateRawSync(body)))),
+          );
+          expect(await read(bytes, piece)).toEqual(Buffer.concat(plain));
+        },
+      ),
       { numRuns: 30 },
     );
   });
@@ -43,37 +53,56 @@ describe('pages on the wire', () => {
   test.each([
     ['plain', { ...initialCompression, length: Number.POSITIVE_INFINITY }],
     ['deflated', { ...initialCompression, mode: 'deflated', length: 400_000 }],
-  ] as const)('pages arrive as criu sent them, through a slow network and a slow page server: %s', async (_way, begin) => {
-    const said = Buffer.concat([Buffer.alloc(700_000, 'much that shrinks '), randomBytes(900_000), Buffer.alloc(3, 'end')]);
-    await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 2000, max: 400_000 }), fc.integer({ min: 1, max: 5 }), async (piece, turns) => {
-        const slow = (parts: Buffer[], next?: PassThrough) =>
-          new Writable({
-            highWaterMark: 50_000,
-            async write(chunk: Buffer, _encoding, done) {
-              for (let count = 0; count < turns; count += 1) await turn();
-              parts.push(chunk);
-              next?.write(chunk);
-              done();
-            },
-            final: (done) => void done(next?.end() && null),
-          });
-        const network = new PassThrough();
-        const heard: Buffer[] = [];
-        const carried = { plain: 0, sent: 0 };
-        const sent: Buffer[] = [];
-        const pieces = Array.from({ length: Math.ceil(said.length / piece) }, (_none, index) => said.subarray(index * piece, (index + 1) * piece));
-        const pageServer = slow(heard);
-        await Promise.all([
-          framePages(Readable.from(pieces, { objectMode: false }), slow(sent, network), carried, { now: begin }, () => 0),
-          unframePages(network, pageServer).then(() => new Promise<void>((resolve) => pageServer.end(resolve))),
-        ]);
-        expect(Buffer.concat(heard).equals(said)).toBe(true);
-        expect(carried).toEqual({ plain: said.length, sent: Buffer.concat(sent).length });
-      }),
-      { numRuns: 8 },
-    );
-  });
+  ] as const)(
+    'pages arrive as criu sent them, through a slow network and a slow page server: %s',
+    async (_way, begin) => {
+      const said = Buffer.concat([
+        Buffer.alloc(700_000, 'much that shrinks '),
+        randomBytes(900_000),
+        Buffer.alloc(3, 'end'),
+      ]);
+      await fc.assert(
+        fc.asyncProperty(
+          fc.integer({ min: 2000, max: 400_000 }),
+          fc.integer({ min: 1, max: 5 }),
+          async (piece, turns) => {
+            const slow = (parts: Buffer[], next?: PassThrough) =>
+              new Writable({
+                highWaterMark: 50_000,
+                async write(chunk: Buffer, _encoding, done) {
+                  for (let count = 0; count < turns; count += 1) await turn();
+                  parts.push(chunk);
+                  next?.write(chunk);
+                  done();
+                },
+                final: (done) => void done(next?.end() && null),
+              });
+            const network = new PassThrough();
+            const heard: Buffer[] = [];
+            const carried = { plain: 0, sent: 0 };
+            const sent: Buffer[] = [];
+            const pieces = Array.from({ length: Math.ceil(said.length / piece) }, (_none, index) =>
+              said.subarray(index * piece, (index + 1) * piece),
+            );
+            const pageServer = slow(heard);
+            await Promise.all([
+              framePages(
+                Readable.from(pieces, { objectMode: false }),
+                slow(sent, network),
+                carried,
+                { now: begin },
+                () => 0,
+              ),
+              unframePages(network, pageServer).then(() => new Promise<void>((resolve) => pageServer.end(resolve))),
+            ]);
+            expect(Buffer.concat(heard).equals(said)).toBe(true);
+            expect(carried).toEqual({ plain: said.length, sent: Buffer.concat(sent).length });
+          },
+        ),
+        { numRuns: 8 },
+      );
+    },
+  );
 
   test('the page stream completes even if the socket ends under back pressure', async () => {
     const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1');
@@ -107,7 +136,15 @@ describe('pages on the wire', () => {
   test('pages that the network does not take are an error', async () => {
     const broken = new Writable({ write: (_chunk, _encoding, done) => done(new Error('gone')) });
     broken.on('error', () => {});
-    await expect(framePages(Readable.from([Buffer.alloc(1_000_000)]), broken, { plain: 0, sent: 0 }, { now: initialCompression }, () => 0)).rejects.toThrow('gone');
+    await expect(
+      framePages(
+        Readable.from([Buffer.alloc(1_000_000)]),
+        broken,
+        { plain: 0, sent: 0 },
+        { now: initialCompression },
+        () => 0,
+      ),
+    ).rejects.toThrow('gone');
   });
 
   test.each([
@@ -123,7 +160,10 @@ describe('pages on the wire', () => {
 describe('deflating', () => {
   const trial = initialCompression.length;
   /** Returns the part of `total` bytes that is deflated, if they shrink to `part`. Rates are in bytes a millisecond. */
-  const went = (total: number, { part, deflate, network, buffers = 0 }: { part: number; deflate: number; network: number; buffers?: number }) => {
+  const went = (
+    total: number,
+    { part, deflate, network, buffers = 0 }: { part: number; deflate: number; network: number; buffers?: number },
+  ) => {
     const bytes = { deflated: 0, plain: 0 };
     let weighing = initialCompression;
     for (let done = 0; done < total; done += weighing.length) {
@@ -141,11 +181,19 @@ describe('deflating', () => {
 
   test.each([
     ['text over Fast Ethernet is deflated', { part: 0.25, deflate: 60_000, network: 12_000 }, [0.8, 1]],
-    ['hex digits are deflated, although the first bytes vanish in buffers', { part: 0.57, deflate: 60_000, network: 12_000, buffers: 2e6 }, [0.8, 1]],
+    [
+      'hex digits are deflated, although the first bytes vanish in buffers',
+      { part: 0.57, deflate: 60_000, network: 12_000, buffers: 2e6 },
+      [0.8, 1],
+    ],
     ['text over Gigabit Ethernet is not deflated', { part: 0.25, deflate: 60_000, network: 118_000 }, [0, 0]],
     ['text from a slow processor is not deflated', { part: 0.25, deflate: 4000, network: 12_000 }, [0, 0.1]],
     ['noise is not deflated', { part: 1, deflate: 60_000, network: 12_000 }, [0, 0.1]],
-    ['memory that would shrink only a little is not deflated', { part: 0.95, deflate: 60_000, network: 12_000 }, [0, 0.1]],
+    [
+      'memory that would shrink only a little is not deflated',
+      { part: 0.95, deflate: 60_000, network: 12_000 },
+      [0, 0.1],
+    ],
   ] as const)('%s', (_what, speeds, [least, most]) => {
     const share = went(1000 * 2 ** 20, speeds);
     expect(share).toBeGreaterThanOrEqual(least);
@@ -186,7 +234,12 @@ describe('rounds of pre-copy', () => {
     ['another round is made while each leaves clearly less', 64, [round(64, 30), round(30, 14)], true],
     ['another round is not made if it would hardly be shorter than the last', 64, [round(64, 60)], false],
     ['another round is not made for a job that has written little since', 64, [round(64, 3)], false],
-    ['rounds of pre-copy do not go on for ever', 10_000, [round(9000, 5000), round(5000, 3000), round(3000, 1500), round(1500, 700), round(700, 300)], false],
+    [
+      'rounds of pre-copy do not go on for ever',
+      10_000,
+      [round(9000, 5000), round(5000, 3000), round(3000, 1500), round(1500, 700), round(700, 300)],
+      false,
+    ],
   ])('%s', (_what, memory, rounds, expected) => {
     expect(shouldPrecopyAgain(memory * mebibyte, rounds)).toBe(expected);
   });

@@ -58,7 +58,11 @@ test('a job waits for a target that is busy for a moment, and the balancer does 
   expect(environment.environment.running.get(job)).toBe(1);
   goOn();
   await environment.seconds(4);
-  expect([environment.environment.running.get(first), environment.environment.running.get(job), environment.asked(job)]).toEqual([2, 2, 'done']);
+  expect([
+    environment.environment.running.get(first),
+    environment.environment.running.get(job),
+    environment.asked(job),
+  ]).toEqual([2, 2, 'done']);
 });
 
 test.each([true, false])('a lock that is set to %s while the job is copied arrives with the job', async (locked) => {

@@ -1,10 +1,10 @@
 // Tests that a migration is resolved when the peer agent restarts.
 import { expect, test } from 'vitest';
-import type { FaultInjector } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { MigrationDriver } from '../../../../src/agent/jobs/migration/driver.ts';
+import type { FaultInjector } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { serveCall } from '../../../../src/cluster/link/link.ts';
-import { homeCall } from '../../../../src/cluster/messages/jobs.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
+import { homeCall } from '../../../../src/cluster/messages/jobs.ts';
 import { FakeJobCluster, jobSpec } from '../../../support/fake-engine.ts';
 import { FakeLinks } from '../../../support/fake-links.ts';
 import { fakeHosting, fakeNode } from '../../../support/fake-node.ts';
@@ -16,7 +16,10 @@ const offered = {
   nodes: 2,
 } as const;
 
-/** Returns two nodes with a stalled migration from 1 to 2: the job is stored and handed over, but `yours` was lost. No round has run yet. */
+/**
+ * Returns two nodes with a stalled migration from 1 to 2: the job is stored and handed over, but `yours` was lost. No
+ * round has run yet.
+ */
 async function stuckMove(gossip: Map<number, number>) {
   const links = new FakeLinks();
   const environment = new FakeJobCluster();
@@ -24,9 +27,15 @@ async function stuckMove(gossip: Map<number, number>) {
     if (step === 'restore') links.fate = (from) => (from === 1 ? 'lost' : 'arrives');
   };
   const start = (self: number, incarnation: number) => {
-    const node = fakeNode(self, { link: links.of(self), member: (id) => ({ state: 'alive', incarnation: gossip.get(id) ?? 0, since: 0 }) });
+    const node = fakeNode(self, {
+      link: links.of(self),
+      member: (id) => ({ state: 'alive', incarnation: gossip.get(id) ?? 0, since: 0 }),
+    });
     const hosting = fakeHosting(node, environment);
-    return { hosting, driver: new MigrationDriver(node, hosting, { incarnation, verdict: () => undefined, onMoved() {}, fault }) };
+    return {
+      hosting,
+      driver: new MigrationDriver(node, hosting, { incarnation, verdict: () => undefined, onMoved() {}, fault }),
+    };
   };
   const [source, target] = [start(1, 5), start(2, 5)];
   serveCall(links.of(1), homeCall, () => ({ known: true, where: 1 }));
@@ -39,16 +48,19 @@ async function stuckMove(gossip: Map<number, number>) {
 test.each([
   ['source', 1, 'target'],
   ['target', 2, 'source'],
-] as const)('a migration is resolved if the agent of its %s restarts before the peer’s first round', async (_, renewed, other) => {
-  const gossip = new Map([1, 2].map((id) => [id, 5]));
-  const { links, start, [other]: left } = await stuckMove(gossip);
-  start(renewed, 6);
-  gossip.set(renewed, 6);
-  links.fate = () => 'arrives';
-  await left.driver.round();
-  expect(left.driver.underWay()).toMatchObject({ leaving: [], arriving: [] });
-  await expect.poll(() => left.driver.holds(offered.job.id)).toBe('runs');
-});
+] as const)(
+  'a migration is resolved if the agent of its %s restarts before the peer’s first round',
+  async (_, renewed, other) => {
+    const gossip = new Map([1, 2].map((id) => [id, 5]));
+    const { links, start, [other]: left } = await stuckMove(gossip);
+    start(renewed, 6);
+    gossip.set(renewed, 6);
+    links.fate = () => 'arrives';
+    await left.driver.round();
+    expect(left.driver.underWay()).toMatchObject({ leaving: [], arriving: [] });
+    await expect.poll(() => left.driver.holds(offered.job.id)).toBe('runs');
+  },
+);
 
 test('a migration continues if gossip reports the start of the source agent late', async () => {
   const gossip = new Map([[1, 4]]);

@@ -1,4 +1,5 @@
-// Tests streams across agent restarts. A clean shutdown loses and repeats nothing; after a kill, the next agent asks the peer for the offsets.
+// Tests streams across agent restarts. A clean shutdown loses and repeats nothing; after a kill, the next agent asks
+// the peer for the offsets.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,9 +7,9 @@ import { join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
-import { saveHandoverFile, consumeHandoverFile } from '../../../../src/agent/jobs/job/state-file.ts';
-import { readHomeStreams } from '../../../../src/agent/jobs/job/saved-streams.ts';
 import { jobNotes } from '../../../../src/agent/jobs/job/notes.ts';
+import { readHomeStreams } from '../../../../src/agent/jobs/job/saved-streams.ts';
+import { consumeHandoverFile, saveHandoverFile } from '../../../../src/agent/jobs/job/state-file.ts';
 import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
 import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
 import { createStreamAttacher } from '../../../../src/agent/jobs/streams/streams.ts';
@@ -25,7 +26,10 @@ const spec = jobSpec(home, 100);
 const place = mkdtempSync(join(tmpdir(), 'farm-notes-'));
 afterAll(() => rmSync(place, { recursive: true }));
 
-/** Simulates a kernel pipe, which outlives its writers. Bytes that do not fit are buffered in the writer and lost with it. */
+/**
+ * Simulates a kernel pipe, which outlives its writers. Bytes that do not fit are buffered in the writer and lost with
+ * it.
+ */
 function pipe(room: number) {
   let text = '';
   const waiting = new Set<() => void>();
@@ -160,7 +164,15 @@ function environment(name: string) {
       ...{ spec, pid: 1, input, output, errors: undefined, ended, notes: jobNotes(directory) },
       giveWay() {},
       hasNewCode: () => false,
-      ...{ signal: async () => {}, resize: async () => {}, usage: unused, obstacles: async () => [], copy: unused, freeze: unused, checkpoint: unused },
+      ...{
+        signal: async () => {},
+        resize: async () => {},
+        usage: unused,
+        obstacles: async () => [],
+        copy: unused,
+        freeze: unused,
+        checkpoint: unused,
+      },
       letBe() {
         input.destroy();
         const rest = taken(output);
@@ -169,7 +181,8 @@ function environment(name: string) {
       },
     };
   };
-  const log = (_level: string, event: string, fields: Record<string, unknown> = {}): void => void events.push({ event, fields });
+  const log = (_level: string, event: string, fields: Record<string, unknown> = {}): void =>
+    void events.push({ event, fields });
   const attach = createStreamAttacher({ link: network.link(away), log, isStopped: async () => false });
   let job = openJob();
   let attached: AttachedStreams | undefined = attach(job, undefined);
@@ -228,7 +241,18 @@ function environment(name: string) {
   };
 }
 
-type Step = 'type' | 'write' | 'write much' | 'read' | 'take' | 'cut' | 'stop there' | 'start there' | 'stop here' | 'start here' | 'wait';
+type Step =
+  | 'type'
+  | 'write'
+  | 'write much'
+  | 'read'
+  | 'take'
+  | 'cut'
+  | 'stop there'
+  | 'start there'
+  | 'stop here'
+  | 'start here'
+  | 'wait';
 
 describe('agents that shut down cleanly', () => {
   test('hand buffered bytes to their successors, even if one stops before learning of the job', async () => {
@@ -250,7 +274,9 @@ describe('agents that shut down cleanly', () => {
     await agents.stopJobsAgent();
     agents.startHome();
     agents.startJobsAgent();
-    await expect.poll(() => came().length + seen().length, { interval: 1, timeout: 4000 }).toBe(input.length + output.length);
+    await expect
+      .poll(() => came().length + seen().length, { interval: 1, timeout: 4000 })
+      .toBe(input.length + output.length);
     expect(came() === input && seen() === output).toBe(true);
     writes.end();
     await expect.poll(() => ends).toEqual([{ status: 4, cpuTime: 1 }]);
@@ -341,7 +367,9 @@ describe('after an agent was killed', () => {
     const came = gathered(stdin.read);
     await expect.poll(() => seen().length).toBe(5000);
     await expect.poll(came).toBe('input');
-    await expect.poll(() => readFileSync(join(agents.directory, 'positions.json'), 'utf8'), { timeout: 3000 }).toContain('"output":5000');
+    await expect
+      .poll(() => readFileSync(join(agents.directory, 'positions.json'), 'utf8'), { timeout: 3000 })
+      .toContain('"output":5000');
     agents.hush();
     writes.write('b'.repeat(700));
     await turns(3);
@@ -351,7 +379,8 @@ describe('after an agent was killed', () => {
     network.heal(home);
     agents.startJobsAgent();
     await expect.poll(() => seen().length).toBe(5900);
-    expect(seen()).toBe(`${'a'.repeat(5000)}${'c'.repeat(900)}`); // the bytes that the agent had read and its home had not got are lost
+    // The bytes that the agent had read and its home had not got are lost.
+    expect(seen()).toBe(`${'a'.repeat(5000)}${'c'.repeat(900)}`);
     await expect.poll(came).toBe('input more');
     writes.end();
     await expect.poll(() => ends).toEqual([{ status: 4, cpuTime: 1 }]);
@@ -383,7 +412,9 @@ describe('after an agent was killed', () => {
     const came = gathered(stdin.read);
     await expect.poll(() => stdout.read().length).toBe(100);
     await expect.poll(came).toBe('in');
-    await expect.poll(() => readFileSync(join(agents.directory, 'positions.json'), 'utf8'), { timeout: 3000 }).toContain('"output":100');
+    await expect
+      .poll(() => readFileSync(join(agents.directory, 'positions.json'), 'utf8'), { timeout: 3000 })
+      .toContain('"output":100');
     agents.killHome();
     agents.killJobsAgent();
     network.fail(home);
@@ -394,7 +425,9 @@ describe('after an agent was killed', () => {
     network.heal(home);
     agents.startHome();
     await expect.poll(() => stdout.read(), { timeout: 5000 }).toBe('b'.repeat(50));
-    expect(events.map(({ event, fields }) => [event, fields['known'], fields['input'], fields['output']])).toEqual([['job.doubtful', 'here', 2, 100]]);
+    expect(events.map(({ event, fields }) => [event, fields['known'], fields['input'], fields['output']])).toEqual([
+      ['job.doubtful', 'here', 2, 100],
+    ]);
     typed.write('put');
     await expect.poll(came).toBe('input');
     expect(faults).toEqual([]);
@@ -404,11 +437,19 @@ describe('after an agent was killed', () => {
     const directory = mkdtempSync(join(place, 'notes-'));
     writeFileSync(join(directory, 'positions.json'), '{"input":');
     expect(jobNotes(directory).left()).toBeUndefined();
-    jobNotes(directory).keep({ sends: {}, receives: { input: { used: 3, end: undefined, isEnded: false, rest: Buffer.from('rest') } }, isSure: true });
+    jobNotes(directory).keep({
+      sends: {},
+      receives: { input: { used: 3, end: undefined, isEnded: false, rest: Buffer.from('rest') } },
+      isSure: true,
+    });
     const notes = jobNotes(directory);
     expect(notes.left()).toEqual({
       kind: 'whole',
-      state: { sends: {}, receives: { input: { used: 3, end: undefined, isEnded: false, rest: Buffer.from('rest') } }, isSure: true },
+      state: {
+        sends: {},
+        receives: { input: { used: 3, end: undefined, isEnded: false, rest: Buffer.from('rest') } },
+        isSure: true,
+      },
     });
     expect(notes.left()).toBeUndefined();
     writeFileSync(join(directory, 'streams'), 'of another version');

@@ -1,15 +1,25 @@
 // Pipes that criu can move, and the scripts around a job, run by a real sh.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, existsSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, readSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { closePipeEnds, closeAgentFds, type Pipe, startHolder } from '../../../../src/agent/jobs/criu/pipe-holder.ts';
-import { wrapperArgs, scriptEnvironment, startScript } from '../../../../src/agent/jobs/criu/init.ts';
-import { drainPipe, InputPipe, peekPipe, OutputPipe, reopen } from '../../../../src/agent/jobs/streams/pipes.ts';
+import { scriptEnvironment, startScript, wrapperArgs } from '../../../../src/agent/jobs/criu/init.ts';
+import { closeAgentFds, closePipeEnds, type Pipe, startHolder } from '../../../../src/agent/jobs/criu/pipe-holder.ts';
+import { drainPipe, InputPipe, OutputPipe, peekPipe, reopen } from '../../../../src/agent/jobs/streams/pipes.ts';
 import { quoted } from '../../../../src/base/shell.ts';
 import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
 
@@ -151,7 +161,8 @@ describe('pipes', () => {
     const input = new InputPipe(reopen('self', writer, 'write'), () => {});
     closeSync(writer);
     const delivered: string[] = [];
-    const write = (text: string) => new Promise<void>((resolve) => input.write(text, () => resolve(void delivered.push(text))));
+    const write = (text: string) =>
+      new Promise<void>((resolve) => input.write(text, () => resolve(void delivered.push(text))));
     const before = write('before');
     const unread = await input.reclaim();
     await before;
@@ -203,7 +214,10 @@ describe('pipes', () => {
     await vi.waitUntil(() => held().length === 0, { timeout: 10_000 });
     writeSync(status.writer, '141\n');
     closeSync(status.writer);
-    await vi.waitUntil(() => existsSync(join(directory, 'status')) && readFileSync(join(directory, 'status'), 'utf8') === '141\n', { timeout: 10_000 });
+    await vi.waitUntil(
+      () => existsSync(join(directory, 'status')) && readFileSync(join(directory, 'status'), 'utf8') === '141\n',
+      { timeout: 10_000 },
+    );
     process.kill(holder, 'SIGKILL');
     rmSync(directory, { recursive: true });
   });
@@ -272,7 +286,14 @@ describe('a program', () => {
   });
 
   it('gets exactly its own environment, even variables with names that no shell allows', () => {
-    const environment = ['PATH=/usr/bin:/bin', "A=it's\nso", 'BASH_FUNC_f%%=() { :; }', 'IFS=x', 'OPTIND=abc', `LONG=${'y'.repeat(100_000)}`];
+    const environment = [
+      'PATH=/usr/bin:/bin',
+      "A=it's\nso",
+      'BASH_FUNC_f%%=() { :; }',
+      'IFS=x',
+      'OPTIND=abc',
+      `LONG=${'y'.repeat(100_000)}`,
+    ];
     const seen = started({ args: ['env', '-0'], environment })
       .split('\0')
       .filter((line) => line !== '' && !line.startsWith('PWD='));
@@ -292,7 +313,9 @@ describe('a program', () => {
       const [command = '', ...args] = wrapperArgs({ ...spec, ...change });
       return execFileSync(command, [...args, 'sh', '-c', line], { encoding: 'utf8', cwd: '/' });
     };
-    expect(shown({ niceness: 19, limits }, 'nice; prlimit -n -f --raw --noheadings -o SOFT,HARD')).toBe('19\n50 60\n1099511627776 unlimited\n');
+    expect(shown({ niceness: 19, limits }, 'nice; prlimit -n -f --raw --noheadings -o SOFT,HARD')).toBe(
+      '19\n50 60\n1099511627776 unlimited\n',
+    );
     expect(shown({}, 'grep -E "^(Uid|Gid|Groups|CapPrm)" /proc/self/status | xargs')).toBe(
       'Uid: 1000 1000 1000 1000 Gid: 100 100 100 100 Groups: 5 100 CapPrm: 0000000000000000\n',
     );
@@ -300,7 +323,12 @@ describe('a program', () => {
   });
 
   it('gets a terminal of its size, and no limit that Linux does not have', () => {
-    expect(wrapperArgs({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }).slice(-2)).toEqual(['24', '80']);
-    expect(() => wrapperArgs({ ...spec, limits: [{ resource: 'nofile=1 --as', soft: 1, hard: 1 }] })).toThrow(/no limit/);
+    expect(wrapperArgs({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }).slice(-2)).toEqual([
+      '24',
+      '80',
+    ]);
+    expect(() => wrapperArgs({ ...spec, limits: [{ resource: 'nofile=1 --as', soft: 1, hard: 1 }] })).toThrow(
+      /no limit/,
+    );
   });
 });

@@ -4,15 +4,19 @@ import { PassThrough, type Readable, Writable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AttachedStreams, RunningJob } from '../../../../src/agent/jobs/job/types.ts';
-import { maxBacklogBytes, Incoming, Outgoing } from '../../../../src/agent/jobs/streams/channel.ts';
+import { Incoming, maxBacklogBytes, Outgoing } from '../../../../src/agent/jobs/streams/channel.ts';
 import { HomeStreams } from '../../../../src/agent/jobs/streams/home-streams.ts';
 import { createStreamAttacher } from '../../../../src/agent/jobs/streams/streams.ts';
 import { encodeLine } from '../../../../src/agent/jobs/streams/text-lines.ts';
 import { duplexPair } from '../../../../src/base/duplex-pair.ts';
 import { WireError } from '../../../../src/base/errors.ts';
-import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
 import type { StreamPositions } from '../../../../src/cluster/messages/job-metadata.ts';
-import { encodeStreamFrame, type StreamFrame, streamFrameDecoder } from '../../../../src/cluster/messages/stream-frames.ts';
+import type { JobSpec } from '../../../../src/cluster/messages/job-spec.ts';
+import {
+  encodeStreamFrame,
+  type StreamFrame,
+  streamFrameDecoder,
+} from '../../../../src/cluster/messages/stream-frames.ts';
 import { type Ended, type StreamsHeader, streamsPurpose } from '../../../../src/cluster/messages/streams.ts';
 import { fakeNetwork } from '../../../support/fake-link.ts';
 import { assertInTime } from '../../../support/fuzz.ts';
@@ -20,11 +24,25 @@ import { memoryNotes } from '../../../support/memory-notes.ts';
 
 const home = 1;
 const spec: JobSpec = {
-  ...{ id: '1-100-5000', home, hostname: 'n1', deputy: 100, args: ['cat'], name: undefined, environment: [], directory: '/', umask: 0o22, uid: 0, gid: 0 },
+  ...{
+    id: '1-100-5000',
+    home,
+    hostname: 'n1',
+    deputy: 100,
+    args: ['cat'],
+    name: undefined,
+    environment: [],
+    directory: '/',
+    umask: 0o22,
+    uid: 0,
+    gid: 0,
+  },
   ...{ groups: [], niceness: 0, limits: [], streams: 'separate', window: undefined, mounts: [], image: '' },
 };
 
-/** A program with small pipes. A test reads and writes as the program would, and can move the program to another node. */
+/**
+ * A program with small pipes. A test reads and writes as the program would, and can move the program to another node.
+ */
 class FakeJob implements RunningJob {
   readonly spec = spec;
   readonly pid = 1;
@@ -145,7 +163,21 @@ type Step = 'input' | 'output' | 'errors' | 'read' | 'cut' | 'move' | 'fail' | '
 
 describe('a migrating job', () => {
   test('loses no byte and repeats none, wherever the network breaks', async () => {
-    const step = fc.constantFrom<Step>('input', 'output', 'errors', 'input', 'output', 'read', 'read', 'cut', 'move', 'fail', 'abort', 'signal', 'wait');
+    const step = fc.constantFrom<Step>(
+      'input',
+      'output',
+      'errors',
+      'input',
+      'output',
+      'read',
+      'read',
+      'cut',
+      'move',
+      'fail',
+      'abort',
+      'signal',
+      'wait',
+    );
     await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
         const { network, pipes, faults, ends, streams, attachAt } = environment();
@@ -350,9 +382,21 @@ describe('the end of a stream', () => {
     const [near, far] = duplexPair();
     const [ends, output]: [Ended[], PassThrough] = [[], new PassThrough()];
     const pipes = { input: new PassThrough(), output, errors: undefined };
-    const streams = new HomeStreams({ pipes, onStopped() {}, onEnded: (ended) => ends.push(ended), onProtocolError: (why) => expect.unreachable(why) });
+    const streams = new HomeStreams({
+      pipes,
+      onStopped() {},
+      onEnded: (ended) => ends.push(ended),
+      onProtocolError: (why) => expect.unreachable(why),
+    });
     const at = { input: 0, control: 0, output: 0, errors: 0, events: 0 };
-    streams.connect(near, { id: spec.id, begins: true, at, unused: { input: '', control: '' }, inputEnded: false, life: 0 });
+    streams.connect(near, {
+      id: spec.id,
+      begins: true,
+      at,
+      unused: { input: '', control: '' },
+      inputEnded: false,
+      life: 0,
+    });
     const said = encodeLine({ ended: { status: 3, cpuTime: 0 } });
     far.write(encodeStreamFrame({ kind: 'data', channel: 'output', offset: 0, bytes: Buffer.from('x') }));
     far.write(encodeStreamFrame({ kind: 'end', channel: 'output', offset: 1 }));
@@ -369,7 +413,8 @@ describe('the end of a stream', () => {
     const { rejectUnknownJob } = await import('../../../../src/agent/jobs/streams/home-streams.ts');
     network.link(home).serve(streamsPurpose, (_from, _header, stream) => rejectUnknownJob(stream));
     const job = new FakeJob([]);
-    await createStreamAttacher({ link: network.link(2), log: () => {}, isStopped: async () => false })(job, undefined).over;
+    await createStreamAttacher({ link: network.link(2), log: () => {}, isStopped: async () => false })(job, undefined)
+      .over;
     expect(job.signals).toEqual(['SIGKILL']);
   });
 });
@@ -393,7 +438,12 @@ describe('frames', () => {
   const offset = fc.nat();
   const channel = fc.constantFrom('input', 'control', 'output', 'errors', 'events');
   const frame: fc.Arbitrary<StreamFrame> = fc.oneof(
-    fc.record({ kind: fc.constant('data'), channel, offset, bytes: fc.uint8Array().map((bytes) => Buffer.from(bytes)) }),
+    fc.record({
+      kind: fc.constant('data'),
+      channel,
+      offset,
+      bytes: fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+    }),
     fc.record({ kind: fc.constant('have'), channel, received: offset, used: offset }),
     fc.record({ kind: fc.constant('end'), channel, offset }),
     fc.record({ kind: fc.constant('gone'), channel }),

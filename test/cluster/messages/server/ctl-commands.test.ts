@@ -3,19 +3,25 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
 import {
+  acceptCommands,
+  type CtlCommand,
   decodeCommands,
   decodeResults,
   encodeCommands,
   encodeResults,
-  type CtlCommand,
-  acceptCommands,
   validateCtlArgs,
 } from '../../../../src/cluster/messages/server/ctl-commands.ts';
 import { untilFuzzed } from '../../../support/fuzz.ts';
 
 const key = Buffer.from('the key of this farm, derived');
 const other = Buffer.from('the key of another farm');
-const order = (number: number, more: Partial<CtlCommand> = {}): CtlCommand => ({ node: 3, incarnation: 77, number, words: ['stay'], ...more });
+const order = (number: number, more: Partial<CtlCommand> = {}): CtlCommand => ({
+  node: 3,
+  incarnation: 77,
+  number,
+  words: ['stay'],
+  ...more,
+});
 const result = { number: 1, status: 0, out: 'yes\n', complaint: '' };
 
 describe('commands', () => {
@@ -32,7 +38,9 @@ describe('commands', () => {
       const mutated = `${text.slice(0, at)}${text[at] === 'x' ? 'y' : 'x'}${text.slice(at + 1)}`;
       expect(() => decodeCommands(mutated, [key])).toThrow(expect.objectContaining({ code: 'order.signature' }));
     }
-    expect(() => decodeCommands(encodeResults({ node: 3, incarnation: 77, results: [] }, key), [key])).toThrow(WireError);
+    expect(() => decodeCommands(encodeResults({ node: 3, incarnation: 77, results: [] }, key), [key])).toThrow(
+      WireError,
+    );
   });
 
   test.each([
@@ -46,7 +54,9 @@ describe('commands', () => {
     [{ number: 1.5 }],
     [{ incarnation: -1 }],
   ])('with invalid fields are rejected despite a valid signature: %j', (more) => {
-    expect(() => decodeCommands(encodeCommands([order(1, more)], key), [key])).toThrow(expect.objectContaining({ code: 'order.shape' }));
+    expect(() => decodeCommands(encodeCommands([order(1, more)], key), [key])).toThrow(
+      expect.objectContaining({ code: 'order.shape' }),
+    );
   });
 
   test('never crash the parser', () => {
@@ -78,31 +88,38 @@ describe('an agent receiving commands', () => {
   });
 
   test('ignores those for another node or incarnation', () => {
-    expect(acceptCommands(taken, [order(9, { node: 4 }), order(9, { incarnation: 76 }), order(9, { incarnation: 78 })])).toEqual({ fresh: [], taken });
+    expect(
+      acceptCommands(taken, [order(9, { node: 4 }), order(9, { incarnation: 76 }), order(9, { incarnation: 78 })]),
+    ).toEqual({ fresh: [], taken });
   });
 
   test('an agent takes no number twice, whatever is replayed in whatever order', () => {
     fc.assert(
-      fc.property(fc.array(fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 6 }), { maxLength: 20 }), (bodies) => {
-        let state = { ...taken, last: 0 };
-        const done: number[] = [];
-        for (const numbers of bodies) {
-          const step = acceptCommands(
-            state,
-            numbers.map((number) => order(number)),
-          );
-          done.push(...step.fresh.map(({ number }) => number));
-          state = step.taken;
-        }
-        expect(done).toEqual([...new Set(done)].sort((a, b) => a - b));
-      }),
+      fc.property(
+        fc.array(fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 6 }), { maxLength: 20 }),
+        (bodies) => {
+          let state = { ...taken, last: 0 };
+          const done: number[] = [];
+          for (const numbers of bodies) {
+            const step = acceptCommands(
+              state,
+              numbers.map((number) => order(number)),
+            );
+            done.push(...step.fresh.map(({ number }) => number));
+            state = step.taken;
+          }
+          expect(done).toEqual([...new Set(done)].sort((a, b) => a - b));
+        },
+      ),
     );
   });
 });
 
 describe('results', () => {
   test('round-trip, truncated and without cursor controls', () => {
-    expect(decodeResults(encodeResults({ node: 3, incarnation: 77, results: [result] }, key), 3, 77, [key])).toEqual([result]);
+    expect(decodeResults(encodeResults({ node: 3, incarnation: 77, results: [result] }, key), 3, 77, [key])).toEqual([
+      result,
+    ]);
     const long = { ...result, out: `\u001b[2J${'x'.repeat(10_000)}` };
     const [shown] = decodeResults(encodeResults({ node: 3, incarnation: 77, results: [long] }, key), 3, 77, [key]);
     expect([shown!.out.length, shown!.out.slice(0, 5)]).toEqual([8192, '?[2Jx']);
@@ -111,7 +128,9 @@ describe('results', () => {
   test('results of another node or another start are refused', () => {
     const text = encodeResults({ node: 3, incarnation: 77, results: [result] }, key);
     for (const [node, incarnation] of [[4, 77] as const, [3, 78] as const]) {
-      expect(() => decodeResults(text, node, incarnation, [key])).toThrow(expect.objectContaining({ code: 'order.signature' }));
+      expect(() => decodeResults(text, node, incarnation, [key])).toThrow(
+        expect.objectContaining({ code: 'order.signature' }),
+      );
     }
   });
 });

@@ -2,9 +2,14 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../../../src/base/errors.ts';
-import { newMemberTable } from '../../../../src/cluster/members.ts';
-import { type AgentReport, readReport, maxReportBytes, maxSeenMembers } from '../../../../src/cluster/messages/server/report.ts';
 import { isSpeaker, reportMembers, reportSeen } from '../../../../src/cluster/member-reports.ts';
+import { newMemberTable } from '../../../../src/cluster/members.ts';
+import {
+  type AgentReport,
+  maxReportBytes,
+  maxSeenMembers,
+  readReport,
+} from '../../../../src/cluster/messages/server/report.ts';
 import { step } from '../../../../src/cluster/rounds.ts';
 import { untilFuzzed } from '../../../support/fuzz.ts';
 import { facts, measures } from '../../facts.ts';
@@ -37,7 +42,8 @@ function refusedFor(json: unknown): string {
   try {
     readReport(json);
   } catch (error) {
-    if (error instanceof WireError && error.code === 'shape') return error.message.slice(0, error.message.indexOf(': '));
+    if (error instanceof WireError && error.code === 'shape')
+      return error.message.slice(0, error.message.indexOf(': '));
     throw error;
   }
   return 'taken';
@@ -88,7 +94,10 @@ describe('refused reports', () => {
     ['state', { ...report, seen: [{ ...report.seen[0], state: 'asleep' }] }],
     ['age', { ...report, seen: [{ ...report.seen[0], age: -1 }] }],
     ['speed', { ...report, seen: [{ ...report.seen[0], facts: { ...facts, speed: 0 } }] }],
-    ['utilization', { ...report, seen: [{ ...report.seen[0], facts: { ...facts, measures: { ...measures, utilization: 2 } } }] }],
+    [
+      'utilization',
+      { ...report, seen: [{ ...report.seen[0], facts: { ...facts, measures: { ...measures, utilization: 2 } } }] },
+    ],
     ['version', { ...report, version: 1 }],
   ])('a report is refused for its field %s: %j', (field, json) => {
     expect(refusedFor(json)).toBe(field);
@@ -108,7 +117,18 @@ describe('a cluster of 2,000 members', () => {
   const table = newMemberTable('farm', 1, ids, 1, facts, 1000, 0);
   const say = (sender: number, kind: 'ack' | 'leave') => {
     const entries = [{ id: sender, incarnation: 1, refutation: 0, beat: 1, age: 0, facts }];
-    const gossip = { kind, cluster: 'farm', sender, recipient: 1, incarnation: 1, echo: 1, sequence: 1, subject: sender, claims: [], entries };
+    const gossip = {
+      kind,
+      cluster: 'farm',
+      sender,
+      recipient: 1,
+      incarnation: 1,
+      echo: 1,
+      sequence: 1,
+      subject: sender,
+      claims: [],
+      entries,
+    };
     step(table, { kind: 'heard', gossip, from: sender }, 0, () => 0.5);
   };
   for (const id of ids.slice(1, 1001)) say(id, 'ack');
@@ -143,7 +163,18 @@ describe('a cluster of 2,000 members', () => {
   test('other nodes report only themselves', () => {
     const other = newMemberTable('farm', 9, ids, 1, facts, 1000, 0);
     const entries = [{ id: 4, incarnation: 1, refutation: 0, beat: 1, age: 0, facts }];
-    const gossip = { kind: 'ack', cluster: 'farm', sender: 4, recipient: 9, incarnation: 1, echo: 1, sequence: 1, subject: 4, claims: [], entries } as const;
+    const gossip = {
+      kind: 'ack',
+      cluster: 'farm',
+      sender: 4,
+      recipient: 9,
+      incarnation: 1,
+      echo: 1,
+      sequence: 1,
+      subject: 4,
+      claims: [],
+      entries,
+    } as const;
     step(other, { kind: 'heard', gossip, from: 4 }, 0, () => 0.5);
     expect(isSpeaker(other)).toBe(false);
     expect(reportSeen(other, 0, 100)).toEqual([{ id: 9, state: 'alive', age: 0.1, facts }]);

@@ -1,4 +1,5 @@
-// What the checks and the maker of this fixture share, beside ../../lib/world.mjs: commands, HTTP requests, reports of agents, and accounts of their own.
+// What the checks and the maker of this fixture share, beside ../../lib/world.mjs: commands, HTTP requests, reports of
+// agents, and accounts of their own.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,16 +12,23 @@ export const firstCard = { card: 'farm0', mac: '52:54:00:11:01:02' };
 /** Options of udhcpc with which it asks as a boot ROM does. */
 export const asRom = ['-V', 'PXEClient:Arch:00000:UNDI:002001'];
 
-/** Makes the machines, and hides this machine's name, accounts and ssh settings. Root's home is in `top`. Only for the namespaces of check.sh. */
+/**
+ * Makes the machines, and hides this machine's name, accounts and ssh settings. Root's home is in `top`. Only for the
+ * namespaces of check.sh.
+ */
 export function makeRoom(top) {
   makeWorld(['n1', 'n2', 'kiosk', 'laptop']);
   env.HOME = join(top, 'home');
   const own = join(top, 'etc');
   for (const path of [env.HOME, join(own, 'ssh'), '/run/sshd']) mkdirSync(path, { recursive: true, mode: 0o755 });
-  writeFileSync(join(own, 'passwd'), `root:x:0:0::${env.HOME}:/bin/sh\nsshd:x:100:65534::/run/sshd:/bin/false\nnobody:x:65534:65534::/:/bin/false\n`);
+  writeFileSync(
+    join(own, 'passwd'),
+    `root:x:0:0::${env.HOME}:/bin/sh\nsshd:x:100:65534::/run/sshd:/bin/false\nnobody:x:65534:65534::/:/bin/false\n`,
+  );
   writeFileSync(join(own, 'group'), 'root:x:0:\nnogroup:x:65534:\n');
   writeFileSync(join(own, 'shadow'), 'root:*:::::::\n');
-  for (const name of ['passwd', 'group', 'shadow', 'ssh']) execFileSync('mount', ['--bind', join(own, name), `/etc/${name}`]);
+  for (const name of ['passwd', 'group', 'shadow', 'ssh'])
+    execFileSync('mount', ['--bind', join(own, name), `/etc/${name}`]);
   writeFileSync('/proc/sys/kernel/hostname', 'room-server');
 }
 
@@ -36,7 +44,8 @@ export function run(program, args, { input = '', ...options } = {}) {
   });
 }
 
-export const ask = (farm, args, options) => run(process.execPath, [farm.command, '-C', farm.directory, ...args], options);
+export const ask = (farm, args, options) =>
+  run(process.execPath, [farm.command, '-C', farm.directory, ...args], options);
 
 /** Returns the value of a text that is JSON, or else the text. */
 export function parsed(text) {
@@ -48,7 +57,10 @@ export function parsed(text) {
 }
 
 /** Makes a request from the server itself, or `from` a machine. Returns status, headers in small letters, and body. */
-export async function request(path, { from, secure = false, method = 'GET', token, body, headers = [], seconds = 30 } = {}) {
+export async function request(
+  path,
+  { from, secure = false, method = 'GET', token, body, headers = [], seconds = 30 } = {},
+) {
   const args = [
     ...['-sSki', '--max-time', String(seconds), '-X', method, ...headers.flatMap((header) => ['-H', header])],
     ...(token === undefined ? [] : ['-H', `Authorization: Bearer ${token}`]),
@@ -57,7 +69,11 @@ export async function request(path, { from, secure = false, method = 'GET', toke
   ];
   const { out } = await (from === undefined ? run('curl', args) : run('ip', ['netns', 'exec', from, 'curl', ...args]));
   const end = out.indexOf('\r\n\r\n');
-  return { status: Number(out.split(' ', 2)[1]), head: out.slice(0, end).toLowerCase(), body: parsed(out.slice(end + 4)) };
+  return {
+    status: Number(out.split(' ', 2)[1]),
+    head: out.slice(0, end).toLowerCase(),
+    body: parsed(out.slice(end + 4)),
+  };
 }
 
 /** Sends the report that an agent of 50022bf sends: nodes keep their agent until they boot. */
@@ -65,13 +81,35 @@ export function report(name, more = {}) {
   const id = ['n1', 'n2', 'kiosk'].indexOf(name) + 1;
   const flags = { stay: false, lstay: false, block: false, quiet: false, nomfs: false, expel: false };
   const measures = {
-    ...{ load: 50, utilization: 0.5, memory: { total: 2 ** 30, free: 2 ** 29, usable: 2 ** 28, swapTotal: 0, swapFree: 0 } },
+    ...{
+      load: 50,
+      utilization: 0.5,
+      memory: { total: 2 ** 30, free: 2 ** 29, usable: 2 ** 28, swapTotal: 0, swapFree: 0 },
+    },
     ...{ rates: { networkIn: 1, networkOut: 2, diskRead: 3, diskWrite: 4 }, pressure: { cpu: 1, memory: 2, io: 3 } },
   };
   const body = {
-    ...{ name, id, incarnation: 9, stage: 'up', system: 'running', uptime: 100, load: 50, cpus: 2, memory: { total: 2 ** 30, available: 2 ** 29 } },
-    ...{ counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 }, members: [], version: '0.1.0', takesJobs: true, failedUnits: [] },
-    seen: [{ id, state: 'alive', age: 0, facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures } }],
+    ...{
+      name,
+      id,
+      incarnation: 9,
+      stage: 'up',
+      system: 'running',
+      uptime: 100,
+      load: 50,
+      cpus: 2,
+      memory: { total: 2 ** 30, available: 2 ** 29 },
+    },
+    ...{
+      counts: { unknown: 0, alive: 0, suspect: 0, dead: 0, left: 0 },
+      members: [],
+      version: '0.1.0',
+      takesJobs: true,
+      failedUnits: [],
+    },
+    seen: [
+      { id, state: 'alive', age: 0, facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures } },
+    ],
     ...more,
   };
   return request('/agent/report', { from: name, method: 'POST', body });
@@ -96,20 +134,38 @@ export function read(name, paths, mount = '/') {
 export function send(name, calls) {
   const program = fileURLToPath(new URL('repeat.mjs', import.meta.url));
   const words = [process.execPath, program, server, machines[name].address, JSON.stringify(calls)];
-  const { stdout, stderr, status } = spawnSync('ip', ['netns', 'exec', name, ...words], { encoding: 'utf8', env, timeout: 60_000 });
+  const { stdout, stderr, status } = spawnSync('ip', ['netns', 'exec', name, ...words], {
+    encoding: 'utf8',
+    env,
+    timeout: 60_000,
+  });
   if (status !== 0) throw new Error(`NFS of ${name}: ${stderr.trim()}`);
   return JSON.parse(stdout);
 }
 
-/** Starts an ssh server on n1 with the host key and root's keys that n1 gets from the farm. Returns a function that ends it. */
+/**
+ * Starts an ssh server on n1 with the host key and root's keys that n1 gets from the farm. Returns a function that ends
+ * it.
+ */
 export async function startSshd(place) {
   mkdirSync(place);
   const [key, allowed] = Object.values(read('n1', ['/etc/ssh/ssh_host_ed25519_key', '/root/.ssh/authorized_keys']));
   writeFileSync(join(place, 'key'), String(key), { mode: 0o600 });
   writeFileSync(join(place, 'allowed'), String(allowed));
-  const settings = [`HostKey ${join(place, 'key')}`, `AuthorizedKeysFile ${join(place, 'allowed')}`, 'StrictModes no', 'PidFile none'];
-  writeFileSync(join(place, 'config'), `${[...settings, 'PasswordAuthentication no', 'Subsystem sftp internal-sftp'].join('\n')}\n`);
-  const child = spawn('ip', ['netns', 'exec', 'n1', '/usr/sbin/sshd', '-D', '-f', join(place, 'config')], { env, stdio: 'ignore' });
+  const settings = [
+    `HostKey ${join(place, 'key')}`,
+    `AuthorizedKeysFile ${join(place, 'allowed')}`,
+    'StrictModes no',
+    'PidFile none',
+  ];
+  writeFileSync(
+    join(place, 'config'),
+    `${[...settings, 'PasswordAuthentication no', 'Subsystem sftp internal-sftp'].join('\n')}\n`,
+  );
+  const child = spawn('ip', ['netns', 'exec', 'n1', '/usr/sbin/sshd', '-D', '-f', join(place, 'config')], {
+    env,
+    stdio: 'ignore',
+  });
   await until(async () => (await run('ip', ['netns', 'exec', 'n1', 'ss', '-Hltn', 'sport', '22'])).out !== '');
   return () => child.kill();
 }

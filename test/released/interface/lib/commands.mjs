@@ -8,7 +8,10 @@ const env = { PATH: process.env.PATH, HOME: '/root', COLUMNS: '200' };
 
 function help(words) {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, [join(checkout, 'bin/farm'), ...words, '--help'], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(process.execPath, [join(checkout, 'bin/farm'), ...words, '--help'], {
+      env,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     let text = '';
     child.stdout.setEncoding('utf8').on('data', (more) => (text += more));
     child.on('close', (status) => resolve(status === 0 ? text : ''));
@@ -33,9 +36,11 @@ export async function visit(words = []) {
   if (text === '') return [];
   const lines = [name];
   const usage = (/^Usage: (.*(?:\n {2,}.*)*)/.exec(text)?.[1] ?? '').replace(/\s+/g, ' ').slice(name.length).trim();
-  for (const word of usage.match(/<[^>]+>|\[[^\]]+\]/g) ?? []) if (!/options|command/.test(word)) lines.push(`${name} ${word}`);
+  for (const word of usage.match(/<[^>]+>|\[[^\]]+\]/g) ?? [])
+    if (!/options|command/.test(word)) lines.push(`${name} ${word}`);
   for (const [term, says] of terms(text, 'Arguments')) {
-    for (const [choice] of /\(choices: (.*?)\)/.exec(says)?.[1].matchAll(/"[^"]+"/g) ?? []) lines.push(`${name} ${term} = ${choice.slice(1, -1)}`);
+    for (const [choice] of /\(choices: (.*?)\)/.exec(says)?.[1].matchAll(/"[^"]+"/g) ?? [])
+      lines.push(`${name} ${term} = ${choice.slice(1, -1)}`);
   }
   for (const [term, says] of terms(text, 'Options')) {
     const [, flags, value = ''] = /^(.*?)(?: ([<[].*))?$/.exec(term);
@@ -46,7 +51,8 @@ export async function visit(words = []) {
   const below = terms(text, 'Commands')
     .map(([term]) => term.split(/[ |]/)[0])
     .filter((each) => each !== 'help');
-  for (let at = 0; at < below.length; at += 3) lines.push(...(await Promise.all(below.slice(at, at + 3).map((each) => visit([...words, each])))).flat());
+  for (let at = 0; at < below.length; at += 3)
+    lines.push(...(await Promise.all(below.slice(at, at + 3).map((each) => visit([...words, each])))).flat());
   return lines;
 }
 

@@ -1,8 +1,20 @@
 // Tries everything that the lists beside this folder promise, and prints what farm lacks.
 //   node look.mjs CHECKOUT TOP [write]
-// check.sh starts this program in namespaces of its own; TOP has the unpacked fixture. `write` writes json-keys.txt anew.
+// check.sh starts this program in namespaces of its own; TOP has the unpacked fixture. `write` writes json-keys.txt
+// anew.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { env, Farm, makeWorld, on, server } from '../../lib/world.mjs';
@@ -16,13 +28,16 @@ let checked = 0;
 let lacking = 0;
 const lacks = (list, line, why) => {
   lacking += 1;
-  console.log(`${list}: ${line}${why === undefined ? '' : `\n    ${String(why).trim().split('\n').slice(0, 3).join('\n    ')}`}`);
+  console.log(
+    `${list}: ${line}${why === undefined ? '' : `\n    ${String(why).trim().split('\n').slice(0, 3).join('\n    ')}`}`,
+  );
 };
 const linesOf = (file) =>
   readFileSync(join(lists, file), 'utf8')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('# '));
-const program = (command, args, options = {}) => spawnSync(command, args, { encoding: 'utf8', env, timeout: 30_000, input: '', cwd: directory, ...options });
+const program = (command, args, options = {}) =>
+  spawnSync(command, args, { encoding: 'utf8', env, timeout: 30_000, input: '', cwd: directory, ...options });
 
 /** Ends with one more line and the counts if the rest cannot be tried. */
 process.on('uncaughtException', (error) => {
@@ -52,10 +67,12 @@ for (const file of readdirSync(join(lists, 'samples'))) {
   const { status, stderr } = program(process.execPath, [farm.command, '-C', place, 'node', 'list']);
   checked += file.startsWith('every') ? linesOf('farm-yaml.txt').length : 1;
   if (status !== 0)
-    for (const line of stderr.split('\n').filter((each) => /farm\.yaml:\d/.test(each))) lacks('farm-yaml.txt', line.replace(/^.*farm\.yaml:/, `${file}:`));
+    for (const line of stderr.split('\n').filter((each) => /farm\.yaml:\d/.test(each)))
+      lacks('farm-yaml.txt', line.replace(/^.*farm\.yaml:/, `${file}:`));
 }
 {
-  // An impossible name shows how farm complains about unknown names. farm prints some forty complaints at once, so 30 names are tried together.
+  // An impossible name shows how farm complains about unknown names. farm prints some forty complaints at once, so 30
+  // names are tried together.
   const place = join(top, 'sample/options');
   mkdirSync(join(place, 'state'), { recursive: true });
   const names = linesOf('dhcp-options.txt');
@@ -68,18 +85,25 @@ for (const file of readdirSync(join(lists, 'samples'))) {
     );
     const { stderr } = program(process.execPath, [farm.command, '-C', place, 'node', 'list']);
     const said = new Map(
-      [...stderr.matchAll(/options\.([\w-]+): (.*)/g)].map(([, name, text]) => [name, text.replace(name, 'NAME').replace(/ \(did you.*|;.*/, '')]),
+      [...stderr.matchAll(/options\.([\w-]+): (.*)/g)].map(([, name, text]) => [
+        name,
+        text.replace(name, 'NAME').replace(/ \(did you.*|;.*/, ''),
+      ]),
     );
     if (!said.has('no-such-name')) lacks('dhcp-options.txt', 'all', stderr);
     for (const name of some) if (said.get(name) === said.get('no-such-name')) lacks('dhcp-options.txt', name);
   }
 }
 
-// --- Recipes of images. PATH has no program to build with: a recipe that farm understands fails later than a wrong one, with another message.
+// --- Recipes of images. PATH has no program to build with: a recipe that farm understands fails later than a wrong
+// one, with another message.
 for (const file of readdirSync(join(lists, 'recipes')).filter((each) => each.endsWith('.yaml'))) {
-  const { stderr } = program(process.execPath, [farm.command, 'image', 'build', join(lists, 'recipes', file)], { env: { PATH: '/nonexistent' } });
+  const { stderr } = program(process.execPath, [farm.command, 'image', 'build', join(lists, 'recipes', file)], {
+    env: { PATH: '/nonexistent' },
+  });
   checked += 1;
-  for (const line of stderr.split('\n').filter((each) => each.includes(`${file}:`))) lacks('recipes', line.replace(/^.*\//, ''));
+  for (const line of stderr.split('\n').filter((each) => each.includes(`${file}:`)))
+    lacks('recipes', line.replace(/^.*\//, ''));
 }
 
 // --- The tools of a node, as the overlays bring them.
@@ -117,7 +141,11 @@ for (const line of linesOf('exit-statuses.txt')) {
   for (const [index, value] of values.entries())
     writeFileSync(
       join(overlay, nameOf(index)),
-      value.startsWith('{{!--') ? `${value}\n/text\n` : value.includes('node.') ? `{{#if (eq node.name "n1")}}${value}{{/if}}` : value,
+      value.startsWith('{{!--')
+        ? `${value}\n/text\n`
+        : value.includes('node.')
+          ? `{{#if (eq node.name "n1")}}${value}{{/if}}`
+          : value,
     ); // other nodes lack some values
   checked += values.length;
   for (let attempt = 0; attempt <= values.length; attempt += 1) {
@@ -137,7 +165,14 @@ for (const line of linesOf('exit-statuses.txt')) {
   for (const name of tags) writeFileSync(join(overlay, name), name);
   for (const name of tags) {
     checked += 1;
-    const { stdout, stderr } = program(process.execPath, [farm.command, 'overlay', 'show', '/values/version', '--node', 'n1']);
+    const { stdout, stderr } = program(process.execPath, [
+      farm.command,
+      'overlay',
+      'show',
+      '/values/version',
+      '--node',
+      'n1',
+    ]);
     if (stdout.trim() !== name) lacks('tags.txt', name, `n1 gets ${JSON.stringify(stdout)} ${stderr}`);
     rmSync(join(overlay, name));
   }
@@ -146,11 +181,22 @@ for (const line of linesOf('exit-statuses.txt')) {
 
 // --- Error codes, events and environment variables.
 {
-  const text = execFileSync('bash', ['-ec', 'cd "$1" && find bin dist images templates -type f ! -name "*.map" -print0 | xargs -0 cat', 'bash', checkout], {
-    encoding: 'latin1',
-    maxBuffer: 2 ** 30,
-  });
-  const isThere = (name) => text.includes(name) || name.split('.').every((part, index) => text.includes(index === 0 ? `${part}.` : part)); // the program joins some names from parts
+  const text = execFileSync(
+    'bash',
+    [
+      '-ec',
+      'cd "$1" && find bin dist images templates -type f ! -name "*.map" -print0 | xargs -0 cat',
+      'bash',
+      checkout,
+    ],
+    {
+      encoding: 'latin1',
+      maxBuffer: 2 ** 30,
+    },
+  );
+  // The program joins some names from parts.
+  const isThere = (name) =>
+    text.includes(name) || name.split('.').every((part, index) => text.includes(index === 0 ? `${part}.` : part));
   for (const file of ['error-codes.txt', 'events.txt']) {
     for (const name of linesOf(file)) {
       checked += 1;
@@ -158,18 +204,27 @@ for (const line of linesOf('exit-statuses.txt')) {
     }
   }
   const trials = {
-    FARM_DIR: () => program(process.execPath, [farm.command, 'map'], { cwd: '/', env: { ...env, FARM_DIR: directory } }).status === 0,
+    FARM_DIR: () =>
+      program(process.execPath, [farm.command, 'map'], { cwd: '/', env: { ...env, FARM_DIR: directory } }).status === 0,
     VISUAL: () =>
       /banner/.test(
-        program('script', ['-qec', `"${process.execPath}" "${farm.command}" -C "${directory}" overlay edit etc/banner`, '/dev/null'], {
-          env: { ...env, VISUAL: 'echo', EDITOR: 'false' },
-        }).stdout,
+        program(
+          'script',
+          ['-qec', `"${process.execPath}" "${farm.command}" -C "${directory}" overlay edit etc/banner`, '/dev/null'],
+          {
+            env: { ...env, VISUAL: 'echo', EDITOR: 'false' },
+          },
+        ).stdout,
       ),
     EDITOR: () =>
       /banner/.test(
-        program('script', ['-qec', `"${process.execPath}" "${farm.command}" -C "${directory}" overlay edit etc/banner`, '/dev/null'], {
-          env: { ...env, EDITOR: 'echo' },
-        }).stdout,
+        program(
+          'script',
+          ['-qec', `"${process.execPath}" "${farm.command}" -C "${directory}" overlay edit etc/banner`, '/dev/null'],
+          {
+            env: { ...env, EDITOR: 'echo' },
+          },
+        ).stdout,
       ),
     FARM_HPC: () => true, // every tool below is tried with it
   };
@@ -200,7 +255,11 @@ makeWorld(['n1', 'n2']);
         : script.includes('node') && !script.startsWith('#!/bin/sh')
           ? [process.execPath, path]
           : ['sh', path];
-    return program('ip', ['netns', 'exec', 'n1', ...start, ...args], { cwd: top, env: { ...env, FARM_HPC: hpc }, timeout: 10_000 });
+    return program('ip', ['netns', 'exec', 'n1', ...start, ...args], {
+      cwd: top,
+      env: { ...env, FARM_HPC: hpc },
+      timeout: 10_000,
+    });
   };
   for (const line of linesOf('tools.txt')) {
     checked += 1;
@@ -216,7 +275,8 @@ makeWorld(['n1', 'n2']);
     rmSync(hpc, { recursive: true });
     cpSync(join(lists, 'hpc'), hpc, { recursive: true, verbatimSymlinks: true });
     const { status, stdout, stderr } = tool(command.split(' '));
-    if (status !== Number(wanted) || (says !== undefined && stdout.trim() !== says)) lacks('tools.txt', line, `ended with ${status}: ${stdout}${stderr}`);
+    if (status !== Number(wanted) || (says !== undefined && stdout.trim() !== says))
+      lacks('tools.txt', line, `ended with ${status}: ${stdout}${stderr}`);
   }
 }
 await farm.serve();
@@ -231,7 +291,9 @@ await farm.serve();
     rates: { networkIn: 1, networkOut: 2, diskRead: 3, diskWrite: 4 },
     pressure: { cpu: 1, memory: 2, io: 3 },
   };
-  const seen = [{ id: 1, state: 'alive', age: 0, facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures } }];
+  const seen = [
+    { id: 1, state: 'alive', age: 0, facts: { flags, guests: 0, version: '0.1.0', speed: 10_000, cpus: 2, measures } },
+  ];
   const report = {
     name: 'n1',
     id: 1,
@@ -250,15 +312,25 @@ await farm.serve();
   const file = join(top, 'report');
   writeFileSync(file, JSON.stringify(report));
   const http = `http://${server}:8088`;
-  const curl = (...args) => String(on('n1', 'curl', '-sS', '--max-time', '10', '-o', '/dev/null', '-w', '%{http_code}', ...args).out);
+  const curl = (...args) =>
+    String(on('n1', 'curl', '-sS', '--max-time', '10', '-o', '/dev/null', '-w', '%{http_code}', ...args).out);
   const sendReport = () => curl('--data-binary', `@${file}`, `${http}/agent/report`);
   /** The status of an answer, by the method's name in routes.txt. */
   const ask = {
     HEAD: (path) => curl('-I', `${http}${path}`),
     POST: (path) => (path === '/agent/report' ? sendReport() : curl('--data-binary', '?', `${http}${path}`)),
     PUT: (path) => curl('-T', file, `${http}${path}`),
-    SOCKET: (path) => curl('--unix-socket', join(directory, 'state/control.sock'), ...(path === '/private/wipe' ? ['-d', '?'] : []), `http://farm${path}`),
-    TFTP: (path) => (on('n1', 'curl', '-sS', '--max-time', '10', '-o', '/dev/null', `tftp://${server}/${path}`).status === 0 ? '200' : 'no answer'),
+    SOCKET: (path) =>
+      curl(
+        '--unix-socket',
+        join(directory, 'state/control.sock'),
+        ...(path === '/private/wipe' ? ['-d', '?'] : []),
+        `http://farm${path}`,
+      ),
+    TFTP: (path) =>
+      on('n1', 'curl', '-sS', '--max-time', '10', '-o', '/dev/null', `tftp://${server}/${path}`).status === 0
+        ? '200'
+        : 'no answer',
   };
   for (const line of linesOf('routes.txt')) {
     const [wanted, method, path] = line.replace('VERSION', version).split(' ');
@@ -270,7 +342,8 @@ await farm.serve();
   const keys = new Set();
   const flatten = (value, place) => {
     if (Array.isArray(value)) for (const each of value) flatten(each, `${place}[]`);
-    else if (typeof value === 'object' && value !== null) for (const [key, each] of Object.entries(value)) flatten(each, `${place}.${key}`);
+    else if (typeof value === 'object' && value !== null)
+      for (const [key, each] of Object.entries(value)) flatten(each, `${place}.${key}`);
     else keys.add(`${place} ${value === null ? 'null' : typeof value}`);
   };
   flatten(JSON.parse(String(on('n1', 'curl', '-sS', `${http}/status`).out)), 'GET /status ');
