@@ -33,9 +33,9 @@ await build({
   ],
 });
 
-const { commandNames, commandsFor } = await import(join(top, 'dist/cli/commands.js'));
+const { commandNames, loadCommands } = await import(join(top, 'dist/cli/commands.js'));
 const { outlineOf } = await import(join(top, 'dist/cli/help/outline.js'));
-writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify((await commandsFor(commandNames)).map(outlineOf)));
+writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify((await loadCommands(commandNames)).map(outlineOf)));
 
 // Nodes of Debian 12 and Ubuntu 24.04 have Node 18.
 const common = /** @type {const} */ ({

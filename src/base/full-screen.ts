@@ -52,8 +52,8 @@ export function openFullScreen(
 
 /** Splits terminal input into keys. Over ssh, escape sequences arrive intact, but several keys may arrive together. */
 export function splitKeys(text: string): readonly string[] {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: keys are control characters
   return (
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: keys are control characters
     text.match(/\u001b\[[0-9;]*[A-Za-z~]|\u001bO[A-Z]|[\s\S]/g)?.map((key) => key.replace(/^\u001bO/, '\u001b[')) ?? []
   );
 }

@@ -19,7 +19,7 @@ beforeAll(async () => {
   mkdirSync(directory);
   chownSync(directory, 1234, 5678);
   chmodSync(directory, 0o777);
-  const contents = `import { giveToOwner } from './owner.ts'; giveToOwner(process.argv[2], ${JSON.stringify(directory)});`;
+  const contents = `import { chownToDirectoryOwner } from './owner.ts'; chownToDirectoryOwner(process.argv[2], ${JSON.stringify(directory)});`;
   await build({
     stdin: { contents, resolveDir: base, loader: 'ts' },
     outfile: join(top, 'give.mjs'),

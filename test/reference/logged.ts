@@ -56,7 +56,7 @@ export function place(node: ts.Node): string {
   return `${file.fileName}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`;
 }
 
-/** `log(`, `this.log(`, `options.log(`, `logBounded(`; not `Math.log(` or `console.log(`. */
+/** `log(`, `this.log(`, `options.log(`, `logRateLimited(`; not `Math.log(` or `console.log(`. */
 function isLog(callee: ts.Expression): boolean {
   if (ts.isIdentifier(callee)) return /^log(Bounded|Briefly)?$/.test(callee.text);
   return (

@@ -261,7 +261,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
       balancer.arriving() + savable().filter(({ obstacles: blockers }) => blockers.length === 0).length,
     reconsiderGuests() {
       // Blockers are rechecked before each offer.
-      for (const hosted of savable()) Object.assign(hosted, { obstacles: [], restUntil: 0 });
+      for (const hosted of savable()) Object.assign(hosted, { obstacles: [], backoffUntil: 0 });
     },
     async killLockHolders() {
       const end = async (hosted: HostedJob) => (await hosted.job.hasKeptLocks?.()) && hosting.discard(hosted);

@@ -236,7 +236,7 @@ export class BootTracker {
   }
 
   status(): FarmStatus {
-    const agentReports = { reports: this.reports, word: (id: number) => this.cluster.of(id) };
+    const agentReports = { reports: this.reports, memberReport: (id: number) => this.cluster.of(id) };
     return farmStatus(this.live.published.farm, this.bootStateStore.all(), agentReports, true, this.clock.now());
   }
 

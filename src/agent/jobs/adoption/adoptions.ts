@@ -66,7 +66,7 @@ interface Known {
   adopting: Promise<JobId> | undefined;
   failure: MigrationBlocker | undefined;
   failures: number;
-  restUntil: number;
+  backoffUntil: number;
   look: Look | undefined;
 }
 
@@ -91,7 +91,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     const old = known.get(pid);
     if (old?.start === start) return old;
     for (const [each, one] of known) if (statOf(each)?.start !== one.start) known.delete(each);
-    const fresh = { start, adopting: undefined, failure: undefined, failures: 0, restUntil: 0, look: undefined };
+    const fresh = { start, adopting: undefined, failure: undefined, failures: 0, backoffUntil: 0, look: undefined };
     known.set(pid, fresh);
     return fresh;
   }
@@ -153,7 +153,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
       const { look } = one;
       if (look === undefined || !isMeant(look.first) || look.obstacles.length > 0) return [];
       const { memory } = look;
-      if (one.adopting === undefined && now() < one.restUntil) return [];
+      if (one.adopting === undefined && now() < one.backoffUntil) return [];
       // Adoption adds a second freeze to the first migration, so count only half the CPU time as benefit.
       const past = {
         used: used / 2,
@@ -228,7 +228,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
       .catch((error: unknown) => {
         const remedy = (error instanceof FarmError ? error.hint : undefined) ?? 'see journalctl -u farm-agent';
         one.failure = { code: 'adoption', message: errorMessage(error), remedy };
-        one.restUntil = now() + Math.min(retryMax, retryFirst * 2 ** one.failures++);
+        one.backoffUntil = now() + Math.min(retryMax, retryFirst * 2 ** one.failures++);
         log('info', 'adoption.failed', { pid, reason: one.failure.message });
         throw error;
       })
@@ -242,7 +242,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
   /** Returns the reasons for which the balancer leaves a process alone although it could move. */
   function holdsOf(first: PlainProcess, one: Known): readonly string[] {
     const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
-    const rest = one.restUntil - now();
+    const rest = one.backoffUntil - now();
     if (!isMeant(first)) return ['it was started by a service, and this node adopts only user programs (adopt: users)'];
     if (one.adopting !== undefined) return ['it is being adopted'];
     if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
