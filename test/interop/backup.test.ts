@@ -490,7 +490,7 @@ describe.skipIf(lacking !== undefined)(
         farm(directory, 'backup', '--to', place);
         spawnSync('cp', ['/dev/zero', join(trees, '.filler')]);
         const restore = ['restore', '--node', 'n1', '--from', place, '--force'];
-        expect(refusal(directory, ...restore)).toMatch(/no room left on the disk of .*n1; nothing has changed/);
+        expect(refusal(directory, ...restore)).toMatch(/no space left on the disk of .*n1; nothing has changed/);
         execFileSync('diff', ['-r', join(top, 'trees', 'n1'), join(trees, 'n1')]);
         rmSync(join(trees, '.filler'));
         // sync(1) runs when everything is unpacked; this one kills the restore.

@@ -124,7 +124,7 @@ describe('a command in an image', () => {
     expect({ status, stdout }).toEqual({ status: 0, stdout: 'hello\n' });
     const version = current();
     expect(version).not.toBe(first);
-    expect(stderr).toContain(`image tiny ${version}, made of ${first}, is current\n`);
+    expect(stderr).toContain(`image tiny ${version}, based on ${first}, is current\n`);
     expect(readlinkSync(join(images, 'tiny/previous'))).toBe(first);
     const diff = JSON.parse(run(['image', 'diff', `tiny/${first}`, 'tiny', '--json']).stdout);
     expect(diff.files).toEqual([
@@ -177,7 +177,7 @@ describe('a command in an image', () => {
     expect(failed).toEqual({
       status: 7,
       stdout: '',
-      stderr: 'image tiny: it ended with 7, so nothing is kept of what it changed\n',
+      stderr: 'image tiny: it ended with 7, so its changes are discarded\n',
     });
     expect(run(['image', 'exec', 'tiny', '--', 'no-such-program'])).toMatchObject({ status: 127 });
     expect(run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'kill -9 $$']).status).toBe(137);
@@ -322,7 +322,7 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     execFileSync('mount', ['-o', 'remount,rw', farm]);
     expect({ status, stderr }).toEqual({
       status: 2,
-      stderr: expect.stringMatching(/^farm: .*cannot be changed: EROFS.*\n {2}mount its file system writable/),
+      stderr: expect.stringMatching(/^farm: .*cannot be changed: EROFS.*\n {2}remount its file system writable/),
     });
     expect(left()).toEqual([]);
     expectWhole();
@@ -359,7 +359,7 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     rmSync(join(farm, 'filling'));
     expect({ status, stderr }).toEqual({
       status: 2,
-      stderr: expect.stringMatching(/farm: (there is no room for the image|ENOSPC).*\n {2}/),
+      stderr: expect.stringMatching(/farm: (not enough space for the image|ENOSPC).*\n {2}/),
     });
     expect(left()).toEqual([]);
     expect(current()).toBe(first);
@@ -377,7 +377,7 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     rmSync(join(farm, 'filling'));
     expect({ status, stderr }).toEqual({
       status: 2,
-      stderr: expect.stringMatching(/farm: there is no room for the image.*\n {2}/),
+      stderr: expect.stringMatching(/farm: not enough space for the image.*\n {2}/),
     });
     expectWhole();
   });

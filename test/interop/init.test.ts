@@ -128,7 +128,7 @@ it.each([
 
 it.each([
   ['a card is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is none of eth1, eth2'],
-  ['Ctrl-C is pressed', third, '', ['\x03'], 130, 'Which card'],
+  ['Ctrl-C is pressed', third, '', ['\x03'], 130, 'Which interface'],
   ['--yes would have to guess the card', third, '--yes', [], 2, 'any of eth1, eth2 could lead to the PCs'],
   [
     '--yes names no card of this machine',
@@ -136,7 +136,7 @@ it.each([
     '--interface eht1 --yes',
     [],
     2,
-    'this machine has no card eht1; it has eth0, eth1',
+    'this machine has no interface eht1; it has eth0, eth1',
   ],
   ['the image is typed wrongly', '', '--image clasroom', [], 2, 'did you mean classroom?'],
 ])('makes nothing if %s', async (_, change, options, answers, status, words) => {

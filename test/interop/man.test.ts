@@ -28,6 +28,6 @@ it('man renders a page', () => {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: bold is a letter, a backspace and the letter again
   const text = printed.replaceAll(/.\u0008/g, '');
   expect(text).toContain('farm power [options] <order> <nodes...>');
-  expect(text).toMatch(/--soft\s+with off: ask the operating system to shut down/);
+  expect(text).toMatch(/--soft\s+with off: shut down gracefully/);
   expect(text).toMatch(/-C, --directory <dir>/);
 });

@@ -193,7 +193,7 @@ describe('in a shell', () => {
     expect(await sh('mosrun -q x')).toMatch(/^mosrun: -q is no option\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('runon n9 x')).toMatch(/^runon: no node of the map is "n9".*\n {2}usage: runon .*\n\[2\]$/);
     expect(await sh('mosrun -9 x')).toBe(
-      'mosrun: node 9 cannot be reached: the map does not have it\n  mosrun -F goes on anywhere\n[2]',
+      'mosrun: node 9 cannot be reached: the map does not have it\n  mosrun -F falls back to another node\n[2]',
     );
   });
 
@@ -554,7 +554,7 @@ describe('a program', () => {
 
   test('is not started with another name than it was given', async () => {
     expect(await sh("mosrun echo $'caf\\xe9.dat'")).toBe(
-      'mosrun: the argument caf?.dat is not UTF-8, and a job can have no other\n  convmv(1) renames files to UTF-8, or start the program without mosrun\n[2]',
+      'mosrun: the argument caf?.dat is not UTF-8, which jobs require\n  convmv(1) renames files to UTF-8, or start the program without mosrun\n[2]',
     );
     expect(await sh('mosrun echo café.dat')).toBe('café.dat\n[0]');
   });

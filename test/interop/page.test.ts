@@ -91,13 +91,13 @@ describe('the web UI', { timeout: 180_000 }, () => {
   it('keeps the places of dragged machines in room.txt, and follows an edit of that file', async () => {
     await page.getByRole('button', { name: 'Arrange' }).click();
     await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n6'));
-    await expectNotice(page, 'kept in room.txt');
+    await expectNotice(page, 'saved in room.txt');
     expect(rows()).toBe('n6 n2 n3 n4 n5\nn1\n');
     await expect
       .poll(async () => (await tile(page, 'n1').boundingBox())?.y, soon)
       .toBe(((await tile(page, 'n2').boundingBox())?.y ?? 0) + 132);
     await tile(page, 'n1').press('Shift+ArrowRight');
-    await expectNotice(page, 'kept in room.txt');
+    await expectNotice(page, 'saved in room.txt');
     await expect.poll(rows, soon).toBe('n6 n2 n3 n4 n5\n. n1\n');
     await page.getByRole('button', { name: 'Arrange' }).click();
     writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6 # the window\nn77\n');
@@ -115,7 +115,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     const ordered: readonly { node: string; once?: string }[] = JSON.parse(farm(room.directory, 'boot', '--json'));
     expect(ordered.filter(({ once }) => once === 'local').map(({ node }) => node)).toEqual(['n1', 'n2', 'n4', 'n5']);
     await page.getByRole('button', { name: 'Restart' }).click();
-    await expectNotice(page, 'restart is ordered');
+    await expectNotice(page, 'restart requested');
     await room.agents.heard('reboot', ({ node }) => node === 'n5');
     await page.getByRole('button', { name: 'Close' }).first().click();
   });
@@ -125,7 +125,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await expectNotice(page, 'from the next boot on');
     await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
     await press(page, 'n6', 'Shut down');
-    await expectNotice(page, 'shutdown is ordered');
+    await expectNotice(page, 'shutdown requested');
     await room.agents.heard('poweroff', ({ node }) => node === 'n6');
     await press(page, 'n6', 'Cut power');
     await expectNotice(page, 'n6: Wake-on-LAN can only switch on');
@@ -133,9 +133,9 @@ describe('the web UI', { timeout: 180_000 }, () => {
 
   it.each([
     ['Log', /node\.stage +node=n6 stage=up/],
-    ["The server's answer, and why", /It is n6/],
+    ['DHCP reply', /It is n6/],
     ['Files that differ from the image', /Nothing|nothing/],
-    ['Console in a lab', /n6 is no machine of a lab/],
+    ['Console in a lab', /n6 is not a lab machine/],
   ])('unfolds "%s" of a machine', async (title, text) => {
     await page.getByText(title, { exact: true }).click();
     await page.locator('details', { hasText: title }).locator('pre', { hasText: text }).waitFor();

@@ -11,7 +11,7 @@ export async function commands(): Promise<readonly Command[]> {
     if (file === 'main.ts' || !file.endsWith('.ts')) continue; // main.ts runs the program
     const module: Readonly<Record<string, unknown>> = await import(join(top, 'src/cli', file));
     for (const [name, make] of Object.entries(module)) {
-      if (!name.endsWith('Command') || typeof make !== 'function') continue;
+      if (!name.endsWith('Command') || typeof make !== 'function' || make.length > 0) continue;
       found.push(...[make()].flat().filter((made) => made instanceof Command));
     }
   }
