@@ -69,7 +69,7 @@ test('timesyncd sets the time, but the kernel does not write it to the RTC', asy
 
 test('a job of the newer PC stays there, and is told what the older one lacks', async () => {
   expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(
-    /^migrate: .*the processor here lacks .*\n0\nright$/s,
+    /^migrate: .*the CPU here lacks .*\n0\nright$/s,
   );
 });
 
@@ -93,7 +93,7 @@ test('a job of the older PC without XSAVE comes home from the newer one', async 
 test('a job that has started a program on the newer PC stays there', async () => {
   await on('n1', `${begin(withoutXsave)}; migrate $P n2; touch /run/next`);
   await on('n2', 'until pgrep -xf "sleep 1000"; do sleep 1; done');
-  expect(await on('n1', 'migrate $P home 2>&1; kill $P')).toMatch(/the processor here lacks/);
+  expect(await on('n1', 'migrate $P home 2>&1; kill $P')).toMatch(/the CPU here lacks/);
 });
 
 describe('a program in a session started after the server learned both CPUs', () => {
@@ -119,7 +119,7 @@ describe('a program in a session started after the server learned both CPUs', ()
     ["is not the distribution's", `cp /usr/bin/perl /root; /root/${work}`],
   ])('stays on the newer PC if it %s', async (_, program) => {
     expect(await on('n2', `${inSession(program)}; migrate $P n1 2>&1; ${finish}`)).toMatch(
-      /^migrate: .*the processor here lacks .*\n0\nright$/s,
+      /^migrate: .*the CPU here lacks .*\n0\nright$/s,
     );
   });
 });

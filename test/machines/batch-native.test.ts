@@ -40,9 +40,9 @@ describe('the queue', () => {
     await states().toBe(
       `n1 drained farm: blocked by mosctl\nn2 drained farm: has 900 MB of memory, and had ${memoryMiB} MB`,
     );
-    expect(await queue.doctor()).toContain('mend the PC, or: farm batch accept n2');
+    expect(await queue.doctor()).toContain('repair the PC, or: farm batch accept n2');
     queue.told.n1 = {};
-    expect(await queue.root('farm batch accept n2')).toMatch(/^n2: \d+ processors, 900 MB$/);
+    expect(await queue.root('farm batch accept n2')).toMatch(/^n2: \d+ CPUs, 900 MB$/);
     await states().toBe(bothIdle);
     await expect.poll(() => queue.root('sinfo -h -n n2 -o %m'), timeout).toBe('900');
   });
@@ -84,6 +84,6 @@ describe('the queue', () => {
     await doctor().toMatch(/slurmctld \S+ answers.*batch\/conf\/slurm.conf:\d+: not in the queue: n2/s);
     queue.addToSlurmConf('');
     await states().toBe('n1 idle none');
-    await doctor().toMatch(/^warn +batch +a machine that is no node of this farm asks its queue/m);
+    await doctor().toMatch(/^warn +batch +an unknown machine contacts the queue/m);
   });
 });

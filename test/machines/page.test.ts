@@ -77,7 +77,7 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
 
 it('sees a pulled cable, as farm doctor does, and sees it plugged in again', async () => {
   await cable('down');
-  await tile(page, 'n2', 'silent, needs somebody').waitFor();
+  await tile(page, 'n2', 'silent, needs attention').waitFor();
   await page
     .getByRole('listitem')
     .filter({ hasText: /n2.*no more reports.*network cable/ })
@@ -92,13 +92,13 @@ it('shuts a machine down, powers it on, and registers it again once it is unknow
   const state = async () => (await three.lab.status()).machines.find(({ name }) => name === 'n3')?.state;
   await tile(page, 'n3', 'n3, up').waitFor();
   await press(page, 'n3', 'Shut down');
-  await expectNotice(page, 'shutdown is ordered');
+  await expectNotice(page, 'shutdown requested');
   await expect.poll(state, { timeout: 300_000, interval: 1000 }).toBe('stopped');
   await press(page, 'n3', 'Switch on');
-  await expectNotice(page, 'on is ordered');
+  await expectNotice(page, 'on requested');
   await page.getByRole('button', { name: /^n3, (kernel|root|agent|up)/ }).waitFor();
   await press(page, 'n3', 'Cut power');
-  await expectNotice(page, 'off is ordered');
+  await expectNotice(page, 'off requested');
   await expect.poll(state, { timeout: 60_000 }).toBe('stopped');
   farm(three.directory, 'node', 'remove', 'n3');
   const form = page.getByRole('form', { name: 'Let 52:54:00:aa:02:03 in' });

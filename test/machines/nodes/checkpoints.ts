@@ -77,9 +77,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       await n1('until [ -s /run/grows ]; do sleep 1; done');
       farm(nodes().directory, 'job', 'checkpoint', job.id);
       await n1('size=$(wc -c < /run/grows); until [ $(wc -c < /run/grows) -gt $size ]; do sleep 1; done');
-      expect(farm(nodes().directory, 'job', 'restart', job.id, '--node', 'n3')).toBe(
-        `job ${job.id} is made again on n3\n`,
-      );
+      expect(farm(nodes().directory, 'job', 'restart', job.id, '--node', 'n3')).toBe(`job ${job.id} restarted on n3\n`);
       await eventually(
         () => jobs().jobs.find(({ id, node, state }) => id === job.id && node === 3 && state === 'running'),
         60,

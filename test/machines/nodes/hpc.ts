@@ -38,7 +38,7 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       expect(await n1('cat /hpc/admin/stay')).toBe('1');
       await waitForNodes(nodes().directory, ['n1'], ({ cluster }) => cluster?.facts.flags.stay === true, 60);
       expect(farm(nodes().directory, 'status')).toMatch(/^n1 .* up +\d+\.\d\d +\d+\/7\d\d +stay /m);
-      expect(farm(nodes().directory, 'top')).toMatch(/ 3 of 3 nodes up, 3 processors/);
+      expect(farm(nodes().directory, 'top')).toMatch(/ 3 of 3 nodes up, 3 CPUs/);
       farm(nodes().directory, 'ctl', 'all', 'nostay');
     });
   });
