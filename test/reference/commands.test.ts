@@ -1,5 +1,5 @@
-// Compares docs/reference/commands.md with the program. `npm run golden` writes synopses and options there.
-import { readFileSync } from 'node:fs';
+// Compares docs/reference/commands.md and the page of each command with the program. `npm run golden` regenerates them.
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command, Option } from 'commander';
 import { describe, expect, it } from 'vitest';
@@ -8,6 +8,7 @@ import { expectParts } from './generated.ts';
 import { top } from './logged.ts';
 
 const page = 'docs/reference/commands.md';
+const directory = 'docs/reference/commands';
 
 interface Documented {
   /** `farm lab up` */
@@ -62,7 +63,9 @@ function synopsis({ path, command }: Documented, shared: ReadonlySet<string>): s
   const named = terms.filter((term) => shared.has(item(term))).map(({ term }) => `\`${term}\``);
   const listed = [
     ...terms.map(item).filter((line) => !shared.has(line)),
-    ...(named.length > 0 ? [`- ${named.join(', ')}: [as everywhere](#arguments-and-options-of-many-commands)`] : []),
+    ...(named.length > 0
+      ? [`- ${named.join(', ')}: see [common options](../commands.md#common-arguments-and-options)`]
+      : []),
   ];
   return [
     `${description.slice(0, 1).toUpperCase()}${description.slice(1)}.`,
@@ -78,26 +81,40 @@ function sharedItems(all: readonly Documented[]): ReadonlySet<string> {
 }
 
 describe(page, async () => {
-  const all = (await commands()).flatMap((command) => documented(command, 'farm'));
-  const headings = [...readFileSync(join(top, page), 'utf8').matchAll(/^##+ (farm .*)$/gm)].map(
-    ([, heading = '']) => heading,
-  );
+  const topLevel = await commands();
+  const withSynopsis = (parent: Command): readonly Documented[] =>
+    documented(parent, 'farm').filter(
+      ({ command }) => command.commands.length === 0 || visibleOptions(command).length > 0,
+    );
+  const shared = sharedItems(topLevel.flatMap(withSynopsis));
 
-  it('has a section for every command, and for no other', () => {
-    expect(headings.sort()).toEqual(all.map(({ path }) => path).sort());
-    expect(all.length).toBeGreaterThan(10);
+  it('has a page for every command, and for no other', () => {
+    expect(readdirSync(join(top, directory)).sort()).toEqual(topLevel.map((command) => `${command.name()}.md`).sort());
+    expect(topLevel.length).toBeGreaterThan(10);
   });
 
-  it('has the synopsis, arguments and options of every command', () => {
-    const single = all.filter(({ command }) => command.commands.length === 0 || visibleOptions(command).length > 0);
-    const shared = sharedItems(single);
+  it('lists the commands and their common options', () => {
+    const rows = topLevel.map(
+      (command) => `| [farm ${command.name()}](commands/${command.name()}.md) | ${command.description()} |`,
+    );
     expectParts(
       page,
       new Map([
-        ['many commands', [...shared].sort().join('\n')],
-        ...single.map((each) => [each.path, synopsis(each, shared)] as const),
+        ['commands', ['| command | description |', '|---|---|', ...rows].join('\n')],
+        ['common', [...shared].sort().join('\n')],
       ]),
     );
+  });
+
+  it.each(topLevel.map((command) => [command.name(), command] as const))('documents farm %s', (name, command) => {
+    const file = `${directory}/${name}.md`;
+    const headings = readFileSync(join(top, file), 'utf8').match(/(?<=^#+ )farm .*$/gm);
+    expect(headings?.sort()).toEqual(
+      documented(command, 'farm')
+        .map(({ path }) => path)
+        .sort(),
+    );
+    expectParts(file, new Map(withSynopsis(command).map((each) => [each.path, synopsis(each, shared)])));
   });
 
   it('documents the global options', () => {

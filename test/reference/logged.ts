@@ -58,10 +58,10 @@ export function place(node: ts.Node): string {
 
 /** `log(`, `this.log(`, `options.log(`, `logRateLimited(`; not `Math.log(` or `console.log(`. */
 function isLog(callee: ts.Expression): boolean {
-  if (ts.isIdentifier(callee)) return /^log(Bounded|Briefly)?$/.test(callee.text);
+  if (ts.isIdentifier(callee)) return /^log(RateLimited)?$/.test(callee.text);
   return (
     ts.isPropertyAccessExpression(callee) &&
-    /^log(Bounded|Briefly)?$/.test(callee.name.text) &&
+    /^log(RateLimited)?$/.test(callee.name.text) &&
     !/^(Math|console)$/.test(callee.expression.getText())
   );
 }
