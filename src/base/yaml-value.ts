@@ -63,7 +63,7 @@ function linkAliases(contents: unknown): void {
 
   const follow = (alias: Alias): number => {
     const found = anchors.get(alias.source);
-    if (found === undefined) throw new AliasError(alias, `is undefined: there is no &${alias.source} before it`);
+    if (found === undefined) throw new AliasError(alias, `is not defined: there is no &${alias.source} before it`);
     if (found.size === undefined) throw new AliasError(alias, `is used inside &${alias.source} itself`);
     aliased += found.size;
     if (aliased > maxAliasedValues)

@@ -134,7 +134,7 @@ describe('/hpc', () => {
       'admin/bring: no process can be brought home: this version does not migrate\n',
     );
     await echo('9\n', 'admin/stay');
-    expect(await cat('info/refused')).toBe('admin/stay: "9" is not what this file takes\n  write 0 or 1\n');
+    expect(await cat('info/refused')).toBe('admin/stay: "9" is not a valid value for this file\n  write 0 or 1\n');
   });
 
   test('config is a symlink to admin/config', async () => {

@@ -58,7 +58,7 @@ describe('why', () => {
       [
         'job 7 (awk) runs at home, where it began',
         'it stays for now: its last move failed (criu: dump); tried again in 4 s',
-        'the last request came to nothing: criu: dump',
+        'the last request failed: criu: dump',
       ],
     ],
   ])('of %s', (_what, job, lines) => {

@@ -83,7 +83,7 @@ test('a program that cannot be started is an error for the caller and one line i
   await expect(files.root(false)).rejects.toMatchObject({ code: 'mfs.fault' });
   await expect(files.root(false)).rejects.toMatchObject({
     code: 'mfs.fault',
-    message: expect.stringContaining('begins anew'),
+    message: expect.stringContaining('is restarting'),
   });
   expect(said).toEqual(['mfs.thread']);
 });

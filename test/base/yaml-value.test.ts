@@ -34,7 +34,7 @@ describe('the data of a YAML document', () => {
   });
 
   it('is rejected for an undefined or circular alias', () => {
-    expect(() => read('a: *b\nb: &b 1')).toThrow('*b names nothing: there is no &b before it');
-    expect(() => read('a: &a [1, *a]')).toThrow('*a stands inside &a itself');
+    expect(() => read('a: *b\nb: &b 1')).toThrow('*b is not defined: there is no &b before it');
+    expect(() => read('a: &a [1, *a]')).toThrow('*a is used inside &a itself');
   });
 });

@@ -51,10 +51,10 @@ describe('a job description', () => {
     [job(''), 'job.xml:2: <JobDefinition> needs one <Executable>'],
     [
       job(`${program}\n<UserName>root</UserName>`),
-      'job.xml:4: <UserName> is not taken in <POSIXApplication>, which may have: Executable,',
+      'job.xml:4: <UserName> is not supported in <POSIXApplication>, which may have: Executable,',
     ],
-    [job(`${program}<constructor/>`), '<constructor> is not taken'],
-    [job(`${program}${program}`), '<Executable> is there twice'],
+    [job(`${program}<constructor/>`), '<constructor> is not supported'],
+    [job(`${program}${program}`), '<Executable> occurs twice'],
     [job(`${program}<WallTimeLimit>soon</WallTimeLimit>`), '<WallTimeLimit> has "soon": expected a number above 0'],
     [job(`${program}<Environment name="A;B">1</Environment>`), '<Environment> needs name="NAME"'],
     [job(`${program}<Output filesystemName="HOME">x</Output>`), '<Output> names a file system'],
@@ -68,9 +68,9 @@ describe('a job description', () => {
     ],
     [job('<Executable>a & b</Executable>'), 'job.xml:3: & stands for no character'],
     [job('<Executable>'), 'job.xml:3: </posix:POSIXApplication> closes <Executable> of line 3'],
-    ['<!DOCTYPE a [<!ENTITY b "c">]><a/>', 'job.xml:1: "<!DOCTYPE a [<!ENTIT" is no tag'],
+    ['<!DOCTYPE a [<!ENTITY b "c">]><a/>', 'job.xml:1: "<!DOCTYPE a [<!ENTIT" is not a tag'],
     ['<JobDefinition>', '<JobDefinition> of line 1 is not closed'],
-    ['<html/>', '<html> is no description of a job'],
+    ['<html/>', '<html> is not a job description'],
     ['', 'expected one element'],
   ])('is rejected with the expected error, case %#', (text, error) => {
     expect(() => sbatchArguments(text, 'job.xml')).toThrow(error);

@@ -34,7 +34,7 @@ describe('a failed command', () => {
   it.each([
     ['/nonexistent/farm', /^farm: ENOENT: .*'\/nonexistent\/farm'\n {2}there is no such file/],
     ['/', /^farm: EISDIR: .*\n {2}that is a directory/],
-    ['/dev/null/farm', /^farm: ENOTDIR: .*\n {2}a part of the path/],
+    ['/dev/null/farm', /^farm: ENOTDIR: .*\n {2}a component of the path/],
   ])('says what is wrong with the path %s', (path, text) => {
     expect(failureText(thrownBy(() => readFileSync(path)))).toMatch(text);
   });

@@ -107,7 +107,7 @@ describe('a second DHCP server', () => {
     const heard: string[] = [];
     const leases = {
       ...noLeases,
-      overheard: (address: string, from: string, now: number) => heard.push(`${address} ${from} ${now}`),
+      recordForeignLease: (address: string, from: string, now: number) => heard.push(`${address} ${from} ${now}`),
     };
     const { exchange } = answerDhcp(message('request', [theirs, other]), { ...farmOf(), leases, now: 5 });
     expect(exchange).toMatchObject({
@@ -121,7 +121,7 @@ describe('a second DHCP server', () => {
 
   test('is not reported when an unknown machine takes its offer, but the address counts as used', () => {
     const heard: string[] = [];
-    const leases = { ...noLeases, overheard: (address: string) => heard.push(address) };
+    const leases = { ...noLeases, recordForeignLease: (address: string) => heard.push(address) };
     expect(
       verdict(message('request', [theirs, other], { chaddr: Buffer.from('525400999999', 'hex') }), {
         ...farmOf(),
@@ -132,7 +132,7 @@ describe('a second DHCP server', () => {
   });
 
   test('is not this server at the address of another of its networks', () => {
-    const leases = { ...noLeases, overheard: () => expect.unreachable('the address is ours to give') };
+    const leases = { ...noLeases, recordForeignLease: () => expect.unreachable('the address is ours to give') };
     const context = { ...farmOf(), leases };
     const questions: DhcpCallbacks = { ...context.callbacks, isServer: (address) => address === '10.11.0.99' };
     expect(verdict(message('request', [theirs, other]), { ...context, callbacks: questions })).toBe(

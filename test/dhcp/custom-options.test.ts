@@ -53,7 +53,7 @@ test('an option with `always` is marked as such', () => {
 
 test.each([
   ['no-such-option', 'x', 'there is no option "no-such-option"'],
-  ['300', 'x', '300 is no option code'],
+  ['300', 'x', '300 is not an option code'],
   ['53', 5, 'option message-type(53) cannot be set: it says which message this is'],
   ['82', 'x', 'option relay-agent-information(82) cannot be set: relays send it'],
   ['255', 'x', 'option option(255) cannot be set: it ends the list'],
@@ -74,9 +74,9 @@ test.each([
   ['vendor-encapsulated-options', 'abc', 'which is not bytes in hex'],
   ['230', 5, 'the type of option 230 is not known'],
   ['230', 'x'.repeat(2000), 'option option(230) has 2000 bytes'],
-  ['vendor-x', { code: 224, type: 'float', value: 5 }, '"float" is no type of option'],
+  ['vendor-x', { code: 224, type: 'float', value: 5 }, '"float" is not an option type'],
   ['vendor-x', { code: 224, type: 'u16', value: 5, sometimes: true }, 'an option has no "sometimes"'],
-  ['vendor-x', { code: 0.5, type: 'u16', value: 5 }, '0.5 is no option code'],
+  ['vendor-x', { code: 0.5, type: 'u16', value: 5 }, '0.5 is not an option code'],
   ['ntp-servers', { code: 43, value: '10.0.0.1' }, 'option "ntp-servers" has the code 42'],
   ['ntp-servers', { value: '10.0.0.1', always: 'yes' }, '"always" is true or false'],
 ] as const)('%s: %j is refused', (name, value, errorText) => {

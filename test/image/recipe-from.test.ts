@@ -99,7 +99,7 @@ describe("the server's settings", () => {
 
   it('are refused if they make no sense', () => {
     write('etc/default/locale', 'LANG=german\n');
-    expect(ofServer).toThrow('the language of this server, "german", is none that an image can have');
+    expect(ofServer).toThrow('the language of this server, "german", is not valid for an image');
   });
 });
 

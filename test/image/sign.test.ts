@@ -41,7 +41,7 @@ describe('the image key', () => {
   test('is undefined until it is made, and refused if it is damaged', () => {
     expect(readImageKey(join(directory, 'none'))).toBeUndefined();
     writeFileSync(join(directory, 'broken'), 'no key');
-    expect(() => readImageKey(join(directory, 'broken'))).toThrow(/is no private key/);
+    expect(() => readImageKey(join(directory, 'broken'))).toThrow(/is not a private key/);
   });
 
   test('gives the same signature for the same bytes, from memory and from a file', async () => {

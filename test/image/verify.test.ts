@@ -74,7 +74,7 @@ describe('verify reports', () => {
         rmSync(inRoot('etc/issue'));
         symlinkSync('/etc/hostname', inRoot('etc/issue'));
       },
-      ['root/etc/issue is no file'],
+      ['root/etc/issue is not a file'],
     ],
     [
       'a directory that became a file, and all that was in it',
@@ -82,7 +82,7 @@ describe('verify reports', () => {
         rmSync(inRoot('etc'), { recursive: true });
         writeFileSync(inRoot('etc'), '');
       },
-      ['root/etc is no directory', 'root/etc/issue is missing'],
+      ['root/etc is not a directory', 'root/etc/issue is missing'],
     ],
     [
       'a list that cannot be read',

@@ -141,7 +141,7 @@ describe('a call', () => {
     await once(deaf, 'message');
     calls.close();
     expect(await pending).toMatchObject({ kind: 'unanswered', arrived: false });
-    expect(await calls.call(echoCall())).toMatchObject({ kind: 'unanswered', reason: 'the server ends' });
+    expect(await calls.call(echoCall())).toMatchObject({ kind: 'unanswered', reason: 'the server is shutting down' });
     calls.close(); // again: a start that failed is taken down as a whole
     deaf.close();
   });

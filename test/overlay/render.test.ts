@@ -133,24 +133,24 @@ describe('an overlay template', () => {
     const error = errorOf(() => render('etc/a$$HOST={{node.name}}$$.hbs', 'one\ntwo {{node.colour}}\n'));
     expect(error.code).toBe('overlay.render');
     expect(error.message).toMatch(
-      /^\/overlay\/etc\/a\$\$HOST=\{\{node.name\}\}\$\$\.hbs:2:\d+: for node n1: "node.colour" is not there/,
+      /^\/overlay\/etc\/a\$\$HOST=\{\{node.name\}\}\$\$\.hbs:2:\d+: for node n1: "node.colour" is not defined/,
     );
   });
 
   it.each([
-    ['{{#each node.shraed}}x{{/each}}', '1:9', '"node.shraed" is not there'],
-    ['\n{{node.netwrok.router}}', '2:1', '"node.netwrok.router": there is nothing to have a "router"'],
-    ['{{#if node.netwrok.router}}x{{/if}}', '1:7', '"node.netwrok.router": there is nothing to have a "router"'],
-    ['{{#each node.list as |one|}}{{one.nme}}{{/each}}', '1:29', '"one.nme" is not there'],
-    ['{{#each node.list}}{{@nme}}{{/each}}', '1:20', '"@nme" is not there'],
-    ['{{#if (eq node.nme "n1")}}x{{/if}}', '1:11', '"node.nme" is not there'],
+    ['{{#each node.shraed}}x{{/each}}', '1:9', '"node.shraed" is not defined'],
+    ['\n{{node.netwrok.router}}', '2:1', '"node.netwrok.router": cannot read "router" of an undefined value'],
+    ['{{#if node.netwrok.router}}x{{/if}}', '1:7', '"node.netwrok.router": cannot read "router" of an undefined value'],
+    ['{{#each node.list as |one|}}{{one.nme}}{{/each}}', '1:29', '"one.nme" is not defined'],
+    ['{{#each node.list}}{{@nme}}{{/each}}', '1:20', '"@nme" is not defined'],
+    ['{{#if (eq node.nme "n1")}}x{{/if}}', '1:11', '"node.nme" is not defined'],
     ['{{eq node.name}}', '1:1', 'eq compares two values'],
     ['{{lookup node "nme"}}', '1:1', 'lookup finds no "nme"'],
-    ['{{#with node.nme}}x{{/with}}', '1:9', '"node.nme" is not there'],
+    ['{{#with node.nme}}x{{/with}}', '1:9', '"node.nme" is not defined'],
     ['{{#each node.name}}x{{/each}}', '1:1', 'each needs a list'],
-    ['{{node.list}}', '1:1', '"node.list" is no text but has parts: say which'],
-    ['{{node.constructor}}', '1:1', '"node.constructor" is not there'],
-    ['{{../name}}', '1:1', '"../name": there is nothing to have a "name"'],
+    ['{{node.list}}', '1:1', '"node.list" is a list or mapping, not text: select one of its fields'],
+    ['{{node.constructor}}', '1:1', '"node.constructor" is not defined'],
+    ['{{../name}}', '1:1', '"../name": cannot read "name" of an undefined value'],
   ])('a missing value is an error in %s', (text, place, errorText) => {
     const context = { farm: {}, nodes: [{ name: 'n1', list: [{ a: 1 }] }] };
     expect(errorOf(() => render('a$$HOST={{node.name}}$$.hbs', text, context)).message).toBe(
@@ -172,9 +172,9 @@ describe('an overlay template', () => {
   });
 
   it.each([
-    ['a$$HOTS={{node.name}}$$', 'ends in $$HOTS=n1$$, which is no tag'],
-    ['a$$HOST={{farm.empty}}$$', 'ends in $$HOST=$$, which is no tag'],
-    ['a$$IP={{node.name}}$$', 'ends in $$IP=n1$$, which is no tag'],
+    ['a$$HOTS={{node.name}}$$', 'ends in $$HOTS=n1$$, which is not a tag'],
+    ['a$$HOST={{farm.empty}}$$', 'ends in $$HOST=$$, which is not a tag'],
+    ['a$$IP={{node.name}}$$', 'ends in $$IP=n1$$, which is not a tag'],
     ['a{{node.text}}', 'has a control character'],
     [`${'a'.repeat(253)}{{node.name}}x`, 'has a name longer than 255 bytes'],
   ])('a file cannot have the name %s', (name, fault) => {

@@ -165,7 +165,7 @@ describe('a template for each node', () => {
 
   it('a missing value is an error that names the node', () => {
     expect(() => rendered('a$$HOST={{node.name}}$$.hbs', '{{node.network.router}}')).toThrow(
-      /for node n1: "node.network.router" is not there/,
+      /for node n1: "node.network.router" is not defined/,
     );
   });
 });

@@ -105,7 +105,7 @@ it.each([
   'owner=munge group=munge plian',
 ])('the first line "%s" is rejected, since a typo could make a file world-readable', (words) =>
   expect(refusal(`{{!-- ${words} --}}\nsecret\n`)).toMatch(
-    /^\/o\/etc\/key\.hbs:1: \S+ says neither mode, owner nor group$/,
+    /^\/o\/etc\/key\.hbs:1: \S+ is not a valid mode, owner or group setting$/,
   ),
 );
 

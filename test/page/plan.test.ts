@@ -22,8 +22,8 @@ test('a line is a row, a dot is an empty cell, and comments are skipped', () => 
 
 test.each([
   ['n1\n#\nn2 n1', 'room.txt line 3: n1 has a place already'],
-  ['n1 pc7 pc8\nn2', 'room.txt line 1: pc7 is no node of this farm (and 1 more)'],
-  [`n1 n2${' .'.repeat(200)} n3`, 'room.txt line 1: n3 stands beyond 200 columns or 2000 rows'],
+  ['n1 pc7 pc8\nn2', 'room.txt line 1: pc7 is not a node of this farm (and 1 more)'],
+  [`n1 n2${' .'.repeat(200)} n3`, 'room.txt line 1: n3 is beyond 200 columns or 2000 rows'],
 ])('an invalid name affects only its own cell (%#)', (text, says) => {
   const plan = readPlan(text, isNode);
   expect([[...plan.places.keys()], plan.troubles[0]?.says]).toEqual([['n1', 'n2'], says]);
@@ -33,7 +33,7 @@ test('an edit keeps comments and unknown names, and rejects an occupied cell', (
   expect(withPlaces('# window\nn1 old n2 # door\n', places({ n1: at(1, 2) }), isNode)).toBe(
     '# window\n.    old  n2   # door\n.\n.    n1\n',
   );
-  expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 stands at that place');
+  expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 is already at that place');
 });
 
 test('after any series of drags the file has every machine where the page has shown it', () => {
@@ -87,5 +87,5 @@ test.each([
 test('a directory of that name is reported as a problem', () => {
   const { file, path } = planFile();
   mkdirSync(path);
-  expect(file.read().troubles).toMatchObject([{ says: expect.stringContaining('room.txt is no file') }]);
+  expect(file.read().troubles).toMatchObject([{ says: expect.stringContaining('room.txt is not a file') }]);
 });

@@ -102,7 +102,7 @@ enp3s0:50 1 0 0 0 0 0 0 5 1 0 0 0 0 0 0
   });
 
   test('in an unexpected format causes an error that quotes the content', () => {
-    expect(() => parseStat('much')).toThrow('/proc/stat is not as Linux writes it: "much"');
+    expect(() => parseStat('much')).toThrow('/proc/stat has an unexpected format: "much"');
     expect(() => parseMemory('MemTotal: 5 kB\n')).toThrow('/proc/meminfo');
   });
 });

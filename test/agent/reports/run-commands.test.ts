@@ -91,7 +91,7 @@ describe('a command', () => {
     expect(await bad).toMatchObject({
       kind: 'done',
       status: 2,
-      complaint: expect.stringContaining('"dance" is no command of mosctl'),
+      complaint: expect.stringContaining('"dance" is not a command of mosctl'),
     });
     expect(readFileSync(join(place, 'admin/stay'), 'utf8')).toBe('1\n');
     expect(posts).toBe(1);

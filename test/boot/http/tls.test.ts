@@ -70,7 +70,7 @@ describe('a certificate and its key', () => {
       'a certificate that is not there',
       { ...good, certificate: '/nowhere/server.pem' },
       'tls.absent',
-      '/nowhere/server.pem is not there',
+      '/nowhere/server.pem does not exist',
     ],
     [
       'a key that is not there',
@@ -80,16 +80,16 @@ describe('a certificate and its key', () => {
     ],
     ['a directory', { ...good, key: place }, 'tls.unreadable', 'EISDIR'],
     [
-      'what is no certificate',
+      'what is not a PEM certificate',
       { ...good, certificate: file('text', 'hello') },
       'tls.certificate',
-      'is no certificate in PEM',
+      'is not a PEM certificate',
     ],
     [
       'a certificate cut short',
       { ...good, certificate: file('cut', serverCertificate.slice(0, 200)) },
       'tls.certificate',
-      'is no certificate in PEM',
+      'is not a PEM certificate',
     ],
     [
       'a chain with an issuer cut short',
@@ -101,9 +101,9 @@ describe('a certificate and its key', () => {
       'files the wrong way round',
       { certificate: file('k', serverKey), key: file('c', serverCertificate) },
       'tls.certificate',
-      'is no certificate',
+      'is not a PEM certificate',
     ],
-    ['what is no key', { ...good, key: file('nokey', serverCertificate) }, 'tls.key', 'is no private key in PEM'],
+    ['what is no key', { ...good, key: file('nokey', serverCertificate) }, 'tls.key', 'is not a PEM private key'],
     ['a key with a passphrase', { ...good, key: file('locked', lockedKey) }, 'tls.key', 'has a passphrase'],
     [
       'the key of another certificate',

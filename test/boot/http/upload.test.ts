@@ -93,7 +93,7 @@ describe('a file is refused', () => {
   it('where uploads are not accepted', async () => {
     await environment.close();
     environment = await startEnvironment({});
-    expect(await put('x', 'abc')).toMatch(/^HTTP\/1.1 403 [\s\S]*This server takes no files from you\n$/);
+    expect(await put('x', 'abc')).toMatch(/^HTTP\/1.1 403 [\s\S]*This server does not accept uploads from you\n$/);
   });
 
   it('from a client without an upload directory', async () => {

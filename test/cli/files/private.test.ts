@@ -50,7 +50,7 @@ it('list refuses other names', async () => {
 
 it('wipe removes the files of a set of nodes, and those of a node that has left the farm', async () => {
   expect((await farm('wipe', '@big', 'gone', '-x', 'n3', '--yes')).stdout).toBe(
-    'n2 begins anew at its next boot\ngone begins anew at its next boot\n',
+    'n2 starts with a clean root at its next boot\ngone starts with a clean root at its next boot\n',
   );
   expect(privateTrees(directory)).toEqual(['n1', 'n3']);
   expect(await farm('wipe', 'n1', '-x', 'all', '--yes')).toMatchObject({

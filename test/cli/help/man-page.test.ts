@@ -46,10 +46,10 @@ the farm directory
 done
 .TP
 .B 1
-the answer is no, or some of several failed
+negative result, or partial failure
 .TP
 .B 2
-could not do it; standard error says why, and mostly what to do
+error; standard error gives the reason and usually a hint
 .SH SEE ALSO
 .BR farm\\-node (1)
 `);

@@ -168,9 +168,9 @@ describe('farm node set', () => {
     [['n1', 'profile=gpx'], /no profile gpx \(did you mean gpu\?\)/],
     [['n1', 'imag=x'], /no such key \(did you mean image\?\)/],
     [['n9', 'boot=local'], /no node n9/],
-    [['n1', 'name=x'], /a name is not set/],
-    [['boot=local'], /which nodes\?/],
-    [['n1'], /what is to be set\?/],
+    [['n1', 'name=x'], /the name cannot be changed with set/],
+    [['boot=local'], /no nodes specified/],
+    [['n1'], /no settings specified/],
     [['n1', 'tags=[a'], /not a value/],
   ] as const)('%j changes nothing', async (words, message) => {
     await expect(farm('node', 'set', ...words)).rejects.toThrow(message);
@@ -411,7 +411,7 @@ describe('a change of farm.yaml after which a template cannot be rendered', () =
     expect(process.exitCode ?? 0).toBe(0);
     const said = await farm('add-node', '--uuid', '4c4c4544-0042-3510-8051-b4c04f4d3232');
     expect(said).toMatch(
-      /^n5 .*\nfarm: farm\.yaml was changed, .*\n.*card.*for node n5: "node.mac" is not there\n.*; give the value in farm.yaml/,
+      /^n5 .*\nfarm: farm\.yaml was changed, .*\n.*card.*for node n5: "node.mac" is not defined\n.*; give the value in farm.yaml/,
     );
     expect(process.exitCode).toBe(2);
     process.exitCode = 0;

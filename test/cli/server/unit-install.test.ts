@@ -122,7 +122,7 @@ describe('farm unit --install changes nothing', () => {
   });
 
   it('while the farm is served by hand', async () => {
-    expectRefusal(await whileServed(install), 'end that with Ctrl-C');
+    expectRefusal(await whileServed(install), 'stop it with Ctrl-C');
   });
 
   it('while the service serves another farm', async () => {

@@ -81,9 +81,9 @@ describe('farm user add', () => {
 
   it.each([
     [['ann'], 'ann: the login belongs to the user with uid 1001; choose another'],
-    [['Eve\x1b'], '"Eve?" is no login'],
+    [['Eve\x1b'], '"Eve?" is not a valid login'],
     [['eve', '--uid', '1002'], 'uid 1002 belongs to bob'],
-    [['eve', '--uid', '0'], '"0" is no uid of a person'],
+    [['eve', '--uid', '0'], '"0" is not a valid user uid'],
     [['staff'], 'name or number of group staff'],
     [['games'], 'the login belongs to an account of the image'],
     [['eve', '--groups', 'vidoe'], 'a group vidoe (did you mean video?)'],
@@ -166,7 +166,7 @@ describe('farm user import', () => {
     expect(stderr).toMatch(/^farm: class.csv:3: eva: the login belongs to class.csv:2; choose another\n/);
     for (const part of [
       ':4: 王 芳: no login can be made',
-      ':4: 王 芳: "x" is no uid',
+      ':4: 王 芳: "x" is not a valid user uid',
       ':5: eva: the line has more cells',
       ':6: ann: the login belongs to the user',
     ]) {

@@ -77,11 +77,11 @@ describe('importing', () => {
     expect(importMap('# cluster A\n10.0.0.1 3\n10.0.5.1 2 p\nhead 1\n')).toEqual({
       text: '1 10.0.0.1 3\n4 10.0.5.1 2\n6 head 1\n',
       grammar: 'mosix2',
-      warnings: [{ line: 3, message: '10.0.5.1 is proximate, which openmosix.map cannot say' }],
+      warnings: [{ line: 3, message: '10.0.5.1 is proximate, which openmosix.map cannot express' }],
     });
     expect(importMap('10.0.0.1 1 op\n').warnings.map(({ message }) => message)).toEqual([
-      '10.0.0.1 is outsider, which openmosix.map cannot say',
-      '10.0.0.1 is proximate, which openmosix.map cannot say',
+      '10.0.0.1 is outsider, which openmosix.map cannot express',
+      '10.0.0.1 is proximate, which openmosix.map cannot express',
     ]);
   });
 

@@ -207,7 +207,7 @@ describe('formatting', () => {
       'nodes 1 and 2 have the address 10.0.0.1',
     ],
     [[{ id: 0, address: '10.0.0.1' }], 'map.node', '0 is not a node id'],
-    [[{ id: 1, address: '10.0.0.1', name: 'a\n2 10.0.0.2 1' }], 'map.node', 'node 1 has a name that is no host name'],
+    [[{ id: 1, address: '10.0.0.1', name: 'a\n2 10.0.0.2 1' }], 'map.node', 'node 1 has an invalid host name'],
   ])('refuses nodes that no map can hold: %j', (bad, code, message) => {
     expect(() => formatMap(bad as unknown as MapNode[], '')).toThrow(expect.objectContaining({ code, message }));
   });

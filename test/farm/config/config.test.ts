@@ -82,7 +82,7 @@ describe('farm.yaml', () => {
     expect(() => nodes('["52:54:00:12:34:57", "52:54:00:12:34:56"]')).toThrow(
       /nodes.n2.mac: MAC 52:54:00:12:34:56 belongs to n1 already/,
     );
-    expect(() => nodes('[]')).toThrow(/nodes.n2.mac: expected the MAC address of at least one card/);
+    expect(() => nodes('[]')).toThrow(/nodes.n2.mac: expected the MAC address of at least one NIC/);
   });
 
   it('puts a node into the groups of its profile and its tags, in this order', () => {
@@ -122,7 +122,7 @@ describe('farm.yaml', () => {
       `default: { kernel_args: [${'a=1234567, '.repeat(205)}] }`,
       /default.kernel_args: expected less than 2047 bytes/,
     ],
-    ['an alias of nothing', 'id: 2', 'id: 2, tags: *none', /^\/f\/farm.yaml:12:\d+: \*none names nothing/],
+    ['an alias of nothing', 'id: 2', 'id: 2, tags: *none', /^\/f\/farm.yaml:12:\d+: \*none is not defined/],
     [
       'a MAC that is none',
       '"52:54:00:12:34:56"',
@@ -198,8 +198,8 @@ describe('farm.yaml', () => {
     ],
     ['a node called localhost', 'n2:', 'LocalHost:', /nodes.LocalHost: localhost is every machine itself/],
     ['a node called as the server', 'n2:', 'lab-server:', /nodes.lab-server: lab-server is the server's own name/],
-    ['a node twice', 'n2:', 'n1:', /^\/f\/farm.yaml:12:3: nodes.n1: this key stands twice/],
-    ['a key twice', 'domain:', 'name:', /^\/f\/farm.yaml:2:1: name: this key stands twice/],
+    ['a node twice', 'n2:', 'n1:', /^\/f\/farm.yaml:12:3: nodes.n1: duplicate key/],
+    ['a key twice', 'domain:', 'name:', /^\/f\/farm.yaml:2:1: name: duplicate key/],
     ['broken YAML', 'nodes:', 'nodes: [', /^\/f\/farm.yaml:\d+:\d+: /],
     [
       'a node with nothing to know it by',
@@ -520,7 +520,7 @@ describe('a network behind a relay', () => {
 
   it('shares no interface with another network of this server', () => {
     const text = good.replace('profiles:', '  two: { interface: eth1, address: 10.13.0.1/24 }\nprofiles:');
-    expect(errorText(text)).toMatch(/networks.two.interface: eth1 is the card of network main already/);
+    expect(errorText(text)).toMatch(/networks.two.interface: eth1 is already the interface of network main/);
   });
 
   it('keeps fixed addresses out of its dynamic range', () => {

@@ -98,10 +98,10 @@ describe('accounts of the server', () => {
   });
 
   it.each([
-    ['Ann:x:1003:1001::/home/a:/bin/sh', 'Ann (uid 1003) is left out: its name is none that nodes can have'],
+    ['Ann:x:1003:1001::/home/a:/bin/sh', 'Ann (uid 1003) is left out: its name is not valid on nodes'],
     ['ann:x:1003:1001::/home/a:/bin/sh', 'ann (uid 1003) is left out: another account has its name or number'],
     ['eve:x:1001:1001::/home/a:/bin/sh', 'eve (uid 1001) is left out: another account has its name or number'],
-    ['eve:x:1003:0::/home/a:/bin/sh', 'its group 0 is no group of people'],
+    ['eve:x:1003:0::/home/a:/bin/sh', 'its group 0 is not a user group'],
     ['eve:x:1003:1003::/home/../etc:/bin/sh', 'its home /home/../etc is no plain path'],
     ['eve:x:1003:1003::/home/a b:/bin/sh', 'its home /home/a b is no plain path'],
     ['eve:x:1003:1003::/home/eve:sh"', 'its shell sh\\" is no plain path'],
@@ -111,7 +111,7 @@ describe('accounts of the server', () => {
     expect(found.warnings).toEqual([expect.stringContaining(message)]);
   });
 
-  it.each([['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash is of an old kind']])(
+  it.each([['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash type is obsolete']])(
     '%s gives no password, and a warning',
     (line, message) => {
       const found = serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` });

@@ -146,7 +146,7 @@ it.each([
   ['vars: [a]', 'farm.yaml:4:7: vars: expected names with values'],
   ['vars: { a: [b, ] }\ntags: { x: { vers: {} } }', 'tags.x.vers: there is no such key (did you mean vars?)'],
   ['vars: { a: { b: [1, null] } }', 'vars.a.b.1: it is empty'],
-  ['vars: &a { b: *a }', 'stands inside &a itself'],
+  ['vars: &a { b: *a }', 'is used inside &a itself'],
 ])('%s is rejected with its location', (vars, message) => {
   const errorText = ((): string => {
     try {

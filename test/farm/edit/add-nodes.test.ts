@@ -94,7 +94,7 @@ describe('farm init', () => {
         line.startsWith('interface'),
       );
     expect(chosen([eth0, ...spare])).toBe(
-      'interface eth1: a card without the default route; there are others, for --interface: eth2',
+      'interface eth1: a NIC without the default route; there are others, for --interface: eth2',
     );
     expect(chosen([eth0])).toMatch(/^interface eth0: the only one here; it also leads to your other network/);
     expect(chosen([eth0, { ...eth0, name: 'eth3' }])).toMatch(/^interface eth0: all here have a default route/);

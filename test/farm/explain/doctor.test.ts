@@ -70,7 +70,7 @@ describe('farm doctor', () => {
     [
       'a card that is not there',
       { cards: new Map([['eth0', eth1]]) },
-      /^bad network main: there is no network card eth1 -> cards are eth0/,
+      /^bad network main: there is no network card eth1 -> interfaces are eth0/,
     ],
     [
       'a template that cannot be rendered',
@@ -105,7 +105,7 @@ describe('farm doctor', () => {
     [
       'a wire that could not be looked at',
       { otherServers: new Map([['main', { kind: 'unheard', why: 'eth1 is down' }]]) },
-      /^warn other DHCP, main: nobody could look: eth1 is down/,
+      /^warn other DHCP, main: could not probe: eth1 is down/,
     ],
     [
       'a port that is taken',
@@ -235,7 +235,7 @@ describe('farm doctor', () => {
     [
       'one that nodes cannot have',
       { kind: 'found', users: ['ann'], warnings: ['Bob (uid 2001) is left out: its name'] },
-      ['warn users of this server: Bob (uid 2001) is left out: its name -> mend it on this server'],
+      ['warn users of this server: Bob (uid 2001) is left out: its name -> fix it on this server'],
     ],
     [
       'files that it may not read',

@@ -153,9 +153,9 @@ nodes:
     ['node', '10.11.0.10'],
   ]);
   expect(own === undefined ? [] : about(own, 'address')).toEqual(['10.11.0.10, nodes.n1.ip']);
-  expect(other?.steps.at(-1)?.says).toBe('10.11.0.100 for its operating system: another of its cards has 10.11.0.10');
+  expect(other?.steps.at(-1)?.says).toBe('10.11.0.100 for its operating system: another of its NICs has 10.11.0.10');
   expect(explained('ignore')[1]?.steps.at(-1)?.says).toMatch(
-    /^none for its operating system: n1 has its address on its card 52:54:00:00:00:01/,
+    /^none for its operating system: n1 already has its address on NIC 52:54:00:00:00:01/,
   );
 });
 

@@ -224,7 +224,7 @@ describe('a list with several errors', () => {
     [
       'dhcpd',
       'host pc1 { hardware ethernet x; }\nhost pc2 { hardware ethernet 52:54:00:00:00:02; }\nhost pc3 { hardware ethernet 01:00:5e:00:00:01; }\n',
-      'list:1: pc1: "x" is not a MAC address; write twelve hex digits, e.g. 52:54:00:12:34:56, 52-54-00-12-34-56 or 5254.0012.3456\nlist:3: pc3: 01:00:5e:00:00:01 cannot be a machine\'s MAC address; zero, broadcast and multicast addresses belong to no card; read the one on its label or in its boot screen',
+      'list:1: pc1: "x" is not a MAC address; write twelve hex digits, e.g. 52:54:00:12:34:56, 52-54-00-12-34-56 or 5254.0012.3456\nlist:3: pc3: 01:00:5e:00:00:01 cannot be a machine\'s MAC address; a NIC cannot have a zero, broadcast or multicast address; check its label or boot screen',
     ],
   ])('of %s has a line for each, and the other machines', (format, text, faults) => {
     expect(importErrors(text, format)).toBe(faults);

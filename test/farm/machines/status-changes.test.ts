@@ -44,6 +44,6 @@ describe('farm status --watch without a terminal', () => {
 describe('the screen of farm status --watch', () => {
   it('has as many lines as the terminal, no longer than it is wide', () => {
     expect(screenLines('abcdef\nb\n', 4, 3)).toEqual(['abcd', 'b', '']);
-    expect(screenLines('a\nb\nc\nd\n', 40, 3)).toEqual(['a', 'b', '... 2 more lines; q ends']);
+    expect(screenLines('a\nb\nc\nd\n', 40, 3)).toEqual(['a', 'b', '... 2 more lines; q quits']);
   });
 });

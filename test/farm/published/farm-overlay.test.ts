@@ -57,7 +57,7 @@ describe('a farm whose overlays have a bad file', () => {
     expect(live.faults).toMatchObject([
       {
         file,
-        error: expect.stringMatching(/for node n2: "node.mac" is not there/),
+        error: expect.stringMatching(/for node n2: "node.mac" is not defined/),
         kept: 'this file where it can be rendered',
       },
     ]);

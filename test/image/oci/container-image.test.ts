@@ -307,7 +307,7 @@ describe('the chosen image', () => {
 
 describe('a document', () => {
   it.each<[string, unknown, RegExp]>([
-    ['no JSON', 'x', /no JSON/],
+    ['no JSON', 'x', /not valid JSON/],
     ['a list', [], /specification/],
     ['a manifest of Docker 1.9', { schemaVersion: 1, layers: [] }, /first format/],
     ['an index and a manifest at once', { schemaVersion: 2, manifests: [], layers: [] }, /at once/],
@@ -328,7 +328,7 @@ describe('a document', () => {
         layers: [],
         config: { mediaType: 'application/vnd.cncf.helm.config.v1+json', digest: `sha256:${hex('')}`, size: 1 },
       },
-      /no container image/,
+      /not a container image/,
     ],
   ])('that is %s is refused', (_what, value, message) => {
     const bytes = Buffer.from(typeof value === 'string' ? value : JSON.stringify(value));

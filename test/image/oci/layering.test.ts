@@ -106,8 +106,8 @@ describe('layers', () => {
     ['a hard link to a directory', [['a/', 'b = a']], /not there/],
     ['a whiteout of everything above', [['.wh...']], /whiteout/],
     ['a whiteout of nothing', [['.wh.']], /whiteout/],
-    ['a file with files in it', [['a', 'a/b']], /no directory/],
-    ['symlinks in a circle', [['a -> b', 'b -> a', 'a/x']], /no directory/],
+    ['a file with files in it', [['a', 'a/b']], /not a directory/],
+    ['symlinks in a circle', [['a -> b', 'b -> a', 'a/x']], /not a directory/],
     ['a top that is a file', [['./ -> /etc']], /top/],
     ['a name that is too long', [['a'.repeat(256)]], /the path/],
     [

@@ -124,9 +124,9 @@ describe('a request through a proxy', () => {
   );
 
   it.each([
-    ['http', 407, 'registry.proxy', 'wants a user and password'],
-    ['https', 407, 'registry.proxy', 'wants a user and password'],
-    ['https', 403, 'registry.proxy', 'does not lead to registry.invalid:443: status 403'],
+    ['http', 407, 'registry.proxy', 'requires a valid user and password'],
+    ['https', 407, 'registry.proxy', 'requires a valid user and password'],
+    ['https', 403, 'registry.proxy', 'cannot connect to registry.invalid:443: status 403'],
   ])('by %s that the proxy refuses with %i names the proxy', async (scheme, status, code, says) => {
     const proxy = await proxyTo(0, [], status);
     const message = expect.stringMatching(new RegExp(`^the proxy 127.0.0.1:\\d+ ${says}`));

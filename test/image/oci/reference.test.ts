@@ -75,7 +75,7 @@ describe('a platform', () => {
     ['linux/arm/v7', { os: 'linux', architecture: 'arm', variant: 'v7' }],
   ])('%s', (text, platform) => expect(parsePlatform(text)).toEqual(platform));
   it.each(['', 'amd64', 'linux/', 'linux/arm/v7/x', 'linux/arm/'])('%j is refused', (text) =>
-    expect(() => parsePlatform(text)).toThrow('no platform'),
+    expect(() => parsePlatform(text)).toThrow('not a valid platform'),
   );
 });
 
@@ -178,11 +178,11 @@ describe('a login', () => {
         return error instanceof FarmError ? `${error.code} ${error.message}` : String(error);
       }
     };
-    expect(sentenceOf('{"auths": secret')).toBe('registry.credentials config.json is no JSON');
+    expect(sentenceOf('{"auths": secret')).toBe('registry.credentials config.json is not valid JSON');
     expect(sentenceOf(JSON.stringify({ auths: { 'r.lan': { auth: 'bm9jb2xvbg==' } } }))).toBe(
       'registry.credentials config.json has no user and password for r.lan',
     );
-    expect(sentenceOf(JSON.stringify({ credHelpers: { 'r.lan': '../sh' } }))).toMatch(/no program's name/);
+    expect(sentenceOf(JSON.stringify({ credHelpers: { 'r.lan': '../sh' } }))).toMatch(/not a valid program name/);
   });
 
   it('of a helper is a password, or a token', () => {

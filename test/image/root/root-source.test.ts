@@ -63,7 +63,7 @@ describe('a packed tar', () => {
     const reading = readRoot({ kind: 'tar', path: join(top, 'noise') }, [], AbortSignal.timeout(30_000), names);
     await expect(reading).rejects.toMatchObject({
       code: 'image.source',
-      message: expect.stringMatching(/noise is no tar: /),
+      message: expect.stringMatching(/noise is not a valid tar: /),
     });
   });
 });

@@ -105,7 +105,7 @@ describe('the tar of a root file system', () => {
     [
       'a path through a symlink',
       [top, { name: './out', type: 'symlink', linkname: '/tmp' }, { name: './out/file', type: 'file' }],
-      /no directory/,
+      /not a directory/,
     ],
     ['a path twice', [top, { name: './a', type: 'file' }, { name: './a', type: 'file' }], /is twice/],
     ['a hard link to nothing', [top, { name: './a', type: 'link', linkname: '/etc/shadow' }], /not there/],

@@ -40,7 +40,7 @@ async function maker(job: Partial<RunningJob> = {}, attached: Partial<AttachedSt
   const running = await new FakeEngine(environment, 2).start(spec);
   const standing: RunningJob['checkpoint'] = (_directory, call) => Promise.resolve(call?.());
   const positions = { input: 3, inputEnded: false, output: 9, errors: 0, control: 0, events: 0 };
-  const streams = { ...fakeAttach(running, undefined), standing: () => positions, ...attached };
+  const streams = { ...fakeAttach(running, undefined), pausedPositions: () => positions, ...attached };
   const jobMetadata = {
     moves: 0,
     used: 0,
@@ -84,7 +84,7 @@ describe('a job with -A 1', () => {
       {},
       /criu refuses/,
     ],
-    ['does not stand still', { checkpoint: () => Promise.resolve() }, {}, /did not stand still/],
+    ['does not stand still', { checkpoint: () => Promise.resolve() }, {}, /could not be frozen/],
     [
       'has a home that does not take what it wrote',
       {},

@@ -176,7 +176,7 @@ describe('when the node of a job is lost', () => {
     const returning = homeReturner(3);
     await store.claim(first.id, { ...first, id: '4-5-6', home: 4, deputy: 5, life: 1, origin: first.id });
     await lose(returning);
-    expect(given).toEqual(['another node has made this job again']);
+    expect(given).toEqual(['another node has restored this job']);
     expect(environment.running.size).toBe(0);
   });
 

@@ -84,7 +84,7 @@ describe('a checkpoint', () => {
   });
 
   test('a checkpoint is refused for an invalid job id', async () => {
-    await expect(store.begin('../../etc', 1)).rejects.toThrow('is no job');
+    await expect(store.begin('../../etc', 1)).rejects.toThrow('is not a job id');
   });
 });
 
@@ -170,7 +170,7 @@ describe('a node that is to restore a job', () => {
       'a node with fewer instructions does not restore the job',
       { ...versions, features: ['sse'] },
       1,
-      'the processor here lacks sse2',
+      'the CPU here lacks sse2',
     ],
     ['a node with another image restores the job for the same home', { ...versions, image: '/other/1' }, 1, undefined],
     [

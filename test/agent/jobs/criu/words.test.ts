@@ -79,7 +79,9 @@ describe('images in one buffer', () => {
     expect(() => unpackImages(packed.subarray(0, -1))).toThrow(WireError);
     expect(() => unpackImages(Buffer.concat([packed, Buffer.from([0])]))).toThrow(/follow the last file/);
     for (const name of ['../core-1.img', 'a/b', '', '.hidden'])
-      expect(() => unpackImages(packImages([{ name, content: Buffer.alloc(0) }])), name).toThrow(/no name/);
+      expect(() => unpackImages(packImages([{ name, content: Buffer.alloc(0) }])), name).toThrow(
+        /not a valid image name/,
+      );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {

@@ -73,14 +73,14 @@ describe('a caller', () => {
     [
       'an argument',
       { cmdline: '/bin/sh\0/usr/bin/mosrun\0gzip\0caf\xe9.dat\0' },
-      'the argument caf?.dat is not UTF-8, and a job can have no other',
+      'the argument caf?.dat is not UTF-8, which jobs require',
     ],
     [
       'the working directory',
       { cwd: '/home/caf\xe9' },
-      'the working directory /home/caf? is not UTF-8, and a job can have no other',
+      'the working directory /home/caf? is not UTF-8, which jobs require',
     ],
-    ['a variable', { environ: 'A=1\0PLACE=caf\xe9\0' }, 'the variable PLACE is not UTF-8, and a job can have no other'],
+    ['a variable', { environ: 'A=1\0PLACE=caf\xe9\0' }, 'the variable PLACE is not UTF-8, which jobs require'],
   ])('a caller is told that %s is not UTF-8', (_name, more, message) => {
     expect(readCaller(77, texts(more), own).fault).toMatchObject({ code: 'job.caller', message });
   });

@@ -12,7 +12,7 @@ describe('a job that another node has frozen', () => {
     [
       'a job from a processor that can do more cannot be thawed',
       { features: ['sse', 'sse2', 'avx2'] },
-      'the processor here lacks avx2',
+      'the CPU here lacks avx2',
     ],
     ['a job from a processor that can do less can be thawed', { features: ['sse'] }, undefined],
     ['a job from a node under a hypervisor can be thawed', { features: ['sse', 'hypervisor'] }, undefined],

@@ -310,7 +310,7 @@ describe('a failed migration', () => {
     await environment.seconds(3);
     expect([environment.environment.running.get(job), environment.asked(job)]).toEqual([
       1,
-      'failed: node 2 gave up the move, or its agent is ending',
+      'failed: node 2 abandoned the migration, or its agent is stopping',
     ]);
   });
 

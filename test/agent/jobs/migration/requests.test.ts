@@ -30,7 +30,7 @@ test('a request succeeds if the job is already on the best node', async () => {
   await environment.seconds(2);
   environment.node(1).following.request(job, 'balance');
   await environment.seconds(2);
-  expect(environment.asked(job)).toBe('done: no move would make the cluster faster');
+  expect(environment.asked(job)).toBe('done: no migration would make the cluster faster');
   expect(environment.node(1).hosting.jobs.get(job)?.attempts).toBe(0);
 });
 
