@@ -1,4 +1,4 @@
-# A desktop for schools: Xfce, Firefox, LibreOffice and programs to learn with. People log in with their names of `users` in farm.yaml.
+# A school desktop: Xfce, Firefox, LibreOffice and educational software. Accounts come from `users` in farm.yaml.
 # debian-13.yaml explains the keys. For a recipe of your own: farm image recipe NAME --from classroom --add PACKAGE...
 from: debian-13
 
@@ -23,7 +23,7 @@ packages:
   # Swap in compressed memory: a PC of 1 GB has no disk to swap to.
   - systemd-zram-generator
 
-  # Logging in, and the right to switch the PC off.
+  # Login, and permission to power off the PC.
   - lightdm
   - lightdm-gtk-greeter
   - libpam-systemd
@@ -49,7 +49,7 @@ packages:
   - fonts-dejavu-core
   - fonts-liberation
 
-  # Programs for every day.
+  # Everyday applications.
   - firefox-esr
   - ca-certificates
   - libreoffice-writer
@@ -60,7 +60,7 @@ packages:
   - ristretto
   - galculator
 
-  # Programs to learn with: games for ages 2 to 10, painting, arithmetic, Python.
+  # Educational software: games for ages 2 to 10, painting, arithmetic, Python.
   - gcompris-qt
   - tuxpaint
   - tuxmath
@@ -85,7 +85,7 @@ files:
       [greeter]
       background=/usr/share/backgrounds/xfce/xfce-blue.jpg
 
-  # The caches of graphics and browser would lie in the home, and so cross the network twice. Pupils are not asked to sign up anywhere.
+  # Graphics and browser caches in the home directory would cross the network twice. Sign-up prompts are disabled.
   /etc/environment: { content: "MESA_SHADER_CACHE_DISABLE=true\n" }
   /etc/firefox-esr/farm.js:
     content: |

@@ -1,13 +1,13 @@
-# Debian 12: the release before, for hardware and software that wants its kernel 6.1.
+# Debian 12, for hardware and software that needs kernel 6.1.
 # A node with 512 MB of memory runs it.
 suite: bookworm
 
 # mirror: http://ftp.de.debian.org/debian     default: the Debian mirror this server uses itself, else deb.debian.org
 
-# Every time stamp in the image is at most this old, so that the same packages give the same bytes (SOURCE_DATE_EPOCH).
+# Timestamps in the image are clamped to this date, for reproducible builds (SOURCE_DATE_EPOCH).
 epoch: 2026-01-01T00:00:00Z
 
-# On top of dpkg's Essential and Required packages; their Recommends stay out.
+# Installed in addition to the Essential and Required packages, without Recommends.
 packages:
   - systemd-sysv
   - udev

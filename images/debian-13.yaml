@@ -14,10 +14,10 @@ suite: trixie
 # keyboard: ch(fr)            the layout of desktops, or server; default: us
 # timezone: Europe/Berlin     or server; default: UTC
 
-# Every time stamp in the image is at most this old, so that the same packages give the same bytes (SOURCE_DATE_EPOCH).
+# Timestamps in the image are clamped to this date, for reproducible builds (SOURCE_DATE_EPOCH).
 epoch: 2026-01-01T00:00:00Z
 
-# On top of dpkg's Essential and Required packages; their Recommends stay out.
+# Installed in addition to the Essential and Required packages, without Recommends.
 packages:
   - systemd-sysv
   - udev
@@ -58,8 +58,8 @@ exclude:
   - /usr/share/locale/*
   - /usr/share/bug/*
 
-# everything: systemd starts what the distribution wants at every boot, the default; needed: only what a diskless node needs until people can log in.
-# Drivers of other devices and the manager of sessions follow 20 s after the boot, or when a unit waits for them.
+# everything (default): start all of the distribution's units at boot. needed: start only what login requires; other
+# drivers and the session manager follow 20 s after boot, or when a unit waits for them.
 start: needed
 
 # Files, each with one of link: TARGET, content: TEXT or source: FILE beside the recipe, and mode: in quotes; owned by root.
@@ -86,7 +86,7 @@ files:
   /etc/.updated: { content: "" }
   /var/.updated: { content: "" }
 
-  # criu saves no io_uring, and every Node.js makes one; programs do without (docs/decisions/jobs.md).
+  # CRIU cannot dump io_uring, which Node.js uses if it is available (docs/decisions/jobs.md).
   /etc/sysctl.d/50-farm-jobs.conf:
     content: |
       kernel.io_uring_disabled = 2

@@ -34,7 +34,7 @@ files:
     mode: "0755"
     content: |
       #!/bin/sh
-      # The initramfs has mounted /dev, /proc, /sys and /run, has loaded drivers and given the card its address.
+      # The initramfs has mounted /dev, /proc, /sys and /run, loaded drivers and configured the NIC.
       mkdir -p /dev/pts /dev/shm
       mount -t devpts -o gid=5,mode=0620 devpts /dev/pts
       mount -t tmpfs -o nosuid,nodev tmpfs /dev/shm
@@ -49,7 +49,7 @@ files:
           mount -i -t nfs -o "${options}nolock,addr=${what%%:*}" "$what" "$where"
       done </etc/fstab
 
-  # Tells the server every five seconds that this node is up, as the agent of a whole system does.
+  # Reports every five seconds that this node is up, as the agent does in a full image.
   /etc/init.d/live:
     mode: "0755"
     content: |
@@ -62,7 +62,7 @@ files:
           sleep 5
       done
 
-  # A login. With console_login in the profile, an overlay brings the file that is tested here, and root's shell starts at once.
+  # Login prompt. With console_login in the profile, an overlay adds the file tested here and a root shell starts.
   /etc/init.d/console:
     mode: "0755"
     content: |
@@ -73,7 +73,7 @@ files:
       fi
       exec getty 0 - linux
 
-  # Nobody has a password: write another /etc/passwd and /etc/shadow in overlays/root.
+  # No account has a password. To set one, override /etc/passwd and /etc/shadow in overlays/root.
   /etc/passwd:
     content: |
       root:*:0:0:root:/root:/bin/sh

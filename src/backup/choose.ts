@@ -20,7 +20,7 @@ export async function chooseBackup(
     throw new FarmError(
       'restore.which',
       `${repository.location} has backups of ${farms.join(', ')}`,
-      'say which: --farm NAME',
+      'select one with --farm NAME',
     );
   const chosen = all.findLast(backupMatcher(at));
   if (chosen !== undefined) return chosen;

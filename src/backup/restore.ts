@@ -46,7 +46,7 @@ export async function restoreFarm(options: RestoreSettings, to: string): Promise
     throw new FarmError(
       'restore.there',
       `${to} is not empty`,
-      'name an empty or new directory, or say what to restore of this farm: farm restore --help',
+      'name an empty or new directory, or specify what to restore from this farm: farm restore --help',
     );
   }
   const stage = join(to, stagingName);

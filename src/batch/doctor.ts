@@ -52,7 +52,7 @@ export function batchFirewallFindings(farm: Farm, rules: readonly string[] = [])
   const setRange = settings.has('srunportrange')
     ? ''
     : `, and add SrunPortRange=${suggestedSrunPorts} to batch/conf/slurm.conf`;
-  return [warning('the firewall may block slurmctld and srun', `let in from the nodes: ${ports}${setRange}`)];
+  return [warning('the firewall may block slurmctld and srun', `allow from the nodes: ${ports}${setRange}`)];
 }
 
 async function queueFindings(farm: Farm, statuses: readonly NodeStatus[], now: number): Promise<readonly Finding[]> {

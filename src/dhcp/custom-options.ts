@@ -17,7 +17,7 @@ export const reservedOptions: ReadonlyMap<number, string> = new Map([
   [55, 'clients send it'],
   [56, 'it is for refusals'],
   [57, 'clients send it'],
-  [60, 'it has to say what the client’s firmware said'],
+  [60, 'it must match what the client’s firmware sent'],
   [61, 'clients send it'],
   [77, 'clients send it'],
   [80, 'it answers the client’s own'],

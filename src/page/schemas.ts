@@ -61,10 +61,10 @@ export const roomSchema = z.object({
     .record(z.string(), z.object({ detail: z.string().optional(), lastSeen: time }))
     .describe('by MAC address'),
   troubles: z.record(z.string(), problemSchema).describe('by message'),
-  places: z.record(z.string(), placeSchema).describe('by name of the machine; empty without a login'),
+  places: z.record(z.string(), placeSchema).describe('by machine name; empty without a login'),
   uses: z
     .record(z.string(), z.object({ image: z.string(), people: z.array(z.string()) }))
-    .describe('by name of the machine; empty without a login'),
+    .describe('by machine name; empty without a login'),
   jobs: z.record(z.string(), jobSchema).describe('by id; empty without a login'),
 });
 

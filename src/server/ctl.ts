@@ -28,7 +28,7 @@ export async function onCtl(
   orders: CtlQueue,
   { farm }: { readonly farm: Farm },
 ): Promise<HttpResponse> {
-  if (method !== 'POST') return { kind: 'error', status: 405, message: 'orders are posted' };
+  if (method !== 'POST') return { kind: 'error', status: 405, message: 'commands require POST' };
   try {
     const { nodes, words } = readJson((body ?? Buffer.alloc(0)).toString(), readCtlRequest);
     const given = selectNodes(farm, nodes).map(

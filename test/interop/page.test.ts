@@ -144,7 +144,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
   it('registers an unknown machine with a name and position', async () => {
     ip('-n', room.wire, 'link', 'set', 'eth0', 'address', '52:54:00:99:00:01');
     await inside(room.wire, 'udhcpc', ['-i', 'eth0', '-n', '-q', '-t', '2', '-T', '1', '-s', '/bin/true']);
-    const form = page.getByRole('form', { name: 'Let 52:54:00:99:00:01 in' });
+    const form = page.getByRole('form', { name: 'Add node 52:54:00:99:00:01' });
     for (const [label, text] of Object.entries({ Name: 'n1', Row: '3', Column: '2' }))
       await form.getByLabel(label).fill(text);
     await form.getByRole('button').click();

@@ -101,7 +101,7 @@ it('shuts a machine down, powers it on, and registers it again once it is unknow
   await expectNotice(page, 'off requested');
   await expect.poll(state, { timeout: 60_000 }).toBe('stopped');
   farm(three.directory, 'node', 'remove', 'n3');
-  const form = page.getByRole('form', { name: 'Let 52:54:00:aa:02:03 in' });
+  const form = page.getByRole('form', { name: 'Add node 52:54:00:aa:02:03' });
   await form.getByLabel('Name').fill('window');
   await three.lab.power('n3', 'on');
   await form.getByRole('button').click();

@@ -194,7 +194,7 @@ function defaultInterface(): string {
   if (name !== undefined) return name;
   throw new FarmError(
     'discovery.route',
-    'there is neither a map nor a default route that would say where the other nodes are',
+    'there is neither a map nor a default route on which to discover other nodes',
     'name an interface with --interfaces',
   );
 }

@@ -65,7 +65,7 @@ export interface Settings {
 }
 
 export const usage = `Usage: farm-agent [options]                           run as the agent of this node
-       farm-agent status [--json] [--socket FILE]     show what the running agent knows of the cluster
+       farm-agent status [--json] [--socket FILE]     show the running agent's view of the cluster
 
   --map FILE               openmosix.map (the first of /etc/openmosix.map, /etc/mosix.map, /etc/hpc.map)
   --key-file FILE          the farm key (${defaultKeyPath})
@@ -74,19 +74,19 @@ export const usage = `Usage: farm-agent [options]                           run 
   --interface NAME         the interface of the cluster network (FARM_INTERFACE)
   --address ADDRESS        this node's address in the map (FARM_ADDRESS)
   --cluster NAME           the cluster's name (FARM_CLUSTER, ${defaultCluster})
-  --cluster-port PORT      UDP port of the announcements, the same on all nodes (${defaultClusterPort})
-  --interval MS            between rounds of announcements, the same on all nodes (${defaultInterval})
-  --report-interval MS     between reports to the server (${reportIntervalMs})
-  --socket FILE            where status finds the agent (${defaultSocketPath})
-  --boot-env FILE          what the boot of this node left (${defaultBootEnv})
-  --state-dir DIRECTORY    what the agent keeps across restarts (${defaultStateDirectory})
+  --cluster-port PORT      UDP port for gossip, the same on all nodes (${defaultClusterPort})
+  --interval MS            gossip interval, the same on all nodes (${defaultInterval})
+  --report-interval MS     interval between reports to the server (${reportIntervalMs})
+  --socket FILE            the agent's control socket (${defaultSocketPath})
+  --boot-env FILE          settings written at boot (${defaultBootEnv})
+  --state-dir DIRECTORY    persistent state (${defaultStateDirectory})
   --config FILE            openmosix.config (${defaultConfigPath})
   --discover               find the other nodes without a map, even if there is one (AUTODISC=1); without a valid map this is done anyway
-  --interfaces IF[,IF...]  where to call out: 1 to ${maxHelloAddresses} interfaces (AUTODISCIF, else the one it booted from, else that of the default route)
-  --multicast-ttl N        multicast is routed N hops far; only the first interface calls, the addresses of the others are aliases
-  --seed ADDRESS[,...]     nodes to call directly, where multicast does not get through
-  --hello-port PORT        UDP port of the calls (${defaultHelloPort})
-  --hpc DIRECTORY          where the API as files is mounted (${defaultHpcMount}); none: not served
+  --interfaces IF[,IF...]  discover on 1 to ${maxHelloAddresses} interfaces (AUTODISCIF, else the one it booted from, else that of the default route)
+  --multicast-ttl N        multicast TTL; only the first interface sends, the others' addresses are aliases
+  --seed ADDRESS[,...]     nodes to contact directly where multicast is unavailable
+  --hello-port PORT        UDP port for discovery (${defaultHelloPort})
+  --hpc DIRECTORY          mount point of the file API (${defaultHpcMount}); none disables it
   --hpc-port PORT          TCP port on 127.0.0.1 of the file system behind it
 `;
 

@@ -49,7 +49,7 @@ export function nginxConfiguration(values: NginxValues): string {
     `proxy_set_header ${proxyHeader} ${quoted(secret)};`,
   ];
   return `# nginx in front of the farm ${name}, made by: farm nginx
-# Make it anew when farm.yaml changes its addresses, ports or certificate. It has a secret in it: only root may read it.
+# Regenerate it when addresses, ports or the certificate change. It contains a secret: only root may read it.
 # farm itself serves HTTP at 127.0.0.1:${backend} then, and knows nodes by the address that nginx tells it.
 
 limit_conn_zone $binary_remote_addr zone=${id}:10m;
@@ -86,7 +86,7 @@ ${indented(4, [...listens, ...certificate])}
         default_type application/octet-stream;
         try_files $uri @farm;
 
-        # farm hears of it by a HEAD, and knows how far the node is.
+        # A HEAD request reports the node's boot progress to farm.
         mirror /farm-hears;
         mirror_request_body off;
     }

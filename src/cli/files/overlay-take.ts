@@ -45,7 +45,7 @@ export function overlayTake(): Command {
 
 async function confirm(question: string, yes: boolean): Promise<void> {
   if (yes) return;
-  if (!process.stdin.isTTY) throw new FarmError('overlay.unconfirmed', 'nothing was taken', 'say --yes');
+  if (!process.stdin.isTTY) throw new FarmError('overlay.unconfirmed', 'nothing was taken', 'confirm with --yes');
   if (!(await promptYesNo(question, process.stdout))) throw new FarmError('overlay.unconfirmed', 'nothing was taken');
 }
 

@@ -203,7 +203,7 @@ async function wipeTrees(
     throw new FarmError('nodes.none', 'no node is left', 'list the private trees with: farm private list');
   await assertNotRunning(directory, nodes, force);
   if (!yes) {
-    if (!process.stdin.isTTY) throw new FarmError('private.unconfirmed', 'this cannot be undone', 'say --yes');
+    if (!process.stdin.isTTY) throw new FarmError('private.unconfirmed', 'this cannot be undone', 'confirm with --yes');
     const question = `Delete everything that ${foldNames(nodes)} ${nodes.length === 1 ? 'has' : 'have'} written? It cannot be undone.`;
     if (!(await promptYesNo(question, process.stdout))) throw new FarmError('private.unconfirmed', 'nothing was wiped');
   }

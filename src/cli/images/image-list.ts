@@ -12,7 +12,7 @@ import { fetchImageUses } from './known-uses.ts';
 export function imageList(): Command {
   return new Command('list')
     .description('list images, their versions and the nodes that use them')
-    .argument('[images...]', 'all')
+    .argument('[images...]', 'image names (default: all)')
     .option('--json', 'output as JSON')
     .action(async (names: readonly string[], options: { json?: boolean }, command: Command) => {
       const directory = farmDirectory(command);

@@ -187,7 +187,7 @@ export class LeaseTable implements Leases {
       const known = own ?? offered;
       return known === undefined ? undefined : `it was given ${known.address}`;
     }
-    if (slot.avoidUntil > now) return `${address} is used by somebody else`;
+    if (slot.avoidUntil > now) return `${address} is in use by another host`;
     if (slot !== offered && isHeldForOther(slot, key, now))
       return `its lease has ended and ${address} is offered to another client`;
     return undefined;

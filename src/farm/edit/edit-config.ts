@@ -54,7 +54,7 @@ export async function editConfig(
       replaceFile(path, encodeLossless(after));
       return { farm, before, after };
     }
-    throw new FarmError('config.busy', `${path} keeps changing`, 'somebody is editing it; try again');
+    throw new FarmError('config.busy', `${path} keeps changing`, 'another process is editing it; try again');
   };
   return dryRun ? change() : underLock(`${path}.lock`, change);
 }

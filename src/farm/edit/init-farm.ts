@@ -107,7 +107,7 @@ function chooseInterface(options: InitOptions, local: readonly LocalInterface[],
     local.find(({ hasDefaultRoute }) => !hasDefaultRoute);
   const chosen = spare ?? local[0];
   if (chosen === undefined) {
-    proposals.push('interface eth0: this machine has no network card besides loopback');
+    proposals.push('interface eth0: this machine has no network interface besides loopback');
     return { name: 'eth0', addresses: [], hasDefaultRoute: false };
   }
   proposals.push(`interface ${chosen.name}: ${whyChosen(chosen, local)}`);
@@ -214,12 +214,12 @@ ssh_keys:
 
 networks:
   main:
-    # The server's card in the farm's network, and its address there.
+    # The server's interface and address on the farm's network.
     interface: ${yamlScalarText(values.interface)}
     address: ${values.address.address}/${values.address.prefix}
     # Node addresses are taken from here.
     range: ${values.range}
-    # Machines that are in no registry get an address for a time (or, with register, become nodes):
+    # Give unknown machines a temporary lease (or, with register, add them as nodes):
     # unknown: lease
     # dynamic: an address range outside the one above
     # router: ${suggestedRouter(values.address)}
@@ -229,12 +229,12 @@ profiles:
   default:
     # Built by: farm image build ${values.image}
     image: ${yamlScalarText(values.image)}
-    # One tree for all nodes, so that people find their files on each.
+    # Shared by all nodes, so that users have their files everywhere.
     shared: [/home]
-    # Programs that compute spread over the nodes by themselves, and leave a PC at which somebody sits down.
+    # CPU-bound programs migrate automatically, and leave a PC when a local user becomes active.
     openmosix: { adopt: users, people_first: true }
     # kernel_args: [quiet]
-    # Root logged in on every node's console, for labs.
+    # Log root in automatically on every node's console, for labs.
     # console_login: true
 
 # One line a machine: farm add-node 52:54:00:12:34:56

@@ -108,7 +108,7 @@ function checkNic({ name, link, server, subnet }: Network, { cards: nics }: Serv
       {
         check,
         state: 'bad',
-        says: `there is no network card ${link.interface}`,
+        says: `there is no network interface ${link.interface}`,
         remedy: `interfaces are ${[...nics.keys()].join(', ')}: correct \`interface\` in farm.yaml`,
       },
     ];
@@ -214,7 +214,7 @@ function firewall(farm: Farm, { firewall: rules }: ServerFacts): readonly Findin
       check: 'firewall',
       state: 'warn',
       says: `${rules.join('; ')}`,
-      remedy: `let in from the nodes: ${[...all, '111/tcp', '111/udp', '123/udp', '4045-4046/tcp', '4045-4046/udp'].join(' ')}`,
+      remedy: `allow from the nodes: ${[...all, '111/tcp', '111/udp', '123/udp', '4045-4046/tcp', '4045-4046/udp'].join(' ')}`,
     },
   ];
 }

@@ -35,7 +35,7 @@ export function useVersion(
     throw new FarmError(
       'image.version',
       `${reference} names no version`,
-      `say which: farm image use ${name}/VERSION; farm image list ${name} shows them`,
+      `select a version: farm image use ${name}/VERSION; farm image list ${name} shows them`,
     );
   }
   findVersion(farm, reference);
@@ -58,7 +58,7 @@ export function rollBack(
   if (previous !== undefined) return useVersion(farm, `${name}/${previous}`);
   const hint =
     versions.length > 1
-      ? `say which: farm image use ${name}/VERSION; farm image list ${name} shows them`
+      ? `select a version: farm image use ${name}/VERSION; farm image list ${name} shows them`
       : 'it has one version only';
   throw new FarmError('image.previous', `no earlier version of image ${name} is known`, hint);
 }
@@ -214,7 +214,7 @@ function assertUnusedByNodes(versions: readonly string[], uses: ImageUses, force
     const reasons = nodeReasons(usesOf(uses, version));
     if (reasons.length === 0) continue;
     const hint =
-      'restart these nodes with another version, or wipe what they wrote: farm private wipe; or say --force: nodes that run lose their root';
+      'restart these nodes with another version, or wipe what they wrote: farm private wipe; or use --force: nodes that run lose their root';
     throw new FarmError('image.used', `image ${version} is needed: ${reasons.join('; ')}`, hint);
   }
 }

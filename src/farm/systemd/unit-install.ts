@@ -48,7 +48,7 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
     } else
       runSystemctl(
         ['restart', name],
-        `it is written and enabled; journalctl -u ${name} and farm doctor say what it lacks, then: systemctl restart ${name}`,
+        `it is written and enabled; journalctl -u ${name} and farm doctor show what is missing, then: systemctl restart ${name}`,
       );
   }
   return { paths, started: wanted.filter((name) => !without.some((each) => each.name === name)), without };

@@ -76,7 +76,7 @@ function readNames(lines: readonly string[], source: string): UserList {
 }
 
 function noHeading(source: string): FarmError {
-  const hint = 'write one above the people, such as: first name,last name (or name, or login); nothing was imported';
+  const hint = 'add one as the first line, such as: first name,last name (or name, or login); nothing was imported';
   return new FarmError('import.invalid', `${source}:1: no heading says which column has the names`, hint);
 }
 

@@ -32,7 +32,7 @@ export function readLdif(text: string, source: string): UserList {
   }
   return {
     people: [...people, ...damaged],
-    notes: others === 0 ? notes : [`not imported: groups and other entries that are no people (${others})`, ...notes],
+    notes: others === 0 ? notes : [`not imported: groups and other entries that are not users (${others})`, ...notes],
   };
 }
 

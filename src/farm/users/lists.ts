@@ -15,7 +15,7 @@ export function readUserList(list: NamedText, format = formatOf(list.text), shad
     throw new FarmError(
       'usage',
       `--shadow belongs to a passwd file, and ${source} is read as ${format}`,
-      'leave it out, or say --format passwd',
+      'omit it, or use --format passwd',
     );
   }
   const read =

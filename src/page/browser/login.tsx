@@ -17,9 +17,9 @@ export function Login({
   return (
     <section aria-label="Log in">
       <h2>Log in</h2>
-      <p class="hint">With a login this page shows the plan, people and jobs, and takes orders.</p>
+      <p class="hint">Log in to see the floor plan, users and jobs, and to control machines.</p>
       {!maySignIn && httpsPort !== undefined && (
-        <a href={`https://${location.hostname}:${httpsPort}/`}>Go on by HTTPS</a>
+        <a href={`https://${location.hostname}:${httpsPort}/`}>Continue with HTTPS</a>
       )}
       {!maySignIn && httpsPort === undefined && (
         <p>

@@ -20,14 +20,14 @@ export function Problems({ room, isSignedIn, act, show }: ProblemsProps) {
       ({ state, nodes }) => state !== 'ok' && nodes === undefined,
     );
     setFound(findings);
-    return `farm doctor has found ${pluralize(findings.length, 'trouble')} on the server`;
+    return `farm doctor has found ${pluralize(findings.length, 'problem')} on the server`;
   };
   const all = [...room.troubles.values(), ...(isSignedIn ? found.filter(({ says }) => !room.troubles.has(says)) : [])];
   all.sort((one, other) => Number(other.state === 'bad') - Number(one.state === 'bad'));
   return (
-    <section aria-label="Troubles">
+    <section aria-label="Problems">
       <h2>
-        Troubles
+        Problems
         {isSignedIn && (
           <button type="button" onClick={() => void act('Running farm doctor', runDoctor())}>
             Check the server

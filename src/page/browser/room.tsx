@@ -87,7 +87,7 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
       <main>
         <aside ref={side}>
           {isSignedIn && isArranging && (
-            <p class="hint">Drag each PC to where it stands, or move it with Shift and the arrow keys.</p>
+            <p class="hint">Drag each PC to its position, or move it with Shift and the arrow keys.</p>
           )}
           {selected.length > 0 && (
             <Machines

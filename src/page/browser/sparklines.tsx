@@ -12,7 +12,7 @@ export function Sparklines({ path }: { readonly path: string }) {
   const { step, busy, memoryUsed, up, jobs } = answer;
   return (
     <div class="curves">
-      <Sparkline title="Processors" values={busy} step={step} top={1} text={percent} />
+      <Sparkline title="CPU" values={busy} step={step} top={1} text={percent} />
       <Sparkline title="Memory" values={memoryUsed} step={step} top={1} text={percent} />
       {up && <Sparkline title="Machines up" values={up} step={step} text={String} />}
       {jobs && <Sparkline title="Jobs" values={jobs} step={step} text={String} />}

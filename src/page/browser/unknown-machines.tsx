@@ -37,21 +37,21 @@ export function UnknownMachines({
   // Keep the order stable across DHCP retries, since the user may be typing.
   const listed = [...room.strangers].filter(([mac]) => newest.has(mac));
   return (
-    <section aria-label="Strangers">
-      <h2>Strangers</h2>
+    <section aria-label="Unknown machines">
+      <h2>Unknown machines</h2>
       <ul>
         {listed.map(([mac, { detail, lastSeen }]) => (
           <li key={mac}>
             <b>{mac}</b> <span class="hint">{[detail, formatTime(lastSeen)].filter(Boolean).join(', ')}</span>
             {isSignedIn && (
               <form
-                aria-label={`Let ${mac} in`}
+                aria-label={`Add node ${mac}`}
                 onSubmit={(event) => void act(`Adding ${mac}`, registerMachine(mac, fieldsOf(event)))}
               >
                 <input name="name" aria-label="Name" placeholder="name" size={6} autocapitalize="off" />
                 <input name="row" aria-label="Row" placeholder="row" type="number" min={1} />
                 <input name="column" aria-label="Column" placeholder="column" type="number" min={1} />
-                <button type="submit">Let in</button>
+                <button type="submit">Add node</button>
               </form>
             )}
           </li>

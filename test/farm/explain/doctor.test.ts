@@ -70,7 +70,7 @@ describe('farm doctor', () => {
     [
       'a card that is not there',
       { cards: new Map([['eth0', eth1]]) },
-      /^bad network main: there is no network card eth1 -> interfaces are eth0/,
+      /^bad network main: there is no network interface eth1 -> interfaces are eth0/,
     ],
     [
       'a template that cannot be rendered',
@@ -115,7 +115,7 @@ describe('farm doctor', () => {
     [
       'a firewall',
       { firewall: ['chain input drops'] },
-      /^warn firewall: chain input drops -> let in from the nodes: 67\/udp .*2049\/tcp/,
+      /^warn firewall: chain input drops -> allow from the nodes: 67\/udp .*2049\/tcp/,
     ],
     [
       'an image that is not built',
