@@ -18,7 +18,9 @@ const quotedLines = 8;
 
 /** Debian packages for required programs that a minimal server lacks. */
 const packages: ReadonlyMap<string, string> = new Map([
-  ...['mmdebstrap', 'openssl', 'syslinux', 'xorriso', 'zstd'].map((name) => [name, name] as const),
+  ...['bzip2', 'gzip', 'mmdebstrap', 'openssl', 'syslinux', 'tar', 'xorriso', 'zstd'].map(
+    (name) => [name, name] as const,
+  ),
   ...Object.entries({
     depmod: 'kmod',
     ip: 'iproute2',
@@ -28,6 +30,11 @@ const packages: ReadonlyMap<string, string> = new Map([
     xz: 'xz-utils',
   }),
 ]);
+
+/** Returns the hint for `program.missing`. */
+export function installHint(command: string): string {
+  return `apt-get install ${packages.get(command) ?? `the package that has ${command}`}`;
+}
 
 /** The error `program.failed`. */
 export class ProgramError extends FarmError {
@@ -88,14 +95,7 @@ export async function run(command: string, args: readonly string[], options: Run
       if (options.signal?.aborted === true) return reject(options.signal.reason);
       const missing = systemCode(error) === 'ENOENT';
       reject(
-        missing
-          ? new FarmError(
-              'program.missing',
-              `${command} is not installed`,
-              `apt-get install ${packages.get(command) ?? `the package that has ${command}`}`,
-              error,
-            )
-          : error,
+        missing ? new FarmError('program.missing', `${command} is not installed`, installHint(command), error) : error,
       );
     });
     child.on('close', (code, signal) => resolve(code ?? String(signal)));

@@ -138,7 +138,10 @@ export function imageRename(): Command {
     .description('rename an image')
     .argument('<image>', 'current name; must not be used by a profile')
     .argument('<name>', 'new name')
-    .option('--force', 'remove even if in use; running nodes lose their root file system and must be rebooted')
+    .option(
+      '--force',
+      'proceed even if the image is in use; running nodes lose their root file system and must be rebooted',
+    )
     .action(async (image: string, name: string, { force = false }: { force?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       renameImage(
@@ -157,7 +160,10 @@ export function imageRemove(): Command {
   return new Command('remove')
     .description('remove an image, or one version of it')
     .argument('<image>', 'NAME or NAME/VERSION')
-    .option('--force', 'remove even if in use; running nodes lose their root file system and must be rebooted')
+    .option(
+      '--force',
+      'proceed even if the image is in use; running nodes lose their root file system and must be rebooted',
+    )
     .action(async (reference: string, { force = false }: { force?: boolean }, command: Command) => {
       const directory = farmDirectory(command);
       const uses = await fetchImageUses(directory);

@@ -57,7 +57,7 @@ export function labCommand(): Command {
     .addCommand(
       new Command('console')
         .description("attach to a machine's console (detach with Ctrl-])")
-        .argument('<node>')
+        .argument('<node>', 'machine name')
         .action(async (node: string, _options: unknown, command: Command) => {
           const how = await attachConsole(runningLab(directory(command)), node, process.stdin, process.stdout);
           process.stdin.destroy();
@@ -83,7 +83,7 @@ export function labCommand(): Command {
     .addCommand(
       new Command('shell')
         .description("run a shell or command in the lab's network")
-        .argument('[command...]')
+        .argument('[command...]', 'command and arguments (default: a shell)')
         .passThroughOptions()
         .action(async (argv: string[], _options: unknown, command: Command) => {
           const [program = process.env['SHELL'] ?? '/bin/sh', ...args] = argv;

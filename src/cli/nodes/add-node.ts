@@ -40,7 +40,7 @@ export function addNodeCommand(): Command {
       '52:54:00:12:34:56, 52-54-00-12-34-56, 5254.0012.3456 or 525400123456; A,B for a machine with two NICs',
     )
     .option('--name <name>', 'host name')
-    .option('--ip <address>', 'address', ipv4Argument)
+    .option('--ip <address>', 'IP address', ipv4Argument)
     .option('--id <id>', 'openMosix node id, 1 to 65535', numberArgument(1, 65_535))
     .option('--uuid <guid>', 'identify the machine by GUID, with or without a MAC address', uuidArgument)
     .option(

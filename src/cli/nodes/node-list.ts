@@ -20,10 +20,12 @@ export function nodeList(): Command {
     .option('--fold', 'print only the names, folded into ranges: n[1-20]')
     .option('--json', 'output as JSON')
     .action((sets: string[], options: ListOptions, command: Command) => {
-      const nodes = chosenOrAllNodes(options, sets)(loadFarm(farmDirectory(command)));
+      const farm = loadFarm(farmDirectory(command));
+      const nodes = chosenOrAllNodes(options, sets)(farm);
       if (options.json === true) console.log(JSON.stringify(nodes.map(summary), undefined, 2));
       else if (options.fold === true) console.log(foldNames(nodes.map(({ name }) => name)));
-      else if (nodes.length === 0) console.log('No nodes yet. Add one with: farm add-node <mac>');
+      else if (farm.nodes.length === 0) console.log('No nodes yet. Add one with: farm add-node <mac>');
+      else if (nodes.length === 0) console.log('No nodes match the selection.');
       else
         process.stdout.write(table([['NODE', 'ID', 'ADDRESS', 'MACHINE', 'PROFILE', 'TAGS'], ...nodes.map(listRow)]));
     });

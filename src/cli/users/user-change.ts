@@ -46,7 +46,9 @@ export function userList(): Command {
 }
 
 export function userPasswd(): Command {
-  return withPasswordOptions(new Command('passwd').description('change user passwords').argument('<logins...>'))
+  return withPasswordOptions(
+    new Command('passwd').description('change user passwords').argument('<logins...>', 'login names'),
+  )
     .option(...dryRunOption)
     .option(...jsonOption)
     .action(async (given: readonly string[], options: ChangeOptions & PasswordOptions, command: Command) => {
@@ -103,7 +105,7 @@ async function newPasswords(
 export function userRemove(): Command {
   return new Command('remove')
     .description('remove users, keeping their files')
-    .argument('<logins...>')
+    .argument('<logins...>', 'login names')
     .option(...dryRunOption)
     .option(...jsonOption)
     .action(async (logins: readonly string[], { dryRun, json }: ChangeOptions, command: Command) => {

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { installHint } from '../../base/processes.ts';
 
 type Compression = 'gzip' | 'xz' | 'zstd' | 'bzip2';
 
@@ -95,7 +96,7 @@ async function* byProgram(
     throw new FarmError(
       'program.missing',
       `${program} is not installed; it is needed to decompress the source`,
-      `apt-get install ${program === 'xz' ? 'xz-utils' : program}`,
+      installHint(program),
       ending.reason,
     );
   }

@@ -5,6 +5,7 @@ import { closeSync, lstatSync, openSync, readSync, realpathSync, statSync } from
 import { dirname, join, relative } from 'node:path';
 import type { Readable } from 'node:stream';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { installHint } from '../../base/processes.ts';
 import { isSystemError } from '../failure.ts';
 import { detectCompression, magicBytes } from './decompress.ts';
 
@@ -170,12 +171,7 @@ export async function readProgramTar<T>(
   signal.throwIfAborted();
   if (ending.status === 'rejected') {
     if (systemCode(ending.reason) === 'ENOENT')
-      throw new FarmError(
-        'program.missing',
-        `${program} is not installed`,
-        `apt-get install ${program}`,
-        ending.reason,
-      );
+      throw new FarmError('program.missing', `${program} is not installed`, installHint(program), ending.reason);
     throw ending.reason;
   }
   if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason)))

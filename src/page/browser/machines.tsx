@@ -52,8 +52,7 @@ function Facts({ machine, use }: { readonly machine: Machine; readonly use: Retu
     Stage: since === undefined || stage === 'silent' ? stage : `${stage} since ${formatTime(since)}`,
     Detail: detail,
     Address: [address, mac, `id ${id}`].filter(Boolean).join(', '),
-    CPU:
-      measures && `${pluralize(measures.cpus, 'CPU')}, ${percent(measures.busy)} busy, load ${measures.load}`,
+    CPU: measures && `${pluralize(measures.cpus, 'CPU')}, ${percent(measures.busy)} busy, load ${measures.load}`,
     Memory: measures && `${formatBytes(measures.memory)}, ${percent(measures.memoryUsed)} used`,
     Flags: flags.join(', '),
     Image: use?.image,

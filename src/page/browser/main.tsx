@@ -46,7 +46,9 @@ function App({ first, complaint: errorText }: { readonly first: Session; readonl
   const signIn = (credentials: object): void => change('Logging in', '/session', credentials);
   return (
     <>
-      <div role="alert">{!isLive && <p class="banner">The server does not answer. Showing the last known state.</p>}</div>
+      <div role="alert">
+        {!isLive && <p class="banner">The server does not answer. Showing the last known state.</p>}
+      </div>
       {room && (
         <Room room={room} session={session} act={act} signIn={signIn} signOut={() => change('', '/logout', {})} />
       )}

@@ -151,7 +151,9 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   return (
     <section class="plan" aria-label="The room" ref={frame}>
       {machines.length === 0 && (
-        <p class="hint">No machines yet. Switch a PC on, with network boot first: it appears under “Unknown machines”.</p>
+        <p class="hint">
+          No machines yet. Switch a PC on, with network boot first: it appears under “Unknown machines”.
+        </p>
       )}
       {/* biome-ignore lint/a11y/noStaticElementInteractions: the events come from the buttons inside */}
       <div

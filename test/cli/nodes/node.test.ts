@@ -35,6 +35,12 @@ const text = (): string => readFileSync(config, 'utf8');
 const farm = (...words: string[]): Promise<string> => printedBy(directory, words);
 
 describe('farm node list', () => {
+  it('distinguishes an empty selection from an empty farm', async () => {
+    expect(await farm('node', 'list', 'n1', '-x', 'n1')).toBe('No nodes match the selection.\n');
+    await farm('node', 'remove', 'all');
+    expect(await farm('node', 'list')).toContain('No nodes yet.');
+  });
+
   it('shows the nodes of a set', async () => {
     expect(await farm('node', 'list', '%gpu', '-x', '@big')).toBe(
       'NODE  ID  ADDRESS     MACHINE            PROFILE  TAGS\nn3    3   10.11.0.12  52:54:00:00:00:03  gpu      lab\n',

@@ -38,6 +38,16 @@ describe('a packed tar', () => {
     return `${path}.packed`;
   }
 
+  it('names the Debian package of a missing xz', async ({ onTestFinished }) => {
+    const path = packed('xz');
+    vi.stubEnv('PATH', top);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await expect(readRoot({ kind: 'tar', path }, [], AbortSignal.timeout(10_000), names)).rejects.toMatchObject({
+      code: 'program.missing',
+      hint: 'apt-get install xz-utils',
+    });
+  });
+
   it.each(packers)('by %s is closed when its reader stops early', async (packer) => {
     const file = createReadStream(packed(packer));
     for await (const { path } of readTar(decompressed(file))) if (path === 'etc/') break;
