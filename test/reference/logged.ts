@@ -56,12 +56,12 @@ export function place(node: ts.Node): string {
   return `${file.fileName}:${file.getLineAndCharacterOfPosition(node.getStart()).line + 1}`;
 }
 
-/** `log(`, `this.log(`, `options.log(`, `logRateLimited(`; not `Math.log(` or `console.log(`. */
+/** `log(`, `this.log(`, `options.log(`, `logRateLimited(`, `rateLimitedLog(`; not `Math.log(` or `console.log(`. */
 function isLog(callee: ts.Expression): boolean {
-  if (ts.isIdentifier(callee)) return /^log(RateLimited)?$/.test(callee.text);
+  if (ts.isIdentifier(callee)) return /^(log|logRateLimited|rateLimitedLog)$/.test(callee.text);
   return (
     ts.isPropertyAccessExpression(callee) &&
-    /^log(RateLimited)?$/.test(callee.name.text) &&
+    /^(log|logRateLimited|rateLimitedLog)$/.test(callee.name.text) &&
     !/^(Math|console)$/.test(callee.expression.getText())
   );
 }
