@@ -69,6 +69,8 @@ function isLog(callee: ts.Expression): boolean {
 /** Returns an error message if the event is not statically known, or undefined if the call forwards an event. */
 function readCall(call: ts.CallExpression): Logged | string | undefined {
   const [level, event, fields] = call.arguments;
+  // `rateLimitedLog(log, ...)` wraps a logger and logs nothing itself.
+  if (level !== undefined && isLog(level)) return undefined;
   if (event === undefined) return `${place(call)}: ${call.getText()}`;
   const pattern = named(event);
   if (pattern === undefined)
