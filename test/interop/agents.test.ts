@@ -268,7 +268,7 @@ describe.sequential('three agents', () => {
   test('keep running without the server and reconnect', async () => {
     const before = agent(1).said().length;
     await server.close();
-    await agent(1).until(/^report.failed .*ECONNREFUSED/m, before);
+    await agent(1).until(/^report.failed .*ECONN(?:REFUSED|RESET)/m, before);
     expect(agent(1).child.exitCode).toBeNull();
     server = await listenForReports(serverPort);
     await agent(1).until(/^report.resumed after=\d+/m, before);

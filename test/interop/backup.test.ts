@@ -228,7 +228,7 @@ describe.skipIf(lacking !== undefined)(
       farm(directory, 'backup');
       rmSync(join(home, 'ann [*]', 'poem'));
 
-      expect(refusal(directory, 'restore', '/home/ann [*]')).toMatch(/ann \[\*\] is there\n.*--to DIR\nstatus 2/);
+      expect(refusal(directory, 'restore', '/home/ann [*]')).toMatch(/ann \[\*\] already exists\n.*--to DIR\nstatus 2/);
       farm(directory, 'restore', '/home/ann [*]/poem');
       expect(readFileSync(join(home, 'ann [*]', 'poem'), 'utf8')).toBe('second');
       farm(directory, 'restore', '/home/ann [*]', '--at', monday, '--to', join(top, 'ann'));

@@ -177,7 +177,7 @@ describe('a command in an image', () => {
     expect(failed).toEqual({
       status: 7,
       stdout: '',
-      stderr: 'image tiny: it ended with 7, so its changes are discarded\n',
+      stderr: 'image tiny: the command exited with 7, so its changes are discarded\n',
     });
     expect(run(['image', 'exec', 'tiny', '--', 'no-such-program'])).toMatchObject({ status: 127 });
     expect(run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'kill -9 $$']).status).toBe(137);

@@ -190,7 +190,7 @@ describe('in a shell', () => {
 
   test('invalid arguments and unknown nodes are reported', async () => {
     expect(await sh('mosrun')).toMatch(/^mosrun: name a program\n {2}usage: mosrun .*\n\[2\]$/);
-    expect(await sh('mosrun -q x')).toMatch(/^mosrun: -q is no option\n {2}usage: mosrun .*\n\[2\]$/);
+    expect(await sh('mosrun -q x')).toMatch(/^mosrun: -q is not an option\n {2}usage: mosrun .*\n\[2\]$/);
     expect(await sh('runon n9 x')).toMatch(/^runon: no node of the map is "n9".*\n {2}usage: runon .*\n\[2\]$/);
     expect(await sh('mosrun -9 x')).toBe(
       'mosrun: node 9 cannot be reached: the map does not have it\n  mosrun -F falls back to another node\n[2]',

@@ -101,7 +101,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await expect.poll(rows, soon).toBe('n6 n2 n3 n4 n5\n. n1\n');
     await page.getByRole('button', { name: 'Arrange' }).click();
     writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6 # the window\nn77\n');
-    await page.getByText('room.txt line 3: n77 is no node').waitFor();
+    await page.getByText('room.txt line 3: n77 is not a node').waitFor();
     writeFileSync(planFile(), 'n1 n2 . n3\nn4 n5 . n6\n');
     await page.getByText('room.txt line 3').waitFor({ state: 'detached' });
   });
@@ -178,7 +178,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     ];
     expect(await inside(room.space, 'curl', failed)).toContain('noted');
     await page.getByText(`n5: the boot has failed: ${markup}`).waitFor();
-    await page.getByText('<img/src=x> is no node').waitFor();
+    await page.getByText('<img/src=x> is not a node').waitFor();
     expect(await page.locator('img').count()).toBe(0);
   });
 

@@ -315,7 +315,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     writeFileSync(join(etc, 'issue/line'), 'no place\n');
     writeFileSync(join(etc, 'motd'), 'hello\n');
     await restart();
-    const errorText = 'etc/issue/line has no place in image debian-13: /etc/issue is no directory';
+    const errorText = 'etc/issue/line has no place in image debian-13: /etc/issue is not a directory';
     expect(farm(directory, 'status')).toContain(errorText);
     expect(doctor()).toContain(errorText);
     expect(['issue', 'motd'].map((name) => inside('n1', 'nfs-cat', url(`/etc/${name}`)))).toEqual([

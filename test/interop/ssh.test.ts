@@ -137,7 +137,9 @@ describe('farm cp', () => {
     }
     const { stdout, stderr, status } = farm('cp', 'all:my result', 'results');
     expect({ stdout, status }).toEqual({ stdout: 'n[1-2]: copied\n', status: 1 });
-    expect(stderr).toMatch(/n3: Host key verification failed[\s\S]*n4: .*Connection refused[\s\S]*n4: not copied/);
+    expect(stderr).toMatch(
+      /n3: Host key verification failed[\s\S]*n4: .*Connection refused[\s\S]*n4: copy failed or incomplete/,
+    );
     expect(readdirSync(at('results')).sort()).toEqual(['n1', 'n2']);
     expect(readFileSync(at('results/n2/my result'), 'utf8')).toBe('n2');
     expect(statSync(at('results/n2/my result')).mode & 0o7000).toBe(0);
