@@ -133,7 +133,7 @@ async function startNode(program, self, folder) {
       .split(' ');
     const resident = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))?.[1];
     console.log(
-      `node ${self}: ${(Number(spent[11]) + Number(spent[12])) / 100} s of processor time, ${Math.round(Number(resident) / 1024)} MiB resident`,
+      `node ${self}: ${(Number(spent[11]) + Number(spent[12])) / 100} s of CPU time, ${Math.round(Number(resident) / 1024)} MiB resident`,
     );
     const ended = new Promise((settle) => child.on('exit', settle));
     child.stdin.write('end\n');

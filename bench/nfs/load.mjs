@@ -1,7 +1,7 @@
 // Loads any NFSv3 server over TCP with a recorded boot or a mix of operations, over many connections with many calls at
 // once.
 //   node bench/nfs/load.mjs --server 10.0.0.1 --path /srv/root --mix boot --connections 8 --depth 8
-// `--help` lists all options. Prints operations and bytes per second, latencies, and the processor time and memory of
+// `--help` lists all options. Prints operations and bytes per second, latencies, and the CPU time and memory of
 // the server, if --pid names it.
 
 import { fileURLToPath } from 'node:url';
@@ -25,7 +25,7 @@ const help = `node load.mjs [options]
   --boots N             instead of a time: each connection plays the recording so often, all from its start
   --clients A,B,...     addresses of this machine to call from, in turn; each is a client of its own that mounts for itself
   --privileged          from ports below 1024 (root)
-  --pid N               the server's process: with it, processor time and memory of it and its children
+  --pid N               the server's process: with it, CPU time and memory of it and its children
   --json                one line for programs`;
 
 const { values: options } = parseArgs({

@@ -1,7 +1,7 @@
 // npm run bench:registry: measures how long farm's commands take in farms of 10, 1,000 and 10,000 nodes, next to the
 // start of Node.js itself.
 //   node bench/registry/run.mjs [--json] [--smoke] [ROUNDS]; --smoke is one round with 10 nodes
-// Prints the shortest of the rounds. Other work on the machine changes processor time less than wall-clock time.
+// Prints the shortest of the rounds. Other work on the machine changes CPU time less than wall-clock time.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -2,7 +2,7 @@
 // number.
 //   [--sizes 1000,10000,100000,1000000] [--wide 1000] [--only open,rebase] [--in /dev/shm] [--smoke]
 //   --wide is the number of files in one directory; --smoke is one size of 1,000 files
-// Prints processor time, the memory of the whole process, and the longest turn of its event loop, in which no node is
+// Prints CPU time, the memory of the whole process, and the longest turn of its event loop, in which no node is
 // served.
 
 import { execFileSync } from 'node:child_process';

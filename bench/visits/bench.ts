@@ -10,7 +10,7 @@ const sides: Readonly<Record<string, () => Promise<Side>>> = { farm: farmSide, s
 
 export async function bench(names: readonly string[], work: Work): Promise<void> {
   console.log(
-    '| system | seconds | visits | processor time, s | computed in vain, s | all else, s | useful |\n|---|---:|---:|---:|---:|---:|---:|',
+    '| system | seconds | visits | CPU time, s | computed in vain, s | all else, s | useful |\n|---|---:|---:|---:|---:|---:|---:|',
   );
   for (const name of names) {
     const start = sides[name];

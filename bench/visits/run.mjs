@@ -1,6 +1,6 @@
 // npm run bench:visits: the same jobs on three nodes at which people sit down, run by farm, by Slurm with requeue, and
 // by HTCondor. Needs root.
-//   --only farm,slurm,condor   --jobs 40   --seconds 15   (of processor time for each job)
+//   --only farm,slurm,condor   --jobs 40   --seconds 15   (of CPU time for each job)
 //   --smoke                    three short jobs by farm alone: the others need images of their own, which take minutes to build
 import { parseArgs } from 'node:util';
 import { bootPackages, ready } from '../../scripts/ready.mjs';

@@ -18,7 +18,7 @@ my @memory = (1) x 100_000;
 open(my $log, ">>", $name) or die "$name: $!";
 for my $step (1 .. $steps) {
   my $spent = 0;
-  # A move gives the program a new clock of processor time, so only short spans of that clock are added up.
+  # A move gives the program a new clock of CPU time, so only short spans of that clock are added up.
   while ($spent < 0.25) {
     my $before = (times)[0];
     $memory[$_]++ for 0 .. $#memory;

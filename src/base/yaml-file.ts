@@ -4,7 +4,7 @@ import type { ValidationIssue } from './validation-errors.ts';
 import { AliasError, plainValue } from './yaml-value.ts';
 
 /** Validated data, or all validation errors. */
-export type Checked<Data> = { readonly data: Data } | { readonly complaints: readonly ValidationIssue[] };
+export type Checked<Data> = { readonly data: Data } | { readonly issues: readonly ValidationIssue[] };
 
 /** The data of a YAML file; or a message, which begins with `file:line:column:`. */
 export type YamlFile<Data> =
@@ -48,9 +48,9 @@ export function readYaml<Data>(
     throw error;
   }
   const duplicates = [...duplicateKeys(document.contents, [])];
-  const result = duplicates.length > 0 ? { complaints: duplicates } : check(value);
+  const result = duplicates.length > 0 ? { issues: duplicates } : check(value);
   if ('data' in result) return { kind: 'data', data: result.data };
-  const errors: readonly LocatedIssue[] = result.complaints;
+  const errors: readonly LocatedIssue[] = result.issues;
   const shown = errors.slice(0, maxReportedErrors);
   const rest = errors.length > maxReportedErrors ? [`and ${errors.length - maxReportedErrors} more`] : [];
   const plain = ({ path, message }: LocatedIssue): string =>

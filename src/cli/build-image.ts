@@ -51,7 +51,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
     const { lacksFirmware = [] } = initramfs;
     if (lacksFirmware.length > 0)
       progress.done(
-        `note: no firmware for network cards of ${lacksFirmware.join(', ')}; docs/images/building.md says how to add it`,
+        `note: no firmware for the NIC drivers ${lacksFirmware.join(', ')}; docs/images/building.md says how to add it`,
       );
     if (image.lacksSnapshot !== undefined)
       progress.done(

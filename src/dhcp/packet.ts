@@ -255,7 +255,7 @@ function putOptions(bytes: Buffer, options: ReadonlyMap<number, Buffer>): void {
 /** Writes one option and returns the offset of the next. */
 function putOption(bytes: Buffer, from: number, code: number, value: Buffer): number {
   if (code <= pad || code >= end || code === overload)
-    throw new WireError('dhcp.field', from, `${code} is no option with a value`);
+    throw new WireError('dhcp.field', from, `${code} is not an option with a value`);
   let at = from;
   let done = 0;
   do {

@@ -175,7 +175,7 @@ async function wholeDisc(
   if (version === undefined || root === undefined)
     throw new FarmError(
       'media.image',
-      `image ${image} is not built, or has no root in one file`,
+      `image ${image} is not built, or has no squashfs`,
       `farm image build ${image}`,
     );
   const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });

@@ -51,7 +51,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
 function noPlanReason({ profile: { name, image, root } }: Node): string {
   return root === 'nfs'
     ? `its image ${image} is not built`
-    : `its image ${image} is not built, or has no root in one file, which profile ${name} wants`;
+    : `its image ${image} is not built, or has no squashfs, which profile ${name} needs`;
 }
 
 function rootOf(
@@ -87,7 +87,7 @@ export function createDhcpCallbacks(
       }),
     bootFile: (client, host) => {
       const node = host.name === undefined ? undefined : live.published.byName.get(host.name);
-      if (node === undefined) return { kind: 'nothing', reason: 'it is no node of the farm' };
+      if (node === undefined) return { kind: 'nothing', reason: 'it is not a node of the farm' };
       const boot = plan(node);
       return boot === undefined ? { kind: 'nothing', reason: noPlanReason(node) } : nextBoot(client, boot);
     },

@@ -219,7 +219,7 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
   const yaml = readYaml(text, path, (value): Checked<Keys> => {
     const hasFrom = typeof value === 'object' && value !== null && 'from' in value;
     const parsed = (hasFrom ? derivedRecipeSchema : keysSchema).safeParse(value, { error: describeZodIssue });
-    if (!parsed.success) return { complaints: toValidationIssues(parsed.error.issues, keysAt) };
+    if (!parsed.success) return { issues: toValidationIssues(parsed.error.issues, keysAt) };
     const { from, keyring, files, ...written } = parsed.data;
     const own = {
       ...written,
@@ -233,7 +233,7 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
         ? (own as Keys)
         : mergeRecipes(readKeys(below.text, below.path, [...derivedPaths, path]), own);
     const errors = keys.base === 'busybox' ? validateBusyboxRecipe(keys) : [];
-    return errors.length > 0 ? { complaints: errors } : { data: keys };
+    return errors.length > 0 ? { issues: errors } : { data: keys };
   });
   if (yaml.kind === 'data') return yaml.data;
   throw new FarmError(

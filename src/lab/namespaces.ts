@@ -62,7 +62,7 @@ export async function requireNamespaces(nics: readonly NicModel[]): Promise<read
   const missing = programs.filter(([program]) => !isInstalled(program)).map(([program]) => program as string);
   for (const rom of new Set(nics.map((nic) => roms[nic]))) {
     if (romDirectories.some((directory) => existsSync(join(directory, rom)))) continue;
-    missing.push(`${rom} (the network card's boot ROM)`);
+    missing.push(`${rom} (the NIC's boot ROM)`);
     packages.add('ipxe-qemu');
   }
   if (missing.length > 0) {

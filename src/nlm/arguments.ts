@@ -100,7 +100,7 @@ export function readShareArguments(reader: ByteReader): ShareArguments {
 function readShareBits(reader: ByteReader): number {
   const at = reader.offset;
   const bits = reader.u32();
-  if (bits > (shareBits.read | shareBits.write)) throw new WireError('nlm.share', at, `${bits} is no share mode`);
+  if (bits > (shareBits.read | shareBits.write)) throw new WireError('nlm.share', at, `${bits} is not a share mode`);
   return bits;
 }
 

@@ -43,7 +43,7 @@ export function parseResource<Value>(response: RedfishResponse, schema: z.ZodTyp
   try {
     value = JSON.parse(response.text);
   } catch (error) {
-    throw new FarmError('power.redfish', `${subject} is no JSON`, 'is it a Redfish service?', error);
+    throw new FarmError('power.redfish', `${subject} is not JSON`, 'is it a Redfish service?', error);
   }
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;

@@ -71,6 +71,6 @@ export async function sendCtlRequest(directory: string, request: CtlRequest): Pr
       'start it: farm serve',
     );
   if (answer.status !== 200)
-    throw new FarmError('ctl.refused', `the running server did not take it: ${answer.text.trim()}`);
+    throw new FarmError('ctl.refused', `the running server rejected the request: ${answer.text.trim()}`);
   return readJson(answer.text, (value) => list(new Map([['answers', value]]), 'answers', nodesMax, readCtlReply));
 }

@@ -62,7 +62,7 @@ export function farmRoutes({
 
   const handleReport = (request: HttpRequest, client: Ipv4): HttpResponse | Promise<HttpResponse> | undefined => {
     const node = live.published.byAddress.get(client);
-    if (node === undefined) return { kind: 'error', status: 403, message: `${client} is no node of this farm` };
+    if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
     return nodeCalls.get(request.path)?.({ bootTracker, actions, clock, release }, request, node);
   };
 

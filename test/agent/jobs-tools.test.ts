@@ -25,7 +25,7 @@ describe('why', () => {
       hpcJob(7),
       [
         'job 7 (awk) runs at home, where it began',
-        'nothing holds it',
+        'nothing blocks its migration',
         'the balancer of node 1: no move would make the cluster faster',
       ],
     ],
@@ -76,8 +76,8 @@ describe('why', () => {
     environment.cluster.setFlag('stay', true);
     const { out } = await environment.run(why, '7');
     expect(out).toContain('node 3 (n3) has stay set: no job leaves it by itself\n  there: mosctl nostay\n');
-    expect(out).not.toContain('nothing holds it');
-    expect((await environment.run(why, '8')).out).toContain('nothing holds it');
+    expect(out).not.toContain('nothing blocks its migration');
+    expect((await environment.run(why, '8')).out).toContain('nothing blocks its migration');
   });
 
   test('says that a process is no job, and fails if there is no such process', async () => {

@@ -67,7 +67,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await dot('1-100-7').hover();
     await page
       .getByRole('tooltip')
-      .filter({ hasText: /simulate of ann.*64 MB.*nothing holds it/s })
+      .filter({ hasText: /simulate of ann.*64 MB.*nothing blocks its migration/s })
       .waitFor();
     await dragTo(dot('1-100-7'), tile(page, 'n2'));
     await expectNotice(page, 'runs on n2 now');

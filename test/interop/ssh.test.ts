@@ -159,7 +159,7 @@ describe('farm cp', () => {
     ['n1:a n2:b', 'one side has to be nodes'],
     ['n1:a n2:b here', 'of the same nodes'],
     ['absent bin n1:', 'there is no absent\nbin is a directory, which needs -r'],
-    ['n1:a config', 'config is no directory'],
+    ['n1:a config', 'config is not a directory'],
     ['config n9:', 'no node n9'],
   ])('refuses %s', (words, errorText) => {
     expect(farm('cp', ...words.split(' '))).toMatchObject({ status: 2, stderr: expect.stringContaining(errorText) });

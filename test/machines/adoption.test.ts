@@ -272,7 +272,7 @@ describe('a program that cannot be adopted continues unaffected', { timeout: lim
   test.each([
     ['a socket', 'socket S, 2, 2, 0;', /has a socket/],
     ['an exclusive lock of fcntl', fcntlLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
-    ['a lock on a directory', 'open L, "."; flock L, 1;', /holds a lock on \/tmp\/.*, which is no regular file/],
+    ['a lock on a directory', 'open L, "."; flock L, 1;', /holds a lock on \/tmp\/.*, which is not a regular file/],
     [
       'a shared lock of fcntl on a file that it has mapped',
       mappedLock,

@@ -122,7 +122,7 @@ describe('power by Redfish', () => {
   });
 
   it.each([
-    ['no JSON', 'hello', /is no JSON/],
+    ['no JSON', 'hello', /is not JSON/],
     ['no collection', {}, /Members/],
     ['no system', { Members: [] }, /0 computer systems/],
     ['too much', ' '.repeat(2 ** 20 + 1), /more than 1048576 bytes/],

@@ -133,7 +133,7 @@ async function play(node: Node): Promise<() => Promise<void>> {
       adopt: unplayed,
       signal: unplayed,
     },
-    why: (job) => [`job ${job} runs`, 'nothing holds it'],
+    why: (job) => [`job ${job} runs`, 'nothing blocks its migration'],
     async move(job, to) {
       if (changes.get(nodes.find((each) => each.id === to)?.name ?? '')?.isSilent === true)
         throw new FarmError('migrate.refused', `node ${to} is not up`);

@@ -66,7 +66,7 @@ export function explainJob(
   else if (flags?.lstay && atHome)
     lines.push('this node has lstay set: its own jobs do not leave it by themselves', '  mosctl nolstay');
   if (asked.startsWith('failed') && !job.isPlain) lines.push(`the last request failed${asked.slice('failed'.length)}`);
-  if (lines.length === 1) lines.push('nothing holds it');
+  if (lines.length === 1) lines.push('nothing blocks its migration');
   lines.push(...saved);
   if (thinks !== '') lines.push(`the balancer of node ${node}: ${thinks}`);
   return lines;

@@ -54,7 +54,7 @@ function nextSteps(directory: string, out: string, backend: number): readonly st
     ...(closed === undefined
       ? []
       : [`nginx's own user may not enter ${closed}, so farm would have to serve everything: chmod o+x ${closed}`]),
-    `${out} is written. It has a secret in it: only root may read it.`,
+    `${out} is written. It contains a secret: only root may read it.`,
     `next: farm serve --behind-nginx ${backend}, then nginx -t and a reload of nginx`,
   ];
 }

@@ -137,7 +137,7 @@ export interface Accounts {
   readonly users: readonly UserAccount[];
   /** The groups of farm.yaml, and a group for each user without `group`, with the user's name and number. */
   readonly groups: readonly Group[];
-  readonly complaints: readonly ValidationIssue[];
+  readonly issues: readonly ValidationIssue[];
 }
 
 /** Builds users and groups, sorted by id. Duplicate names or ids are errors: file ownership would be ambiguous. */
@@ -180,7 +180,7 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
   return {
     users: users.sort((a, b) => a.uid - b.uid),
     groups: groups.map(({ name, gid }) => ({ name, gid })).sort((a, b) => a.gid - b.gid),
-    complaints: errors,
+    issues: errors,
   };
 }
 

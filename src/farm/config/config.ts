@@ -74,7 +74,7 @@ function quickFarm(text: string, directory: string): Farm | undefined {
   const check = (rest: unknown): ReturnType<typeof validateFarm> => {
     // Else `nodes:` was part of something else.
     const isWhole = typeof rest === 'object' && rest !== null && Reflect.get(rest, 'nodes') === null;
-    return isWhole ? validateFarm({ ...rest, nodes: others }, directory, plain) : { complaints: [] };
+    return isWhole ? validateFarm({ ...rest, nodes: others }, directory, plain) : { issues: [] };
   };
   const file = readYaml(lines.rest, configFile, check, keepVarsSpelling);
   return file.kind === 'data' ? file.data : undefined;

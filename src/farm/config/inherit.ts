@@ -36,7 +36,7 @@ interface Layer {
 /** Resolves all profiles, reporting missing parents and cycles. */
 export function resolveProfiles(texts: FarmConfig['profiles']): {
   readonly profiles: readonly Profile[];
-  readonly complaints: readonly ValidationIssue[];
+  readonly issues: readonly ValidationIssue[];
 } {
   const errors: ValidationIssue[] = [];
   const profiles: Profile[] = [];
@@ -45,7 +45,7 @@ export function resolveProfiles(texts: FarmConfig['profiles']): {
     if (typeof line === 'string') errors.push({ path: ['profiles', name, 'inherit'], message: line });
     else profiles.push(profileOf(name, line));
   }
-  return { profiles, complaints: errors };
+  return { profiles, issues: errors };
 }
 
 /** Returns a profile followed by its ancestors, or an error message for a missing parent or cycle. */

@@ -112,10 +112,10 @@ function accountProblem(name: string, gid: number, home: string, shell: string):
     return 'its name is not valid on nodes: lowercase letters, digits, `.`, `-` and `_`, at most 31';
   if (!Number.isInteger(gid) || gid === 0 || gid > lastId || isReservedId(gid))
     return `its group ${gid} is not a user group`;
-  if (!pathSchema.safeParse(home).success) return `its home ${printable(home)} is no plain path`;
+  if (!pathSchema.safeParse(home).success) return `its home ${printable(home)} is not a plain path`;
   return shell === '' || pathSchema.safeParse(shell).success
     ? undefined
-    : `its shell ${printable(shell)} is no plain path`;
+    : `its shell ${printable(shell)} is not a plain path`;
 }
 
 function validGroups(lines: readonly Group[], warnings: string[]): readonly Group[] {

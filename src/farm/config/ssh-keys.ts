@@ -106,7 +106,7 @@ export function publicKeyProblem(line: string): string | undefined {
     return `${wanted}: what follows ${type} is cut off or altered`;
   // The key itself begins with the type, too, with the length before it.
   if (!blob.subarray(0, 4 + type.length).equals(lengthPrefixed(type)))
-    return `${wanted}: what follows ${type} is no such key`;
+    return `${wanted}: what follows ${type} is not such a key`;
   for (let at = 0; at < blob.length; ) {
     const length = at + 4 <= blob.length ? blob.readUInt32BE(at) : blob.length;
     at += 4 + length;

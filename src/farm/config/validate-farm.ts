@@ -43,19 +43,19 @@ export function validateFarm(
   plain: ReadonlyMap<string, NodeConfig> = new Map(),
 ): Checked<Farm> {
   const parsed = farmSchema.safeParse(value, { error: describeZodIssue });
-  if (!parsed.success) return { complaints: toValidationIssues(parsed.error.issues, keysAt) };
+  if (!parsed.success) return { issues: toValidationIssues(parsed.error.issues, keysAt) };
   const { data } = parsed;
   const unreachable = linkErrors(data.networks);
-  if (unreachable.length > 0) return { complaints: unreachable };
+  if (unreachable.length > 0) return { issues: unreachable };
   const errors: ValidationIssue[] = [];
-  const { profiles, complaints: orphans } = resolveProfiles(data.profiles);
-  if (orphans.length > 0) return { complaints: orphans };
+  const { profiles, issues: orphans } = resolveProfiles(data.profiles);
+  if (orphans.length > 0) return { issues: orphans };
   const profileNames = profiles.map(({ name }) => name);
   for (const [path, unknown] of policies(data)) errors.push(...policyProfileErrors(path, unknown, profileNames));
   errors.push(...sharedPathErrors(data.profiles));
-  const { users, groups, complaints: accountErrors } = accountsOf(data.users, data.groups);
+  const { users, groups, issues: accountErrors } = accountsOf(data.users, data.groups);
   errors.push(...accountErrors);
-  if (errors.length > 0) return { complaints: errors };
+  if (errors.length > 0) return { issues: errors };
   const unknown = policyOf('', data.unknown, profiles);
   const networks = Object.entries(data.networks).map(([name, network]) =>
     networkOf(name, network, data, unknown, profiles),
@@ -65,7 +65,7 @@ export function validateFarm(
   if (data.tls?.port === data.http_port)
     errors.push({ path: ['tls', 'port'], message: `${data.http_port} is \`http_port\` already` });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
-  if (errors.length > 0) return { complaints: errors };
+  if (errors.length > 0) return { issues: errors };
   const { tls, upload } = data;
   const pemPath = (given: string | undefined): string =>
     given === undefined ? ownCertificate(directory) : resolve(directory, given);

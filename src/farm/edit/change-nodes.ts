@@ -114,7 +114,7 @@ export function assertDataMovable(
   if (held.length > 0 && served) {
     throw new FarmError(
       'node.serving',
-      `the running server holds what ${foldNames(held)} has written, which lies under the old name`,
+      `the running server holds what ${foldNames(held)} has written, which is stored under the old name`,
       'stop farm serve, rename, and start it again',
     );
   }

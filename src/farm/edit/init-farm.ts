@@ -133,7 +133,7 @@ function chooseAddress(
     if (address === undefined)
       throw new FarmError(
         'address.cidr',
-        `"${options.address}" is no address with prefix length`,
+        `"${options.address}" is not an address with prefix length`,
         'write it as 10.11.0.1/24',
       );
     return address;

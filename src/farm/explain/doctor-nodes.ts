@@ -41,7 +41,7 @@ function problemOf({ stage, detail = '', since = 0, agent }: NodeStatus, now: nu
   if ((stage === 'kernel' || stage === 'root') && now - since > stuckMinutes * 60_000) {
     const likely =
       stage === 'kernel'
-        ? 'the image may lack the driver or the firmware of its network card'
+        ? 'the image may lack the driver or the firmware of its NIC'
         : 'a firewall may close the NFS port';
     return {
       says: `the boot has been stuck at stage ${stage} for more than ${stuckMinutes} minutes`,

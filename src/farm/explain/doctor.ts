@@ -121,7 +121,7 @@ function checkNic({ name, link, server, subnet }: Network, { cards: nics }: Serv
         check,
         state: 'bad',
         says: `${link.interface} does not have the address ${server}`,
-        remedy: `ip addr add ${wanted} dev ${link.interface}, and make it last in the network configuration`,
+        remedy: `ip addr add ${wanted} dev ${link.interface}, and make it persistent in the network configuration`,
       },
     ];
   }
@@ -262,7 +262,7 @@ function checkArpTable({ nodes: all }: Farm, { maxNeighbours }: ServerFacts): re
       check: 'nodes',
       state: 'warn',
       says: `${near} on this server's own networks, and the kernel's ARP table has room for ${maxNeighbours} machines: some will not be reached`,
-      remedy: `sysctl -w net.ipv4.neigh.default.gc_thresh3=${2 * near}, and make it last in /etc/sysctl.d`,
+      remedy: `sysctl -w net.ipv4.neigh.default.gc_thresh3=${2 * near}, and make it persistent in /etc/sysctl.d`,
     },
   ];
 }

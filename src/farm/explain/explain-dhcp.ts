@@ -245,7 +245,7 @@ function locateClient(
   if (node !== undefined) {
     return {
       network: node.network,
-      says: `${networkText(node.network)}: taken to be asking in its own network (--relay names another)`,
+      says: `${networkText(node.network)}: assumed to be on its own network (--relay names another)`,
     };
   }
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
@@ -275,6 +275,6 @@ function identitySteps(
   const last = tried.findIndex(([kind]) => kind === by);
   return tried.slice(0, last === -1 ? undefined : last + 1).map(([, text, identifier]) => {
     const node = identifyNode(registry, identifier)?.node;
-    return { about: 'identity', says: node === undefined ? `${text} is no node's` : `${text} is ${node.name}'s` };
+    return { about: 'identity', says: node === undefined ? `${text} belongs to no node` : `${text} is ${node.name}'s` };
   });
 }

@@ -91,7 +91,7 @@ class Walk {
     const [name] = this.left.splice(0, 1);
     if (name === undefined) return undefined;
     const { place, path } = this.here;
-    if (place.object.kind !== 'directory') return `/${displayName(path)} is no directory but a ${place.object.kind}`;
+    if (place.object.kind !== 'directory') return `/${displayName(path)} is not a directory but a ${place.object.kind}`;
     if (name === '..') {
       this.trail = this.trail.slice(0, -1);
       return undefined;

@@ -43,7 +43,7 @@ export function writeOwnRecipe(
   if (wrong !== undefined) {
     throw new FarmError(
       'recipe.invalid',
-      `${JSON.stringify(wrong)} is no name of a Debian package`,
+      `${JSON.stringify(wrong)} is not a name of a Debian package`,
       'apt-cache search WORD finds packages; put blanks between them',
     );
   }

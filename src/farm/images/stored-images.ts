@@ -142,7 +142,7 @@ export function newImageName(name: string): string {
 export function manifestOf({ image, version, directory, manifest }: StoredVersion): ImageManifest {
   if (manifest !== undefined) return manifest;
   const path = join(directory, 'manifest.json');
-  const why = existsSync(path) ? `${path} is no manifest` : `${path} is missing`;
+  const why = existsSync(path) ? `${path} is not a manifest` : `${path} is missing`;
   throw new FarmError(
     'image.damaged',
     `image ${image}/${version} is damaged: ${why}`,

@@ -97,7 +97,7 @@ function classesOf(
     if (classes.has(memberMac)) classes.get(memberMac)?.push(name);
     else
       list.ignored.push(
-        `${place}: ${memberMac} of class ${name}, which is no host; to make it a node: farm add-node ${memberMac}`,
+        `${place}: ${memberMac} of class ${name}, which is not a host; to make it a node: farm add-node ${memberMac}`,
       );
   }
   return classes;

@@ -58,7 +58,7 @@ export class MachineList implements Imported {
       .slice(0, 63)
       .replace(/^-+|-+$/g, '');
     this.ignored.push(
-      `${place}: the name ${text}, which is no host name; ${made === '' ? 'farm chooses one' : `the machine is called ${made}`}`,
+      `${place}: the name ${text}, which is not a host name; ${made === '' ? 'farm chooses one' : `the machine is called ${made}`}`,
     );
     return made === '' ? undefined : made;
   }

@@ -44,5 +44,5 @@ export async function listActions(farmDirectory: string): Promise<ActionsListed>
 async function ask(farmDirectory: string, command?: ActionCommand): Promise<string | undefined> {
   const answer = await callServer(farmDirectory, actionsPath, replyTimeoutMs, command && JSON.stringify(command));
   if (answer === undefined || answer.status === 200) return answer?.text;
-  throw new FarmError('action.refused', `the running server did not take it: ${answer.text.trim()}`, otherVersion);
+  throw new FarmError('action.refused', `the running server rejected the request: ${answer.text.trim()}`, otherVersion);
 }

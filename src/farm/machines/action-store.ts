@@ -209,7 +209,7 @@ export function parseActionCommand(body: Buffer | undefined): ActionCommand {
   try {
     return commandSchema.parse(JSON.parse((body ?? Buffer.alloc(0)).toString()));
   } catch (error) {
-    throw new FarmError('action.invalid', `this is no boot action: ${errorMessage(error)}`, undefined, error);
+    throw new FarmError('action.invalid', `this is not a boot action: ${errorMessage(error)}`, undefined, error);
   }
 }
 

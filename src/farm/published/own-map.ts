@@ -34,7 +34,7 @@ export function effectiveMap(farm: Farm, directory: string): EffectiveMap {
   let text: string;
   try {
     // Reading a FIFO could block forever.
-    if (!statSync(file).isFile()) throw new Error('it is no file');
+    if (!statSync(file).isFile()) throw new Error('it is not a file');
     text = readFileSync(file, 'utf8');
   } catch (error) {
     if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR')

@@ -42,7 +42,7 @@ export function readCopy(args: readonly string[], isRecursive: boolean): Copy {
   if (statSync(last, { throwIfNoEntry: false })?.isDirectory() === false) {
     throw new FarmError(
       'copy.path',
-      `${last} is no directory`,
+      `${last} is not a directory`,
       "name a directory: each node's files go into one below it, with the node's name",
     );
   }

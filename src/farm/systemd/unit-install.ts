@@ -105,7 +105,7 @@ async function refuseOtherServer(farm: string): Promise<void> {
   if (served && !/^(?:active|activating|reloading)$/.test(output)) {
     throw new FarmError(
       'serve.running',
-      'this farm is served already, by a farm serve that is no service',
+      'this farm is served already, by a farm serve that is not a service',
       'stop it with Ctrl-C and run this again: nodes wait meanwhile',
     );
   }

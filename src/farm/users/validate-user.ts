@@ -19,7 +19,7 @@ export function validateUser(
   }
   for (const [what, path] of Object.entries({ home, shell })) {
     if (path !== undefined && !pathSchema.safeParse(path).success)
-      addProblem(`the ${what} ${path} is no plain path`, 'write it from /, in letters, digits and . _ @ + -');
+      addProblem(`the ${what} ${path} is not a plain path`, 'write it from /, in letters, digits and . _ @ + -');
   }
   for (const group of groups) problems.push(...groupProblems(group, taken));
   for (const key of sshKeys) {

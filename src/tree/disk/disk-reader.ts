@@ -318,11 +318,11 @@ export class DiskReader {
   }
 
   /** Returns a directory's tag index. `anew` forces a rescan after the index proved stale. */
-  tags(directory: ObjectId, how?: 'anew'): TagIndex<true> {
+  tags(directory: ObjectId, how?: 'rescan'): TagIndex<true> {
     return this.operation(() => {
       const fd = this.locator.directory(directory);
       const stat = fstatSync(fd, { bigint: true });
-      return how === 'anew' ? this.tagged.scan(directory, fd, stat) : this.tagged.of(directory, fd, stat);
+      return how === 'rescan' ? this.tagged.scan(directory, fd, stat) : this.tagged.of(directory, fd, stat);
     });
   }
 

@@ -61,7 +61,7 @@ class TaggedDiskTree implements Tree {
     } catch (error) {
       if (stored === name || !(error instanceof TreeError) || error.code !== 'NOENT') throw error;
     }
-    this.disk.tags(directory, 'anew'); // another program has removed that version
+    this.disk.tags(directory, 'rescan'); // another program has removed that version
     return this.disk.lookup(directory, this.existing(directory, name));
   }
 

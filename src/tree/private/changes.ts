@@ -47,7 +47,7 @@ export function readChanges(entry: unknown): readonly Change[] {
     throw new WireError(
       'shape',
       0,
-      `${JSON.stringify(changes.find((change) => !isChange(change))).slice(0, 100)} is no change`,
+      `${JSON.stringify(changes.find((change) => !isChange(change))).slice(0, 100)} is not a change`,
     );
   return changes;
 }

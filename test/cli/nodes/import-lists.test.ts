@@ -255,7 +255,7 @@ it.each([
   [
     'a wrong identifier of Kea',
     `[${adaReserved},\n{ "client-id": "x", "hostname": "bob" }]`,
-    'list:2: bob: x is no identifier',
+    'list:2: bob: x is not an identifier',
   ],
 ])('%s is named with its line, and --skip imports the rest, twice', async (_kind, list, errorText) => {
   await expect(lab.take(list)).rejects.toThrow(errorText);

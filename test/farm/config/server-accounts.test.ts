@@ -102,9 +102,9 @@ describe('accounts of the server', () => {
     ['ann:x:1003:1001::/home/a:/bin/sh', 'ann (uid 1003) is left out: another account has its name or number'],
     ['eve:x:1001:1001::/home/a:/bin/sh', 'eve (uid 1001) is left out: another account has its name or number'],
     ['eve:x:1003:0::/home/a:/bin/sh', 'its group 0 is not a user group'],
-    ['eve:x:1003:1003::/home/../etc:/bin/sh', 'its home /home/../etc is no plain path'],
-    ['eve:x:1003:1003::/home/a b:/bin/sh', 'its home /home/a b is no plain path'],
-    ['eve:x:1003:1003::/home/eve:sh"', 'its shell sh\\" is no plain path'],
+    ['eve:x:1003:1003::/home/../etc:/bin/sh', 'its home /home/../etc is not a plain path'],
+    ['eve:x:1003:1003::/home/a b:/bin/sh', 'its home /home/a b is not a plain path'],
+    ['eve:x:1003:1003::/home/eve:sh"', 'its shell sh\\" is not a plain path'],
   ])('%s is left out with a warning', (line, message) => {
     const found = serverAccounts(people, { ...texts, passwd: `${passwd}${line}\n` });
     expect(found.users).toEqual([ann, bob]);

@@ -71,7 +71,7 @@ describe('a public key of farm.yaml', () => {
     [`${good} me@home, at night`, undefined],
     [good.slice(0, -4), 'cut off'],
     [good.slice(0, -3), 'cut off'],
-    [good.replace('ssh-ed25519', 'ssh-rsa'), 'is no such key'],
+    [good.replace('ssh-ed25519', 'ssh-rsa'), 'is not such a key'],
     [good.replace('ssh-ed25519', 'ssh-dss'), 'it begins with'],
     [`command="x" ${good}`, 'it begins with'],
     ['ssh-ed25519', 'cut off'],

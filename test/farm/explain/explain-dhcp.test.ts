@@ -211,7 +211,7 @@ describe('the explanation for a node', () => {
       leaseSeconds: null,
     });
     expect(about(answer, 'network')).toEqual([
-      'main 10.11.0.0/24, on eth1: taken to be asking in its own network (--relay names another)',
+      'main 10.11.0.0/24, on eth1: assumed to be on its own network (--relay names another)',
     ]);
     expect(about(answer, 'identity')).toEqual(["MAC address 52:54:00:00:00:01 is n1's"]);
     expect(about(answer, 'address')).toEqual(['10.11.0.10, nodes.n1.ip']);
@@ -261,7 +261,7 @@ describe('client identification', () => {
       'its GUID, after its MAC address',
       { mac: unknownMachine, uuid },
       'node n2',
-      ["MAC address 52:54:00:99:99:99 is no node's", `GUID ${uuid} is n2's`],
+      ["MAC address 52:54:00:99:99:99 belongs to no node", `GUID ${uuid} is n2's`],
     ],
     [
       "its MAC address, not another node's GUID",
@@ -273,7 +273,7 @@ describe('client identification', () => {
       'nobody',
       { mac: unknownMachine, clientId: Buffer.from('01aa', 'hex') },
       'lease ',
-      ["MAC address 52:54:00:99:99:99 is no node's", "client id 01aa is no node's"],
+      ["MAC address 52:54:00:99:99:99 belongs to no node", "client id 01aa belongs to no node"],
     ],
     [
       'a node in a network that is not its own',

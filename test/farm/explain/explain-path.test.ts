@@ -142,7 +142,7 @@ describe('farm explain', () => {
       'n1',
       '/etc/motd$$HOST=n2$$: a tagged name is never seen as it is stored: ask for the plain name',
     ],
-    ['/etc/issue/x', 'n1', '/etc/issue is no directory but a file'],
+    ['/etc/issue/x', 'n1', '/etc/issue is not a directory but a file'],
     ['/etc/loop', 'n1', '/etc/loop: more than 40 symlinks'],
   ])('says why there is no %s for %s', (path, node, reason) => {
     expect(answer(path, node)).toBe(`absent: ${reason}`);

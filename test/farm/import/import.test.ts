@@ -281,7 +281,7 @@ describe('a table of a spreadsheet', () => {
       'a name in Latin-1',
       bytes('name,mac\nk\xfcche 1,525400000001\n'),
       ['kuche-1', pc1[1]],
-      ['list:2: the name k\u00fcche 1, which is no host name; the machine is called kuche-1'],
+      ['list:2: the name k\u00fcche 1, which is not a host name; the machine is called kuche-1'],
     ],
   ])('with %s gives its machine', (_, file, machine, notes) => {
     const list = imported(typeof file === 'string' ? bytes(file) : file);

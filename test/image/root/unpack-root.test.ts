@@ -100,8 +100,8 @@ describe('the tar of a root file system', () => {
   });
 
   test.each<[string, Input[], RegExp]>([
-    ['a path out of the root', [top, { name: '../passwd', type: 'file' }], /is no path/],
-    ['a path with a way out inside', [top, { name: './a/../../b', type: 'file' }], /is no path/],
+    ['a path out of the root', [top, { name: '../passwd', type: 'file' }], /is not a path/],
+    ['a path with a way out inside', [top, { name: './a/../../b', type: 'file' }], /is not a path/],
     [
       'a path through a symlink',
       [top, { name: './out', type: 'symlink', linkname: '/tmp' }, { name: './out/file', type: 'file' }],

@@ -76,5 +76,5 @@ test.each([
   ['more names than ids', { names: [16, ['a', 'b'], [id], [id, 1]] }],
   ['a number for a name', { names: [16, [1], [id], [id]] }],
 ])('a line with %s is refused', (_, change) => {
-  expect(() => readChanges([change])).toThrow('is no change');
+  expect(() => readChanges([change])).toThrow('is not a change');
 });

@@ -63,7 +63,7 @@ export function channelsOf(
     if (isTerminal(one)) return ofTerminal(one, same, keptOf);
     if (one.type === 'pipe') return ofPipe(one, same, keptOf);
     if (one.type === 'file') return ofFile(one, same, keptOf, waiting);
-    if (same.some(isLocked)) throw refusal(`it holds a lock on ${one.link}, which is no regular file`);
+    if (same.some(isLocked)) throw refusal(`it holds a lock on ${one.link}, which is not a regular file`);
     if (one.type === 'fifo') throw refusal(`it has the named pipe ${one.link} open`);
     if (one.link.startsWith('anon_inode:') && same.some(isShared))
       throw refusal(`it shares ${one.link} with another program`);
