@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { imagesDirectory } from '../../farm/config/directory.ts';
+import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import {
   findVersion,
   manifestOf,
@@ -101,6 +102,8 @@ async function importWithProgress(farm: string, name: string, source: string, op
       progress.done(`note: ${says}`);
       progress.done(remedy);
     }
+    for (const { says, remedy } of imageSecretFindings(findVersion(farm, `${name}/${image.version}`)))
+      console.error(`warning: ${says}\n  ${remedy}`);
     progress.done(`image ${name} ${image.version}, kernel ${image.manifest.kernel.release}`);
   } finally {
     progress.close();

@@ -8,7 +8,9 @@ import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
+import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
+import { storedImages } from '../../farm/images/stored-images.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
@@ -44,6 +46,7 @@ export function doctorCommand(): Command {
           says,
           remedy: 'edit the first line: farm overlay edit FILE',
         })),
+        ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...ofNodes,
         ...homes,
         ...queue,
