@@ -1,5 +1,5 @@
-// Measures what one agent costs in a cluster of 100 nodes: resident memory, CPU time, time to start. Needs `npm
-// run build`.
+// Measures what one agent costs in a cluster of 100 nodes: resident memory, CPU time, time to start. Needs `npm run
+// build`.
 //   node bench/cluster/agent.mjs [--seconds 60] [--nodes 100] [--smoke] [-- FLAGS OF NODE]; --smoke is a run of some seconds with 5 nodes
 // The other nodes are one process (peers.ts) on loopback addresses.
 import { spawn } from 'node:child_process';

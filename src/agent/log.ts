@@ -1,11 +1,11 @@
-// Writes the agent's log: one line per event on stderr, with sd-daemon(3) priorities under systemd.
-// The agent does not use base/log.ts, whose pino would triple the bundle.
+// Logs one line per event to stderr, with sd-daemon(3) priorities under systemd. Avoids base/log.ts, whose pino
+// dependency would triple the bundle size.
 import type { Level, Log } from '../base/log.ts';
 
 /** RFC 5424 6.2.1 severities, as journald reads them at the start of a line. */
 const priorities: Readonly<Record<Level, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
-/** Opens the log. `prefixed`: true if a journal reads the lines (systemd then sets JOURNAL_STREAM). */
+/** Opens the log. `prefixed`: true when logging to journald (systemd then sets JOURNAL_STREAM). */
 export function openAgentLog(out: NodeJS.WritableStream, prefixed: boolean): Log {
   return (level, event, fields) => {
     if (level === 'debug') return;

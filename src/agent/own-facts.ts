@@ -8,7 +8,7 @@ export interface OwnFactsOptions {
   /** Returns the effective flags. */
   readonly flags: () => AdminFlags;
   readonly sampler: Sampler;
-  /** Returns the number of jobs of other homes that run here. */
+  /** Returns the number of guest jobs. */
   readonly guests: () => number;
   readonly version: string;
   readonly now: () => number;

@@ -97,8 +97,8 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
 }
 
 /**
- * Returns `/NAME/VERSION` of a root that the farm's server serves, from proc_pid_mountinfo(5), and an empty string for
- * another root.
+ * Returns the `/NAME/VERSION` of a farm-served NFS root from proc_pid_mountinfo(5), or an empty string for any other
+ * root.
  */
 function bootedImage(mountinfo: string): string {
   const root = mountinfo.split('\n').find((line) => line.split(' ')[4] === '/' && / - nfs4? /.test(line));

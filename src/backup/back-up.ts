@@ -41,7 +41,7 @@ export interface BackupOptions {
   readonly repository: Repository;
   /** Allows creating a new repository where an earlier one has disappeared. */
   readonly init: boolean;
-  /** True if disks that earlier backups saw are no longer expected. */
+  /** Stops expecting the disks recorded by earlier backups. */
   readonly forgetDisks: boolean;
   readonly clock: Clock;
   readonly onProgress: OnProgress;
@@ -50,7 +50,7 @@ export interface BackupOptions {
 
 interface Stored {
   readonly id: string;
-  /** Bytes that were new, and bytes of all files. */
+  /** Bytes newly stored, and the total size of all files. */
   readonly addedBytes: number;
   readonly totalBytes: number;
   readonly files: number;
@@ -61,7 +61,7 @@ interface Stored {
 }
 
 export interface BackupReport extends Stored, Pick<DiskSurvey, 'unmounted' | 'empty'> {
-  /** Symlinks that lead out of the farm, and whose targets are not in the backup. */
+  /** Symlinks that point outside the farm and whose targets are not backed up. */
   readonly keptLinks: readonly Link[];
 }
 
@@ -73,13 +73,10 @@ export function isInFilesSnapshot(path: string): boolean {
   return sharedEntries.includes(path.split('/')[0] ?? '');
 }
 
-/** File with the objects of the shared paths, by which `farm restore` keeps their file handles valid. */
+/** Inventory of the shared paths, which `farm restore` uses to keep their file handles valid. */
 export const seenFile = 'shared-objects';
 
-/**
- * Makes a backup. Throws `FarmError` `backup.*`, or the signal's reason. Whatever an interrupted one has stored need
- * not be stored again.
- */
+/** Creates a backup, reusing data stored by interrupted runs. Throws `FarmError` `backup.*`, or the abort reason. */
 export async function backUp(options: BackupOptions): Promise<BackupReport> {
   const { farm, repository, signal } = options;
   const own = backupDirectory(farm.directory);
@@ -151,7 +148,7 @@ async function tagIncomplete(
 
 type Sources = Pick<Part, 'earlier' | 'links' | 'mounted'>;
 
-/** Stores images, shared paths and uploads. Notes which objects the shared paths had. */
+/** Backs up images, shared paths and uploads, and records an inventory of the shared paths. */
 async function backUpFiles(options: BackupOptions, sources: Sources): Promise<Stored | undefined> {
   const { directory } = options.farm;
   const entries = sharedEntries.filter((entry) => existsSync(join(directory, entry)));
@@ -217,7 +214,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places', disksFile].map((name) => join(own, name)),
   ];
   rmSync(held, { recursive: true, force: true });
-  makeOwnedDirectory(held, 0o700); // a server of another user puts its journals there
+  makeOwnedDirectory(held, 0o700); // the server stores journals here, and may run as another user
   const holder = takeLock(backupHolder(directory));
   if (holder !== undefined)
     throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
@@ -239,11 +236,11 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
 interface Part {
   /** Names in the farm's directory. */
   readonly entries: readonly string[];
-  /** Symlinks that are stored as the directories that they lead to, if they are among or below the entries. */
+  /** Symlinks at or below `entries` that are stored as their target directories. */
   readonly links: readonly Link[];
-  /** Mount points, by path from the farm's directory. */
+  /** Mount points, relative to the farm directory. */
   readonly mounted: readonly string[];
-  /** Absolute patterns of paths that are left out; only `*` after the farm's directory is special. */
+  /** Absolute exclude patterns. The only wildcard is `*`, and only below the farm directory. */
   readonly excluded: readonly string[];
   readonly tags: readonly string[];
   readonly earlier: readonly Snapshot[];
@@ -314,15 +311,15 @@ async function store(
   };
 }
 
-/** Returns true if a path fits a pattern in which `*` stands for a part of one name. */
+/** Matches a path against a pattern in which `*` matches within one component. */
 function matches(path: string, pattern: string): boolean {
   const source = pattern.replace(/[^\w*/]/g, '\\$&').replaceAll('*', '[^/]*');
   return new RegExp(`^${source}$`).test(path);
 }
 
 /**
- * Returns the path of the repository from the farm's directory, if it lies below this symlink or mount point. A backup
- * must not contain itself.
+ * Returns the repository's farm-relative path if it is under this symlink or mount point. A backup must not contain
+ * itself.
  */
 function repositoryBelow(directory: string, path: string, { location }: Repository): readonly string[] {
   if (!location.startsWith('local:')) return [];
@@ -334,8 +331,8 @@ function repositoryBelow(directory: string, path: string, { location }: Reposito
 }
 
 /**
- * Returns true if a path that restic names is known to be gone. restic garbles names that are not UTF-8, so those
- * cannot be looked up.
+ * Returns true if a path reported by restic definitely no longer exists. restic garbles non-UTF-8 names, so those
+ * cannot be checked.
  */
 function isGone(path: string): boolean {
   try {
@@ -346,7 +343,7 @@ function isGone(path: string): boolean {
 }
 
 interface ReadError {
-  /** Path from the farm's directory. */
+  /** Relative to the farm directory. */
   readonly path: string;
   readonly why: string;
 }

@@ -6,8 +6,8 @@ import type { Repository } from './restic.ts';
 const dayMilliseconds = 86_400_000;
 
 /**
- * Returns the latest backup of `farm` that `at` allows. Without `farm`, the place must have backups of one farm only.
- * Throws `restore.absent`, `restore.which`.
+ * Returns the latest backup of `farm` matching `at`. `farm` may be omitted if the repository holds only one. Throws
+ * `restore.absent`, `restore.which`.
  */
 export async function chooseBackup(
   repository: Repository,
@@ -32,7 +32,7 @@ export async function chooseBackup(
   );
 }
 
-/** Returns the test for `at`: an id, a day such as 2026-12-20, or a time such as `2026-12-20 14:30`, in UTC. */
+/** Returns a predicate for `at`: an id, a date (2026-12-20) or a time (`2026-12-20 14:30`), in UTC. */
 export function backupMatcher(at: string | undefined): (backup: Pick<Backup, 'id' | 'time'>) => boolean {
   if (at === undefined) return () => true;
   const [, day, clock] = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::\d\d)?)Z?)?$/.exec(at) ?? [];

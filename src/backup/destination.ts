@@ -24,7 +24,7 @@ import { isWithin, outerSharedPaths } from './linked-parts.ts';
 const pathOnly = 0o10000000;
 
 export interface OpenDirectory {
-  /** A path that leads to this directory even after it was renamed, also for child processes. */
+  /** A path to this directory that survives renames and also works in child processes. */
   readonly path: string;
   readonly close: () => void;
 }
@@ -34,9 +34,7 @@ function openDirectory(path: string, flags = constants.O_NOFOLLOW): OpenDirector
   return { path: `${realpathSync('/proc/self')}/fd/${fd}`, close: () => closeSync(fd) };
 }
 
-/**
- * Returns the real paths of the directories in which users write: the shared paths, and what is left of former ones.
- */
+/** Returns the real paths of user-writable directories: current and former shared paths. */
 function userDirectories(farm: Pick<Farm, 'directory' | 'profiles'>): readonly string[] {
   const shared = outerSharedPaths(farm);
   const present = unlessGone(() => readdirSync(join(farm.directory, 'shared'))) ?? [];
@@ -50,8 +48,8 @@ function userDirectories(farm: Pick<Farm, 'directory' | 'profiles'>): readonly s
 }
 
 /**
- * Opens the deepest directory above the absolute path `to` that exists, and returns it with the names that lead from
- * there to `to`. With `makeParents`, the missing directories are made. Throws `restore.link` and `restore.there`.
+ * Opens the deepest existing ancestor of the absolute path `to`, and returns it with the remaining components.
+ * `makeParents` creates missing directories. Throws `restore.link`, `restore.there`.
  */
 export function openExistingAncestor(
   farm: Pick<Farm, 'directory' | 'profiles'>,

@@ -1,4 +1,4 @@
-// Detects parts of a farm whose disk is not mounted, from fstab(5) and from what the previous backup saw.
+// Detects unmounted farm disks, using fstab(5) and the previous backup's records.
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { FarmError, systemCode, unlessGone, WireError } from '../base/errors.ts';
@@ -20,21 +20,21 @@ interface SeenDirectory {
 interface DiskRecords {
   /** Mount points that held files of the farm, by absolute path. */
   readonly mounts: readonly SeenDirectory[];
-  /** Shared paths and symlinked parts that were not empty, by path from the farm's directory. */
+  /** Non-empty shared paths and symlinked directories, relative to the farm directory. */
   readonly parts: readonly SeenDirectory[];
 }
 
 export interface DiskSurvey {
   /** A message for each disk that is missing. */
   readonly unmounted: readonly string[];
-  /** Shared paths without any entry. */
+  /** Empty shared paths. */
   readonly empty: readonly string[];
-  /** Mount points in the farm's directory, by path from there. */
+  /** Mount points inside the farm directory, as relative paths. */
   readonly mounted: readonly string[];
   readonly records: DiskRecords;
 }
 
-/** Compares the disks that are mounted with those that should be. With `forget`, only fstab says which should be. */
+/** Compares mounted disks with expected ones. With `forget`, only those in fstab are expected. */
 export function surveyDisks(
   farm: Pick<Farm, 'directory' | 'profiles'>,
   links: readonly Link[],
@@ -55,8 +55,8 @@ export function surveyDisks(
   const empty = parts.filter((path) => isEmpty(join(top, path)));
 
   const see = (path: string): SeenDirectory => ({ path, identity: identityAt(resolve(top, path)) });
-  // The sandbox of a systemd unit mounts directories on themselves, and users may empty a shared path. In both cases
-  // the directory stays the same one.
+  // systemd's sandbox bind-mounts directories onto themselves, and users may empty a shared path. Neither changes the
+  // directory's identity.
   const isReplaced = ({ path, identity }: SeenDirectory): boolean => see(path).identity !== identity;
   const before = forget ? noRecords : readRecords(farm.directory);
   const lostMounts = before.mounts.filter((seen) => isUnmounted(seen.path) && isReplaced(seen));

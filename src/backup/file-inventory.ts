@@ -7,22 +7,19 @@ import { encodeEntry, writeAll } from '../base/journal/lines.ts';
 import { type Identity, identityOf } from '../tree/disk/object.ts';
 import type { Frozen } from './frozen-paths.ts';
 
-/** An object at its path below the top directory. Each character of the path is one byte. */
+/** A file system object. Its path is relative to the top directory, with one character per byte. */
 export interface InventoryEntry {
   readonly path: string;
   readonly identity: Identity;
-  /**
-   * Time of the last change of content or attributes, in nanoseconds since the epoch; empty for directories, whose
-   * names are seen one by one.
-   */
+  /** The ctime in nanoseconds; empty for directories, whose entries are compared individually. */
   readonly changed: string;
 }
 
 const linesPerWrite = 1000;
 
 /**
- * Yields all objects below `top`, sorted by `comparePaths`. What disappears meanwhile is left out. Frozen directories
- * are read where they are frozen.
+ * Yields all objects under `top` in `comparePaths` order, skipping any that vanish. Frozen directories are read from
+ * their snapshots.
  */
 export function objectsBelow(top: string, frozen: readonly Frozen[] = []): Iterable<InventoryEntry> {
   return objectsFrom(
@@ -59,7 +56,7 @@ function ifExists<Result>(act: () => Result): Result | undefined {
   }
 }
 
-/** Compares paths so that a directory goes directly before what it contains. */
+/** Orders paths so that a directory immediately precedes its contents. */
 function comparePaths(one: string, other: string): number {
   const [first, second] = [one.replaceAll('/', '\0'), other.replaceAll('/', '\0')];
   return first < second ? -1 : Number(first > second);
@@ -88,8 +85,8 @@ export function* readInventory(file: string): Iterable<InventoryEntry> {
 }
 
 /**
- * Compares two lists of the same directory. Yields the objects that were at the same path both times, and gives
- * `changed` the paths of all others, and of files that were written in between.
+ * Compares two inventories of a directory. Yields the objects whose path is unchanged, and calls `changed` for all
+ * others and for modified files.
  */
 export function* compareInventories(
   before: Iterable<InventoryEntry>,

@@ -1,4 +1,4 @@
-// Freezes shared paths while a backup reads them, where their file system has snapshots: btrfs-subvolume(8).
+// Takes snapshots of shared paths for a backup, if the file system supports it. See btrfs-subvolume(8).
 import { existsSync, readFileSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { FarmError } from '../base/errors.ts';
@@ -14,13 +14,13 @@ export interface Frozen {
 const btrfsMagic = 0x9123683e;
 /** Inode number of the top directory of each subvolume. */
 const subvolumeInode = 256;
-/** Inode number of the empty directory that a snapshot has in place of another subvolume. */
+/** Inode number of the empty placeholder for a nested subvolume in a snapshot. */
 const otherSubvolumeInode = 2;
 
 /** Name of the snapshot in the directory. Nodes do not see it, because it is a file system of its own. */
 const snapshotName = '.farm-backup';
 
-/** Freezes those of the directories that can be frozen. The others are left out. `thaw` must follow. */
+/** Snapshots the directories that support it, and skips the rest. The caller must call `thaw`. */
 export async function freeze(directories: readonly string[]): Promise<readonly Frozen[]> {
   const frozen: Frozen[] = [];
   for (const directory of [...new Set(directories)].sort()) {
@@ -47,8 +47,8 @@ export async function thaw(frozen: readonly Frozen[]): Promise<void> {
 }
 
 /**
- * Runs btrfs(8). Returns false if it is not installed or refuses: the directory is read file by file then, and the
- * backup names what changed meanwhile.
+ * Runs btrfs(8). Returns false if it is missing or fails; the backup then reads the live directory and reports
+ * concurrent changes.
  */
 async function tryBtrfs(args: readonly string[]): Promise<boolean> {
   try {
@@ -61,8 +61,8 @@ async function tryBtrfs(args: readonly string[]): Promise<boolean> {
 }
 
 /**
- * Returns the top directory of the subvolume that a directory is in; undefined for other file systems, and if it is not
- * mounted as a whole.
+ * Returns the root of a directory's subvolume; undefined if it is not on btrfs or only part of the subvolume is
+ * mounted.
  */
 function subvolumeOf(directory: string): string | undefined {
   if (statfsSync(directory).type !== btrfsMagic) return undefined;

@@ -16,7 +16,7 @@ import { setImmediate } from 'node:timers/promises';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 
-/** A file counts as sparse if it has an aligned block of so many zeros. */
+/** A file counts as sparse if it contains an aligned block of zeros of this size. */
 const zeros = Buffer.alloc(256 * 1024);
 const block = Buffer.alloc(zeros.length);
 
@@ -25,7 +25,7 @@ export async function digHoles(top: string, signal: AbortSignal | undefined): Pr
   const scratch = mkdtempSync(join(top, '.farm-attributes-'));
   try {
     for (const path of largeFiles(Buffer.from(top))) {
-      await setImmediate(); // Signal handlers run here.
+      await setImmediate(); // Yield so that signal handlers can run.
       signal?.throwIfAborted();
       const fd = ifPermitted(() => openSync(path, 'r'));
       if (fd === undefined) continue;
@@ -48,7 +48,7 @@ function* largeFiles(path: Buffer): Iterable<Buffer> {
     yield* largeFiles(Buffer.concat([path, Buffer.from('/'), name]));
 }
 
-/** A user other than root cannot read all files that they restore. Those keep their zeros. */
+/** A non-root user may be unable to read some restored files. Those stay non-sparse. */
 function ifPermitted<Result>(act: () => Result): Result | undefined {
   try {
     return act();
@@ -64,8 +64,8 @@ function hasZeros(fd: number): boolean {
 }
 
 /**
- * Returns false if the file system has no holes. fallocate(1) changes the file's time and drops its capabilities, so
- * `saved` keeps the attributes meanwhile.
+ * Returns false if the file system does not support holes. fallocate(1) changes the mtime and drops capabilities, so
+ * the attributes are preserved in `saved`.
  */
 async function dig(fd: number, saved: string): Promise<boolean> {
   const file = `${realpathSync('/proc/self')}/fd/${fd}`;

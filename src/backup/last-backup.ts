@@ -22,7 +22,7 @@ function lastFile(directory: string): string {
   return join(backupDirectory(directory), 'last');
 }
 
-/** The file that exists while the latest backup lacks files. */
+/** Marker file that exists while the latest backup is incomplete. */
 function incompleteFile(directory: string): string {
   return join(backupDirectory(directory), 'incomplete');
 }
@@ -38,7 +38,7 @@ export function writeNote(directory: string, path: string, note: string): void {
   renameSync(`${path}.new`, path);
 }
 
-/** Notes a backup. Only one that has all files counts as the last good one. */
+/** Records a backup. Only a complete one counts as the last good backup. */
 export function recordBackup(directory: string, last: LastBackup, isComplete: boolean): void {
   writeNote(directory, placesFile(directory), [...new Set([...usedRepositories(directory), last.to])].join('\n'));
   writeNote(directory, isComplete ? lastFile(directory) : incompleteFile(directory), JSON.stringify(last));

@@ -4,23 +4,22 @@ import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSyn
 import { dirname, join } from 'node:path';
 import type { Farm } from '../farm/config/farm.ts';
 
-/** A symlink that leads out of the farm's directory. */
+/** A symlink that points outside the farm directory. */
 export interface Link {
-  /** Path from the farm's directory. */
+  /** Relative to the farm directory. */
   readonly path: string;
   readonly target: string;
   /**
-   * `followed`: the backup has the files of the target. `broken`: it should have them, but the target is missing.
-   * `kept`: it has only the symlink.
+   * `followed`: the target is backed up. `broken`: it should be, but is missing. `kept`: only the symlink is backed up.
    */
   readonly kind: 'followed' | 'broken' | 'kept';
-  /** True if it stands for a directory that may be on another disk. */
+  /** True if it replaces a directory that may be on another disk. */
   readonly isPart: boolean;
 }
 
 type Layout = Pick<Farm, 'directory' | 'profiles'>;
 
-/** The directories of a farm that may be elsewhere, besides the shared paths. */
+/** Farm directories that may be relocated, in addition to shared paths. */
 const movable = /^(batch|state|state\/private(\/[^/]+)?|(images|overlays|shared|uploads)(\/[^/]+)?)$/;
 /** Directories searched for symlinks, in addition to the ancestors of shared paths. */
 const searched: readonly string[] = ['images', 'overlays', 'shared', 'state', 'state/private', 'uploads'];
@@ -37,8 +36,8 @@ export function outerSharedPaths({ profiles }: Layout): readonly string[] {
 }
 
 /**
- * Returns the symlinks that lead out of the farm. It never looks into a shared path, because users make the symlinks
- * there.
+ * Returns the symlinks that point outside the farm. Does not descend into shared paths, where users control the
+ * symlinks.
  */
 export function linksOf(farm: Layout): readonly Link[] {
   const top = realpathSync(farm.directory);
@@ -65,20 +64,20 @@ export function linksOf(farm: Layout): readonly Link[] {
   return linksIn('');
 }
 
-/** Returns the names in a directory that a command line can carry: those in UTF-8. */
+/** Lists a directory's valid UTF-8 names; others cannot be passed as arguments. */
 function namesIn(directory: string): readonly string[] {
   return readdirSync(directory).filter((name) => !name.includes('\uFFFD'));
 }
 
 /**
- * Number of entries of a linked directory that are named. One is enough; the others are there in case it is removed
- * before restic starts.
+ * How many entries of a symlinked directory to pass to restic. One is enough; the rest are spares in case it is deleted
+ * first.
  */
 const entriesNamed = 16;
 
 /**
- * Returns further targets for `restic backup`. restic stores a symlink as a directory, with all its entries, if a
- * target lies below it.
+ * Returns extra targets for `restic backup`. Given a target beneath a symlink, restic stores the whole linked
+ * directory.
  */
 export function targetsBelow({ path, target }: Link, isExcluded: (path: string) => boolean): readonly string[] {
   return namesIn(target)

@@ -4,10 +4,7 @@ import { backupsIn, filesTag, snapshots } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import { retained } from './retention.ts';
 
-/**
- * Keeps the last backup of each of so many days, weeks and months, and all of the last day. Returns the number of
- * backups that were removed.
- */
+/** Keeps the configured daily, weekly and monthly backups, plus all from the last day. Returns the number removed. */
 export async function prune(
   repository: Repository,
   farm: string,
@@ -22,7 +19,7 @@ export async function prune(
   // resume.
   const isOrphan = (id: string): boolean => !backups.some(({ files }) => files !== undefined && id.startsWith(files));
   const orphans = all.filter(({ id, tags, time }) => tags.includes(filesTag) && time < last && isOrphan(id));
-  // Backups go first, so that an interruption leaves none without its files.
+  // Remove backups before their file snapshots, so that an interruption leaves no dangling reference.
   for (const group of [expired, orphans]) {
     if (group.length > 0) await restic(repository, ['forget', '--quiet', ...group.map(({ id }) => id)], { signal });
   }

@@ -14,22 +14,20 @@ import { isMissing, type Repository, restic } from './restic.ts';
 const remote = /^(sftp|rest|s3|b2|azure|gs|swift|rclone):/;
 /** scp syntax: `HOST:DIR` or `USER@HOST:DIR`. A colon before the first slash means remote. */
 const scpLocation = /^([^/:]+@)?\w[\w.-]*:(?!:|\/\/)/;
-/**
- * Other ways to name another machine, which restic does not know: URLs, modules of an rsync daemon, and Windows shares.
- */
+/** Remote locations that restic does not support: URLs, rsync daemon modules and Windows shares. */
 const otherRemote = /^([^/]*:|\\\\)/;
 
 /** A backup is two restic snapshots: the shared files, then the farm's state, which completes it. */
 export const stateSnapshotTag = 'farm';
 export const filesTag = 'farm-files';
-/** Tag of a moment whose backup lacks files. */
+/** Snapshot tag for a backup with missing files. */
 export const incompleteTag = 'farm-incomplete';
 /** Prefix of the tag linking a state snapshot to its files snapshot. */
 const filesOfPrefix = 'files-';
 
 export interface Snapshot {
   readonly id: string;
-  /** Time of its beginning, in milliseconds since the epoch. */
+  /** Start time, in milliseconds since the epoch. */
   readonly time: number;
   readonly farm: string;
   readonly tags: readonly string[];
@@ -93,14 +91,14 @@ function isInside(path: string, directory: string): boolean {
   return isWithin(truePath(path), truePath(directory));
 }
 
-/** Returns the path without symlinks, also of a directory that does not exist yet. */
+/** Like realpath(3), but the path need not exist yet. */
 function truePath(path: string): string {
   return existsSync(path) || dirname(path) === path
     ? realpathSync(path)
     : join(truePath(dirname(path)), path.slice(dirname(path).length));
 }
 
-/** Makes the file with the password of the backups if there is none. Returns true if it was made. */
+/** Creates the backup password file if it is missing. Returns true if created. */
 export function makePassword(path: string): boolean {
   if (existsSync(path)) return false;
   writeFileSync(path, `${randomBytes(18).toString('base64url')}\n`, { mode: 0o600, flag: 'wx' });

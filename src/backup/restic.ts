@@ -1,5 +1,5 @@
-// Runs restic, which stores the backups: restic.readthedocs.io, "Scripting". docs/decisions/backup.md says why it is
-// restic.
+// Runs restic, which stores the backups. See restic.readthedocs.io, "Scripting", and docs/decisions/backup.md for the
+// rationale.
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { FarmError, WireError } from '../base/errors.ts';
@@ -12,7 +12,7 @@ import type { Frozen } from './frozen-paths.ts';
 export interface Repository {
   /** In restic syntax: `local:/mnt/backup`, `sftp:backup@nas:/srv/lab`. */
   readonly location: string;
-  /** The file with the password; undefined if the environment tells restic the password. */
+  /** Undefined if restic gets the password from the environment. */
   readonly passwordFile: string | undefined;
   /** restic's index cache directory; undefined for the user's default. */
   readonly cache: string | undefined;
@@ -25,7 +25,7 @@ interface ResticOptions {
   readonly signal?: AbortSignal | undefined;
   /** Receives each line not passed to `onMessage`. */
   readonly said?: (line: string) => void;
-  /** Gets each JSON object that restic prints, one a line. */
+  /** Called for each JSON line that restic prints. */
   readonly told?: (message: Fields) => void;
 }
 
@@ -115,8 +115,8 @@ async function runRestic(
 }
 
 /**
- * Returns the beginning of a command line that runs a program in a mount namespace of its own, in which the frozen
- * directories have their usual paths.
+ * Returns a command prefix that runs a program in a private mount namespace, with snapshots mounted over their original
+ * directories.
  */
 function bindMountPrefix(frozen: readonly Frozen[]): readonly string[] {
   if (frozen.length === 0) return [];
@@ -205,7 +205,7 @@ function failure(location: string, stderrLines: readonly string[], args: readonl
   );
 }
 
-/** Returns true if this error says that the repository has not been made yet. */
+/** Returns true if the error means that the repository is not initialized. */
 export function isMissing(error: unknown): boolean {
   return error instanceof FarmError && error.code === 'backup.missing';
 }

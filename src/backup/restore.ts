@@ -69,7 +69,7 @@ async function restoreFarmThrough(options: RestoreSettings, stage: string, to: s
   errors.push(...(await prepareState(stage)));
   const { uid, gid } = statSync(stateDirectory(stage));
   chownSync(to, uid, gid); // the user that runs the server
-  // farm.yaml comes last, because without it no command takes the directory for a farm.
+  // Move farm.yaml last: until it exists, no command treats the directory as a farm.
   for (const name of readdirSync(stage).sort((one, other) => Number(one === configFile) - Number(other === configFile)))
     renameSync(join(stage, name), join(to, name));
   return errors;
@@ -115,7 +115,7 @@ export async function restoreNode(
   clock: Clock,
 ): Promise<readonly string[]> {
   const to = privateDirectory(farm, node);
-  // The stage is beside the tree, because state/private may be a file system of its own.
+  // Stage next to the tree, because state/private may be a separate file system.
   const stage = join(dirname(to), `${stagingName}-${node}`);
   makeOwnedDirectory(dirname(to), 0o700);
   rmSync(stage, { recursive: true, force: true });
@@ -143,7 +143,9 @@ export async function restoreNode(
   }
 }
 
-/** Puts the tree in `stage` in place of the node's. A running server has the old tree open, so it swaps them itself. */
+/**
+ * Replaces the node's tree with the one in `stage`. A running server has the old tree open, so it performs the swap.
+ */
 async function replaceTree(farm: string, node: string, stage: string, clock: Clock): Promise<void> {
   if (isHeld(farm))
     throw new FarmError(
@@ -162,7 +164,7 @@ async function replaceTree(farm: string, node: string, stage: string, clock: Clo
     { path: wipePath, body: node, runLocally: here, busyMessage: 'a private tree is being restored' },
     clock,
   );
-  // A server of 0.2.0 only wipes.
+  // A 0.2.0 server wipes the tree without installing the replacement.
   if (entryExists(replacement)) renameSync(replacement, privateDirectory(farm, node));
 }
 
@@ -193,7 +195,7 @@ async function unpack(
   paths: readonly string[] = [],
 ): Promise<readonly string[]> {
   onProgress(step);
-  // Otherwise files without an ACL would come back with that of the directory above the stage.
+  // Otherwise files without an ACL would inherit the default ACL of the staging directory's parent.
   await run('perl', ['-e', perlProgram(removeDefaultAcl), '--', xattrCalls.remove, stage]);
   const included = paths.flatMap((path) => ['--include', `/${path.replace(/^\//, '').replace(/[\\*?[]/g, '\\$&')}`]);
   const full = new FarmError(
@@ -235,7 +237,7 @@ function parseFileError(line: string): readonly (readonly [path: string, why: st
   }
 }
 
-/** Returns where a path goes: `to` itself, or a new entry of it if that is a directory. */
+/** Returns the destination: `to`, or a path inside it if it is a directory. */
 export function restoreDestination(path: string, to: string): string {
   return existsSync(to) && statSync(to).isDirectory() ? join(to, basename(path)) : to;
 }

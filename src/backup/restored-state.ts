@@ -1,4 +1,4 @@
-// Makes the state of a restored farm ready for its server, and for nodes that still run.
+// Prepares a restored farm's state for its server and any nodes that are still running.
 import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';

@@ -1,4 +1,4 @@
-// Decides which backups `keep` of farm.yaml retains. restic's own policy cannot leave incomplete ones out of its count.
+// Applies the `keep` retention policy from farm.yaml. restic's own policy would count incomplete backups.
 import type { KeepRules } from '../farm/config/backup-setting.ts';
 import type { Backup } from './repository.ts';
 
@@ -6,7 +6,10 @@ type Dated = Pick<Backup, 'time' | 'isComplete'>;
 
 const dayMs = 86_400_000;
 
-/** Returns the backups to keep; both lists have the oldest first. An incomplete one never displaces a complete one. */
+/**
+ * Returns the backups to keep. Input and output are sorted oldest first. An incomplete backup never displaces a
+ * complete one.
+ */
 export function retained<One extends Dated>(backups: readonly One[], rules: KeepRules, nowMs: number): readonly One[] {
   const complete = backups.filter(({ isComplete }) => isComplete);
   const kept = new Set([...selected(backups, rules, nowMs), ...selected(complete, rules, nowMs)]);
@@ -19,7 +22,7 @@ function selected<One extends Dated>(
   { daily, weekly, monthly }: KeepRules,
   nowMs: number,
 ): readonly One[] {
-  // Backups that a wrong clock has dated in the future are kept, but not counted.
+  // Future-dated backups (from a wrong clock) are kept but not counted.
   const past = backups.filter(({ time }) => time <= nowMs);
   const latest = past.at(-1)?.time ?? nowMs;
   const lastOfEach = (count: number, periodOf: (date: Date) => number): readonly One[] =>

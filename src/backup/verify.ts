@@ -1,10 +1,10 @@
-// Reads back everything that is stored, and names the files whose data is damaged.
+// Reads back all stored data and reports damaged files.
 import { fields, list, readJson, text } from '../base/fields.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { type Snapshot, snapshots } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 
-/** A file whose content may be damaged, and the backups in which it is. */
+/** A possibly damaged file, and the backups that contain it. */
 export interface DamagedFile {
   readonly farm: string;
   readonly path: string;
@@ -23,7 +23,7 @@ export interface Verdict {
 /** Matches damaged pack ids in the output of different restic versions. */
 const packs = /\b(?:want|pack)\s+([0-9a-f]{64})\b/gi;
 
-/** The last line of restic about any damage. */
+/** restic's final line when it finds damage. */
 const damaged = /repository contains errors/;
 
 export async function verify(repository: Repository, onProgress: OnProgress, signal?: AbortSignal): Promise<Verdict> {

@@ -1,4 +1,4 @@
-// IPv4 and Ethernet addresses as branded strings in one canonical spelling, so `===` compares them.
+// IPv4 and Ethernet addresses as branded strings in canonical form, so they can be compared with `===`.
 import { FarmError } from './errors.ts';
 
 declare const ipv4Brand: unique symbol;
@@ -21,7 +21,7 @@ const zero = 0x30;
 export const ipv4Any: Ipv4 = '0.0.0.0' as Ipv4;
 export const ipv4Broadcast: Ipv4 = '255.255.255.255' as Ipv4;
 
-/** Reads dotted decimal; undefined for anything else. `010.1.1.1` is refused: some read it as octal. */
+/** Parses dotted decimal; undefined if invalid. Rejects `010.1.1.1`, which some parsers treat as octal. */
 export function parseIpv4(text: string): Ipv4 | undefined {
   // Parsed by hand for speed: this runs for every datagram.
   let dots = 0;
@@ -143,8 +143,8 @@ const macGroups: Readonly<Record<number, RegExp>> = {
 };
 
 /**
- * Reads every usual spelling of an Ethernet address: six, three or two groups with colons, hyphens, dots or blanks
- * between them, or none; any case, single-digit groups (`0:1b:…`), and PXELINUX's `01-52-54-…` with its hardware type.
+ * Parses the common MAC address formats, ignoring case: one, two, three or six groups separated by colons, hyphens,
+ * dots or spaces. Also accepts single-digit groups (`0:1b:…`) and PXELINUX's hardware type prefix (`01-52-54-…`).
  */
 export function parseMac(text: string): Mac | undefined {
   const all = text

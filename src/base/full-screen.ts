@@ -11,7 +11,7 @@ const defaultSize = { columns: 80, rows: 24 };
 
 export interface FullScreen {
   readonly size: () => { readonly columns: number; readonly rows: number };
-  /** Draws as many lines as there are rows. The last line has no line break, which would scroll. */
+  /** Draws one line per row. Omits the final newline, which would scroll the screen. */
   readonly draw: (lines: readonly string[]) => void;
   /** Restores the terminal. May be called twice. */
   readonly close: () => void;

@@ -1,7 +1,7 @@
 // Binary min-heap. Items store their index, so any item can be removed in O(log n).
 
 export interface HeapItem {
-  /** Order of the items: the smallest rank comes first. Only `push` changes it. */
+  /** Sort key, smallest first. Only `push` changes it. */
   rank: number;
   /** Index in the heap, maintained by `Heap`. */
   place: number;
@@ -14,7 +14,7 @@ export class Heap<Item extends HeapItem> {
     return this.items.length;
   }
 
-  /** Returns the item of the smallest rank. */
+  /** Returns the item with the smallest rank. */
   first(): Item | undefined {
     return this.items[0];
   }
@@ -23,7 +23,7 @@ export class Heap<Item extends HeapItem> {
     return this.items[item.place] === item;
   }
 
-  /** Adds an item that is in no heap. */
+  /** Adds an item, which must not already be in a heap. */
   push(item: Item, rank: number): void {
     item.rank = rank;
     this.items.push(item);

@@ -3,7 +3,7 @@
 interface BudgetLimits {
   /** Lines that may be written at once. */
   readonly burst: number;
-  /** Lines a second that may be written after a burst. */
+  /** Sustained rate, in lines per second. */
   readonly perSecond: number;
 }
 

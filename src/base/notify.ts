@@ -3,8 +3,8 @@
 import { run } from './processes.ts';
 
 /**
- * Sends `READY=1` with `status`, which `systemctl status` shows. Does nothing where no service manager listens. Throws
- * `FarmError` `program.*`, because systemd would wait for the start in vain.
+ * Sends `READY=1` and the text for `systemctl status`. Does nothing without NOTIFY_SOCKET. Throws `FarmError`
+ * `program.*` on failure, since systemd would otherwise keep waiting.
  */
 export async function notifyReady(environment: NodeJS.ProcessEnv, status: string): Promise<void> {
   if (environment['NOTIFY_SOCKET'] === undefined) return;

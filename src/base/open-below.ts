@@ -7,9 +7,8 @@ import { FarmError, systemCode } from './errors.ts';
 const notFoundCodes: readonly (string | undefined)[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ENXIO'];
 
 /**
- * Opens `path`, relative to `directory`, for reading. Symlinks are followed as long as they end below `directory`.
- * Returns undefined if there is no regular file of that name below it; throws `FarmError` `file.unreadable` if this
- * process may not read the file.
+ * Opens `path`, relative to `directory`, for reading. Follows only symlinks that resolve inside `directory`. Returns
+ * undefined if there is no such regular file. Throws `FarmError` `file.unreadable` if permission is denied.
  */
 export async function openBelow(
   directory: string,
@@ -20,7 +19,7 @@ export async function openBelow(
   try {
     const root = await realpath(directory);
     const real = await realpath(`${root}/${path}`);
-    if (!isBelow(root, real)) return undefined; // checked before the file is opened: opening a device can have effects
+    if (!isBelow(root, real)) return undefined; // check first: opening a device can have side effects
     // O_NONBLOCK: opening a FIFO must not wait for its writer.
     handle = await open(real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
     const stats = await handle.stat();

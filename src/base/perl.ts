@@ -5,9 +5,9 @@ import linuxModule from '../helpers/Linux.pm' with { type: 'text' };
 export const perlArchitectures: readonly string[] = ['x64', 'ia32', 'arm64'];
 
 /**
- * Replaces `use Linux;` with the constants that the program uses. The result needs no file of ours, so it runs in any
- * mount namespace, and loads no module, which takes a tenth of a second on an old machine. Comment lines are emptied,
- * because ps(1) shows the text. Line numbers are preserved.
+ * Replaces `use Linux;` with the constants that the program uses. The result is self-contained, so it runs in any mount
+ * namespace and avoids loading a module (0.1 s on an old machine). Comment lines are blanked, because ps(1) shows the
+ * text. Line numbers are preserved.
  */
 export function perlProgram(source: string, architecture: string = process.arch): string {
   const code = source.replace(/^ *# .*$/gm, '');

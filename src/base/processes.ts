@@ -91,7 +91,7 @@ export async function run(command: string, args: readonly string[], options: Run
   child.stdin.end(options.input);
   const status = await new Promise<number | string>((resolve, reject) => {
     child.on('error', (error) => {
-      // The signal's reason says more than Node's AbortError.
+      // The abort reason is more informative than Node's AbortError.
       if (options.signal?.aborted === true) return reject(options.signal.reason);
       const missing = systemCode(error) === 'ENOENT';
       reject(

@@ -2,7 +2,7 @@
 
 export interface Option {
   readonly letter: string;
-  /** The option's value; undefined for a letter that takes none, and if it is missing. */
+  /** The option's argument; undefined if it is missing or the option takes none. */
   readonly value: string | undefined;
 }
 

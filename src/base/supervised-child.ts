@@ -21,7 +21,7 @@ export interface SupervisedChildOptions {
   readonly args: readonly string[];
   /** Returns an error if starting the child is bound to fail. */
   readonly precheck?: () => FarmError | undefined;
-  /** Reads the child's output, and calls `opened` once, when the child holds its socket. */
+  /** Reads the child's output and calls `opened` once its socket is open. */
   readonly listen: (output: Readable, opened: () => void) => void;
   /** Builds the error for `code`, an errno name or a description of the exit. */
   readonly errorOf: (code: string) => FarmError;
@@ -47,12 +47,12 @@ export class SupervisedChild {
     this.tried = this.open();
   }
 
-  /** The child's stdin, as long as the child holds its socket. */
+  /** The child's stdin; undefined unless its socket is open. */
   get input(): Writable | undefined {
     return this.isOpen ? this.child?.stdin : undefined;
   }
 
-  /** Settles when the child holds its socket, or has ended. */
+  /** Resolves when the child has opened its socket or exited. */
   private async open(): Promise<void> {
     await undefined; // so that the caller has the instance before the first callback
     if (this.isClosed) return;

@@ -19,14 +19,14 @@ export interface UploadDirectory {
 export interface UploadTarget extends UploadDirectory {
   /** File name, without slashes or a leading dot. */
   readonly name: string;
-  /** True if a file of this name is replaced; otherwise the upload is refused. */
+  /** Whether to overwrite an existing file rather than reject the upload. */
   readonly replace: boolean;
 }
 
 export interface UploadFile {
   /** Maximum size in bytes, estimated when the upload starts. */
   readonly limit: number;
-  /** Writes the next bytes. Rejects with `upload.full` or the system's error; the caller must not write more then. */
+  /** Writes the next chunk. Rejects with `upload.full` or a system error, after which the caller must stop writing. */
   write(bytes: Uint8Array): Promise<void>;
   /** Syncs the file and moves it into place. On `upload.exists` or a system error, removes the partial file. */
   commit(): Promise<void>;
@@ -38,7 +38,7 @@ export interface UploadFile {
 interface DirectoryUsage {
   /** Uploads running or starting. */
   uploads: number;
-  /** Bytes that are written or announced, by the name of the partial file. */
+  /** Bytes written or announced for each partial file, by name. */
   readonly partialSizes: Map<string, number>;
   /** Bytes of complete files, by name. */
   readonly whole: Map<string, number>;

@@ -9,7 +9,7 @@ export interface ConfLine {
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** Returns the lines of the file `name`, and of those among `files` that it includes. */
+/** Returns the lines of the file `name`, resolving includes from `files`. */
 export function confLines(files: ReadonlyMap<string, string>, name: string): readonly ConfLine[] {
   const others = new Map([...files].filter(([other]) => other !== name));
   const lines: ConfLine[] = [];

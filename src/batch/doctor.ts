@@ -43,7 +43,7 @@ export async function batchFindings(
   }
 }
 
-/** Names the ports of the queue if the server's firewall has `rules` that drop packets by default. */
+/** Lists the ports that Slurm needs if the firewall `rules` drop packets by default. */
 export function batchFirewallFindings(farm: Farm, rules: readonly string[] = []): readonly Finding[] {
   if (farm.batch === undefined || rules.length === 0) return [];
   const lines = confLines(readFiles(batchPaths(farm.directory).own), 'slurm.conf');

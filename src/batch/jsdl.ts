@@ -7,7 +7,7 @@ import { type Element, readXml } from './xml.ts';
 /** One element's contribution to the sbatch command. */
 interface Part {
   readonly option?: string;
-  /** A command before the program. */
+  /** A shell command to run before the program. */
   readonly before?: string;
   readonly program?: string;
   readonly argument?: string;
@@ -160,7 +160,7 @@ export function sbatchArguments(text: string, file: string): readonly string[] {
     const has = (name: string): number => options.filter((each) => each.startsWith(`--${name}=`)).length;
     if (has('mem') > 1)
       throw new ElementError(root, 'has <MemoryLimit> and <IndividualPhysicalMemory>, which are one value for Slurm');
-    // Without a number of nodes sbatch would take all candidates.
+    // Without --nodes, sbatch would allocate every candidate host.
     const oneCandidate = has('nodelist') > 0 && has('nodes') === 0 ? ['--nodes=1'] : [];
     const command = `exec ${[...all('program'), ...all('argument')].map(shellWord).join(' ')}`;
     return [...options, ...oneCandidate, `--wrap=${[...all('before'), command].join('; ')}`];

@@ -1,8 +1,8 @@
-// Checks the node names in an administrator's slurm.conf. Slurm's commands accept any, but slurmctld exits. Pure.
+// Validates node names in the administrator's slurm.conf. Slurm's commands accept bad names, but slurmctld exits. Pure.
 import { foldNames } from '../farm/config/host-range.ts';
 import { type ConfLine, lineError, listedNames } from './conf-lines.ts';
 
-/** Throws `batch.conf` if a line defines one of the `queued` nodes again, or lists a node that nothing defines. */
+/** Throws `batch.conf` if a line redefines a `queued` node or references an undefined one. */
 export function checkNodeReferences(lines: readonly ConfLine[], queued: readonly string[]): void {
   const defined = new Set(queued);
   for (const line of lines) {

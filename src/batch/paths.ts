@@ -7,7 +7,7 @@ export interface BatchPaths {
   readonly own: string;
   /** Slurm's commands for the server. */
   readonly commands: string;
-  /** The configuration that farm renders: /etc/slurm of slurmctld. */
+  /** The generated configuration, which slurmctld sees as /etc/slurm. */
   readonly rendered: string;
   /** Directory of munged's socket, accessible to all users. */
   readonly munge: string;
@@ -19,7 +19,7 @@ export interface BatchPaths {
   readonly saved: string;
   /** Spool directory for slurmctld's power requests. */
   readonly orders: string;
-  /** Directory on which the root of slurmctld is mounted, in its own mount namespace. */
+  /** Mount point of slurmctld's chroot, in its own mount namespace. */
   readonly mounts: string;
   readonly mungeKey: string;
   readonly hardware: string;

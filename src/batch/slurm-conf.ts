@@ -12,7 +12,7 @@ export type Files = ReadonlyMap<string, string>;
 
 type Setting = readonly [key: string, value: string | number];
 
-/** Paths in the root of slurmctld. */
+/** Paths inside slurmctld's chroot. */
 export const savedPath = '/var/lib/slurm/slurmctld';
 export const powerPrograms = { on: '/usr/local/sbin/farm-on', off: '/usr/local/sbin/farm-off' } as const;
 

@@ -39,7 +39,7 @@ export async function slurmNodes(farm: string): Promise<readonly SlurmNode[]> {
   // A node has a line for each of its partitions.
   return [...new Set(lines)].map((line) => {
     const [, name = '', states = '', reason = ''] = /^([^|]*)\|([^|]*)\|(.*)\|$/.exec(line) ?? [];
-    // Without accounting Slurm keeps the reason of a node that was resumed.
+    // Without accounting, Slurm does not clear a node's Reason on resume.
     return {
       name,
       states: states.split('+'),
@@ -66,7 +66,7 @@ export async function requeueJobsOf(farm: string, nodes: readonly string[]): Pro
     `--nodelist=${nodes.join(',')}`,
     '--Format=JobID:|,BatchFlag:|,Requeue:|',
   ]);
-  // BatchFlag is a counter: it is 0 for a job of srun or salloc, and slurmctld raises it when it requeues a batch job.
+  // BatchFlag is a counter: 0 for srun and salloc jobs, and incremented when a batch job is requeued.
   const jobs = lines.flatMap((line) => /^(\d+)\|[1-9]\d*\|1\|$/.exec(line)?.[1] ?? []);
   if (jobs.length > 0) await slurm(farm, 'scontrol', ['requeue', jobs.join(',')]);
   return jobs;

@@ -14,7 +14,7 @@ import { powerPrograms, savedPath } from './slurm-conf.ts';
 export interface Slurmctld {
   /** Resolves with the daemons' last errors when they exit. */
   readonly ended: Promise<string>;
-  /** Lets slurmctld save its jobs, and ends the daemons. */
+  /** Stops the daemons, letting slurmctld save its jobs first. */
   stop(): Promise<void>;
 }
 
@@ -66,7 +66,7 @@ export function startSlurmctld(farm: Farm, image: string, onLine: (line: string)
     {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LANG: 'C.UTF-8' },
-      detached: true, // Ctrl-C must not end munged before slurmctld
+      detached: true, // Ctrl-C must not stop munged before slurmctld
     },
   );
   const last: string[] = [];

@@ -1,7 +1,7 @@
 // Chooses which of its image's boot loaders a machine gets (docs/decisions/loaders.md).
 import type { BootClient } from '../dhcp/pxe.ts';
 
-/** A choice of loader in farm.yaml; docs/nodes/booting.md says what each is for. */
+/** The loader setting in farm.yaml; see docs/nodes/booting.md. */
 export type LoaderChoice = 'auto' | 'ipxe' | 'ipxe-snp' | 'pxelinux' | 'grub' | 'shim' | 'nbi';
 
 /** Firmware that an x86-64 kernel can be booted from. */

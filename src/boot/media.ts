@@ -3,13 +3,13 @@ import type { Ipv4 } from '../base/addresses.ts';
 import { quoteForGrub } from './menus.ts';
 import { type BootPlan, consoleArgs, consoleLoginArgs, httpBase, serverArg } from './plan.ts';
 
-/** Files on a medium. ISOLINUX reads short names on any disc. */
+/** File names on boot media. They are short so that ISOLINUX can read them on any disc. */
 export const mediaFiles = { ipxe: 'ipxe.krn', script: 'farm.ipx', menu: 'syslinux.cfg' } as const;
 
 /** Disables the SYSLINUX prompt and typed kernel arguments. */
 const noTypedArguments = 'NOESCAPE 1\nALLOWOPTIONS 0\n';
 
-/** Lines with which nobody gets GRUB's prompt, as after a boot that failed because the medium was pulled out. */
+/** Locks the GRUB prompt, which would otherwise be available after a failed boot, e.g. if the medium is removed. */
 const noGrubPrompt = 'set superusers=""\nexport superusers\n';
 
 /**
@@ -30,7 +30,7 @@ goto again
 `;
 }
 
-/** Returns the menu with which SYSLINUX and ISOLINUX start iPXE at once, with the script as its initrd. */
+/** Returns a SYSLINUX/ISOLINUX menu that boots iPXE immediately, with the script as its initrd. */
 export function mediaMenu(): string {
   return `${noTypedArguments}DEFAULT farm\nLABEL farm\n  LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`;
 }
@@ -42,8 +42,8 @@ export interface FullImageMedium extends Pick<BootPlan, 'server' | 'httpPort' | 
 }
 
 /**
- * Returns the name by which GRUB and the initramfs find the root on such a medium, and its menus for a BIOS and for
- * UEFI.
+ * Returns the BIOS and UEFI menus for a full-image medium, and the name that GRUB and the initramfs use to find its
+ * root.
  */
 export function fullImageMediumMenus(medium: FullImageMedium): {
   readonly rootName: string;

@@ -46,7 +46,7 @@ export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: s
     node: { name: plan.node, mac: plan.mac ?? '', address: plan.address, consoleLogin: plan.consoleLogin === true },
     image: plan.image,
     action: plan.action,
-    // Handlebars cannot compare, so each kind of action has a value of its own.
+    // Handlebars has no comparison operator, so each kind of action gets its own boolean.
     startsKernel: startsKernel(plan.action),
     local: plan.action === 'local',
     memtest: plan.action === 'memtest',

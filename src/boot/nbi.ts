@@ -111,8 +111,8 @@ export const nbiCommandLineOffset = 1024;
 const blockBytes = 512;
 const pageBytes = 4096;
 
-// Machine code that sets the segment registers as the boot protocol wants them ("Running the Kernel") and enters the
-// setup at its offset 0x200.
+// Machine code that sets the segment registers as the boot protocol requires ("Running the Kernel") and jumps to offset
+// 0x200 of the setup code.
 const entryCode = Buffer.from([
   ...[0xfa, 0xfc], // cli; cld
   ...[0xb8, 0x00, 0x10], // mov ax, 0x1000
@@ -146,7 +146,7 @@ export function nbiImage(
   const kernel = readLinuxImage(kernelHead);
   if (kernel.setupBytes > kernelHead.length)
     throw new WireError('linux.short', kernelHead.length, `the setup has ${kernel.setupBytes} bytes`);
-  // Half of the segment is left for heap and stack: the setup of Linux 6.12 takes 20 KiB and asks for less.
+  // Reserve half the segment for heap and stack. Linux 6.12 has 20 KiB of setup code and needs less than this reserve.
   if (kernel.setupBytes > (memoryLayout.setupEnd - memoryLayout.setup) / 2)
     throw new WireError('nbi.setup', 0x1f1, `a setup of ${kernel.setupBytes} bytes is too long`);
   const loaded = kernelBytes - kernel.setupBytes;

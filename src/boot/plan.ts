@@ -52,7 +52,7 @@ function overlayPath(node: string): string {
   return `/boot/${node}/overlay.tar`;
 }
 
-/** Returns the path of the directory on the boot server with an image's kernel, initramfs and loaders. */
+/** Returns the boot server directory that holds an image's kernel, initramfs and loaders. */
 export function imagePath(image: BootPlan['image']): string {
   return `/images/${image.name}/${image.version}`;
 }
@@ -153,7 +153,7 @@ export function isIpxeSyntax(arg: string): boolean {
 /** x86 COMMAND_LINE_SIZE minus the NUL. Linux truncates longer lines. */
 export const maxCommandLineBytes = 2047;
 
-/** Returns the kernel command line. Throws `FarmError` `boot.command-line` if Linux would cut it off. */
+/** Returns the kernel command line. Throws `FarmError` `boot.command-line` if Linux would truncate it. */
 export function kernelCommandLine(plan: BootPlan): string {
   const line = kernelArguments(plan).join(' ');
   const length = Buffer.byteLength(line);

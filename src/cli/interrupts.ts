@@ -14,7 +14,9 @@ export interface Interrupts {
   close(): void;
 }
 
-/** Makes signals abort `signal` with `reason`, instead of ending the process, until `close` is called. */
+/**
+ * Until `close` is called, termination signals trigger the AbortSignal with `reason` instead of killing the process.
+ */
 export function openInterrupts(
   reason: FarmError,
   { signals = ['SIGINT', 'SIGTERM'], exitOnSecondSignal = false }: InterruptOptions = {},

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { FarmError, WireError } from '../base/errors.ts';
 import { fields, readJson, text } from '../base/fields.ts';
 
-/** The package's top directory, from dist/cli/ and from src/cli/ alike. */
+/** The package root, whether running from dist/cli/ or src/cli/. */
 const packageRoot = fileURLToPath(new URL('../..', import.meta.url));
 
 export const builtinOverlay: string = join(packageRoot, 'templates', 'root');

@@ -1,7 +1,7 @@
 // Interactive prompts. stdin must be a terminal.
 import { createInterface } from 'node:readline';
 
-/** Returns the line that is typed; an empty one after Ctrl-D. */
+/** Returns the line entered, or an empty string on Ctrl-D. */
 export function promptLine(question: string, output: NodeJS.WriteStream): Promise<string> {
   const lines = createInterface({ input: process.stdin, output });
   return new Promise((resolve) => {

@@ -1,7 +1,7 @@
 // Output formatting shared by commands: tables, sizes, durations and untrusted names.
 import type { OverlayProblem } from '../farm/published/farm-overlay.ts';
 
-/** Returns lines with columns as wide as their widest cell, two blanks apart. */
+/** Formats rows as aligned columns, two spaces apart. */
 export function table(rows: readonly (readonly string[])[]): string {
   const widths = (rows[0] ?? []).map((_, column) =>
     rows.reduce((widest, row) => Math.max(widest, row[column]?.length ?? 0), 0),
@@ -19,7 +19,7 @@ export function table(rows: readonly (readonly string[])[]): string {
 
 const units = ['K', 'M', 'G', 'T'] as const;
 
-/** Writes a number of bytes in about three digits: `1.5G`. */
+/** Formats a byte count with about three digits: `1.5G`. */
 export function sizeText(bytes: number): string {
   let value = bytes;
   let unit = '';

@@ -1,10 +1,10 @@
-// Composes a datagram: claims that have to be passed on, this node's entry, and the freshest entries of others that
-// fit.
+// Builds a gossip datagram from pending membership claims, this node's entry, and as many of the freshest other entries
+// as fit.
 import { type Entry, entryBytes } from './entry.ts';
 import { type Claim, claimsBytes, type Gossip, maxPayloadBytes } from './gossip.ts';
 import type { MemberTable, Outgoing } from './members.ts';
 
-/** Most claims in a datagram: ten leave room for fourteen or fifteen entries. */
+/** Ten claims per datagram leave space for 14 or 15 entries. */
 export const maxClaims = 10;
 /** Retransmissions per doubling of the cluster size, enough to reach every node (SWIM 4.1, lambda = 2). */
 const retransmitFactor = 2;

@@ -45,11 +45,11 @@ export interface DiscoveryResult {
   readonly send: readonly OutgoingHello[];
   /** True if the result of `discoveredNodes` changed. */
   readonly changed: boolean;
-  /** Another node has this id too. `ours` is true if one of the two is this node; `winner` keeps the id. */
+  /** Two nodes have the same id. `ours` is true if this node is one of them; `winner` keeps the id. */
   readonly collision:
     | { readonly id: number; readonly winner: Ipv4; readonly loser: Ipv4; readonly ours: boolean }
     | undefined;
-  /** The id that this node must take instead of its own. */
+  /** The new id that this node must switch to. */
   readonly renumber: number | undefined;
 }
 

@@ -37,7 +37,7 @@ export const noFlags: AdminFlags = {
   expel: false,
 };
 
-/** The values that a node measures once a round. */
+/** Values that a node measures once per round. */
 export interface Measures {
   /** In openMosix units: 100 is one always-runnable process on one standard CPU. */
   readonly load: number;
@@ -51,7 +51,7 @@ export interface Measures {
     readonly swapTotal: number;
     readonly swapFree: number;
   };
-  /** Bytes a second. */
+  /** Bytes per second. */
   readonly rates: {
     readonly networkIn: number;
     readonly networkOut: number;
@@ -65,7 +65,7 @@ export interface Measures {
 /** State that a node advertises. */
 export interface NodeFacts {
   readonly flags: AdminFlags;
-  /** Number of processes of other nodes that run here. */
+  /** Number of guest processes running here. */
   readonly guests: number;
   /** Version of the node's agent: three numbers of at most 255. */
   readonly version: string;
@@ -73,7 +73,7 @@ export interface NodeFacts {
   readonly speed: number;
   /** Online CPUs, at least 1. */
   readonly cpus: number;
-  /** The measured values; undefined for a quiet node. */
+  /** Undefined if the node has the `quiet` flag set. */
   readonly measures: Measures | undefined;
 }
 
@@ -87,7 +87,7 @@ export interface Entry {
   readonly refutation: number;
   /** Heartbeat: the round in which the facts were collected. */
   readonly beat: number;
-  /** Age of the facts in milliseconds, as far as the sender can tell. */
+  /** The sender's estimate of the entry's age, in milliseconds. */
   readonly age: number;
   readonly facts: NodeFacts;
 }

@@ -1,12 +1,14 @@
-// Encodes and decodes the datagrams that members exchange, with HMAC-SHA256 cut to 128 bits (RFC 2104 5).
-// The layout is farm's own.
+// Encodes and decodes gossip datagrams, authenticated by HMAC-SHA256 truncated to 128 bits (RFC 2104 5).
+// The format is specific to farm:
 //
-//   magic u32 | version u8 | kind u8 | cluster: length u8, ASCII | sender u16 | recipient u16 | incarnation u64 | echo u64 | sequence u32 | subject u16
-//   claims u8 | entries u8 | claims x (id u16 | state u8 | incarnation u64 | refutation u16) | entries (cluster/entry.ts), the sender's own first
-//   16 bytes of HMAC-SHA256 of all that
+// header   magic u32 | version u8 | kind u8 | cluster: length u8, ASCII | sender u16 | recipient u16
+// ...      incarnation u64 | echo u64 | sequence u32 | subject u16 | claims u8 | entries u8
+// claims   each: id u16 | state u8 | incarnation u64 | refutation u16
+// entries  see cluster/entry.ts; the sender's own comes first
+// HMAC     16 bytes, over all of the above
 //
-// Replays: `echo` is the incarnation of the recipient, which no two starts of it share, and `sequence` grows with each
-// datagram of a sender's incarnation. So a recorded datagram is worth nothing later, and neither side needs a clock.
+// Replay protection needs no clock: `echo` is the recipient's incarnation, which changes on every start, and
+// `sequence` increases with each datagram within the sender's incarnation.
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
@@ -30,13 +32,11 @@ const claimBytes = 13;
 const kinds = ['push', 'ack', 'ask', 'relay', 'leave'] as const;
 export type Kind = (typeof kinds)[number];
 
-/**
- * States that a claim may give a node. For the same incarnation and refutation, a later one overrides an earlier one.
- */
+/** Node states in ascending precedence, which breaks ties between claims with the same incarnation and refutation. */
 const claimStates = ['alive', 'suspect', 'dead', 'left'] as const;
 export type ClaimState = (typeof claimStates)[number];
 
-/** The state in which some member believes a node to be. */
+/** One member's assertion about a node's state. */
 export interface Claim {
   readonly id: number;
   readonly state: ClaimState;
@@ -52,9 +52,9 @@ export interface Gossip {
   readonly recipient: number;
   /** Incarnation of the sender. */
   readonly incarnation: number;
-  /** The recipient's incarnation as the sender knows it; 0 if the sender does not. */
+  /** The recipient's incarnation as known to the sender; 0 if unknown. */
   readonly echo: number;
-  /** Number that grows with each datagram of one incarnation. */
+  /** Increases with each datagram within an incarnation. */
   readonly sequence: number;
   /** The node that `ask` and `relay` are about; the sender otherwise. */
   readonly subject: number;

@@ -15,10 +15,7 @@ const version = 1;
 export const maxHelloAddresses = 6;
 export const maxHelloPeers = 32;
 
-/**
- * Kinds of datagrams: `announce` makes the sender known, `answer` replies to one, and `leave` says that the sender
- * leaves.
- */
+/** Datagram types: `announce` introduces the sender, `answer` replies to that, and `leave` signals its departure. */
 const kinds = ['announce', 'answer', 'leave'] as const;
 
 export interface Hello {

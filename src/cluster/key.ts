@@ -12,8 +12,8 @@ export const maxKeyFileBytes = 4096;
 const maxKeys = 2;
 
 /**
- * Returns the keys in the text of a key file, one a line; the first is the one to sign with. Throws `FarmError`
- * `key.invalid`. `source` is for messages.
+ * Parses a key file with one key per line; the first is the signing key. Throws `FarmError` `key.invalid`, naming
+ * `source`.
  */
 export function parseFarmKeys(text: string, source: string): readonly [Buffer, ...Buffer[]] {
   const lines = text.split('\n').flatMap((line) => (line.trim() === '' ? [] : [line.trim()]));
@@ -31,7 +31,7 @@ export function parseFarmKeys(text: string, source: string): readonly [Buffer, .
 /** Cached because gossip needs its key for every datagram. */
 const derived = new WeakMap<Buffer, Map<string, Buffer>>();
 
-/** Derives a key of 32 bytes, so that a signature made for one purpose proves nothing for another. */
+/** Derives a 32-byte key per purpose, so that a signature for one purpose is invalid for any other. */
 function derivedKey(farmKey: Buffer, purpose: string): Buffer {
   const known = derived.get(farmKey) ?? new Map<string, Buffer>();
   const key = known.get(purpose) ?? createHmac('sha256', farmKey).update(purpose).digest();

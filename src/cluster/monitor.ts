@@ -22,7 +22,7 @@ export interface MonitorView {
   readonly dead: boolean;
   readonly totals: boolean;
   readonly help: boolean;
-  /** Id from which nodes are shown. */
+  /** The lowest node id shown. */
   readonly from: number;
 }
 
@@ -116,7 +116,7 @@ interface Slot {
   readonly upright: boolean;
 }
 
-/** Returns the width of a node's column; for the layout `auto`, the widest with which all nodes fit. */
+/** Returns the column width per node. Layout `auto` picks the widest that fits all nodes. */
 function slotColumns(shown: readonly MonitorNode[], layout: Layout, availableColumns: number): Slot {
   const longest = Math.max(1, ...shown.map(({ id }) => String(id).length));
   const slots: Readonly<Record<Exclude<Layout, 'auto'>, Slot>> = {
@@ -234,7 +234,7 @@ const steps: Readonly<Record<string, number>> = {
   '\u001b[5~': -20,
 };
 
-/** Handles a key. `nodes` are needed for scrolling, which goes node by node, not id by id. */
+/** Handles a key press. Scrolling needs `nodes` in order to skip unused ids. */
 export function handleMonitorKey(
   view: MonitorView,
   typed: string | undefined,

@@ -38,7 +38,7 @@ export interface FailureTimeouts {
   readonly dead: number;
 }
 
-/** Returns the times in milliseconds for a cluster of `nodes` live nodes. */
+/** Returns the timeouts in milliseconds for a cluster of `nodes` live nodes. */
 export function failureTimeouts(nodes: number, interval: number): FailureTimeouts {
   return { suspect: 2 * interval, dead: (suspicionRounds + Math.log2(Math.max(1, nodes))) * interval };
 }

@@ -1,4 +1,4 @@
-// Translates the state of a node into the bits of /hpc/nodes/N/status, as gossimon's header has them.
+// Encodes a node's state as the bits of /hpc/nodes/N/status, as defined in gossimon's header file.
 
 export type NodeCondition = 'up' | 'suspect' | 'down' | 'left' | 'unknown';
 

@@ -7,13 +7,13 @@ import { type DhcpPacket, maxFileNameBytes } from './packet.ts';
 import { type BootClient, ipxeNoProxyTag } from './pxe.ts';
 
 /**
- * Option 43 with PXE_DISCOVERY_CONTROL (PXE 2.1 table 2-1), bit 3: "boot the file named here, ask no boot server".
- * Without it EDK2 asks port 4011.
+ * Option 43 with PXE_DISCOVERY_CONTROL bit 3 (PXE 2.1 table 2-1): load the named file and skip boot server discovery.
+ * Without it, EDK2 queries port 4011.
  */
 const bootThisFile = Buffer.from([6, 1, 8, 255]);
 /**
- * Option 43 for the Raspberry Pi, whose ROM fetches nothing unless a menu (9) has "Raspberry Pi Boot" in it; 6 and 10
- * are as its documentation has them.
+ * Option 43 for the Raspberry Pi, whose ROM requires "Raspberry Pi Boot" in the boot menu (sub-option 9). Sub-options 6
+ * and 10 follow its documentation.
  */
 const raspberryPiMenu = Buffer.concat([
   Buffer.from([6, 1, 3, 10, 4, 0]),

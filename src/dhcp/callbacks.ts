@@ -35,7 +35,7 @@ export interface CustomOption {
 }
 
 export interface DhcpHost {
-  /** Short name (12). Absent for a machine that is not registered and leases its address. */
+  /** Short host name (12). Absent for an unregistered machine with a dynamic lease. */
   readonly name?: string;
   readonly address: Ipv4;
   /** Network of the machine: mask (1) and broadcast address (28). */
@@ -65,14 +65,14 @@ export interface Pool {
   readonly leaseSeconds: number;
   /** Returns true if the address belongs to a registered machine or to the farm itself, and is never leased. */
   isReserved(address: Ipv4): boolean;
-  /** Everything that the machines of the pool have in common. */
+  /** Settings shared by all machines in the pool. */
   readonly host: Omit<DhcpHost, 'address' | 'leaseSeconds' | 'name'>;
 }
 
 export type Placement =
   /** A registered machine with its address. */
   | { readonly kind: 'host'; readonly host: DhcpHost }
-  /** Any other machine that may have an address. */
+  /** An unregistered machine that is eligible for a dynamic address. */
   | { readonly kind: 'pool'; readonly pool: Pool }
   | {
       readonly kind: 'nobody';
@@ -116,7 +116,7 @@ export interface LeaseClaim {
   /** Requested address (50). */
   readonly wanted?: Ipv4;
   readonly hostName?: string;
-  /** True for rapid commit (80): the offer is the lease. */
+  /** True for rapid commit (80), which grants the lease without a separate offer. */
   readonly rapid?: boolean;
 }
 
@@ -132,7 +132,7 @@ export type LeaseGrant =
   /** No record of this client. RFC 2131 4.3.2 forbids a reply in INIT-REBOOT. */
   | { readonly kind: 'unknown' };
 
-/** Dynamic leases as the rules see them: state without I/O. `now` is in milliseconds. */
+/** The in-memory lease table used by the DHCP rules; performs no I/O. `now` is in milliseconds. */
 export interface Leases {
   offer(claim: LeaseClaim, now: number): LeaseOffer;
   request(claim: LeaseClaim & { readonly address: Ipv4 }, now: number): LeaseGrant;

@@ -9,7 +9,7 @@ export interface DiscoveringMachine {
   readonly mac: Mac;
   readonly clientId?: Buffer | undefined;
   readonly uuid?: string | undefined;
-  /** Address of the relay agent that passes the DISCOVER on (giaddr). */
+  /** Address of the relay agent that forwards the DISCOVER (giaddr). */
   readonly relay?: Ipv4 | undefined;
   /** An address of the machine's network (RFC 3011), for a machine whose relay is not known. */
   readonly subnet?: Ipv4;

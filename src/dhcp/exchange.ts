@@ -15,7 +15,7 @@ export interface DhcpContext {
   readonly leases: Leases;
   /** Lease time in milliseconds. */
   readonly now: number;
-  /** UDP port that the request came to. 4011 is for PXE boot server requests alone. */
+  /** UDP port that received the request. 4011 is only for PXE boot server requests. */
   readonly port: 67 | 4011;
 }
 
@@ -29,7 +29,7 @@ export type DhcpReason =
   | 'unknown-machine'
   /** A node's OS sent the request on one NIC while another NIC holds its address. */
   | 'second-card'
-  /** The machine is being registered; its requests after that are answered. */
+  /** The machine is being registered and will get replies once that is done. */
   | 'registering'
   /** The machine's network has no dynamic range. */
   | 'no-pool'
@@ -53,7 +53,7 @@ export type DhcpReason =
   | 'probing'
   /** The dynamic range has no free address. */
   | 'pool-full'
-  /** The farm has nothing for the machine to boot. */
+  /** There is no boot file for this machine. */
   | 'no-boot-file'
   /** An option violates its RFC. */
   | 'malformed';
@@ -87,7 +87,7 @@ export interface DhcpExchange {
   readonly detail?: string;
   /** Options that exceeded the client's message size or would make its firmware drop the reply. */
   readonly omitted?: readonly number[];
-  /** Server whose offer the client took, or that sent a reply here. */
+  /** Another DHCP server: one whose offer the client accepted, or whose reply we received. */
   readonly otherServer?: Ipv4;
 }
 

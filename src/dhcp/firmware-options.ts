@@ -1,4 +1,4 @@
-// Finds options for which UEFI firmware drops a whole DHCP reply: EDK2 checks the length of each (Dhcp4Option.c).
+// Finds options that make UEFI firmware drop the whole DHCP reply. EDK2 validates each option's length (Dhcp4Option.c).
 import type { BootClient } from './pxe.ts';
 
 /** Unit size in bytes, and the minimum and maximum number of units. */

@@ -80,8 +80,8 @@ function writeAddress(bytes: Buffer, address: Ipv4, at: number): void {
 }
 
 /**
- * Sums 16-bit words for the Internet checksum (RFC 1071). The last folds are left to `folded`; a frame is too short to
- * overflow.
+ * Sums 16-bit words for the Internet checksum (RFC 1071). A frame is too short to overflow the sum, so `folded` adds
+ * the carries afterwards.
  */
 function sum(bytes: Buffer, from: number, to: number): number {
   let total = 0;

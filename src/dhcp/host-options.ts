@@ -3,7 +3,7 @@ import { broadcastAddress, netmask } from '../base/addresses.ts';
 import type { Pool } from './callbacks.ts';
 import { addressesValue, option, textValue } from './options.ts';
 
-/** A machine, or what the machines of a pool have in common. */
+/** Settings of one machine, or those shared by a pool. */
 export type HostFacts = Pool['host'];
 
 export interface HostOptions {

@@ -1,5 +1,5 @@
-// Names, codes and types of all known DHCP options: IANA's registry "BOOTP Vendor Extensions and DHCP Options".
-// Options that others have in use are listed too; other programs' spellings are aliases.
+// Names, codes and types of DHCP options, from IANA's "BOOTP Vendor Extensions and DHCP Options" registry plus others
+// in common use. Names used by other programs are aliases.
 
 /**
  * Type of an option's value. `ips` are one or more addresses, `ip-pairs` an even number of them; `domains` are RFC 1035
@@ -25,7 +25,7 @@ export interface KnownOption {
   readonly code: number;
   readonly name: string;
   readonly type: OptionType;
-  /** Names that ISC dhcpd, Kea or dnsmasq have for the option. */
+  /** The option's names in ISC dhcpd, Kea or dnsmasq. */
   readonly aliases: readonly string[];
 }
 

@@ -67,7 +67,7 @@ function invalidValue(value: unknown, wanted: string): ValidationMessage {
   return `has ${JSON.stringify(value) ?? 'nothing'}, which is not ${wanted}`;
 }
 
-/** Joins the bytes of all items; a single value is a list of one. */
+/** Encodes and concatenates a list's items. A scalar counts as a one-item list. */
 function encodeList(
   value: unknown,
   bytesOf: (item: unknown) => Buffer | ValidationMessage,
@@ -124,7 +124,7 @@ function domainBytes(value: unknown): Buffer | ValidationMessage {
   ]);
 }
 
-/** Returns a classless route: prefix length, the bytes of the network that the prefix covers, router (RFC 3442). */
+/** Encodes a classless route: prefix length, significant network octets, router (RFC 3442). */
 function routeBytes(value: unknown): Buffer | ValidationMessage {
   const [network, router, ...more] = typeof value === 'string' ? value.trim().split(/\s+(?:via\s+)?/) : [];
   const cidr = parseCidr(network === 'default' ? '0.0.0.0/0' : (network ?? ''));

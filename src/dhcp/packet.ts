@@ -29,7 +29,7 @@ export interface DhcpPacket {
   readonly secs: number;
   /** Flags; the top bit asks for broadcast replies. */
   readonly flags: number;
-  /** Address that the client has and answers ARP for. */
+  /** The client's current address, if it can answer ARP for it. */
   readonly ciaddr: Ipv4;
   /** Address assigned to the client. */
   readonly yiaddr: Ipv4;
@@ -45,7 +45,7 @@ export interface DhcpPacket {
   readonly file: string;
   /** True if the vendor area starts with the magic cookie 99.130.83.99. Without the cookie there are no options. */
   readonly cookie: boolean;
-  /** Vendor area of a message without the cookie, less its trailing zeros. */
+  /** The raw vendor area if there is no magic cookie, with trailing zeros removed. */
   readonly vendor: Buffer;
   /**
    * Values of all options by code, as bytes. Repeated options are joined (RFC 3396); option 52 (overload) is resolved
@@ -64,7 +64,7 @@ const headerLength = 236;
 const chaddrLength = 16;
 const snameLength = 64;
 const fileLength = 128;
-/** Shortest message: 236 bytes and the 64 of RFC 951's vendor area. Linux's kernel client ignores shorter replies. */
+/** 236 header bytes plus RFC 951's 64-byte vendor area. The Linux kernel's client ignores shorter replies. */
 export const minDatagramBytes = 300;
 /** Larger than any non-jumbo frame. Limits how often an option can be repeated. */
 const maxDatagramBytes = 4096;
@@ -190,9 +190,9 @@ function withoutTrailingZeros(bytes: Buffer): Buffer {
 }
 
 /**
- * Writes one message of at least 300 bytes: option 53 first, 82 last (RFC 3046 2.1), values over 255 bytes in several
- * parts (RFC 3396), and no overload, since PXE ROMs misread it. Throws `WireError` `dhcp.field` for a name that is too
- * long for its field with a NUL, an impossible hardware address, or an option with code 0, 52 or 255.
+ * Encodes a message, padded to 300 bytes. Option 53 comes first and 82 last (RFC 3046 2.1); values over 255 bytes are
+ * split (RFC 3396). Never uses option overload, which PXE ROMs misread. Throws `WireError` `dhcp.field` if a name and
+ * its NUL overflow their field, the hardware address is invalid, or an option has code 0, 52 or 255.
  */
 export function encodePacket(packet: DhcpPacket): Buffer {
   const { chaddr, options, vendor } = packet;

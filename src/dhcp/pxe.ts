@@ -54,8 +54,8 @@ export interface BootClient {
 export type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /**
- * Firmware by IANA's "Processor Architecture Types". 7 and 9 are both x86-64: RFC 4578 and its errata name them the
- * other way round, and ROMs send either.
+ * Firmware by IANA "Processor Architecture Types" code. Both 7 and 9 mean x86-64: RFC 4578's errata swapped them, and
+ * ROMs send either.
  */
 const firmwareByArchitecture: ReadonlyMap<number, Firmware> = new Map([
   [0, 'bios'],
@@ -128,8 +128,7 @@ const ipxeVersionTag = 0xeb;
 export const ipxeNoProxyTag = 0xb0;
 
 /**
- * Option 128: E4 "Eth" and version 0.0. Etherboot reads its own options (129 to 192) only in an answer that has this
- * one.
+ * Option 128: E4 "Eth" and version 0.0. Etherboot ignores its options (129 to 192) unless the reply includes this one.
  */
 export const etherbootMagic: Buffer = Buffer.from([0xe4, 0x45, 0x74, 0x68, 0, 0]);
 /**
@@ -173,7 +172,7 @@ function firmwareOf(architectures: readonly number[], vendorClass = ''): Firmwar
     const firmware = firmwareByArchitecture.get(code);
     if (firmware !== undefined) return firmware;
   }
-  // U-Boot sent 0x100 for any ARM before 21 to 24 were assigned: its vendor class is exact.
+  // Trust U-Boot's vendor class: before codes 21 to 24 were assigned, it sent 0x100 for every ARM CPU.
   if (isUboot(vendorClass))
     return /armv8/i.test(vendorClass) ? 'uboot-arm64' : /arm/i.test(vendorClass) ? 'uboot-arm32' : 'other';
   return architectures.length === 0 ? 'bios' : 'other';
@@ -250,7 +249,7 @@ function uuidOf(value: Buffer | undefined): string | undefined {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 
-/** Returns true for farm's initramfs, whatever has loaded it. */
+/** Returns true for farm's initramfs, however it was booted. */
 export function isInitramfs(client: Pick<BootClient, 'vendorClass'>): boolean {
   return client.vendorClass === 'farm-initramfs' || startsFromMedium(client);
 }

@@ -10,8 +10,8 @@ export interface RelayInformation {
   /** Agent Remote ID (82.2). */
   readonly remoteId?: Buffer | undefined;
   /**
-   * An address of the client's network: RFC 3527 link selection (82.5), else RFC 3011 subnet selection (118), else
-   * giaddr; absent if the client is on the server's own.
+   * An address in the client's network: link selection (82.5, RFC 3527), else subnet selection (118, RFC 3011), else
+   * giaddr. Absent for clients on the server's own network.
    */
   readonly link?: Ipv4 | undefined;
   /** Server identifier override (82.11, RFC 5107), which routes renewals through the relay agent. */

@@ -169,13 +169,13 @@ function replyOptionValue(
     case option.renewalTime:
     case option.rebindingTime:
       if (seconds === infinite || kind === 'inform' || kind === 'bootp') return undefined;
-      // Renewal is due after a half of the lease, rebinding after seven eighths (RFC 2131 4.4.5).
+      // T1 (renewal) is 1/2 of the lease time, T2 (rebinding) 7/8 (RFC 2131 4.4.5).
       return custom ?? u32Value(Math.floor(code === option.renewalTime ? seconds / 2 : (seconds * 7) / 8));
     case option.etherbootMagic:
       return client.loader === 'etherboot' ? etherbootMagic : custom;
     case option.tftpServerName:
     case option.bootFileName:
-      // A BOOTP client reads these two from the header: RFC 1497 has no such options.
+      // BOOTP clients read the server and file name from the header; RFC 1497 has no options for them.
       if (kind === 'bootp') return undefined;
       // Both options come from the boot plan or both from the configuration, never one of each.
       if (name === undefined || bootFile === undefined) return custom;

@@ -10,7 +10,7 @@ export interface UdpAddress {
 }
 
 export interface SendReplyOptions {
-  /** Address of this server: the source of frames. */
+  /** This server's address, used as the source of raw frames. */
   readonly server: Ipv4;
   /** UDP port of relay agents, and the source port of frames. */
   readonly serverPort: number;

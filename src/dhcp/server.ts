@@ -23,7 +23,7 @@ export interface DhcpServerOptions {
   readonly address: Ipv4;
   /** Interface to bind to. If absent, broadcasts follow the routing table and no raw frames are sent. */
   readonly interface?: string;
-  /** UDP port of requests, by default 67; replies to relay agents go to the same number. */
+  /** UDP port to listen on, default 67. Also the destination port for replies to relay agents. */
   readonly port?: number;
   /** PXE boot server port, by default 4011. */
   readonly bootServerPort?: number;
@@ -40,15 +40,13 @@ export interface DhcpServerOptions {
 
 export interface DhcpService extends Service {
   /**
-   * Counts of each event since the start: `received`, `garbage`, `repeated`, `overload`, `send-failed`, `dropUnsaved`,
-   * `logError`, and those of the exchanges (`dhcp.offer`, ...).
+   * Event counts since startup: `received`, `garbage`, `repeated`, `overload`, `send-failed`, `unkept` (lease not
+   * saved), `fault`, and the exchange events (`dhcp.offer`, ...).
    */
   counters(): ReadonlyMap<string, number>;
 }
 
-/**
- * Bytes of the socket's receive buffer: 100 ms of 10,000 exchanges a second, whose datagrams take up to 2.3 kB each.
- */
+/** Enough for 100 ms at 10,000 exchanges per second, with each datagram occupying up to 2.3 kB. */
 const receiveBufferBytes = 4 << 20;
 
 /** Each socket poll reads up to 32 datagrams, so reading stays ahead and `RequestQueue` decides what is dropped. */
@@ -58,8 +56,8 @@ const requestsPerBatch = 8;
 const consequence = 'replies to machines that have no address yet are broadcast to the whole network';
 
 /**
- * Starts the service on 0.0.0.0, because broadcasts reach no socket that is bound to a unicast address. Throws the
- * `FarmError`s of `openUdp`.
+ * Listens on 0.0.0.0, because a socket bound to a unicast address receives no broadcasts. Throws the same errors as
+ * `openUdp`.
  */
 export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpService> {
   const { interface: name, port = 67, bootServerPort = 4011, log } = options;
@@ -91,8 +89,8 @@ export async function startDhcpServer(options: DhcpServerOptions): Promise<DhcpS
 }
 
 /**
- * Opens the interface for raw frames to machines without an address. A failure is logged once and tried again; replies
- * are broadcast meanwhile.
+ * Opens a raw socket for unicast to machines that have no address yet. On failure, logs once and keeps retrying;
+ * replies are broadcast meanwhile.
  */
 function openUnicast(name: string, log: Log): FrameSocket {
   let lastErrorCode: string | undefined;

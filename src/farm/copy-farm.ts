@@ -24,8 +24,7 @@ export async function linkImages(farm: string, to: string): Promise<void> {
 }
 
 /**
- * Copies everything but images and virtual farm to the directory `to`. Other farms and saved labs in the farm's
- * directory are left out, as `isOther` says.
+ * Copies everything except images and the lab to `to`. Skips nested farms and saved labs, as identified by `isOther`.
  */
 export async function copyFarm(farm: string, to: string, isOther: (directory: string) => boolean): Promise<void> {
   mkdirSync(to, { recursive: true });
@@ -41,7 +40,7 @@ export async function copyFarm(farm: string, to: string, isOther: (directory: st
     await remapIdsToCopy(sharedStateDirectory(to, path), sharedDirectory(farm, path), sharedDirectory(to, path));
 }
 
-/** Returns the shared paths whose objects have numbers. */
+/** Returns the shared paths that have object numbers in state/shared. */
 function sharedPaths(farm: string): readonly string[] {
   const directory = join(stateDirectory(farm), 'shared');
   if (!existsSync(directory)) return [];

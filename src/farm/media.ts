@@ -1,5 +1,5 @@
-// Makes boot media for machines whose firmware cannot boot from the network: a floppy for a BIOS, and one image for CDs
-// and USB sticks. The programs and loaders are Debian's; those for UEFI come from the farm's images.
+// Builds boot media for machines that cannot network boot: a BIOS floppy and a hybrid CD/USB image. Tools and loaders
+// come from Debian packages, UEFI loaders from the farm's images.
 import {
   copyFileSync,
   existsSync,
@@ -35,14 +35,14 @@ const installed = {
   xorriso: ['/usr/bin/xorriso', 'xorriso'],
 } as const;
 
-/** Parts that each kind of medium is made with. */
+/** The components required for each kind of medium. */
 const parts: Readonly<Record<MediaKind, readonly (keyof typeof installed)[]>> = {
   floppy: ['ipxe', 'syslinux', 'mtools'],
   usb: ['ipxe', 'isolinux', 'isohybrid', 'ldlinux', 'mtools', 'xorriso'],
   iso: ['ipxe', 'isolinux', 'isohybrid', 'ldlinux', 'mtools', 'xorriso'],
 };
 
-/** The contents of files by their paths on a medium: a text, or a file of the server. */
+/** Maps paths on a medium to literal text or a file on the server. */
 type MediumFiles = Readonly<Record<string, string | { readonly from: string }>>;
 
 /** Files of a CD or USB stick: `disc` for BIOS boot, `uefi` for the EFI file system. */
@@ -194,7 +194,7 @@ async function wholeDisc(
     version,
     root,
   });
-  // GRUB looks for its menu on the disc if that is a CD, and beside itself on a stick.
+  // GRUB reads its menu from the disc on a CD, but from its own directory on a USB stick.
   return {
     disc: {
       kernel: part('kernel'),
@@ -211,7 +211,7 @@ async function wholeDisc(
   };
 }
 
-/** Returns the path of an iPXE for UEFI, from an image of the farm. Builds before 2021 read no script. */
+/** Returns the path of a UEFI iPXE from one of the farm's images. Builds older than 2021 do not load a script. */
 function uefiLoader({ directory, profiles }: Farm): string {
   const images = new Images(directory, []);
   const built = [...new Set(profiles.map(({ image }) => image))].flatMap((image) => images.current(image) ?? []);

@@ -15,7 +15,7 @@ export interface BootSources {
   readonly kernelArgs: readonly string[];
   /** Returns undefined if the node's profile decides. */
   readonly ordered?: (node: Node) => BootAction | undefined;
-  /** Returns the number of boots in a row in which the node fetched a loader and then no menu. */
+  /** Returns the number of consecutive boots that fetched a loader but no menu. */
   readonly failedBoots?: (node: Node) => number;
   /** Returns the boot NIC of a multi-NIC node. */
   readonly nicInUse?: NicInUse;

@@ -14,17 +14,17 @@ import { type NamedOwner, namedOwnerOf } from './published/file-owners.ts';
 import type { Published } from './published/live.ts';
 import { type OverlayTemplate, overlayTemplates } from './published/overlay-templates.ts';
 
-/** A file or symlink that can be taken. */
+/** A file or symlink that can be copied into the overlay. */
 export interface Takeable {
   /** Path on the node, without a leading slash. */
   readonly path: string;
   /** Overlay path, including the target's tag. */
   readonly to: string;
-  /** The file as image and overlays have it now; undefined if they have none. */
+  /** The file currently provided by the image and overlays, if any. */
   readonly before: NodeFile | undefined;
   readonly after: NodeFile;
   readonly owner: NamedOwner;
-  /** Earlier file of the overlay that the new one replaces. */
+  /** The existing overlay file that this one replaces. */
   readonly replaced: string | undefined;
 }
 
@@ -97,8 +97,8 @@ function realPath(directory: string, published: Published, node: string, path: s
 }
 
 /**
- * Returns the reason why a change cannot be taken; undefined for files, symlinks, and directories that come with the
- * files in them.
+ * Returns why an overlay cannot express a change; undefined for files, symlinks and their implicitly created
+ * directories.
  */
 function unsupportedReason({ change, kind, what = [] }: Difference, after: NodeFile | undefined): string | undefined {
   if (change === 'deleted') return 'the node removed it; an overlay can only leave out its own files, with {{omit}}';
@@ -158,7 +158,7 @@ function refuseOutranked(
   if (base === undefined) return;
   for (const { path, to } of files) {
     const winner = lookupProvisionedFile({ ...layers, base }, Buffer.from(path).toString('latin1'));
-    // Files for others need not be seen by this node.
+    // Files tagged for other targets need not be visible on this node.
     const isForNode = to === path || to.includes(`$$HOST=${node.name}$$`);
     if (isForNode && winner?.origin !== marks.get(Buffer.from(to).toString('latin1'))) {
       const other = winner?.origin ?? `/${path} of the image`;

@@ -13,7 +13,7 @@ export interface WorkerTasks {
   readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
 }
 
-/** Loads only the files of the task that is wanted. */
+/** Imports only the requested task's modules. */
 async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof WorkerTasks]> {
   switch (name) {
     case 'readPackedFarm':

@@ -3,7 +3,7 @@
 import type { ManifestEntry } from './formats/mtree.ts';
 import type { ImageManifest } from './manifest.ts';
 
-/** A package that differs. Without `before` it was added, without `after` removed. */
+/** A changed package. `before` is undefined if it was added, `after` if it was removed. */
 export interface PackageChange {
   readonly name: string;
   readonly before: string | undefined;
@@ -11,7 +11,7 @@ export interface PackageChange {
 }
 
 export interface PathChange {
-  /** Path from the root, one character a byte. */
+  /** Path relative to the root, one character per byte. */
   readonly path: string;
   readonly change: 'added' | 'removed' | 'changed';
   /** Differences of a changed path: `content`, `mode`, `owner`, `target`, `device`, `kind`. */
@@ -20,7 +20,7 @@ export interface PathChange {
 
 type Packages = Readonly<Record<string, string>>;
 
-/** Compares the packages of the root and those that kernel, initramfs and loaders come from; sorted by name. */
+/** Compares installed packages and boot packages (kernel, initramfs, loaders). The result is sorted by name. */
 export function packageChanges(
   a: Pick<ImageManifest, 'packages' | 'bootPackages'>,
   b: Pick<ImageManifest, 'packages' | 'bootPackages'>,

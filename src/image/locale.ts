@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import type { RecipeFile } from './recipe-file.ts';
 
-/** The three keys of a recipe. Each is a value, `server`, or undefined for the distribution's default. */
+/**
+ * A recipe's locale keys. Each is a literal value, `server` for the server's setting, or undefined for the
+ * distribution's default.
+ */
 export interface LocaleKeys {
   readonly language?: string | undefined;
   readonly keyboard?: string | undefined;
@@ -27,8 +30,8 @@ export const localePatterns = {
 } as const;
 
 /**
- * Replaces each `server` by the setting of the system whose root is `top`. Throws `recipe.invalid` if that setting
- * cannot be understood.
+ * Replaces each `server` value with the setting of the system rooted at `top`. Throws `recipe.invalid` if that setting
+ * cannot be parsed.
  */
 export function resolveLocale(keys: LocaleKeys, top = '/'): Locale {
   const value = (key: keyof LocaleKeys, ofServer: (top: string) => string | undefined): string | undefined => {
@@ -59,7 +62,7 @@ function readShellVariable(top: string, files: readonly string[], name: string):
 }
 
 function serverLanguage(top: string): string | undefined {
-  // Images are always UTF-8, which has the euro sign.
+  // Strip the character set and `@euro`, since images always use UTF-8.
   return readShellVariable(top, ['etc/default/locale', 'etc/locale.conf'], 'LANG')
     ?.replace(/\.[^@]*|@euro$/g, '')
     .replace(/^POSIX$/, 'C');

@@ -18,7 +18,7 @@ export interface ImageManifest {
   readonly suite: string;
   /** Parent version, if created by `farm image shell` or `exec`. */
   readonly from?: string;
-  /** Seconds since 1970; no time in the image is later. */
+  /** Upper bound on all timestamps in the image, in seconds since 1970. */
   readonly epoch: number;
   readonly kernel: { readonly release: string; readonly package: string; readonly packageVersion: string };
   /** The container image that was imported, with its digest. */
@@ -27,9 +27,9 @@ export interface ImageManifest {
   readonly contents: Readonly<Record<string, FileContent>>;
   readonly root: { readonly paths: number; readonly bytes: number };
   readonly initramfs: {
-    /** Number of modules that it carries. */
+    /** Number of kernel modules included. */
     readonly modules: number;
-    /** Memory that it takes on the node until the root is mounted. */
+    /** Memory used on the node until the root is mounted. */
     readonly unpackedBytes: number;
     /** Module classes included. Older images lack this field and the next. */
     readonly choice?: ModuleChoice;
@@ -38,7 +38,7 @@ export interface ImageManifest {
   };
   /** Version of each package in the root. */
   readonly packages: Readonly<Record<string, string>>;
-  /** Version of each package that kernel, initramfs and loaders come from. */
+  /** Versions of the packages that supply the kernel, initramfs and loaders. */
   readonly bootPackages: Readonly<Record<string, string>>;
   /** Paths whose capabilities or ACLs are lost over NFSv3; root.squashfs keeps the capabilities. */
   readonly lostAttributes: readonly string[];
@@ -91,7 +91,7 @@ function isManifest(value: unknown): value is ImageManifest {
   );
 }
 
-/** An image whose current version nodes cannot boot. */
+/** An image whose current version is unbootable. */
 export interface DamagedImage {
   readonly image: string;
   readonly error: string;

@@ -4,9 +4,9 @@ interface Archive {
   readonly mirror: string;
   readonly security: string;
   readonly components: string;
-  /** End of the path of a complete mirror. */
+  /** Matches the URL suffix of a full mirror. */
   readonly directory: RegExp;
-  /** Kernel package for a recipe that names none. */
+  /** Default kernel package. */
   readonly kernel: string;
   /** Archive keyring and its package, needed when the host runs another distribution. */
   readonly keyring: string;

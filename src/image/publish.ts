@@ -134,7 +134,7 @@ function isIntact(directory: string, version: string): boolean {
 /** Symlinks in an image's directory. Nodes boot `current`. */
 type VersionLink = 'current' | 'previous';
 
-/** Returns the version that a link names; undefined if there is none. */
+/** Returns the version that a symlink points to; undefined if the link is missing. */
 export function linkedVersion(imageDirectory: string, name: VersionLink): string | undefined {
   try {
     return readlinkSync(join(imageDirectory, name));

@@ -21,18 +21,18 @@ export interface Recipe {
   /** The release's code name, e.g. `trixie`. */
   readonly suite: string;
   readonly mirror: string | undefined;
-  /** Address of the archive with security fixes, or `none`; undefined for the distribution's own archive. */
+  /** URL of the security repository, or `none`; undefined for the distribution's default. */
   readonly security: string | undefined;
   /** Additional archive components. */
   readonly components: readonly string[];
   /** Path of the file with the mirror's keys; undefined for the distribution's keys. */
   readonly keyring: string | undefined;
-  /** The latest time of files in the image, in seconds since 1970 (SOURCE_DATE_EPOCH). */
+  /** Upper bound on file timestamps, in seconds since 1970 (SOURCE_DATE_EPOCH). */
   readonly epoch: number;
   readonly packages: readonly string[];
   /** The kernel package, or a package that depends on it. */
   readonly kernel: string;
-  /** The kernel modules that the initramfs has. */
+  /** Kernel modules to include in the initramfs. */
   readonly modules: ModuleChoice;
   readonly exclude: readonly string[];
   readonly locale: Locale;
@@ -144,8 +144,8 @@ export function recipeNames(): readonly string[] {
 }
 
 /**
- * Reads one of farm's recipes by its name, or any recipe by its path, which has a slash or ends in `.yaml`. Throws
- * `FarmError` `recipe.*`.
+ * Loads a built-in recipe by name, or a file if the argument contains a slash or ends in `.yaml`. Throws `FarmError`
+ * `recipe.*`.
  */
 export function loadRecipe(nameOrPath: string): Recipe {
   const { text, path } = findRecipe(nameOrPath, '.');

@@ -17,7 +17,8 @@ import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
 import { type ImageManifest, versionOf } from './manifest.ts';
 
 /**
- * A difference: `path` is from the version's directory, one character a byte; `says` is a clause such as `is missing`.
+ * `path` is relative to the version's directory, one character per byte. `says` is a message fragment such as `is
+ * missing`.
  */
 export interface FileMismatch {
   readonly path: string;
@@ -61,7 +62,7 @@ export function verifyVersion(
       if (says !== undefined) mismatches.push({ path, says });
     }
   }
-  // Without a readable list, every path of the root would be reported.
+  // Skip this check if root.mtree is unreadable, or every path would be reported as extra.
   if (entries !== undefined) {
     const known = new Set([
       'manifest.json',
@@ -81,7 +82,7 @@ function rootEntries(path: string, mismatches: FileMismatch[]): readonly Manifes
     return parseMtree(readFileSync(Buffer.from(path, 'latin1')));
   } catch (error) {
     if (error instanceof WireError) mismatches.push({ path: 'root.mtree', says: `cannot be read: ${error.message}` });
-    else if (systemCode(error) !== 'ENOENT') throw error; // a missing list has been reported already
+    else if (systemCode(error) !== 'ENOENT') throw error; // a missing root.mtree was already reported
     return undefined;
   }
 }

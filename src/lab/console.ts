@@ -82,7 +82,7 @@ export async function attachConsole(
     stdin.pause();
     stdin.setRawMode?.(false);
     connection.off('data', show).resume();
-    connection.end(); // so that the last typed bytes still go out
+    connection.end(); // flushes the last typed bytes
     connection.unref();
     // Reset colours, line wrap (which SeaBIOS disables) and cursor visibility.
     if (terminal) stdout.write('\x1b[0m\x1b[?7h\x1b[?25h\r\n');

@@ -1,4 +1,4 @@
-// Reads a growing file, such as a console log or the server's log, as it grows.
+// Follows a growing file, such as a console or server log, like `tail -f`.
 import { watch } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { StringDecoder } from 'node:string_decoder';

@@ -1,4 +1,4 @@
-// Names the files in a lab's directory: its plan, its process, and its logs.
+// Paths of the files in a lab directory: plan, pid file and logs.
 import { join } from 'node:path';
 
 /** The plan that `startLab` has written. */
@@ -26,12 +26,12 @@ export function consoleLog(directory: string, machine: string): string {
   return join(directory, `${machine}.console.log`);
 }
 
-/** The UEFI variables of the machine, which it may change. */
+/** The machine's writable UEFI variable store. */
 export function variablesFile(directory: string, machine: string): string {
   return join(directory, `${machine}.vars.fd`);
 }
 
-/** The memory of a saved machine, packed by zstd. A machine that was off has none. */
+/** A saved machine's zstd-compressed memory; absent if it was powered off. */
 export function memoryFile(saved: string, machine: string): string {
   return join(saved, `${machine}.memory.zst`);
 }

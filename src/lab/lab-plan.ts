@@ -1,4 +1,4 @@
-// The plan of a lab, with all defaults filled in: the starter writes it to a file, and the supervisor reads it.
+// A lab's configuration with defaults applied. `startLab` writes it to a file for the supervisor.
 
 import * as z from 'zod';
 import type { Cidr, Ipv4, Mac } from '../base/addresses.ts';
@@ -35,7 +35,7 @@ export interface MachineOptions {
   readonly card?: NicModel;
   readonly firmware: Firmware;
   /**
-   * Boot ROM; by default `card`, or with UEFI and `virtio-net-pci` `none`, because a ROM's iPXE would take the place of
+   * Boot ROM. Defaults to `card`, but to `none` for UEFI with `virtio-net-pci`, where the ROM's iPXE would replace
    * EDK2's own network boot.
    */
   readonly rom?: Rom;
@@ -49,7 +49,7 @@ export type MachinePlan = Required<Omit<MachineOptions, 'processor' | 'accelerat
   Pick<MachineOptions, 'processor' | 'accelerator'>;
 
 export interface LabNetwork {
-  /** The farm's interface; the lab's bridge takes its name, so that farm.yaml fits unchanged. */
+  /** The farm's interface name, reused for the lab's bridge so that farm.yaml works unchanged. */
   readonly interface: string;
   /** The server's address in that network. */
   readonly address: Cidr;
@@ -65,12 +65,12 @@ export interface LabPlan {
   readonly farmDirectory: string;
   /** Absolute path of the directory with the lab's logs and state. */
   readonly directory: string;
-  /** Absolute and short path of the directory with the lab's sockets; see `socket-paths.ts`. */
+  /** Short absolute path of the lab's socket directory; see `socket-paths.ts`. */
   readonly sockets: string;
   readonly network: LabNetwork;
   readonly machines: readonly MachinePlan[];
   readonly serve: ServeCommand;
-  /** True if the machines are switched on with the lab. */
+  /** Whether to power on the machines when the lab starts. */
   readonly powerOn: boolean;
   /** Whether the lab outlives the process that started it. */
   readonly keep: boolean;

@@ -41,7 +41,7 @@ export const labKernelArgs: string = [
   'no_timer_check',
   // Self-tests, hardening and systemd's BPF LSM program cost seconds per emulated boot.
   'cryptomgr.notests mitigations=off init_on_alloc=0 rodata=off lsm=landlock,lockdown,yama,apparmor',
-  // Programs start a quarter faster in QEMU if their libraries have the same addresses each time.
+  // Programs start 25% faster in QEMU without address randomization.
   'norandmaps',
   // The deferred units are for real hardware and cost ten CPU seconds per machine.
   'systemd.mask=farm-later.timer systemd.show_status=error',
@@ -55,7 +55,7 @@ export interface LabOptions {
   readonly machines: readonly MachineOptions[];
   /** Command that starts the server. It has to print a JSON line with `"event":"serve.ready"` once it serves. */
   readonly serve: ServeCommand;
-  /** True if the machines are switched on with the lab; the default. */
+  /** Whether to power on the machines when the lab starts. Default true. */
   readonly powerOn?: boolean;
   /** Whether the lab outlives the caller; false by default. */
   readonly keep?: boolean;
@@ -98,7 +98,7 @@ export interface Lab {
    * `readSaved`.
    */
   save(directory: string, copy: () => Promise<void>): Promise<void>;
-  /** Ends the lab: switches the machines off, closes the server, and leaves nothing but logs. */
+  /** Powers off the machines, stops the server and leaves only the logs. */
   down(): Promise<void>;
 }
 
@@ -187,7 +187,7 @@ function attach(lab: LabProcess, plan: LabPlan): Lab {
   };
 }
 
-/** Returns the lab that runs with `directory`, or undefined. Files that a killed lab has left there are removed. */
+/** Returns the lab running in `directory`, or undefined. Removes stale files left by a killed lab. */
 export function findLab(directory: string): Lab | undefined {
   const top = resolve(directory);
   const found = readProcess(top);
@@ -246,8 +246,8 @@ function copyVariables(machine: string, saved: string | undefined, directory: st
 }
 
 /**
- * Starts the lab, and returns when the server is ready and the machines are on. Throws `FarmError` (`lab.*`) and leaves
- * nothing running then.
+ * Starts the lab and waits until the server is ready and the machines are on. On failure, stops everything and throws
+ * `FarmError` `lab.*`.
  */
 export async function startLab(options: LabOptions): Promise<Lab> {
   const directory = resolve(options.directory);
@@ -295,7 +295,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
       planFile(directory),
     ],
     {
-      detached: true, // a session of its own: the terminal's Ctrl-C is the caller's to handle
+      detached: true, // new session, so that only the caller receives Ctrl-C
       stdio: ['pipe', 'pipe', logFile],
     },
   );

@@ -4,7 +4,7 @@ import { StringDecoder } from 'node:string_decoder';
 /** Longer lines are split. QEMU, the log and the control socket stay below this. */
 const maxLineLength = 1 << 20;
 
-/** Returns a function that takes chunks, and calls `onLine` for each whole line, without its end. */
+/** Returns a chunk handler that calls `onLine` for each complete line, without its terminator. */
 export function lineSplitter(onLine: (line: string) => void): (chunk: Uint8Array) => void {
   const decoder = new StringDecoder('utf8');
   let partial = '';

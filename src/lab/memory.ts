@@ -63,8 +63,8 @@ export async function readMemory(qmp: Qmp, file: string, fifo: string): Promise<
 }
 
 /**
- * Runs `script` with the paths of a new FIFO and of `file`, and `migrate`, which makes QEMU open the other end. Throws
- * the error of the script, or else of `migrate`.
+ * Creates a FIFO and runs `script` on it and `file`, while `migrate` makes QEMU open the other end. If both fail,
+ * throws the script's error.
  */
 async function migrateThroughFifo(
   fifo: string,

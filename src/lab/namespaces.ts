@@ -95,8 +95,9 @@ export async function requireNamespaces(nics: readonly NicModel[]): Promise<read
 }
 
 /**
- * Returns the nsenter(1) call that runs `command` in `directory` inside the lab whose unshare(1) process is `pid`. That
- * process has the lab's namespaces; its children's pid namespace is the lab's (pid_namespaces(7)).
+ * Returns the nsenter(1) command that runs `command` in `directory` inside a lab. `pid` is the lab's unshare(1)
+ * process. It is in all the lab's namespaces except the pid namespace, which only its children enter
+ * (pid_namespaces(7)).
  */
 export function enterCommand(
   pid: number,
@@ -106,7 +107,7 @@ export function enterCommand(
 ): [string, string[]] {
   const namespaces = `/proc/${pid}/ns`;
   const rest = [`--mount=${namespaces}/mnt`, `--pid=${namespaces}/pid_for_children`];
-  // Entering a mount namespace moves to its root, so the shell goes back to the caller's directory.
+  // Entering a mount namespace resets the working directory, so a shell restores it.
   return [
     'nsenter',
     [...networkOptions(pid), ...rest, '--', 'sh', '-c', /* sh */ 'cd "$0" && exec "$@"', directory, command, ...args],
@@ -117,7 +118,6 @@ export function enterCommand(
 export function networkOptions(pid: number): readonly string[] {
   const namespaces = `/proc/${pid}/ns`;
   const foreign = readlinkSync(`${namespaces}/user`) !== readlinkSync('/proc/self/ns/user');
-  // nsenter with --user alone would drop groups, which a user namespace made without root forbids (user_namespaces(7),
-  // setgroups).
+  // With --user alone, nsenter calls setgroups, which an unprivileged user namespace forbids (user_namespaces(7)).
   return [...(foreign ? [`--user=${namespaces}/user`, '--preserve-credentials'] : []), `--net=${namespaces}/net`];
 }

@@ -21,10 +21,7 @@ function runs(group: number): boolean {
   );
 }
 
-/**
- * Returns the fields of a process or thread from its state on: state, parent, group (proc_pid_stat(5)); none if it has
- * ended.
- */
+/** Returns the proc_pid_stat(5) fields after the name (state, ppid, pgrp, ...); empty if the task has exited. */
 function fieldsOf(directory: string): readonly string[] {
   const text = unlessGone(() => readFileSync(`${directory}/stat`, 'latin1')) ?? '';
   return text === '' ? [] : text.slice(text.lastIndexOf(')') + 2).split(' ');

@@ -46,8 +46,8 @@ function parse(line: string): Message | undefined {
 }
 
 /**
- * Waits for QEMU's greeting, leaves negotiation mode, and hands the name of every event (`RESET`, `SHUTDOWN`) to
- * `onEvent`. Lines that are no message are ignored.
+ * Waits for QEMU's greeting, negotiates capabilities and passes event names (`RESET`, `SHUTDOWN`) to `onEvent`. Ignores
+ * non-QMP lines.
  */
 export async function openQmp(input: Readable, output: Writable, onEvent: (name: string) => void): Promise<Qmp> {
   const waiting = new Map<number, Waiting>();

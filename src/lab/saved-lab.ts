@@ -1,5 +1,4 @@
-// Describes a saved lab: a directory with saved.json, the memory of each machine that was on, and the UEFI variables of
-// each machine that has some.
+// A saved lab: a directory with saved.json, the memory of each running machine and any UEFI variables.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as z from 'zod';
@@ -14,7 +13,7 @@ export interface SavedLab {
   readonly machines: readonly MachinePlan[];
   /** Names of the machines that were on. */
   readonly on: readonly string[];
-  /** Version of the QEMU that has written their memory; undefined if all were off. */
+  /** The QEMU version that saved their memory; undefined if all were off. */
   readonly qemu?: string | undefined;
   /** Hardware of the machines, as `hardwareOf` writes it. */
   readonly hardware: string;

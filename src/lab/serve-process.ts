@@ -10,13 +10,13 @@ import type { ServeCommand } from './lab-plan.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { stopGroup } from './process-group.ts';
 
-/** Event of `farm serve --log-format json` that means that every socket is bound. */
+/** The event that `farm serve --log-format json` logs once all sockets are bound. */
 const readyEvent = 'serve.ready';
 /** The server may have to read a large image first. */
 const readyTimeoutMs = 120_000;
 /** Time to close journals before being killed. */
 const shutdownTimeoutMs = 5000;
-/** Lines of the server's log that are quoted if it ends before it is ready. */
+/** Number of log lines to quote if the server exits before it is ready. */
 const quotedLines = 6;
 
 interface Running {
@@ -65,7 +65,7 @@ export class ServeProcess {
     const child = spawn(this.command.command, this.command.args, {
       cwd: this.directory,
       stdio: ['ignore', 'pipe', 'pipe'],
-      detached: true, // a process group of its own, with the processes that it starts
+      detached: true, // new process group for the server and its children
     });
     const ended = new Promise<string>((resolve) => {
       child.on('error', (error) => resolve(error.message));
@@ -103,7 +103,7 @@ export class ServeProcess {
       void ended.then((why) => refuse(`ended before it was ready (${why})`));
       void ended.then(() => clearTimeout(timer));
     });
-    ready.catch(() => {}); // the caller of `start` gets the error; a later end is in `state`
+    ready.catch(() => {}); // `start` reports the error; a later exit shows up in `state`
     return { child, ready, ended };
   }
 
@@ -113,10 +113,7 @@ export class ServeProcess {
     await this.running.ready;
   }
 
-  /**
-   * Sends `signal`. For SIGTERM, SIGINT and SIGKILL, settles once the server has ended, and kills it if it does not end
-   * in time.
-   */
+  /** Sends `signal`. For SIGTERM, SIGINT and SIGKILL, waits for the server to exit, and kills it after a timeout. */
   async kill(signal: ServeSignal): Promise<void> {
     const running = this.running;
     if (running === undefined) return;

@@ -12,7 +12,7 @@ export interface MachineStage {
   readonly since: number;
   /** When the machine came up, which stops its timer. */
   readonly until?: number | undefined;
-  /** More about the stage, e.g. a file's name; the text may come from a remote. */
+  /** Stage detail, such as a file name. May be untrusted network input. */
   readonly detail: string;
   /** Part of this stage that is done, 0 to 1. */
   readonly progress?: number | undefined;
@@ -36,7 +36,7 @@ function bar(machine: MachineStage): string {
   const within = Math.min(1, Math.max(0, machine.progress ?? 0));
   const done = (stages.indexOf(machine.stage) + (machine.stage === 'up' ? 0 : within)) / (stages.length - 1);
   const full = Math.floor(done * barCells);
-  return '█'.repeat(full) + '░'.repeat(barCells - full); // in code page 437, so on every text console too
+  return '█'.repeat(full) + '░'.repeat(barCells - full); // both are in code page 437, so every text console has them
 }
 
 function elapsed(machine: MachineStage, now: number): string {
@@ -44,8 +44,8 @@ function elapsed(machine: MachineStage, now: number): string {
 }
 
 /**
- * Returns the lines to show at `now`: at most `rows` of them, with `width` characters at most. If there are too many,
- * machines that are up are left out first, and a last line counts them.
+ * Renders at most `rows` lines of `width` characters. On overflow, machines that are up are omitted first and counted
+ * in a final line.
  */
 export function renderStages(
   machines: readonly MachineStage[],
@@ -90,7 +90,7 @@ export interface StageOutput {
 export interface StageView {
   /** Shows the machines as they are now. */
   update(machines: readonly MachineStage[]): void;
-  /** Prints a line that stays, above the machines. */
+  /** Prints a permanent line above the machines. */
   note(line: string): void;
   /** Leaves the last state on the screen and stops counting seconds. */
   close(): void;
@@ -100,8 +100,7 @@ export interface StageView {
 const redrawIntervalMs = 1000;
 
 /**
- * Draws on `out`: in place where it is a terminal, one line for each change of a machine's stage or detail where it is
- * not (logs of CI).
+ * Draws in place if `out` is a terminal. Otherwise, as in CI logs, prints a line for each change of stage or detail.
  */
 export function openStages(out: StageOutput, clock: Clock): StageView {
   return out.isTTY === true ? liveView(out, clock) : logView(out, clock);

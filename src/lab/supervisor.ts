@@ -151,7 +151,7 @@ function watchStarter(): void {
   process.stdin.on('error', gone).on('close', gone).resume();
 }
 
-/** Prints one line for the starter, which then closes its end. */
+/** Prints one line for the parent process, which then closes the pipe. */
 function report(reply: Reply): Promise<void> {
   process.stdout.on('error', () => {}); // the parent exited; handled through stdin
   return new Promise((resolve) => process.stdout.write(`${JSON.stringify(reply)}\n`, () => resolve()));

@@ -33,7 +33,7 @@ export type Verdict =
 const burst = 1000;
 const perSecond = 100;
 
-/** Hop limit of a packet that passed no router (RFC 4861 6.1.1 and 6.1.2). */
+/** Hop limit of a packet that has not crossed a router (RFC 4861 6.1.1 and 6.1.2). */
 const onLinkHopLimit = 255;
 
 /**

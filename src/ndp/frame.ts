@@ -4,7 +4,7 @@ import { type Mac, macBytes, macFromBytes } from '../base/addresses.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 
-/** One frame. IPv6 addresses are their 16 bytes. */
+/** A decoded frame. IPv6 addresses are 16-byte buffers. */
 export interface IcmpFrame {
   readonly from: Mac;
   readonly to: Mac;
@@ -24,7 +24,7 @@ export const nextHeaderOffset: number = ethernetHeader + 6;
 export const icmpTypeOffset: number = ethernetHeader + ipv6Header;
 
 /**
- * Reads a frame; bytes behind the IPv6 packet are padding. Throws `WireError`: `short`, `ipv6.type`, `ipv6.version`,
+ * Decodes a frame, ignoring padding after the IPv6 packet. Throws `WireError`: `short`, `ipv6.type`, `ipv6.version`,
  * `ipv6.next`, `ipv6.checksum`.
  */
 export function decodeIcmpFrame(bytes: Buffer): IcmpFrame {

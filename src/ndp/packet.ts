@@ -2,7 +2,10 @@
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 
-/** An option without its type and length. The value fills the option up to a multiple of eight bytes (RFC 4861 4.6). */
+/**
+ * An NDP option. `value` excludes the type and length bytes, and pads the option to a multiple of 8 bytes (RFC 4861
+ * 4.6).
+ */
 export interface NdpOption {
   readonly type: number;
   readonly value: Buffer;
@@ -16,7 +19,7 @@ export type NdpMessage =
       readonly kind: 'advertisement';
       /** 0 means unspecified, here and in the timers below. */
       readonly hopLimit: number;
-      /** All eight flags: 0x80 managed, 0x40 other, the rest by later RFCs. */
+      /** The flags byte: 0x80 managed, 0x40 other configuration. Later RFCs define the rest. */
       readonly flags: number;
       /** Router lifetime in seconds; 0 if not a default router. */
       readonly lifetime: number;
@@ -36,8 +39,9 @@ export const sourceLinkLayerAddress = 1;
 const optionUnitBytes = 8;
 
 /**
- * Reads an ICMPv6 message whose checksum was right. Throws `WireError`: `short`, `ndp.type` (neither of the two),
- * `ndp.code` (not 0), `ndp.option` (an option of length 0). RFC 4861 6.1 says to drop all of these silently.
+ * Decodes an ICMPv6 message whose checksum has been verified. Throws `WireError`: `short`, `ndp.type` (not a
+ * solicitation or advertisement), `ndp.code` (not 0), `ndp.option` (zero length). RFC 4861 6.1 says to drop these
+ * silently.
  */
 export function decodeMessage(bytes: Buffer): NdpMessage {
   const reader = new ByteReader(bytes);

@@ -33,8 +33,8 @@ const solicitationsOnly: readonly FilterInstruction[] = [
 ];
 
 /**
- * Address of all routers, ff02::2 (RFC 4291 2.7.1). A switch that snoops MLD passes solicitations on only to members of
- * this group.
+ * The all-routers multicast group, ff02::2 (RFC 4291 2.7.1). MLD-snooping switches forward solicitations only to its
+ * members.
  */
 const allRouters = Buffer.from('ff020000000000000000000000000002', 'hex');
 

@@ -9,8 +9,8 @@ export type User = AclUser;
 export interface Access {
   readonly readOnly: boolean;
   /**
-   * Callers that become `anonuid` and `anongid`: none, only user and group 0, or all. A call without a credential
-   * always does.
+   * Which callers are mapped to `anonuid` and `anongid`: none, uid and gid 0, or all. Calls without credentials are
+   * always mapped.
    */
   readonly squash: 'none' | 'root' | 'all';
   readonly anonuid: number;
@@ -75,8 +75,8 @@ function isUser(user: User, uid: number): boolean {
 }
 
 /**
- * Returns true if the object's mode or ACL gives the user this right. Root has all rights, except to execute a file
- * that nobody may execute.
+ * Returns true if the object's mode or ACL grants the permission. Root may do anything except execute a file with no
+ * execute bits.
  */
 export function permits(object: Attributes, user: User, permission: keyof typeof permissionMasks): boolean {
   if (user.uid === 0 || (user.isAnyone && object.uid !== 0))

@@ -4,13 +4,13 @@ import type { Attributes, Timestamp } from '../tree/tree.ts';
 /** Reported disk usage is the size rounded up to whole blocks, unless the file is known to be sparse. */
 export const blockBytes = 4096;
 
-/** The permission, set-id and sticky bits of a mode; the other bits are the object's kind. */
+/** The permission, set-id and sticky bits of a mode; the rest encode the file type. */
 export const permissionBits = 0o7777;
 
 const maxSeconds = 0xffff_ffff;
 
 /**
- * Identifies a file system to clients. All objects of one view have the same, or clients would see a mount point
+ * Identifies a file system to clients. All objects in a view must share one fsid, or clients would see a mount point
  * between them.
  */
 export interface Fsid {

@@ -14,7 +14,7 @@ export interface ServedTree {
 }
 
 export interface ExportView extends ServedTree {
-  /** Number of the view in file handles, e.g. the node's id. 32 bits; must never change. */
+  /** Identifies the view in file handles, e.g. by node id. 32 bits; must never change. */
   readonly owner: number;
   /** Path of the mounted directory inside the tree, `usr/share`; absent or empty for the tree's root. */
   readonly within?: string;

@@ -14,12 +14,12 @@ export const handleBytes = fieldBytes + macBytes;
 const sipKeyBytes = 16;
 
 export interface HandleFields {
-  /** The number of the view that the object belongs to: a node's root, or a shared path (`ExportView.owner`). */
+  /** Id of the view containing the object: a node's root or a shared path (`ExportView.owner`). */
   readonly owner: number;
   /** The generation of the view's tree (`Tree.generation`). */
   readonly generation: number;
   readonly object: ObjectId;
-  /** The series of the object's number (`Tree.seriesOf`). Default 0. */
+  /** Distinguishes object ids that are reused after a restore (`Tree.seriesOf`). Default 0. */
   readonly series?: number | undefined;
 }
 

@@ -69,7 +69,7 @@ const result3: MountResult = {
   failed: (writer, status) => writer.u32(statusNumbers[mountFailures.includes(status) ? status : 'IO']),
 };
 
-/** fhstatus of versions 1 and 2: the number of a UNIX error, or 0 and the handle. */
+/** fhstatus (versions 1 and 2): an errno value, or 0 followed by the handle. */
 const result1: MountResult = {
   ok: (writer, handle) => {
     writer.u32(statusNumbers.OK);
@@ -128,7 +128,7 @@ function mountPath(
   }
 }
 
-/** Finds the directory that is mounted. Symlinks are not followed, because only the client can follow them. */
+/** Resolves the directory to mount. Does not follow symlinks, which only the client can interpret. */
 function mountedDirectory({ tree, within = '' }: ExportView): ObjectId {
   let id = tree.root;
   for (const name of within.split('/')) {

@@ -19,7 +19,7 @@ export type ProcedureFactory = (state: NfsState) => Procedure;
 export const idempotent = false;
 export const nonIdempotent = true;
 
-/** Returns a function that defines procedures of one version; `limits` are those of the version over each transport. */
+/** Returns a procedure factory for one NFS version. `limits` gives that version's limits per transport. */
 export function procedureMaker(limits: (transport: Transport) => ProtocolLimits) {
   return <Arguments, Result>(name: string, once: boolean, spec: ProcedureSpec<Arguments, Result>): ProcedureFactory => {
     return (state) => ({

@@ -115,8 +115,8 @@ export function refuseUnless(allowed: boolean, otherwise: ErrorStatus = 'ACCES')
 }
 
 /**
- * Checks the name of a directory entry. An empty name throws ACCES, as the Linux server does; `.` and `..` throw
- * `dots`.
+ * Validates a directory entry name. Throws ACCES if it is empty, like Linux nfsd, and the status `dots` for `.` and
+ * `..`.
  */
 export function entryName(name: string, dots: ErrorStatus): Name {
   if (name === '') throw new Refusal('ACCES');

@@ -1,7 +1,6 @@
-// The NFS server without its sockets: NFS versions 2 and 3 and MOUNT as RPC programs. RFC 1094, RFC 1813.
-// `farm serve` runs them in processes of its own (server/nfs-process.ts); the agent of a node runs them for /hpc and
-// /mfs. A call goes from v3/program.ts to its function in operations/, which asks the tree behind the file handle
-// (tree/tree.ts).
+// NFSv2, NFSv3 and MOUNT as transport-independent RPC programs (RFC 1094, RFC 1813). `farm serve` runs them in worker
+// processes (server/nfs-process.ts); node agents run them for /hpc and /mfs. v3/program.ts dispatches each call to
+// operations/, which acts on the file handle's tree (tree/tree.ts).
 import { randomBytes } from 'node:crypto';
 import { BufferPool } from '../base/buffer-pool.ts';
 import type { Log } from '../base/log.ts';

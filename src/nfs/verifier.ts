@@ -7,7 +7,7 @@ export interface WriteVerifier {
   readonly renew: () => void;
 }
 
-/** `random` returns eight bytes that are different at every start of the server. */
+/** `random` must return eight bytes that differ on every server start. */
 export function writeVerifier(random: () => Buffer): WriteVerifier {
   let value = random();
   return {

@@ -1,6 +1,6 @@
 // Sets and clears the byte ranges that one owner has locked in a file, as POSIX fcntl(2) defines it.
 
-/** A range of bytes that includes both ends. */
+/** An inclusive byte range. */
 export interface Range {
   readonly start: bigint;
   readonly end: bigint;
@@ -70,7 +70,7 @@ export function rangesWithin(held: readonly HeldRange[], range: Range): readonly
 /** undefined means unlock. */
 export type LockKind = 'shared' | 'exclusive' | undefined;
 
-/** Returns the splice of `held` that locks or clears `range`. Neighbouring ranges of the same kind are joined. */
+/** Computes the array splice on `held` that locks or unlocks `range`. Merges adjacent ranges of the same kind. */
 export function spliceForLock(
   held: readonly HeldRange[],
   range: Range,

@@ -9,8 +9,7 @@ import type { RemoteCall, RemoteReply } from './remote-call.ts';
 
 export interface LockAccessChecks {
   /**
-   * Returns true if the client may mount anything from this server. Other clients get no information and are never
-   * called.
+   * Returns true if the client may mount at least one export. Other clients receive no information and no callbacks.
    */
   readonly admits: (client: Ipv4) => boolean;
   /**

@@ -172,7 +172,7 @@ export class LockTable<Callback> {
     return { freed, grants };
   }
 
-  /** Locks a range as `kind`, or clears it if that is undefined. Returns false if a limit forbids it. */
+  /** Locks a range as `kind`, or unlocks it if `kind` is undefined. Returns false if a limit would be exceeded. */
   private set(file: FileLocks<Callback>, request: LockRequest, kind: LockKind): boolean {
     const maxAdded = Math.min(
       this.limits.perClient - this.used(request.owner.client).held,

@@ -22,8 +22,8 @@ export interface LockRequest extends Range {
   readonly owner: LockOwner;
   readonly exclusive: boolean;
   /**
-   * The owner's handle, which is returned to other clients with conflicting requests. Must be a copy, not a view of a
-   * message.
+   * The owner handle, reported to other clients whose requests conflict. Must be a copy, not a view into the message
+   * buffer.
    */
   readonly ownerHandle: Buffer;
   /** NSM state number of the client. */

@@ -36,7 +36,7 @@ export const nlmProcedures = {
 
 /** MAXNETOBJ_SZ: longest cookie, file handle or owner handle, in bytes. */
 const maxNetobjBytes = 1024;
-/** LM_MAXSTRLEN, and one more for LM_MAXNAMELEN. */
+/** LM_MAXNAMELEN, which is LM_MAXSTRLEN + 1. */
 export const maxNameBytes = 1025;
 
 /** nlm4_stats by number. Versions 1 and 3 have only those before DEADLCK. */

@@ -64,7 +64,7 @@ function writeMonitorCallback(writer: ByteWriter, informed: MonitorCallback): vo
   writer.u32(informed.procedure);
 }
 
-/** mon_id, of UNMON; MON adds the secret. */
+/** Reads mon_id, the argument of UNMON. In MON it is followed by the private data (`secret`). */
 export function readMonitorId(reader: ByteReader): Omit<MonitorRequest, 'secret'> {
   return { name: readName(reader), informed: readMonitorCallback(reader) };
 }

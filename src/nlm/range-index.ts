@@ -12,7 +12,7 @@ interface Branch<Item> {
   readonly rank: number;
   left: Branch<Item> | undefined;
   right: Branch<Item> | undefined;
-  /** The largest `end` in this branch. */
+  /** The largest `end` in this subtree. */
   maxEnd: bigint;
 }
 
@@ -65,7 +65,7 @@ function setChildren<Item extends Keyed>(
   return branch;
 }
 
-/** Returns the items before `at`, and the others. */
+/** Splits a subtree into the items before `at` and the rest. */
 function split<Item extends Keyed>(branch: Subtree<Item>, at: Keyed): readonly [Subtree<Item>, Subtree<Item>] {
   if (branch === undefined) return [undefined, undefined];
   const isEarly = isBefore(branch.item, at);

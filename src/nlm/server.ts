@@ -39,9 +39,7 @@ interface LocksOptions {
   readonly graceTime?: number;
 }
 
-/**
- * The locks of a farm. All its networks share them, so that locks of nodes in different networks exclude each other.
- */
+/** Farm-wide lock state, shared by all networks so that conflicts are detected across them. */
 export interface Locks {
   readonly service: LockService;
   readonly dependencies: LockDependencies;
@@ -99,9 +97,9 @@ export function openLocks({
 interface LockServerOptions {
   readonly locks: Locks;
   readonly address: Ipv4;
-  /** The only network interface on which UDP is received. */
+  /** Restricts UDP to this network interface. */
   readonly interface?: string;
-  /** Port of the lock manager; 0 takes any free one. */
+  /** Lock manager port; 0 picks a free one. */
   readonly nlmPort?: number;
   readonly nsmPort?: number;
   /** Requires a source port below 1024 for NLM, as for NFS. NSM accepts any port, because of sm-notify(8). */
@@ -114,7 +112,10 @@ export interface LockServer extends Service {
   readonly mappings: readonly Mapping[];
 }
 
-/** Starts both servers on one address. Throws the errors of `startRpcServer`. `close` does not change the locks. */
+/**
+ * Starts NLM and NSM on one address. Throws the same errors as `startRpcServer`. Closing the server does not release
+ * locks.
+ */
 export async function startLockServer(options: LockServerOptions): Promise<LockServer> {
   const { locks, address, nlmPort = defaultNlmPort, nsmPort = defaultNsmPort, privileged, log } = options;
   const device = options.interface === undefined ? {} : { interface: options.interface };

@@ -36,7 +36,7 @@ export class ShareTable {
     return this.perClient.get(client) ?? 0;
   }
 
-  /** Adds a reservation, or replaces that of the same owner. */
+  /** Adds a reservation, replacing any by the same owner. */
   share(share: Share): 'granted' | 'denied' | 'full' {
     const { file, client, mode, access } = share;
     const own = keyOf(share);
@@ -60,7 +60,7 @@ export class ShareTable {
     if (shares.size === 0) this.files.delete(share.file);
   }
 
-  /** Removes all reservations of a client and returns their number. */
+  /** Removes all of a client's reservations and returns the count. */
   free(client: Ipv4): number {
     const freed = this.held(client);
     if (freed === 0) return 0;

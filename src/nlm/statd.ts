@@ -38,7 +38,7 @@ export function statd(service: LockService): Program {
     readMonitorCallback(args);
     return state;
   });
-  // SIMU_CRASH does nothing, because with it one datagram could make the server forget all locks.
+  // SIMU_CRASH is a no-op; otherwise a single datagram could drop all locks.
   define('SIMU_CRASH', () => voidBody);
   define('NOTIFY', ({ client }, args) => {
     // Identify the client by address, not by the name it sends, so it cannot free another's locks.

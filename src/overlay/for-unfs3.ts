@@ -11,7 +11,7 @@ type Entry = { readonly kind: 'file'; readonly file: OverlayFile } | Directory;
 interface Directory {
   readonly kind: 'directory';
   readonly names: TagIndex<Entry>;
-  /** The plain names that clients see. `single` has no tagged version, `versions` has some. */
+  /** The untagged names that clients see: `versions` if the name has tagged versions, otherwise `single`. */
   readonly plain: Map<string, 'single' | 'versions'>;
 }
 
@@ -27,7 +27,7 @@ export function overlayForUnfs3(files: readonly OverlayFile[], clients: readonly
   return folded.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
-/** Returns the files that one client gets, by plain path. */
+/** Returns the files that one client sees, by untagged path. */
 export function filesOfClient(files: readonly OverlayFile[], client: TagClient): ReadonlyMap<string, OverlayFile> {
   const found = new Map<string, OverlayFile>();
   const walk = ({ names, plain: seen }: Directory, parentPath: string): void => {
@@ -107,7 +107,7 @@ function fold(
         put(entry, `${parentPath}${plain}${suffix}`, recipients),
       );
   }
-  // Names with ALWAYS and CREATE stay as they are: unfs3 knows both.
+  // ALWAYS and CREATE directives pass through unchanged, since unfs3 supports both.
   for (const [name, entry] of names.raw)
     if (parseDirective(name) !== undefined) put(entry, `${parentPath}${name}`, clients);
 }

@@ -146,7 +146,7 @@ function readsOf(
   const read: (readonly string[])[] = [];
   for (const { parts, data } of paths) {
     const names = data && parts[0] === 'root' ? parts.slice(1) : parts;
-    // `this`, `..` and the root itself can lead to any value.
+    // `this`, `..` and the bare root give access to any value.
     if (names.length === 0) return undefined;
     const at = names.findIndex((name) => roots.includes(name));
     if (at === names.length - 1) return undefined;

@@ -13,7 +13,7 @@ export interface TemplateFile {
   readonly mode: number | undefined;
   readonly owner: Account;
   readonly group: Account;
-  /** Set if the first line is read as a comment although it looks like mistyped settings. */
+  /** Set if the first line was treated as a comment but looks like a mistyped header. */
   readonly warning?: string | undefined;
 }
 

@@ -8,7 +8,7 @@ export const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
 const facts = (node: NodeStatus) => (isReporting(node) ? node.cluster?.facts : undefined);
 const divided = (value: number | undefined, by: number) => (value === undefined ? undefined : value / by);
 
-/** Name, help and value of each gauge of a node. A node without a value has no line. */
+/** Per-node gauges: name, help text and value. Nodes without a value are omitted. */
 const nodeGauges: readonly (readonly [string, string, (node: NodeStatus) => number | undefined])[] = [
   ['up', '1 if the node has booted and reports.', ({ stage }) => Number(stage === 'up')],
   ['last_seen_timestamp_seconds', 'Time the node was last seen.', ({ lastSeen }) => divided(lastSeen, 1000)],
@@ -45,7 +45,7 @@ export function metricsText(status: FarmStatus, now: number): string {
     ),
     gauge('farm_strangers', 'Unknown machines that have requested an address.', [['', unknown.length]]),
     gauge('farm_troubles', 'Problems with nodes, images and overlays.', [['', findProblems(status, now).length]]),
-    // Names of nodes are host names, which need no escapes.
+    // Node names are host names, so they need no escaping.
     ...nodeGauges.map(([name, help, value]) =>
       gauge(
         `farm_node_${name}`,

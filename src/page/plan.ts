@@ -15,7 +15,7 @@ export interface Plan {
 }
 
 interface Line {
-  /** The names and dots of a row; undefined for a line that is a comment only. */
+  /** The row's cells (node names or dots); undefined for a comment-only line. */
   readonly cells: string[] | undefined;
   readonly comment: string;
 }

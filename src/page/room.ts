@@ -80,7 +80,7 @@ export function roomFiller(
   };
 }
 
-/** Returns the room as the API writes it. */
+/** Converts the room model to the API's JSON format. */
 export function roomJson({ machines, strangers: unknownMachines, troubles, places, uses, jobs }: RoomMaps): Room {
   const plain = Object.fromEntries;
   return {
@@ -120,7 +120,7 @@ function machineOf(node: NodeStatus, now: number): Machine {
   return { id, address, mac, stage, detail, since, isAway, reached, flags, measures: measuresOf(node) };
 }
 
-/** Returns undefined for a machine that does not report, or is quiet. */
+/** Returns undefined if the node is not reporting or has the `quiet` flag set. */
 export function measuresOf(node: NodeStatus): Machine['measures'] {
   const { cpus = 1, measures } = (isReporting(node) ? node.cluster?.facts : undefined) ?? {};
   if (measures === undefined) return undefined;

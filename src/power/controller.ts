@@ -15,8 +15,8 @@ export interface Controller {
 const keys = ['address', 'user', 'password_file'] as const;
 
 /**
- * Returns the controller of a node. `directory` is the farm's. Throws `power.incomplete`, or `power.password` for a
- * file that is missing, empty, or open to others.
+ * Returns a node's BMC settings. `directory` is the farm directory. Throws `power.incomplete`, or `power.password` if
+ * the file is missing, empty or accessible to others.
  */
 export function controllerOf(power: IpmiPower | RedfishPower, directory: string): Controller {
   const { address, user, password_file: file } = power;

@@ -63,7 +63,7 @@ async function chassis(login: Login, subcommand: string): Promise<string> {
     '-f',
     passwordFile,
   ];
-  // Without -v ipmitool has one message for a wrong password, an unknown user and a silent controller.
+  // Without -v, ipmitool prints the same error for a wrong password, an unknown user and an unresponsive BMC.
   const how = ['-L', privilege.toUpperCase(), ...(cipher === undefined ? [] : ['-C', String(cipher)]), '-v'];
   const signal = AbortSignal.timeout(ipmitoolTimeoutMs);
   try {

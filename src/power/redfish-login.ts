@@ -1,5 +1,4 @@
-// Logs in to a Redfish service: by HTTP Basic authentication, or by a session where that is switched off (DSP0266
-// 13.3).
+// Authenticates to Redfish with HTTP Basic, or with a session if Basic is disabled (DSP0266 13.3).
 import * as z from 'zod';
 import { FarmError } from '../base/errors.ts';
 import type { Controller } from './controller.ts';

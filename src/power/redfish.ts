@@ -112,8 +112,7 @@ async function allowedTypes(
 /** Posts an action, retrying with the current ETag on 428 or 412, which mean it had no effect. */
 async function postAction(transport: RedfishTransport, action: RedfishRequest, systemLink: string): Promise<void> {
   let response = await transport(action);
-  // The second try is for a tag that changed meanwhile, the third for services that match no weak tag (RFC 9110
-  // 13.1.1).
+  // The second attempt handles a changed ETag; the third, services that reject weak ETags (RFC 9110 13.1.1).
   for (const form of ['given', 'given', 'strong'] as const) {
     if (response.status !== 428 && response.status !== 412) break;
     const system = await transport({ method: 'GET', link: systemLink });

@@ -64,7 +64,7 @@ export const powerSchema = z
     return z.NEVER;
   });
 
-/** Settings of one kind. A key that is still missing is reported when the node is to be switched. */
+/** Settings for each method. Missing keys are reported only when a power command runs. */
 export type IpmiPower = { readonly kind: 'ipmi' } & Readonly<z.output<typeof ipmiSchema>>;
 export type RedfishPower = { readonly kind: 'redfish' } & Readonly<z.output<typeof redfishSchema>>;
 export type Power = { readonly kind: 'wol' } | IpmiPower | RedfishPower;

@@ -18,7 +18,7 @@ const maxCopiedTailBytes = 4096;
 
 interface ConnectionEvents {
   readonly answer: (message: Buffer) => Reply | Promise<Reply>;
-  /** Writes a reply and returns its tail. */
+  /** Encodes a reply and returns any trailing payload, which is sent separately. */
   readonly encode: (writer: ByteWriter, reply: Reply) => Tail | undefined;
   /** Called when a malformed or unanswerable message closes the connection. */
   readonly dropped: (reason: string) => void;

@@ -22,7 +22,7 @@ interface Sender {
 
 interface DatagramEvents {
   readonly answer: (peer: Peer, message: Buffer) => Reply | Promise<Reply>;
-  /** Writes a reply and returns its tail. */
+  /** Encodes a reply and returns any trailing payload to send after it. */
   readonly encode: (writer: ByteWriter, reply: Reply) => Tail | undefined;
   /** Called when a call or reply is dropped; the client will retransmit. */
   readonly dropped: (client: Ipv4, reason: string) => void;

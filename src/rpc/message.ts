@@ -123,7 +123,7 @@ function decodeUnixCredential(reader: ByteReader): Credential {
   return { flavor: 'unix', machine, uid, gid, gids };
 }
 
-/** Writes a reply without its tail. */
+/** Encodes a reply, excluding its trailing payload (`tail`). */
 export function encodeReply(writer: ByteWriter, reply: Reply): void {
   if (reply.kind === 'relayed') {
     writer.put(reply.message);

@@ -105,7 +105,10 @@ export class ReplyCache {
   }
 }
 
-/** Returns the key of a call: its xid, its length and a 32-bit FNV-1a checksum of its first bytes without the stamp. */
+/**
+ * Returns a call's cache key: xid, length and a 32-bit FNV-1a hash of its first bytes, excluding the credential's stamp
+ * field.
+ */
 function callKey(message: Buffer): string {
   const end = Math.min(message.length, checksumBytes);
   const hasStamp = end >= stampOffset + stampBytes && message.readUInt32BE(flavorOffset) === flavors.unix;

@@ -34,7 +34,7 @@ export interface RpcServerOptions {
   /** Name of the server in the log and in messages: `nfs`, `portmap`. */
   readonly name: string;
   readonly address: Ipv4;
-  /** Port for TCP and UDP; 0 takes any free one. */
+  /** Port for TCP and UDP; 0 picks a free one. */
   readonly port: number;
   readonly transports: readonly Transport[];
   /** Binds UDP to this interface, which also allows the full receive buffer size. */
@@ -55,8 +55,8 @@ export interface RpcService extends Service {
 }
 
 /**
- * Binds and serves. Throws `FarmError` `port.taken`, `port.privilege`, `address.absent`, `port.unusable` or one of
- * `openUdp`.
+ * Binds and serves. Throws `FarmError` `port.taken`, `port.privilege`, `address.absent`, `port.unusable`, or an error
+ * from `openUdp`.
  */
 export async function startRpcServer(options: RpcServerOptions): Promise<RpcService> {
   for (let tries = 1; ; tries += 1) {
@@ -217,7 +217,7 @@ function connectionLimitReason(
     : undefined;
 }
 
-/** Starts to listen and returns the port. */
+/** Starts listening and returns the port. */
 export function listen(server: Server, address: Ipv4, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);

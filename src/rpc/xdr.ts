@@ -52,8 +52,8 @@ export function readEnum<Member>(reader: ByteReader, members: readonly Member[])
 }
 
 /**
- * Reads an unsigned 64-bit number (hyper). Above 2^53 the result is rounded, so callers must compare it with a lower
- * limit.
+ * Reads an unsigned 64-bit integer (hyper). Values above 2^53 are rounded, so callers must enforce a maximum below
+ * that.
  */
 export function readHyper(reader: ByteReader): number {
   const high = reader.u32();

@@ -10,7 +10,7 @@ import { seesDhcpOf } from '../farm/machines/overlay-access.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { BootFileBody, BootFiles } from './boot-files.ts';
 
-/** Returns the file of `path`, which has no leading slash; undefined if there is none for this client. */
+/** Returns the file at `path` (no leading slash); undefined if there is none for this client. */
 export type DeliverBootFile = (path: string, client: Ipv4) => Promise<BootFileBody | undefined>;
 
 export interface BootDeliveryParts {
@@ -41,8 +41,8 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
       bootTracker.fetched(client, found.stage, found.detail);
       return found.body;
     }
-    // A boot would have begun with DHCP. Should this be a loader all the same, it must not get an action that stays
-    // pending.
+    // The node is running and sent no DHCP request, so this is probably not a boot. In case it is, withhold any
+    // one-shot action, which would run without being consumed.
     if (seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf))
       return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
     // Persist consumption before sending the menu: a crash may lose the action but never repeats it.

@@ -1,5 +1,4 @@
-// Finds the boot file for a path that a machine asks for by TFTP or HTTP: loader, menu, kernel, initramfs or packed
-// root.
+// Resolves a TFTP or HTTP path to a boot file: loader, menu, kernel, initramfs or squashfs root.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
@@ -15,7 +14,7 @@ import { type TftpFile, tftpBytes, tftpFileBelow } from '../tftp/tftp-files.ts';
 
 export type BootFileBody =
   | { readonly kind: 'text'; readonly text: string }
-  /** A file on the disk. The bytes of `patch` replace those that the file has at that offset. */
+  /** A file on disk. `patch` overrides the bytes at its offset when the file is served. */
   | {
       readonly kind: 'file';
       readonly directory: string;
@@ -28,22 +27,22 @@ export interface BootFileFound {
   readonly body: BootFileBody;
   readonly stage: BootStage;
   readonly detail: string;
-  /** The node whose boot action the file carries out: set for menus, and for the kernel of a ROM that takes no menu. */
+  /** The node whose boot action this file performs. Set for menus, and for kernels that a ROM loads without a menu. */
   readonly menuOf?: Node;
 }
 
 export interface BootFiles {
   /**
-   * Finds the file of `path`, which has no leading slash. Returns undefined if there is none for this client. `action`
-   * replaces the action of the node's boot plan.
+   * Looks up `path` (no leading slash); undefined if there is no such file for this client. `action` overrides the
+   * node's planned boot action.
    */
   find(path: string, client: Ipv4, action?: BootAction): BootFileFound | undefined;
 }
 
-/** Paths of the files beside an image's root. No other files of an image are served. */
+/** Matches an image's boot files. Nothing else in an image is served. */
 const imageFile =
   /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|root\.squashfs)(?:\.sig)?|kernel\.nbi|loaders\/[\w.-]+)$/;
-/** Names without a directory, by which loaders ask for their further files. */
+/** Matches the bare file names that loaders use to request additional files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
 
 /** `template` is the iPXE menu template; the other templates are in the same directory. */
@@ -60,7 +59,7 @@ export function bootFiles(
   };
   const images = imagesDirectory(live.directory);
 
-  /** Returns the node that the menu's path names, or else the node that has the client's address. */
+  /** Identifies the node from the menu's path, or else from the client's address. */
   const nodeForRequest = ({ of }: MenuRequest, client: Ipv4): Node | undefined => {
     const { byName, byMac, byUuid, byAddress } = live.published;
     if (of.by === 'name') return byName.get(of.name);
@@ -98,7 +97,8 @@ export function bootFiles(
 
   return {
     find: (path, client, action) => {
-      const request = menuRequest(path); // menus go first: iPXE and PXELINUX look for theirs among the image's loaders
+      // Check menus first: iPXE and PXELINUX request them from the image's loaders/ directory.
+      const request = menuRequest(path);
       if (request !== undefined) return menu(request, client, action);
       const [, version, file] = imageFile.exec(path) ?? [];
       if (version !== undefined && file !== undefined) {
@@ -138,12 +138,12 @@ function siblingTemplate({ origin }: MenuTemplate, name: string): MenuTemplate {
   return { origin: path, text: readFileSync(path, 'utf8') };
 }
 
-/** Returns the path of a file of the plan's image, below the directory of all images. */
+/** Returns the path of a file in the plan's image, relative to the images directory. */
 function imageFilePath({ image }: BootPlan, file: string): string {
   return `${imagePath(image).slice('/images/'.length)}/${file}`;
 }
 
-/** Returns the image's kernel.nbi with this node's command line; undefined for a node that is to boot from its disk. */
+/** Returns the image's kernel.nbi with this node's command line; undefined if the node should boot from local disk. */
 function netBootImage(directory: string, node: Node, boot: BootPlan): BootFileFound | undefined {
   if (boot.action === 'local') return undefined;
   const found = { stage: 'kernel', detail: `net boot image, ${boot.action}`, menuOf: node } as const;

@@ -1,5 +1,5 @@
-// Checks that a boot key comes from root of a node, who shows the key's SHA-256 on a privileged port.
-// busybox cannot choose the source port of a request, and nginx would hide it, so the server connects to the node.
+// Verifies that a boot key was sent by root on the node, which must serve the key's SHA-256 on a privileged port. The
+// server connects back because busybox cannot choose a request's source port, and nginx would hide it.
 import { createHash } from 'node:crypto';
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -15,7 +15,7 @@ const timeoutMs = 4000;
 const maxAttempts = 6;
 const retryDelayMs = 250;
 
-/** Rejects with the reason unless the machine at `address` shows the digest of `key`. */
+/** Rejects unless the machine at `address` serves the digest of `key`. */
 export async function confirmBootKey(address: Ipv4, key: string, port = proofPort): Promise<void> {
   const signal = AbortSignal.timeout(timeoutMs);
   for (let attempt = 1; ; attempt++) {

@@ -22,7 +22,7 @@ export class ImageWatch {
   private readonly images: Images;
   private readonly log: Log;
   private timer: NodeJS.Timeout | undefined;
-  /** The farm and the times of the images' files at the last check. */
+  /** The configuration and image file timestamps at the last check. */
   private checked: { readonly published: Published; readonly stamps: string } | undefined;
   /** Problems from the last check. */
   private logged: ReadonlySet<string> = new Set();

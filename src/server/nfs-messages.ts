@@ -6,7 +6,7 @@ import type { PackedList } from '../farm/published/packed-list.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Mapping } from '../rpc/portmap/mappings.ts';
 
-/** The part of the published farm that can be sent. The process computes the rest. */
+/** The serializable part of the live configuration. The NFS process derives the rest. */
 export type Served = Pick<Published, 'farm' | 'overlay' | 'openmosixMap'>;
 
 /** `Served`, serialized once for all processes. */
@@ -32,7 +32,7 @@ export interface LockServerInfo {
 export type ToProcess =
   | {
       readonly kind: 'start';
-      /** Index of the socket in `relays` on which this process listens. The others lead to the other processes. */
+      /** Index of this process's listening socket in `relays`. The rest belong to the other NFS processes. */
       readonly index: number;
       readonly relays: readonly string[];
       readonly directory: string;
@@ -58,5 +58,5 @@ export type FromProcess =
       readonly error: string | undefined;
     }
   | { readonly kind: 'log'; readonly level: Level; readonly event: string; readonly fields: Fields }
-  /** An event of the NFS server. `begins` is true if a mount begins a boot of the client. */
+  /** An NFS server event. `begins` is true for a mount that marks the start of a new boot. */
   | { readonly kind: 'observed'; readonly event: NfsEvent; readonly begins: boolean };

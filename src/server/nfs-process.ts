@@ -31,7 +31,7 @@ function sendToParent(message: FromProcess): void {
 
 const log: Log = (level, event, fields = {}) => sendToParent({ kind: 'log', level, event, fields });
 
-/** The farm, as `farm serve` published it last. */
+/** The latest configuration received from `farm serve`. */
 class ReceivedFarm implements FollowedFarm {
   readonly directory: string;
   published: Published;

@@ -47,7 +47,7 @@ export class NfsProcesses {
     });
   }
 
-  /** Starts the processes, and waits until all are ready. Throws `nfs.process` if one ends before that. */
+  /** Starts the processes and waits until all are ready. Throws `nfs.process` if one exits first. */
   static async start(options: NfsProcessesOptions): Promise<NfsProcesses> {
     await waitForOrphans(options.live.directory);
     finishWiping(options.live.directory);

@@ -138,7 +138,7 @@ export class NfsWorker {
     return answer;
   }
 
-  /** Serves locks on `address`, now and after each new start. */
+  /** Serves locks on `address`, now and after every restart. */
   async serveLocks(address: Ipv4): Promise<LockServerInfo> {
     const answer = await this.ask({ kind: 'locks', address });
     if (answer === undefined) throw new Error('no lock server was started');

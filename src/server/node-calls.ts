@@ -1,4 +1,5 @@
-// Answers what a node says about itself: its boot key, stages, reports and results. Forged calls change nothing.
+// Handles requests from nodes: boot key registration, boot stages, reports and command results. Forged requests have no
+// effect.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -16,7 +17,7 @@ export interface NodeCallParts {
   readonly bootTracker: BootTracker;
   readonly actions: BootActions;
   readonly clock: Clock;
-  /** Frees what the previous boot of the node at this address held. */
+  /** Releases resources still held from this node's previous boot. */
   readonly release: (address: Ipv4) => void;
 }
 

@@ -1,4 +1,4 @@
-// Serves the files of one node by HTTP: the overlays for a root in memory, the reinstall program, and signatures.
+// Serves per-node files over HTTP: overlays for an in-memory root, the reinstall program, and signatures.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
@@ -13,7 +13,7 @@ import type { LiveFarm } from '../farm/published/live.ts';
 import { overlayArchive } from '../image/making/overlay-archive.ts';
 import { readImageKey, signBytes } from '../image/sign.ts';
 
-/** Path of the key that signs images, in PEM. `farm image build --sign` makes it. */
+/** Path of the image signing key (PEM), created by `farm image build --sign`. */
 export const imageKeyFile = 'state/image-key';
 
 /**
@@ -26,7 +26,10 @@ const nodePath = /^\/boot\/(?:([a-z0-9-]+)|medium\/([\w.-]+\/[0-9a-f]{12}))\/(ov
 /** The User-Agent of busybox wget, which the initramfs of every version uses. */
 const initramfsUserAgent = 'Wget';
 
-/** Stands in for the reinstall program outside a boot. An initramfs that gets it proves its boot again, and retries. */
+/**
+ * Served instead of the reinstall program unless the node is booting. An initramfs that receives it reauthenticates and
+ * retries.
+ */
 const withheldProgram = Buffer.from(
   '#!/bin/sh\necho "the server gives the reinstall program only to a booting node" >&2\nexit 1\n',
 );

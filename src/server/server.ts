@@ -51,7 +51,7 @@ import {
 export interface FarmServerOptions {
   readonly directory: string;
   readonly only: readonly ServiceName[];
-  /** Port on 127.0.0.1 for nginx, which then listens on the farm's HTTP port itself. */
+  /** Backend port on 127.0.0.1, used when nginx listens on the farm's HTTP port. */
   readonly behindProxy?: number | undefined;
   readonly builtinOverlay: string;
   readonly programFiles: readonly OverlayFile[];
@@ -234,7 +234,9 @@ class FarmServer implements Service {
     );
   }
 
-  /** Removes all files that a node has written. Without NFS no process has them open. */
+  /**
+   * Removes all files that a node has written. If NFS is not running, none are open and they can be deleted directly.
+   */
   private async wipe(node: string): Promise<void> {
     if (this.nfs === undefined) removePrivate(this.options.directory, node);
     else await (await this.nfs).wipe(node);

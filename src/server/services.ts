@@ -35,10 +35,10 @@ export interface ServiceContext {
   readonly leases: LeaseStore;
   readonly observe: (exchange: DhcpExchange, sourcePort: number) => void;
   readonly routes: HttpRoutes;
-  /** Returns true for paths whose requests are logged as details only. */
+  /** Returns true for paths whose requests are logged only at debug level. */
   readonly isRoutine: (path: string) => boolean;
   readonly handOut: DeliverBootFile;
-  /** Returns the NFS processes of all networks. The first call starts them. */
+  /** Returns the NFS processes shared by all networks, starting them on first use. */
   readonly nfs: () => Promise<NfsProcesses>;
   readonly bootTracker: BootTracker;
   readonly http: HttpShared;
@@ -47,8 +47,7 @@ export interface ServiceContext {
 }
 
 /**
- * Starts one service in one network, on the server's address and interface there only. Throws `FarmError` if a port is
- * taken.
+ * Starts a service, bound to the server's address and interface in one network. Throws `FarmError` if a port is in use.
  */
 export type Starter = (network: Network, shared: ServiceContext) => Promise<Service | undefined>;
 

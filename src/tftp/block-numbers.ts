@@ -1,6 +1,6 @@
 // Converts between unbounded 1-based block indexes and 16-bit wire block numbers (RFC 1350 5).
 
-/** Number that follows 65535 on the wire. */
+/** The block number that follows 65535 on the wire. */
 export type Rollover = 0 | 1;
 
 export const maxWireBlock = 65_535;

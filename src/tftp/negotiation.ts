@@ -2,7 +2,7 @@
 import type { TftpOption } from './packet.ts';
 
 export interface NegotiatedOptions {
-  /** Bytes in every DATA packet but the last, which has less. */
+  /** Payload bytes per DATA packet; the last packet is shorter. */
   readonly blksize: number;
   /** DATA packets per ACK. */
   readonly windowsize: number;
@@ -27,7 +27,7 @@ export interface OptionLimits {
   readonly windowsize: number;
 }
 
-/** Block size of RFC 1350, if none is agreed on. */
+/** RFC 1350's block size, used if none is negotiated. */
 const defaultBlksize = 512;
 /** Smallest and largest block size (RFC 2348). */
 const blksizeRange = [8, 65_464] as const;
@@ -102,8 +102,8 @@ function negotiateOption(
 }
 
 /**
- * Returns the number of DATA packets in a transfer. The last is shorter than `blksize`, so a file of an exact multiple
- * ends with an empty packet (RFC 1350 6).
+ * Returns the number of DATA packets. The last must be short, so it is empty if the size is a multiple of `blksize`
+ * (RFC 1350 6).
  */
 export function blockCount(options: DownloadOptions): number {
   return Math.floor(options.size / options.blksize) + 1;

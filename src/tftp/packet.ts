@@ -64,7 +64,7 @@ export function decode(datagram: Buffer): TftpPacket {
       return { op: 'ack', block: reader.u16() };
     case opcodes.error: {
       const code = reader.u16();
-      // Some ROMs send no message, not even its NUL.
+      // Some ROMs omit both the message and its terminating NUL.
       const [message = ''] = reader.rest().toString('latin1').split('\0', 1);
       return { op: 'error', code, message };
     }
@@ -123,7 +123,7 @@ export function encode(packet: TftpPacket): Buffer {
   return writer.bytes();
 }
 
-/** Writes the header of DATA `block` into `packet`, whose content is in place. */
+/** Writes the DATA header into `packet`, which already contains the payload. */
 export function writeDataHeader(packet: Buffer, block: number): void {
   packet.writeUInt16BE(opcodes.data, 0);
   packet.writeUInt16BE(block, 2);

@@ -30,20 +30,23 @@ export class Sender {
   private readonly timer: RetransmitTimer;
   private transfer: Transfer;
   private lastPacketAt: number | undefined;
-  /** Blocks that are still to be sent of the last `blocks` effect; none if `nextBlock > lastBlock`. */
+  /** The unsent range of the latest `blocks` effect; empty if `nextBlock > lastBlock`. */
   private nextBlock = 1;
   private lastBlock = 0;
   /** Last block of the burst, and the timer that starts the next burst. */
   private burstEnd = 0;
   private burstTimer: NodeJS.Timeout | undefined;
   private isLoading = false;
-  /** Last error of the socket, quoted if the transfer fails: an unreachable network looks like a silent client. */
+  /**
+   * The last socket error, reported on failure because an unreachable network would otherwise look like a client
+   * timeout.
+   */
   private socketError: string | undefined;
   private resolveOutcome: (outcome: TransferOutcome) => void = () => {};
   private readonly outcome = new Promise<TransferOutcome>((resolve) => {
     this.resolveOutcome = resolve;
   });
-  /** One function for the whole transfer, because the pacer tells its senders apart by identity. */
+  /** Created once per transfer, because the pacer identifies senders by function reference. */
   private readonly pacedSend = (): number => this.sendBlock();
 
   constructor(options: SenderOptions) {

@@ -20,7 +20,7 @@ export interface TftpLimits {
   readonly transfers: number;
   /** Loaders fetch one file at a time, but a rebooting node leaves a few stale transfers. */
   readonly transfersPerClient: number;
-  /** Largest window in blocks: a ROM's receive ring holds 64 at best. */
+  /** Maximum window size in blocks. A boot ROM's receive ring holds at most 64. */
   readonly windowsize: number;
   /** Grace period for active transfers at shutdown, in milliseconds. */
   readonly closing: number;
@@ -151,7 +151,7 @@ class TftpServer implements Service {
     const identity = JSON.stringify(request);
     const before = this.sessions.get(key);
     if (before !== undefined) {
-      if (before.ongoing === undefined) return; // the file of that request is still being looked up
+      if (before.ongoing === undefined) return; // the earlier request's file lookup is still running
       // The existing transfer's timer will retransmit; a second transfer would confuse the client.
       if (
         isDuplicateRequest(

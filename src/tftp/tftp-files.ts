@@ -44,7 +44,7 @@ export async function tftpFileBelow(directory: string, path: string): Promise<Tf
 async function fileBelow(directory: string, path: string): Promise<TftpFile | undefined> {
   const found = await openBelow(directory, path);
   if (found === undefined) return undefined;
-  await found.handle.close(); // a client that only asks for the size opens no file
+  await found.handle.close(); // a size-only request must not keep the file open
   return {
     size: found.stats.size,
     open: async () => {

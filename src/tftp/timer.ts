@@ -2,8 +2,8 @@
 import type { Clock } from '../base/clock.ts';
 
 /**
- * A timer that lets Node's own timer run on and checks, when that fires, if a later time was set: this spares two list
- * operations a packet.
+ * Restarting leaves the Node.js timer running; when it fires, it checks whether the deadline has moved. This saves two
+ * timer list operations per packet.
  */
 export class RetransmitTimer {
   private readonly clock: Clock;

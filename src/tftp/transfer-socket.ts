@@ -4,7 +4,7 @@ import type { Ipv4 } from '../base/addresses.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 
 export interface Listener {
-  /** Called with each datagram of this client. */
+  /** Called for each datagram from this client. */
   datagram(datagram: Buffer): void;
   /** Called with socket errors such as ECONNREFUSED. A shared socket reports none. */
   error(error: Error): void;

@@ -18,11 +18,11 @@ export interface Transfer {
   readonly repairedTo: number;
   readonly roundTrip: RoundTrip;
   /**
-   * What was sent last. `sendWindow`: the window after the client's ACK. `last`: only its final block, resent. `guess`:
-   * the whole window, resent on a timeout.
+   * What was sent last. `flight`: the window after the client's ACK. `last`: only its final block, resent. `guess`: the
+   * whole window, resent on a timeout.
    */
   readonly out: 'flight' | 'last' | 'guess';
-  /** Time at which those packets, or the OACK, were sent. */
+  /** When the latest DATA packets or the OACK were sent. */
   readonly sentAt: number;
   /** Time waited since the last progress, in milliseconds. */
   readonly waited: number;

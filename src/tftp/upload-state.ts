@@ -10,8 +10,8 @@ export interface UploadState {
   /** Number of bytes that may be stored. */
   readonly limit: number;
   /**
-   * `storing`: all blocks are received and being committed. `dallyMs`: dallying after the final ACK, in case it was
-   * lost.
+   * `storing`: all blocks have arrived and are being committed. `lingering`: waiting after the final ACK, in case it
+   * was lost.
    */
   readonly phase: 'new' | 'receiving' | 'storing' | 'lingering' | 'ended';
   /** Last block received in sequence. */

@@ -31,13 +31,13 @@ export interface Base {
   object(id: ObjectId): BaseObject | undefined;
   readonly objectCount: number;
   readonly totalBytes: number;
-  /** True if a name has a version for a user or a group, so that two users of one node can see different files. */
+  /** True if any name has a user or group tag, so users on the same node may see different files. */
   readonly byUser: boolean;
 }
 
-/** First id of an image's objects. Ids are cookies too, and 1 and 2 are the cookies of `.` and `..`. */
+/** First id for image objects. Ids double as READDIR cookies, where 1 and 2 are reserved for `.` and `..`. */
 export const firstImageId: ObjectId = 16;
-/** First id of the objects of rendered overlays. */
+/** First id for rendered overlay objects. */
 export const firstOverlayId: ObjectId = 0x4000_0000;
 /** First id of the objects that nodes create. */
 export const firstPrivateId: ObjectId = 0x8000_0000;
@@ -59,7 +59,7 @@ export class BaseDirectory {
     return this.index.raw;
   }
 
-  /** The index that finds the version of a name that a client gets. */
+  /** The index that resolves a name to a client's tagged version. */
   get tags(): Pick<TagIndex<DirectoryEntry>, 'byUser' | 'candidates'> {
     return this.index;
   }
@@ -71,7 +71,7 @@ export class BaseDirectory {
     return this.index.resolve(name, client);
   }
 
-  /** Yields the entries that `client` sees, under their plain names, after `cookie` and in the order of cookies. */
+  /** Yields the entries after `cookie` that `client` sees, in cookie order and with tags stripped. */
   *visible(client: TagClient, cookie: number): Iterable<DirectoryEntry> {
     this.ordered ??= [...this.raw.values()];
     for (let index = firstAfter(this.ordered, cookie); index < this.ordered.length; index++) {

@@ -13,10 +13,10 @@ import {
   TreeError,
 } from './tree.ts';
 
-/** A file of text. Without `write`, the file is read-only. */
+/** A text file; read-only unless `write` is set. */
 export interface LiveFile {
   readonly kind: 'file';
-  /** The user besides root who may write the file. Default: no other. */
+  /** A user who may write the file, in addition to root. */
   readonly owner?: number;
   readonly read: () => string;
   /** Receives all text written since open. A thrown `TreeError` becomes the writer's errno. */

@@ -47,15 +47,15 @@ export interface AclUser {
   readonly uid: number;
   readonly gid: number;
   readonly gids: readonly number[];
-  /** The caller counts as every user and every group but root's: see `agentGroup` in nfs/access.ts. */
+  /** The caller matches every user and group except root; see `agentGroup` in nfs/access.ts. */
   readonly isAnyone?: true;
 }
 
-/** The POSIX ACL that an object may have, read on demand. Both calls throw `TreeError` if it cannot be read. */
+/** An object's POSIX ACL, if any, read on demand. Both methods throw `TreeError` if it is unreadable. */
 export interface ObjectAcl {
-  /** Returns whether a user other than the owner has all `rights` (rwx, 0 to 7); undefined if there is no ACL. */
+  /** Returns whether a non-owner has all permission bits in `rights` (rwx, 0 to 7); undefined if there is no ACL. */
   permits(user: AclUser, rights: number): boolean | undefined;
-  /** Returns the permission bits that the default ACL of a file's directory withholds from new files. */
+  /** Returns the permission bits that the parent directory's default ACL denies to new files. */
   withheld(): number;
 }
 

@@ -4,7 +4,7 @@ import { hpcDirectory } from '../../src/agent/hpc/hpc-directory.ts';
 import { isNfsMount } from '../../src/agent/mfs/loopback-mount.ts';
 import { LiveTree } from '../../src/tree/live-tree.ts';
 import { HpcCluster } from '../support/hpc-cluster.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 
 const ok = 0;
 const eacces = 13;
@@ -15,7 +15,7 @@ let now = 0;
 let cluster: HpcCluster;
 let tree: LiveTree;
 let logged: unknown[];
-let environment: ReturnType<typeof nfsEnvironment>;
+let environment: ReturnType<typeof nfsFixture>;
 
 beforeEach(() => {
   now = 1_000_000;
@@ -27,7 +27,7 @@ beforeEach(() => {
     1,
     clock,
   );
-  environment = nfsEnvironment(tree);
+  environment = nfsFixture(tree);
 });
 
 async function handle(path: string): Promise<Buffer> {

@@ -10,7 +10,7 @@ import { accessBits, agentGroup, permits } from '../../src/nfs/access.ts';
 import { statusNumbers } from '../../src/nfs/status.ts';
 import type { AclSource } from '../../src/tree/disk/disk-acls.ts';
 import { openDiskTree } from '../../src/tree/disk/open-disk-tree.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 
 const ann = { uid: 1001, gid: 2001, gids: [] };
 const users = [
@@ -33,7 +33,7 @@ function serve(acls: AclSource = 'local') {
     acls,
     log: (_level, event) => void events.push(event),
   });
-  const { client, root, faults } = nfsEnvironment(tree);
+  const { client, root, faults } = nfsFixture(tree);
   onTestFinished(async () => {
     vi.unstubAllEnvs();
     await tree.close();

@@ -8,7 +8,7 @@ import { CompletedCalls } from '../../src/nfs/completed-calls.ts';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { loopback } from '../support/nfs-farm.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 
 let folder: string;
@@ -37,12 +37,12 @@ function open(log = silentLog): CompletedCalls {
  */
 async function killedAtEachCall() {
   const tree = new MemoryTree();
-  const { client: plain, root } = nfsEnvironment(tree);
+  const { client: plain, root } = nfsFixture(tree);
   const file = (await plain.create(root, 'f')).handle!;
   await plain.mkdir(root, 'd');
   const client = new Nfs3Client(async (message) => {
-    await nfsEnvironment(tree, undefined, open()).exchange(message);
-    return nfsEnvironment(tree, undefined, open()).exchange(message);
+    await nfsFixture(tree, undefined, open()).exchange(message);
+    return nfsFixture(tree, undefined, open()).exchange(message);
   });
   return { client, root, file };
 }

@@ -4,13 +4,13 @@ import { type Access, grantedAccess, squashCredential } from '../../src/nfs/acce
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { fullAccess, loopback, singleExport } from '../support/nfs-farm.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 import { directExchange } from '../support/rpc-client.ts';
 
 function environment(access: Partial<Access>) {
   const tree = new MemoryTree({ clock: { now: () => 1_700_000_000_000 } });
-  const it = nfsEnvironment(tree, singleExport(tree, loopback, 7, { ...fullAccess, ...access }));
+  const it = nfsFixture(tree, singleExport(tree, loopback, 7, { ...fullAccess, ...access }));
   const open = tree.create(tree.root, 'open', { kind: 'directory' }, { mode: 0o777 });
   const secret = tree.create(tree.root, 'secret', { kind: 'file' }, { mode: 0o600 });
   const handleOf = (object: number) => it.handles.encode({ owner: 7, generation: tree.generation, object });

@@ -7,7 +7,7 @@ import { assertInTime, fuzzMilliseconds } from '../support/fuzz.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { broken, callOf, type GivenCall, knownStatuses } from '../support/nfs-calls.ts';
 import { loopback, singleExport, testKey } from '../support/nfs-farm.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 import { fuzzRound } from '../support/nfs-fuzz.ts';
 import { startTestNfs } from '../support/nfs-server.ts';
 import { nfsProgram } from '../support/nfs3-client.ts';
@@ -66,7 +66,7 @@ test(
     await assertInTime(
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60 }), async (steps) => {
         const tree = new MemoryTree({ totalBytes: 20_000, totalObjects: 30, linkMax: 6 });
-        const { client, exchangeAs, root, handles: codec, faults } = nfsEnvironment(tree);
+        const { client, exchangeAs, root, handles: codec, faults } = nfsFixture(tree);
         const exchanges = { tcp: exchangeAs(loopback, 'tcp'), udp: exchangeAs(loopback, 'udp') };
         await client.setattr(root, { mode: 0o1777 });
         await client.mkdir(root, 'dir', { mode: 0o777 });
@@ -119,7 +119,7 @@ test(
   'random bytes cause no internal error',
   async () => {
     const tree = new MemoryTree();
-    const { exchange, faults } = nfsEnvironment(tree);
+    const { exchange, faults } = nfsFixture(tree);
     await assertInTime(
       fc.asyncProperty(
         fc.uint8Array({ maxLength: 200 }),

@@ -6,7 +6,7 @@ import { readBool, readString, writeString } from '../../src/rpc/xdr.ts';
 import { TreeError } from '../../src/tree/tree.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { type loopback, singleExport } from '../support/nfs-farm.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 import { mountProgram, Nfs3Client } from '../support/nfs3-client.ts';
 
 function environment() {
@@ -25,7 +25,7 @@ function environment() {
       return farm.mount(client, path, port);
     },
   };
-  return { tree, ...nfsEnvironment(tree, exports) };
+  return { tree, ...nfsFixture(tree, exports) };
 }
 
 describe('MNT', () => {

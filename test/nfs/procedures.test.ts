@@ -5,12 +5,12 @@ import { FileHandles } from '../../src/nfs/handles.ts';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree, type MemoryTreeOptions } from '../support/memory-tree.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsFixture } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 
 function environment(options: MemoryTreeOptions = {}) {
   const tree = new MemoryTree({ clock: { now: () => 1_700_000_000_000 }, generation: 9, ...options });
-  return { tree, ...nfsEnvironment(tree) };
+  return { tree, ...nfsFixture(tree) };
 }
 
 const user = { uid: 1000, gid: 100, gids: [200] };

@@ -5,14 +5,14 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 import type { ListedName } from '../support/nfs3-client.ts';
 import { openDiskFixture } from '../tree/disk/fixture.ts';
 
 function environment(names: readonly string[] = []) {
   const tree = new MemoryTree();
   for (const name of names) tree.create(tree.root, name, { kind: 'file' }, { mode: 0o644 });
-  return { tree, ...nfsEnvironment(tree) };
+  return { tree, ...nfsFixture(tree) };
 }
 
 const many = Array.from({ length: 200 }, (_, index) => `name-${'x'.repeat(index % 50)}-${index}`);
@@ -113,7 +113,7 @@ describe('READDIR and READDIRPLUS', () => {
       rmSync(join(disk.directory, 'b'), { force: true });
       return entries;
     };
-    const { client, root } = nfsEnvironment(tree);
+    const { client, root } = nfsFixture(tree);
     const { status, entries } = await client.readdirplus(root);
     await disk.end();
     expect(status).toBe(nfs.OK);

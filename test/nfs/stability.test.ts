@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { statusNumbers as nfs } from '../../src/nfs/status.ts';
 import { type ObjectId, TreeError } from '../../src/tree/tree.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
-import { nfsEnvironment } from '../support/nfs-fixture.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 import type { Exchange } from '../support/rpc-client.ts';
 
@@ -35,7 +35,7 @@ class SlowTree extends MemoryTree {
 
 async function environment() {
   const tree = new SlowTree();
-  const it = nfsEnvironment(tree);
+  const it = nfsFixture(tree);
   const { handle } = await it.client.create(it.root, 'f', { mode: 0o644 });
   await it.client.mkdir(it.root, 'd');
   tree.asked.length = 0;

@@ -7,7 +7,7 @@ import { mappingsOf } from '../../src/rpc/portmap/mappings.ts';
 import { portmap } from '../../src/rpc/portmap/program.ts';
 import { MemoryTree } from '../support/memory-tree.ts';
 import { loopback, testKey } from '../support/nfs-farm.ts';
-import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsFixture } from '../support/nfs-fixture.ts';
 import { directExchange } from '../support/rpc-client.ts';
 
 const zeros = (bytes: number) => '00'.repeat(bytes);
@@ -31,7 +31,7 @@ function exchange() {
   const dir = tree.create(tree.root, 'dir', { kind: 'directory' }, { mode: 0o755 });
   const file = tree.create(dir, 'file', { kind: 'file' }, { mode: 0o644 });
   tree.write(file, 0, Buffer.from(Array.from({ length: 20_000 }, (_, index) => index % 251)));
-  const { answering, faults } = nfsEnvironment(tree);
+  const { answering, faults } = nfsFixture(tree);
   const mappings = mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049);
   const programs = new Map([
     ...answering.programs,

@@ -7,7 +7,7 @@ import { padHandle } from '../../src/nfs/v2/handle.ts';
 import { toV2Status } from '../../src/nfs/v2/status.ts';
 import { MemoryTree, type MemoryTreeOptions } from '../support/memory-tree.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsFixture } from '../support/nfs-fixture.ts';
 import { Nfs2Client, type Sattr2 } from '../support/nfs2-client.ts';
 import { nfsProgram } from '../support/nfs3-client.ts';
 import { decodeReply, encodeCall, rootUser } from '../support/rpc-client.ts';
@@ -16,7 +16,7 @@ const now = 1_700_000_000;
 
 function environment(options: MemoryTreeOptions = {}) {
   const tree = new MemoryTree({ clock: { now: () => now * 1000 }, generation: 9, ...options });
-  const it = nfsEnvironment(tree);
+  const it = nfsFixture(tree);
   return { ...it, tree, client3: it.client, client: it.client2, root3: it.root, root: padHandle(it.root) };
 }
 
@@ -333,7 +333,7 @@ describe('READ and WRITE', () => {
         asked.push('stable');
       }
     }
-    const it = nfsEnvironment(new Recording());
+    const it = nfsFixture(new Recording());
     const { handle } = await it.client2.create(padHandle(it.root), 'f');
     asked.length = 0;
     await it.client2.write(handle!, 0, Buffer.from('x'));

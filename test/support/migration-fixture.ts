@@ -41,7 +41,7 @@ export interface EnvironmentOptions {
 
 const incarnation = 7;
 
-export class MovesEnvironment {
+export class MigrationFixture {
   readonly timers = new VirtualTimers(1_000_000);
   readonly environment = new FakeJobCluster();
   readonly links = new FakeLinks();

@@ -16,7 +16,7 @@ import { Nfs2Client } from './nfs2-client.ts';
 import { mountProgram, Nfs3Client, nfsProgram } from './nfs3-client.ts';
 import { directExchange, type Exchange } from './rpc-client.ts';
 
-export interface NfsEnvironment {
+export interface NfsFixture {
   readonly client: Nfs3Client;
   readonly client2: Nfs2Client;
   readonly exchange: Exchange;
@@ -31,11 +31,11 @@ export interface NfsEnvironment {
 
 export const environmentOwner = 7;
 
-export function nfsEnvironment(
+export function nfsFixture(
   tree: Tree,
   exports: NfsExports = singleExport(tree, loopback, environmentOwner),
   doneCalls?: CompletedCalls,
-): NfsEnvironment {
+): NfsFixture {
   const handles = new FileHandles(testKey);
   const events: NfsEvent[] = [];
   const faults: unknown[] = [];

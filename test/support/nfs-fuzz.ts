@@ -8,7 +8,7 @@ import { RecordReader } from '../../src/rpc/record.ts';
 import type { AttributeChange, Tree } from '../../src/tree/tree.ts';
 import { broken, callOf, type GivenCall, knownStatuses } from './nfs-calls.ts';
 import { loopback } from './nfs-farm.ts';
-import { environmentOwner, nfsEnvironment } from './nfs-fixture.ts';
+import { environmentOwner, nfsFixture } from './nfs-fixture.ts';
 import { nfsProgram } from './nfs3-client.ts';
 import { decodeReply, type Exchange, marked } from './rpc-client.ts';
 
@@ -169,7 +169,7 @@ export async function fuzzRound(
   counts: FuzzCounts,
 ): Promise<void> {
   const random = randomFrom(seed);
-  const { client, exchangeAs, answering, root, handles: codec, faults } = nfsEnvironment(tree);
+  const { client, exchangeAs, answering, root, handles: codec, faults } = nfsFixture(tree);
   const mapper = portmap({
     address: loopback,
     mappings: mappingsOf([...answering.programs.values()], ['tcp', 'udp'], 2049),

@@ -6,7 +6,7 @@ import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import { client, testDisk, testImage } from '../tree/fixtures.ts';
 import { testKey } from './nfs-farm.ts';
-import { environmentOwner, nfsEnvironment } from './nfs-fixture.ts';
+import { environmentOwner, nfsFixture } from './nfs-fixture.ts';
 
 const [directory = '', ...steps] = process.argv.slice(2);
 const base = testImage('test/000000000001', { 'etc/': '', 'etc/hosts': 'localhost' });
@@ -18,7 +18,7 @@ const tree = new LayeredTree({
   clock: { now: () => Date.now() },
   disk: testDisk(),
 });
-const nfs = nfsEnvironment(tree).client;
+const nfs = nfsFixture(tree).client;
 const root = new FileHandles(testKey).encode({
   owner: environmentOwner,
   generation: tree.generation,

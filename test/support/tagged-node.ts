@@ -10,7 +10,7 @@ import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { Kind } from '../../src/tree/tree.ts';
 import { client as n7, temporaryDirectory, testDisk, testImage } from '../tree/fixtures.ts';
-import { nfsEnvironment } from './nfs-fixture.ts';
+import { nfsFixture } from './nfs-fixture.ts';
 
 /**
  * A node's view of `layout`, and an NFS client that looks at it. A file's content is the version's name unless it says
@@ -24,7 +24,7 @@ export function serveTaggedTree(
   const base = 'object' in layout ? (layout as Base) : testImage('test/1', layout as Readonly<Record<string, string>>);
   const store = runToCompletion(PrivateStore.opening(directory, base, client));
   const tree = new LayeredTree({ store, client, imageFiles: new OpenFiles(), clock: systemClock, disk: testDisk() });
-  const environment = nfsEnvironment(tree);
+  const environment = nfsFixture(tree);
   const nfs = environment.client;
   return {
     ...environment,

@@ -27,9 +27,9 @@ type Open = (
 
 function describeTree(name: string, user: UnixUser, initial: State, open: Open): void {
   const serve = async (directory: string, isLater: boolean) => {
-    const { nfsEnvironment } = await import('../support/nfs-fixture.ts');
+    const { nfsFixture } = await import('../support/nfs-fixture.ts');
     const { tree, close } = await retryOnce(() => open(directory, isLater));
-    const environment = nfsEnvironment(tree);
+    const environment = nfsFixture(tree);
     return { ...environment, client: environment.client.as(user), close };
   };
   describeFaults(name, (random) => {

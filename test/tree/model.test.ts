@@ -27,7 +27,7 @@ import { OpenFiles } from '../../src/tree/open-files.ts';
 import { LayeredTree } from '../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../src/tree/private/private-store.ts';
 import { testKey } from '../support/nfs-farm.ts';
-import { environmentOwner, nfsEnvironment } from '../support/nfs-fixture.ts';
+import { environmentOwner, nfsFixture } from '../support/nfs-fixture.ts';
 import type { Fattr, Nfs3Client } from '../support/nfs3-client.ts';
 import { type Path, PlainDirectory, type PlainObject } from '../support/plain-directory.ts';
 import { client, testDisk } from './fixtures.ts';
@@ -206,7 +206,7 @@ class Environment {
   }
 
   private serve(): [Nfs3Client, Buffer] {
-    const environment = nfsEnvironment(this.tree);
+    const environment = nfsFixture(this.tree);
     this.faults = environment.faults;
     return [
       environment.client,

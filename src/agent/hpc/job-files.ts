@@ -3,7 +3,7 @@
 import type { LiveDirectory, LiveFile, LiveObject } from '../../tree/live-tree.ts';
 import { TreeError } from '../../tree/tree.ts';
 
-/** A job that has its home on this node. */
+/** A job whose home is this node. */
 export interface HpcJob {
   /** Process id of the job's deputy on this node. */
   readonly pid: number;
@@ -32,7 +32,7 @@ export interface HpcJob {
   readonly isPlain?: boolean;
 }
 
-/** A job of another home that runs here. */
+/** A guest: a job from another home node that runs here. */
 export interface HpcGuest {
   /** Local pid of the job's init. */
   readonly pid: number;

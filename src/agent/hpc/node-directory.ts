@@ -24,7 +24,7 @@ const texts: Readonly<Record<string, (node: HpcNode) => string>> = {
   // Never a negative errno: -101 & 2 is 2, which scripts would read as "up".
   status: (node) => String(statusBits(node)),
   util: measured(utilizability),
-  // The following files are farm's own.
+  // The remaining files are farm extensions.
   address: ({ address }) => address,
   age: ({ age }) => String(Number.isFinite(age) ? Math.round(age) : -1),
   busy: measured(({ utilization }) => utilization * 100),

@@ -15,9 +15,7 @@ import { hpcMountOptions } from '../mfs/mount-options.ts';
 import { hpcDirectory } from './hpc-directory.ts';
 import type { HpcSource } from './source.ts';
 
-/**
- * Port of the NFS server on 127.0.0.1, next to 4660 of openMosix's migration daemon. Other machines cannot reach it.
- */
+/** Loopback-only NFS port, adjacent to that of openMosix's migration daemon (4660). */
 const defaultHpcPort = 4661;
 
 const loopback: Ipv4 = ipv4('127.0.0.1');
@@ -37,8 +35,7 @@ interface HpcOptions {
   readonly key: Buffer;
   readonly clock?: Clock;
   /**
-   * Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false.
-   * Default true.
+   * Requires a source port below 1024, as the kernel client uses. Default true; tests with other clients disable it.
    */
   readonly privileged?: boolean;
 }
@@ -49,8 +46,8 @@ export interface HpcService extends Service {
 }
 
 /**
- * Serves /hpc and mounts it. If the kernel cannot mount it, that is logged and the agent works without. Throws
- * `FarmError` `port.taken` and the other errors of `startRpcServer`.
+ * Serves and mounts /hpc. A failed mount is logged but not fatal. Throws `FarmError` `port.taken` and the other errors
+ * of `startRpcServer`.
  */
 export async function startHpc(source: HpcSource, options: HpcOptions): Promise<HpcService> {
   const { log, mountPoint, clock = systemClock } = options;

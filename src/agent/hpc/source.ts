@@ -50,14 +50,14 @@ export interface HpcSource extends JobSource {
   readonly setFlag: (flag: keyof AdminFlags, on: boolean) => void;
   readonly setSpeed: (speed: number) => void;
   readonly setGateways: (count: number) => void;
-  /** Returns the map in use, in its canonical text. */
+  /** Returns the current map in canonical form. */
   readonly map: () => string;
   /** Makes the agent use this map until the next boot. @throws FarmError */
   readonly setMap: (text: string) => void;
   readonly clearMap: () => void;
   /**
-   * Sends all guest jobs away, and accepts none until `noblock`. @throws FarmError `migration.absent` if this node
-   * cannot migrate jobs
+   * Evicts all guests and accepts none until `noblock`. @throws FarmError `migration.absent` if this node cannot
+   * migrate jobs
    */
   readonly expel: () => void;
   /** Recalls this home node's jobs and keeps them here until `nolstay`. @throws FarmError `migration.absent` */

@@ -1,6 +1,5 @@
-// Sends guests away while somebody sits at this node, and before the machine shuts down. docs/jobs/balancing.md The
-// node then has the flags `block` and `expel`, which the balancers of all nodes know; what an administrator has set is
-// kept apart.
+// Evicts guests while a user is at this machine, and before shutdown. See docs/jobs/balancing.md.
+// It advertises `block` and `expel` to all balancers; flags set by an administrator are stored separately.
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';

@@ -1,4 +1,4 @@
-// Describes the jobs of this home: for `farm job` on the server, and for why(1).
+// Describes this home node's jobs for `farm job` and why(1).
 
 import { basename } from 'node:path';
 import {

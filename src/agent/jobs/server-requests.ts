@@ -20,7 +20,7 @@ import { type AgentPowerRequest, powerPurpose, readAgentPowerRequest } from '../
 
 export interface ServerRequestsOptions {
   readonly link: Pick<Link, 'serve'>;
-  /** The jobs whose home this node is. */
+  /** Lists the jobs whose home is this node. */
   readonly list: () => readonly JobListed[];
   /** Checkpoints a job, wherever it runs. */
   readonly checkpoint: (id: JobId) => Promise<CheckpointSummary>;
@@ -30,7 +30,7 @@ export interface ServerRequestsOptions {
   readonly adopt: (id: JobId) => Promise<void>;
   /** Migrates a job and returns its new node. */
   readonly move: (id: JobId, node: number) => Promise<number>;
-  /** Returns the lines of why(1). */
+  /** Returns the output lines for why(1). */
   readonly why: (id: JobId) => readonly string[];
   readonly signal: (id: JobId, signal: NodeJS.Signals) => void;
   readonly log: Log;

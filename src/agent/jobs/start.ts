@@ -75,7 +75,7 @@ export interface MigrationOptions {
   readonly self: { readonly id: number; readonly address: Ipv4 };
   readonly incarnation: number;
   readonly map: () => ClusterMap;
-  /** Returns the host names of nodes by their addresses. */
+  /** Returns node host names, keyed by address. */
   readonly names: () => ReadonlyMap<Ipv4, string>;
   readonly keys: () => readonly [Buffer, ...Buffer[]];
   readonly table: MemberTable;
@@ -94,7 +94,7 @@ export interface MigrationOptions {
   readonly eviction: Pick<GuestEviction, 'flags' | 'isSeated'>;
   /** Announces changed flags or guests to the cluster. */
   readonly tell: () => void;
-  /** Sends the server a report soon. */
+  /** Schedules a report to the server. */
   readonly report: () => void;
   readonly refuse: (reason: string, from: string, detail: string) => void;
   readonly log: Log;

@@ -58,7 +58,7 @@ function writeCpuControl(path: string, text: string): void {
   }
 }
 
-/** Returns the name of the process' session, such as `/autogroup-21`. */
+/** Returns the process's autogroup, such as `/autogroup-21`. */
 function sessionOf(pid: number | 'self'): string | undefined {
   return readFileSync(`/proc/${pid}/autogroup`, 'utf8').split(' ')[0];
 }

@@ -21,7 +21,7 @@ export function readCgroupCpuUsage(cgroup: string): CgroupCpuUsage {
   };
 }
 
-/** Reads a file of the kernel; undefined if the kernel was built or booted (`psi=0`) without it. */
+/** Reads a kernel file; undefined if it was disabled at build or boot time (`psi=0`). */
 export function readKernelFile(path: string): string | undefined {
   try {
     return readFileSync(path, 'latin1');

@@ -16,7 +16,7 @@ const maxEvents = 1024;
 export interface PresenceOptions {
   /** Monotonic time in milliseconds. */
   readonly now: () => number;
-  /** Returns the local time. Default: that of the system. */
+  /** Returns the local time. Defaults to the system clock. */
   readonly date?: () => Date;
   /** Default: /dev/input. */
   readonly devices?: string;

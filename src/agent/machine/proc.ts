@@ -22,7 +22,8 @@ export interface MemorySizes {
 /** Parses /proc/stat. Steal time counts as busy, since a process was ready to run. */
 export function parseStat(text: string): CpuTimes {
   const [, numbers = ''] = /^cpu +(.*)$/m.exec(text) ?? [];
-  const ticks = numbers.split(' ').map(Number).slice(0, 8); // the fields after these, guest time, are part of user time
+  // The remaining fields (guest time) are included in user time.
+  const ticks = numbers.split(' ').map(Number).slice(0, 8);
   if (ticks.length < 4 || ticks.some((tick) => !Number.isFinite(tick))) throw formatError('/proc/stat', text);
   const total = ticks.reduce((sum, tick) => sum + tick, 0);
   const [, , , idle = 0, waiting = 0] = ticks;

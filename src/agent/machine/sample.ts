@@ -124,7 +124,7 @@ export function uptime(): number {
   return parseUptime(read('/proc/uptime'));
 }
 
-/** Returns the hardware that a speed is measured on. */
+/** Identifies the hardware to which a speed measurement applies. */
 export function hardware(): string {
   return parseHardware(read('/proc/cpuinfo'));
 }

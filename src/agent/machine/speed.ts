@@ -1,5 +1,4 @@
-// Measures the speed of this machine's processors when the agent first starts, and a few times more.
-// docs/jobs/cluster.md.
+// Measures CPU speed when the agent first starts, then repeats the measurement a few times. See docs/jobs/cluster.md.
 import type { Log } from '../../base/log.ts';
 import type { AgentState } from '../settings/persistent-state.ts';
 import { hardware } from './sample.ts';

@@ -17,7 +17,7 @@ export interface MapFile {
   readonly stamp: string;
   readonly map: ClusterMap;
   readonly entries: readonly MapEntry[];
-  /** Host name of each address that /etc/hosts has. */
+  /** Host names from /etc/hosts, keyed by address. */
   readonly names: ReadonlyMap<Ipv4, string>;
   readonly warnings: readonly MapWarning[];
 }
@@ -92,7 +92,7 @@ export async function fileStamp(path: string): Promise<string> {
 export interface KeyFile {
   /** Changes whenever the file is modified. */
   readonly stamp: string;
-  /** The farm keys; the first of them signs. */
+  /** The farm keys. The first is used for signing. */
   readonly keys: readonly [Buffer, ...Buffer[]];
 }
 

@@ -1,5 +1,5 @@
-// Chooses the agent's map: a table set at this boot by setpe, else a map file, else discovery.
-// The order is that of openMosix's init script.
+// Selects the cluster map in the same order as openMosix's init script: a table set by setpe since boot, a map file,
+// then discovery.
 import { FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -16,10 +16,7 @@ export function tablePath(settings: Settings): string {
   return `${settings.socketPath.replace(/\.sock$/, '')}.map`;
 }
 
-/**
- * Returns the map to use; undefined if the other nodes have to be discovered. Throws the `FarmError`s of the map where
- * discovery is not allowed.
- */
+/** Returns the map, or undefined to use discovery. If discovery is disabled, map errors are thrown as `FarmError`. */
 export async function chooseMap(settings: Settings, log: Log): Promise<MapFile | undefined> {
   const table = tablePath(settings);
   if ((await fileStamp(table)) !== absentStamp) return readMapFile(table);

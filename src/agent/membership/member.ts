@@ -1,5 +1,4 @@
-// Makes this node a member of the cluster: passes datagrams and ticks to the rules in cluster/, and sends their
-// answers.
+// Runs cluster membership: feeds datagrams and timer ticks to the rules in cluster/ and sends the resulting messages.
 import type { Socket } from 'node:dgram';
 import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';

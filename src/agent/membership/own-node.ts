@@ -1,4 +1,4 @@
-// Finds out which node of the map this machine is, by the addresses of its interfaces.
+// Finds this machine in the cluster map by its interface addresses.
 import type { Cidr, Ipv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { type LocalAddress, localAddresses } from '../../base/network/local-addresses.ts';

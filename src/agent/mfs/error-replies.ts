@@ -4,8 +4,8 @@ import { type ErrorStatus, statusNumbers } from '../../nfs/status.ts';
 import type { Body } from '../../rpc/message.ts';
 
 /**
- * Words after the status, by number of procedure from NULL to COMMIT: an absent post_op_attr takes one word, an absent
- * wcc_data two.
+ * XDR words after the status, indexed by procedure (NULL to COMMIT): one per absent post_op_attr, two per absent
+ * wcc_data.
  */
 const paddingWords = [0, 0, 2, 1, 1, 1, 1, 2, 2, 2, 2, 2, 2, 2, 4, 3, 1, 1, 1, 1, 1, 2];
 
@@ -19,7 +19,7 @@ export function refusedBody(procedure: number, status: ErrorStatus): Body {
   };
 }
 
-/** Refuses a MNT call of the MOUNT protocol, whose result is then mountstat3 alone. */
+/** Encodes a failed MNT reply, which contains only mountstat3. */
 export function refusedMount(status: 'ACCES' | 'IO' | 'NOENT'): Body {
   return { encode: (writer) => writer.u32(statusNumbers[status]) };
 }

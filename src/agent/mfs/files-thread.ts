@@ -69,9 +69,8 @@ export function serveFilesThread(): void {
 }
 
 /**
- * Serves this node's files from a thread that runs while it is needed. `program` is the file of this program, whose
- * main asks `isFilesThread`. `idleMs` is the time without a call after which the thread ends, in milliseconds. A call
- * that the thread cannot answer rejects with `FarmError` `mfs.fault`.
+ * Serves this node's files from an on-demand thread, which exits after `idleMs` without a call. `program` is the entry
+ * script, which must check `isFilesThread`. Calls that the thread cannot answer reject with `FarmError` `mfs.fault`.
  */
 export class ThreadedFiles implements LocalFiles {
   private readonly program: string | URL;

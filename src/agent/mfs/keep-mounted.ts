@@ -1,5 +1,5 @@
-// Mounts /hpc or /mfs when the agent starts, and tries again for ten minutes if that fails.
-// A node that boots may be too busy to answer its own kernel in time.
+// Mounts /hpc or /mfs at agent startup, retrying for ten minutes. During boot, the agent may be too slow to answer the
+// kernel's NFS client.
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { mountLoopback, unmount } from './loopback-mount.ts';

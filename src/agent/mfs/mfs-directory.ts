@@ -6,8 +6,8 @@ export interface MfsMember {
   readonly id: number;
   readonly isUp: boolean;
   /**
-   * The node has been away for so long that its jobs are given up (agent/jobs/home/lost-jobs.ts): no call waits for it
-   * any more.
+   * The node has been down long enough for its jobs to be declared lost (agent/jobs/home/lost-jobs.ts). Calls no longer
+   * wait for it.
    */
   readonly isLost: boolean;
   readonly nomfs: boolean;
@@ -28,11 +28,9 @@ const lastexecReason = 'unknown: Linux tells no file system which process asks, 
 /** Returns the directory. `self` is this node's id; `members` returns all nodes of the map, this one included. */
 export function mfsDirectory(self: number, members: () => readonly MfsMember[]): LiveDirectory {
   const links: Readonly<Record<string, string>> = {
-    // `here` is the node where the process runs. Each node has its own /mfs, and a job that moves sees that of its new
-    // node.
+    // `here` is the process's current node. Each node has its own /mfs, so the target changes when a job migrates.
     here: String(self),
-    // `home` is the root of the process. A job has the root of its home node, wherever it runs; other processes have
-    // this node's.
+    // `home` is the process's root directory: the home node's root for a job, otherwise the local root.
     home: '/',
     // `magic` creates files on the node where the process runs.
     magic: String(self),

@@ -111,7 +111,7 @@ async function lookUpNode(to: RelayTargets, xid: number, node: number): Promise<
 async function mountRoot(to: RelayTargets, xid: number, name: string): Promise<Reply> {
   const node = nodeNumber(name);
   const root = node === undefined || !to.isKnown(node) ? 'NOENT' : await rootOf(to, node, true);
-  // MOUNT has no JUKEBOX.
+  // The MOUNT protocol has no JUKEBOX (retry later) status.
   if (typeof root === 'string') return success(xid, refusedMount(root === 'JUKEBOX' ? 'IO' : root));
   return success(xid, {
     encode(writer) {

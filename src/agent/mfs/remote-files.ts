@@ -89,7 +89,7 @@ export function serveCalls(stream: Duplex, answer: (message: Buffer) => Promise<
 
 interface PendingCall {
   readonly message: Buffer;
-  /** The stream on which the call was sent last. */
+  /** The stream on which the call was last sent. */
   stream: Duplex | undefined;
   readonly settle: (reply: Buffer) => void;
   readonly refuse: (error: unknown) => void;

@@ -27,7 +27,7 @@ import { createNodeRelay } from './node-relay.ts';
 import { mfsFsid, ownerOf } from './owners.ts';
 import { RemoteFiles, serveCalls } from './remote-files.ts';
 
-/** Port of the NFS server on 127.0.0.1, next to 4661 of /hpc. Other machines cannot reach it. */
+/** Loopback-only NFS port, adjacent to that of /hpc (4661). */
 const defaultMfsPort = 4662;
 const defaultState = '/run/farm-agent/mfs';
 
@@ -59,7 +59,7 @@ interface MfsOptions {
   readonly log: Log;
   /** Mount point; if absent, /mfs is served but not mounted. Mounting needs root. */
   readonly mountPoint?: string;
-  /** Time for which this node caches names and attributes, in seconds. Default 0. */
+  /** Lookup and attribute cache lifetime, in seconds. Default 0. */
   readonly cacheSeconds?: number;
   /** Port of the NFS server on 127.0.0.1; 0 takes any free one. Default 4662. */
   readonly port?: number;
@@ -69,11 +69,10 @@ interface MfsOptions {
   readonly program?: string | URL | undefined;
   /** Directory that other nodes see as this node's root. Default `/`. */
   readonly top?: string;
-  /** Directory for the numbers of objects, on a tmpfs. Default /run/farm-agent/mfs. */
+  /** Tmpfs directory that stores the object numbers used in file handles. Default /run/farm-agent/mfs. */
   readonly state?: string;
   /**
-   * Accepts calls from source ports below 1024 only, as the kernel uses. Tests with other clients set it to false.
-   * Default true.
+   * Requires a source port below 1024, as the kernel client uses. Default true; tests with other clients disable it.
    */
   readonly privileged?: boolean;
   /** Overrides for tests. */

@@ -9,7 +9,7 @@ interface Mount {
   readonly parent: number;
   /** Device number of the file system, `0:45`. */
   readonly device: string;
-  /** The directory of the file system that is mounted. */
+  /** Root of the mount within its file system. */
   readonly root: string;
   /** Mount point in latin1, like all tree paths. */
   readonly at: string;
@@ -23,12 +23,12 @@ interface Mount {
 /** A mount as peers see it. Pseudo file systems (proc, sysfs) appear as empty directories. */
 export interface ShownMount {
   readonly at: string;
-  /** Index of the shown mount that contains this one; undefined for the first, which is the top. */
+  /** Index of the parent among the exported mounts; undefined for the first (root) mount. */
   readonly parent: number | undefined;
   readonly content: 'files' | 'nothing';
   /** Inode numbers are never reused, so identity does not need the birth time. */
   readonly unborn: boolean;
-  /** Locks are taken at an NFS server, for which flock(2) and fcntl(2) are the same. */
+  /** Locks go to an NFS server, which does not distinguish flock(2) from fcntl(2). */
   readonly hasOneKindOfLock: boolean;
   /** For a shared path, the server's squashing rules, which must also apply to peers. */
   readonly access: Access;
@@ -95,7 +95,7 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
   });
 }
 
-/** Decodes a path of proc_pid_mountinfo(5), which has blanks, tabs, newlines and backslashes in octal. */
+/** Decodes the octal escapes for space, tab, newline and backslash in a proc_pid_mountinfo(5) path. */
 function unescapePath(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
 }

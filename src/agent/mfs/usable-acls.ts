@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
 import type { ShownMount } from './shown-mounts.ts';
 
-/** Returns the source of a mount's ACLs, or `none` with a warning: otherwise users could reach no file of this node. */
+/**
+ * Returns a mount's ACL source. If ACLs cannot be checked, warns and returns `none` rather than denying users all
+ * access.
+ */
 export function usableAcls({ at, acls }: Pick<ShownMount, 'at' | 'acls'>, log: Log | undefined): ShownMount['acls'] {
   if (acls === 'none') return acls;
   const hasPerl = (process.env['PATH'] ?? '/usr/bin:/bin')

@@ -52,7 +52,7 @@ export class Reporter {
     this.firstReport = this.send();
   }
 
-  /** Reports soon, because something has changed. */
+  /** Schedules an early report after a change. */
   poke(): void {
     this.hasChanges = true;
     if (this.inFlight === undefined && this.failures === 0)
@@ -75,8 +75,7 @@ export class Reporter {
   }
 
   /**
-   * Sends a report, and settles when the server has accepted it. The first one after a start of either side is sent
-   * twice.
+   * Sends a report and waits for acceptance. Retries once on a stale nonce, which occurs after either side restarts.
    */
   private async deliver(timeout: number, signal: AbortSignal | undefined): Promise<void> {
     let response = await post(this.options, this.nonce, timeout, signal);
@@ -126,8 +125,8 @@ interface ReportResponse {
 }
 
 /**
- * Posts a signed report on a connection of its own: 1,000 open ones would cost the server more than 200 new ones a
- * second.
+ * Posts a signed report on a new connection: 200 connects a second cost the server less than 1,000 persistent
+ * connections.
  */
 function post(
   options: ReporterOptions,

@@ -24,11 +24,11 @@ export interface NodeConfig {
   readonly id: number | undefined;
   /** The settings MIGRATE, BLOCK, MFS, NODESPEED and MOSGATES. */
   readonly configured: Configured;
-  /** MFSCACHE, which openMosix did not have, in seconds. */
+  /** MFSCACHE, in seconds (a farm extension). */
   readonly mfsCache: number;
   /** HOMELOST: what to do with checkpointed jobs whose home node is lost. */
   readonly homeLost: 'kill' | 'restart';
-  /** ADOPT. */
+  /** The ADOPT setting. */
   readonly adopt: AdoptMode;
   /** PEOPLEFIRST and AWAYAFTER; undefined disables eviction. */
   readonly peopleFirst: UserPriorityRule | undefined;

@@ -19,7 +19,7 @@ export const defaultSocketPath = '/run/farm/agent.sock';
 const defaultInterval = 1000;
 const defaultStateDirectory = '/var/lib/farm/agent';
 const defaultConfigPath = '/etc/openmosix/openmosix.config';
-/** UDP port of discovery, next to the cluster's own. */
+/** UDP discovery port, adjacent to the cluster port. */
 const defaultHelloPort = 5429;
 const defaultHpcMount = '/hpc';
 /** Ample for boot.env (six lines) and openmosix.config. */
@@ -47,9 +47,9 @@ export interface Settings {
   readonly socketPath: string;
   /** Directory with the state that survives a restart. */
   readonly stateDirectory: string;
-  /** Settings of openmosix.config, by openMosix's own names. */
+  /** Settings from openmosix.config, keyed by their openMosix names. */
   readonly config: ReadonlyMap<string, string>;
-  /** Use of discovery to find the other nodes: `fallback` means only if there is no valid map. */
+  /** When to use node discovery. `fallback`: only without a valid map. */
   readonly discovery: 'always' | 'fallback' | 'never';
   /** Discovery options, as in omdiscd. The default interface is the boot interface, else that of the default route. */
   readonly discover: {

@@ -111,14 +111,12 @@ export function allNodes(hpc: Hpc): readonly HpcNode[] {
   return readAndParse(hpc, 'info/nodes', (text) => readLines(text, readNode));
 }
 
-/** Returns the jobs whose home is this node. */
+/** Returns this home node's jobs. */
 export function homeJobs(hpc: Hpc): readonly HpcJob[] {
   return readAndParse(hpc, 'info/jobs', (text) => readLines(text, readJob));
 }
 
-/**
- * Returns one job of this node, or a plain process that may become one; undefined if /hpc has neither with this pid.
- */
+/** Returns the job or adoptable process with this pid; undefined if /hpc lists neither. */
 export function jobOrProcess(hpc: Hpc, pid: number): HpcJob | undefined {
   try {
     return readAndParse(hpc, `jobs/${pid}/info`, (text) => readJson(text, readJob));

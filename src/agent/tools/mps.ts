@@ -6,7 +6,7 @@ import { exitNo, exitOk, type Tool, toolUsageError } from './tool.ts';
 
 export const usage = 'mps [a] [x] [r] [-e] [[-p] PID...] [--ominfo|--ominfol]';
 
-/** Finds the node of a process: that of its job, 0 for a process at home, and -1 if this node is not configured. */
+/** Returns the node on which a process's job runs: 0 for the home node, -1 if this node is not configured. */
 export type ProcessLocator = (pid: string) => { readonly node: number; readonly job: HpcJob | undefined };
 
 /** Identifies jobs by the pid of their mosrun. */

@@ -8,7 +8,7 @@ import { exitError, exitOk, readOptions, type Tool, toolUsageError } from './too
 
 export const usage = 'mtop [-d SECONDS] [-n TIMES] [-c] [-S] [-i]    keys: q, c, S, i';
 
-/** Seconds between two screens, as in openMosix's mtop. */
+/** Refresh interval in seconds, as in openMosix's mtop. */
 const defaultDelay = '5';
 /** top's limit, in columns. */
 const maxWidth = 512;
@@ -59,7 +59,7 @@ export const mtop: Tool = async (args, { hpc }) => {
   }
 };
 
-/** Reads the options. -b, -q and -s of the old top are accepted, and change nothing. */
+/** Parses the options. The legacy top flags -b, -q and -s are ignored. */
 function parse(args: readonly string[]): MtopOptions {
   const options: MtopOptions = { delay: defaultDelay, times: undefined, switches: new Set() };
   for (const { letter, value } of readOptions(args, 'mtop', 'cSibqs', 'dn', usage)) {

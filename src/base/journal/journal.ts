@@ -123,7 +123,7 @@ export class Journal<Entry> {
     this.dirty = true;
   }
 
-  /** Settles when everything appended so far is on disk. Calls that come while a sync runs share the next one. */
+  /** Resolves when everything appended so far is on disk. Calls made during a sync share the next one. */
   stable(): Promise<void> {
     const { takeover } = this;
     if (takeover !== undefined) return takeover.then(() => this.stable());
@@ -311,7 +311,7 @@ export function replayUndamaged<Entry>(path: string, replay: (entry: Entry) => v
     replayAll(parse<Entry>(path, text, line, damaged), replay, damaged);
 }
 
-/** Reads every whole entry of a journal that another process may be writing; none if there is no such file. */
+/** Yields the complete entries of a journal that another process may be writing. A missing file counts as empty. */
 export function* readJournal<Entry>(path: string): Iterable<Entry> {
   for (const { text, line } of readJournalChunks(path)) yield* parse<Entry>(path, text, line);
 }

@@ -1,5 +1,5 @@
-// Opens UDP sockets, tied to one network interface if wanted (SO_BINDTODEVICE, socket(7)).
-// node:dgram cannot set that option, so a Perl child sets it on the inherited descriptor. Debian always has perl-base.
+// Opens UDP sockets, optionally bound to one interface (SO_BINDTODEVICE, socket(7)). node:dgram cannot set that option,
+// so a Perl child sets it on the inherited descriptor. Debian always has perl-base.
 import { spawn } from 'node:child_process';
 import { type BindOptions, createSocket, type Socket } from 'node:dgram';
 import { constants } from 'node:os';
@@ -120,7 +120,7 @@ async function runPerlHelper(
   const refusal = interfaceNameError(name);
   if (refusal !== undefined) throw refusal;
   const status = await new Promise<number | string>((resolve, reject) => {
-    // Descriptor 3, not 0 to 2: libuv would clear O_NONBLOCK on those, which the open file shares with our event loop.
+    // Pass the socket as descriptor 3. On 0 to 2, libuv would clear O_NONBLOCK, which would affect our copy too.
     const child = spawn('perl', ['-e', perlProgram(program), ...args], {
       stdio: ['ignore', 'ignore', 'ignore', fd ?? 'ignore'],
     });

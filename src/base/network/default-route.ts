@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { systemCode } from '../errors.ts';
 
-/** Names of the interfaces with a default route, in the order of the table; none where the kernel has no such table. */
+/** Returns the interfaces with a default route, in table order; empty if /proc/net/route is missing. */
 export function defaultRouteInterfaces(): readonly string[] {
   try {
     return defaultRoutesIn(readFileSync('/proc/net/route', 'latin1'));

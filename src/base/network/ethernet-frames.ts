@@ -24,7 +24,7 @@ export interface FrameOptions {
   readonly onFrame: (frame: Buffer) => void;
   /** Called when the socket is open; `address` is the interface's own. */
   readonly onOpen: (address: Mac) => void;
-  /** Called when the socket could not be opened, or was lost; the next try follows in `retryMilliseconds`. */
+  /** Called when the socket fails to open or is lost. The next attempt is in `retryMilliseconds`. */
   readonly onLost: (error: FarmError, retryMilliseconds: number) => void;
 }
 

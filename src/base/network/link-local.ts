@@ -26,7 +26,7 @@ export function linkLocal(name: string): LinkLocal {
   return linkLocalIn(table, name);
 }
 
-/** Finds the address in the text of a table: address, index, prefix length, scope and flags in hex, name. */
+/** Searches the text of if_inet6. Its columns are address, index, prefix length, scope, flags (all hex) and name. */
 export function linkLocalIn(table: string, name: string): LinkLocal {
   let found: LinkLocal = { kind: 'none' };
   for (const line of table.split('\n')) {

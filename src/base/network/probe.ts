@@ -10,7 +10,7 @@ export type ProbeVerdict =
 
 export interface ProberOptions {
   readonly onOpen: () => void;
-  /** Called when the socket could not be opened, or was lost; the next try follows in `retryMilliseconds`. */
+  /** Called when the socket fails to open or is lost. The next attempt is in `retryMilliseconds`. */
   readonly onLost: (error: FarmError, retryMilliseconds: number) => void;
 }
 

@@ -48,7 +48,7 @@ export function readTls(files: TlsFiles): TlsMaterial {
     );
   }
   try {
-    createSecureContext({ cert, key }); // this reads the issuers too, and refuses short keys
+    createSecureContext({ cert, key }); // also parses the chain and rejects short keys
   } catch (error) {
     throw new FarmError(
       'tls.certificate',

@@ -8,7 +8,7 @@ import { isLoopback } from './forwarded.ts';
 export interface ConnectionLimits {
   /** Total limit, sized for a thousand nodes booting together, plus headroom. */
   readonly connections: number;
-  /** Number of connections of one client: a browser opens six, a downloader sixteen. */
+  /** Maximum connections per client. A browser opens 6, a download manager 16. */
   readonly connectionsPerClient: number;
 }
 

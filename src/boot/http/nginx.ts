@@ -11,7 +11,7 @@ export interface NginxValues {
   readonly port: number;
   /** Absolute paths of the certificate and its key, and the port of HTTPS. */
   readonly tls?: { readonly certificate: string; readonly key: string; readonly port: number } | undefined;
-  /** Port on loopback on which farm serves HTTP. */
+  /** farm's HTTP port on the loopback interface. */
   readonly backend: number;
   /** Authenticates nginx to farm; see `originOf`. */
   readonly secret: string;
@@ -27,8 +27,8 @@ const largeFile =
   '^/images/[a-z0-9][a-z0-9._-]*/[0-9a-f]{12}/(kernel|kernel\\.nbi|initramfs|root\\.squashfs|loaders/[A-Za-z0-9_][A-Za-z0-9_.-]*)$';
 
 /**
- * Returns the text of a file for nginx's `http` block, such as /etc/nginx/conf.d/farm.conf, for nginx 1.18 and later
- * with its usual modules. The text contains the secret. Throws `nginx.path` for a path that cannot be written there.
+ * Generates a file for nginx's `http` block, such as /etc/nginx/conf.d/farm.conf. Requires nginx 1.18 or later with the
+ * standard modules. The output contains the secret. Throws `nginx.path` for a path that cannot be quoted.
  */
 export function nginxConfiguration(values: NginxValues): string {
   const { name, addresses, port, tls, backend, secret, directory } = values;
@@ -116,7 +116,7 @@ function indented(blanks: number, lines: readonly string[]): string {
   return lines.map((line) => `${' '.repeat(blanks)}${line}`).join('\n');
 }
 
-/** Puts a value in quotes. nginx has no way to write a dollar sign in a value that may contain variables. */
+/** Quotes a value. nginx cannot escape a dollar sign where variables are allowed. */
 function quoted(text: string): string {
   if (/[$\p{Cc}]/u.test(text)) {
     throw new FarmError(

@@ -7,7 +7,7 @@ export interface ConditionalHeaders {
   readonly range?: string | undefined;
 }
 
-/** The content that is served under one name at one time. */
+/** Describes the current content of a resource. */
 export interface Representation {
   /** Length in bytes. */
   readonly size: number;
@@ -24,8 +24,8 @@ export type Selection =
   | { readonly status: 416 };
 
 /**
- * Decides which part of `of` a request with these headers gets, in the order of RFC 9110 13.2.2. Conditions are for GET
- * and HEAD, ranges for GET.
+ * Selects the part of the representation to send, evaluating headers in the order of RFC 9110 13.2.2. Preconditions
+ * apply to GET and HEAD, ranges only to GET.
  */
 export function select(method: string | undefined, headers: ConditionalHeaders, of: Representation): Selection {
   if (method !== 'GET' && method !== 'HEAD') return { status: 200 };

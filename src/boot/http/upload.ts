@@ -4,7 +4,7 @@ import type { Ipv4 } from '../../base/addresses.ts';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { openUpload, type UploadDirectory } from '../../base/upload.ts';
 
-/** Returns the directory for a client's files; undefined if the client may send none. */
+/** Returns a client's upload directory; undefined if it may not upload. */
 export type UploadTo = (client: Ipv4) => UploadDirectory | undefined;
 
 export type UploadResult =

@@ -78,7 +78,7 @@ interface TreeRow extends Omit<PrivateTree, 'version' | 'changed'> {
   /** True if farm.yaml has no such node. */
   readonly orphan: boolean;
   readonly image: string | undefined;
-  /** True if that version of the image is still on the server. */
+  /** True if the tree's image version still exists on the server. */
   readonly imageThere: boolean;
   readonly quota: { readonly bytes?: number; readonly objects?: number } | undefined;
   readonly changed: string | undefined;

@@ -87,8 +87,8 @@ function section(title: string, entries: readonly Entry[]): readonly string[] {
 }
 
 /**
- * Escapes text for one line of roff: no request at its beginning, no escape inside, hyphens that can be copied.
- * groff_char(7)
+ * Escapes one line for roff: leading control characters, backslashes, and hyphens so that they can be copied and
+ * pasted. See groff_char(7).
  */
 export function escapeRoff(text: string): string {
   const line = text

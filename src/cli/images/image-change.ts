@@ -98,7 +98,7 @@ export function imageGc(): Command {
 
 interface Outcome {
   readonly image: StoredImage['name'];
-  /** Process that is building the image; nothing is removed while it does. */
+  /** The process building the image, if any. Nothing is removed during a build. */
   readonly busy?: string;
   /** Number of leftovers of interrupted builds. */
   readonly left: number;

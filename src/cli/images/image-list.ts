@@ -1,4 +1,4 @@
-// farm image list: shows every version of every image, which of them nodes boot, and which nodes need it.
+// farm image list: shows all image versions and the nodes that boot or still need each.
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
@@ -31,9 +31,9 @@ interface VersionRow extends VersionUses {
   readonly image: string;
   readonly version: string;
   readonly state: 'current' | 'previous' | 'old';
-  /** True if the version's manifest cannot be read; size, kernel and build time are unknown then. */
+  /** True if the manifest is unreadable, so size, kernel and build time are unknown. */
   readonly damaged: boolean;
-  /** Sum of the sizes of all files, not of blocks on disk. */
+  /** Total apparent file size, not disk usage. */
   readonly bytes: number | undefined;
   readonly kernel: string | undefined;
   readonly built: string | undefined;

@@ -35,7 +35,7 @@ export interface LabUpOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Starts the first `count` nodes of a farm, adding what is missing. */
+/** Starts the farm's first `count` nodes, adding nodes if there are too few. */
 export async function bringUpLab(directory: string, count: number | undefined, choice: LabUpOptions): Promise<Lab> {
   const farm = await ensureNodes(directory, count);
   const network = farm.networks.find(({ link }) => link.kind === 'direct');
@@ -84,7 +84,7 @@ async function announceAccelerator(
 
 /** Returns the command that starts the server in a lab. */
 export function serveCommand(farm: string): ServeCommand {
-  // The machines' consoles are serial ports here; the last console named is /dev/console.
+  // Lab machines use serial consoles. The last `console=` argument becomes /dev/console.
   return {
     command: process.execPath,
     args: [commandPath, '-C', farm, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],

@@ -59,7 +59,7 @@ export async function resumeLab(saved: string, to: string, { serve, ...options }
       serve: serve(farm),
     });
   } catch (error) {
-    // After other errors the lab's logs are needed.
+    // Keep the directory after any other error, for its logs.
     if (error instanceof FarmError && error.code === 'lab.memory') rmSync(farm, { recursive: true, force: true });
     throw error;
   }
@@ -72,7 +72,7 @@ async function populateNewDirectory(
   fill: (directory: string) => Promise<void>,
 ): Promise<void> {
   try {
-    mkdirSync(directory, { mode: 0o700 }); // the nodes' memory has secrets
+    mkdirSync(directory, { mode: 0o700 }); // saved node memory contains secrets
   } catch (error) {
     const why =
       systemCode(error) === 'EEXIST'

@@ -1,4 +1,4 @@
-// farm cp: copies files to many nodes, or from many nodes into a directory for each.
+// farm cp: copies files to nodes, or from nodes into one directory per node.
 import { mkdirSync, readdirSync, rmdirSync } from 'node:fs';
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';

@@ -1,4 +1,4 @@
-// farm ssh: runs one command on many nodes, and prints each node's name before its lines.
+// farm ssh: runs a command on many nodes, prefixing each output line with the node's name.
 import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { type KnownHosts, withKnownHosts } from '../../farm/ssh/known-hosts.ts';

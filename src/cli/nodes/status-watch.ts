@@ -9,7 +9,7 @@ const pollIntervalMs = 1000;
 
 export interface StatusWatch {
   readonly ask: () => Promise<FarmStatus>;
-  /** Writes the table; its lines are cut to the width of the screen. */
+  /** Formats the table. Lines are then truncated to the screen width. */
   readonly text: (status: FarmStatus, now: number) => string;
   /** True to print changes as lines of JSON. */
   readonly json: boolean;
@@ -78,7 +78,7 @@ function isQuitKey(key: string): boolean {
   return key === 'q' || key === '\u0003' || key === '\u001b';
 }
 
-/** Returns as many lines as the screen has; the last one counts the lines that do not fit. */
+/** Truncates text to fit the screen. On overflow, the last line shows how many lines were omitted. */
 export function screenLines(text: string, columns: number, rows: number): readonly string[] {
   const lines = text.trimEnd().split('\n');
   const shown =

@@ -1,4 +1,4 @@
-// farm status: shows every node with its stage, address and load, and the machines that farm.yaml does not have.
+// farm status: shows each node's boot stage, address and load, and any machines not in farm.yaml.
 import { Command } from 'commander';
 import { flagNames } from '../../cluster/entry.ts';
 import type { FarmStatus, NodeStatus } from '../../farm/machines/status.ts';

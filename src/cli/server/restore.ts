@@ -144,8 +144,8 @@ function standaloneRepository(from: string, passwordFile: string | undefined): R
 }
 
 /**
- * Returns a path relative to the farm's directory. An absolute one is a shared path as nodes see it, unless it is in
- * that directory.
+ * Makes a path relative to the farm directory. An absolute path outside it is treated as a shared path, as seen by
+ * nodes.
  */
 function pathInFarm(directory: string, path: string): string {
   const inner = path.startsWith('/')

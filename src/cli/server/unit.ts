@@ -66,10 +66,7 @@ export async function installService({ directory }: Farm): Promise<void> {
   await install(farm, serverUnits(farm, farmCommandLine(), {}), {});
 }
 
-/**
- * Returns the service of `farm serve`, its socket units if wanted, and the service of its batch queue. Throws
- * `unit.closed`, `unit.user`.
- */
+/** Returns the units for `farm serve`, its optional sockets and the batch queue. Throws `unit.closed`, `unit.user`. */
 function serverUnits(farm: Farm, program: readonly string[], options: UnitOptions): readonly UnitFile[] {
   const sockets = options.sockets === true ? socketUnits(farm) : [];
   const user = options.user ?? (options.sockets === true ? 'farm' : undefined);
@@ -130,7 +127,7 @@ function assertUserHasAccess(user: string, program: readonly string[], farm: str
   }
 }
 
-/** Reads the name of a user, in the form that useradd(8) allows. */
+/** Validates a user name by the rules of useradd(8). */
 function userArgument(text: string): string {
   if (!/^[a-z_][a-z0-9_.-]{0,31}$/i.test(text))
     throw new InvalidArgumentError('Write the name of a user of this machine.');

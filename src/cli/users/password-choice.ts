@@ -41,10 +41,10 @@ export async function choosePassword(
 const passwordHint =
   'type it at a terminal, pass it on standard input, or use --make-password or --no-password; nothing was changed';
 
-/** Asks twice at a terminal; reads the first line of any other input. */
+/** Prompts twice on a terminal; otherwise reads the first line of stdin. */
 async function promptPassword(login: string): Promise<string> {
   const terminal = process.stdin.isTTY === true;
-  // readline switches the terminal's echo off and echoes by itself, into this stream.
+  // readline disables terminal echo and echoes to its output stream instead, so discard that output.
   const nullOutput = new Writable({ write: (_chunk, _encoding, done) => done() });
   const input = createInterface({ input: process.stdin, output: nullOutput, terminal, historySize: 0 });
   const lines = input[Symbol.asyncIterator]();

@@ -1,7 +1,6 @@
-// Decides which job leaves this node next, and to which node: openMosix's balancing without a master.
-// Each node runs these rules once a round about its own jobs, with the facts that gossip has brought.
-// docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir et al.); docs/jobs/balancing.md for people,
-// docs/decisions/balancing.md for the reasons.
+// Decentralized load balancing as in openMosix: decides which job to migrate next, and where. Each node applies these
+// rules to its own jobs once per round, using gossip data. See docs/jobs/balancing.md (usage),
+// docs/decisions/balancing.md (rationale) and docs/reference/openmosix.md 5.3 (Kerrighed, Barak, Amir et al.).
 
 import {
   addDemand,
@@ -145,7 +144,7 @@ function reduceCost(situation: Situation): Decision | undefined {
   let evaluated = 0;
   for (const job of secondFirst(movable).slice(0, maxJobsTried)) {
     const best = cheapestTarget(job, situation, stabilityFactor);
-    if (best === undefined) continue; // this job has nowhere to go, which says little about the others
+    if (best === undefined) continue; // no target for this job, but others may have one
     if (
       paysOff(job, best, situation) &&
       improvesSpeed(job, best, situation) &&
@@ -167,7 +166,7 @@ function improvesSpeed(job: Job, { machine }: Target, { own, self }: Situation):
   return self.wanted > own.cpus || effectiveSpeed(job, there) > effectiveSpeed(job, self);
 }
 
-/** Returns how fast `job` runs on `machine`; `wanted` of the machine includes the job. */
+/** Returns the job's speed on a machine whose CPU demand (`wanted`) already includes the job. */
 function effectiveSpeed(job: Job, { id, speed, cpus, wanted }: Machine): number {
   const messages = 1 + (job.traffic.node === id ? 0 : job.traffic.ratio * remotePenalty);
   return (speed * Math.min(1, cpus / wanted)) / messages;
@@ -221,7 +220,7 @@ export function demandAt(job: Pick<Job, 'cpu' | 'memory' | 'traffic'>, node: num
   return { cpu: job.cpu + away, memory: job.memory };
 }
 
-/** Returns the cost of `job` on `machine`, as if a part (`margin` - 1) of the job ran there already. */
+/** Returns the marginal cost of `job` on `machine`, after adding (`margin` - 1) times its CPU demand as extra load. */
 function priceAt(job: Job, machine: Machine, scale: CostScale, margin: number): number {
   const demand = demandAt(job, machine.id);
   return marginalCost(addDemand(machine, { cpu: (margin - 1) * demand.cpu, memory: 0 }), demand, scale);

@@ -42,10 +42,9 @@ function capacity({ cpus, speed }: Machine): number {
   return (cpus * speed) / standardSpeed;
 }
 
-/** Computes the scale for `machines`, of which there is at least one. */
+/** Computes the cost scale. `machines` must not be empty. */
 export function scaleOf(nodes: number, machines: readonly Machine[]): CostScale {
-  // The scale starts at 100 units, one job on the standard machine, so that idle machines are compared as if the first
-  // job had come.
+  // The minimum is 100 units (one job on the standard machine), so idle machines are compared as if running one job.
   const largest = machines.reduce((most, machine) => Math.max(most, load(machine)), 100);
   const all = machines.reduce((total, machine) => total + capacity(machine), 0);
   return {
@@ -55,7 +54,7 @@ export function scaleOf(nodes: number, machines: readonly Machine[]): CostScale 
   };
 }
 
-/** Returns the machine's cost; Infinity if its memory does not suffice. */
+/** Returns the machine's cost; Infinity if it has too little memory. */
 export function cost(machine: Machine, { nodes, maxLoad, meanCapacity }: CostScale): number {
   const { total, usable } = machine.memory;
   if (usable < 0) return Number.POSITIVE_INFINITY;
@@ -77,15 +76,12 @@ export function removeDemand(machine: Machine, demand: Demand): Machine {
   };
 }
 
-/** Returns how much more the machine costs with the job. */
+/** Returns the cost increase from adding the job. */
 export function marginalCost(machine: Machine, demand: Demand, scale: CostScale): number {
   return cost(addDemand(machine, demand), scale) - cost(machine, scale);
 }
 
-/**
- * Returns how much less the machine costs without a job that runs on it. The gain stays finite for a machine that is
- * short of memory.
- */
+/** Returns the cost saved by removing a job. Finite even if the machine is short of memory. */
 export function releasedCost(machine: Machine, demand: Demand, scale: CostScale): number {
   const here = { ...machine, memory: { ...machine.memory, usable: Math.max(0, machine.memory.usable) } };
   return cost(here, scale) - cost(removeDemand(here, demand), scale);

@@ -1,15 +1,14 @@
-// Rules by which two nodes agree that a job changes hands, over a network that loses, doubles and reorders messages.
-// Exactly one of the two nodes runs the job at any time, and at every time one of them keeps a copy. The image itself
-// travels on a connection of its own.
+// The migration handshake, which tolerates lost, duplicated and reordered messages. Exactly one of the two nodes
+// runs the job at any time, and one always has a copy. The image is sent over a separate connection.
 //
-//   source                        target
-//   offer        ->               admit: accept or refuse
-//   (transfer    ->               begun, complete)            the job runs on, then is frozen
-//                <-    stored     the whole image is here, frozen
-//   yours        ->               run                         once this is sent, the source never runs the job again
-//                <-    running    the source discards its frozen copy
-//                <-    returned   or: the job could not be run, and nothing is left of it; the source runs it on
-//   withdraw     ->               drop                        only ever instead of `yours`
+// message     sent by  meaning
+// offer       source   the target admits the job (accept) or not (refuse)
+// (transfer)  source   begun, complete; the job keeps running at first, then is frozen
+// stored      target   the complete frozen image has arrived
+// yours       source   the target may run the job; the source must not resume it unless it is returned
+// running     target   the source discards its frozen copy
+// returned    target   instead of `running`: the restore failed and was cleaned up, so the source resumes the job
+// withdraw    source   only instead of `yours`: the target drops the job
 import type { JobOffer, RefusalReason } from './job-admission.ts';
 
 /** Identifies a migration. Serials increase within an incarnation, which exposes stale messages. */
@@ -65,7 +64,7 @@ export type MoveEvent =
   | { readonly kind: 'begun' | 'complete' | 'broken'; readonly from: number }
   /** `run` failed: the job never ran on the target, and its copy is deleted. */
   | { readonly kind: 'unrun'; readonly from: number }
-  /** The driver at the source could not dump or send the job. Has no effect once the job is given. */
+  /** The source failed to dump or send the job. Ignored once the job has been handed over. */
   | { readonly kind: 'failed'; readonly to: number }
   /** The peer's agent restarted or its machine is off. Silence alone is not enough. */
   | { readonly kind: 'gone'; readonly node: number }
@@ -130,7 +129,7 @@ function offer(moves: HandshakeState, to: number, offered: JobOffer, now: number
   return { moves: { ...moves, serial, outgoing }, effects: [send(to, { kind: 'offer', move, offered })] };
 }
 
-/** Returns true if a move between this node and `node` is under way, in either direction. */
+/** Returns true if a migration to or from `node` is in progress. */
 export function busyWith(moves: HandshakeState, node: number): boolean {
   const state = moves.incoming.get(node)?.state;
   return moves.outgoing.has(node) || state === 'granted' || state === 'begun' || state === 'stored';
@@ -249,7 +248,7 @@ function tick(moves: HandshakeState, now: number): HandshakeStep {
     effects.push(...step.effects);
   };
   for (const [to, out] of moves.outgoing) {
-    // The offer is repeated during the transfer as well: a target that has given up refuses again.
+    // Keep resending the offer during the transfer, so that a target that has aborted repeats its refusal.
     if (out.state === 'offered' && now - out.at >= offerTimeoutMs) then(abort(next, to, out, now));
     else if (out.state !== 'given') then(reply(next, to, { kind: 'offer', move: out.move, offered: out.offered }));
     if (out.state === 'given') then(reply(next, to, { kind: 'yours', move: out.move }));

@@ -4,7 +4,7 @@
 /** The node with which a job exchanges most messages: its home, or the node whose files it reads. */
 export interface Traffic {
   readonly node: number;
-  /** Part of its time that the job would spend on these messages if both were on one node, 0 to 1. */
+  /** Fraction of the job's time (0 to 1) that these messages would take if it ran on that node. */
   readonly ratio: number;
 }
 
@@ -48,7 +48,7 @@ export function isTransientGuest({ home, locked, cantMove, since, moves }: Job, 
 /** Per mille of a statistic retained per `setdecay` interval, as in openMosix. */
 export const decayFactors = { none: 1000, slow: 975, fast: 926 } as const;
 
-/** Returns a job's statistic after the `sample` of one more interval. */
+/** Adds `sample` to an exponential moving average. `keep` is the old value's weight, in thousandths. */
 export function decayed(old: number, sample: number, keep: number): number {
   return (keep * old + (1000 - keep) * sample) / 1000;
 }

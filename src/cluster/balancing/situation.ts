@@ -47,7 +47,7 @@ const returnCooldownMs = 300_000;
 
 export interface Situation {
   readonly own: LocalNode;
-  /** This node with the jobs that arrive, and without the jobs that leave. */
+  /** This node, counting incoming jobs but not outgoing ones. */
   readonly self: Machine;
   readonly movable: readonly Job[];
   readonly targets: readonly Target[];

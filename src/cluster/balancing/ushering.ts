@@ -1,4 +1,4 @@
-// Decides which job leaves a node whose memory is short, and where it fits: memory ushering.
+// Memory ushering: chooses a job to migrate off a node that is low on memory, and a target for it.
 
 import type { Job } from './job.ts';
 import type { Decision, LocalNode, MoveReason } from './situation.ts';
@@ -9,12 +9,12 @@ const maxPressurePercent = 10;
 /** Extra memory the target needs, relative to the job's, so that it does not run short in turn. */
 const headroomRatio = 1 / 8;
 
-/** Returns the bytes that a node must have to take a guest. */
+/** Returns the memory in bytes that a node needs to accept the job. */
 export function requiredMemory({ memory }: Pick<Job, 'memory'>, reason: MoveReason): number {
   return reason === 'memory' ? memory * (1 + headroomRatio) : memory;
 }
 
-/** Returns the bytes of memory that are missing; jobs that leave count as gone. */
+/** Returns the memory shortfall in bytes, not counting outgoing jobs. */
 export function memoryShortage(
   { memory, memoryPressure }: LocalNode,
   jobs: readonly Job[],
@@ -26,9 +26,9 @@ export function memoryShortage(
 }
 
 /**
- * Ends a shortage of memory (Barak and Braverman 1998): moves the smallest job that ends the shortage, or the largest
- * if none does, to the node where it fits best. Load does not count, because a node that pages is slower than a busy
- * one. Guests go before the owner's jobs.
+ * Relieves a memory shortage (Barak and Braverman 1998). Migrates the smallest job that covers the shortfall, or else
+ * the largest, to the best-fitting node. Load is ignored, because a paging node is slower than a busy one. Guests are
+ * migrated before local jobs.
  */
 export function usher({ own, movable, targets, now }: Situation, missing: number): Decision | undefined {
   const order = [...movable].sort(
@@ -52,7 +52,7 @@ function coversShortage(job: Job, missing: number): number {
   return job.memory >= missing ? 1 : 0;
 }
 
-/** Compares two jobs: the smallest comes first among jobs that end the shortage, the largest among the others. */
+/** Sorts jobs that cover the shortfall smallest first, and the others largest first. */
 function compareBySize(a: Job, b: Job, missing: number): number {
   return a.memory >= missing ? a.memory - b.memory : b.memory - a.memory;
 }

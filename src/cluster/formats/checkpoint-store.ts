@@ -23,7 +23,7 @@ const maxRecordBytes = 4 * 2 ** 20;
 export interface CheckpointDraft {
   readonly number: number;
   readonly directory: string;
-  /** Makes this draft the newest checkpoint, and removes those before the last two. */
+  /** Publishes this draft as the newest checkpoint and removes all but the last two. */
   publish(checkpoint: Omit<Checkpoint, 'number' | 'bytes'>): Promise<Checkpoint>;
   drop(): Promise<void>;
 }

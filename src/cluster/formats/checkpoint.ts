@@ -25,7 +25,7 @@ export type Checkpoint = ReturnType<typeof readFields>;
 /** File format version. */
 const format = 1;
 
-/** Throws `WireError` `objectSchema`. */
+/** Throws `WireError` `shape`. */
 export function readCheckpoint(value: unknown): Checkpoint {
   if (fields(value, 'a checkpoint').get('format') !== format) throw malformed('format', `not ${format}`);
   return readFields(value);

@@ -9,7 +9,7 @@ export const serverId = 0;
 export interface LinkIdentity {
   readonly from: number;
   readonly to: number;
-  /** Name of one of the farm's keys: there are two while keys are rotated. */
+  /** Identifies the farm key in use, since there are two during key rotation. */
   readonly key: string;
 }
 

@@ -21,8 +21,8 @@ interface PendingRequest {
 }
 
 /**
- * `stream`: a stream that the other side has accepted. `pingTimeoutMs`: time in which a node that is there answers, in
- * milliseconds. `onClosed`: called when no more questions can go over the stream.
+ * The peer must already have accepted `stream`, and must reply to pings within `pingTimeoutMs`. `onClosed` is called
+ * when the stream can carry no more requests.
  */
 export class LinkRpcClient {
   private readonly stream: Duplex;

@@ -19,7 +19,7 @@ export interface Suites {
   readonly honorCipherOrder: boolean;
 }
 
-/** Returns the settings of one side. Two sides with such settings use ChaCha20 if either of them prefers it. */
+/** Returns this side's TLS settings. ChaCha20 is negotiated if either side prefers it. */
 export function tlsSuites(prefersChacha: boolean): Suites {
   const order = prefersChacha ? [chacha, aes] : [aes, chacha];
   return { ciphers: `${order.map(({ suite }) => suite).join(':')}:PSK`, honorCipherOrder: prefersChacha };
@@ -32,7 +32,7 @@ export function isChachaFaster(now: () => number = () => performance.now()): boo
     let found = Number.POSITIVE_INFINITY;
     for (let round = 0; round < rounds; round += 1) {
       const startedAt = now();
-      // Node's types have one signature for each cipher; the length of the tag is the same for both.
+      // The cast only selects one of Node's per-cipher overloads; both ciphers have the same tag length.
       const encryption = createCipheriv(cipher as 'chacha20-poly1305', Buffer.alloc(keyBytes), Buffer.alloc(12), {
         authTagLength: 16,
       });

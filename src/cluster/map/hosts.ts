@@ -1,7 +1,7 @@
 // Reads /etc/hosts (hosts(5)), the only place where openmosix.map may look up a host name.
 import { type Ipv4, parseIpv4 } from '../../base/addresses.ts';
 
-/** IPv4 addresses of each host name in lower case, in the order of the file. */
+/** IPv4 addresses in file order, by lower-case host name. */
 export type Hosts = ReadonlyMap<string, readonly Ipv4[]>;
 
 /** Reads the file. Lines with IPv6 or unreadable addresses are ignored, as the C library does. */

@@ -34,7 +34,7 @@ export interface MapProblem {
   readonly hint: string;
 }
 
-/** Finds ids or addresses that occur twice, and aliases of nodes that the map does not have. */
+/** Finds duplicate ids or addresses, and aliases for nodes that are not in the map. */
 export function relationProblems(entries: readonly MapEntry[]): MapProblem[] {
   return [...idOverlaps(entries), ...addressOverlaps(entries), ...strayAliases(entries)];
 }

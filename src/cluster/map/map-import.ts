@@ -12,7 +12,7 @@ export interface ImportedMap {
   readonly warnings: readonly MapWarning[];
 }
 
-/** Flags of a MOSIX2 line, which has at most these two letters. */
+/** The only two flags allowed on a MOSIX2 line. */
 const flagMeanings: Readonly<Record<string, string>> = { o: 'outsider', p: 'proximate' };
 
 /**

@@ -100,7 +100,7 @@ function printable(text: string): string {
   return text.replace(/[^\x20-\x7e]/g, '?').slice(0, 60);
 }
 
-/** Checks a host name by RFC 1123 2.1. A text of digits and dots alone was meant as an address. */
+/** Validates a host name (RFC 1123 2.1). A name of only digits and dots is reported as a malformed address. */
 function nameProblem(host: string): Omit<MapProblem, 'line'> | undefined {
   const quoted = printable(host);
   if (/^[\d.]+$/.test(host)) {
@@ -207,9 +207,8 @@ interface Run {
 }
 
 /**
- * Returns the map of `nodes`, which may come in any order: one line for each run of consecutive ids with consecutive
- * addresses, each under a comment with its names. `header` becomes comment lines. Throws `FarmError` `map.duplicate` or
- * `map.node`.
+ * Formats `nodes`, given in any order, as a map. Each range of consecutive ids and addresses becomes one line, preceded
+ * by a comment with the node names. `header` becomes a comment too. Throws `FarmError` `map.duplicate` or `map.node`.
  */
 export function formatMap(nodes: readonly MapNode[], header: string): string {
   const runs: Run[] = [];

@@ -1,4 +1,4 @@
-// Looks up which node of a map has which address, and which node this machine is.
+// Resolves a map's node addresses and finds this machine's node id.
 import {
   broadcastAddress,
   type Cidr,
@@ -20,9 +20,8 @@ export interface ClusterMap {
 }
 
 /**
- * Expands ranges, and looks host names up in `hosts`. Throws `FarmError`: `map.host` (a name that /etc/hosts does not
- * have), `map.loopback` (a name that has only 127.x addresses), `map.invalid` (a name leads to an address that another
- * line has). `source` is for messages.
+ * Expands ranges and resolves host names through `hosts`. Throws `FarmError`, naming `source`: `map.host` (name not in
+ * /etc/hosts), `map.loopback` (name has only 127.x addresses), `map.invalid` (name resolves to another line's address).
  */
 export function expandMap(entries: readonly MapEntry[], hosts: Hosts, source = 'openmosix.map'): ClusterMap {
   const addresses = new Map<number, Ipv4>();
@@ -75,9 +74,8 @@ function isLoopback(address: Ipv4): boolean {
 }
 
 /**
- * Returns the id under which the map has one of this machine's addresses, aliases included. 127.x counts only if the
- * machine has no other address, because every machine has it. Throws `FarmError`: `map.self` (the map has none of
- * them), `map.ambiguous` (two ids claim this machine).
+ * Finds this machine's node id by its addresses, including aliases. Every machine has 127.x, so that counts only if
+ * there is no other address. Throws `FarmError`: `map.self` (no match), `map.ambiguous` (two ids match).
  */
 export function ownId(map: ClusterMap, local: readonly Ipv4[], source = 'openmosix.map'): number {
   const outside = local.filter((address) => !isLoopback(address));
@@ -110,7 +108,7 @@ export function ownId(map: ClusterMap, local: readonly Ipv4[], source = 'openmos
 export function subnetWarnings(map: ClusterMap, subnets: readonly Cidr[]): MapWarning[] {
   const found: MapWarning[] = [];
   for (const [address, id] of map.ids) {
-    // /31 and /32 have neither of them (RFC 3021).
+    // /31 and /32 have no network or broadcast address (RFC 3021).
     const subnet = subnets.find((candidate) => candidate.prefix < 31 && inNetwork(candidate, address));
     if (subnet === undefined) continue;
     const role =

@@ -72,8 +72,8 @@ export const readPositions = objectSchema({
 export type StreamPositions = ReturnType<typeof readPositions>;
 
 /**
- * `agent`: the number of the job protocol, not the agent's version. `kernel`: as `uname -r` prints it. `criu`: empty on
- * a node without criu. `image`: the farm's image that the node has booted; empty if that is not known.
+ * `agent`: the job protocol version, not the agent's release. `kernel`: as in `uname -r`. `criu`: empty if not
+ * installed. `image`: the image that the node booted; empty if unknown.
  */
 export const readVersions = objectSchema({ agent: version, kernel: version, criu: version, image: version, features });
 

@@ -33,11 +33,11 @@ const readFields = objectSchema({
   id: readJobId,
   /** The node on which the user called mosrun. */
   home: nodeId,
-  /** Host name of the home: the job sees it as its own. */
+  /** The home node's host name, which the job sees wherever it runs. */
   hostname: textUpTo(255),
   /** Pid of mosrun on the home node, which identifies the job to its user. */
   deputy: integerIn(1, 2 ** 22),
-  /** The program to look for in PATH, or its path, and its arguments. */
+  /** The program (a path, or a name to find in PATH) and its arguments. */
   args: refined(stringList, ({ length }) => length > 0, 'no program'),
   /** The program's argv[0], if it differs from the path: mosrun -z. */
   name: optional(text),
@@ -54,16 +54,17 @@ const readFields = objectSchema({
   streams: enumOf(['terminal', 'merged', 'separate']),
   /** Initial terminal size. */
   window: optional(inner(readWindow)),
-  /** Mounts of the home node below its root that the job sees, parents first: `/tmp`, `/home`. */
+  /** The home node's mount points visible to the job, excluding the root, parents first: `/tmp`, `/home`. */
   mounts: listOf(1000, path),
-  /** The image that the home has booted, `/NAME/VERSION`; empty where that is not known. */
+  /** The image that the home node booted, `/NAME/VERSION`; empty if unknown. */
   image: textUpTo(200),
   /** Generation: the number of restores from a checkpoint, absent if none. Supersedes copies of earlier generations. */
   life: optional(integer),
   /** The original id and checkpoint key, if the job was restored for another home node. */
   origin: optional(readJobId),
   /**
-   * The job was a plain process, which is its deputy now. Its streams carry the frames of helpers/adoption/frames.pl.
+   * The job was adopted from an ordinary process, which is now its deputy. Its streams use the framing of
+   * helpers/adoption/frames.pl.
    */
   adopted: optional(flag),
   /** mosrun --portable: the job uses only baseline x86-64 instructions. */
@@ -74,7 +75,7 @@ const readFields = objectSchema({
 export type JobSpec = ReturnType<typeof readFields>;
 export type StreamKind = JobSpec['streams'];
 
-/** Throws `WireError` `objectSchema`. */
+/** Throws `WireError` `shape`. */
 export function readSpec(value: unknown): JobSpec {
   const spec = readFields(value);
   if (!spec.id.startsWith(`${spec.home}-${spec.deputy}-`)) throw malformed('id', 'not of this home and deputy');

@@ -60,7 +60,7 @@ const readJobStatus = objectSchema({
   used: nonNegative,
   wishes: inner(readJobOptions),
   obstacles: listOf(maxBlockers, inner(readBlocker)),
-  /** Other reasons for which the balancer does not move the job now. */
+  /** Reasons other than migration blockers why the balancer is not migrating the job. */
   holds: listOf(maxBlockers, text),
   /** Failed migrations from this node, and the last reason. */
   attempts: integer,
@@ -96,7 +96,7 @@ export const migrateCall = defineCall(
 /** Recalls a job to its home node. */
 export const recallCall = defineCall('job.recall', readJobRef, readNothing);
 
-/** The user of a job allows or forbids the balancer to move it. */
+/** Enables or disables automatic migration of a job, at its user's request. */
 export const lockCall = defineCall('job.lock', objectSchema({ job: readJobId, locked: flag }), readNothing);
 
 /** The home asks a node to start a new job. */

@@ -76,7 +76,7 @@ export const readImagesHead = objectSchema({
   positions: inner(readPositions),
   /** Length of the packed images, in bytes. */
   images: integerIn(0, maxPackedImagesBytes),
-  /** Length of the input that the job had not read, in bytes. A pipe holds 64 KiB, and 1 MiB at most (pipe(7)). */
+  /** Bytes of input that the job has not read. A pipe holds 64 KiB by default and 1 MiB at most (pipe(7)). */
   unread: integerIn(0, 2 * 2 ** 20),
   /** Images streamed individually afterwards. The line length limits their number. */
   large: withDefault(

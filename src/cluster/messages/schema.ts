@@ -2,7 +2,7 @@
 // zod, but the agent may have no dependencies (docs/decisions/dependencies.md).
 import { type Fields, fields, integer, list, malformed, oneOf, optionalField, text } from '../../base/fields.ts';
 
-/** Returns the value of a field. Throws `WireError` `objectSchema`. */
+/** Returns the value of a field. Throws `WireError` `shape`. */
 export type FieldReader<Value> = (from: Fields, name: string) => Value;
 
 type Readers = Readonly<Record<string, FieldReader<unknown>>>;
@@ -14,7 +14,7 @@ export type InferSchema<All extends Readers> = {
   readonly [Name in keyof All as undefined extends ReturnType<All[Name]> ? Name : never]?: ReturnType<All[Name]>;
 };
 
-/** Returns a parser that drops unknown and undefined fields and throws `WireError` `objectSchema`. */
+/** Returns a parser that drops unknown and undefined fields and throws `WireError` `shape`. */
 export function objectSchema<All extends Readers>(readers: All): (value: unknown) => InferSchema<All> {
   return (value) => {
     const from = fields(value, 'a value');
@@ -29,7 +29,7 @@ export function inner<All extends Readers>(readers: All): FieldReader<InferSchem
 export function inner(how: ((value: unknown) => unknown) | Readers): FieldReader<unknown> {
   const read = typeof how === 'function' ? how : objectSchema(how);
   return (from, name) => {
-    fields(from.get(name), name); // the error names the field
+    fields(from.get(name), name); // check here so that the error names the field
     return read(from.get(name));
   };
 }

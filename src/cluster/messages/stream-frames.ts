@@ -6,7 +6,7 @@ export const channelNames = ['input', 'control', 'output', 'errors', 'events'] a
 export type Channel = (typeof channelNames)[number];
 
 export type StreamFrame =
-  /** Bytes of a channel from `offset` on. */
+  /** Channel data starting at `offset`. */
   | { readonly kind: 'data'; readonly channel: Channel; readonly offset: number; readonly bytes: Buffer }
   /** Acknowledges received and consumed offsets. The first on a connection tells the sender where to resume. */
   | { readonly kind: 'have'; readonly channel: Channel; readonly received: number; readonly used: number }

@@ -8,7 +8,7 @@ import { inner, integerIn, objectSchema, refined, textUpTo, withDefault } from '
 
 export const streamsPurpose = 'job.streams';
 
-/** The frame with the header has at most 1 MiB. */
+/** The header frame is limited to 1 MiB. */
 const base64 = withDefault(textUpTo(2 ** 20), '');
 
 /** Parses the header that the job's node sends to the home node, with each channel's offset. */

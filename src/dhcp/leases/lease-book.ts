@@ -37,7 +37,7 @@ export class LeaseBook {
     pool.requeue(slot, now);
   }
 
-  /** Takes the address from its owner. */
+  /** Frees the address, clearing its owner and any offer. */
   vacate(slot: Slot, now: number): void {
     disown(slot);
     slot.leaseEnd = Math.min(slot.leaseEnd, now);

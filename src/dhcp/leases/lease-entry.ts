@@ -1,7 +1,10 @@
 // Lease journal entries. Each holds an address's full state, so the last one wins.
 import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 
-/** The address `lease` of network `net` was leased to the client `key`. Times are lease time in milliseconds. */
+/**
+ * Records that address `lease` in network `net` was leased to client `key`. Times are milliseconds on the lease clock
+ * (lease-time.ts).
+ */
 export interface LeaseLine {
   readonly lease: Ipv4;
   readonly net: string;

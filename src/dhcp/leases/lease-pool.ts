@@ -24,10 +24,10 @@ export interface Slot extends HeapItem {
   readonly number: number;
   readonly address: Ipv4;
   pool: PoolAddresses;
-  /** Client that has the address, or had it last. */
+  /** The current or most recent lease holder. */
   owner: Owner | undefined;
   leaseEnd: number;
-  /** Client that the address was offered to last; the offer is kept until `heldUntil`. */
+  /** The client last offered this address, which is reserved until `heldUntil`. */
   heldBy: string | undefined;
   heldUntil: number;
   avoid: AvoidReason | undefined;
@@ -35,7 +35,7 @@ export interface Slot extends HeapItem {
   /** When a probe last found the address unused. */
   probedAt: number;
   isProbing: boolean;
-  /** Queue of the pool that the slot is in. */
+  /** The pool queue that currently holds this slot. */
   queue: Heap<Slot> | undefined;
 }
 
@@ -60,13 +60,13 @@ function newSlot(pool: PoolAddresses, number: number): Slot {
   };
 }
 
-/** Ends the offer of an address. */
+/** Withdraws any pending offer of the address. */
 export function clearOffer(slot: Slot): void {
   slot.heldBy = undefined;
   slot.heldUntil = never;
 }
 
-/** Returns the time until which the address is leased or avoided; -Infinity if it never was. */
+/** Returns when the address stops being leased or quarantined; -Infinity if it never was. */
 export function busyUntil(slot: Slot): number {
   return Math.max(slot.leaseEnd, slot.avoidUntil);
 }
@@ -228,7 +228,7 @@ export class PoolAddresses {
     return number >= this.low && number <= this.high;
   }
 
-  /** Returns true if clients of this pool may have the address at all. */
+  /** Returns true if the address is in this pool's range and not reserved. */
   allows(slot: Slot): boolean {
     return slot.pool === this && this.spans(slot.number) && this.pool?.isReserved(slot.address) === false;
   }

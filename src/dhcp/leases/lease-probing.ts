@@ -14,7 +14,7 @@ const maxConcurrentProbes = 256;
 const maxWaitBurst = 512;
 const waitsPerSecond = 16;
 
-/** An address to be probed. The caller must report a verdict, whatever happens. */
+/** An address to probe. The caller must always report a result. */
 export interface ProbeRequest {
   readonly pool: string;
   readonly address: Ipv4;

@@ -243,7 +243,7 @@ export interface LeaseCopy {
   readonly time: LeaseTime;
 }
 
-/** Reads the journal into memory. Throws as `openLeases`. */
+/** Reads the journal into memory. Throws the same errors as `openLeases`. */
 export function copyLeases(path: string, now: number): LeaseCopy {
   const replay = replayer(path, () => false);
   for (const value of readJournal<unknown>(path)) replay.take(value);

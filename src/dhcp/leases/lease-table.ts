@@ -51,7 +51,7 @@ export class LeaseTable implements Leases {
     this.probing = new LeaseProbing(canProbe);
   }
 
-  /** Returns the lines for the journal since the last call. */
+  /** Returns the journal entries accumulated since the last call. */
   takeChanges(): readonly LeaseEntry[] {
     return this.changes.splice(0);
   }
@@ -193,7 +193,7 @@ export class LeaseTable implements Leases {
     return undefined;
   }
 
-  /** Makes `slot` the client's only lease in this pool. Returns the seconds of the lease. */
+  /** Makes `slot` the client's only lease in this pool. Returns the lease duration in seconds. */
   private lease(
     slot: Slot,
     pool: PoolAddresses,

@@ -23,7 +23,7 @@ export function advanceLeaseTime(time: LeaseTime, wall: number, elapsed: number)
   return { wall, elapsed, ahead: Math.max(0, time.ahead - step) };
 }
 
-/** Returns lease time in milliseconds: the time since the epoch if the clock was never set back. */
+/** Returns the lease clock in milliseconds. It equals Unix time unless the system clock has been set back. */
 export function leaseNow({ wall, ahead }: LeaseTime): number {
   return wall + ahead;
 }

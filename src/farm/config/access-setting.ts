@@ -6,7 +6,7 @@ import { sharedPathProblem } from './shared.ts';
 const userIdSchema = z
   .int()
   .min(0)
-  .max(2 ** 32 - 2); // the next number means "no change" to chown(2)
+  .max(2 ** 32 - 2); // 2^32 - 1 means "no change" to chown(2)
 const accessKeys = {
   access: z.enum(['rw', 'ro']).default('rw'),
   squash: z.enum(['none', 'root', 'all']),

@@ -8,7 +8,7 @@ export interface AccountStatus {
   readonly expires?: string;
 }
 
-/** The fields as they are written. An empty field and -1 set no limit. */
+/** The raw fields. Empty or -1 means no limit. */
 export interface ShadowFields {
   readonly hash: string;
   readonly lastChange: string;
@@ -21,7 +21,7 @@ export const dayMs = 86_400_000;
 /** Administrators write 99999, a day in the year 2243, for "never". */
 const neverDay = 99_999;
 
-/** Names the fields of a line of shadow(5). */
+/** Maps a shadow(5) line to named fields. */
 export function shadowFields([
   ,
   hash = '',
@@ -52,10 +52,10 @@ function isLockedHash(hash: string): boolean {
   return /^(?:!+[^!*]|\*+\$|\*LK\*|\*LOCKED\*)/.test(hash);
 }
 
-/** Returns true if the password has been out of date for so long that pam_unix refuses every login. */
+/** Returns true if the password expired so long ago that pam_unix refuses all logins. */
 function isInactive({ lastChange, maxDays, inactiveDays }: ShadowFields, today: number): boolean {
   const changed = dayCount(lastChange);
-  // Day 0 only asks for a new password at the next login.
+  // Day 0 only forces a password change at the next login.
   return changed > 0 && today > changed + dayCount(maxDays) + dayCount(inactiveDays);
 }
 

@@ -5,15 +5,15 @@ import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyProblem } from './ssh-keys.ts';
 
-/** The setting `users_from_server`: the accounts of this server that nodes get. */
+/** The `users_from_server` setting: which server accounts are copied to nodes. */
 export interface ServerUsers {
   /** Inclusive uid range. */
   readonly first: number;
   readonly last: number;
   readonly passwords: boolean;
-  /** Names of system groups whose members are members on the nodes too. */
+  /** System groups whose membership is copied to nodes. */
   readonly groups: readonly string[];
-  /** Names of accounts that nodes do not get. */
+  /** Accounts to exclude. */
   readonly except: readonly string[];
 }
 
@@ -44,15 +44,15 @@ export const sshKeySchema = z.string().superRefine((line, context) => {
   if (problem !== undefined) context.addIssue({ code: 'custom', message: `expected ${problem}` });
 });
 
-/** Names that useradd(8) of Debian takes, without capitals, which mail and other systems fold. */
+/** Names accepted by Debian's useradd(8), but lowercase only, since mail and other systems fold case. */
 const accountName = /^[a-z_][a-z0-9_.-]{0,30}$/;
 export const accountNameSchema = z
   .string()
   .regex(accountName, 'expected an account name: small letters, digits, `.`, `-` and `_`, at most 31, a letter first');
 
 /**
- * The smallest user number: smaller ones belong to the image's own accounts. 60001 to 65535 are systemd's and `nobody`
- * (systemd's UIDS-GIDS.md).
+ * The minimum uid; lower ones belong to the image's system accounts. 60001 to 65535 are reserved for systemd and
+ * `nobody` (systemd's UIDS-GIDS.md).
  */
 export const firstId = 1000;
 export const lastId = 2 ** 31 - 1;
@@ -77,7 +77,7 @@ export const userQuotaSchema = z
     return bytes ?? z.NEVER;
   });
 
-/** Returns the bytes that users may have in each shared path, by uid, without the users who have no limit. */
+/** Returns each uid's byte quota per shared path, omitting unlimited users. */
 export function userQuotas({
   users,
   userQuota,
@@ -95,7 +95,7 @@ export function userQuotas({
 export const userSchema = z.strictObject({
   uid: idSchema,
   group: accountNameSchema.optional(),
-  // The name is written into JSON, and into lines with colons.
+  // The name is embedded in JSON and in colon-separated files.
   full_name: z
     .string()
     .regex(/^[^\p{Cc}:"\\]{1,128}$/u, 'expected a name without colons, quotes and backslashes, at most 128 characters')
@@ -135,7 +135,7 @@ type GroupTexts = z.output<typeof groupsSchema>;
 
 export interface Accounts {
   readonly users: readonly UserAccount[];
-  /** The groups of farm.yaml, and a group for each user without `group`, with the user's name and number. */
+  /** The groups from farm.yaml, plus a private group (same name and id) for each user without `group`. */
   readonly groups: readonly Group[];
   readonly issues: readonly ValidationIssue[];
 }

@@ -14,7 +14,7 @@ export const bootActions = [
 export interface BootActionRequest {
   /** A permanent `default` cancels earlier requests, so the profile applies again. */
   readonly action: BootAction;
-  /** True if the action is for the machine's next boot alone. */
+  /** True if the action applies only to the next boot. */
   readonly once: boolean;
 }
 
@@ -32,13 +32,12 @@ const actionSchema = z.enum(bootActions);
 /** One machine's actions, as persisted and sent to the CLI. */
 export const requestedActionsSchema = z
   .object({
-    /** The action of every boot. */
+    /** The persistent action, applied on every boot. */
     standing: actionSchema.exactOptional(),
-    /** The action of the next boot that fetches its menu. */
+    /** The one-shot action for the next boot that fetches its menu. */
     once: actionSchema.exactOptional(),
     /**
-     * A one-shot action that a boot has been given. `seen`: when that boot last fetched its menu, in milliseconds since
-     * the epoch.
+     * A one-shot action already served to a boot. `seen`: that boot's last menu fetch, in milliseconds since the epoch.
      */
     attempt: z.object({ action: actionSchema, seen: z.number() }).readonly().exactOptional(),
   })

@@ -1,7 +1,7 @@
 // The key `backup` of farm.yaml: where backups go, and how many are kept.
 import * as z from 'zod';
 
-/** How many backups are kept: the last of each of so many days, weeks and months. */
+/** How many daily, weekly and monthly backups to keep (the last of each period). */
 export interface KeepRules {
   readonly daily: number;
   readonly weekly: number;

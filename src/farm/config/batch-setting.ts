@@ -1,4 +1,4 @@
-// The key `batch` of farm.yaml: the farm's batch queue, and how it treats the PCs.
+// The `batch` setting in farm.yaml: the batch queue and its node policies.
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { parseDuration } from './quantities.ts';

@@ -72,7 +72,7 @@ function quickFarm(text: string, directory: string): Farm | undefined {
     else plain.set(name, node);
   }
   const check = (rest: unknown): ReturnType<typeof validateFarm> => {
-    // Else `nodes:` was part of something else.
+    // Otherwise the matched `nodes:` was not the top-level key.
     const isWhole = typeof rest === 'object' && rest !== null && Reflect.get(rest, 'nodes') === null;
     return isWhole ? validateFarm({ ...rest, nodes: others }, directory, plain) : { issues: [] };
   };

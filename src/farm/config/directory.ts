@@ -1,4 +1,4 @@
-// Finds the farm directory: -C DIR, $FARM_DIR, or the nearest one above, as git does. Names the paths in it.
+// Defines the farm directory's layout and locates it: -C DIR, $FARM_DIR, or an upward search like git's.
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -32,7 +32,7 @@ export function imagesDirectory(farm: string): string {
   return join(farm, 'images');
 }
 
-/** The farm's own overlay templates, which win over the built-in ones file by file. */
+/** Site overlay templates, which override built-in ones file by file. */
 export function overlayDirectory(farm: string): string {
   return join(farm, 'overlays', 'root');
 }
@@ -41,7 +41,7 @@ export function stateDirectory(farm: string): string {
   return join(farm, 'state');
 }
 
-/** The directory of the files that a node has written to its root. */
+/** A node's private tree: the files it has written to its root. */
 export function privateDirectory(farm: string, node: string): string {
   return join(stateDirectory(farm), 'private', node);
 }
@@ -81,7 +81,7 @@ export function locksJournal(farm: string): string {
   return join(stateDirectory(farm), 'locks-monitored');
 }
 
-/** The directory of the files that nodes have sent by TFTP or HTTP, with a directory for each node. */
+/** Files uploaded by TFTP or HTTP, with one subdirectory per node. */
 export function uploadDirectory(farm: string): string {
   return join(farm, 'uploads');
 }
@@ -96,12 +96,12 @@ export function pageSocket(farm: string): string {
   return join(stateDirectory(farm), 'page.sock');
 }
 
-/** The key and certificate that farm makes if `tls` names none. */
+/** The generated key and certificate, used if `tls` specifies none. */
 export function ownCertificate(farm: string): string {
   return join(stateDirectory(farm), 'tls.pem');
 }
 
-/** The socket on which an NFS process of the running server takes calls that other processes received. */
+/** The socket on which an NFS worker accepts calls relayed by other processes. */
 export function nfsRelay(farm: string, index: number): string {
   return join(stateDirectory(farm), `nfs-${index}.sock`);
 }

@@ -14,7 +14,7 @@ import type { OpenmosixSetting } from './openmosix-setting.ts';
 import type { SharedPath } from './shared.ts';
 import type { Vars, VarsLayer } from './vars.ts';
 
-/** Addresses from `first` to `last`, both included. */
+/** An inclusive address range. */
 export interface AddressRange {
   readonly first: Ipv4;
   readonly last: Ipv4;
@@ -37,8 +37,8 @@ export type UnknownPolicy =
       readonly windowSeconds: number;
       readonly profile: Profile;
       /**
-       * Name of the network that has this policy itself. Empty for the farm's policy: all networks without their own
-       * share its limit and window.
+       * The network that defines this policy. Empty for the farm-wide policy, whose limit and window are shared by all
+       * networks that inherit it.
        */
       readonly scope: string;
     };
@@ -46,7 +46,7 @@ export type UnknownPolicy =
 /** How the server reaches a network. */
 export type NetworkLink =
   | { readonly kind: 'direct'; readonly interface: string }
-  /** A DHCP relay agent passes on the messages, which come in on the network `via`. */
+  /** Messages arrive through a DHCP relay agent on the network `via`. */
   | { readonly kind: 'relayed'; readonly via: string; readonly interface: string };
 
 export interface Network {
@@ -64,7 +64,7 @@ export interface Network {
   readonly router: Ipv4 | undefined;
   readonly nameServers: readonly Ipv4[];
   readonly dhcp: DhcpMode;
-  /** Length of dynamic leases; `Infinity` for leases without an end. */
+  /** Dynamic lease duration; `Infinity` if leases never expire. */
   readonly leaseSeconds: number;
   readonly unknown: UnknownPolicy;
   readonly options: readonly FarmOption[];
@@ -86,7 +86,7 @@ export interface Profile {
   readonly root: 'nfs' | 'ram';
   /** Permissions on the mounted root. */
   readonly rootAccess: Access;
-  /** Directories that the nodes share with the nodes of every profile that has the same path here. */
+  /** Directories shared among the nodes of all profiles that list the same path. */
   readonly shared: readonly SharedPath[];
   readonly loader: LoaderChoice;
   /** Default boot action. */
@@ -95,14 +95,14 @@ export interface Profile {
   /** Power control method. */
   readonly power: Power;
   readonly openmosix: OpenmosixSetting;
-  /** The origin of each value above, by its key of farm.yaml: `node n1`, `profile gpu` or `default`. */
+  /** Where each value above was set, by farm.yaml key: `node n1`, `profile gpu` or `default`. */
   readonly origins: Readonly<Record<string, string>>;
   readonly options: readonly FarmOption[];
 }
 
 /**
- * The port of a relay agent on which a machine is: circuit id (option 82.1), remote id (82.2) or both. With `relay`,
- * only the port of the relay that has this address.
+ * A machine's relay agent port: circuit id (option 82.1), remote id (82.2) or both. `relay` restricts the match to one
+ * relay address.
  */
 export interface RelayPort {
   readonly circuit?: Buffer;
@@ -116,11 +116,11 @@ export interface NodeIdentity {
   readonly mac?: Mac;
   /** Other bootable NICs; never empty. */
   readonly otherMacs?: readonly Mac[];
-  /** The DHCP client id (option 61), whole, with its type byte. */
+  /** The DHCP client id (option 61), including its type byte. */
   readonly clientId?: Buffer;
   /**
-   * The GUID (option 97), in lower case, as the machine or its label has it: firmware differs in the order of the first
-   * three groups.
+   * The lowercase GUID (option 97), as sent by the machine or printed on its label. The byte order of the first three
+   * groups varies by firmware.
    */
   readonly uuid?: string;
   readonly relayPort?: RelayPort;
@@ -133,7 +133,7 @@ export interface Node extends NodeIdentity {
   readonly id: number;
   readonly address: Ipv4;
   readonly network: Network;
-  /** The node's profile, with the values that the node has itself. */
+  /** The node's profile, with per-node overrides applied. */
   readonly profile: Profile;
   /** Node tags, then profile tags: the groups of `$$GROUP=name$$`, highest priority first. */
   readonly tags: readonly string[];
@@ -149,7 +149,7 @@ export interface Tls {
   readonly port: number;
 }
 
-/** The largest number of NFS processes: no server has more cores. */
+/** Maximum number of NFS processes; servers are not expected to have more cores. */
 export const nfsProcessesMax = 64;
 
 export interface Farm {
@@ -162,9 +162,9 @@ export interface Farm {
   readonly tls: Tls | undefined;
   /** Server group whose members may use passwords in the web UI; undefined for tokens only. */
   readonly pageGroup: string | undefined;
-  /** Settings of TFTP. `largestBlock` in bytes; undefined for blocks that fit a frame of the interface. */
+  /** `largestBlock` is in bytes; if undefined, blocks fit the interface's MTU. */
   readonly tftp: { readonly singlePort: boolean; readonly largestBlock: number | undefined };
-  /** The number of processes that serve NFS; undefined for one for each core. */
+  /** Number of NFS processes; undefined means one per core. */
   readonly nfs: { readonly processes: number | undefined };
   /** Upload quota per node; undefined disables uploads. */
   readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;
@@ -173,24 +173,21 @@ export interface Farm {
   readonly batch: BatchSetting | undefined;
   /** Bytes that private trees leave free on the server's disk. */
   readonly reserve: number;
-  /** Public keys, as in authorized_keys, that log in on nodes as root. */
+  /** Public keys authorized for root on nodes, in authorized_keys format. */
   readonly sshKeys: readonly string[];
-  /** Accounts that are on every node, sorted by number. */
+  /** Accounts present on every node, sorted by uid. */
   readonly users: readonly UserAccount[];
-  /**
-   * Bytes that users without a quota of their own may have in each shared path; undefined or infinite if there is no
-   * limit.
-   */
+  /** Default user quota per shared path, in bytes; undefined or infinite means unlimited. */
   readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
   /** Selects server accounts to replicate to all nodes. */
   readonly usersFromServer: ServerUsers | undefined;
-  /** Length of dynamic leases in networks that have no `lease_time` themselves. */
+  /** Default lease duration for networks without `lease_time`. */
   readonly leaseSeconds: number;
-  /** The policy of networks that have no `unknown` themselves. */
+  /** Default policy for networks without `unknown`. */
   readonly unknown: UnknownPolicy;
   readonly options: readonly FarmOption[];
-  /** Values for templates, which profiles, tags and nodes may replace. */
+  /** Template variables, which profiles, tags and nodes may override. */
   readonly vars: Vars;
   /** Networks in the order of the file. */
   readonly networks: readonly Network[];
@@ -207,7 +204,7 @@ export function fqdn(farm: Pick<Farm, 'domain'>, node: Pick<Node, 'name'>): stri
   return farm.domain === '' ? node.name : `${node.name}.${farm.domain}`;
 }
 
-/** Returns the properties of a node that tagged file names can ask for. */
+/** Returns the node properties that file name tags can match. */
 export function tagClient(
   farm: Pick<Farm, 'domain'>,
   node: Pick<Node, 'name' | 'address' | 'mac' | 'otherMacs' | 'profile' | 'tags'>,
@@ -231,7 +228,7 @@ export function identityFromMacs([mac, ...otherMacs]: readonly Mac[]): Pick<Node
   return { ...(mac === undefined ? {} : { mac }), ...(otherMacs.length === 0 ? {} : { otherMacs }) };
 }
 
-/** Returns the host name that the server has for the nodes. */
+/** Returns the server's host name as seen by nodes. */
 export function serverName(farm: Pick<Farm, 'name'>): string {
   return `${farm.name}-server`;
 }
@@ -279,8 +276,8 @@ export function reservedAddressReason(
   const { subnet } = network;
   if (address === network.server) return "is the server's own address";
   if (address === network.router) return "is the router's address";
-  if (subnet.prefix > 30) return undefined; // RFC 3021: both addresses of a /31 are hosts'
-  // Numbers are compared, not texts: this runs for every node.
+  if (subnet.prefix > 30) return undefined; // RFC 3021: both addresses of a /31 are usable
+  // Compare numbers rather than strings, since this runs for every node.
   const host = ~prefixMask(subnet.prefix);
   const number = ipv4Number(address);
   if ((number & ~host) !== (ipv4Number(subnet.address) & ~host)) return undefined;

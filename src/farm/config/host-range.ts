@@ -43,7 +43,7 @@ function syntax(pattern: string, why: string): FarmError {
 interface Numbered {
   readonly name: string;
   readonly stem: string;
-  /** The number at the end of the name, with its zeros; empty if there is none. */
+  /** The name's numeric suffix, including leading zeros; may be empty. */
   readonly digits: string;
 }
 
@@ -56,7 +56,7 @@ export function foldNames(names: Iterable<string>): string {
   const padded = new Set(numbered.filter(({ digits }) => /^0\d/.test(digits)).map(widthKey));
   const groups = new Map<string, Numbered[]>();
   for (const name of numbered) {
-    // Names with leading zeros go with names of the same width only: n08, n9 and n10 are n[08,10] and n9.
+    // Zero-padded names are grouped only with names of equal width: n08, n9 and n10 become n[08,10] and n9.
     const key = padded.has(widthKey(name))
       ? widthKey(name)
       : name.digits === ''

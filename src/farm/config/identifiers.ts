@@ -1,12 +1,12 @@
 // Parses and formats DHCP client ids, relay ids and GUIDs for farm.yaml.
 
-/** Reads a client id (option 61): hex digits, or `text:` before text. RFC 2132 9.14 wants two bytes at least. */
+/** Parses a client id (option 61): hex digits or `text:STRING`. RFC 2132 9.14 requires at least two bytes. */
 export function parseClientId(text: string): Buffer | undefined {
   const bytes = text.startsWith('text:') ? Buffer.from(text.slice(5)) : hexBytes(text.replace(/^hex:/, ''));
   return bytes !== undefined && bytes.length >= 2 && bytes.length <= 255 ? bytes : undefined;
 }
 
-/** Reads an id that a relay agent adds in option 82: text, or `hex:` before hex digits. */
+/** Parses a relay agent id (option 82): text or `hex:DIGITS`. */
 export function parseRelayId(text: string): Buffer | undefined {
   const bytes = text.startsWith('hex:') ? hexBytes(text.slice(4)) : Buffer.from(text);
   return bytes !== undefined && bytes.length >= 1 && bytes.length <= 255 ? bytes : undefined;
@@ -18,8 +18,8 @@ function hexBytes(text: string): Buffer | undefined {
 }
 
 /**
- * Returns a GUID in lower case with hyphens. Refuses all zeros and all ones, which boards without a GUID send: they
- * would all be one machine.
+ * Normalizes a GUID to lowercase with hyphens. Rejects all zeros and all ones, which boards without a GUID send and
+ * which are not unique.
  */
 export function parseUuid(text: string): string | undefined {
   const digits = uuidDigits(text);
@@ -27,10 +27,7 @@ export function parseUuid(text: string): string | undefined {
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 }
 
-/**
- * GUIDs that factories gave to many boards, in either order of the first three groups: osquery's
- * kPlaceholderHardwareUUIDList.
- */
+/** Placeholder GUIDs shipped on many boards, in both byte orders. From osquery's kPlaceholderHardwareUUIDList. */
 const factoryUuids: ReadonlySet<string> = new Set([
   '03000200040005000006000700080009',
   '00020003000400050006000700080009',
@@ -45,22 +42,19 @@ export function isFactoryUuid(text: string): boolean {
   return factoryUuids.has(uuidDigits(text));
 }
 
-/**
- * Returns the digits of a GUID, which ROMs print with blanks, Windows in braces, and VMware with a blank between any
- * two bytes.
- */
+/** Extracts a GUID's digits. ROMs print it with spaces, Windows in braces, and VMware as space-separated bytes. */
 function uuidDigits(text: string): string {
   const word = text.trim().toLowerCase();
   return (/^\{(.*)\}$/.exec(word)?.[1] ?? word.replace(/^urn:uuid:/, '')).replace(/[\s-]/g, '');
 }
 
-/** Writes printable bytes as text, and others as `hex:...`. */
+/** Formats bytes as text if printable, otherwise as `hex:...`. */
 export function bytesText(bytes: Buffer): string {
   const text = bytes.toString('latin1');
   return /^[\x20-\x7e]+$/.test(text) && !text.startsWith('hex:') ? text : `hex:${bytes.toString('hex')}`;
 }
 
-/** Writes a client id: `text:` and the text if all bytes can be printed, else hex digits with colons. */
+/** Formats a client id as `text:STRING` if printable, otherwise as colon-separated hex. */
 export function clientIdText(bytes: Buffer): string {
   const text = bytes.toString('latin1');
   return /^[\x20-\x7e]+$/.test(text) ? `text:${text}` : bytes.toString('hex').replace(/..(?=.)/g, '$&:');

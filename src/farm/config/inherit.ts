@@ -14,7 +14,7 @@ import { sharedOwner } from './shared.ts';
 type BootText = z.output<typeof bootSchema>;
 type ProfileText = FarmConfig['profiles'][string];
 
-/** Values for keys that neither the node nor any of its profiles has. */
+/** Defaults for keys set by neither the node nor its profiles. */
 const defaults = {
   image: 'debian-13',
   kernel_args: [],
@@ -26,7 +26,7 @@ const defaults = {
 
 const bootKeys = ['quota', 'power', 'openmosix', ...(Object.keys(defaults) as (keyof typeof defaults)[])] as const;
 
-/** The keys that one profile or one node has itself. */
+/** The keys set directly on one profile or node. */
 interface Layer {
   /** `profile gpu`, `node n1` */
   readonly where: string;
@@ -134,12 +134,12 @@ function valuesOf(layers: readonly Layer[]): Values {
   return { image, kernelArgs, consoleLogin, root, loader, boot, quota, power, openmosix, origins };
 }
 
-/** Each part of a quota is inherited by itself. */
+/** Each quota field is inherited separately. */
 function quotaField(layers: readonly Layer[], key: keyof Quota): number | undefined {
   return layers.find(({ text }) => text.quota?.[key] !== undefined)?.text.quota?.[key];
 }
 
-/** Returns one DHCP option for each code: the nearest one. */
+/** Returns the most specific DHCP option for each code. */
 function nearestOptions(lists: readonly (readonly FarmOption[])[]): readonly FarmOption[] {
   const byCode = new Map<number, FarmOption>();
   for (const option of lists.flat()) if (!byCode.has(option.code)) byCode.set(option.code, option);

@@ -1,10 +1,11 @@
-// Reads nodes that have one line each in farm.yaml, as `farm add-node` writes them, ten times as fast as a YAML parser.
+// Fast path for the one-line node entries that `farm add-node` writes to farm.yaml. Ten times faster than a YAML
+// parser.
 
 /** The nodes of farm.yaml and their text offsets. */
 export interface NodeLines {
   /** Each node's keys and values by its name, as a YAML parser would read them. */
   readonly nodes: ReadonlyMap<string, Readonly<Record<string, string | number | readonly string[]>>>;
-  /** Positions where the line of each node begins and ends, without its line break. */
+  /** Start and end offsets of each node's line, excluding the newline. */
   readonly places: ReadonlyMap<string, { readonly start: number; readonly end: number }>;
   /** The text without the nodes: its `nodes:` is empty. */
   readonly rest: string;
@@ -15,7 +16,8 @@ export interface NodeLines {
 
 const heading = /^nodes:[ \t]*(?:#.*)?\r?$/gm;
 /**
- * One node in one line. Names that begin with a digit are left to YAML, which may take them for numbers: 0x1f is 31.
+ * A one-line node entry. Names starting with a digit are left to the YAML parser, which may read them as numbers: 0x1f
+ * is 31.
  */
 const line = /^( +)(?!(?:true|false|null):)([a-z][a-z0-9-]*): \{ ([^{}#]*) \}[ \t]*(?: #.*)?\r?$/i;
 const field = /^(id|mac|ip|profile|uuid|client_id|image|root|loader|boot|tags): (?:"([^"\\\p{Cc}]*)"|\[(.*)\]|(\S+))$/u;

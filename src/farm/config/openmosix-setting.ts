@@ -1,4 +1,4 @@
-// The setting `openmosix:` of farm.yaml, and the lines of openmosix.config that nodes get for it.
+// The `openmosix:` setting in farm.yaml, and the openmosix.config generated from it.
 import * as z from 'zod';
 import { hoursPattern, maxAwayMinutes } from '../../cluster/formats/openmosix-config.ts';
 

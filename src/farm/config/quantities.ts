@@ -6,14 +6,14 @@ const bytesOf: Readonly<Record<string, number>> = { '': 1, k: 1024, m: 1024 ** 2
 /** Longest finite lease; 0xffffffff means infinite (RFC 2132 9.2). */
 export const maxDurationSeconds = 0xffff_fffe;
 
-/** Returns seconds, 1 or more, and `Infinity` for `infinite`; undefined if the value is no duration. */
+/** Parses a duration into seconds (at least 1, or `Infinity` for `infinite`); undefined if invalid. */
 export function parseDuration(value: string | number): number | undefined {
   if (value === 'infinite') return Number.POSITIVE_INFINITY;
   const seconds = quantity(value, /^(\d+)\s*([smhdw]?)$/i, secondsOf);
   return seconds !== undefined && seconds <= maxDurationSeconds ? seconds : undefined;
 }
 
-/** Returns bytes, 1 or more; `k`, `m`, `g` and `t` are powers of 1024. */
+/** Parses a size into bytes (at least 1). `k`, `m`, `g` and `t` are powers of 1024. */
 export function parseSize(value: string | number): number | undefined {
   return quantity(value, /^(\d+)\s*([kmgt]?)(?:i?b)?$/i, bytesOf);
 }
@@ -34,7 +34,7 @@ const durationUnits: readonly (readonly [string, number])[] = [
   ['m', 60],
 ];
 
-/** Writes a duration in the shortest way: `12h`, `90s`, `infinite`. */
+/** Formats a duration in its shortest form: `12h`, `90s`, `infinite`. */
 export function durationText(seconds: number): string {
   if (seconds === Number.POSITIVE_INFINITY) return 'infinite';
   const [unit, size] = durationUnits.find(([, each]) => seconds > 0 && seconds % each === 0) ?? ['s', 1];

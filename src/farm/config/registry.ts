@@ -6,7 +6,7 @@ export interface Registry {
   readonly byMac: ReadonlyMap<Mac, Node>;
   /** Nodes by their DHCP client id (option 61), in hex. */
   readonly byClientId: ReadonlyMap<string, Node>;
-  /** Nodes by their GUID in lower case, in both orders of the first three groups. */
+  /** Nodes by lowercase GUID, indexed under both byte orders. */
   readonly byUuid: ReadonlyMap<string, Node>;
   /** Nodes by the `relayPortKey` of their relay port. */
   readonly byRelayPort: ReadonlyMap<string, Node>;
@@ -58,8 +58,8 @@ function masked(number: number, prefix: number): number {
 }
 
 /**
- * Returns a GUID with the bytes of its first three groups swapped. SMBIOS 2.6 has them little-endian and RFC 4578 says
- * nothing: some firmware swaps them, some does not.
+ * Byte-swaps a GUID's first three groups. They are little-endian in SMBIOS 2.6 and unspecified in RFC 4578, so firmware
+ * varies.
  */
 export function swappedUuid(uuid: string): string {
   const swap = (group: string): string => group.replace(/../g, ' $&').trim().split(' ').reverse().join('');
@@ -72,7 +72,7 @@ export function relayPortKey({ circuit, remote, relay }: RelayPort): string {
   return `${circuit?.toString('hex') ?? ''}/${remote?.toString('hex') ?? ''}/${relay ?? ''}`;
 }
 
-/** Returns the keys under which the port of a machine with these ids may be registered, the most exact first. */
+/** Returns the lookup keys for a relay port, most specific first. */
 export function relayPortKeys({ circuit, remote, relay }: RelayPort): readonly string[] {
   const ids: readonly RelayPort[] = [
     ...(circuit !== undefined && remote !== undefined ? [{ circuit, remote }] : []),

@@ -251,7 +251,7 @@ const tlsSchema = z
 const pageSchema = z.strictObject({ group: z.string().min(1).optional() });
 const tftpSchema = z.strictObject({
   single_port: z.boolean().default(false),
-  // RFC 2348 allows 8 to 65464. Without this key blocks fit the frames of the interface.
+  // RFC 2348 allows 8 to 65464. By default, blocks fit the interface's MTU.
   largest_block: z.int().min(512).max(65_464).optional(),
 });
 const nfsSchema = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
@@ -308,7 +308,7 @@ export type NetworkConfig = FarmConfig['networks'][string];
 export type NodeConfig = FarmConfig['nodes'][string];
 export type UnknownPolicyConfig = FarmConfig['unknown'];
 
-/** The schema of every map of farm.yaml by its path, where `*` is a name or a position in a list. */
+/** Schemas of all maps in farm.yaml, keyed by path. `*` matches a name or list index. */
 export const schemasByPath: Readonly<Record<string, z.ZodObject>> = {
   '': farmSchema,
   unknown: unknownObjectSchema,

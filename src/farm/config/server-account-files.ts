@@ -1,4 +1,4 @@
-// Reads the server's passwd, group and shadow files for `users_from_server`. Accounts of LDAP and NIS are not in them.
+// Reads the server's passwd, group and shadow files for `users_from_server`. LDAP and NIS accounts are not included.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../base/errors.ts';
@@ -43,7 +43,8 @@ export function readServerAccounts(
 }
 
 /**
- * Returns the farm with the server's accounts for nodes added. Throws `FarmError` `users.conflict`, `users.unreadable`.
+ * Returns the farm with the `users_from_server` accounts added. Throws `FarmError` `users.conflict`,
+ * `users.unreadable`.
  */
 export function withAccounts(farm: Farm, directory = accountsDirectory): Farm {
   const found = readServerAccounts(farm, directory);

@@ -28,7 +28,7 @@ export const serverUsersSchema = z
   .preprocess((value) => (typeof value === 'object' ? value : { uids: value }), serverUsersObjectSchema)
   .transform(({ uids, ...rest }): ServerUsers => ({ ...uids, ...rest }));
 
-/** The texts of the files. `shadow` is empty if it cannot be read and no passwords are wanted. */
+/** File contents. `shadow` is empty if it is unreadable and passwords are not required. */
 export interface AccountTexts {
   readonly passwd: string;
   readonly group: string;
@@ -99,7 +99,7 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
   return { users: users.sort((a, b) => a.uid - b.uid), groups: validGroups(groups, warnings), warnings };
 }
 
-/** Returns the lines that have at least `count` fields. Lines of NIS (`+`) and damaged lines are left out. */
+/** Returns the lines with at least `count` fields, skipping NIS (`+`) and malformed lines. */
 function fields(text: string, count: number): readonly (readonly string[])[] {
   return text
     .split('\n')

@@ -1,24 +1,23 @@
-// Rules of shared paths, directories that several nodes have in common: which paths are allowed, and their file
-// handles.
+// Validates shared paths (directories common to several nodes) and assigns their file handle owners.
 import { createHash } from 'node:crypto';
 import type { ValidationIssue } from '../../base/validation-errors.ts';
 import { checkpointsPath } from '../../cluster/messages/server/jobs.ts';
 import { type Access, overflowId } from '../../nfs/access.ts';
 
-/** A directory of the nodes' roots that is one tree for all nodes whose profiles share it. */
+/** A directory shared by all nodes whose profiles list it. */
 export interface SharedPath {
   /** Path on the nodes, such as `/home`; validated by `sharedPathProblem`. */
   readonly path: string;
-  /** The number in file handles: `sharedOwner` of the path. */
+  /** The owner field in file handles: `sharedOwner(path)`. */
   readonly owner: number;
   readonly access: Access;
   /** Whether tagged file names are resolved here. */
   readonly tags: boolean;
 }
 
-/** Characters that need no quotes in fstab(5), in a mount call and in names of the server's file system. */
+/** Characters that need no quoting in fstab(5), mount calls or server file names. */
 const pathPattern = /^(\/[A-Za-z0-9._+@-]+)+$/;
-/** The longest name between two slashes, and the longest path: MNTPATHLEN of the MOUNT protocol. */
+/** Maximum component length, and maximum path length (the MOUNT protocol's MNTPATHLEN). */
 const nameMax = 255;
 const pathMax = 1024;
 
@@ -75,7 +74,7 @@ function isWithin(outer: string, inner: string): boolean {
   return inner === outer || inner.startsWith(`${outer}/`);
 }
 
-/** The smallest owner of a shared tree in file handles. Owners of private trees are node ids of 16 bits. */
+/** The lowest file handle owner for shared trees. Private trees use 16-bit node ids. */
 export const firstSharedOwner = 0x8000_0000;
 
 /**
@@ -88,7 +87,7 @@ export function sharedOwner(path: string): number {
 const checkpointsShared: SharedPath = {
   path: checkpointsPath,
   owner: sharedOwner(checkpointsPath),
-  // Checkpoints hold the memory of everybody's programs: root alone may read them.
+  // Checkpoints contain all users' process memory, so only root may read them.
   access: { readOnly: false, squash: 'none', anonuid: overflowId, anongid: overflowId, privileged: true },
   tags: false,
 };

@@ -8,12 +8,12 @@ export interface HostKey {
   readonly public: string;
 }
 
-/** The bytes before the 32 bytes of an Ed25519 private key in PKCS #8: RFC 8410 7. */
+/** PKCS #8 prefix for a 32-byte Ed25519 private key: RFC 8410 7. */
 const pkcs8 = Buffer.from('302e020100300506032b657004220420', 'hex');
 const ed25519 = 'ssh-ed25519';
-/** OpenSSH pads the private part to the block of a cipher, 8 for none (PROTOCOL.key). */
+/** OpenSSH pads the private section to the cipher's block size, 8 if unencrypted (PROTOCOL.key). */
 const blockBytes = 8;
-/** Characters of base64 a line, as ssh-keygen writes. */
+/** Base64 line length used by ssh-keygen. */
 const lineLength = 70;
 
 /** Derives a host key seed from the farm secret, one-way. Keyed by node name, like known_hosts. */
@@ -21,14 +21,14 @@ export function hostKeySeed(secret: Buffer, node: string): Buffer {
   return createHmac('sha256', secret).update(`ssh host key\0${node}`).digest();
 }
 
-/** Returns the public half of the Ed25519 key that has this seed: a point of 32 bytes. */
+/** Derives the 32-byte Ed25519 public key from a seed. */
 export function publicPoint(seed: Buffer): Buffer {
   const key = createPrivateKey({ key: Buffer.concat([pkcs8, seed]), format: 'der', type: 'pkcs8' });
   const { x = '' } = createPublicKey(key).export({ format: 'jwk' });
   return Buffer.from(x, 'base64url');
 }
 
-/** Writes the key of this seed as OpenSSH does. */
+/** Encodes the key pair in OpenSSH format. */
 export function hostKeyText(seed: Buffer, point: Buffer): HostKey {
   const file = Buffer.from(blankKey);
   for (const at of points) file.set(point, at);
@@ -51,7 +51,7 @@ function number(value: number): Buffer {
   return bytes;
 }
 
-/** Puts the length before a value: `string` of RFC 4251 5. */
+/** Encodes a length-prefixed `string` (RFC 4251 5). */
 function lengthPrefixed(value: string | Buffer): Buffer {
   const bytes = Buffer.from(value);
   return Buffer.concat([number(bytes.length), bytes]);
@@ -104,7 +104,7 @@ export function publicKeyProblem(line: string): string | undefined {
   const blob = Buffer.from(base64, 'base64');
   if (blob.toString('base64') !== base64 || blob.length <= 4 + type.length)
     return `${wanted}: what follows ${type} is cut off or altered`;
-  // The key itself begins with the type, too, with the length before it.
+  // The key blob starts with the same type, length-prefixed.
   if (!blob.subarray(0, 4 + type.length).equals(lengthPrefixed(type)))
     return `${wanted}: what follows ${type} is not such a key`;
   for (let at = 0; at < blob.length; ) {

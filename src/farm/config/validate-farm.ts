@@ -34,8 +34,8 @@ import { varsLayers } from './vars.ts';
 const registerDefaults = { limit: 32, windowSeconds: 1800 };
 
 /**
- * Checks the plain `value` of a farm.yaml in `directory`. `plain` has the nodes that were read without YAML, which
- * `value` lacks.
+ * Validates the parsed `value` of the farm.yaml in `directory`. `plain` holds the nodes that bypassed the YAML parser
+ * and are missing from `value`.
  */
 export function validateFarm(
   value: unknown,

@@ -11,7 +11,7 @@ export interface Vars {
   readonly [name: string]: Var;
 }
 
-/** The `vars:` of one place in farm.yaml. */
+/** One `vars:` block in farm.yaml. */
 export interface VarsLayer {
   /** `node n1`, `tag gpu`, `profile lab` or `farm` */
   readonly where: string;
@@ -129,7 +129,7 @@ function mergeValues(values: readonly Omit<ResolvedVar, 'key'>[], key: string, s
   return Object.fromEntries(parts.filter(([, part]) => part !== null));
 }
 
-/** Lets the values in `vars:` be printed as they are written: 007, 1.10, 0x1f. */
+/** Preserves the original spelling of `vars:` values such as 007, 1.10 and 0x1f. */
 export function keepVarsSpelling(document: Document): void {
   const root = document.contents;
   if (!isMap(root)) return;

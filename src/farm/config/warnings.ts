@@ -11,10 +11,7 @@ export interface ConfigWarning {
   readonly remedy: string;
 }
 
-/**
- * Returns the reason why no new node can have this name, or undefined. A farm of an earlier version may have such a
- * node.
- */
+/** Returns why a new node cannot use this name, or undefined. Farms created by older versions may already use it. */
 export function ambiguousName(name: string): string | undefined {
   return name.toLowerCase() === everyNode
     ? `${name} is the word for all nodes in every command: choose another name`
@@ -38,7 +35,7 @@ function ipxeWarnings({ nodes }: Pick<Farm, 'nodes'>): readonly ConfigWarning[] 
   ];
 }
 
-/** Shorter arguments fit into every command line. */
+/** Arguments below this length always fit on the kernel command line. */
 const safeArgsLength = 1000;
 
 /** Finds the first node whose kernel arguments are too long together with the farm's own. */

@@ -1,4 +1,4 @@
-// Changes, renames and removes nodes in farm.yaml, all or none of them: `farm node set`, `rename` and `remove`.
+// Atomically changes, renames and removes nodes in farm.yaml: `farm node set`, `rename` and `remove`.
 import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -12,7 +12,7 @@ import { isServed } from './control-client.ts';
 import { type EditedConfig, editConfig } from './edit-config.ts';
 import { changeNodes, type NodeChange, removeNodes, renameNodes } from './nodes-text.ts';
 
-/** A change of nodes: new values by key, where undefined removes the key, and tags to add and to remove. */
+/** A node update: new values by key (undefined removes the key), and tags to add or remove. */
 export interface WantedChange {
   readonly values: NodeChange;
   readonly tag: readonly string[];
@@ -101,7 +101,7 @@ function nodeDataPaths(directory: string, name: string): readonly string[] {
 }
 
 /**
- * Throws if the files of `names` cannot move to their new names. `all` has every node that is renamed at the same time.
+ * Throws if the data of the nodes in `names` cannot be moved to their new names. `all` lists every rename in the batch.
  */
 export function assertDataMovable(
   directory: string,

@@ -8,10 +8,7 @@ import { processStartTime } from '../../base/process-start.ts';
 /** Longer than any edit of a large farm. */
 const lockTimeoutMs = 10_000;
 const retryIntervalMs = 20;
-/**
- * Milliseconds after which an unreadable lock is taken over. Version 0.1.0 makes an empty file first, and then writes
- * its process id into that.
- */
+/** An unreadable lock is taken over after this long. Version 0.1.0 creates an empty file before writing its pid. */
 const unreadableLockTimeoutMs = 500;
 
 /**
@@ -87,7 +84,7 @@ const someCommand = 'another farm command';
 
 /** Describes the holder named in `text`; undefined if it has exited. */
 function runningHolder(path: string, text: string, isUnreadableStale: boolean): string | undefined {
-  // Version 0.1.0 writes its process id alone, into a file.
+  // Version 0.1.0 uses a regular file containing only the pid.
   const [, host = hostname(), number, start, boot] = /^(?:(\S*) )?(\d+)(?: (\d+) (\S+))?$/.exec(text) ?? [];
   if (number === undefined) return isUnreadableStale ? undefined : someCommand;
   if (host !== hostname()) return `a farm command on ${host} (pid ${number})`;
@@ -98,7 +95,7 @@ function runningHolder(path: string, text: string, isUnreadableStale: boolean): 
   return isHolder ? `${someCommand} (pid ${pid})` : undefined;
 }
 
-/** Returns true for a process of another user that /proc does not show to this one: `hidepid` of proc(5). */
+/** Returns true for another user's process hidden by `hidepid` (proc(5)). */
 function isHidden(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -116,7 +113,7 @@ function startedBefore(path: string, start: string): boolean {
   return age + tolerance >= Date.now() - written;
 }
 
-/** Returns the id that the kernel gives to each boot of a machine: random(4). */
+/** Returns the kernel's boot id: random(4). */
 function bootId(): string {
   return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 }

@@ -60,7 +60,7 @@ export function parseControlResponse<Value>({ text }: ControlResponse, read: (va
   }
 }
 
-/** Returns true if a server runs, even if it is stopped or busy. Throws `FarmError` `serve.denied`. */
+/** Returns true if a server process exists, even if suspended or busy. Throws `FarmError` `serve.denied`. */
 export async function isServed(farm: string): Promise<boolean> {
   const socket = connect(controlSocket(farm));
   try {

@@ -71,7 +71,7 @@ export function assertNoFarm(directory: string): void {
   }
 }
 
-/** Makes the farm in `directory`. Never overwrites: throws `farm.exists`. */
+/** Creates a farm in `directory`. Throws `farm.exists` rather than overwrite one. */
 export function initFarm(directory: string, options: InitOptions, local: readonly LocalInterface[]): InitResult {
   assertNoFarm(directory);
   const path = resolve(directory);

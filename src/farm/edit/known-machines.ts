@@ -6,7 +6,7 @@ import { clientIdText } from '../config/identifiers.ts';
 import type { NewNode } from './node-allocator.ts';
 import { type NodeChange, relayPortValue } from './nodes-text.ts';
 
-/** A value that a list changes, by its key in farm.yaml or `name`. */
+/** A value changed by an import. `key` is a farm.yaml key or `name`. */
 export interface Difference {
   readonly key: string;
   readonly before: unknown;
@@ -45,10 +45,7 @@ export function knownMachines(nodes: readonly Node[], machines: readonly NewNode
   return known;
 }
 
-/**
- * Returns the node with the values that the list has for it, and how they differ. `written` is the node as farm.yaml
- * has it.
- */
+/** Returns the node with the imported values applied, and the differences. `written` is its current farm.yaml entry. */
 export function updatedNode(
   node: Node,
   written: NodeChange,

@@ -1,5 +1,5 @@
-// The key pair in state/ssh-key, with which `farm ssh` and `farm cp` log in as root. Nodes trust it because `ssh_keys`
-// of farm.yaml has its public half.
+// The key pair in state/ssh-key that `farm ssh` and `farm cp` use to log in as root. Nodes trust it through `ssh_keys`
+// in farm.yaml.
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { stateDirectory } from '../config/directory.ts';
@@ -10,9 +10,7 @@ export function loginKeyFile(directory: string): string {
   return join(stateDirectory(directory), 'ssh-key');
 }
 
-/**
- * Makes a key pair. `line` is the public half, as authorized_keys has it; `save` writes the private half into a farm.
- */
+/** Generates a key pair. `line` is the authorized_keys entry; `save` writes the private key to a farm. */
 export function newLoginKey(): { readonly line: string; readonly save: (directory: string) => void } {
   const seed = randomBytes(32);
   const key = hostKeyText(seed, publicPoint(seed));

@@ -19,7 +19,7 @@ export function insertEntries(text: string, key: string, lines: readonly string[
   if (isNode(map) && map.range) {
     const [start, end] = map.range;
     const at = lineEnd(text, end);
-    // An empty map has no value to replace, and the blank before a comment has to stay.
+    // An empty map has no value to replace, and the space before a comment must be preserved.
     const before = start === end ? text.slice(0, start) : text.slice(0, start).trimEnd();
     return `${before}${text.slice(end, at)}${block('  ')}${text.slice(at)}`;
   }

@@ -11,7 +11,7 @@ import type { NewNode } from './node-allocator.ts';
 import { changeNodes, nodesAsWritten, renameNodes } from './nodes-text.ts';
 import type { Refusal } from './refusal.ts';
 
-/** A node that the list has too, by its name before the import. */
+/** An existing node that also appears in the import. `name` is its name before the import. */
 export interface KnownNode {
   readonly name: string;
   readonly differences: readonly Difference[];
@@ -104,7 +104,7 @@ function renameErrors(
   }
 }
 
-/** Returns the new names of nodes by their old ones. */
+/** Returns a map from old to new node names. */
 export function newNames(known: readonly KnownNode[]): ReadonlyMap<string, string> {
   return new Map(
     known.flatMap(({ name, differences }) =>

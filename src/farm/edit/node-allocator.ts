@@ -19,9 +19,9 @@ export interface NewNode extends NodeIdentity {
   readonly id?: number | undefined;
   readonly profile?: string | undefined;
   readonly tags?: readonly string[] | undefined;
-  /** Further keys of the node in farm.yaml, with their values. */
+  /** Additional farm.yaml settings for the node. */
   readonly extra?: NodeChange;
-  /** Name of the network to take an address from. Without it the first network with a free address is taken. */
+  /** The network to allocate from. Defaults to the first with a free address. */
   readonly network?: string | undefined;
 }
 
@@ -94,7 +94,7 @@ export class NodeAllocator {
     return this.lastId;
   }
 
-  /** Returns `n` and the id, or `n` and the first free number if that name is taken. */
+  /** Returns `n<id>`, or the first free `n<number>` if that is taken. */
   nextFreeName(id: number): string {
     const isFree = (name: string): boolean =>
       !this.holders.has(`name ${name}`) && !hasPrivateTree(this.farm.directory, name);
@@ -139,10 +139,7 @@ export class NodeAllocator {
   }
 }
 
-/**
- * Returns the values of a machine that no other node may have. `word` is equal for equal values, `text` is for
- * messages.
- */
+/** Returns a machine's values that must be unique. `word` is the comparison key; `text` is for messages. */
 function claimsOf(machine: NewNode): readonly { readonly word: string; readonly text: string }[] {
   const { name, address, id } = machine;
   return [

@@ -9,7 +9,7 @@ import { readNodeLines } from '../config/node-lines.ts';
 import { keepVarsSpelling } from '../config/vars.ts';
 import { type EntrySpan, editEntries, entrySpans, insertEntries, keyOf, linesBelow, rewriteEntry } from './map-text.ts';
 
-/** A new node, with all values that farm.yaml is to have for it. */
+/** A new node's farm.yaml entry. */
 export interface NodeEntry extends NodeIdentity {
   readonly name: string;
   readonly id: number;
@@ -28,8 +28,8 @@ export function insertNodes(text: string, entries: readonly NodeEntry[]): string
 }
 
 function entryText({ name, id, clientId, uuid, relayPort, address, profile, tags = [], ...nics }: NodeEntry): string {
-  // Quotes are needed: YAML 1.1 readers take bare digits with colons for a number in base 60, and a GUID of digits and
-  // one e for a float.
+  // Quotes are required: YAML 1.1 reads colon-separated digits as base 60, and a GUID of digits with one `e` as a
+  // float.
   const port = Object.entries(relayPort ?? {}).map(
     ([key, value]) => `${key}: ${Buffer.isBuffer(value) ? JSON.stringify(bytesText(value)) : value}`,
   );
@@ -58,14 +58,13 @@ function macsText(macs: readonly Mac[]): string {
   return macs.length === 1 ? quoted : `[${quoted}]`;
 }
 
-/** Writes a name or a tag, in quotes if YAML would take the bare word for a number, a date, true, false or null. */
+/** Formats a name or tag, quoting it if YAML would read it as a number, date, boolean or null. */
 export function yamlScalarText(word: string): string {
   return isPlainText(word) ? word : JSON.stringify(word);
 }
 
 /**
- * Returns true for a word that stays text without quotes, in YAML 1.2 and for readers of YAML 1.1, which know more
- * numbers: 1_000, 12:30.
+ * Returns true if the unquoted word is a string in both YAML 1.2 and 1.1, which has more number formats (1_000, 12:30).
  */
 function isPlainText(word: string): boolean {
   return (
@@ -93,7 +92,7 @@ export function changeNodes(text: string, changes: ReadonlyMap<string, NodeChang
   });
 }
 
-/** Refuses a path below a node that leads through a plain value, a list, or an alias, which other nodes share. */
+/** Rejects a key path that passes through a scalar, a list or an alias (which other nodes share). */
 function requireMaps(document: Document, path: readonly unknown[]): void {
   for (let length = 2; length < path.length; length++) {
     const above = document.getIn(path.slice(0, length), true);
@@ -133,7 +132,7 @@ function quoteIfNeeded(scalar: Scalar, always: boolean): void {
     scalar.type = 'QUOTE_DOUBLE';
 }
 
-/** Returns `text` with other names for nodes. `names` has the new name by the present one. */
+/** Renames nodes in `text`. `names` maps old names to new. */
 export function renameNodes(text: string, names: ReadonlyMap<string, string>): string {
   return edited(text, [...names.keys()], (block, name) => {
     const wanted = names.get(name) ?? name;
@@ -146,7 +145,7 @@ export function renameNodes(text: string, names: ReadonlyMap<string, string>): s
   });
 }
 
-/** Returns `text` without the nodes of `names`. Comments in lines of their own stay. */
+/** Removes the named nodes from `text`, preserving full-line comments. */
 export function removeNodes(text: string, names: readonly string[]): string {
   return edited(text, names, () => undefined);
 }
@@ -182,10 +181,10 @@ function placesOf(text: string): ReadonlyMap<string, EntrySpan> {
   return places;
 }
 
-/** Keys whose values are text or lists of text: 007 and 1e3 are no numbers there. */
+/** Keys whose values are always strings or string lists, even 007 or 1e3. */
 const textKeys: ReadonlySet<string> = new Set(['image', 'profile', 'tags', 'kernel_args', 'relay_port']);
 
-/** Keys whose values have texts and numbers in them, such as a password and a port. */
+/** Keys whose values mix strings and numbers, such as a password and a port. */
 const wordKeys: ReadonlySet<string> = new Set(['options', 'power', 'vars']);
 
 /**

@@ -6,7 +6,7 @@ import type { AccountStatus } from '../config/account-status.ts';
 import { editEntries, entrySpans, insertEntries, keyOf, rewriteEntry } from './map-text.ts';
 import { yamlScalarText } from './nodes-text.ts';
 
-/** A new user, with the values that farm.yaml is to have. Undefined stands for the default. */
+/** A new user's farm.yaml entry. Undefined fields use the default. */
 export interface UserEntry extends AccountStatus {
   readonly name: string;
   readonly uid: number;
@@ -81,7 +81,7 @@ export function setStatuses(text: string, statuses: ReadonlyMap<string, AccountS
   );
 }
 
-/** Returns `text` without these users. Comments in lines of their own stay. Throws `users.missing`, `users.flow`. */
+/** Removes these users from `text`, preserving full-line comments. Throws `users.missing`, `users.flow`. */
 export function removeUsers(text: string, names: readonly string[]): string {
   return edited(text, [...new Set(names)], () => undefined);
 }

@@ -2,7 +2,7 @@
 import { isInstalled } from '../../base/processes.ts';
 import type { Finding } from './finding.ts';
 
-/** The programs without which a step of docs/getting-started/classroom.md fails, each with its Debian package. */
+/** Programs required by docs/getting-started/classroom.md, with their Debian packages. */
 const serverPrograms: Readonly<Record<string, string>> = {
   mmdebstrap: 'mmdebstrap',
   mksquashfs: 'squashfs-tools',

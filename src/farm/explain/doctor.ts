@@ -40,9 +40,9 @@ export interface ServerFacts {
   readonly isRoot: boolean;
   readonly serving: boolean;
   readonly cards: ReadonlyMap<string, ServerNic>;
-  /** The ports that were tried; none while the farm is served. */
+  /** The ports probed; empty while the server is running. */
   readonly ports: readonly TriedPort[];
-  /** DHCP servers by the name of the network. */
+  /** DHCP servers, keyed by network name. */
   readonly otherServers: ReadonlyMap<string, DhcpProbe>;
   /** Describes default-drop rules; undefined if the firewall could not be queried. */
   readonly firewall: readonly string[] | undefined;
@@ -57,7 +57,7 @@ export interface ServerFacts {
    * The accounts that `users_from_server` finds, or the reason why it fails; undefined if farm.yaml has no such key.
    */
   readonly serverAccounts: ServerAccountsFact | undefined;
-  /** Files of the overlays that cannot be used, or not for all nodes. */
+  /** Overlay files that are unusable for some or all nodes. */
   readonly overlayFaults: readonly OverlayProblem[];
   /** ARP table limit; not visible in a network namespace. */
   readonly maxNeighbours: number | undefined;
@@ -254,7 +254,7 @@ function nodes({ nodes: all, unknown }: Farm): readonly Finding[] {
 
 /** Beyond gc_thresh3 (arp(7)), sends fail with ENOBUFS. Reserves a tenth for other machines. */
 function checkArpTable({ nodes: all }: Farm, { maxNeighbours }: ServerFacts): readonly Finding[] {
-  // The others are reached through their router.
+  // Relayed nodes are behind a router and need no neighbour table entry.
   const near = all.filter(({ network }) => network.link.kind === 'direct').length;
   if (maxNeighbours === undefined || near <= 0.9 * maxNeighbours) return [];
   return [

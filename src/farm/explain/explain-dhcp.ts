@@ -19,7 +19,7 @@ import { bootKinds, bootRows, type ExplainedBootFile, type ExplainedOption, opti
 
 /** A machine as described by the user. Without a relay, assumes its own network or the first directly attached one. */
 export interface DhcpQuery extends Omit<DiscoveringMachine, 'subnet'> {
-  /** Firmware whose boot files are asked for; absent: every kind. */
+  /** The firmware to list boot files for. Defaults to all. */
   readonly firmware?: DiscoveringFirmware | undefined;
 }
 
@@ -29,7 +29,7 @@ export interface ExplainContext {
   readonly registry: Registry;
   /** The same callbacks as in the server. */
   readonly callbacks: DhcpCallbacks;
-  /** Returns the plan by which a node boots now; undefined if its image was never built. */
+  /** Returns a node's current boot plan; undefined if its image was never built. */
   readonly plan: (node: Node) => BootPlan | undefined;
   readonly leases: LeaseCopy;
 }

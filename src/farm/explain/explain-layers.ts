@@ -40,7 +40,7 @@ export interface ExplainedObject {
   readonly gid: number;
   /** The size in bytes. */
   readonly size: number;
-  /** Path of the server's file that has the content; undefined if the content was rendered, or there is none. */
+  /** Path of the backing file on the server; undefined if the content is rendered or absent. */
   readonly at?: string | undefined;
 }
 
@@ -110,10 +110,7 @@ function contentPath(
   return below?.content?.kind === 'file' ? below.content.path.toString() : undefined;
 }
 
-/**
- * Finds a name in the same order as the tree that serves the node: in the private tree first, then among the versions
- * in overlays and image.
- */
+/** Looks up a name in the same order as the NFS server: the private tree, then overlays and image. */
 function findIn(layers: Layers, id: ObjectId, stored: string, seen: string, requested: Name): LayerLookup {
   const { written, base, client } = layers;
   const directory = id < firstPrivateId ? base.object(id)?.directory : undefined;
@@ -224,7 +221,7 @@ function changed({ objects }: PrivateState, id: ObjectId): string {
     : '; the node has changed it';
 }
 
-/** Returns the image's file that an overlay hides by a file of the same name. */
+/** Returns the image file shadowed by an overlay file of the same name. */
 function hiddenByOverlay(
   { base, image }: Layers,
   id: ObjectId,
@@ -244,9 +241,7 @@ function hiddenByOverlay(
   ];
 }
 
-/**
- * Returns the reason why a name is missing, also in a shared tree. `candidates` are the stored versions of the name.
- */
+/** Explains why a name is missing from a root or shared tree. `candidates` are its stored versions. */
 export function whyMissing(requested: Name, candidates: readonly Name[]): string {
   if (isHiddenName(requested)) return 'a tagged name is never seen as it is stored: ask for the plain name';
   if (candidates.includes(requested)) return 'ALWAYS hides the plain file, and the node has no version of its own';

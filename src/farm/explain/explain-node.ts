@@ -26,7 +26,7 @@ const ownMounts = ['/proc', '/sys', '/dev', '/run', '/tmp'];
 
 const emptyPrivateState = new PrivateState();
 
-/** The root of one node as the server has it: image, overlays, and what the node wrote. */
+/** A node's root as served: image, overlays and private tree. */
 export interface NodeRoot {
   readonly node: Node;
   readonly layers: Layers;

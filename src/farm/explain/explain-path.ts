@@ -26,7 +26,7 @@ export interface PathExplanation {
   /** Name and version of the image: `debian-13/4f2a90cc1b7e`. */
   readonly image: string;
   readonly verdict: 'found' | 'absent';
-  /** The path without symlinks. */
+  /** The path with symlinks resolved. */
   readonly leads?: string;
   readonly object?: ExplainedObject;
   /** The reason why the path is not found. */
@@ -41,7 +41,7 @@ export type MountLookup = (
   path: string,
 ) => { readonly place: LayerObject | undefined; readonly missing?: string; readonly says: string } | undefined;
 
-/** The most symlinks that Linux follows in one path: path_resolution(7). */
+/** Linux's limit on symlinks per lookup: path_resolution(7). */
 const symlinkLimit = 40;
 
 interface WalkPosition {
@@ -52,7 +52,7 @@ interface WalkPosition {
 
 type Walked = Omit<PathExplanation, 'node' | 'path' | 'image' | 'notes'>;
 
-/** Follows `path`, which has one character for each byte. A relative path begins at the root. */
+/** Resolves `path` (one character per byte). Relative paths start at the root. */
 export function explainPath(root: LayerObject, path: string, mountAt: MountLookup = () => undefined): Walked {
   const walk = new Walk(root, path, mountAt);
   while (!walk.isDone) {
@@ -68,7 +68,7 @@ class Walk {
   private readonly root: WalkPosition;
   private readonly mountAt: MountLookup;
   private readonly left: Name[];
-  /** The directories from the root to the present one, without the root. */
+  /** The directories leading to the current position, excluding the root. */
   private trail: readonly WalkPosition[] = [];
   private links = 0;
 

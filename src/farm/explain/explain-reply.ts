@@ -15,7 +15,7 @@ export interface ExplainedOption {
   readonly value: string;
   /** Key in farm.yaml that the value comes from: `networks.main.router`. */
   readonly from: string;
-  /** True if the option goes even to clients that do not ask for it. */
+  /** True if the option is sent even when not requested. */
   readonly always: boolean;
   /** Why a configured option is omitted from the reply. */
   readonly missing?: string;
@@ -30,7 +30,7 @@ export interface ExplainedBootFile {
   readonly how: string;
 }
 
-/** Returns the codes of options that follow from the network and the node, and the key in farm.yaml of each. */
+/** Maps the option codes derived from the network and node to their farm.yaml keys. */
 function derivedOptions({ name }: Network, node: Node | undefined): ReadonlyMap<number, string> {
   return new Map([
     [option.subnetMask, `networks.${name}.address`],
@@ -105,7 +105,7 @@ function optionLabel(code: number, name = ''): string {
   return name !== '' && knownOption(code) === undefined && !/^\d+$/.test(name) ? `${name}(${code})` : optionName(code);
 }
 
-/** Returns a value as text: as addresses or numbers where the option is known to have them. */
+/** Formats an option value, as addresses or numbers if its type is known. */
 function valueText(code: number, value: Buffer): string {
   const type = optionType(code);
   if ((type === 'ip' || type === 'ips') && value.length % 4 === 0) {
@@ -116,7 +116,7 @@ function valueText(code: number, value: Buffer): string {
   return bytesText(type === 'text' && value.at(-1) === 0 ? value.subarray(0, -1) : value);
 }
 
-/** A kind of client that a machine may be while it boots. */
+/** A type of DHCP client seen during boot. */
 interface BootKind {
   readonly client: string;
   readonly firmware: DiscoveringFirmware;

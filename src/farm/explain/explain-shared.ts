@@ -14,8 +14,8 @@ import {
 } from './explain-layers.ts';
 
 /**
- * Returns the root of a shared tree. `directory` has one character for each byte. Without `client` names with tags are
- * ordinary names. Throws errors of the file system.
+ * Returns the root of a shared tree. `directory` has one character per byte. Without `client`, tags are not
+ * interpreted. Throws file system errors.
  */
 export function sharedLayerObject(directory: string, client: TagClient | undefined): LayerObject {
   return layerObjectOf(directory, '', client);

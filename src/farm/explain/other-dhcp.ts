@@ -1,4 +1,4 @@
-// Finds other DHCP servers: sends the DISCOVER of a machine that does not exist, and collects offers (RFC 2131 3.1).
+// Finds other DHCP servers by sending a DISCOVER from a fictitious machine and collecting offers (RFC 2131 3.1).
 import { randomBytes } from 'node:crypto';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { ipv4, ipv4FromNumber, macBytes } from '../../base/addresses.ts';
@@ -21,8 +21,8 @@ const serverPort = 67;
 const payloadAt = 42;
 const addressAt = 26;
 
-// The filter takes UDP (byte 23 of the frame is 17) to port 68 (bytes 36 and 37), in IPv4 headers without options, as
-// DHCP servers send them.
+// BPF filter for UDP (frame byte 23 is 17) to port 68 (bytes 36-37). Assumes no IPv4 options, which DHCP servers do not
+// send.
 const offersOnly: readonly FilterInstruction[] = [
   [0x30, 0, 0, 23],
   [0x15, 0, 3, 17],
@@ -104,7 +104,7 @@ function discoverFrame(xid: number, hardware: Buffer, from: Buffer): Buffer {
   });
 }
 
-/** Reads an offer. Returns undefined for other data, because anything may come from port 67. */
+/** Decodes an offer. Returns undefined for malformed data, which any host could send. */
 function readOffer(frame: Buffer): DhcpPacket | undefined {
   try {
     return decodePacket(frame.subarray(payloadAt));

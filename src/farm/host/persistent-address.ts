@@ -13,7 +13,7 @@ interface NetworkProgram {
   readonly set: (nic: string, address: string) => Promise<string>;
 }
 
-/** NetworkManager is first: a Debian with a desktop runs ifupdown as well, but only for the loopback. */
+/** Try NetworkManager first: Debian desktops also run ifupdown, but only for loopback. */
 const programs: readonly NetworkProgram[] = [
   { name: 'NetworkManager', unit: 'NetworkManager.service', set: byNetworkManager },
   { name: 'systemd-networkd', unit: 'systemd-networkd.service', set: byNetworkd },

@@ -138,8 +138,8 @@ export function removeImage(
 }
 
 /**
- * Gives an image another name. Throws `image.exists`, and `image.used` if a profile names it, or if nodes need it and
- * `force` is false.
+ * Renames an image. Throws `image.exists`, or `image.used` if a profile references it or (without `force`) nodes need
+ * it.
  */
 export function renameImage(
   farm: string,
@@ -180,7 +180,7 @@ export async function copyVersion(farm: string, reference: string, to: string): 
       `${to} is the image itself`,
       `take another name, or make it current: farm image use ${to}/${from.version}`,
     );
-  // Both images are locked: a version that is removed while cp(1) reads it would be copied in part.
+  // Lock both images: removing a version during cp(1) would leave a partial copy.
   const source = openBuildDirectory(join(imagesDirectory(farm), from.image));
   const isNew = !existsSync(target);
   let building: string | undefined;

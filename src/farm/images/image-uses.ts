@@ -21,10 +21,7 @@ export function usesOf(uses: ImageUses, version: ImageVersion): VersionUses {
   return uses.get(version) ?? noUses;
 }
 
-/**
- * Returns the nodes that need each version. `recorded` has the version over which each node's private tree was last
- * opened.
- */
+/** Returns the nodes that need each version. `recorded` maps each node to the version its private tree last used. */
 export function imageUses(
   recorded: ReadonlyMap<string, ImageVersion>,
   nodes: readonly Pick<NodeStatus, 'name' | 'stage'>[],

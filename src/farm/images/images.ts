@@ -15,13 +15,13 @@ import { withOwners } from '../published/file-owners.ts';
 import { openrcFiles } from './openrc.ts';
 import { manifestOf, storedVersion } from './stored-images.ts';
 
-/** Name and version of an image in one text, `debian-13/4f2a90cc1b7e`: private trees record it, and nodes mount it. */
+/** An image name and version, such as `debian-13/4f2a90cc1b7e`. Private trees record it and nodes mount it. */
 export type ImageVersion = string;
 
 /** Also prevents path traversal. */
 const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
 
-/** The file that holds an image's whole root, for nodes that have it in memory. */
+/** An image's root packed into one file, for nodes that run from RAM. */
 export interface PackedRoot {
   readonly file: string;
   readonly sha256: string;
@@ -40,9 +40,7 @@ export class Images {
     this.overlay = overlay;
   }
 
-  /**
-   * Returns the version that nodes boot now; undefined if the image was never built, or if its `current` is no link.
-   */
+  /** Returns the version that nodes boot; undefined if the image was never built or `current` is not a symlink. */
   current(name: string): ImageVersion | undefined {
     try {
       return `${name}/${readlinkSync(join(this.directory, name, 'current'))}`;
@@ -52,9 +50,7 @@ export class Images {
     }
   }
 
-  /**
-   * Returns the file that holds the whole root of a version; undefined if it was built without. Throws `image.damaged`.
-   */
+  /** Returns a version's packed root, if it was built with one. Throws `image.damaged`. */
   packedRoot(version: ImageVersion): PackedRoot | undefined {
     const known = this.packed.get(version);
     if (known !== undefined) return known.root;
@@ -83,10 +79,7 @@ export class Images {
     this.grafted = grafted;
   }
 
-  /**
-   * Returns the tree of a version with the overlays over it; undefined if there is no such version. Throws
-   * `image.damaged`.
-   */
+  /** Returns a version's tree with overlays applied; undefined for an unknown version. Throws `image.damaged`. */
   base(version: ImageVersion): Grafted | undefined {
     const known = this.grafted.get(version);
     if (known !== undefined) return known;

@@ -1,5 +1,5 @@
-// Starts the agent in images that have OpenRC in place of systemd, as Alpine's do. Other images get no such files:
-// systemctl would take them for SysV's.
+// Adds init scripts that start the agent in OpenRC images such as Alpine. Other images omit them, since systemctl would
+// mistake them for SysV scripts.
 import { type Base, resolveBasePath } from '../../tree/base.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 

@@ -14,10 +14,7 @@ export interface StoredVersion {
   readonly directory: string;
   /** The contents of manifest.json; undefined if the file is missing or damaged. */
   readonly manifest: ImageManifest | undefined;
-  /**
-   * Time at which the manifest, the last file of a build, was written, in milliseconds since the epoch; 0 without a
-   * manifest.
-   */
+  /** Build completion time (the manifest's mtime), in milliseconds since the epoch; 0 without a manifest. */
   readonly built: number;
 }
 
@@ -32,7 +29,7 @@ export interface StoredImage {
   readonly previous: string | undefined;
   /** Process id of the command that is building or changing the image. */
   readonly busy: string | undefined;
-  /** Names of directories that interrupted builds left. */
+  /** Directories left behind by interrupted builds. */
   readonly abandoned: readonly string[];
 }
 

@@ -28,7 +28,7 @@ export function normalizeHeading(heading: string): string {
     .replace(/[\s\p{M}_#*:.'-]/gu, '');
 }
 
-/** Returns the column that a heading means: `MAC Address`, `IP (room 1, left)`, `#node`. */
+/** Maps a heading such as `MAC Address`, `IP (room 1, left)` or `#node` to a known column. */
 function columnOf(heading: string): Column | undefined {
   const word = normalizeHeading(heading);
   return knownColumns.find((column) => headings[column].test(word));
@@ -49,7 +49,7 @@ export function columnsOf(cells: readonly string[]): readonly (Column | undefine
   );
 }
 
-/** The line of the heading, counted from 0, and the character between the cells. */
+/** The header row's zero-based line index and cell separator. */
 export interface Heading {
   readonly index: number;
   readonly separator: string;

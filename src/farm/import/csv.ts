@@ -22,7 +22,7 @@ export function importCsv(text: string, source: string): Imported {
   // xCAT's `mac` table starts with this heading and can disable rows.
   const disable = names[0] === '#node' ? names.indexOf('disable') : -1;
   for (const row of rows.filter(hasValues)) {
-    // Joined lists repeat their heading.
+    // Concatenated files repeat the header row.
     if (row.cells.every((cell, index) => cell.trim() === (names[index] ?? ''))) continue;
     if (/^(?:1|yes)$/i.test(row.cells[disable] ?? ''))
       list.ignored.push(`${source}:${row.line}: ${row.cells[0]}, which is disabled`);
@@ -63,7 +63,7 @@ function importHeaderless(lines: readonly string[], source: string): Imported {
   return list;
 }
 
-/** Returns true for a line with one cell that has no MAC address, not even a wrong one. */
+/** Returns true for a single-cell line with nothing resembling a MAC address. */
 function isTitle(line: string): boolean {
   const [cell = '', ...others] = line.match(/[^,;\t|"]+/g) ?? [];
   return others.length === 0 && !startsWithMac(cell) && !/(?:\w\w[:-]){3}|[0-9a-f]{10}/i.test(cell);
@@ -73,12 +73,12 @@ export function rowsFrom(lines: readonly string[], start: Heading, source: strin
   return csvRows(lines.slice(start.index).join('\n'), start, source);
 }
 
-/** Returns false for a comment, an empty row, and the rule below a heading. */
+/** Returns false for comments, empty rows and header underlines. */
 export function hasValues({ cells }: Row): boolean {
   return cells[0]?.trimStart().startsWith('#') !== true && !cells.every((cell) => /^[\s:+=-]*$/.test(cell));
 }
 
-/** Returns true for a text with the heading of a table of machines. */
+/** Returns true if the text contains a machine table's header row. */
 export function hasHeading(text: string): boolean {
   return findHeading(linesOf(text), separators) !== undefined;
 }

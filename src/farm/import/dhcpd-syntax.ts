@@ -1,4 +1,4 @@
-// Splits a dhcpd.conf(5) of ISC into statements.
+// Splits an ISC dhcpd.conf(5) into statements.
 import { invalid } from './imported.ts';
 
 export interface Token {
@@ -15,7 +15,7 @@ export interface Statement {
 
 const maxDepth = 32;
 
-/** Throws `import.invalid` with the line at which dhcpd would stop, too. */
+/** Throws `import.invalid` at the line where dhcpd would also fail. */
 export function dhcpdStatements(text: string, source: string): readonly Statement[] {
   return new Reader(tokens(text, source), source).statements(0);
 }

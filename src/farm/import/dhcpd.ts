@@ -1,4 +1,4 @@
-// Reads machines from a dhcpd.conf(5) of ISC and the files that it includes: every `host` declaration, at any depth.
+// Imports every `host` declaration, at any depth, from an ISC dhcpd.conf(5) and its includes.
 import { type Ipv4, type Mac, parseIpv4, parseMac } from '../../base/addresses.ts';
 import { hostLabelPattern } from '../config/farm.ts';
 import { parseClientId } from '../config/identifiers.ts';
@@ -19,7 +19,7 @@ import type { ReadIncluded } from './includes.ts';
 /** A `host` or a `subclass`. */
 interface Declaration extends Statement {
   readonly place: string;
-  /** False if it or a group around it denies booting. */
+  /** False if it or an enclosing group denies booting. */
   readonly mayBoot: boolean;
 }
 
@@ -81,8 +81,8 @@ function hardwareOf({ inner }: Statement): string | undefined {
 }
 
 /**
- * Returns the classes that `subclass "name" 1:MAC` puts hosts in. A member without a `host` becomes a note: its class
- * may be one of banned machines.
+ * Returns the classes assigned by `subclass "name" 1:MAC`. Members without a `host` are only reported, since the class
+ * may be a deny list.
  */
 function classesOf(
   list: MachineList,
@@ -139,7 +139,7 @@ function addHost(
     );
   if (others.length > 0) list.ignored.push(`${place}: further addresses of host ${name}: ${others.join(', ')}`);
   const option = tokensAfter(inner, 'option', 'host-name')?.[0];
-  // The host name that clients get may be any text.
+  // The host-name option can be any string, so validate it.
   const given = option?.isString === true && hostLabelPattern.test(hostName(option.text)) ? option.text : name;
   list.add(place, name, (value) => ({
     name: list.hostName(place, given),
@@ -150,10 +150,7 @@ function addHost(
   }));
 }
 
-/**
- * Returns the address in one of the farm's networks, as dhcpd would choose it. If none fits, returns the first, so that
- * its refusal is reported.
- */
+/** Picks the address in a farm network, as dhcpd would. Falls back to the first, so that validation reports it. */
 function fittingAddress(addresses: readonly string[], isFarmAddress: IsFarmAddress): string | undefined {
   if (addresses.length < 2) return addresses[0];
   const fitting = addresses.find((text) => {

@@ -1,4 +1,4 @@
-// Reads machines from the dhcp-host lines of dnsmasq(8), or from its --dhcp-hostsfile, which has the values alone.
+// Imports machines from dnsmasq(8) dhcp-host lines, or from a --dhcp-hostsfile, which omits the `dhcp-host=` prefix.
 import { parseClientId } from '../config/identifiers.ts';
 import {
   type Imported,
@@ -51,8 +51,8 @@ function fieldsOf(value: string): readonly string[] {
 }
 
 /**
- * Returns true for a line of a hosts file, which has a MAC address and at most one name. A table without a heading has
- * more, or empty cells.
+ * Returns true for a hostsfile line: a MAC address and at most one name. Headerless tables have more names or empty
+ * cells.
  */
 export function isHostsLine(line: string): boolean {
   const fields = fieldsOf(line.replace(/\s#.*/, ''));
@@ -91,13 +91,13 @@ function addHost(list: MachineList, value: string, place: string): void {
   }));
 }
 
-/** Reads a client id as dnsmasq does: hex digits if there is a colon, and else text. */
+/** Parses a client id as dnsmasq does: hex if it contains a colon, otherwise text. */
 function clientIdOf(text: string): Buffer | undefined {
   const hex = text.includes(':') ? parseClientId(paddedHex(text)) : undefined;
   return hex ?? parseClientId(`text:${text}`);
 }
 
-/** Returns true for a host name, which may begin with a digit: neither an address nor a lease time. */
+/** Returns true for a host name, as opposed to an address or lease time. It may start with a digit. */
 function isName(field: string): boolean {
   return (
     !/[:[]/.test(field) &&

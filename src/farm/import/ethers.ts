@@ -1,5 +1,4 @@
-// Reads machines from ethers(5), a MAC address with a name or address in each line, and from bare lists of MAC
-// addresses.
+// Imports machines from ethers(5) (a MAC and a name or IP address per line) or a bare list of MAC addresses.
 import { parseMac } from '../../base/addresses.ts';
 import { columnsOf } from './columns.ts';
 import { type Imported, importedAddress, importedMac, looksLikeAddress, MachineList } from './imported.ts';
@@ -51,7 +50,7 @@ function entriesOf(text: string, source: string): readonly Entry[] {
   return entries;
 }
 
-/** Returns true for a line that begins with a MAC address, or has one among a name and an address. */
+/** Returns true if a line starts with a MAC address, or contains one and at most two other words. */
 export function isEthersLine(line: string): boolean {
   const { cards: macs, words } = partsOf(line);
   const [macText = ''] = macs;
@@ -62,7 +61,7 @@ export function isEthersLine(line: string): boolean {
   );
 }
 
-/** Returns true for a heading with blanks between its columns, which are among name, MAC address and IP address. */
+/** Returns true for a whitespace-separated header with only name, MAC and IP columns. */
 export function isEthersHeading(line: string): boolean {
   const columns = columnsOf(line.trim().split(/\s+(?!address)/i));
   return columns.includes('mac') && columns.every((column) => column === 'mac' || column === 'name' || column === 'ip');
@@ -72,7 +71,7 @@ function partsOf(raw: string): { readonly cards: readonly string[]; readonly wor
   const line = raw.replace(/#.*/, '').trim().replace(/[,;]$/, '');
   if (line === '+' || isEthersHeading(line)) return { cards: [], words: [] }; // + is a NIS reference
   const isMac = (word: string): boolean => parseMac(word) !== undefined;
-  if (isMac(line)) return { cards: [line], words: [] }; // ROMs print blanks between the bytes
+  if (isMac(line)) return { cards: [line], words: [] }; // ROMs print spaces between the bytes
   const cells = line.match(/[^\s,;"]+/g) ?? [];
   if (cells.every(isMac)) return { cards: cells, words: [] };
   const words = line.split(/\s+/);

@@ -61,7 +61,7 @@ const signatures: readonly (readonly [ImportFormat, RegExp])[] = [
   ['yaml', /^nodes:|^[ \t]*- (?:\{ *)?[\w-]+: /m], // a list under `mac:` looks like a table
 ];
 
-/** Returns the format that a list seems to have. */
+/** Guesses a list's format. */
 export function formatOf(text: string): ImportFormat {
   if (/^"?#node"?,.*\bdisable\b/m.test(text)) return 'xcat';
   const lines = text.split('\n').filter((line) => !/^\s*(?:#|\/\/|$)/.test(line));

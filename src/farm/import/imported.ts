@@ -21,7 +21,7 @@ export type ListedNode = { readonly [Key in keyof NewNode]: NewNode[Key] | undef
 /** Parses one value. Errors are collected and yield undefined, so that all are reported together. */
 export type ReadValue = <Value>(text: string | undefined, read: (text: string) => Value) => Value | undefined;
 
-/** Collects the machines of a list while a format is read. */
+/** Accumulates machines during parsing. */
 export class MachineList implements Imported {
   readonly nodes: NewNode[] = [];
   readonly ignored: string[] = [];
@@ -109,7 +109,7 @@ export function paddedHex(text: string): string {
   return text.replace(/(?<![0-9a-f])[0-9a-f](?![0-9a-f])/gi, '0$&');
 }
 
-/** Returns true for a word that is meant as an IPv4 address, though it may be a wrong one. */
+/** Returns true if a word resembles an IPv4 address, valid or not. */
 export function looksLikeAddress(text: string): boolean {
   return /^\d+\.\d*\.[\d./]*$/.test(text);
 }
@@ -126,7 +126,7 @@ export function wrongValue(message: string, hint: string): FarmError {
   return new FarmError('import.invalid', message, hint);
 }
 
-/** Returns the error of a list that cannot be read at all. */
+/** Returns the error for an unparsable list. */
 export function invalid(place: string, why: string): FarmError {
   return notImported(`${place}: ${why}`);
 }

@@ -1,4 +1,4 @@
-// Reads the files and directories that a configuration of dhcpd, dnsmasq or Kea includes.
+// Resolves includes in dhcpd, dnsmasq and Kea configurations.
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { errorMessage, systemCode } from '../../base/errors.ts';
@@ -10,7 +10,7 @@ export interface Include {
   readonly path: string;
   /** File and line of the statement. */
   readonly place: string;
-  /** Chooses among the files, if `path` is a directory. */
+  /** Filters the files if `path` is a directory. */
   readonly takes?: (name: string) => boolean;
   /** Skip files already read, as dnsmasq does. */
   readonly once?: boolean;
@@ -22,7 +22,7 @@ export type ReadIncluded = (list: MachineList, include: Include, read: (text: st
 /** Guards against exponential include expansion. */
 const maxFiles = 100_000;
 
-/** Follows no include: a list on standard input may come from another machine. */
+/** Skips includes, since a list on stdin may come from another machine. */
 export const noIncludes: ReadIncluded = (list, { path, place }) => {
   list.ignored.push(`${place}: the included ${path}; import that too`);
 };

@@ -1,4 +1,4 @@
-// Reads the JSON of Kea's configuration, which may have comments, spare commas and <?include "file"?>.
+// Parses Kea's JSON dialect, which allows comments, extra commas and <?include "file"?>.
 import { invalid, type MachineList } from './imported.ts';
 import type { ReadIncluded } from './includes.ts';
 import { printable } from './list-text.ts';
@@ -44,7 +44,7 @@ export function keaValues(
   return valuesOf(tokens.reverse(), undefined, 0);
 }
 
-/** Takes values from the end of `left`, up to the bracket that closes `opening`. */
+/** Parses values by popping tokens from `left`, up to the bracket that closes `opening`. */
 function valuesOf(left: Token[], opening: Token | undefined, depth: number): readonly KeaValue[] {
   const values: KeaValue[] = [];
   let key: string | undefined;

@@ -33,7 +33,7 @@ export function importKea(text: string, source: string, included: ReadIncluded):
 }
 
 function addReservation(list: MachineList, { place, inner }: KeaValue): void {
-  // Kea itself writes every key, with an empty text or 0.0.0.0 for those that are not set.
+  // Kea writes unset keys as an empty string or 0.0.0.0.
   const set = new Map(
     inner
       .filter((value) => value.inner.length > 0 || !['', '0.0.0.0'].includes(value.text))

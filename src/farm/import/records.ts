@@ -1,4 +1,4 @@
-// Reads machines from a JSON or YAML list of records, whose keys are named as the columns of a table.
+// Imports machines from a JSON or YAML list of records, using the CSV column names as keys.
 import { isMap, isScalar, isSeq, LineCounter, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml';
 import { columnsOf } from './columns.ts';
 import { startsWithMac } from './headerless.ts';
@@ -77,7 +77,7 @@ function nicFields({ items }: YAMLSeq): readonly Field[] {
   );
 }
 
-/** Returns the text of a value as it is written: YAML would take 007 for 7. */
+/** Returns a value's source text, since YAML would parse 007 as 7. */
 function textOf(value: unknown): string {
   if (isSeq(value)) return value.items.map(textOf).join('|');
   if (!isScalar(value) || value.value === null) return '';

@@ -35,7 +35,7 @@ export function addRow(list: MachineList, row: Row, columns: readonly (Column | 
   });
 }
 
-/** Reads a MAC address, and names the cause if a spreadsheet took it for a number. */
+/** Parses a MAC address, with a specific error if a spreadsheet converted it to a number. */
 function parseMacCell(text: string): Mac {
   if (!/^(?:\d(?:\.\d+)?E\+\d+|\d{8,11})$/i.test(text)) return importedMac(text);
   throw wrongValue(

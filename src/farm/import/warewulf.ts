@@ -19,7 +19,7 @@ export function importWarewulf(text: string, source: string): Imported {
     const place = placeOf(name);
     const fields = mapOf(value ?? {}, place);
     const profiles = profilesOf(fields, profileOf);
-    // A later profile takes precedence over an earlier one, and the node over all.
+    // Later profiles override earlier ones, and the node overrides them all.
     const layers = [...profiles.map(profileOf), fields];
     const devices = devicesOf(layers, place);
     const { cards: nics, bond } = bootDevices(devices, primaryLabel(layers, devices));
@@ -94,7 +94,7 @@ function bootDevices(
   return { cards: ports.length > 0 ? ports : nics.slice(0, 1), bond };
 }
 
-/** Returns the address of a network device. Warewulf 4.4 and older have it with the prefix length in `ipcidr`. */
+/** Returns a network device's address. Warewulf 4.4 and older store it in `ipcidr`, with a prefix length. */
 function addressOf(device: Device | undefined): string | undefined {
   return definedText(device?.fields['ipaddr']) ?? definedText(device?.fields['ipcidr']);
 }

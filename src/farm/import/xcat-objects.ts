@@ -1,5 +1,4 @@
-// Reads the objects of xCAT with their attributes: from stanzas (xcatstanzafile(5)), the output of lsdef, or that of
-// tabdump.
+// Parses xCAT objects from stanza files (xcatstanzafile(5)) or from lsdef or tabdump output.
 import { csvRows } from './csv-rows.ts';
 import { invalid, type MachineList } from './imported.ts';
 
@@ -10,7 +9,7 @@ export interface XcatObject {
   readonly attributes: Map<string, string>;
 }
 
-/** Returns an object for each name in the tables, which follow each other with their headings. */
+/** Returns one object per name from concatenated tables, each with its own header. */
 export function tableObjects(text: string, source: string, list: MachineList): readonly XcatObject[] {
   const objects = new Map<string, XcatObject>();
   let heading: readonly string[] = [];
@@ -41,7 +40,7 @@ export function tableObjects(text: string, source: string, list: MachineList): r
   return [...objects.values()];
 }
 
-/** Returns an object for each stanza. A stanza `default-node` has values for the nodes below it. */
+/** Returns one object per stanza. A `default-node` stanza sets defaults for subsequent nodes. */
 export function stanzaObjects(text: string, source: string): readonly XcatObject[] {
   const objects: XcatObject[] = [];
   for (const [index, raw] of text.split('\n').entries()) {

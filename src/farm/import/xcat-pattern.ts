@@ -1,9 +1,9 @@
-// Computes a value of xCAT that depends on the node's name, such as |pc(\d+)|10.0.0.($1+10)|: see xcatdb(5).
+// Evaluates xCAT node name patterns such as |pc(\d+)|10.0.0.($1+10)|. See xcatdb(5).
 import { wrongValue } from './imported.ts';
 
 /**
- * Returns the value for a node; a plain value stays as it is. Throws `import.invalid` for Perl beyond whole numbers and
- * + - * / %.
+ * Evaluates a value for a node; literals are returned unchanged. Throws `import.invalid` for any Perl beyond integers
+ * and + - * / %.
  */
 export function valueFor(node: string, value: string): string {
   const [, pattern, result] = /^\|(?:([^|]*)\|)?(.*)\|$/.exec(value) ?? /^\/([^/]*)\/([^/]*)\/$/.exec(value) ?? [];

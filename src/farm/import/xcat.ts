@@ -1,18 +1,17 @@
-// Reads machines from the objects of xCAT: `mac`, `ip` and `groups` of each node, or of the first of its groups that
-// has the value.
+// Imports `mac`, `ip` and `groups` from xCAT nodes, falling back to the first group that sets the value.
 import { type Imported, importedAddress, importedMac, MachineList, tagNames } from './imported.ts';
 import { stanzaObjects, tableObjects, type XcatObject } from './xcat-objects.ts';
 import { valueFor } from './xcat-pattern.ts';
 
 const handledKeys = new Set(['objtype', 'mac', 'ip', 'groups', 'disable']);
 
-/** Values of `nodetype` and `hwtype` for the equipment that xCAT keeps among its nodes. */
+/** `nodetype` and `hwtype` values of infrastructure devices, which xCAT also lists as nodes. */
 const equipment = new Set(['switch', 'pdu', 'bmc', 'fsp', 'bpa', 'hmc', 'cmm', 'mm']);
 
 export function importXcat(text: string, source: string): Imported {
   const list = new MachineList();
   const objects = /^"?#node"?,/m.test(text) ? tableObjects(text, source, list) : stanzaObjects(text, source);
-  // Tables have rows for groups among those for nodes.
+  // Tables mix group rows with node rows.
   const groupNames = new Set(objects.flatMap((object) => listAttribute(object, 'groups')));
   const typeOf = ({ name, attributes }: XcatObject): string =>
     attributes.get('objtype') ?? (groupNames.has(name) && !attributes.has('groups') ? 'group' : 'node');
@@ -58,7 +57,7 @@ function addNode(
   }));
 }
 
-/** Returns the addresses of `MAC!host|MAC!host`, first those that have the node's own name. */
+/** Returns the MAC addresses in `MAC!host|MAC!host`, those matching the node's name first. */
 function parseMacList(name: string, text: string): readonly string[] {
   const nics = text.split('|').map((nic) => nic.split('!'));
   const rank = ([, host = name]: readonly string[]): number => Number(host !== name);

@@ -60,7 +60,7 @@ function ownNode(name: string, fields: Fields, read: ReadValue): ListedNode {
     }),
     uuid: parsed('uuid', uuid, parseUuid),
     clientId: parsed('client_id', clientId, parseClientId),
-    // A wrong port is reported with the other keys of `extra`.
+    // An invalid port is reported with the other keys of `extra`.
     relayPort: nodeSchema.shape.relay_port.safeParse(extra['relay_port']).data,
     extra: Object.keys(extra).length === 0 ? undefined : (extra satisfies NodeChange),
   };

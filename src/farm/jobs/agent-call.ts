@@ -1,5 +1,5 @@
-// Sends a question of the farm's server to the agent of one node, over the agents' own link (src/cluster/link/).
-// The link is TLS with the key that the farm's nodes have.
+// Sends a request from the server to a node's agent over the cluster link (src/cluster/link/): TLS with the nodes'
+// pre-shared key.
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { errorMessage, FarmError } from '../../base/errors.ts';
@@ -34,7 +34,7 @@ export async function callAgent(
     ...baseTlsOptions,
     ...tcp,
     pskCallback: () => credentials,
-    checkServerIdentity: () => undefined, // the agent has no certificate: it has the key
+    checkServerIdentity: () => undefined, // the agent authenticates by pre-shared key, not by certificate
   });
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(connectTimeoutMs) }).catch((error: unknown) => {

@@ -43,8 +43,8 @@ export const actionTimeoutMs = 180_000;
 const terminatingSignals: ReadonlySet<string> = new Set(['SIGTERM', 'SIGKILL']);
 
 /**
- * A job that no home lists: `lost`, its home is gone; `silent`, its home did not answer; `ended`, it was restored
- * without a terminal, and has ended.
+ * A job that no home node lists. `lost`: its home is gone. `silent`: its home did not reply. `ended`: it was restored
+ * without a terminal and has exited.
  */
 export interface UnlistedJob {
   readonly id: string;
@@ -56,7 +56,7 @@ export interface UnlistedJob {
   readonly state: 'lost' | 'silent' | 'ended';
   /** Exit status of a job that has ended. */
   readonly status?: number;
-  /** The file on the server with the job's output since it was restored, if no terminal was open for it. */
+  /** The server file that captures the output of a job restored without a terminal. */
   readonly output?: string;
   readonly checkpoint?: CheckpointSummary;
 }
@@ -242,7 +242,7 @@ async function confirmWithHome(
   return there.state === 'silent' && isGone ? found : there;
 }
 
-/** Takes a running job back to its last checkpoint. */
+/** Rolls a running job back to its last checkpoint. */
 async function rollBackJob(
   job: string,
   home: Node,
@@ -254,7 +254,7 @@ async function rollBackJob(
   return { job, node: farm().nodes.find(({ id }) => id === at)?.name ?? String(at) };
 }
 
-/** Restores a job that runs nowhere. The named node, or the first that is up, becomes its home. */
+/** Restores a job that is not running anywhere. Its new home is `to`, or else the first node that is up. */
 async function restoreLostJob(
   found: JobListed | UnlistedJob,
   to: string | undefined,

@@ -1,4 +1,4 @@
-// Passes commands of `farm boot` to the running server, or to the journal that the next server reads.
+// Sends `farm boot` commands to the server, or appends them to its journal if it is not running.
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { requestedActionsSchema } from '../config/actions.ts';

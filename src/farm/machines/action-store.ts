@@ -55,13 +55,16 @@ const maxRememberedIds = 1000;
 /** Limits journal writes when a failing loader refetches its menu every few seconds. */
 const menuJournalIntervalMs = 60_000;
 
-/** A system has outlived a menu if it started at least this much earlier. The margin covers the two clocks' errors. */
+/**
+ * A boot predates a menu fetch only if it started at least this much earlier. The margin allows for error in both
+ * clocks.
+ */
 const uptimeMarginMs = 10_000;
 
 interface State {
   /** The actions of each machine, by `identityText`. */
   readonly ordered: Map<string, RequestedActions>;
-  /** Ids of the last commands, in the order in which they came. */
+  /** Ids of recent commands, in arrival order. */
   readonly taken: Set<string>;
 }
 
@@ -151,8 +154,8 @@ export class BootActions {
   }
 
   /**
-   * Notes that a boot has begun, or that the booted system has reported. A full disk is logged, and must not keep the
-   * machine from booting.
+   * Records that a boot has started or the booted system has reported. A full disk is only logged, so that it cannot
+   * block booting.
    */
   note(node: string, event: 'began' | 'running', now: number): void {
     const machine = this.machineOf(node);
@@ -161,12 +164,15 @@ export class BootActions {
       this.recordIfPossible({ at: now, node: machine, event }, node);
   }
 
-  /** Returns the action that is ordered for every boot of this node; undefined if its profile decides. */
+  /** Returns the node's persistent action; undefined if its profile decides. */
   standing(node: string): BootAction | undefined {
     return this.of(this.machineOf(node)).standing;
   }
 
-  /** Makes a one-shot action pending again if the system ran before its menu was fetched: no loader has fetched it. */
+  /**
+   * Re-arms a one-shot action if the system was already up when the menu was fetched, since the fetch cannot have come
+   * from a boot loader.
+   */
   restoreIfNotBooted(node: string, uptimeSeconds: number, now: number): void {
     const machine = this.machineOf(node);
     const { attempt, ...rest } = this.of(machine);

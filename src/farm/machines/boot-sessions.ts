@@ -1,4 +1,4 @@
-// Tracks which nodes sign in their current boot, and verifies their signatures. Kept in state/boot-sessions.
+// Verifies nodes' signed reports, and tracks which nodes have sent one since booting. Persisted in state/boot-sessions.
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,9 +17,9 @@ import { seesDhcpOf, stoppedAfterMs } from './overlay-access.ts';
 
 const sessionSchema = z.object({
   node: z.string(),
-  /** True once the node's system has signed. */
+  /** True once the booted system has sent a signed report. */
   signed: z.boolean(),
-  /** The initramfs' key, the version of the node's image at that time, and the uptime in the last /stage call. */
+  /** The key registered by the initramfs, the image version at that time, and the uptime in the last /stage call. */
   boot: z.object({ key: z.string(), image: z.string().optional(), uptime: z.number() }).optional(),
 });
 type Session = z.infer<typeof sessionSchema>;
@@ -29,7 +29,10 @@ const compactBytes = 1 << 20;
 /** The file with which an administrator replaces the cluster's key. */
 const ownKeyFile = 'overlays/root/etc/farm/key';
 
-/** Stages of the initramfs. They require no later signatures, because a reinstall program may call /stage itself. */
+/**
+ * Initramfs stages. Signing these does not make signatures mandatory, because a reinstall program may call /stage
+ * itself.
+ */
 const earlyStages = ['initramfs', 'failed'];
 
 /** `stale`: the signature is correct, but was used before or is out of date. */
@@ -62,7 +65,7 @@ export class BootSessions {
     this.journal = Journal.open<Session>(path, replay, (error) => this.logFailure(error));
   }
 
-  /** Begins a new boot. The caller has proof that it is no unprivileged process that says so. */
+  /** Starts a new boot session. The caller must have verified that the request is not from an unprivileged process. */
   begin(node: Node, key?: string): void {
     const before = this.sessions.get(node.name);
     this.nonces.delete(node.name);
@@ -76,12 +79,15 @@ export class BootSessions {
     return image !== undefined && this.sessions.get(node.name)?.boot?.image === image;
   }
 
-  /** Returns true if unsigned calls must change nothing. If the next boot could pass unseen, that ends with silence. */
+  /**
+   * Returns true if unsigned calls must be ignored. If the server cannot detect the node's reboots, this lasts only
+   * while the node keeps reporting.
+   */
   requiresSignature(node: Node): boolean {
     return this.hasSigned(node) && (seesDhcpOf(node) || this.isRunning(node) || this.registersKey(node));
   }
 
-  /** Returns true if the node's system has signed within the last few report intervals. */
+  /** Returns true if the node has sent a signed report within the last few intervals. */
   isRunning(node: Node): boolean {
     return (
       this.hasSigned(node) && this.clock.now() - (this.signedAt.get(node.name) ?? this.startedAt) <= stoppedAfterMs
@@ -95,7 +101,7 @@ export class BootSessions {
     return nonce;
   }
 
-  /** Verifies an agent's report, and uses its nonce up. */
+  /** Verifies an agent's report and consumes its nonce. */
   verifyReport(node: Node, nonce: string, signature: string, body: Buffer): Verdict {
     const matches = (key: Buffer): boolean => isEqual(signReport(key, nonce, body), signature);
     if (!matches(this.clusterKey) && !this.ownKeys().some(matches)) return 'invalid';
@@ -106,7 +112,7 @@ export class BootSessions {
     return 'valid';
   }
 
-  /** Verifies a call of images/initramfs/report-stage, and uses its uptime up. */
+  /** Verifies a call from images/initramfs/report-stage. Its uptime must increase, to prevent replay. */
   verifyStage(node: Node, query: URLSearchParams): Verdict {
     const session = this.sessions.get(node.name);
     const field = (name: string): string => query.get(name) ?? '';
@@ -139,7 +145,7 @@ export class BootSessions {
     return (words ?? []).map((word) => Buffer.from(word, 'latin1'));
   }
 
-  /** A full disk must not keep nodes from booting: the session then lasts until the server ends. */
+  /** A full disk must not block booting; the session is then held only in memory. */
   private store(session: Session): void {
     this.sessions.set(session.node, session);
     try {

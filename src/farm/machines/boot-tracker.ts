@@ -52,7 +52,7 @@ const withoutAddress: ReadonlySet<DhcpExchange['event']> = new Set([
   'dhcp.release',
 ]);
 
-/** The detail of a machine that asked for an address only, and does not boot from the network. */
+/** The `detail` for a machine that requests an address without network booting. */
 export const operatingSystem = 'an operating system';
 
 export class BootTracker {
@@ -82,7 +82,10 @@ export class BootTracker {
     this.lastNics = new LastNics(this.bootStateStore.all());
   }
 
-  /** Notes what a DHCP request proves. Returns false if a user may have forged it, so that it must change nothing. */
+  /**
+   * Records boot evidence from a DHCP request. Returns false if an unprivileged user could have forged it, in which
+   * case it must not change state.
+   */
   admitDhcp({ mac, host, client, relay, event }: DhcpExchange, sourcePort: number): boolean {
     const { byName, byMac } = this.live.published;
     const node = host?.name === undefined ? mac && byMac.get(mac) : byName.get(host.name);
@@ -99,7 +102,7 @@ export class BootTracker {
     return true;
   }
 
-  /** Notes the confirmed key of a node's initramfs. Returns `boots: true` if it is the first sign of this boot. */
+  /** Records the confirmed key of a node's initramfs. Returns `boots: true` if this is the first sign of a new boot. */
   registeredKey(node: Node, key: string): { readonly boots: boolean } {
     const boots = runningStages.some((stage) => stage === this.machineOf(node)?.stage);
     if (boots) this.reached(node.address, 'dhcp', 'initramfs');
@@ -108,7 +111,7 @@ export class BootTracker {
     return { boots };
   }
 
-  /** Notes that a boot file was fetched for this address. While the node's system runs, that was one of its users. */
+  /** Records a boot file fetch. Ignored while the node is running, since the fetch then comes from a user. */
   fetched(client: Ipv4, stage: BootStage, detail: string): void {
     const node = this.live.published.byAddress.get(client);
     if (node === undefined) return;
@@ -116,7 +119,7 @@ export class BootTracker {
     if (!isUser) this.reached(client, stage, detail);
   }
 
-  /** Notes a DHCP message. Returns `boots: true` if it is the first message of a boot. */
+  /** Records a DHCP message. Returns `boots: true` if it starts a new boot. */
   recordDhcp({ mac, host, client, event }: DhcpExchange): { readonly boots: boolean } {
     if (mac === undefined) return { boots: false };
     const isFromMedium = startsFromMedium(client);
@@ -135,7 +138,7 @@ export class BootTracker {
     return { boots };
   }
 
-  /** Notes a stage of the node that has this address. Returns undefined if no node has it. */
+  /** Records a boot stage for the node with this address. Returns undefined for an unknown address. */
   reached(client: Ipv4 | undefined, stage: BootStage, detail: string): Node | undefined {
     const node = client === undefined ? undefined : this.live.published.byAddress.get(client);
     const mac = node === undefined ? undefined : this.lastNics.of(node);
@@ -230,7 +233,7 @@ export class BootTracker {
     return { kind: 'text', text: 'noted\n' };
   }
 
-  /** Returns the number of boots in a row in which the node fetched a loader and then no menu. */
+  /** Returns the number of consecutive boots that fetched a loader but no menu. */
   failedBoots(node: Node): number {
     return this.machineOf(node)?.failedBoots ?? 0;
   }

@@ -2,7 +2,7 @@
 import { macsOf, type Node } from '../config/farm.ts';
 
 /**
- * Returns a function that tells if a line, pretty or JSON, has one of these nodes' names or addresses as a whole word.
+ * Returns a predicate for log lines (pretty or JSON) containing one of these nodes' names or addresses as a whole word.
  */
 export function linesAbout(
   nodes: readonly Pick<Node, 'name' | 'address' | 'mac' | 'otherMacs'>[],

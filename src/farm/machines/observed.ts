@@ -35,7 +35,7 @@ export interface SeenMachine {
   readonly stage: BootStage;
   /** Time at which the machine reached this stage. */
   readonly since: number;
-  /** Time at which this boot began, by the first DHCP message of the ROM. */
+  /** Start of this boot: the time of the ROM's first DHCP message. */
   readonly bootedAt: number | undefined;
   readonly lastSeen: number;
   readonly address: Ipv4 | undefined;
@@ -110,8 +110,8 @@ export function beginsBoot(loader: BootClient['loader'], machine: SeenMachine | 
 }
 
 /**
- * Milliseconds within which a repeated DISCOVER belongs to the same boot, if nothing was loaded. ROMs repeat it after
- * 4, 8, 16 and 32 s (PXE 2.1).
+ * A repeated DISCOVER within this window belongs to the same boot, if nothing was loaded. ROMs retry after 4, 8, 16 and
+ * 32 s (PXE 2.1).
  */
 const retryWindowMs = 60_000;
 
@@ -127,8 +127,8 @@ function failedBefore(machine: SeenMachine | undefined): number {
 }
 
 /**
- * Returns the position of a stage in a boot. `failed` and `leaving` count as the beginning, so that a machine that
- * recovers or comes back moves on.
+ * Returns a stage's position in the boot order. `failed` and `leaving` rank lowest, so that a recovering machine can
+ * advance again.
  */
 function rank(stage: BootStage): number {
   return stage === 'failed' || stage === 'leaving' ? 0 : bootStages.indexOf(stage);

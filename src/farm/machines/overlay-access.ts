@@ -12,7 +12,8 @@ type NodeOnNetwork = Pick<Node, 'name' | 'mac'> & {
 };
 
 /**
- * Returns true if the server gets the node's own DHCP requests, with their source port, and can tell whose they are.
+ * Returns true if the server receives the node's DHCP requests directly, with the original source port, and can
+ * attribute them to it.
  */
 export function seesDhcpOf({ mac, network }: NodeOnNetwork): boolean {
   return network.link.kind === 'direct' && (network.dhcp === 'full' || (network.dhcp === 'proxy' && mac !== undefined));
@@ -33,12 +34,12 @@ export class OverlayAccess {
     this.startedAt = clock.now();
   }
 
-  /** Notes proof that a node is in its initramfs, which gives it before each attempt to get its root. */
+  /** Records proof that a node is in its initramfs. The initramfs sends it before each attempt to get its root. */
   noteBooting(node: string): void {
     this.booting.add(node);
   }
 
-  /** Notes that a node has left its initramfs. */
+  /** Records that a node has left its initramfs. */
   noteRunning(node: string): void {
     this.booting.delete(node);
     this.runningAt.set(node, this.clock.now());
@@ -64,7 +65,7 @@ export class OverlayAccess {
   isBooting(node: NodeOnNetwork, registersKey: boolean): boolean {
     if (this.booting.has(node.name)) return true;
     if (registersKey || seesDhcpOf(node)) return false;
-    // There may be no proof of this boot. A running node reports every few seconds.
+    // This node may be unable to prove a boot, so infer it from silence: running nodes report every few seconds.
     return this.clock.now() - (this.runningAt.get(node.name) ?? this.startedAt) > stoppedAfterMs;
   }
 }

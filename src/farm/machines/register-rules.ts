@@ -4,7 +4,7 @@ import type { Mac } from '../../base/addresses.ts';
 import type { BootClient } from '../../dhcp/pxe.ts';
 import { startsFromMedium } from '../../dhcp/pxe.ts';
 
-/** One `unknown: register` of farm.yaml, of the farm or of a network. */
+/** A farm-wide or per-network `unknown: register` policy. */
 export interface RegisterPolicy {
   /**
    * Name of the network that has this policy. Empty for the farm's policy, which applies to all networks without their

@@ -155,7 +155,7 @@ export class Registrar {
   }
 }
 
-/** Returns every `unknown: register` policy of a farm, each once. */
+/** Returns a farm's distinct `unknown: register` policies. */
 function registerPolicies({ networks }: Farm): readonly RegisterPolicy[] {
   const policies = new Map<string, RegisterPolicy>();
   for (const { unknown } of networks) {

@@ -51,7 +51,7 @@ export interface FarmStatus {
   readonly nodes: readonly NodeStatus[];
   /** Unregistered DHCP clients, most recent first. */
   readonly unknown: readonly UnknownMachine[];
-  /** Files of the overlays that the running server cannot use, or not for all nodes. */
+  /** Overlay files that the running server found unusable for some or all nodes. */
   readonly faults?: readonly OverlayProblem[];
   /** Images that nodes cannot boot; absent if no server runs. */
   readonly damagedImages?: readonly DamagedImage[];

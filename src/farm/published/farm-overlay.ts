@@ -45,7 +45,7 @@ export interface FarmOverlayOptions {
   /** The farm's secret. */
   readonly key: Buffer;
   readonly hostKey: (node: string) => HostKey;
-  /** The `good` of the last rendering. */
+  /** The last good sources (`good`) from the previous render. */
   readonly before?: ReadonlyMap<string, OverlaySource>;
 }
 
@@ -65,7 +65,7 @@ export function renderFarmOverlay(options: FarmOverlayOptions): FarmOverlay {
   const map = mapWithFallback(farm, directory, before, recordProblem);
   const read = readOverlaySources([builtinOverlay, overlayDirectory(directory)], (file, error) => {
     const old = before.get(file);
-    // The content of a large file is not in memory.
+    // Large files are not held in memory, so they have no fallback.
     const usable = old?.body.kind === 'file' ? undefined : old;
     recordProblem(file, error, usable === undefined ? nothing : lastGood);
     return usable;

@@ -101,7 +101,7 @@ export function namedOwnerOf(
   return { owner: word(accounts.user, uid), group: word(accounts.group, gid) };
 }
 
-/** Returns `user munge` and the like for each name that the image does not have. */
+/** Returns a label such as `user munge` for each name missing from the image. */
 function unknown({ user, group }: OwnerNames, accounts: Accounts): readonly string[] {
   return [
     ...(user === undefined || accounts.user.has(user) ? [] : [`user ${user}`]),

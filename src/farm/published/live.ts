@@ -47,7 +47,7 @@ export class LiveFarm {
   readonly key: Buffer;
   private readonly options: LiveFarmOptions;
   private current: Published;
-  /** The rendered files of the published farm, if they came packed. */
+  /** The published farm's rendered files, if received in packed form. */
   private packed: PackedList | undefined;
   private overlayProblems: FarmOverlay['faults'] = [];
   /** The last good version of each overlay file, by its path. */
@@ -165,7 +165,7 @@ export class LiveFarm {
     return this.reloads.done;
   }
 
-  /** Resolves when all changes that were noticed until now are published or rejected. */
+  /** Resolves once all changes detected so far are published or rejected. */
   caughtUp(): Promise<void> {
     if (this.timer !== undefined) this.reloadSoon();
     return this.reloads.done;
@@ -182,7 +182,7 @@ export class LiveFarm {
     for (const path of new Set([config, realpathSync(config)]))
       this.follow(dirname(path), {}, (name) => (name === basename(path) ? changed() : undefined));
     const { accounts = accountsDirectory } = this.options;
-    // The directory is watched here, too: useradd(8) and vipw(8) replace the files by rename.
+    // Watch the directory here too, since useradd(8) and vipw(8) replace files by rename.
     this.follow(accounts, {}, (name) =>
       this.current.farm.usersFromServer !== undefined && accountFiles.includes(name ?? '') ? changed() : undefined,
     );
@@ -214,7 +214,7 @@ export class LiveFarm {
       watcher.on('error', unwatched);
       this.watchers.push(watcher);
     } catch (error) {
-      unwatched(error); // the directory may be entered, but not listed
+      unwatched(error); // the directory may be searchable but not readable
     }
   }
 
@@ -225,7 +225,7 @@ export class LiveFarm {
   }
 }
 
-/** The farm as it is served now, for parts of the server that follow its changes. */
+/** The live farm, for server components that react to its changes. */
 export type FollowedFarm = Pick<LiveFarm, 'directory' | 'published' | 'onPublish'>;
 
 /** Returns true if DHCP is served on the network's NIC, directly or for relayed networks. */

@@ -49,7 +49,9 @@ export function effectiveMap(farm: Farm, directory: string): EffectiveMap {
   return { text, file, warnings: checkMap(text, farm, file) };
 }
 
-/** Returns the lines of a map that do not fit farm.yaml. Throws the `FarmError`s of `parseMap` and `expandMap`. */
+/**
+ * Returns warnings for map lines that disagree with farm.yaml. Throws the `FarmError`s of `parseMap` and `expandMap`.
+ */
 export function checkMap(text: string, farm: Farm, source: string): readonly MapWarning[] {
   const { entries, warnings } = parseMap(text, source);
   return [...warnings, ...disagreements(expandMap(entries, hostsOf(farm), source), farm)];

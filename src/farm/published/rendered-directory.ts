@@ -38,8 +38,8 @@ const baseMtime = Date.UTC(2000) / 1000;
 const mtimeRangeSeconds = 365 * 86_400;
 
 /**
- * Writes `files` to `out`, or leaves `out` as it is if it has the same files. Root sets owners, too. Throws `FarmError`
- * `render.foreign` if `out` has files that this function did not write.
+ * Writes `files` to `out` unless it is up to date. Also sets owners when run as root. Throws `FarmError`
+ * `render.foreign` if `out` contains files not written by this function.
  */
 export function writeRendered(out: string, files: readonly OverlayFile[]): void {
   const target = resolve(out);
@@ -141,7 +141,7 @@ function timeOf(sum: string): number {
   return baseMtime + (Number.parseInt(sum.slice(0, 8), 16) % mtimeRangeSeconds);
 }
 
-/** Returns a path for the file system. `path` has one character for each byte. */
+/** Converts `path` (one character per byte) for use in file system calls. */
 function bytesOrText(path: string): Buffer | string {
   return /[\x80-\xff]/.test(path) ? Buffer.from(path, 'latin1') : path;
 }
@@ -167,7 +167,7 @@ function isUpToDate({ files: listed, isWhole }: Written, files: readonly Overlay
 
 const directoryMode = 0o755;
 
-/** Sets modes and times of a directory and all directories below it. The umask does not matter then. */
+/** Recursively sets directory modes and times, regardless of the umask. */
 function finish(directory: Buffer): void {
   const entries = readdirSync(directory, { withFileTypes: true, encoding: 'buffer' });
   for (const entry of entries) if (entry.isDirectory()) finish(child(directory, entry.name));
@@ -243,9 +243,9 @@ function ownFiles(target: string): Written | undefined {
 }
 
 interface Found {
-  /** Paths of files that were added or changed since. */
+  /** Files added or modified since the manifest was written. */
   readonly others: string[];
-  /** Number of files that are still as the manifest lists them. */
+  /** Number of files that still match the manifest. */
   files: number;
   asFinished: boolean;
 }

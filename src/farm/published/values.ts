@@ -41,7 +41,7 @@ export function templateValues(
   };
 }
 
-/** Returns the values of a user. No template gets the password or the keys of a locked account. */
+/** Returns a user's template values, omitting the password and keys of a locked account. */
 function userValues({ fullName, password, ...user }: UserAccount): { readonly name: string } {
   return {
     ...user,
@@ -154,7 +154,7 @@ export function nodesKey(key: Buffer): Buffer {
   return Buffer.from(agentKey(key).toString('hex'), 'latin1');
 }
 
-/** Returns the text of the key with which munge signs the messages of Slurm. */
+/** Returns the munge key that authenticates Slurm messages. */
 export function mungeKey(key: Buffer): string {
   return createHmac('sha256', key).update('munge').digest('hex');
 }

@@ -17,13 +17,14 @@ export function isHeld(farm: string): boolean {
 }
 
 /**
- * Holds the journals of these private trees. Only the process that writes them may call this, or any if no server runs.
+ * Pins these private trees' journals for a backup. While a server is running, only the process that writes them may
+ * call this.
  */
 export function holdJournals(farm: string, nodes: readonly string[]): void {
   for (const node of nodes) holdFile(farm, join('private', node, 'journal'));
 }
 
-/** Holds the other files of `state/`: journals, and files that are replaced as a whole. */
+/** Pins the remaining files in `state/`: journals and atomically replaced files. */
 export function holdOtherState(farm: string): void {
   for (const entry of readdirSync(stateDirectory(farm), { withFileTypes: true }))
     if (entry.isFile()) holdFile(farm, entry.name);

@@ -30,7 +30,7 @@ export interface PrivateTree {
   readonly changed: number;
 }
 
-/** Returns the names of all nodes that have a private tree, also of nodes that have left the farm. */
+/** Returns the names of all nodes with a private tree, including removed nodes. */
 export function privateTrees(farm: string): readonly string[] {
   const top = join(stateDirectory(farm), 'private');
   try {
@@ -76,7 +76,7 @@ export function replacementDirectory(farm: string, node: string): string {
   return privateDirectory(farm, `.farm-restore-ready.${node}`);
 }
 
-/** Gives a node without a tree its replacement, if there is one. */
+/** Installs the pending replacement, if any, for a node that has no tree. */
 export function installReplacement(farm: string, node: string): void {
   const [from, to] = [replacementDirectory(farm, node), privateDirectory(farm, node)];
   if (!existsSync(from) || existsSync(to)) return;
@@ -89,7 +89,7 @@ export function removePrivate(farm: string, node: string): void {
   runToCompletion(removingPrivate(farm, node));
 }
 
-/** Does the work of `removePrivate` in steps. */
+/** Incremental version of `removePrivate`. */
 export function* removingPrivate(farm: string, node: string): Steps {
   const top = join(stateDirectory(farm), 'private');
   const trashPath = join(top, `${wipedPrefix}${node}-${randomBytes(4).toString('hex')}`);

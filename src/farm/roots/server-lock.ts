@@ -12,7 +12,7 @@ export interface ServerWork {
   readonly path: string;
   /** Body of the POST to that path. */
   readonly body: string;
-  /** Does the work while no server can start. */
+  /** Performs the work while holding the server's lock. */
   readonly runLocally: () => void;
   /** Shown to a server that starts meanwhile: `a private tree is being wiped`. */
   readonly busyMessage: string;

@@ -57,7 +57,7 @@ export class SharedTrees {
     return view;
   }
 
-  /** Opens the tree of a path. An error is logged once, until the tree can be opened. */
+  /** Opens a path's tree. Consecutive failures are logged only once. */
   private async openTree(path: string, image: () => Base | undefined): Promise<void> {
     try {
       const tree = await this.opened(path, image);
@@ -77,7 +77,7 @@ export class SharedTrees {
     }
   }
 
-  /** Closes all trees but those of `paths`. Forgets the views, because clients may have other tags now. */
+  /** Closes all trees except `paths`. Drops cached views, since clients' tags may have changed. */
   keep(paths: ReadonlySet<string>): void {
     this.tagged.clear();
     for (const path of new Set([...this.open.keys(), ...this.work.busy])) {

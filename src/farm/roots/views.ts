@@ -37,7 +37,7 @@ interface View {
   readonly version: ImageVersion;
   readonly store: PrivateStore;
   readonly tree: LayeredTree;
-  /** Properties of the node by which the tree resolves tagged names. */
+  /** Node properties used to resolve tagged names. */
   readonly client: TagClient;
 }
 
@@ -129,7 +129,8 @@ export class NodeViews implements NfsExports {
   };
 
   /**
-   * Returns the owner of the shared tree that `client` gets by mounting `path`; undefined if `path` is no shared path.
+   * Returns the file handle owner of the shared tree that `client` mounts at `path`; undefined if it is not a shared
+   * path.
    */
   sharedOwner(client: Ipv4, path: string): number | undefined {
     const node = this.live.published.byAddress.get(client);
@@ -175,7 +176,7 @@ export class NodeViews implements NfsExports {
     return undefined;
   }
 
-  /** Returns the node's view over a version. If that is not open, begins to open it and throws `NotReady`. */
+  /** Returns the node's view of an image version. If not yet open, starts opening it and throws `NotReady`. */
   private opened(node: Node, version: ImageVersion): View | undefined {
     const known = this.open.get(node.name);
     if (known?.version === version) return known;
@@ -265,7 +266,7 @@ export class NodeViews implements NfsExports {
     }, holdPollIntervalMs).unref();
   }
 
-  /** Removes all files that a node has written. File handles that a running node still has for them are stale. */
+  /** Removes all files written by a node. Its handles to them become stale. */
   wipe(name: string): Promise<void> {
     return this.work.run(name, async () => {
       const view = this.open.get(name);

@@ -18,7 +18,7 @@ function remote(arg: string): { readonly nodes: string; readonly path: string } 
   return nodes === undefined ? undefined : { nodes, path };
 }
 
-/** Reads sources and target. Throws `usage`, and `copy.path` for paths of this machine that cannot be used. */
+/** Parses sources and target. Throws `usage`, or `copy.path` for unusable local paths. */
 export function readCopy(args: readonly string[], isRecursive: boolean): Copy {
   const sources = args.slice(0, -1);
   const last = args.at(-1) ?? '';

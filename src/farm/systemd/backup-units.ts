@@ -1,4 +1,4 @@
-// Writes the systemd.timer(5) that backs a farm up each day, and its service.
+// Generates the daily backup's systemd.timer(5) and service.
 import type { Farm } from '../config/farm.ts';
 import type { UnitFile } from './socket-units.ts';
 import { escapeSpecifiers, quoteExecArgument } from './unit.ts';
@@ -34,7 +34,7 @@ export function backupUnits(
     '[Timer]',
     'OnCalendar=daily',
     'RandomizedDelaySec=1h',
-    // A server that was off at midnight makes its backup when it is on again.
+    // If the server was off at midnight, run the backup at the next boot.
     'Persistent=yes',
     '',
     '[Install]',

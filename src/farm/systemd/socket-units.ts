@@ -41,8 +41,7 @@ export function socketUnits({
       ...datagrams(nfsPort),
       ...bound,
     ]),
-    // The port mapper has its own unit, because the system's rpcbind may have the port. Then farm registers with
-    // rpcbind.
+    // The portmapper has a separate unit because rpcbind may own the port, in which case farm registers with it.
     unit('farm-portmap.socket', 'port mapper', [...streams(portmapPort), ...datagrams(portmapPort), ...bound]),
     // Likewise, chrony or ntpd may own the NTP port.
     unit('farm-ntp.socket', 'time', [...datagrams(ntpPort), ...bound]),

@@ -12,7 +12,7 @@ import { escapeSpecifiers } from './unit.ts';
 export const unitsDirectory = '/etc/systemd/system';
 
 const service = 'farm.service';
-/** Sockets whose ports the system's own rpcbind or time server may have. The farm works without them. */
+/** Optional sockets, whose ports may be owned by the system's rpcbind or NTP daemon. */
 const optional: readonly string[] = ['farm-portmap.socket', 'farm-ntp.socket'];
 
 export interface Installed {
@@ -29,7 +29,8 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
   for (const name of names) refuseForeign(join(directory, name), farm);
   if (names.includes(service)) await refuseOtherServer(farm);
   const paths = write(units, directory);
-  // The service of a timer is started by the timer alone. Sockets go first: systemd opens none for a service that runs.
+  // Timer-activated services are not started directly. Sockets start first, since systemd refuses them once their
+  // service is running.
   const timers = names.filter((name) => name.endsWith('.timer'));
   const sockets = names.filter((name) => name.endsWith('.socket'));
   const wanted = timers.length > 0 ? timers : [...sockets, ...names.filter((name) => name.endsWith('.service'))];

@@ -23,7 +23,7 @@ const networkCapabilities = ['CAP_NET_BIND_SERVICE', 'CAP_NET_RAW', 'CAP_NET_ADM
 /** Shared paths store arbitrary owners, modes, set-id bits and device files. */
 const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
 
-/** The parts of a farm that its unit depends on; of the profiles only whether they share paths. */
+/** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
   Partial<Pick<Farm, 'batch'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
 
@@ -36,7 +36,8 @@ export function unitText(
   const open = sockets.length === 0 ? networkCapabilities : rawSocketCapabilities;
   const capabilities = user === undefined || isSharing ? [...open, ...fileCapabilities] : open;
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
-  // /etc/shadow also says which accounts are closed. The capabilities for shared paths suffice to read it.
+  // /etc/shadow is also needed to detect disabled accounts. The capabilities granted for shared paths already allow
+  // reading it.
   const readsShadow =
     farm.usersFromServer !== undefined && (farm.usersFromServer.passwords || (hasShadowGroup && !isSharing));
   const lines = [

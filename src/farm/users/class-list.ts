@@ -36,7 +36,7 @@ export function readClassList(text: string, source: string): UserList {
   const notes = ignored.map((name) => `not imported: column ${name}`);
   const people = rows
     .filter(hasValues)
-    // Joined lists repeat their heading.
+    // Concatenated files repeat the header row.
     .filter(({ cells }) => !cells.every((cell, index) => cell.trim() === (names[index] ?? '')))
     .map((row) => personOf(row, found, source, notes, names));
   return { people, notes };
@@ -88,7 +88,7 @@ function personOf(
   names: readonly string[] = [],
 ): Person {
   const cell = (column: Column): string | undefined => filled(cells[found.indexOf(column)]);
-  // Beside a column of given names, `Name` is the family name.
+  // If there is a given-name column, `Name` means the family name.
   const family = found.includes('family') ? cell('family') : cell('name');
   const isSplit = found.includes('given') || !found.includes('name');
   const parts = isSplit ? { given: cell('given') ?? '', family: family ?? '' } : splitName(cell('name') ?? '');

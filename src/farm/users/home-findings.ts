@@ -84,7 +84,7 @@ function orphanFindings(farm: Farm): readonly Finding[] {
   const left = orphanedHomes(farm).filter(({ name }) => !ofImages.has(name));
   if (left.length === 0) return [];
   const says = `of no user in farm.yaml: ${listed(left.map(({ name }) => `shared${homesPath}/${name.replace(/[\p{Cc}\p{Cf}]/gu, '?')}`))}`;
-  // A farm without users may have them from a directory service.
+  // If the farm defines no users, they may come from a directory service.
   if (farm.users.length === 0) return [{ check, state: 'ok', says }];
   return [
     {

@@ -81,7 +81,7 @@ function lineProblem(name: string | undefined, mark: string | undefined, value: 
     : undefined;
 }
 
-/** Joins each line that begins with a blank to the line above. */
+/** Joins continuation lines, which start with a space. */
 function unfolded(text: string): readonly { readonly number: number; readonly line: string }[] {
   const lines: { readonly number: number; line: string }[] = [];
   for (const [index, line] of text.split('\n').entries()) {
@@ -140,13 +140,10 @@ function statusOf(first: Attributes): AccountStatus {
   });
 }
 
-/** Days from 1601-01-01, where Active Directory begins to count in units of 100 ns, to 1970-01-01. */
+/** Days from the Active Directory epoch (1601-01-01, counted in 100 ns units) to the Unix epoch. */
 const windowsEpochDays = 134_774;
 
-/**
- * Returns the earliest day on which the account expires, counted from 1970-01-01: infinite if there is none, NaN if one
- * cannot be read.
- */
+/** Returns the earliest expiry in days since 1970-01-01: Infinity if none, NaN if any is unparsable. */
 function expiryDay(first: Attributes): number {
   const shadow = Number(first('shadowexpire') ?? -1);
   const windows = Number(first('accountexpires') ?? 0);
@@ -159,7 +156,7 @@ function expiryDay(first: Attributes): number {
 }
 
 function secretOf(who: string, password: string | undefined, notes: string[]): Secret | undefined {
-  // As in shadow(5), these say that the account has no password.
+  // As in shadow(5), `!` and `*` mean that the account has no password.
   return password !== undefined && /^[!*]+$/.test(password)
     ? hashSecret(password, who, notes)
     : listedSecret(password, who, notes);

@@ -42,7 +42,7 @@ export function readPasswd(passwd: NamedText, shadow: NamedText | undefined): Us
   return { people, notes: system === 0 ? notes : [`not imported: accounts of the system (${system})`, ...notes] };
 }
 
-/** Returns the lines with their fields, without comments and the lines of NIS, which begin with + or -. */
+/** Splits lines into fields, skipping comments and NIS entries (+ or -). */
 function records({
   text,
   source,
@@ -54,7 +54,7 @@ function records({
     );
 }
 
-/** The line is not quoted: it may have a hash. */
+/** The error omits the line, which may contain a password hash. */
 function damaged(place: string, count: number, wanted: string): Person {
   return {
     place,

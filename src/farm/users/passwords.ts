@@ -1,7 +1,7 @@
 // Generates passwords and sha512crypt hashes (crypt(5); "Unix crypt using SHA-256 and SHA-512").
 import { createHash, randomInt } from 'node:crypto';
 
-/** The digits of crypt(5)'s base 64, and the letters of its salts. */
+/** The base64 alphabet of crypt(5), also used for salts. */
 const digits = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 /** The default, which is omitted from the hash. */
 const rounds = 5000;
@@ -43,12 +43,12 @@ export function isPlaceholder(field: string): boolean {
   return placeholders.some((placeholder) => placeholder.test(field));
 }
 
-/** Returns true for a hash of a method that Debian's crypt(3) knows and farm.yaml takes. */
+/** Returns true if both Debian's crypt(3) and farm.yaml support the hash's method. */
 export function isUsableHash(hash: string): boolean {
   return /^\$(?:[1567y]|gy|2[aby])\$[!-9;-~]{8,400}$/.test(hash);
 }
 
-/** Returns `$6$SALT$HASH`. The salt has at most 16 of crypt's digits. */
+/** Returns `$6$SALT$HASH`. The salt is at most 16 characters of crypt's alphabet. */
 export function hashPassword(password: string, salt = randomText(digits, 16)): string {
   const key = Buffer.from(password);
   const saltBytes = Buffer.from(salt);
@@ -69,7 +69,10 @@ function sha512(parts: readonly Buffer[]): Buffer {
   return createHash('sha512').update(Buffer.concat(parts)).digest();
 }
 
-/** Writes 21 groups of three bytes, 21 apart and rotated by one more in each group, and then the last byte. */
+/**
+ * Encodes the digest in sha512crypt order: 21 groups of bytes (i, i + 21, i + 42), each rotated by i, then the last
+ * byte.
+ */
 function encoded(sum: Buffer): string {
   let text = '';
   for (let group = 0; group < 21; group++) {

@@ -47,13 +47,13 @@ export function filled(text: string | undefined): string | undefined {
   return trimmed === '' ? undefined : trimmed;
 }
 
-/** Returns true for the numbers of a system's own accounts, and those of systemd and `nobody`. */
+/** Returns true for ids reserved for system accounts, systemd and `nobody`. */
 export function isSystemId(text: string): boolean {
   const id = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
   return id < 1000 || (id > 60_000 && id < 65_536);
 }
 
-/** Reads a hash of crypt(5). Returns undefined, with a note, for one that nodes cannot use. `who` begins the note. */
+/** Parses a crypt(5) hash. If nodes cannot use it, adds a note prefixed with `who` and returns undefined. */
 export function hashSecret(hash: string, who: string, notes: string[]): Secret | undefined {
   if (isUsableHash(hash)) return { kind: 'hash', hash };
   if (/^[!*]/.test(hash)) {

@@ -10,14 +10,14 @@ import { validateUser } from './validate-user.ts';
 
 export interface UsersPlan {
   readonly added: readonly { readonly person: Person; readonly entry: Omit<UserEntry, 'password'> }[];
-  /** Logins of the people of a list who are users already. */
+  /** Logins of listed users who already exist. */
   readonly known: readonly string[];
-  /** The new status of known users whom the list closes, by login. Nothing else of a known user changes. */
+  /** New status, by login, of existing users that the list locks or expires. Their other fields never change. */
   readonly closed: ReadonlyMap<string, AccountStatus>;
   readonly notes: readonly string[];
 }
 
-/** Throws `users.invalid` with a line for each fault. `editable` has the logins whose entries can be changed. */
+/** Throws `users.invalid` with one line per error. `editable`: logins whose entries can be changed. */
 export function planUsers(people: readonly Person[], taken: TakenAccounts, editable: ReadonlySet<string>): UsersPlan {
   const known = matchExistingUsers(people, taken.users);
   const fresh = people.filter((person) => !known.has(person));
@@ -156,7 +156,7 @@ function statusNotes(added: UsersPlan['added']): readonly string[] {
   });
 }
 
-/** Finds the users whom the list has closed since. An import never opens an account, or extends it. */
+/** Finds existing users that the list now locks or expires. An import never unlocks or extends an account. */
 function planClosing(
   known: ReadonlyMap<Person, string>,
   users: readonly UserAccount[],

@@ -1,4 +1,4 @@
-// Reads the columns of a table that say whether an account is closed, as directory services export them.
+// Parses the account status columns of directory service exports.
 import type { AccountStatus } from '../config/account-status.ts';
 import { normalizeHeading } from '../import/columns.ts';
 

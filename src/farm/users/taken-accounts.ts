@@ -6,7 +6,7 @@ import { imageAccounts } from '../published/file-owners.ts';
 import { orphanedHomes } from './homes.ts';
 
 export interface TakenAccounts {
-  /** The users of farm.yaml, and those of this server that nodes get. */
+  /** Users from farm.yaml and from `users_from_server`. */
   readonly users: readonly UserAccount[];
   readonly groups: readonly Group[];
   /** Groups under `groups` in farm.yaml, usable as primary groups. */
@@ -19,7 +19,7 @@ export interface TakenAccounts {
   readonly left: ReadonlyMap<string, number>;
   /** The uid range reserved for `users_from_server`. */
   readonly serverRange: { readonly first: number; readonly last: number } | undefined;
-  /** The largest number in use. */
+  /** The highest id in use. */
   readonly highest: number;
 }
 

@@ -1,5 +1,5 @@
-// Builds the initramfs: busybox, images/initramfs, kernel modules and firmware, as one packed cpio archive.
-// The root's CPU microcode, if any, precedes it.
+// Builds the initramfs, a compressed cpio archive of busybox, images/initramfs, kernel modules and firmware. Any CPU
+// microcode is prepended.
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
@@ -79,7 +79,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     entries.set(entry.path, entry);
   };
   for (const path of ['dev', 'proc', 'sys', 'run', 'tmp', 'newroot']) add({ path, mode: 0o755, kind: 'directory' });
-  // Process 1 needs its console, and a target for its first redirections, before devtmpfs is mounted.
+  // PID 1 needs /dev/console and /dev/null before devtmpfs is mounted.
   add({ path: 'dev/console', mode: 0o600, kind: 'character', major: 5, minor: 1 });
   add({ path: 'dev/null', mode: 0o666, kind: 'character', major: 1, minor: 3 });
   await addBusybox(options, add);
@@ -198,8 +198,7 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
 }
 
 /**
- * Returns the only kernel release that has modules in `modulesDirectory`, /lib/modules of a root. Throws `FarmError`
- * `image.kernel`.
+ * Returns the single kernel release in `modulesDirectory`, an image's /lib/modules. Throws `FarmError` `image.kernel`.
  */
 export function kernelRelease(modulesDirectory: string): string {
   const releases = readdirSync(modulesDirectory);

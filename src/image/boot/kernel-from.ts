@@ -75,8 +75,8 @@ async function copy(root: RootWriter, entry: ManifestEntry, path: string, direct
 }
 
 /**
- * Copies kernel and initramfs. The initramfs has to have the farm's public key if and only if the new image is signed.
- * Throws `FarmError` `image.signature`.
+ * Copies the kernel and initramfs. The initramfs must contain the farm's public key if and only if the new image is
+ * signed. Throws `FarmError` `image.signature`.
  */
 export async function copyBootFiles(
   building: string,

@@ -1,4 +1,4 @@
-// Fills the directory loaders/ of an image from packages of Debian or Ubuntu, and makes its net boot images.
+// Populates an image's loaders/ directory from Debian or Ubuntu packages, and builds its net boot (NBI) images.
 import {
   copyFileSync,
   existsSync,
@@ -30,7 +30,7 @@ const debianFiles: readonly LoaderFile[] = [
   { from: 'syslinux-common', path: 'usr/lib/syslinux/modules/bios/ldlinux.c32', name: 'ldlinux.c32' },
   { from: 'shim-signed', path: 'usr/lib/shim/shimx64.efi.signed', name: 'shimx64.efi' },
   { from: 'shim-helpers-amd64-signed', path: 'usr/lib/shim/mmx64.efi.signed', name: 'mmx64.efi' },
-  // Debian's only GRUB that looks for its menu on the server from which it was loaded.
+  // The only Debian GRUB build that fetches its menu from the server it was loaded from.
   { from: 'grub-efi-amd64-signed', path: 'usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed', name: 'grubx64.efi' },
   { from: 'memtest86+', path: 'boot/memtest86+x64.bin', name: 'memtest' },
   { from: 'memtest86+', path: 'boot/memtest86+x64.efi', name: 'memtest.efi' },

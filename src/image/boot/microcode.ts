@@ -13,14 +13,14 @@ const vendorFiles = {
 
 const directory = 'kernel/x86/microcode';
 
-/** Returns the archive for the microcode in lib/firmware of a root; no bytes if there is none. */
+/** Returns an archive of the microcode in `firmwareDirectory`, or an empty buffer if there is none. */
 export function microcodeArchive(firmwareDirectory: string, epoch: number): Buffer {
   const present = firmwareIn(firmwareDirectory).sort();
   const files = Object.entries(vendorFiles).flatMap(([vendor, pattern]): CpioEntry[] => {
     const updates = present
       .filter((path) => pattern.test(path))
       .map((path) => readFileSync(join(firmwareDirectory, path)));
-    // An update for several CPU models is installed under the name of each.
+    // Deduplicate: an update that covers several CPU models is installed once per model.
     const data = Buffer.concat(
       updates.filter((update, index) => updates.findIndex((other) => other.equals(update)) === index),
     );
@@ -30,8 +30,8 @@ export function microcodeArchive(firmwareDirectory: string, epoch: number): Buff
   const parents = ['kernel', 'kernel/x86', directory].map(
     (path): CpioEntry => ({ path, mode: 0o755, kind: 'directory' }),
   );
-  // Intel's CPUs need an update at a multiple of 16 bytes, and the kernel passes it where it lies. An empty file just
-  // before it moves it there by the length of its name.
+  // Intel CPUs need updates aligned to 16 bytes, and the kernel uses them in place. Align the data by preceding it with
+  // an empty file whose name has the right length.
   for (const padding of ['', '....', '........', '............']) {
     const spacer: CpioEntry = {
       path: `${directory}/Filler${padding}`,

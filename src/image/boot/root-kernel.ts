@@ -1,4 +1,4 @@
-// Finds the kernels of a root, wherever its distribution puts them, and the modules of each.
+// Finds the kernels and their modules in a root file system, for any distribution's layout.
 import { closeSync, openSync, readSync } from 'node:fs';
 import { FarmError } from '../../base/errors.ts';
 import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
@@ -15,8 +15,8 @@ export interface RootKernel {
 const kernelPathPatterns: readonly RegExp[] = [
   // Debian, Ubuntu, Fedora, Rocky; Alpine (lts) and Arch (linux) use the flavour instead.
   /^boot\/(?:vmlinuz|kernel)-(?<release>[^/]+)$/,
-  /^boot\/[^/]+\/(?<release>[^/]+)\/linux$/, // kernel-install(8) with entries of the Boot Loader Specification
-  // The package's own copy in Fedora, Rocky, openSUSE and Arch, also in a container.
+  /^boot\/[^/]+\/(?<release>[^/]+)\/linux$/, // kernel-install(8), Boot Loader Specification layout
+  // Where Fedora, Rocky, openSUSE and Arch packages put the kernel; present even in containers.
   /^(?:usr\/)?lib\/modules\/(?<release>[^/]+)\/vmlinuz$/,
   /^boot\/(?:vmlinuz|bzImage|kernel)$/,
 ];

@@ -2,7 +2,7 @@
 import { FarmError } from '../../base/errors.ts';
 
 export type CpioEntry = {
-  /** Path from the archive's root, without a leading slash, one character a byte. */
+  /** Path within the archive, without a leading slash, one character per byte. */
   readonly path: string;
   /** Permission bits: 0..0o7777. */
   readonly mode: number;
@@ -25,7 +25,7 @@ const magic = '070701';
 
 /** newc sizes are 32-bit; a larger file would be silently truncated. */
 const maxFileBytes = 0xffff_ffff;
-/** Block size of GNU cpio, so that archives can be compared; nothing else needs it. */
+/** GNU cpio's block size, used only so that our archives can be compared with its output. */
 const archiveBlock = 512;
 
 /**
@@ -72,7 +72,7 @@ export function encodeCpio(entries: Iterable<CpioEntry>, mtime = 0): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Returns a file's bytes from an archive of `encodeCpio`; undefined if the archive has no file of that name. */
+/** Extracts a file from an archive written by `encodeCpio`; undefined if not found. */
 export function cpioFile(archive: Buffer, path: string): Buffer | undefined {
   for (let at = 0; archive.toString('latin1', at, at + magic.length) === magic; ) {
     const field = (index: number): number =>
@@ -89,7 +89,7 @@ export function cpioFile(archive: Buffer, path: string): Buffer | undefined {
   return undefined;
 }
 
-/** Returns what follows an archive of `encodeCpio` at the start of `bytes`, or all of them if none is there. */
+/** Skips a leading archive written by `encodeCpio`, if any, and returns the remaining bytes. */
 export function afterCpio(bytes: Buffer): Buffer {
   const trailer = cpioFile(bytes, 'TRAILER!!!');
   if (trailer === undefined) return bytes;

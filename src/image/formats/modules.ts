@@ -1,14 +1,14 @@
-// Chooses the kernel modules of an initramfs, by classes, with everything they depend on (modules.dep(5)).
+// Selects the initramfs kernel modules by class, including their dependencies (modules.dep(5)).
 import { FarmError } from '../../base/errors.ts';
 
 /** A kernel's depmod and modules.builtin tables. */
 export interface ModuleIndex {
-  /** Paths that each module needs, by path under lib/modules/RELEASE. */
+  /** Each module's dependencies. Keys and values are paths under lib/modules/RELEASE. */
   readonly needs: ReadonlyMap<string, readonly string[]>;
-  /** Paths by module name with underscores. */
+  /** Paths by module name, normalized to underscores. */
   readonly paths: ReadonlyMap<string, string>;
   readonly builtin: ReadonlySet<string>;
-  /** Modules to load before a module, by its name, if they exist (`softdep … pre:`). */
+  /** Optional modules to load first (`softdep … pre:`), by module name. */
   readonly before: ReadonlyMap<string, readonly string[]>;
   /** Aliases in the order of the file: pattern and module name. */
   readonly aliases: readonly (readonly [string, string])[];
@@ -19,7 +19,7 @@ interface ModuleClass {
   readonly directories: readonly string[];
   /** Include every module with these name prefixes. */
   readonly prefixes?: readonly string[];
-  /** Modules that the kernel may lack, because it was configured without the hardware. */
+  /** Modules that may be missing, depending on the kernel configuration. */
   readonly optional: readonly string[];
   /** Must exist, as modules or built in. */
   readonly required: readonly string[];

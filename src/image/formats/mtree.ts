@@ -4,7 +4,7 @@ import { WireError } from '../../base/errors.ts';
 import type { ImageEntry } from '../../tree/image-base.ts';
 import type { Kind } from '../../tree/tree.ts';
 
-/** A path of an image, with the values that only the manifest records. */
+/** An image entry plus the fields that only the manifest records. */
 export interface ManifestEntry extends ImageEntry {
   /** SHA-256 of a file's bytes, 64 hex digits. */
   readonly sha256: string | undefined;
@@ -108,7 +108,7 @@ function parseEntry(name: string, values: ReadonlyMap<string, string>, offset: n
   };
 }
 
-/** Reads a full path; a name without a slash would be relative to the line before it, and is refused. */
+/** Parses a full path. Rejects names without a slash, which mtree treats as relative to earlier lines. */
 function readPath(name: string, offset: number): string {
   if (name === '.') return name;
   const path = unescapeBytes(name.startsWith('./') ? name.slice(2) : name, offset);

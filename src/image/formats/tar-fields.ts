@@ -1,4 +1,4 @@
-// Reads the fields of tar headers, pax records, and an archive's bytes block by block (POSIX.1-2017 pax, tar(5)).
+// Parses tar header fields and pax records, and reads archives block by block (POSIX.1-2017 pax, tar(5)).
 import { WireError } from '../../base/errors.ts';
 import type { Timestamp } from '../../tree/tree.ts';
 
@@ -42,7 +42,7 @@ export class BlockReader {
     await this.source.return?.();
   }
 
-  /** Returns the next header; undefined at the end of the bytes. */
+  /** Returns the next header; undefined at end of input. */
   async next(): Promise<Buffer | undefined> {
     const first = await this.readSome(blockBytes);
     if (first === undefined || first.length === blockBytes) return first;
@@ -93,8 +93,8 @@ export function cString(bytes: Buffer): string {
 }
 
 /**
- * Reads octal digits, or with the first bit set a big-endian two's complement number, as GNU writes larger numbers.
- * Throws `tar.number`.
+ * Parses an octal field or, if its top bit is set, GNU's big-endian two's complement format for large numbers. Throws
+ * `tar.number`.
  */
 export function numeric(header: Buffer, at: number, length: number, offset: number): number {
   const field = header.subarray(at, at + length);
@@ -118,8 +118,7 @@ export function paxNumber(text: string | undefined, offset: number): number {
 }
 
 /**
- * Reads records `LENGTH KEY=VALUE\n`, one character a byte. Records of GNU's sparse format 0.0 are returned as those of
- * 0.1. Throws `tar.pax`.
+ * Parses `LENGTH KEY=VALUE\n` records, one character per byte. Converts GNU sparse format 0.0 to 0.1. Throws `tar.pax`.
  */
 export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
   const records = new Map<string, string>();
@@ -148,7 +147,7 @@ export function paxRecords(bytes: Buffer, offset: number): Map<string, string> {
   return records;
 }
 
-/** Reads seconds since 1970 with a fraction, also negative ones. Throws `tar.number`. */
+/** Parses fractional seconds since 1970, which may be negative. Throws `tar.number`. */
 export function paxTime(text: string | undefined, offset: number): Timestamp | undefined {
   if (text === undefined || text === '') return undefined;
   const match = /^(-?)(\d{1,15})(?:\.(\d*))?$/.exec(text);

@@ -6,7 +6,7 @@ import type { TarEntry } from './tar.ts';
 import { BlockReader, blockBytes, cString, numeric, paxNumber, paxRecords, paxTime } from './tar-fields.ts';
 import { readSegments, sparseMap, sparseSegments } from './tar-sparse.ts';
 
-/** A member of an archive. Paths, targets and names are bytes, one character each. */
+/** An archive member. Paths, link targets and names have one character per byte. */
 export interface TarMember {
   /** As stored; may contain `./`, a leading `/` or `..`. */
   readonly path: string;
@@ -16,7 +16,7 @@ export interface TarMember {
   readonly uid: number;
   readonly gid: number;
   readonly mtime: Timestamp;
-  /** Bytes of a file, holes included; 0 for everything else. */
+  /** File size in bytes, including holes; 0 for other types. */
   readonly size: number;
   /** Symlink or hard link target. */
   readonly target: string;

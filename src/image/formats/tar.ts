@@ -3,7 +3,7 @@
 import type { ExtendedAttributes } from './extended-attributes.ts';
 
 export interface TarEntry {
-  /** Path from the archive's root, one character a byte. */
+  /** Path within the archive, one character per byte. */
   readonly path: string;
   readonly kind: 'file' | 'link' | 'symlink' | 'character' | 'block' | 'directory' | 'fifo';
   /** Permission bits with set-id and sticky: 0..0o7777. */
@@ -12,7 +12,7 @@ export interface TarEntry {
   readonly gid: number;
   /** Modification time, in seconds since 1970. */
   readonly mtime: number;
-  /** Bytes of the file that follow, padded by `tarPadding`. */
+  /** Size of the data after the header, which must be padded with `tarPadding`. */
   readonly size: number;
   /** Target of a symlink, or the path of a hard link's first name. */
   readonly target?: string | undefined;

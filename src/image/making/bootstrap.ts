@@ -1,5 +1,5 @@
-// Runs mmdebstrap(1), which installs packages of Debian or Ubuntu and writes a tar of the root file system.
-// Kernel, loaders and busybox come in the same tar, in a directory of their own.
+// Runs mmdebstrap(1) to build a Debian or Ubuntu root file system as a tar stream. The kernel, loaders and busybox are
+// in a staging directory of the same stream.
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -51,7 +51,7 @@ export async function bootstrap<T>(
   consume: (tar: Readable) => Promise<T>,
 ): Promise<T> {
   await run('mmdebstrap', ['--version'], { signal: options.signal });
-  // Part of kmod, which a root of busybox does not have.
+  // A busybox root lacks kmod, so the host must provide depmod.
   if (recipe.base === 'busybox') await run('depmod', ['--version'], { signal: options.signal });
   const mode = await chooseMode();
   const args = bootstrapArguments(recipe, mode);
@@ -108,7 +108,7 @@ export async function bootstrap<T>(
     });
   });
   const consumed = consume(child.stdout);
-  consumed.catch(() => child.stdout.destroy()); // otherwise mmdebstrap would wait for ever with a full pipe
+  consumed.catch(() => child.stdout.destroy()); // otherwise mmdebstrap would block on a full pipe
   const [result, status] = await Promise.allSettled([consumed, ended]);
   options.signal.throwIfAborted();
   if (status.status === 'rejected') throw status.reason;

@@ -26,7 +26,7 @@ export interface BuildOptions {
   readonly imagesDirectory: string;
   /** Name of a built-in recipe, or a path. */
   readonly recipe: string;
-  /** Kernel package in place of the recipe's. */
+  /** Overrides the recipe's kernel package. */
   readonly kernel?: string | undefined;
   /** Extends the recipe, e.g. with the batch queue's packages. */
   readonly complete?: (recipe: Recipe) => Recipe;
@@ -172,7 +172,7 @@ async function addRecipeFiles(recipe: Recipe, root: RootWriter): Promise<void> {
   }
 }
 
-/** Makes kernel, initramfs and loaders/. */
+/** Builds the kernel, initramfs and loaders/ files. */
 async function makeBootFiles(
   recipe: Recipe,
   signingKey: KeyObject | undefined,
@@ -217,12 +217,12 @@ async function makeBootFiles(
     kernel: { release, package: image?.name ?? '', packageVersion: image?.version ?? '' },
     initramfs: about,
     packages: versions(packages.filter(({ part }) => part !== 'root')),
-    /** Packages in a root of busybox, where dpkg has no record of them. */
+    /** The packages of a busybox root, which has no dpkg database. */
     rootPackages: versions(packages.filter(({ part }) => part === 'root' || part === 'busybox')),
   };
 }
 
-/** Returns the path of the unpacked busybox. Debian 12 has it in /bin, where others have an empty directory. */
+/** Returns the path of the unpacked busybox: in /bin on Debian 12, otherwise in /usr/bin. */
 function busyboxIn(aside: string): string {
   const path = ['bin/busybox', 'usr/bin/busybox']
     .map((each) => join(aside, 'busybox', each))

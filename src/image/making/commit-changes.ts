@@ -140,8 +140,8 @@ function hasNewModules(release: string, before: readonly ManifestEntry[], after:
 }
 
 /**
- * Copies the old kernel, unless a package has put another one into /boot, and the old initramfs, unless its modules
- * have changed.
+ * Reuses the old kernel unless a package installed a new one in /boot. Reuses the old initramfs unless its modules
+ * changed.
  */
 export async function updateBootFiles(
   { from, building, signingKey, onProgress, signal }: Omit<ChangeOptions, 'inside' | 'imageDirectory'>,

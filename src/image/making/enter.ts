@@ -130,7 +130,7 @@ export function hasChanges({ work }: ImageChroot): boolean {
   return readdirSync(join(work, 'upper')).length > 0;
 }
 
-/** Hands the changed root to `consume`, as a tar in which no time is later than `epoch`. Throws `program.failed`. */
+/** Streams the modified root to `consume` as a tar, with timestamps clamped to `epoch`. Throws `program.failed`. */
 export async function readChangedRoot<T>(
   inside: ImageChroot,
   epoch: number,

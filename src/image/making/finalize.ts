@@ -8,7 +8,7 @@ import { type BuiltImage, type ImageManifest, squashfsFile, versionOf } from '..
 import { publish } from '../publish.ts';
 import { signatureSuffix, signFile } from '../sign.ts';
 
-/** Makes the contents of `building` the current version of the image. Throws the signal's reason. */
+/** Publishes `building` as the image's current version. Throws `signal.reason` if aborted. */
 export async function finalizeImage(
   building: string,
   imageDirectory: string,

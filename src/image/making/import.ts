@@ -49,14 +49,14 @@ export interface ImportOptions {
 export interface ImportedImage extends BuiltImage {
   /** Required programs missing from the root. */
   readonly lacks: readonly MissingProgram[];
-  /** True if apt-get in the root could install them. */
+  /** True if the image has apt-get to install the missing programs with. */
   readonly hasApt: boolean;
   readonly unkept: readonly NfsLimitation[];
 }
 
 /**
- * Builds the image and makes it current. Throws `FarmError` (`image.*`, `program.*`) or the signal's reason; the image
- * that was current stays then.
+ * Builds the image and makes it current. Throws `FarmError` (`image.*`, `program.*`) or the abort reason, leaving the
+ * current version unchanged.
  */
 export async function importImage(options: ImportOptions): Promise<ImportedImage> {
   const { imageDirectory, name, kernel, loaders, signingKey, onProgress, signal } = options;
@@ -161,13 +161,13 @@ async function unpackRoot(
   building: string,
   directory: string,
 ): Promise<Unpacked & { root: RootWriter; origin?: string }> {
-  // The root of a container is measured before any of it is written.
+  // Container images need no running size check, because their size is checked before extraction.
   const root =
     source.kind === 'container'
       ? new RootWriter(directory)
       : new RootWriter(directory, createSizeCheck(building, source.maxBytes));
   const epoch = { seconds: 0, nanoseconds: 0 };
-  // An archive may lack its top directory, and other directories too.
+  // An archive may omit directory entries, including the top-level one.
   root.addDirectory('.', { mode: 0o755, uid: 0, gid: 0, mtime: epoch });
   if (source.kind === 'container') {
     const onDetail = (detail: string, fraction?: number): void => onProgress('[1/4] Unpack the root', detail, fraction);
@@ -202,7 +202,7 @@ function addMountPoints(root: RootWriter): void {
 /** Left by `docker export` and `docker commit`. It makes systemd assume a container and skip udev and logins. */
 const containerMark = '.dockerenv';
 
-/** Returns Debian's code name of the root, or else the name of its system: os-release(5). */
+/** Returns the Debian code name from os-release(5), falling back to the OS name. */
 function suiteOf(rootDirectory: string, files: ReadonlyMap<string, ManifestEntry>): string {
   const path = ['etc/os-release', 'usr/lib/os-release'].find((each) => files.get(each)?.kind === 'file');
   const text = path === undefined ? '' : readFileSync(join(rootDirectory, path), 'utf8');

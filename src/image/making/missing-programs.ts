@@ -2,7 +2,7 @@
 import { type RootFiles, resolveFileInRoot } from '../root/links.ts';
 
 export interface MissingProgram {
-  /** Clause that names the missing program: `no /usr/bin/node: its nodes boot, but ...`. */
+  /** Message fragment, such as `no /usr/bin/node: its nodes boot, but ...`. */
   readonly clause: string;
   /** Name of the package in Debian and Ubuntu. */
   readonly package: string;

@@ -18,7 +18,7 @@ export function overlayArchive(base: Base, client: TagClient, files: 'all' | 'wo
   const found: { readonly path: string; readonly object: BaseObject }[] = [];
   const included = (id: number): BaseObject | undefined => {
     const object = base.object(id);
-    return object !== undefined && (files === 'all' || isEnvironmentReadable(object)) ? object : undefined;
+    return object !== undefined && (files === 'all' || isWorldReadable(object)) ? object : undefined;
   };
   const walk = (directory: BaseObject, path: string, includeAll: boolean): void => {
     for (const { name, id } of directory.directory?.visible(client, 0) ?? []) {
@@ -49,7 +49,7 @@ export function overlayArchive(base: Base, client: TagClient, files: 'all' | 'wo
 }
 
 /** Directories must also be searchable. */
-function isEnvironmentReadable({ kind, mode }: BaseObject): boolean {
+function isWorldReadable({ kind, mode }: BaseObject): boolean {
   const needed = kind === 'directory' ? 0o555 : 0o444;
   return (mode & needed) === needed;
 }

@@ -12,7 +12,7 @@ import { removeTree } from '../publish.ts';
 export interface AgentProgram {
   /** Path of the snapshot's entry script. */
   readonly script: string;
-  /** Name of the snapshot, by `snapshotName`. */
+  /** The result of `snapshotName`. */
   readonly name: string;
 }
 
@@ -34,7 +34,7 @@ export async function buildAgentSnapshot(
   mkdirSync(work);
   try {
     copyFileSync(script, join(work, 'agent.cjs'));
-    // Without a code cache, the snapshot starts on every x86-64 CPU.
+    // Omit the code cache so that the snapshot works on any x86-64 CPU.
     writeFileSync(join(work, 'config.json'), JSON.stringify({ builder: '/tmp/agent.cjs', withoutCodeCache: true }));
     const user = process.geteuid?.() === 0 ? [] : ['--user', '--map-root-user'];
     const namespaceArgs = [...user, '--mount', '--net', '--ipc', '--uts', '--pid', '--fork', '--kill-child'];

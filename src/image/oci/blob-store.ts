@@ -46,7 +46,7 @@ export function storedBytes(store: string): number {
   }
 }
 
-/** Removes all blobs. An import that is under way keeps those that it has taken. */
+/** Removes all blobs. A running import keeps those it has already linked or moved. */
 export function emptyBlobStore(store: string): void {
   rmSync(store, { recursive: true, force: true });
 }

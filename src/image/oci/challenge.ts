@@ -32,7 +32,7 @@ function splitChallenges(
   header: string,
 ): { readonly scheme: string; readonly parameters: ReadonlyMap<string, string> }[] {
   const challenges: { readonly scheme: string; readonly parameters: Map<string, string> }[] = [];
-  // A token is the name of a scheme unless `=` follows: then it is a parameter of the scheme before.
+  // A token followed by `=` is a parameter of the preceding scheme; any other token starts a new scheme.
   const word = /([A-Za-z0-9!#$%&'*+.^_`|~-]+)(?:[ \t]*=[ \t]*(?:"((?:[^"\\]|\\.)*)"|([^\s,"]*)))?/g;
   for (const [, name = '', quoted, plain] of header.matchAll(word)) {
     const value = quoted?.replace(/\\(.)/g, '$1') ?? plain;

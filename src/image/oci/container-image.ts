@@ -16,7 +16,7 @@ import type { Layer, Span } from './layer.ts';
 import { formatPlatform, manifestFor, matchesPlatform, selectByName, selectSavedImage } from './select.ts';
 
 export interface ContainerImage {
-  /** Digest of the image's manifest, or with a `docker save`, of its configuration. */
+  /** The manifest digest, or the config digest for a `docker save` archive. */
   readonly digest: string;
   readonly layers: readonly Layer[];
 }
@@ -24,7 +24,7 @@ export interface ContainerImage {
 export interface BlobSource {
   /** Returns a manifest, index or configuration, checked against its descriptor. */
   readonly document: (descriptor: Descriptor) => Promise<Buffer>;
-  /** Called once, before the first blob is fetched, with the number of bytes of all layers. */
+  /** Called once with the total size of all layers, before the first blob is fetched. */
   readonly begin: (bytes: number) => void;
   /** Locates a layer's bytes, possibly still unverified. */
   readonly blob: (blob: Blob & { readonly digest: string }) => Promise<Span>;
@@ -121,7 +121,7 @@ export async function imageIn(files: ContainerFiles, wanted: ImageSelector): Pro
   );
   const config = readDocument(requireFile(files, configPath, what), `the configuration of ${what}`);
   const digest = digestOf(config);
-  // The configuration's name, `<hex>.json` or `blobs/sha256/<hex>`, has its digest.
+  // The config's file name, `<hex>.json` or `blobs/sha256/<hex>`, contains its digest.
   const [, hex] = /([0-9a-f]{64})(?:\.json)?$/.exec(configPath) ?? [];
   if (hex !== undefined && `sha256:${hex}` !== digest)
     throw new FarmError(

@@ -13,8 +13,8 @@ import { type AccessOptions, accessDeniedError, authorizationFor, checkResponse 
 
 export interface Registry {
   /**
-   * Returns a manifest by the reference's tag or digest, or by another digest of the same repository, and checks it
-   * against the digest.
+   * Fetches a manifest and verifies its digest. Defaults to the reference's tag or digest; `digest` selects another in
+   * the same repository.
    */
   readonly manifest: (digest?: string) => Promise<{ readonly bytes: Buffer; readonly digest: string }>;
   /** Fetches and verifies a small blob. */
@@ -25,10 +25,7 @@ export interface Registry {
 
 export interface RegistryOptions extends AccessOptions, DownloadOptions {}
 
-/**
- * Opens a registry. All functions of the result throw `FarmError` (`registry.*`, `image.digest`), and the signal's
- * reason.
- */
+/** Creates a registry client. Its methods throw `FarmError` (`registry.*`, `image.digest`) or the abort reason. */
 export function openRegistry(options: RegistryOptions): Registry {
   const { reference, plain, credential, env, signal } = options;
   const origin = `${plain ? 'http' : 'https'}://${registryHost(reference.domain)}`;

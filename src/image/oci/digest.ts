@@ -1,4 +1,4 @@
-// Checks bytes against registered digests: OCI image-spec 1.1, descriptor.md, "Digests".
+// Verifies content digests with the algorithms registered in OCI image-spec 1.1 (descriptor.md, "Digests").
 import { createHash, type Hash } from 'node:crypto';
 import { FarmError } from '../../base/errors.ts';
 
@@ -6,9 +6,9 @@ export const digestPattern: RegExp = /^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-f]{12
 
 /** A content-addressed blob. */
 export interface Blob {
-  /** Digest; undefined if the archive does not say. */
+  /** Expected digest, if the archive specifies one. */
   readonly digest: string | undefined;
-  /** Number of bytes; undefined if the archive does not say. */
+  /** Expected size in bytes, if the archive specifies one. */
   readonly size: number | undefined;
 }
 

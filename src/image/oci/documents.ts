@@ -23,7 +23,7 @@ const descriptor = z.object({
   platform: platform.optional(),
 });
 
-/** A blob that a document names, with its type. */
+/** A reference to a blob, with its media type. */
 export type Descriptor = z.infer<typeof descriptor>;
 export type Platform = z.infer<typeof platform>;
 

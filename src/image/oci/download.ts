@@ -14,7 +14,7 @@ export interface DownloadOptions extends RetryOptions {
   readonly directory: string;
   /** Blob cache directory; undefined disables caching. */
   readonly store?: string | undefined;
-  /** Called with the number of bytes that came since the last call. */
+  /** Called with the number of bytes received since the last call. */
   readonly onBytes: (count: number) => void;
 }
 

@@ -26,7 +26,7 @@ export interface ContainerSource {
 const hint =
   'name a root directory, a tar of one, an OCI layout, an archive of docker save, or an image with its registry: docker.io/library/debian:13';
 
-/** Finds out what `text` names. Throws `FarmError` `image.source`, `image.reference`. */
+/** Resolves `text` to a root file system or container image. Throws `FarmError` `image.source`, `image.reference`. */
 export async function resolveImportSource(
   text: string,
   insecure: boolean,

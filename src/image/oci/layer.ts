@@ -14,7 +14,7 @@ export interface Span {
 
 export interface Layer {
   readonly span: Span;
-  /** The blob as it is stored, perhaps packed. */
+  /** The stored blob, possibly compressed. */
   readonly blob: Blob;
   /** Digest of the unpacked tar: `rootfs.diff_ids` of the configuration. */
   readonly diffId: string;
@@ -57,7 +57,7 @@ export async function readLayer(
   }
 }
 
-/** Wraps an iterator so that leaving a loop over it does not end it. */
+/** Wraps an iterator so that breaking out of a loop does not close it. */
 function keptOpen(source: AsyncIterator<Uint8Array>): AsyncIterable<Uint8Array> {
   return { [Symbol.asyncIterator]: () => ({ next: () => source.next() }) };
 }

@@ -33,15 +33,14 @@ export interface LayeredRoot {
 }
 
 /**
- * Limits for real images: a full Debian desktop has half a million paths, and at most a few hundred lead through a
- * symlink.
+ * Ample for real images: a full Debian desktop has half a million paths, and at most a few hundred traverse a symlink.
  */
 const defaultLimits = { names: 2_000_000, bytes: 512 << 20, hops: 1_000_000 };
 /** Fixed overhead charged per member. */
 const memberBytes = 256;
-/** Most symlinks in one path, as in path_resolution(7). */
+/** Maximum number of symlinks followed per path, as in path_resolution(7). */
 const maxHopsPerPath = 40;
-/** Limits of Linux: NAME_MAX, and PATH_MAX less the path of a root on the server. */
+/** NAME_MAX, and PATH_MAX minus an allowance for the image's directory on the server. */
 const maxNameLength = 255;
 const maxPathLength = 3_500;
 

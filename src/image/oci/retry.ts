@@ -3,7 +3,7 @@ import { FarmError } from '../../base/errors.ts';
 import { TransientError } from './registry-http.ts';
 
 export interface RetryOptions {
-  /** Waits for `time` milliseconds. Throws the signal's reason. */
+  /** Waits for `time` milliseconds. Throws `signal.reason` if aborted. */
   readonly wait: (time: number, signal: AbortSignal) => Promise<void>;
   readonly signal: AbortSignal;
 }

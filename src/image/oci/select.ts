@@ -65,7 +65,7 @@ export function selectByName(index: Index, name: string | undefined, what: strin
   throw wrongName(name, all, what);
 }
 
-/** Returns the image of a `docker save` that is called `name`, or its only one. Throws `FarmError` `image.tag`. */
+/** Selects the image `name` from a `docker save` archive, or its only image. Throws `FarmError` `image.tag`. */
 export function selectSavedImage(images: SavedImages, name: string | undefined, what: string): SavedImages[number] {
   const [first, ...others] = images;
   if (first !== undefined && name === undefined && others.length === 0) return first;

@@ -86,7 +86,7 @@ async function* byProgram(
     for await (const chunk of child.stdout) yield chunk;
     stoppedEarly = false;
   } catch (error) {
-    if (systemCode(error) !== 'ERR_STREAM_PREMATURE_CLOSE') throw error; // the reason for this is thrown below
+    if (systemCode(error) !== 'ERR_STREAM_PREMATURE_CLOSE') throw error; // the underlying error is thrown below
   } finally {
     if (stoppedEarly) child.kill();
   }

@@ -81,7 +81,8 @@ const fromDirectory = [
 const gzipTrailingGarbage = 2;
 
 /**
- * Exit status of tar(1) if files changed while they were read, as logs of a running system do. The archive is complete.
+ * tar(1)'s exit status when files changed while being read, such as a running system's logs. The archive is still
+ * complete.
  */
 const tarFilesChanged = 1;
 
@@ -166,7 +167,7 @@ export async function readProgramTar<T>(
   child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
   const ended = once(child, 'close');
   const consumed = consume(child.stdout);
-  consumed.catch(() => child.stdout.destroy()); // or the program would wait for ever with a full pipe
+  consumed.catch(() => child.stdout.destroy()); // otherwise the child would block on a full pipe
   const [result, ending] = await Promise.allSettled([consumed, ended]);
   signal.throwIfAborted();
   if (ending.status === 'rejected') {

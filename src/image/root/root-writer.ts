@@ -188,7 +188,7 @@ export class RootWriter {
     this.byPath.delete(path);
   }
 
-  /** Makes the missing directories above `path`, owned by root. */
+  /** Creates the missing parent directories of `path`, owned by root. */
   addParents(path: string, mtime: Timestamp): void {
     for (let slash = path.indexOf('/'); slash > 0; slash = path.indexOf('/', slash + 1)) {
       if (!this.byPath.has(path.slice(0, slash)))

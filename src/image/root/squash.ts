@@ -63,8 +63,8 @@ export async function packSquashfs(options: SquashOptions): Promise<void> {
     'mksquashfs',
     ['-', output, '-tar', '-noappend', '-quiet', '-no-progress', ...compression, ...root],
     {
-      // SOURCE_DATE_EPOCH and not -mkfs-time, because mksquashfs 4.5 ignores -root-time when it reads a tar, and the
-      // top directory would have today's time.
+      // Use SOURCE_DATE_EPOCH rather than -mkfs-time: mksquashfs 4.5 ignores -root-time for tar input, so the root
+      // directory would get the current time.
       env: { ...process.env, SOURCE_DATE_EPOCH: String(epoch) },
       signal,
       stdio: ['pipe', 'ignore', 'pipe'],

@@ -15,7 +15,7 @@ export interface UnpackOptions {
 export interface Unpacked {
   /** Extended attributes by path; not available over NFSv3. */
   readonly attributes: ReadonlyMap<string, ExtendedAttributes>;
-  /** Sorted paths that have such attributes or ACLs. */
+  /** Sorted paths that have extended attributes or ACLs. */
   readonly lost: readonly string[];
 }
 

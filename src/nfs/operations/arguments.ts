@@ -1,5 +1,5 @@
-// Arguments of the operations: those of NFS version 3, RFC 1813 3.3. Arguments of version 2 are converted to them.
-// Handles and data are views of the call's buffer, not copies.
+// NFSv3 argument types (RFC 1813 3.3); NFSv2 arguments are converted to these. Handles and data are views into the
+// call's buffer, not copies.
 import type { AttributeChange, Device, Name, Timestamp } from '../../tree/tree.ts';
 
 /** A handle from handles.ts, without NFSv2's zero padding. */

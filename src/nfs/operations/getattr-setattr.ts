@@ -40,9 +40,9 @@ export function setattr(request: Request, { object: handle, change, guard }: Set
 }
 
 /**
- * Applies the directory's default ACL to the mode that follows an EXCLUSIVE create, which carries none (RFC 1813
- * 3.3.8). Such a file is empty, private, and has the verifier as its times. A client sends mode and times together,
- * which chmod(2) never does; an agent that passes the call on for a job sends the mode first.
+ * Applies the directory's default ACL in the SETATTR that completes an EXCLUSIVE create, since the create itself has no
+ * mode (RFC 1813 3.3.8). Such a file is empty, accessible only to its owner, and stores the verifier in its timestamps.
+ * Clients send mode and times together, unlike chmod(2); an agent relaying a job's call sends the mode first.
  */
 function withinDefaultAcl(
   { caller: { credential } }: Request,

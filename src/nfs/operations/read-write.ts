@@ -1,4 +1,4 @@
-// READ, WRITE and COMMIT: the bytes of files. RFC 1813 3.3.6, 3.3.7, 3.3.21.
+// READ, WRITE and COMMIT: file I/O. RFC 1813 3.3.6, 3.3.7, 3.3.21.
 import type { Tail } from '../../rpc/message.ts';
 import { padding } from '../../rpc/xdr.ts';
 import { mayRead, mayWrite, modeAfterWrite } from '../access.ts';

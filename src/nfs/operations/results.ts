@@ -21,10 +21,7 @@ export type LookupResult = Outcome<
 >;
 export type AccessResult = Outcome<WithAttributes & { readonly access: number }, WithAttributes>;
 export type ReadlinkResult = Outcome<WithAttributes & { readonly target: string }, WithAttributes>;
-/**
- * `data` has `count` bytes of the file and zeros up to a multiple of four. `sent` is called when `data` is not needed
- * any more.
- */
+/** `data` holds `count` bytes, zero-padded to a multiple of four. `sent` is called once `data` is no longer needed. */
 interface ReadData {
   readonly count: number;
   readonly endOfFile: boolean;
@@ -38,7 +35,7 @@ export type WriteResult = Outcome<
 >;
 /** Result of CREATE, MKDIR, SYMLINK and MKNOD; `wcc` is the directory's. */
 export type CreateResult = Outcome<WithWcc & { readonly handle: FileHandle; readonly object: FileAttributes }, WithWcc>;
-/** Result of SETATTR, with the object's `wcc`, and of REMOVE and RMDIR, with the directory's. */
+/** Result of SETATTR, REMOVE and RMDIR. `wcc` describes the object for SETATTR, otherwise its directory. */
 export type ChangeResult = Outcome<WithWcc, WithWcc>;
 interface RenameWcc {
   readonly from: Wcc;

@@ -106,7 +106,7 @@ export function readSattr(reader: ByteReader): Sattr {
     ...(uid !== undefined && { uid }),
     ...(gid !== undefined && { gid }),
     ...(size !== undefined && { size }),
-    // "The server's time" in mtime is meant for atime too (Callaghan, NFS Illustrated 6.1).
+    // Setting mtime to the server's time applies to atime too (Callaghan, NFS Illustrated 6.1).
     ...(atime !== undefined && { atime: mtime === 'now' ? 'now' : atime }),
     ...(mtime !== undefined && { mtime }),
   } as const;

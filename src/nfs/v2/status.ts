@@ -1,7 +1,7 @@
 // Maps NFSv3 statuses to NFSv2's UNIX error numbers (RFC 1094 2.3.1).
 import { type ErrorStatus, statusNumbers } from '../status.ts';
 
-/** EOPNOTSUPP with Sun's number, which Linux uses in NFS too. */
+/** Sun's value of EOPNOTSUPP, which Linux NFS also uses. */
 const notSupported = 45;
 
 /** Statuses that NFSv2 lacks. All others keep their number. */

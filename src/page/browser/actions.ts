@@ -38,7 +38,7 @@ export async function setImage(nodes: readonly string[], image: string): Promise
   return `${namesText(nodes)}: ${image} from the next boot on`;
 }
 
-/** `node` is undefined for the job's home. */
+/** Migrates a job to `node`, or to its home node if undefined. */
 export async function moveJob(id: string, node: string | undefined): Promise<string> {
   return `The job runs on ${(await callApi<{ node: string }>(`/jobs/${id}/move`, { node })).node} now`;
 }

@@ -56,7 +56,7 @@ export function machinesInRect(places: ReadonlyMap<string, Place>, one: Place, o
     .map(([name]) => name);
 }
 
-/** Returns the machine that an arrow key leads to: the nearest in that direction, straight ahead before sideways. */
+/** Returns the nearest machine in an arrow key's direction, preferring those straight ahead. */
 export function neighbour(places: ReadonlyMap<string, Place>, from: Place, step: Place): string | undefined {
   let best: { readonly name: string; readonly cost: number } | undefined;
   for (const [name, place] of places) {

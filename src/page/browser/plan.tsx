@@ -24,7 +24,7 @@ const arrows: Readonly<Record<string, Place>> = {
   ArrowUp: { column: 0, row: -1 },
   ArrowDown: { column: 0, row: 1 },
 };
-/** Empty columns and rows around the plan while it is arranged. */
+/** Empty columns and rows around the floor plan while it is being edited. */
 const spareCells = 2;
 
 export function focusMachine(name: string): void {

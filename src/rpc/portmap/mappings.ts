@@ -15,7 +15,7 @@ export interface Mapping {
   readonly port: number;
 }
 
-/** A program's number, with its versions as a map's or a set's keys. */
+/** A program number and its versions, given as the keys of a Map or Set. */
 type Announced = Pick<Program, 'number'> & { readonly versions: { keys(): Iterable<number> } };
 
 /** Returns the entries for all versions of programs that share one port. */

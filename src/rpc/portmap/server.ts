@@ -76,7 +76,7 @@ async function unregister(port: number, registered: readonly Mapping[], log: Log
   if (registered.length === 0) return;
   try {
     await withRpcbind(port, async (callRpcbind) => {
-      // Removes all transports at once, so the second call returns FALSE.
+      // UNSET removes all transports at once, so the call for the second transport returns FALSE.
       for (const mapping of registered) await callRpcbind('unset', mapping);
     });
   } catch (error) {

@@ -1,4 +1,4 @@
-// Runs helpers/read-acl.pl, because Node.js has no getxattr(2). Requests are synchronous, like all calls of a tree.
+// Runs helpers/read-acl.pl, because Node.js has no getxattr(2). Requests are synchronous, like all tree operations.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readlinkSync, readSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -7,9 +7,9 @@ import { perlProgram } from '../../base/perl.ts';
 import program from '../../helpers/read-acl.pl' with { type: 'text' };
 import { xattrCalls } from './xattr-calls.ts';
 
-/** A request blocks its thread for at most this long. It must outlast the start of Perl on a busy machine. */
+/** Maximum time that a request blocks its thread. Must exceed Perl's startup time on a busy machine. */
 const timeoutMs = 20_000;
-/** After a failure, requests fail at once for this long, so that they do not each start a process. */
+/** After a failure, requests fail immediately for this long instead of each spawning a process. */
 const retryDelayMs = 1000;
 
 interface AclReply {
@@ -21,10 +21,10 @@ export class AclProcess {
   private child: ChildProcess | undefined;
   private failure: { readonly error: unknown; readonly untilMs: number } | undefined;
   private readonly buffer = Buffer.alloc(4096);
-  /** Our pid as /proc knows it, which differs from `process.pid` in some containers. */
+  /** Our PID as seen in /proc, which differs from `process.pid` in some containers. */
   private ownPid: string | undefined;
 
-  /** Asks about the object behind `fd`. Throws if the process cannot be started or does not answer. */
+  /** Queries the ACL or permissions of `fd`. Throws if the helper cannot be started or does not reply. */
   request(kind: 'access' | 'default' | 'rights', fd: number, ids: readonly number[] = []): AclReply {
     if (this.failure !== undefined && performance.now() < this.failure.untilMs) throw this.failure.error;
     this.ownPid ??= readlinkSync('/proc/self');
@@ -32,7 +32,7 @@ export class AclProcess {
     try {
       this.child ??= start();
       writeSync(descriptorOf(this.child.stdin), `${kind} /proc/${this.ownPid}/fd/${fd} ${ids.join(' ')}\n`);
-      // A request that goes to an NFS server waits as long as that is away, like every other call on a hard mount.
+      // Requests that go to an NFS server block until it is reachable, like any call on a hard mount.
       const line = this.readLine(
         descriptorOf(this.child.stdout),
         kind === 'rights' ? Number.POSITIVE_INFINITY : timeoutMs,
@@ -41,7 +41,7 @@ export class AclProcess {
       return { errno: Number(errno), data: Buffer.from(hex, 'hex') };
     } catch (error) {
       this.stop();
-      if (wasRunning) return this.request(kind, fd, ids); // It may have been killed since the last request.
+      if (wasRunning) return this.request(kind, fd, ids); // the helper may have been killed since the last request
       this.failure = { error, untilMs: performance.now() + retryDelayMs };
       throw error;
     }
@@ -56,7 +56,7 @@ export class AclProcess {
   private readLine(fd: number, limitMs: number): string {
     const startMs = performance.now();
     let line = '';
-    // Not a constant of the module: the startup snapshot of the agent should hold no shared memory.
+    // Allocated here rather than at module level, to keep shared memory out of the agent's startup snapshot.
     const sleeper = new Int32Array(new SharedArrayBuffer(4));
     while (!line.endsWith('\n')) {
       const waitedMs = performance.now() - startMs;
@@ -80,7 +80,7 @@ function start(): ChildProcess {
     env: { PATH: process.env['PATH'] },
     stdio: ['pipe', 'pipe', 'ignore'],
   });
-  // These events come too late for a synchronous caller, who sees the same failures as a missing pid or a closed pipe.
+  // Error events arrive too late for synchronous callers, which detect failure by a missing PID or a closed pipe.
   for (const emitter of [child, child.stdin, child.stdout]) emitter?.on('error', () => {});
   if (child.pid === undefined) throw new Error('perl cannot be started');
   child.unref();

@@ -90,7 +90,7 @@ function initAttributes(
   }
 }
 
-/** Removes from a new object's mode what the default ACL of its directory withholds, which chmod(2) would give back. */
+/** Masks a new object's mode with its directory's default ACL; otherwise chmod(2) would restore the denied bits. */
 function withinDefaultAcl(
   directory: number,
   fd: number,
@@ -99,7 +99,7 @@ function withinDefaultAcl(
 ): AttributeChange {
   if (acls === undefined || change.mode === undefined) return change;
   const stat = fstatSync(fd);
-  // Special files are created with a fixed mode, which tells nothing about the ACL.
+  // Special files are created with a fixed mode, which reveals nothing about the ACL.
   const dropped = stat.isFile() || stat.isDirectory() ? change.mode & 0o777 & ~stat.mode : undefined;
   if (dropped === 0 || stat.isSymbolicLink()) return change;
   return { ...change, mode: change.mode & ~acls.withheld(directory, dropped) };

@@ -36,7 +36,7 @@ export class DirtyObjects {
     else this.dirty.set(id, open());
   }
 
-  /** Drops a changed object that was removed. */
+  /** Stops tracking a dirty object that was deleted. */
   forget(id: ObjectId): void {
     const fd = this.dirty.get(id);
     if (fd === undefined) return;

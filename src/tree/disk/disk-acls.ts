@@ -1,4 +1,4 @@
-// Finds out what the POSIX ACLs of a disk tree allow, and caches that by ctime. docs/decisions/disk-tree.md
+// Evaluates a disk tree's POSIX ACLs, with a cache validated by ctime (docs/decisions/disk-tree.md).
 import { type BigIntStats, fstatSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { getSystemErrorName } from 'node:util';
@@ -8,7 +8,9 @@ import { AclProcess } from './acl-process.ts';
 import { identityOf } from './object.ts';
 import { aclPermits, decodeAcl, withheldBy } from './posix-acl.ts';
 
-/** `local`: ACLs are read. `remote`: the directory is an NFS mount, whose server applies ACLs without showing them. */
+/**
+ * `local`: we read the ACLs. `remote`: the directory is an NFS mount whose server enforces ACLs without exposing them.
+ */
 export type AclSource = 'local' | 'remote';
 
 /** Runs `act` with a descriptor of the object. */
@@ -17,7 +19,7 @@ type WithDescriptor = <Result>(act: (fd: number) => Result) => Result;
 /** The cache is emptied at this size. */
 const cacheBytesMax = 4 * 1024 * 1024;
 const cacheEntryBytes = 250;
-/** Two changes within one tick of the kernel's clock get the same ctime, so a younger ctime proves nothing. */
+/** Changes within one kernel clock tick share a ctime, so a ctime more recent than this cannot validate the cache. */
 const settledAfterMs = 20;
 const reportEveryMs = 60_000;
 
@@ -36,7 +38,7 @@ export class DiskAcls {
     this.report = report;
   }
 
-  /** Implements `ObjectAcl.permits` for the object that had this `stat` a moment ago. */
+  /** Implements `ObjectAcl.permits`, given a recent `stat` of the object. */
   permits(stat: BigIntStats, open: WithDescriptor, user: AclUser, wanted: number): boolean | undefined {
     if (this.source === 'remote') {
       const ids = [user.isAnyone ? 0 : user.uid, user.gid, ...user.gids];
@@ -45,13 +47,14 @@ export class DiskAcls {
     const { data, now } = this.cached(stat, open, 'access', []);
     const acl = decodeAcl(data);
     if (acl !== undefined) return aclPermits(acl, Number(now.gid), user, wanted);
-    // If an ACL was removed just now, the group bits of the earlier mode were its mask, and grant nothing.
+    // If the ACL was removed after `stat` was taken, the group bits in `stat` are the ACL mask and must not grant
+    // access.
     return (Number((stat.mode & ~now.mode) >> 3n) & wanted) === 0 ? undefined : false;
   }
 
   /**
-   * Returns the permission bits that a directory's default ACL withholds from a new object. `dropped` are the bits that
-   * the kernel left out when it created the object, because of that ACL or of our umask.
+   * Returns the permission bits that a directory's default ACL denies to a new object. `dropped` holds the bits that
+   * the kernel cleared at creation, because of that ACL or our umask.
    */
   withheld(directory: number, dropped = 0): number {
     if (this.source === 'remote') return dropped & ~umask();
@@ -100,7 +103,7 @@ export class DiskAcls {
   }
 }
 
-/** Reads the umask without changing it for a moment, as `process.umask()` does. */
+/** Reads the umask from /proc, because `process.umask()` briefly changes it. */
 function umask(): number {
   return Number.parseInt(/^Umask:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? '0', 8);
 }

@@ -57,9 +57,9 @@ const entriesPerBatch = 64;
 /** Reserved id, listed for mount points and for entries removed before they got an id. */
 const noId: ObjectId = 3;
 
-/** The bounds of what clients may do. */
+/** Restrictions enforced on clients. */
 export interface DiskLimits {
-  /** Free space of the file system, of which clients must leave a reserve. */
+  /** Tracks free space and the reserve that clients may not use. */
   readonly freeSpace?: DiskSpace | undefined;
   readonly quotas?: OwnerQuotas | undefined;
   readonly acls?: DiskAcls | undefined;
@@ -189,7 +189,7 @@ export class DiskReader {
     };
   }
 
-  /** Runs one call of the tree with a descriptor (O_PATH) of an object. */
+  /** Runs a tree operation with an O_PATH descriptor for the object. */
   protected withDescriptor<Result>(id: ObjectId, act: (fd: number, object: KnownObject) => Result): Result {
     return this.operation(() => {
       const object = this.numbers.get(id);

@@ -42,7 +42,7 @@ export class DiskTree extends DiskReader implements Tree {
     });
   }
 
-  /** Throws NOSPC if a write would touch the reserve. */
+  /** Throws NOSPC if a write would use reserved space. */
   private reserveSpace(fd: number, offset: number, length: number): void {
     try {
       this.limits.freeSpace?.take(length);

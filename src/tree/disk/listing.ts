@@ -6,7 +6,7 @@ import { fdPath } from './descriptors.ts';
 
 interface Listing {
   readonly names: readonly Name[];
-  /** Cookies in ascending order, each for the name at the same index. */
+  /** Cookies in ascending order, parallel to the array of names. */
   readonly cookies: Float64Array;
 }
 

@@ -173,7 +173,7 @@ export class Locator {
     return fd;
   }
 
-  /** Opens the directory `object` if it is under this name. */
+  /** Opens `name` if it still refers to the directory `object`. */
   private openIfSame(above: number, name: Name, object: KnownObject): number | undefined {
     let fd: number;
     try {
@@ -276,7 +276,7 @@ export class Locator {
     return located;
   }
 
-  /** Returns the path of the directory in which an object was last seen, as far as it is known. */
+  /** Returns as much as is known of the path of the directory where the object was last seen. */
   private lastSeen(object: KnownObject): Components {
     const path: Name[] = [];
     for (let at = object.places[0]?.parent; at !== undefined && at !== rootId && path.length < maxDepth; ) {

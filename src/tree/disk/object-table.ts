@@ -20,8 +20,8 @@ export interface KnownObject {
 
 export const kinds: readonly Kind[] = ['file', 'directory', 'symlink', 'block', 'character', 'fifo', 'socket'];
 
-// A record: | next by number | next by identity | number | length | identity, kind, times, places |. The first four
-// have 32 bits. The number of a removed record is 0.
+// Record layout: | next by number | next by identity | number | length | identity, kind, times, locations |. The first
+// four fields are 32 bits each. Deleted records have number 0.
 const nextByNumber = 0;
 const nextByIdentity = 4;
 const numberAt = 8;
@@ -173,7 +173,7 @@ class RecordArena {
   }
 }
 
-/** Puts the record at position `at` at the front of its chain. */
+/** Inserts the record at offset `at` at the head of its hash chain. */
 function chain(first: Uint32Array, key: number, records: Buffer, at: number, next: number): void {
   const index = key % first.length;
   records.writeUInt32BE(first[index] ?? 0, at + next);

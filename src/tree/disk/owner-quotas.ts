@@ -1,6 +1,5 @@
-// Keeps the owners of files in a disk tree to their quotas, on any file system. docs/images/shared-paths.md, "Quotas"
-// Each change by a client is counted as it is made. A count of all files now and then finds what programs of the server
-// have changed.
+// Enforces per-owner quotas in a disk tree, on any file system (docs/images/shared-paths.md, "Quotas"). Client changes
+// are accounted immediately; a periodic full scan picks up changes made directly on the server.
 import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';

@@ -8,7 +8,7 @@ const entryBytes = 8;
 
 type PosixAcl = readonly { readonly tag: number; readonly rights: number; readonly id: number }[];
 
-/** Returns undefined for no bytes. Throws IO for an unknown format. */
+/** Returns undefined for an empty buffer. Throws IO for an unknown format. */
 export function decodeAcl(bytes: Buffer): PosixAcl | undefined {
   if (bytes.length === 0) return undefined;
   if (bytes.length % entryBytes !== headerBytes || bytes.readUInt32LE(0) !== version)
@@ -27,7 +27,10 @@ function rightsOf(acl: PosixAcl, wanted: number): number | undefined {
   return acl.find(({ tag }) => tag === wanted)?.rights;
 }
 
-/** Returns true if a user other than the owner has all `wanted` rights to an object of group `gid`. */
+/**
+ * Returns true if the ACL grants all `wanted` permissions to `user`, who must not be the owner. `gid` is the object's
+ * group.
+ */
 export function aclPermits(acl: PosixAcl, gid: number, user: AclUser, wanted: number): boolean {
   const mask = rightsOf(acl, tags.mask) ?? 0o7;
   const grants = ({ rights }: PosixAcl[number]): boolean => (rights & mask & wanted) === wanted;

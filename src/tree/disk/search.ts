@@ -82,7 +82,7 @@ function mayMatchKind(entry: Dirent, kind: Kind): boolean {
   return kind !== 'directory' && kind !== 'file';
 }
 
-/** Opens the directory at a path, name by name. Does not follow symlinks or enter other file systems. */
+/** Opens a directory one path component at a time, without following symlinks or crossing file systems. */
 function openDirectoryPath(options: SearchOptions, path: Components): number | undefined {
   let fd = options.root;
   for (const name of path) {

@@ -12,9 +12,9 @@ interface Indexed {
   ctimeNs: bigint;
   /** Time at which the directory was read, in milliseconds since the epoch. */
   readonly readAt: number;
-  /** Time that reading took, in milliseconds. */
+  /** How long the directory took to read, in milliseconds. */
   readonly readingTime: number;
-  /** Number of all names in the directory. */
+  /** Total number of names in the directory. */
   readonly names: number;
 }
 

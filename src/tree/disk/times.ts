@@ -50,7 +50,8 @@ function remainder(disk: bigint, exact: bigint): ExactTime | undefined {
  */
 function secondsText(time: bigint): string {
   const microseconds = Number(time / microsecond);
-  // Node.js 24 does not truncate, so it would store the correction. Whole seconds are exact without it.
+  // Node.js 24 does not truncate and would store the added 0.25 microseconds. Omit them for whole seconds, which are
+  // already exact.
   if (microseconds % 1e6 === 0) return String(microseconds / 1e6);
   return String((microseconds + (microseconds < 0 ? -0.25 : 0.25)) / 1e6);
 }

@@ -12,5 +12,5 @@ const getxattrNumbers: Readonly<Record<string, number>> = {
 };
 const getxattr = getxattrNumbers[process.arch];
 
-/** removexattr(2) comes six after getxattr(2) in each of these tables. Number -1 fails with ENOSYS. */
+/** On all these architectures, removexattr's number is getxattr's plus 6. On others, -1 yields ENOSYS. */
 export const xattrCalls = { get: String(getxattr ?? -1), remove: String(getxattr === undefined ? -1 : getxattr + 6) };

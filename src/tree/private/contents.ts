@@ -37,13 +37,13 @@ export interface ContentStat {
 export class Contents {
   private readonly directory: string;
   private readonly files: OpenFiles;
-  /** Contents that may not be on disk yet: written since the last sync, or by an earlier process. */
+  /** Content files that may not be on disk yet: written since the last sync, or by an earlier process. */
   private readonly unsynced = new NumberMap<true>();
   /**
    * The subset of `unsynced` that must reach disk before the journal, which already records their copy or truncation.
    */
   private readonly promised = new Set<number>();
-  /** Promised contents whose sync is running. */
+  /** Content files from `promised` that are being synced. */
   private readonly syncingPromised = new Set<number>();
   /** The directory needs an fsync, possibly for an earlier process's changes. */
   private namesUnsynced = true;

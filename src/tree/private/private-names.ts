@@ -17,7 +17,7 @@ interface Run {
 const entriesPerRun = 64;
 
 export class PrivateNames {
-  /** The entries in the order of their cookies. No run is empty. */
+  /** The entries in cookie order, split into non-empty blocks. */
   readonly runs: Run[] = [];
   private readonly runOf = new TextMap<Run>();
   private hidden: Set<Name> | undefined;
@@ -101,7 +101,7 @@ export class PrivateNames {
     for (const run of this.runs) for (const [at, name] of run.names.entries()) yield [name, entryAt(run, at)];
   }
 
-  /** Returns the number of runs that have only smaller cookies. */
+  /** Returns the number of runs whose cookies are all below `cookie`. */
   private runsBelow(cookie: number): number {
     let low = 0;
     let high = this.runs.length;

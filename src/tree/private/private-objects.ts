@@ -68,7 +68,7 @@ export class PrivateObjects {
     for (const row of this.rows.values()) yield readRow(this.pageOf(row), startOf(row));
   }
 
-  /** Yields the numbers of all private contents. */
+  /** Yields the numbers of all content files. */
   *contents(): Iterable<number> {
     for (const { content } of this.others.values()) if (typeof content === 'number') yield content;
     for (const row of this.rows.values()) yield this.pageOf(row)[startOf(row) + contentColumn] ?? 0;

@@ -25,12 +25,12 @@ export function roundUpToBlocks(bytes: number): number {
   return Math.ceil(bytes / blockBytes) * blockBytes;
 }
 
-/** Returns the bytes on disk of an object's private content. */
+/** Returns the disk usage of an object's content file, in bytes. */
 export function contentBytes({ content, allocated, size }: PrivateObject): number {
   return typeof content === 'number' ? (allocated ?? roundUpToBlocks(size)) : 0;
 }
 
-/** Returns 1 for an object that counts for the quota, else 0. */
+/** Returns 1 if the object counts toward the quota, else 0. */
 function quotaObjectCount({ id, content }: PrivateObject): number {
   return id >= firstPrivateId || typeof content === 'number' ? 1 : 0;
 }

@@ -203,7 +203,7 @@ export class PrivateStore {
     if (!this.state.written.has(id)) this.commit([{ written: id }]);
   }
 
-  /** Sets the new size and times of a written file. They are not in the journal; see `writing`. */
+  /** Updates a file's size and times after a write, without journaling them; see `writing`. */
   touch(object: PrivateObject): void {
     this.state.set(object);
   }
@@ -228,12 +228,12 @@ export class PrivateStore {
     return allocatedIfSparse(this.contents.allocated(content), size);
   }
 
-  /** Returns the bytes of a private content as a source for `adopt` and `copy`. */
+  /** Returns a content file as a source for `adopt` and `copy`. */
   source(content: number): Content {
     return this.contents.source(content);
   }
 
-  /** Creates a private content from the first `size` bytes of `source`. */
+  /** Creates a content file from the first `size` bytes of `source`. */
   adopt(source: Content, size: number): { readonly content: number; readonly allocated: number | undefined } {
     const content = this.newContent();
     this.contents.adopt(content, source, size);
@@ -251,7 +251,7 @@ export class PrivateStore {
       : undefined;
   }
 
-  /** Removes a copy that is not needed. */
+  /** Removes an unneeded content file. */
   dispose(content: number): void {
     this.contents.remove(content);
   }

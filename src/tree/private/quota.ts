@@ -61,7 +61,7 @@ export function checkQuota(quota: Quota, usage: Usage, bytes: number, objects: n
     throw new TreeError('DQUOT', `${quota.objects} objects are all that this node may have`);
 }
 
-/** Returns the size and free space that the node sees: those of its quota, or of the disk if there is no quota. */
+/** Returns the total and free space reported to the node, based on its quota if set, otherwise on the disk. */
 export function spaceWithin(quota: Quota, usage: Usage, disk: Space): Space {
   const bytes = Number.isFinite(quota.bytes)
     ? { totalBytes: quota.bytes, freeBytes: Math.max(0, Math.min(quota.bytes - usage.bytes, disk.freeBytes)) }

@@ -49,7 +49,7 @@ class Rebaser {
     this.to.ids.used(from.ids.unused - 1);
   }
 
-  /** Returns true if any object gets another id. */
+  /** Returns true if any object's id changes. */
   *findIds(): Steps<boolean> {
     let idsChanged = false;
     yield* forEach(this.from.paths, ([id, path]) => {
@@ -77,7 +77,7 @@ class Rebaser {
     return old < firstPrivateId && this.ids.has(old) ? this.ids.get(old) : old;
   }
 
-  /** Applies a change of an object under its new id, if it has one. */
+  /** Applies a change under the object's new id; skips objects that have none. */
   private applyRemapped(old: ObjectId, change: (id: ObjectId) => Change): void {
     const id = this.newId(old);
     if (id !== undefined) this.to.apply(withPath(change(id), this.base));

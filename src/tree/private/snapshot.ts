@@ -36,7 +36,7 @@ export function writtenFiles(state: PrivateState): readonly Change[] {
   return [...puts(state, files)];
 }
 
-/** Yields the changes that record some objects of `state`. */
+/** Yields journal records for the given objects. */
 function* puts(state: PrivateState, objects: Iterable<PrivateObject>): Iterable<Change> {
   const rows = new Float64Array(maxFilesPerChange * fileColumns);
   let end = 0;

@@ -33,7 +33,7 @@ export function* copyContent(path: string, source: Content, size: number): Gener
   try {
     if (source.kind === 'bytes') writeFully(to, source.bytes.subarray(0, size), 0);
     else yield* copyChunks(source.path, to, size);
-    ftruncateSync(to, size); // makes a hole at the end if the last bytes are zeros
+    ftruncateSync(to, size); // trailing zeros become a hole
     return to;
   } catch (error) {
     closeSync(to);

@@ -11,7 +11,7 @@ import {
   versionName,
 } from './tags.ts';
 
-/** The rules ALWAYS and CREATE for one name, or for all names of a directory. */
+/** The ALWAYS and CREATE rules for one name or a whole directory. */
 type Rules = { readonly [rule in Directive['rule']]: ReadonlySet<Directive['as']> };
 
 const noRules: Rules = { ALWAYS: new Set(), CREATE: new Set() };
@@ -19,9 +19,9 @@ const noRules: Rules = { ALWAYS: new Set(), CREATE: new Set() };
 /** Maps names, which are byte strings (latin1), to entries. */
 export class TagIndex<Entry> {
   private readonly entries = new Map<string, Entry>();
-  /** Tagged versions by plain name; undefined if no name is tagged, which is usual. */
+  /** Tagged versions by plain (untagged) name; undefined in the common case of no tags. */
   private versions: Map<string, Versions> | undefined;
-  /** Rules by plain name; those for the whole directory have the empty name. Undefined if there are none. */
+  /** Rules by plain name, with directory-wide rules under the empty string. Undefined if there are none. */
   private rules: Map<string, Rules> | undefined;
   /** Number of names with a tag for a user or a group. */
   private userTags = 0;
@@ -31,7 +31,7 @@ export class TagIndex<Entry> {
     return this.entries;
   }
 
-  /** True if a name has a version for a user or a group. */
+  /** True if any name has a user or group tag. */
   get byUser(): boolean {
     return this.userTags > 0;
   }
@@ -102,7 +102,7 @@ export class TagIndex<Entry> {
     return undefined;
   }
 
-  /** Returns the stored name that `client` gets under a plain name; undefined if it gets none. */
+  /** Resolves a plain name to the stored name for `client`; undefined if no version applies. */
   stored(name: string, client: TagClient): string | undefined {
     const plain = plainOf(name);
     if (plain !== undefined && this.entries.has(plain) && !isHiddenName(plain)) return plain;
@@ -120,10 +120,7 @@ export class TagIndex<Entry> {
     return stored === undefined ? undefined : this.entries.get(stored);
   }
 
-  /**
-   * Returns the plain name under which `client` sees a stored name; undefined if the client gets another version, or
-   * none.
-   */
+  /** Returns a stored name without its tag; undefined unless it is the version that `client` sees. */
   shownName(stored: string, client: TagClient): string | undefined {
     if (!this.isTagged && !stored.endsWith('$$$$')) return stored;
     const plain = parseTaggedName(stored)?.plain ?? stored;

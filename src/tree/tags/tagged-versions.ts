@@ -92,9 +92,9 @@ function networkKey(prefix: number, address: number): string {
 
 /** All tagged versions of one plain name. */
 export class Versions {
-  /** Stored names by the key of their tag, in byte order: the first wins. */
+  /** Stored names by tag key, sorted bytewise; the first wins. */
   private readonly byKey = new Map<string, string[]>();
-  /** Kinds of tags that were added; rows of other kinds need not be searched. */
+  /** The tag kinds added so far. Lookups skip all other kinds. */
   private readonly kinds = new Set<Tag['kind']>();
   /** Prefix lengths of the networks in use, the longest first. */
   private prefixes: readonly number[] = [];
@@ -147,8 +147,8 @@ export class Versions {
   }
 
   /**
-   * Returns the stored name of the version that `client` gets. Takes one look-up for each row, prefix length, group and
-   * pattern, not for each version.
+   * Returns the stored name of the best version for `client`. Costs one lookup per precedence level, prefix length,
+   * group and pattern, rather than per version.
    */
   best(client: TagClient): string | undefined {
     const keys = keysOf(client);

@@ -32,7 +32,7 @@ export type Tag =
   | { readonly kind: 'gid'; readonly gid: number }
   | { readonly kind: 'ip'; readonly address: Ipv4 }
   | { readonly kind: 'mac'; readonly mac: Mac }
-  /** A network; the bits after the prefix are zero. */
+  /** A network address, with the host bits zeroed. */
   | { readonly kind: 'network'; readonly network: Cidr }
   /** A full or short host name, in lower case. */
   | { readonly kind: 'host'; readonly name: string }
@@ -77,7 +77,7 @@ const rowNumber = Object.fromEntries(tagPrecedence.map(({ row }, index) => [row,
   Record<PrecedenceRow, number>
 >;
 
-/** Splits a tagged name. Returns undefined for a name without a known tag, which is an ordinary name. */
+/** Splits a tagged name. Returns undefined for ordinary names, including those with unknown tags. */
 export function parseTaggedName(name: string): TaggedName | undefined {
   // Hot path, so avoid regular expressions.
   const end = name.length - 2;
@@ -126,7 +126,7 @@ function parseId(text: string): number | undefined {
   return /^\d{1,10}$/.test(text) && Number(text) <= 0xffff_ffff ? Number(text) : undefined;
 }
 
-/** Reads an address, `10.0.0.7`, or a network, `10.0.0.0_24`, whose bits after the prefix are ignored. */
+/** Parses an address (`10.0.0.7`) or a network (`10.0.0.0_24`, host bits ignored). */
 function parseAddress(value: string): Tag | undefined {
   const address = parseIpv4(value);
   if (address !== undefined) return { kind: 'ip', address };
@@ -199,7 +199,7 @@ export interface Directive {
   readonly as: 'IP' | 'CLIENT';
 }
 
-/** Reads a rule; undefined for any other name. The values are those of unfs3. */
+/** Parses an ALWAYS or CREATE directive, with the same values as unfs3; undefined for other names. */
 export function parseDirective(name: string): Directive | undefined {
   if (!name.endsWith('=IP$$') && !name.endsWith('=CLIENT$$')) return undefined;
   const [, plain, rule, as] = /^(.*)\$\$(ALWAYS|CREATE)=(IP|CLIENT)\$\$$/s.exec(name) ?? [];
@@ -218,7 +218,7 @@ export function plainOf(name: string): string | undefined {
   return name.length > 4 && name.endsWith('$$$$') ? name.slice(0, -4) : undefined;
 }
 
-/** Returns true for a tagged version and for a rule. Clients neither see nor create such names. */
+/** Returns true for tagged names and directives, which clients can neither see nor create. */
 export function isHiddenName(name: string): boolean {
   return parseTaggedName(name) !== undefined || parseDirective(name) !== undefined;
 }

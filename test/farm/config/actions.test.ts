@@ -410,7 +410,8 @@ describe('farm boot', () => {
 
   it('reaches a server that opened the journal just before the command was written, and counts once', async () => {
     const actions = opened();
-    await appendCommand(farm, command('one', 'shell', true), 1); // what submitActionCommand does when it finds no server …
+    // What submitActionCommand does when it finds no server ….
+    await appendCommand(farm, command('one', 'shell', true), 1);
     await actions.take(command('one', 'shell', true), 2); // … and what it does after that
     expect(await actions.menu('n1', 3)).toBe('shell');
     const next = opened();

@@ -24,7 +24,7 @@ import { NodeViews } from '../../../src/farm/roots/views.ts';
 import { formatMtree } from '../../../src/image/formats/mtree.ts';
 import { whenReady } from '../../../src/nfs/not-ready.ts';
 import type { Tree } from '../../../src/tree/tree.ts';
-import { nfsEnvironment } from '../../support/nfs-fixture.ts';
+import { nfsFixture } from '../../support/nfs-fixture.ts';
 import { Nfs3Client } from '../../support/nfs3-client.ts';
 import { isRoot } from '../../tree/disk/fixture.ts';
 
@@ -154,7 +154,7 @@ describe('a tree that is being opened', () => {
     tree.create(tree.root, 'f', { kind: 'file' }, {});
     await first.views.close();
     const farm = openFarm(first.directory);
-    const { exchangeAs, handles, faults } = nfsEnvironment(tree, farm.views);
+    const { exchangeAs, handles, faults } = nfsFixture(tree, farm.views);
     return {
       ...farm,
       faults,

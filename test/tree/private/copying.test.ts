@@ -10,7 +10,7 @@ import { type ImageEntry, imageBase } from '../../../src/tree/image-base.ts';
 import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { LayeredTree } from '../../../src/tree/private/layered-tree.ts';
 import { PrivateStore } from '../../../src/tree/private/private-store.ts';
-import { nfsEnvironment } from '../../support/nfs-fixture.ts';
+import { nfsFixture } from '../../support/nfs-fixture.ts';
 import { client as node, temporaryDirectory, testDisk } from '../fixtures.ts';
 
 const size = 20 * 1024 * 1024;
@@ -45,7 +45,7 @@ async function environment() {
     clock: { now: () => 0 },
     disk: testDisk(),
   });
-  const { client, root } = nfsEnvironment(tree);
+  const { client, root } = nfsFixture(tree);
   const { handle } = await client.lookup(root, 'disk');
   if (handle === undefined) throw new Error('the file is not there');
   return { store, tree, client, root, file: handle, contents: () => readdirSync(join(directory, 'content')) };

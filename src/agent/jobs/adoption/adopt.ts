@@ -1,6 +1,6 @@
-// Makes a job of a plain process: criu copies the program into namespaces of its own, and the old process goes on as
-// its deputy. docs/jobs/adoption.md The copy stands frozen until the deputy is in place. Any failure before that leaves
-// the program as it was, also when this agent is killed.
+// Turns a plain process into a job: CRIU copies it into new namespaces, and the original becomes its deputy. See
+// docs/jobs/adoption.md. The copy stays frozen until the deputy is in place. Any earlier failure, even an agent crash,
+// leaves the program unchanged.
 
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -50,7 +50,7 @@ import { checkTree, survey } from './survey.ts';
 
 export interface AdoptOptions {
   readonly engine: Pick<JobEngineService, 'make' | 'places'>;
-  /** The directory in which the deputies of adopted programs have their FIFOs. Only root may write it. */
+  /** Directory for the FIFOs of adopted programs' deputies. Writable only by root. */
   readonly deputies: string;
   readonly log: Log;
 }
@@ -165,7 +165,7 @@ async function apart(group: Cgroup, program: string, args: readonly string[]): P
   });
 }
 
-/** Makes all files that the deputy needs, so that nothing can fail once it has taken the program's place. */
+/** Creates the deputy's files in advance, so that nothing can fail after it replaces the program. */
 async function makeDeputyFiles(deputies: string, { deputy, uid, gid, id }: JobSpec): Promise<void> {
   await writeFile(`${scriptIn(deputies)}.${id}`, perlProgram(framesScript + deputyScript), { mode: 0o644 });
   await rename(`${scriptIn(deputies)}.${id}`, scriptIn(deputies));
@@ -208,8 +208,8 @@ async function dump(
     throw criuError('job.immovable', 'made', `${logIn(images)}\n${errorMessage(error)}`);
   });
   if (channels.some(({ isTerminal }) => isTerminal)) await clearTerminalSession(images);
-  // criu would give the program a time namespace apart from the job's, and could never save both together. At home the
-  // clocks are the same anyway.
+  // CRIU would restore a time namespace separate from the job's, and could then never dump the job. On the home node
+  // the clocks match anyway.
   await rm(join(images, 'timens-0.img'), { force: true });
   await rm(join(images, 'criu.log'));
 }
@@ -263,7 +263,7 @@ async function restore(
   }
 }
 
-/** Returns criu's log; an empty text if criu did not get so far. */
+/** Returns CRIU's log, or an empty string if it wrote none. */
 function logIn(images: string): string {
   return readTextOrEmpty(join(images, 'criu.log'));
 }
@@ -285,7 +285,7 @@ async function finish(
     // A killed agent may have renamed it already.
     await rename(made, join(deputies, deputyOf(id))).catch(ignoreGone);
   } else {
-    // An injection that has failed has taken the first process out of `held` already.
+    // A failed injection has already moved the top process out of `held`.
     const pid = Number(deputyOf(id));
     if (nice !== undefined)
       renice([...held.threads(), ...(statOf(pid)?.start === start ? numbersIn(`/proc/${pid}/task`) : [])], nice);
@@ -297,7 +297,9 @@ async function finish(
   await rm(join(engine.places.jobs, id, originName), { force: true });
 }
 
-/** Ends the adoptions that the previous agent had begun. Called before the engine looks for that agent's jobs. */
+/**
+ * Completes or rolls back the previous agent's unfinished adoptions. Runs before the engine recovers that agent's jobs.
+ */
 export async function settleAdoptions(options: AdoptOptions): Promise<void> {
   const { places } = options.engine;
   for (const id of (await readdir(places.jobs)).filter(

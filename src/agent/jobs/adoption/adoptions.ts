@@ -1,6 +1,5 @@
-// Keeps what this node knows of plain processes: which ones compute, what their users have asked for, and why an
-// adoption has failed. The balancer and /hpc see these processes as if they were jobs; one is adopted when it is to
-// move. docs/jobs/adoption.md
+// Tracks plain processes: which are CPU-bound, user requests for them, and adoption failures. The balancer and /hpc
+// treat them as jobs; a process is adopted only when it has to migrate. See docs/jobs/adoption.md.
 
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
@@ -29,11 +28,11 @@ import { checkTree, checkUntouched } from './survey.ts';
 const [pollIntervalMs, steadyLeast] = [2000, 3000];
 /** Cache lifetime of a process snapshot, in milliseconds. One `cat` in /hpc causes a dozen queries. */
 const lookAge = { balancer: 30_000, hpc: 2000 };
-/** Shortest and longest pause after a failed adoption, in milliseconds. The pause doubles with each failure. */
+/** Minimum and maximum backoff after a failed adoption, in milliseconds. It doubles with each failure. */
 const [retryFirst, retryMax] = [30_000, 3_600_000];
 /** Limit on the arguments in the job description, which are only for display. */
 const maxArgs = 100;
-/** Memory that has to be free: the copy, with a part for criu's images, and criu itself. */
+/** Free memory required for the copy, CRIU's images and CRIU itself. */
 const memoryNeededFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
 
 export interface AdoptionsOptions extends AdoptOptions {
@@ -41,7 +40,7 @@ export interface AdoptionsOptions extends AdoptOptions {
   readonly hosting: Pick<Hosting, 'take'>;
   readonly table: HomeTable;
   readonly facts: () => HomeFacts;
-  /** Returns the bytes of memory that are free. */
+  /** Returns free memory in bytes. */
   readonly free: () => number;
 }
 
@@ -49,14 +48,14 @@ export interface Adoptions {
   /** Rescans if due and returns the migratable processes as balancer jobs. `isBusy`: plain processes are using CPU. */
   candidates(isBusy: boolean): readonly Job[];
   /**
-   * Adopts a process; settles with the job's id when the job is the balancer's. Throws `FarmError`, and remembers the
-   * reason.
+   * Adopts a process, and resolves with the job id once the balancer controls it. On failure, records the reason and
+   * throws `FarmError`.
    */
   adopt(pid: number): Promise<JobId>;
-  /** Describes a plain process as /hpc shows a job; undefined if there is none with this pid. */
+  /** Describes a plain process in /hpc's job format; undefined for an unknown pid. */
   describe(pid: number): Omit<HpcJob, 'thinks'> | undefined;
   lock(pid: number, locked: boolean): void;
-  /** Settles when no adoption is under way, and begins no more. */
+  /** Stops starting adoptions, and waits for those in progress. */
   close(): Promise<void>;
 }
 
@@ -70,7 +69,7 @@ interface Known {
   look: Look | undefined;
 }
 
-/** A process with its descendants, at the time `at`. */
+/** A snapshot of a process tree, taken at time `at`. */
 interface Look {
   readonly at: number;
   readonly first: PlainProcess;
@@ -84,7 +83,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
   let lookedAt = Number.NEGATIVE_INFINITY;
   let isClosed = false;
   const locks = openLocks(join(options.deputies, '..', 'locked'));
-  /** The last adoption. They take turns, because one process may be a descendant of another. */
+  /** The latest adoption. Adoptions are serialized because process trees may overlap. */
   let last: Promise<unknown> = Promise.resolve();
 
   function knownOf({ pid, start }: Pick<PlainProcess, 'pid' | 'start'>): Known {
@@ -239,7 +238,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     return one.adopting;
   }
 
-  /** Returns the reasons for which the balancer leaves a process alone although it could move. */
+  /** Returns why the balancer skips a process that could migrate. */
   function holdsOf(first: PlainProcess, one: Known): readonly string[] {
     const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
     const rest = one.backoffUntil - now();
@@ -257,7 +256,7 @@ export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsO
     adopt: begin,
     describe(pid) {
       const stat = statOf(pid);
-      // A mosrun becomes a job in a moment.
+      // Skip mosrun, which is about to become a job.
       if (stat === undefined || mosrunNames.includes(readTextOrEmpty(`/proc/${pid}/comm`).trim())) return undefined;
       const one = knownOf(stat);
       const look = lookAt(pid, one, lookAge.hpc);

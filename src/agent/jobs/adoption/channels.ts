@@ -1,17 +1,17 @@
-// Decides which descriptors of an adopted program stay at home with its deputy, because other programs have a part in
-// them. Pure. docs/jobs/adoption.md
+// Decides which descriptors of an adopted program are shared with other programs and so must stay with its deputy.
+// Pure. See docs/jobs/adoption.md.
 import { FarmError } from '../../../base/errors.ts';
 import type { Descriptor } from './plain-process.ts';
 import { isTerminal } from './refusals.ts';
 
-/** A descriptor of the program or of one of its descendants, with what only the kernel can tell about it. */
+/** A descriptor in the process tree, with details queried from the kernel. */
 export interface Surveyed extends Descriptor {
   readonly type: 'file' | 'pipe' | 'fifo' | 'other';
-  /** criu's name for a terminal, by its device and its file system. */
+  /** CRIU's name for a terminal, derived from its device and file system. */
   readonly device: string;
-  /** Equal for descriptors of the tree that have one position in a file: open(2), "open file description". */
+  /** Identifies the open file description (open(2)): equal for descriptors in the tree that share an offset. */
   readonly description: string;
-  /** Descriptors of other processes for the same file or pipe. `isShared`: with the same description. */
+  /** Other processes' descriptors for this file or pipe. `isShared`: same open file description. */
   readonly others: readonly (Descriptor & { readonly isShared: boolean })[];
 }
 
@@ -38,8 +38,8 @@ const [readOnly, writeOnly, appends] = [0, 1, 0o2000];
 const accessOf = ({ flags }: Descriptor): number => flags & 3;
 
 /**
- * Returns the channels of the program `pid`. `waiting`: its ancestors that do nothing until it ends. Throws `FarmError`
- * `process.immovable` for a descriptor that a deputy cannot stand in for.
+ * Returns the channels of process `pid`. `waiting`: ancestors blocked until it exits. Throws `FarmError`
+ * `process.immovable` for a descriptor that a deputy cannot proxy.
  */
 export function channelsOf(
   pid: number,
@@ -106,7 +106,7 @@ function ofFile(
   const needsDeputy = (each: Surveyed): boolean =>
     (isAppended(each) && (each.fd <= 2 || each.others.length > 0)) ||
     each.others.some((other) => isRemoved || (other.isShared && !waiting.has(other.pid)));
-  // The lock would stay with the deputy or the neighbour when the program lets it go.
+  // The deputy or the other process would still hold the lock after the program closed the file.
   if (same.some(isLocked) && same.some((each) => needsDeputy(each) || isShared(each) || each.fd === 2))
     throw refusal(
       `it holds a lock on ${link} together with other programs`,
@@ -119,7 +119,7 @@ function ofFile(
     return descriptions
       .filter((some) => some.some(isShared))
       .map((some) => ({ kind: 'p', fd: keptOf(some), isTerminal: false, external: undefined, inherited: '' }));
-  // Programs expect that a standard stream may be a pipe. In another file they may seek.
+  // Programs tolerate a pipe as a standard stream, but may seek on other descriptors.
   if (!same.some((each) => each.fd <= 2 || isAppended(each)))
     throw refusal(`it shares its position in ${link} with other programs`);
   const kinds = new Set(same.map(directionOf));
@@ -127,8 +127,8 @@ function ofFile(
   if (kind === undefined || kinds.size > 1 || (descriptions.length > 1 && !same.every(isAppended)))
     throw refusal(`it uses ${link} in several ways, together with other programs`);
   const external = `file[${mount.toString(16)}:${BigInt(inode).toString(16)}]`;
-  // criu takes the name for a path, and drops the slash with which a path begins. Only under that name does it take a
-  // pipe for a file.
+  // CRIU treats the name as a path and strips its first character as a leading slash. It substitutes a pipe for the
+  // file only under the stripped name.
   return [{ kind, fd: keptOf(same), isTerminal: false, external, inherited: external.slice(1) }];
 }
 

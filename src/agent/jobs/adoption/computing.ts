@@ -11,7 +11,7 @@ export interface Counters {
   readonly used: number;
   /** Time the main thread was running or runnable. */
   readonly wanted: number;
-  /** Bytes that it has read and written, and its calls for that. */
+  /** Bytes read and written, and the number of I/O system calls. */
   readonly bytes: number;
   readonly calls: number;
 }
@@ -19,13 +19,13 @@ export interface Counters {
 export interface Computing extends Counters {
   /** Demand in CPUs. */
   readonly cpu: number;
-  /** Milliseconds for which it has computed without a pause, and with little input and output. */
+  /** How long it has been continuously CPU-bound, in milliseconds. */
   readonly steady: number;
-  /** True if it reads and writes so much that it would be slower away from its files and neighbours. */
+  /** True if it is I/O-bound and would run slower on another node. */
   readonly isBound: boolean;
 }
 
-/** Milliseconds of a clock tick in /proc (USER_HZ). */
+/** Milliseconds per clock tick in /proc (USER_HZ). */
 const tick = 10;
 /** Minimum demand, in CPUs, to count as busy. */
 const busyLeast = 0.5;
@@ -65,7 +65,7 @@ function inputAndOutput(pid: number): string {
   }
 }
 
-/** Returns what a process has done in the last `elapsed` milliseconds. Pure. */
+/** Computes a process's activity over the last `elapsed` milliseconds. Pure. */
 export function computed(before: Computing | undefined, now: Counters, elapsed: number): Computing {
   if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, steady: 0, isBound: false };
   const used = now.used - before.used;

@@ -9,7 +9,7 @@ import { treeOf } from './plain-process.ts';
 /** Limit on retries to catch children forked just before their parent was frozen. */
 const roundsMax = 20;
 
-/** Returns the place at which cgroup2 is mounted. Throws `FarmError` `job.cgroup`. */
+/** Returns the cgroup2 mount point. Throws `FarmError` `job.cgroup`. */
 export function cgroupsTop(): string {
   const top = /^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/self/mounts', 'utf8'))?.[1];
   if (top === undefined)
@@ -39,9 +39,9 @@ export async function holdTree(pid: number, held: Cgroup): Promise<void> {
   );
 }
 
-/** Puts all processes of `held` back into `origin`, where they run on. */
+/** Moves all processes from `held` back to `origin`, where they resume. */
 export async function releaseTree(held: Cgroup, origin: Cgroup): Promise<void> {
-  // A process that is still in `held` may start another one there, unless it is frozen.
+  // Repeat, because processes still in `held` can fork unless frozen.
   for (let left = held.pids(); left.length > 0; left = held.pids())
     for (const pid of left) await origin.addProcess(pid);
 }

@@ -1,5 +1,4 @@
-// Keeps the plain processes that their users have locked, as empty files on a tmpfs, so that the next agent knows them
-// too.
+// Records which plain processes are locked against migration, as empty tmpfs files that survive agent restarts.
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
@@ -7,10 +6,7 @@ import { statOf } from '../criu/processes.ts';
 import { treeOf } from './plain-process.ts';
 
 export interface Locks {
-  /**
-   * Returns true if the process is locked, or an ancestor, as in openMosix, or a descendant, which would have to go
-   * with it.
-   */
+  /** Returns true if the process, an ancestor (as in openMosix) or a descendant (which would migrate too) is locked. */
   has(pid: number): boolean;
   /** Throws `FarmError` `process.unknown`. */
   set(pid: number, locked: boolean): void;

@@ -1,5 +1,5 @@
-// Reads what /proc says of a plain process, which is one that belongs to no job, and of its descendants.
-// Everything here is read synchronously: the kernel answers these files without waiting for a disk or a server.
+// Reads /proc for a plain process (one outside any job) and its descendants. Reads are synchronous, since these files
+// never block on a disk or server.
 
 import { readdirSync, readlinkSync } from 'node:fs';
 import { FarmError, systemCode } from '../../../base/errors.ts';
@@ -14,21 +14,21 @@ export interface Descriptor {
   readonly link: string;
   readonly flags: number;
   readonly mount: number;
-  /** The inode's number as text: it may have 64 bits. */
+  /** The inode number, as a string because it may need 64 bits. */
   readonly inode: string;
   readonly locks: readonly FileLock[];
 }
 
 export interface PlainProcess extends ProcessStat {
   readonly name: string;
-  /** The lines of proc_pid_status(5), by their names. */
+  /** The fields of proc_pid_status(5), by name. */
   readonly status: ReadonlyMap<string, string>;
-  /** Path of the process' cgroup, below the root of cgroup2. */
+  /** Cgroup path, relative to the cgroup2 root. */
   readonly cgroup: string;
   /** True if the process descends from a login: pam_loginuid(8). */
   readonly hasLogin: boolean;
   readonly limits: string;
-  /** Its namespaces, its root directory and its profile of AppArmor or SELinux. */
+  /** Its namespaces, root directory and AppArmor or SELinux profile. */
   readonly walls: readonly string[];
   readonly descriptors: readonly Descriptor[];
 }
@@ -86,7 +86,7 @@ export function childrenOf(pid: number): readonly number[] {
   return fields.filter((word) => word.trim() !== '').map(Number);
 }
 
-/** Returns the entries of a directory of /proc that are numbers: processes, threads or descriptors. */
+/** Returns the numeric entries of a /proc directory: processes, threads or descriptors. */
 export function numbersIn(directory: string): readonly number[] {
   return (ifExists(() => readdirSync(directory)) ?? []).filter((name) => /^\d+$/.test(name)).map(Number);
 }
@@ -115,7 +115,7 @@ function linkOf(path: string): string {
   return ifExists(() => readlinkSync(path)) ?? '';
 }
 
-/** Returns undefined if the process has ended, or if the kernel does not have or does not show what was asked for. */
+/** Returns undefined if the process has exited, or the entry is missing or inaccessible. */
 function ifExists<Value>(read: () => Value): Value | undefined {
   try {
     return read();
@@ -125,7 +125,7 @@ function ifExists<Value>(read: () => Value): Value | undefined {
   }
 }
 
-/** The user of a process. */
+/** Returns a process's real uid. */
 export function uidOf({ status }: Pick<PlainProcess, 'status'>): number {
   return Number.parseInt(status.get('Uid') ?? '0', 10);
 }

@@ -1,4 +1,4 @@
-// Finds the reasons for which a plain process is not adopted. Pure. docs/jobs/adoption.md
+// Determines why a plain process cannot be adopted. Pure. See docs/jobs/adoption.md.
 
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { findMigrationBlockers } from '../criu/blockers.ts';
@@ -10,9 +10,9 @@ import type { Descriptor, PlainProcess } from './plain-process.ts';
 /** Login services, whose processes belong to users. */
 const logins =
   /\/(?:(?:serial-|console-|container-)?getty|sshd?|dropbear|lightdm|[gsx]dm3?|sddm|lxdm|greetd|xrdp(?:-sesman)?)(?:@[^/]*)?\.service$/;
-/** Places of a desktop's own programs below the service manager of a user: systemd.special(7). */
+/** Cgroups of desktop components under a user's service manager: systemd.special(7). */
 const desktop = /\/user@\d+\.service\/(?:init\.scope|session\.slice|background\.slice)/;
-/** Processes that farm or a queue has placed. */
+/** Cgroups managed by farm or Slurm. */
 const placed = /\/(?:farm-jobs|farm-agent\.service|farm-adopted-[\d-]+|[^/]*slurm[^/]*)(?:\/|$)/;
 
 /**
@@ -38,7 +38,7 @@ export const isInJob = ({ cgroup }: Pick<PlainProcess, 'cgroup'>): boolean => cg
 export const isTerminal = ({ link }: Descriptor): boolean =>
   /^\/dev\/(?:pts\/\d+|tty[A-Za-z]*\d+|console|hvc\d+)$/.test(link);
 
-/** Least limits under which the deputy runs, in the units of prlimit(1). */
+/** Minimum resource limits for the deputy, in prlimit(1) units. */
 const deputyNeeds: Readonly<Record<string, number>> = {
   as: 64 * 2 ** 20,
   data: 32 * 2 ** 20,
@@ -77,7 +77,7 @@ export function refusalsOf(tree: readonly PlainProcess[], agent: PlainProcess): 
   return [...new Map([...found, ...ofEveryJob(tree, [])].map((each) => [each.message, each])).values()];
 }
 
-/** Returns the reasons that hold for jobs too. `maps`: files that the first process has in its memory. */
+/** Returns the blockers that also apply to jobs. `maps`: files mapped by the top process. */
 function ofEveryJob(tree: readonly PlainProcess[], maps: readonly string[]): readonly MigrationBlocker[] {
   const processes = tree.map(({ pid, name, policy, status, descriptors }) => ({
     pid,
@@ -130,15 +130,15 @@ function ofDescriptor(process: PlainProcess, descriptor: Descriptor): readonly M
   if (/^anon_inode:\[?(?:inotify|fanotify|pidfd)|^pidfd:/.test(link))
     return refuse('watcher', 'watches files or processes of this node');
   if (isTerminal(descriptor) || /^\/dev\/(?:null|zero|full|random|urandom)$/.test(link)) return [];
-  // The other devices of higher descriptors are named by `ofEveryJob`.
+  // `ofEveryJob` reports other devices on descriptors above 2.
   if (/^\/(?:dev\/(?:shm|mqueue|tty$|ptmx|pts)|proc\/|sys\/|hpc\/)/.test(link) || (fd <= 2 && link.startsWith('/dev/')))
     return refuse('local-file', `has ${link} open, which only this node has`);
   return [];
 }
 
 /**
- * Returns the reasons in a process' memory. `maps`, `words`: the texts of proc_pid_maps(5), and of its arguments,
- * variables and directory.
+ * Returns the blockers found in a process's memory. `maps`: proc_pid_maps(5). `words`: its arguments, environment and
+ * working directory.
  */
 export function memoryRefusals(process: PlainProcess, maps: string, words: string): readonly MigrationBlocker[] {
   const mapped = [...maps.matchAll(/^\S+ (\S+) \S+ \S+ \d+ +(\/.*)$/gm)].map(([, rights = '', path = '']) => ({

@@ -23,7 +23,7 @@ import {
 } from './plain-process.ts';
 import { isTerminal, memoryRefusals, refusalsOf } from './refusals.ts';
 
-/** Most descriptors of a tree that are compared, each with all others of its file. */
+/** Maximum descriptors per process tree, since those of one file are compared pairwise. */
 const descriptorsMax = 1000;
 
 /**
@@ -130,13 +130,10 @@ async function compared(own: readonly Typed[], others: readonly Descriptor[]): P
   });
 }
 
-/** Numbers of wait4(2) and waitid(2) on x86-64. */
+/** System call numbers of wait4(2) and waitid(2) on x86-64. */
 const waitCalls = ['61', '247'];
 
-/**
- * Returns the ancestors that can do nothing before the program has ended: each has one thread, which waits for its only
- * child.
- */
+/** Returns the ancestors blocked until the program exits: each is single-threaded and waiting for its only child. */
 function waitingAncestors(parent: number): ReadonlySet<number> {
   const found = new Set<number>();
   const waits = (pid: number): boolean =>

@@ -1,5 +1,5 @@
-// Moves jobs between this node and others: each second it decides at most one move. docs/jobs/balancing.md.
-// Each round also measures the jobs here, and repeats messages that may have been lost.
+// The balancer loop: once a second it measures local jobs, starts at most one migration and resends possibly lost
+// messages. See docs/jobs/balancing.md.
 
 import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';

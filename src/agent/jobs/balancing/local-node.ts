@@ -1,4 +1,4 @@
-// Describes this node for the balancer: how much its owner's programs want, and how much memory jobs may take.
+// Describes this node for the balancer: CPU demand of non-job programs, and memory available to jobs. See
 // docs/jobs/balancing.md.
 
 import type { Job } from '../../../cluster/balancing/job.ts';

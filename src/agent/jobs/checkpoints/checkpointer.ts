@@ -114,7 +114,7 @@ export function createCheckpointer(
       });
       return made;
     } catch (error) {
-      // The next checkpoint sweeps it.
+      // If this fails, the next checkpoint removes the draft.
       await draft
         .drop()
         .catch((cleanupError: unknown) =>

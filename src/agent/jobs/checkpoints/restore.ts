@@ -1,4 +1,4 @@
-// Restores jobs from their checkpoints on this node: for their home, or for a new home (mosrun -R).
+// Restores checkpointed jobs on this node, with their original home node or a new one (mosrun -R).
 
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { checkpointKeyOf } from '../../../cluster/formats/checkpoint.ts';

@@ -129,10 +129,7 @@ export class Cgroup {
     await this.write('cgroup.freeze', '0').catch(ignoreGone);
   }
 
-  /**
-   * Sets the nice value of the cgroup, and of the sessions that its processes are in, -20 to 19
-   * (machine/cpu-priority.ts).
-   */
+  /** Sets the nice value (-20 to 19) of the cgroup and its processes' sessions. See machine/cpu-priority.ts. */
   setPriority(nice: number): void {
     setSessionNice(this.pids(), nice);
     setWeight(this.path, nice);

@@ -60,9 +60,9 @@ export interface DumpOptions {
 
 export interface Dumper {
   /**
-   * Dumps the job; called once. `pre-dump` saves the memory while the job runs on; criu stops parents before their
-   * children, so no process is in vfork(2) then. `dump` saves everything; the job must be frozen, and stays frozen.
-   * Throws FarmError `job.immovable`.
+   * Dumps the job; call once. `pre-dump` saves memory while the job keeps running; CRIU stops parents before children,
+   * so none is in vfork(2). `dump` saves everything; the job must be frozen and stays frozen. Throws `FarmError`
+   * `job.immovable`.
    */
   dump(): Promise<void>;
   /** Kills CRIU and removes its cgroup. */

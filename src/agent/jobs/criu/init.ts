@@ -8,7 +8,7 @@ import jobUser from '../../../helpers/job-user.pl' with { type: 'text' };
 import { boostedNice } from '../../machine/cpu-priority.ts';
 import { terminalArgs } from './terminal.ts';
 
-/** Returns the arguments of perl(1) that begin a job's init process. Throws `FarmError` `job.start`. */
+/** Returns the perl(1) arguments for a job's init process. Throws `FarmError` `job.start`. */
 export function initArguments(): readonly string[] {
   if (!perlArchitectures.includes(process.arch))
     throw new FarmError('job.start', `jobs cannot be started on the ${process.arch} architecture`);
@@ -28,7 +28,9 @@ const dashSpecialVariables = new Set(['OPTIND', 'LINENO', 'PPID', 'IFS', 'PS1', 
 const resources =
   'cpu fsize data stack core rss nproc nofile memlock as locks sigpending msgqueue nice rtprio rttime'.split(' ');
 
-/** Returns the commands between the first process and the user's program: limits, niceness, identity and terminal. */
+/**
+ * Returns the wrapper commands that set limits, niceness, credentials and terminal before running the user's program.
+ */
 export function wrapperArgs(spec: JobSpec): readonly string[] {
   const limits = spec.limits.map(({ resource, soft = -1, hard = -1 }) => {
     if (!resources.includes(resource))
@@ -52,8 +54,8 @@ export function wrapperArgs(spec: JobSpec): readonly string[] {
 }
 
 /**
- * Starts a program (first argument) under another name (second argument): env(1) has --argv0 since coreutils 9.5 only.
- * The same line is in tools/mosrun.
+ * Runs a program (first argument) with a custom argv[0] (second), since `env --argv0` needs coreutils 9.5. Duplicated
+ * in tools/mosrun.
  */
 const namedScript =
   /* perl */ 'my $program = shift; exec {$program} @ARGV; warn "mosrun: $program: $!\\n"; exit($! == 2 ? 127 : 126)';

@@ -56,7 +56,7 @@ async function hasOnlyGenericCode(pids: readonly number[]): Promise<boolean> {
 
 /** Returns the extensions that glibc was allowed at exec time. */
 async function allowedIn(pid: number): Promise<readonly string[] | undefined> {
-  // Some versions of the library cut the value at each colon, so that a later tunable looks like another variable.
+  // Some glibc versions split the value in place at colons, so later tunables look like separate variables.
   const [setting, ...more] = (await readFile(`/proc/${pid}/environ`, 'latin1'))
     .split('\0')
     .filter((entry) => /^(?:GLIBC_TUNABLES=|glibc\.)/.test(entry));

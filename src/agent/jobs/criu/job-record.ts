@@ -64,8 +64,8 @@ export async function removeJobRecord(directory: string): Promise<void> {
 }
 
 /**
- * Returns undefined only if setup never got as far as the record. Throws system errors, or `WireError` `objectSchema`
- * for a corrupt file.
+ * Returns undefined only if setup never wrote the record. Throws system errors, or `WireError` `shape` for a corrupt
+ * file.
  */
 export function readRecord(directory: string): JobRecord | undefined {
   return readJsonIfExists(join(directory, recordName), readJobRecord);

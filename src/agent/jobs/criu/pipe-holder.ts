@@ -31,7 +31,7 @@ export interface PipeEnds {
 
 /** The agent's non-blocking ends of a job's pipes. */
 export interface AgentPipeFds {
-  /** Undefined if the input has ended. */
+  /** Undefined after EOF on the input. */
   readonly input: number | undefined;
   /** Undefined if the reader has closed the output. */
   readonly output: number | undefined;

@@ -1,4 +1,4 @@
-// Reads a job's processes in /proc, and finds those that get a signal: proc_pid_stat(5), proc_pid_status(5).
+// Reads a job's processes from /proc and selects the recipients of a signal. See proc_pid_stat(5), proc_pid_status(5).
 
 import { readFileSync } from 'node:fs';
 import { unlessGone } from '../../../base/errors.ts';
@@ -89,7 +89,7 @@ export function codeFingerprintOf(pid: number): string | undefined {
   return `${Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkNoExecFlag} ${sizes.join()}`;
 }
 
-/** Signals that the driver of a terminal sends to the foreground. */
+/** Signals that the tty driver sends to the foreground process group. */
 const terminalSignals: ReadonlySet<string> = new Set(['SIGINT', 'SIGQUIT', 'SIGTSTP', 'SIGWINCH']);
 
 /**

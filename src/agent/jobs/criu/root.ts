@@ -65,7 +65,7 @@ export function kernelMounts(server: Pick<RootsServer, 'mount'>): RootMounts {
 export interface RootsOptions {
   readonly self: number;
   readonly mounts: RootMounts;
-  /** Returns the homes of all jobs that are here. */
+  /** Returns the home nodes of all jobs on this node. */
   readonly inUse: () => ReadonlySet<number>;
   readonly log: Log;
   /** Directory in which the roots are mounted. Default: /run/farm-agent/roots. */

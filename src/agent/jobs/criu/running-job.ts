@@ -55,7 +55,7 @@ export class Job implements RunningJob {
   private readonly dumps: Dumps;
   /** Code fingerprints at restore time. Empty if the job started here or was restored by a previous agent. */
   private restoredCode: ReadonlySet<string | undefined> = new Set();
-  /** The threads that slept when the job was last frozen. */
+  /** Threads that were sleeping when the job was last frozen. */
   private sleepers: readonly Sleeper[] = [];
   private isDetached = false;
   private isRemoved = false;
@@ -273,7 +273,7 @@ export class Job implements RunningJob {
     return this.body.cgroup.pids().flatMap((pid) => statOf(pid) ?? []);
   }
 
-  /** Returns undefined if the job has moved to another node, or this agent has ended. */
+  /** Returns undefined if the job has migrated or this agent has stopped. */
   private async whenEnded(): Promise<Ended | undefined> {
     const status = await waitForLine(this.body.directory, 'status', () => this.isDetached);
     if (status === undefined) return undefined;

@@ -7,15 +7,15 @@ import { FarmError } from '../../../base/errors.ts';
 import { mappedFiles } from './inspect.ts';
 import { messageAt, readImageEntries } from './protobuf.ts';
 
-/** The fields `reg` of criu's file_entry, and `name` of its reg_file_entry. */
+/** Protobuf field numbers of CRIU's file_entry.reg and reg_file_entry.name. */
 const [fileField, nameField] = [3, 6];
 
 /** Paths that CRIU recreates and the images do not list: deleted files, and the job's own devices and terminals. */
 const recreatedPaths = / \(deleted\)$|\/\.nfs[0-9a-f]{16,}$|^\/dev\/(?:pts\/\w+|ptmx|tty)$/;
 
 /**
- * Throws `FarmError` `job.unrestorable` if one of these frozen processes has a file that the images in `directory` do
- * not name.
+ * Throws `FarmError` `job.unrestorable` if any of these frozen processes uses a file not listed in the images in
+ * `directory`.
  */
 export async function checkSameFiles(directory: string, pids: readonly number[]): Promise<void> {
   const entries = readImageEntries(await readFile(join(directory, 'files.img')));

@@ -191,7 +191,7 @@ function windowOf([rows = '', columns = '']: readonly string[]): Window | undefi
   return isSize(rows) && isSize(columns) ? { rows: Number(rows), columns: Number(columns) } : undefined;
 }
 
-/** Throws `FarmError` `job.caller`, and a system error where the process is gone. */
+/** Throws `FarmError` `job.caller`, or a system error if the process has exited. */
 export async function callerOf(pid: number, isAdopted: boolean): Promise<Caller> {
   // Only these two files can block on a page fault. The others are read synchronously, at a tenth of the cost.
   const [cmdline = '', environ = ''] = await Promise.all(

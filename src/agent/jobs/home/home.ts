@@ -14,7 +14,7 @@ import type { Deputy } from './deputy.ts';
 import type { JobExit } from './home-table.ts';
 import { openHomeTable } from './home-table.ts';
 
-/** Exit status of a deputy whose job was lost: as after SIGKILL. */
+/** A deputy's exit status when its job is lost, the same as for SIGKILL. */
 export const lostStatus: number = 128 + 9;
 
 export type Home = ReturnType<typeof openHome>;

@@ -1,4 +1,4 @@
-// Reads the arguments of mosrun and its wrappers, as mosrun(1) of openMosix describes them. Pure.
+// Parses the arguments of mosrun and its wrappers, following openMosix's mosrun(1). Pure.
 import { FarmError } from '../../../base/errors.ts';
 import { parseShortOptions } from '../../../base/short-options.ts';
 import { maxNodeId } from '../../../cluster/map/map.ts';
@@ -21,7 +21,7 @@ export interface MosrunCommand {
   readonly place: Placement;
   /** True if the job may run anywhere when it cannot run at `place`. */
   readonly force: boolean;
-  /** True after --portable. */
+  /** Set by --portable. */
   readonly portable?: true;
   readonly options: JobOptions;
 }

@@ -70,14 +70,14 @@ export async function startDeputyJob(
       return await (node === self ? options.startHere(spec, run.options) : startAt(node));
     } catch (error) {
       if (!(error instanceof FarmError)) throw error;
-      // After `link.cut` the job may run on that node: another attempt might start it twice.
+      // After `link.cut` the job may already be running there, so a retry could start it twice.
       if (node !== nodes.at(-1) && error.code !== 'link.cut') continue;
       throw new FarmError(error.code, error.message, hint ?? error.hint, error);
     }
   }
 }
 
-/** Returns the nodes to try, in their order. */
+/** Returns the nodes to try, in order. */
 function namedNodes({ place, force }: MosrunCommand, self: number): readonly number[] {
   if (place.kind !== 'one') return [self];
   const shuffled = place.nodes.map((node) => ({ node, by: Math.random() })).sort((one, other) => one.by - other.by);

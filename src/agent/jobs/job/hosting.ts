@@ -157,7 +157,7 @@ export class Hosting {
     return this.running;
   }
 
-  /** Returns the jobs here that have another home. */
+  /** Returns the local jobs whose home is another node. */
   guests(): readonly HostedJob[] {
     return [...this.running.values()].filter(({ job }) => job.spec.home !== this.node.self);
   }

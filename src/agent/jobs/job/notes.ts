@@ -14,7 +14,7 @@ import { consumeHandoverFile, ifParsable, readJsonIfExists, replaceFile, saveHan
 
 const saveIntervalMs = 1000;
 
-/** `streamsPath`: saved at clean shutdown. `positionsPath`: offsets saved at most a second before a crash. */
+/** `whole`: full state from a clean shutdown. `noted`: offsets saved at most a second before a crash. */
 export type RecoveredStreams =
   | { readonly kind: 'whole'; readonly state: SavedStreams }
   | { readonly kind: 'noted'; readonly at: StreamPositions };

@@ -43,7 +43,7 @@ export type EndpointState = InferSchema<typeof endpoint>;
 export const readSavedStreams = objectSchema({ ...endpoint, isSure: flag });
 export type SavedStreams = ReturnType<typeof readSavedStreams>;
 
-/** Reads the state at the job's home. */
+/** Parses the home node's stream state. */
 export const readHomeStreams = objectSchema({
   /** Absent if the job has not connected yet. */
   endpoint: optional(inner(endpoint)),

@@ -53,7 +53,7 @@ export function ifParsable<Value>(read: () => Value): Value | undefined {
   }
 }
 
-/** Throws `WireError` `shape` for bytes that another version of Node.js has written, or that are damaged. */
+/** Throws `WireError` `shape` if the data is corrupt or from another Node.js version. */
 function deserialized(bytes: Buffer): unknown {
   try {
     return deserialize(bytes);

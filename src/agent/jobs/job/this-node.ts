@@ -21,7 +21,7 @@ export interface ThisNode {
   readonly others: () => readonly number[];
   /** Monotonic time in milliseconds. */
   readonly now: () => number;
-  /** Runs a function later, unless the agent has ended. */
+  /** Runs a function after a delay, unless the agent has stopped. */
   readonly after: (milliseconds: number, run: () => void) => void;
   readonly log: Log;
 }

@@ -97,7 +97,7 @@ export interface FrozenJob {
   readonly large?: readonly LargeImage[];
   /** Packed images and dump metadata for `ArrivingJob.restore`, without pages. Some 100 kB. */
   readonly images: Buffer;
-  /** Input that the job had not read: the target writes it first. */
+  /** Input not yet read by the job, which the target node delivers first. */
   readonly unread: Buffer;
   /** Durably hands the job to `node`. The next agent then thaws it only if `node` has no copy. */
   give(node: number): Promise<void>;
@@ -140,7 +140,7 @@ export interface JobEngine {
  */
 export type RootOf = (home: number, lockSuccessor?: string) => Promise<string>;
 
-/** The streams of a job between the node where it runs and its home. */
+/** A job's streams between its current node and its home node. */
 export interface AttachedStreams {
   /** Stops delivering input until `unpause`, for a checkpoint. */
   pause(): void;

@@ -33,7 +33,7 @@ import { connectToKeeper, type Keeper } from './keeper.ts';
 import { createKeyedQueue } from './queues.ts';
 
 export interface HomeLocksOptions {
-  /** A directory on a tmpfs, for root only. */
+  /** A root-only tmpfs directory. */
   readonly directory: string;
   /** A cgroup that outlives the agent. */
   readonly cgroup: string;

@@ -31,7 +31,7 @@ import { createKeyedQueue } from './queues.ts';
 
 export interface ManagerOptions {
   readonly link: Pick<Link, 'call'>;
-  /** A directory on a tmpfs, for root only. */
+  /** A root-only tmpfs directory. */
   readonly directory: string;
   /** This node's boot id. */
   readonly boot: string;

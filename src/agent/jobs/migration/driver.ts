@@ -186,7 +186,7 @@ export class MigrationDriver {
           detail,
         }),
       )
-      // Repeated next second.
+      // The message is resent a second later.
       .catch((error: unknown) =>
         this.node.log('debug', 'move.unheard', { to, message: message.kind, reason: errorMessage(error) }),
       )

@@ -46,7 +46,7 @@ export class IncomingMigration {
     this.finished = this.receive().then(
       async () => {
         options.onDone();
-        await this.sendFinalReply({ ok: true }); // only now: the source may act on this reply at once
+        await this.sendFinalReply({ ok: true }); // sent last, because the source may act on it immediately
       },
       async (error: unknown) => {
         const code =

@@ -8,8 +8,8 @@ import { type HandoverOutcome, queryHandoverOutcome } from '../job/locate.ts';
 import type { ThisNode } from '../job/this-node.ts';
 
 /**
- * Time after which the home alone knows of a job, in milliseconds: a dead node that was only cut off has then given up
- * the home as well, and ended what it had of the job (agent/jobs/home/lost-jobs.ts).
+ * Once a peer has been dead this long, the home node is authoritative. A peer that was merely partitioned has by then
+ * timed out the home node too, and killed its copy of the job (agent/jobs/home/lost-jobs.ts).
  */
 const homeAuthoritativeAfterMs = 90_000;
 
@@ -23,18 +23,18 @@ export function createMigrationResolver(
   const peerIncarnations = new WeakMap<MoveId, number>();
   const open = () => [...moves().outgoing, ...[...moves().incoming].filter(([, known]) => isArriving(known))];
 
-  /** `isInWarning`: the job is `given` or `stored`, so other nodes must be queried. */
+  /** `isInDoubt`: the job is `given` or `stored`, so other nodes must be queried. */
   async function outcomeOf(
     peer: number,
     move: MoveId,
     job: JobId,
-    isInWarning: boolean,
+    isInDoubt: boolean,
   ): Promise<HandoverOutcome | undefined> {
     const known = node.member(peer);
     if (known === undefined) return undefined;
     const hasRestarted = known.incarnation > (peerIncarnations.get(move) ?? known.incarnation);
     // TCP would take 15 minutes to detect a dead node, stalling the job.
-    if (!isInWarning) return hasRestarted || known.state === 'dead' ? 'gone' : undefined;
+    if (!isInDoubt) return hasRestarted || known.state === 'dead' ? 'gone' : undefined;
     const isOff = known.state === 'dead' && node.now() - known.since >= homeAuthoritativeAfterMs;
     return hasRestarted || isOff ? await queryHandoverOutcome(node, peer, job, isOff) : undefined;
   }

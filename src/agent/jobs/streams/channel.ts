@@ -164,7 +164,7 @@ export class Incoming {
   received: number;
   /** End offset of the bytes written to their destination. */
   used: number;
-  /** Offset of the end, once it is known. */
+  /** The EOF offset, once known. */
   end: number | undefined;
 
   constructor(from: number) {
@@ -195,7 +195,7 @@ export class Incoming {
     return fresh;
   }
 
-  /** Notes that the channel ends at `offset`. Throws `WireError` `job.offset`. */
+  /** Records EOF at `offset`. Throws `WireError` `job.offset`. */
   finish(offset: number): void {
     if (offset !== this.received)
       throw new WireError('job.offset', 0, `an end at ${offset} after ${this.received} bytes`);

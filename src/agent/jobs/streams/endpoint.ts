@@ -47,7 +47,7 @@ export class Endpoint {
   private stream: Duplex | undefined;
   /** Channels acknowledged on this connection. Only these may send. */
   private readonly ready = new Set<Channel>();
-  /** Channels whose end was sent on this connection. */
+  /** Channels whose EOF was sent on this connection. */
   private readonly endsSent = new Set<Channel>();
   private readonly pendingAcks = new Set<Channel>();
 
@@ -139,7 +139,7 @@ export class Endpoint {
     }
   }
 
-  /** Ends the connection, if there is one. */
+  /** Closes the connection, if any. */
   drop(): void {
     const { stream } = this;
     this.stream = undefined;
@@ -215,7 +215,7 @@ export class Endpoint {
         this.receiverOf(frame.channel).finish(frame.offset);
         return;
       case 'gone':
-        this.sending(frame.channel); // throws if the frame names a wrong channel
+        this.sending(frame.channel); // throws for an invalid channel
         this.options.onGone(frame.channel);
         return;
       case 'unknown':

@@ -44,7 +44,7 @@ export class HomeStreams {
   private inheritedInput: Buffer = Buffer.alloc(0);
   private isInputDiscarded = false;
   private readonly pendingControls: Control[] = [];
-  /** Channels whose end has not arrived yet. */
+  /** Channels that have not reached EOF. */
   private readonly openOutputs = new Set<'output' | 'errors'>(['output', 'errors']);
   private readonly outputs: Readonly<Record<'output' | 'errors', Writable>>;
 
@@ -116,7 +116,7 @@ export class HomeStreams {
     return this.ended !== undefined && [...this.openOutputs].every(isHere);
   }
 
-  /** Ends the connection. The FIFOs stay open. */
+  /** Closes the connection but not the FIFOs. */
   close(): void {
     this.endpoint?.drop();
   }

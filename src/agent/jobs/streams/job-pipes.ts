@@ -14,7 +14,7 @@ import { writeAndWait } from './write-and-wait.ts';
 /** Ctrl-Z, and the delays for polling the terminal after it. */
 const [suspendByte, suspendPollDelaysMs] = [0x1a, [100, 250, 600]] as const;
 
-/** `isStopped` returns true if the foreground of the job's terminal is stopped. */
+/** `isStopped` returns true if the job's foreground process group is stopped. */
 export function jobPipes(streams: JobStreams, isStopped: (job: RunningJob) => Promise<boolean>, log: Log) {
   const { job, endpoint } = streams;
   const { spec, input } = job;

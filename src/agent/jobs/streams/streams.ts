@@ -20,11 +20,11 @@ const [drainTimeoutMs, exitFlushTimeoutMs] = [15_000, 5000];
 export interface AttachOptions {
   readonly link: Pick<Link, 'open' | 'call'>;
   readonly log: Log;
-  /** Returns true if the foreground of the job's terminal is stopped; called after Ctrl-Z. */
+  /** Returns true if the job's foreground process group is stopped; called after Ctrl-Z. */
   readonly isStopped: (job: RunningJob) => Promise<boolean>;
 }
 
-/** Returns the function that connects a job of this node with its home. */
+/** Returns a function that connects a local job to its home node. */
 export function createStreamAttacher(options: AttachOptions): Attach {
   return (job, from) => attach(job, from, options);
 }

@@ -56,7 +56,7 @@ export function encodeCommands(commands: readonly CtlCommand[], key: Buffer): st
   return signJson('orders', commands.slice(0, maxCommands), key);
 }
 
-/** `keys`: the farm's keys that are accepted. Throws `WireError` `order.signature` or `order.shape`. */
+/** Accepts a signature by any of `keys`. Throws `WireError` `order.signature` or `order.shape`. */
 export function decodeCommands(signedText: string, keys: readonly Buffer[]): readonly CtlCommand[] {
   if (signedText.length > maxCommandsBytes)
     throw new WireError('order.shape', 0, `${signedText.length} characters of commands`);
@@ -95,7 +95,7 @@ export function encodeResults({ node, incarnation, results }: Results, key: Buff
   return signJson(`results of ${node} ${incarnation}`, cut, key);
 }
 
-/** Throws `WireError` `order.signature` or `order.shape`. The results of another node have another signature. */
+/** The signature is valid only for this node. Throws `WireError` `order.signature` or `order.shape`. */
 export function decodeResults(
   signedText: string,
   node: number,

@@ -111,7 +111,7 @@ export interface JobListed {
   /** The ids of the job's home and of the node where it runs. */
   readonly home: number;
   readonly node: number;
-  /** Process id of mosrun on the home. */
+  /** PID of mosrun on the home node. */
   readonly pid: number;
   readonly uid: number;
   readonly command: string;

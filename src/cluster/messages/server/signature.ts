@@ -8,7 +8,7 @@ export const signatureHeader = 'x-farm-signature';
 /** In a request, the nonce that was signed. In a response, the nonce for the next report. */
 export const nonceHeader = 'x-farm-nonce';
 
-/** Status of a correctly signed report with an old nonce. The agent repeats it with the nonce of the response. */
+/** HTTP status for a correctly signed report with a stale nonce. The agent retries with the nonce from the response. */
 export const staleNonceStatus = 428;
 
 export function signReport(clusterKey: Buffer, nonce: string, body: Buffer): string {

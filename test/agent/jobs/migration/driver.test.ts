@@ -5,12 +5,12 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { type Step, steps } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
 import { versions } from '../../../support/fake-node.ts';
-import { type EnvironmentOptions, MovesEnvironment } from '../../../support/migration-fixture.ts';
+import { type EnvironmentOptions, MigrationFixture } from '../../../support/migration-fixture.ts';
 
-let made: MovesEnvironment[] = [];
+let made: MigrationFixture[] = [];
 
-function environmentOf(count: number, options: EnvironmentOptions = {}): MovesEnvironment {
-  const environment = new MovesEnvironment(count, options);
+function environmentOf(count: number, options: EnvironmentOptions = {}): MigrationFixture {
+  const environment = new MigrationFixture(count, options);
   made.push(environment);
   return environment;
 }

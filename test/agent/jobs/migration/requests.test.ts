@@ -4,16 +4,16 @@ import { afterEach, expect, test } from 'vitest';
 import type { Step } from '../../../../src/agent/jobs/migration/outgoing-migration.ts';
 import { defaultJobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { jobSpec } from '../../../support/fake-engine.ts';
-import { MovesEnvironment } from '../../../support/migration-fixture.ts';
+import { MigrationFixture } from '../../../support/migration-fixture.ts';
 
-let environment: MovesEnvironment;
+let environment: MigrationFixture;
 
 afterEach(() => environment.close());
 
 /** Pauses the first migration that reaches step `at` until the test resumes it. */
 function pausingCluster(count: number, at: Step): { goOn(): void } {
   let goOn: (() => void) | undefined;
-  environment = new MovesEnvironment(count, {
+  environment = new MigrationFixture(count, {
     fault(step) {
       if (step !== at || goOn !== undefined) return;
       return new Promise((resolve) => {
@@ -25,7 +25,7 @@ function pausingCluster(count: number, at: Step): { goOn(): void } {
 }
 
 test('a request succeeds if the job is already on the best node', async () => {
-  environment = new MovesEnvironment(2);
+  environment = new MigrationFixture(2);
   const job = await environment.job(1, 100);
   await environment.seconds(2);
   environment.node(1).following.request(job, 'balance');
@@ -35,7 +35,7 @@ test('a request succeeds if the job is already on the best node', async () => {
 });
 
 test('a request stays completed when the job migrates again', async () => {
-  environment = new MovesEnvironment(3);
+  environment = new MigrationFixture(3);
   const job = await environment.job(1, 100);
   await environment.seconds(1);
   environment.node(1).following.request(job, 2);
@@ -78,7 +78,7 @@ test.each([true, false])('a lock that is set to %s while the job is copied arriv
 });
 
 test('a starting job is migrated once it has started', async () => {
-  environment = new MovesEnvironment(2);
+  environment = new MigrationFixture(2);
   const spec = jobSpec(1, 100);
   environment.node(1).table.enter(spec, defaultJobOptions, 1);
   environment.node(1).following.request(spec.id, 2);
@@ -90,7 +90,7 @@ test('a starting job is migrated once it has started', async () => {
 });
 
 test('a request times out if the job never starts', async () => {
-  environment = new MovesEnvironment(2);
+  environment = new MigrationFixture(2);
   const spec = jobSpec(1, 100);
   environment.node(1).table.enter(spec, defaultJobOptions, 1);
   environment.node(1).following.request(spec.id, 2);
