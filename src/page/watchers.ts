@@ -7,7 +7,7 @@ import { roomJson } from './room.ts';
 import type { RoomMaps } from './schemas.ts';
 
 const updateIntervalMs = 1000;
-/** Per access level. */
+/** Limits on open streams, counted separately for anonymous and logged-in viewers. */
 const maxWatchers = 64;
 const maxWatchersPerClient = 16;
 

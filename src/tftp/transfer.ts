@@ -221,8 +221,8 @@ function onTimeout(before: Transfer, now: number): TransferStep {
 }
 
 /**
- * The ACK of the last block reveals what is missing (RFC 7440 4). The whole window is resent only if none comes, since
- * atftp reports a gap only once.
+ * On a timeout, resends only the window's last block, whose ACK shows what is missing (RFC 7440 4). If that times out
+ * too, the whole window is resent, since atftp reports a gap only once.
  */
 function resendLastBlock(state: Transfer, now: number): TransferStep {
   const burst = Math.max(minBurstPackets, state.burst / 2);

@@ -151,7 +151,7 @@ describe.skipIf(busybox === undefined)('a node', () => {
 
   test('reports a NIC that cannot be brought up, and its missing firmware', () => {
     const { said } = boot({ card: 'cannot be switched on', kernelLog });
-    expect(said).toContain('cannot switch on eth0: No such file or directory\n');
+    expect(said).toContain('cannot bring up eth0: No such file or directory\n');
     expect(said).toContain(lacking);
     expect(boot({ card: 'cannot be switched on' }).said).not.toContain('firmware');
   });

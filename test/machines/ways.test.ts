@@ -255,7 +255,7 @@ describe('an action for one boot', () => {
     await lab.restartServe();
     const start = printedSoFar('virtio');
     await lab.power('virtio', 'on');
-    await printed('virtio', /this boot is to stop for a shell/, start);
+    await printed('virtio', /boot action shell/, start);
     expect(await initramfsShell('virtio', 'echo $((6 * 7)) on $(hostname)')).toContain('42 on virtio');
     await lab.killServe('SIGKILL');
     await lab.restartServe();

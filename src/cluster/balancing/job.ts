@@ -36,7 +36,7 @@ export interface Job {
   readonly cantMove: readonly string[];
   /** Nodes that the job may run on (mosrun -j); undefined for all nodes. */
   readonly allowed: ReadonlySet<number> | undefined;
-  /** Set by `mosctl bring` or `migrate PID home`. */
+  /** Set by `mosctl bring`. */
   readonly recalled: boolean;
 }
 

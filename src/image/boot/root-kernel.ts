@@ -13,7 +13,7 @@ export interface RootKernel {
 
 /** In order of preference. `release` is captured where the path contains it. */
 const kernelPathPatterns: readonly RegExp[] = [
-  // Debian, Ubuntu, Fedora, Rocky; Alpine (lts) and Arch (linux) use the flavour instead.
+  // Debian, Ubuntu, Fedora, Rocky. On Alpine and Arch the suffix is a flavor (`lts`, `linux`), not a release.
   /^boot\/(?:vmlinuz|kernel)-(?<release>[^/]+)$/,
   /^boot\/[^/]+\/(?<release>[^/]+)\/linux$/, // kernel-install(8), Boot Loader Specification layout
   // Where Fedora, Rocky, openSUSE and Arch packages put the kernel; present even in containers.

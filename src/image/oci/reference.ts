@@ -17,7 +17,7 @@ const tagPattern = /^\w[\w.-]{0,127}$/;
 const pathPattern = /^[a-z0-9]+(?:(?:\.|_{1,2}|-+)[a-z0-9]+)*$/;
 const label = '(?:[a-zA-Z0-9]|[a-zA-Z0-9][a-zA-Z0-9-]*[a-zA-Z0-9])';
 const domainPattern = new RegExp(`^(?:${label}(?:\\.${label})*|\\[[0-9a-fA-F:]+\\])(?::[0-9]{1,5})?$`);
-/** The limit of many clients (OCI distribution-spec, "Pulling manifests"). */
+/** Many clients limit host plus repository name to this length (OCI distribution-spec, "Pulling manifests"). */
 const maxNameLength = 255;
 
 /**
