@@ -1,17 +1,16 @@
-// Bundles a TypeScript program of bench/ with what it uses of src/, because Node.js 20 cannot run TypeScript.
+// Bundles a TypeScript benchmark and its imports from src/, because Node.js 20 cannot run TypeScript.
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { top } from '../scripts/ready.mjs';
 
-/** Packages of CommonJS call `require`, which a bundle of ES modules does not have. */
+/** CommonJS packages call `require`, which an ES module bundle lacks. */
 const banner = {
   js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
 };
 
 /**
- * Bundles `bench/ENTRY.ts` into a file in .farm/bench/, and returns the path of that file. src/cli/package.ts finds the
- * package's own files two folders above. With `whole` the bundle contains the npm packages too, so that it runs
- * anywhere.
+ * Bundles `bench/ENTRY.ts` into .farm/bench/ and returns the path. src/cli/package.ts expects the package root two
+ * directories up. With `whole`, npm packages are bundled too, so the result runs anywhere.
  * @param {string} entry
  */
 export async function bundle(entry, { whole = false } = {}) {
@@ -23,7 +22,7 @@ export async function bundle(entry, { whole = false } = {}) {
     packages: whole ? 'bundle' : 'external',
     platform: 'node',
     format: 'esm',
-    target: 'node18', // nodes of Debian 12 have it
+    target: 'node18', // the version in Debian 12
     banner,
     logLevel: 'error',
   });

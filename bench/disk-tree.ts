@@ -40,7 +40,7 @@ const each = (act: (name: string) => unknown) => () => {
   for (let index = 0; index < files; index += 1) act(`file-${index}`);
 };
 
-/** Lists the directory as READDIR does, `most` entries a call. */
+/** Lists the directory like READDIR, `most` entries per call. */
 function list(most: number): number {
   let listed = 0;
   let cookie = 0;

@@ -1,5 +1,4 @@
-// Runs commands on the machines of a lab that is up, by their consoles, where root is logged in (`console_login: true`
-// in farm.yaml).
+// Runs commands through the root consoles of a running lab (requires `console_login: true` in farm.yaml).
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +11,7 @@ import { findLab } from '../src/lab/lab.ts';
 export interface LabMachine {
   readonly name: string;
   readonly address: string | undefined;
-  /** Runs a line of shell on the machine and returns what it prints. The line must not read from the keyboard. */
+  /** Runs a shell command on the machine and returns its output. The command must not read stdin. */
   readonly on: (line: string, seconds?: number) => Promise<string>;
 }
 
@@ -63,7 +62,7 @@ export async function deployFiles(
   const there = Object.keys(files)
     .map((file) => `[ -e ${place}/${file} ]`)
     .join(' && ');
-  // Messages of the kernel would mix with the output of a command.
+  // Kernel messages would mix with command output.
   for (const { on } of machines) await on(`dmesg -n 1; until ${there}; do sleep 1; done`);
   return { place, remove: () => rmSync(overlay, { recursive: true, force: true }) };
 }
@@ -75,7 +74,7 @@ async function onConsole(path: string, name: string, line: string, seconds: numb
   await once(socket, 'connect');
   let said = '';
   let broken: Error | undefined;
-  // Everything is read at once: QEMU writes output for which its client was too slow into the machine's log twice.
+  // Read eagerly: if its client is slow, QEMU duplicates output in the machine's log.
   socket.setEncoding('utf8').on('data', (text) => {
     said += text;
   });
@@ -95,7 +94,7 @@ async function onConsole(path: string, name: string, line: string, seconds: numb
   };
   try {
     const silent = `no shell answers on the console of ${name} (console_login: true in farm.yaml, and nothing else runs there?)`;
-    // The shell joins the halves of a mark, so the echo of the typed line does not match the pattern.
+    // The marker is typed in two halves, so that the terminal echo does not match the pattern.
     await heard(new RegExp(`${mark}-ready`), silent, `echo '${mark}'-'ready'\r`);
     socket.write(`echo '${mark}'-'begin'; { ${line}\n }; echo '${mark}'-'end'\r`);
     const printed = await heard(

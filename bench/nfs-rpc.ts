@@ -1,7 +1,8 @@
-// Measures how many NFS calls a second one core answers, with a tree in memory and pipelined calls over loopback.
-//   node bench/run.mjs nfs-rpc [SECONDS CONNECTIONS CALLS] [--smoke]
-// SECONDS for each run (default 3), CONNECTIONS (8), CALLS in flight on each (8). SERVER_FLAGS go to the server's node
-// (--cpu-prof).
+// Measures NFS calls per second on one core, with an in-memory tree and pipelined calls over loopback.
+//
+// Usage: node bench/run.mjs nfs-rpc [SECONDS CONNECTIONS CALLS] [--smoke]
+// Defaults: 3 SECONDS per run, 8 CONNECTIONS, 8 CALLS in flight on each. SERVER_FLAGS are passed to the server's
+// Node.js (e.g. --cpu-prof).
 import { fork } from 'node:child_process';
 import { connect } from 'node:net';
 import { cpuUsage } from 'node:process';
@@ -146,7 +147,7 @@ async function run(): Promise<void> {
   child.disconnect();
 }
 
-/** Keeps `depth` calls in flight on one connection; messages are made beforehand, so that the client costs little. */
+/** Keeps `depth` calls in flight on one connection. Messages are prebuilt to minimise client overhead. */
 async function drive(
   port: number,
   load: Load,

@@ -1,11 +1,13 @@
-// Runs a benchmark that is one TypeScript program.
-//   node bench/run.mjs nfs-rpc|disk-tree [ARGUMENTS] [--smoke]; --smoke is a run of some seconds, which ends after a minute at the latest
+// Runs a single-file TypeScript benchmark.
+//
+// Usage: node bench/run.mjs nfs-rpc|disk-tree [ARGUMENTS] [--smoke]
+// --smoke: a short run with a one-minute timeout
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { bundle } from './bundle.mjs';
 import { isSmoke, within } from './smoke.mjs';
 
-/** What each of them measures. */
+/** What each benchmark measures. */
 const sides = { 'nfs-rpc': "farm's NFS server", 'disk-tree': "farm's disk tree" };
 const [name = '', ...args] = process.argv.slice(2);
 if (!(name in sides)) {

@@ -1,10 +1,9 @@
-// The option --smoke of the benchmarks: a run of some seconds that goes through the whole benchmark, and says which
-// side did not answer.
+// Support for --smoke: a short run through a whole benchmark that reports which side failed to respond.
 
 export const isSmoke = process.argv.includes('--smoke');
 
 /**
- * Settles as `work` does. Throws after `seconds` if `who` has not answered by then.
+ * Awaits `work`, or throws an error naming `who` after `seconds`.
  * @template Result
  * @param {number} seconds
  * @param {string} who

@@ -22,7 +22,7 @@ const benchmarks = [
 /** A run is killed after this time. */
 const secondsMax = 300;
 
-/** The network, mounts and processes of a run end with it. */
+/** Namespaces clean up a run's network, mounts and processes. */
 const alone = ['unshare', '--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const start = 'mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns && ip link set lo up && exec "$@"';
 

@@ -1,7 +1,7 @@
-// Sends files by TFTP with as few steps as node:dgram allows. Whatever a transfer of farm costs more than this is
-// farm's own work.
-//   node tftp-dgram.mjs PORT ROOT
-// In lock step, from memory, and only for benchmarks: without timers and limits.
+// A minimal node:dgram TFTP server, as the baseline for farm's overhead. Serves in lock step from memory, without
+// timers or limits.
+//
+// Usage: node tftp-dgram.mjs PORT ROOT
 import { createSocket } from 'node:dgram';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const requests = createSocket('udp4', (request, client) => {
   const last = Math.floor(content.length / blksize) + 1;
   let block = 0;
   const transfer = createSocket('udp4', (ack) => {
-    if (ack.readUInt16BE(2) === (block & 0xffff)) block += 1; // another number asks for the same block again
+    if (ack.readUInt16BE(2) === (block & 0xffff)) block += 1; // any other ACK resends the block
     if (block > last) {
       transfer.close();
       return;

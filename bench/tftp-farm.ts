@@ -1,8 +1,9 @@
-// Farm's side of the TFTP benchmarks: the TFTP server alone, and a UDP echo in the same event loop, which stands for
-// DHCP.
-//   node tftp-farm.mjs PORT ROOT [single]; `single`: all transfers through one port
-// A parent process with a channel is told the ports. Between its messages `begin` and `end` the delays of the event
-// loop are measured.
+// Farm's side of the TFTP benchmarks: the TFTP server, plus a UDP echo in the same event loop as a stand-in for DHCP.
+// If there is an IPC channel, reports the ports to the parent and measures event loop delay between its `begin` and
+// `end` messages.
+//
+// Usage: node tftp-farm.mjs PORT ROOT [single]
+// single: use one port for all transfers
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { monitorEventLoopDelay } from 'node:perf_hooks';

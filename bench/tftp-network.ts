@@ -1,3 +1,3 @@
-// The network of the TFTP tests that loses datagrams, for bench/tftp.mjs.
+// Exposes the TFTP tests' lossy network to bench/tftp.mjs.
 export { lossyUdp } from '../test/support/lossy-udp.ts';
 export { random } from '../test/tftp/network.ts';

@@ -1,6 +1,8 @@
-// Measures how much many TFTP transfers delay the DHCP server in the same process, for which a UDP echo stands.
-//   node bench/tftp-storm.mjs [CLIENTS] [--smoke]; --smoke is a run of some seconds
-// Prints the round trips of the echo, which is asked 200 times a second, without transfers and under each kind of them.
+// Measures how concurrent TFTP transfers delay DHCP in the same process, using a UDP echo as a stand-in. Prints echo
+// round-trip times at 200 requests per second, idle and under each kind of transfer.
+//
+// Usage: node bench/tftp-storm.mjs [CLIENTS] [--smoke]
+// --smoke: a short run
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';

@@ -1,10 +1,13 @@
-// Compares farm's TFTP server with tftpd-hpa, atftpd, dnsmasq, npm tftp-server, and the least that node:dgram costs
-// (tftp-dgram.mjs). The clients are curl, atftp and busybox.
-//   unshare -n node bench/tftp.mjs [--json] [--quick] [--smoke] [--pinned] [--only WORD] [--servers NAME,NAME] [--rounds N]
-// --quick takes small files, --smoke even smaller ones in two of the ways. --rounds shows the median of so many
-// downloads from each server, in turn. The network namespace is needed because dnsmasq serves only port 69. Peers that
-// are not in PATH are left out. Downloads are compared byte for byte. NPM_TFTP=<directory of the package `tftp`> takes
-// that one instead of tftp-server.
+// Compares farm's TFTP server with tftpd-hpa, atftpd, dnsmasq, npm tftp-server and a node:dgram baseline
+// (tftp-dgram.mjs), using curl, atftp and busybox as clients. Downloads are verified, and servers not in PATH are
+// skipped. Needs a network namespace because dnsmasq only serves port 69.
+//
+// Usage: unshare -n node bench/tftp.mjs [--json] [--quick] [--smoke] [--pinned] [--only WORD] [--servers NAME,NAME]
+// [--rounds N]
+// --quick: small files
+// --smoke: even smaller files, and only two cases
+// --rounds N: the median of N downloads, alternating between servers
+// NPM_TFTP=DIRECTORY: use the `tftp` package in DIRECTORY instead of tftp-server
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -149,9 +152,9 @@ async function isInstalled(program) {
   );
 }
 
-/** CPU seconds of a process and of its children that have ended (tftpd-hpa forks). */
+/** CPU seconds of a process and its exited children (tftpd-hpa forks). */
 function cpuSeconds(pid) {
-  if (!existsSync(`/proc/${pid}/stat`)) return Number.NaN; // it has ended: the download will fail
+  if (!existsSync(`/proc/${pid}/stat`)) return Number.NaN; // the server has exited, so the download will fail
   const fields = readFileSync(`/proc/${pid}/stat`, 'latin1')
     .replace(/^.*\) /s, '')
     .split(' ');
@@ -168,7 +171,7 @@ async function pin(pid, isApart) {
   if (pinned) await run('taskset', ['-acp', isApart ? '0' : `0-${cpus().length - 1}`, `${pid}`]);
 }
 
-/** MB/s and CPU seconds a GB, or undefined if a download failed, was wrong or took too long. */
+/** Returns MB/s and CPU seconds per GB, or undefined if a download failed, was corrupt or timed out. */
 async function measure(attempt, port, pid) {
   const wanted = readFileSync(join(root, attempt.file));
   const isApart = attempt.parallel === undefined;
@@ -194,14 +197,14 @@ async function measure(attempt, port, pid) {
   return isRight ? { speed: bytes / 1e6 / seconds, cpu: (cpuSeconds(pid) - cpu) / (bytes / 1e9), seconds } : undefined;
 }
 
-/** The median of speed and of CPU, each by itself; undefined if a download failed. */
+/** Returns separate medians of speed and CPU time, or undefined if a download failed. */
 function median(results) {
   if (results.length < rounds) return undefined;
   const middle = (key) => results.map((result) => result[key]).sort((a, b) => a - b)[Math.floor(results.length / 2)];
   return { speed: middle('speed'), cpu: middle('cpu'), seconds: middle('seconds') };
 }
 
-chmodSync(place, 0o755); // atftpd becomes nobody
+chmodSync(place, 0o755); // atftpd drops privileges to user nobody
 mkdirSync(root);
 for (const [name, size] of Object.entries(files)) writeFileSync(join(root, name), randomBytes(size));
 await run('ip', ['link', 'set', 'lo', 'up']);
@@ -221,7 +224,7 @@ try {
     const port = fixedPort ?? (await freePort());
     const child = spawn(program, args(`${port}`, farm), { env: environment, stdio: ['ignore', 'ignore', 'inherit'] });
     running.push({ name, port, child });
-    // A server is up when it answers: the first download is repeated until it succeeds.
+    // Wait for the server by retrying the first download until it succeeds.
     for (
       let attempt = 0;
       (await measure({ client: curl('512'), file: 'small' }, port, child.pid)) === undefined;

@@ -37,7 +37,7 @@ const { commandNames, loadCommands } = await import(join(top, 'dist/cli/commands
 const { outlineOf } = await import(join(top, 'dist/cli/help/outline.js'));
 writeFileSync(join(top, 'dist/cli/outlines.json'), JSON.stringify((await loadCommands(commandNames)).map(outlineOf)));
 
-// Nodes of Debian 12 and Ubuntu 24.04 have Node 18.
+// Debian 12 and Ubuntu 24.04 ship Node.js 18.
 const common = /** @type {const} */ ({
   bundle: true,
   platform: 'node',
@@ -59,8 +59,8 @@ await build({
   entryPoints: [join(top, 'src/agent/tools/main.ts')],
   outfile: join(top, 'dist/agent/farm-tools.mjs'),
 });
-// From this one, `farm image build` makes a startup snapshot of agent and tools. Some of Node.js's modules cannot be
-// loaded while a snapshot is made, so each is loaded when the program first uses it.
+// `farm image build` creates the startup snapshot of the agent and tools from this bundle. Some Node.js modules cannot
+// be loaded while building a snapshot, so they are loaded lazily.
 const later = ['child_process', 'dgram', 'dns/promises', 'http', 'net', 'readline', 'tls', 'worker_threads'].map(
   (name) => `node:${name}`,
 );
@@ -98,9 +98,9 @@ const page = await build({
   ],
 });
 
-// Bundles the command and the programs that it starts, in place of their single files: Node.js takes a quarter of a
-// second to find and read 500 files, for every Tab. The bundles stay one folder below dist/, as the sources are below
-// src/: src/cli/package.ts finds the package's own files from there.
+// Bundle the CLI and the programs it starts: loading 500 separate files would add 250 ms to every tab completion. The
+// bundles stay one directory below dist/, mirroring src/, because src/cli/package.ts locates the package root from
+// there.
 const cli = await build({
   ...common,
   target: 'node20',
@@ -111,7 +111,7 @@ const cli = await build({
   outdir: join(top, 'dist'),
   chunkNames: 'parts/[name]-[hash]',
   splitting: true,
-  // Packages of CommonJS load Node's own modules with `require`.
+  // CommonJS packages load built-in modules with `require`.
   banner: {
     js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
   },

@@ -1,5 +1,5 @@
-// npm run demo: makes a fresh clone ready and starts `farm demo`, a cluster of diskless virtual machines. Passes all
-// options on.
+// npm run demo: prepares a fresh clone and starts `farm demo`, a cluster of diskless virtual machines. Forwards all
+// options.
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { bootPackages, ready, top } from './ready.mjs';
@@ -12,8 +12,7 @@ const demo = spawn(
     stdio: 'inherit',
   },
 );
-// The terminal sends Ctrl-C to both processes. The demo takes its machines down and ends, and then this process ends
-// too.
+// The terminal sends Ctrl-C to both processes. Wait for the demo to shut down its machines and exit.
 for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) process.on(signal, () => demo.kill(signal));
 demo.on('exit', (code) => {
   process.exitCode = code ?? 2;

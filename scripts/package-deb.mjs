@@ -1,6 +1,6 @@
-// npm run package:deb: builds farm_VERSION_all.deb without root, with the same bytes for the same sources and
-// SOURCE_DATE_EPOCH. See deb(5). The package contains what `npm pack` packs and the production dependencies of
-// package-lock.json, in the places of Debian's policy.
+// npm run package:deb: builds farm_VERSION_all.deb (deb(5)) without root, reproducibly for a given SOURCE_DATE_EPOCH.
+// It contains the `npm pack` files and the production dependencies from package-lock.json, laid out according to Debian
+// policy.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -24,7 +24,7 @@ import { gzipSync } from 'node:zlib';
 import { copyright, productionPackages } from './production-packages.mjs';
 import { bootPackages, build, npmPackages, top } from './ready.mjs';
 
-/** The packager; DEBFULLNAME and DEBEMAIL change it, as for dch(1). Nobody has the domain `invalid` (RFC 2606). */
+/** DEBFULLNAME and DEBEMAIL override the maintainer, as in dch(1). The `invalid` domain is reserved (RFC 2606). */
 const maintainer = `${process.env['DEBFULLNAME'] ?? 'The farm authors'} <${process.env['DEBEMAIL'] ?? 'farm@farm.invalid'}>`;
 /** The farm directory of the packaged service. /srv is for data that a server serves, hier(7). */
 const farmDirectory = '/srv/farm';
@@ -90,8 +90,8 @@ function program(share) {
 }
 
 /**
- * Returns false for files of an npm package that farm does not run: types, tests, benchmarks, pages, commands, and
- * settings of other tools.
+ * Returns false for npm package files not needed at run time: types, tests, benchmarks, docs, commands and tool
+ * configuration.
  */
 function isProgram(path, isDirectory) {
   if (/(?:^|\/)\.|^bin(?:[/.]|$)|^(?:tests?|docs?|bench(?:marks?)?|examples?|node_modules)(?:\/|$)/.test(path))
@@ -112,9 +112,7 @@ function documentation(share, doc) {
   writeFileSync(join(doc, 'changelog.gz'), gzipSync(changes, { level: 9 }));
 }
 
-/**
- * Installs the command, its manual pages and its completion for each shell, which the packaged program itself writes.
- */
+/** Installs the command, plus the manual pages and shell completions that the packaged program generates. */
 function commands(root, share) {
   const farm = (...words) => execFileSync(process.execPath, [join(share, 'bin/farm'), ...words], { encoding: 'utf8' });
   mkdirSync(join(root, 'usr/bin'));
@@ -133,7 +131,7 @@ function commands(root, share) {
   for (const [shell, place] of Object.entries(places)) write(join(root, 'usr/share', place), farm('completion', shell));
 }
 
-/** lintian takes neo-async for a copy of async. */
+/** lintian mistakes neo-async for a copy of async. */
 function overrides(root) {
   write(
     join(root, 'usr/share/lintian/overrides/farm'),
@@ -141,15 +139,12 @@ function overrides(root) {
   );
 }
 
-/**
- * Writes the unit for the farm in `farmDirectory`. For a farm elsewhere, and for more farms, `farm unit` makes units.
- */
+/** Writes the unit for `farmDirectory`. `farm unit` generates units for other farms. */
 async function service(root, share) {
   const { unitText } = /** @type {typeof import('../src/farm/systemd/unit.ts')} */ (
     await import(join(share, 'dist/farm/systemd/unit.js'))
   );
-  // The package does not know farm.yaml, so the unit has to allow what a farm with shared paths needs: nodes make
-  // device files there.
+  // farm.yaml is unknown at packaging time, so the unit must allow for shared paths, where nodes create device files.
   const any = {
     directory: farmDirectory,
     name: farmDirectory,
@@ -204,7 +199,7 @@ function write(path, text, mode = 0o644) {
   writeFileSync(path, text, { mode });
 }
 
-/** Lists everything below a directory, sorted, because the order of a file system would change the package. */
+/** Lists a directory recursively, sorted for reproducibility. */
 function entries(directory) {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .map((path) => join(directory, path))

@@ -1,7 +1,7 @@
-// npm's `prepare`: compiles the program, also in a fresh clone, such as the one that `npm install -g git+URL` makes.
-// For that command npm runs this twice: in an `npm install` that is meant to give the clone its build tools, and before
-// it packs the clone. The first one inherits --global, so it installs no tools, and links the clone to where the
-// package is to be unpacked: docs/decisions/packaging.md.
+// npm's `prepare` hook: builds the program, even in the fresh clone created by `npm install -g git+URL`. That command
+// runs the hook twice: during a nested `npm install` meant to install the build tools, and before packing. The nested
+// install inherits --global, so it installs no tools and instead symlinks the install location to the clone. See
+// docs/decisions/packaging.md.
 import { existsSync, lstatSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { npmPackages, top } from './ready.mjs';
@@ -18,8 +18,8 @@ if (!(isGlobal && isNpmsClone && isFirstRun)) {
 }
 
 /**
- * Puts the empty directory back that npm had made for the package: through the link it would unpack into the clone,
- * which it then removes.
+ * Replaces the symlink with the original empty directory. Otherwise npm would unpack into the clone, which it then
+ * deletes.
  */
 function removeLink() {
   const place = join(env['npm_config_global_prefix'] ?? '', 'lib', 'node_modules', 'farm');
@@ -32,7 +32,7 @@ function removeLink() {
   mkdirSync(place);
 }
 
-/** Installs the packages of package-lock.json here, wherever the npm that runs this installs. */
+/** Installs the packages from package-lock.json locally, even if the calling npm is installing globally. */
 function installTools() {
   Object.assign(env, {
     npm_config_global: 'false',

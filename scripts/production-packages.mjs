@@ -1,12 +1,12 @@
-// Lists the npm packages that farm runs with, from package-lock.json, and writes their licences for Debian's copyright
-// file and for dist/.
+// Lists farm's runtime dependencies from package-lock.json, and formats their licences for Debian's copyright file and
+// dist/.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { top } from './ready.mjs';
 
 /**
- * Dependencies that Node.js never loads: bare-* are for another runtime, with binaries for every machine; uglify-js is
- * for a tool of handlebars.
+ * Dependencies that are never loaded: bare-* target another runtime and ship binaries for every platform; uglify-js is
+ * for a handlebars tool.
  */
 const unused = /^node_modules\/(?:bare-[^/]+|uglify-js)$/;
 

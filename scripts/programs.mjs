@@ -1,6 +1,7 @@
-// Checks all shell and Perl programs, as part of npm test: shellcheck(1), and perl -c with strict and warnings
-// (perlrun(1)). A program inside a JavaScript or TypeScript file is checked if its string has its language in front: /*
-// sh */, /* bash */ or /* perl */. Programs inside the recipes of images are checked too.
+// Lints all shell and Perl programs during npm test, with shellcheck(1) and perl -c under strict and warnings. This
+// includes programs in image recipes.
+//
+// JavaScript and TypeScript strings are linted if prefixed with /* sh */, /* bash */ or /* perl */.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,7 +14,7 @@ import { top } from './ready.mjs';
 
 const folders = ['.ci', 'bench', 'images', 'scripts', 'src', 'templates', 'test'];
 
-/** The rules of shellcheck that do not hold here, each with the reason. */
+/** Disabled shellcheck rules, with reasons. */
 const exclusions = {
   SC1091: 'files that a program reads, such as /etc/os-release, are on a node and not here',
   SC2013: 'files such as /proc/cmdline are read word by word, and not line by line',
@@ -30,7 +31,7 @@ try {
     mkdirSync(join(work, dirname(place)), { recursive: true });
     writeFileSync(join(work, place), text);
   }
-  // /bin/sh is dash on Debian, and an ash like it in the initramfs: both have `local`, and more that POSIX leaves open.
+  // /bin/sh is dash on Debian and the similar ash in the initramfs. Both support `local` and other extensions to POSIX.
   for (const [language, shell] of [
     ['sh', 'dash'],
     ['bash', 'bash'],
@@ -68,7 +69,7 @@ function programsIn(/** @type {string} */ place) {
   if (/\.[cm]?[jt]s$/.test(place)) return /\/\* (?:sh|bash|perl) \*\//.test(text) ? programsInStrings(place, text) : [];
   if (place.endsWith('.yaml')) return programsInRecipe(place, text);
   const language = languageOf(text) ?? /\.(sh|pl)$/.exec(place)?.[1]?.replace('pl', 'perl');
-  // These two share variables with frames.pl, which is put in front of them when they run.
+  // These two share variables with frames.pl, which is prepended at run time.
   const prelude = /adoption\/(deputy|relay)\.pl$/.test(place)
     ? `${readFileSync(join(top, dirname(place), 'frames.pl'))}#line 1\n`
     : '';
@@ -119,7 +120,8 @@ function programsInStrings(/** @type {string} */ path, /** @type {string} */ tex
 }
 
 /**
- * Returns the text of a string expression. Constants of the same file are substituted; any other value becomes a word.
+ * Returns the text of a string expression. Constants from the same file are substituted; other values become a
+ * placeholder.
  * @returns {string}
  */
 function textOf(/** @type {ts.Node} */ node, isRaw = false) {

@@ -1,5 +1,5 @@
-// Makes a fresh clone ready: installs npm and Debian packages, and compiles the program. It has no dependencies,
-// because it installs them.
+// Prepares a fresh clone: installs npm and Debian packages, and builds. It must have no dependencies, since it installs
+// them.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -82,7 +82,7 @@ export const interopPackages = [
 /** Browser, password and certificate tools for the web UI tests and benchmark. */
 export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
 
-/** The checkers of scripts/programs.mjs. */
+/** Linters used by scripts/programs.mjs. */
 export const checkPackages = ['perl-base', 'shellcheck'];
 
 /** Programs that the checks in test/released/ start. */
@@ -102,7 +102,7 @@ export const releasedPackages = [
   'xz-utils',
 ];
 
-/** Servers with which the benchmarks compare farm, and restic for that of backups. */
+/** Servers that the benchmarks compare farm with, and restic for the backup benchmark. */
 export const benchPackages = [
   'dnsmasq-base',
   'nfs-ganesha',
@@ -174,7 +174,7 @@ function step(text) {
   process.stderr.write(`> ${text}\n`);
 }
 
-/** Runs a program. Its output goes to stderr, because stdout belongs to the program that is made ready. */
+/** Runs a program with its output on stderr, since stdout is reserved for the caller. */
 function run(command, args, environment = {}) {
   const { status, signal, error } = spawnSync(command, args, {
     cwd: top,

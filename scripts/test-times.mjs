@@ -1,5 +1,5 @@
-// Where the time of `npm test` goes. Vitest loads this file as a reporter, which appends a line for each test file to
-// the file that FARM_TEST_TIMES names; scripts/test.mjs adds lines for the other programs, and prints all as a table.
+// Timing report for `npm test`. As a Vitest reporter, appends a line per test file to $FARM_TEST_TIMES.
+// scripts/test.mjs adds lines for other programs and prints the table.
 import { appendFileSync, readFileSync } from 'node:fs';
 
 /** @typedef {{ part: string, name: string, at: number, seconds?: number }} Line `at` is the time of the line in ms; a line without `seconds` tells of a beginning. */
@@ -36,7 +36,7 @@ export function readTimes(file) {
 }
 
 /**
- * Prints the slowest first, then the sum of each part. What has begun and not ended counts until `now`, and says so.
+ * Lists the slowest entries, then the total for each part. Unfinished entries are marked, and counted up to `now`.
  * @param {readonly Line[]} lines
  * @param {number} now
  */

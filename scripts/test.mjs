@@ -18,7 +18,7 @@ import {
 } from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
 
-/** The parts that can be asked for by name, with the Debian packages that each needs. */
+/** The selectable parts of the suite, with the Debian packages that each needs. */
 const parts = {
   unit: [],
   node22: [],
@@ -143,7 +143,10 @@ async function runInParallel(
   if (!isGood) process.exit(1);
 }
 
-/** Returns the exit status of a program, 2 if a signal has ended it. @returns {Promise<number>} */
+/**
+ * Returns a program's exit status, or 2 if it was killed by a signal.
+ * @returns {Promise<number>}
+ */
 function runToExit(
   /** @type {string[]} */ [program = '', ...args],
   /** @type {'inherit' | 'pipe'} */ output,

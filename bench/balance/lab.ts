@@ -7,7 +7,7 @@ import { type BalanceRow, type JobsRun, type Way, ways } from './table.ts';
 export interface LabChoice {
   /** A farm whose lab is up. */
   readonly directory: string;
-  /** Numbers of nodes to measure. */
+  /** Cluster sizes to measure. */
   readonly sizes: readonly number[];
   readonly jobs: number;
   readonly ways: readonly Way[];
@@ -38,9 +38,9 @@ const idleTimeoutSeconds = 150;
 const maxIdleLoad = 0.8;
 /** Polling adds load, so keep it infrequent. */
 const pollIntervalMs = 5000;
-/** The `speed` of a node on which one program that always computes makes a load of 100. */
+/** The `speed` at which one CPU-bound process produces a load of 100. */
 const standardSpeed = 10_000;
-/** A node with this flag of `status` takes no guests. */
+/** The `status` flag of a node that accepts no guests. */
 const block = 16;
 const place = '/run/bench-balance';
 
@@ -70,7 +70,7 @@ export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => 
     const rounds = Math.round(alone * work);
     for (const size of sizes) found(await measure(lab, size, choice, rounds, alone));
   } finally {
-    // The lab may be gone. Only machines without flags have got into `machines`.
+    // The lab may be gone. `machines` contains only nodes that had no flags set.
     await machines[0]?.on(`sh ${programs}/jobs.sh stop`).catch(() => {});
     for (const { on } of machines) await on('mosctl noblock').catch(() => {});
     remove();
@@ -122,7 +122,7 @@ async function idOf({ name, on }: LabMachine, signal: AbortSignal): Promise<numb
   }
 }
 
-/** Lets only the first `size` nodes take guests, and waits until the first node knows this. */
+/** Restricts guests to the first `size` nodes, and waits until the first node sees the change. */
 async function limitGuestsTo({ machines, first, signal }: BalanceLab, size: number): Promise<void> {
   for (const [index, { on }] of machines.entries()) await on(`mosctl ${index < size ? 'noblock' : 'block'}`);
   for (const until = Date.now() + flagPropagationSeconds * 1000; ; ) {
@@ -156,14 +156,14 @@ async function waitUntilIdle({ machines, first, signal }: BalanceLab): Promise<v
   }
 }
 
-/** Reads `file` of each node below /hpc/nodes, as the first node knows it. */
+/** Reads `file` for each node under /hpc/nodes on the first node. */
 async function readNodeValues(machines: readonly Machine[], first: Machine, file: string): Promise<readonly number[]> {
   const said = await first.on(`echo known $(cat ${machines.map(({ id }) => `/hpc/nodes/${id}/${file}`).join(' ')})`);
   const words = (/^known (.*)$/m.exec(said)?.[1] ?? '').split(' ');
   return machines.map((_, index) => Number(words[index]));
 }
 
-/** Measures how many rounds a second each of the first `size` nodes does while all of them compute. */
+/** Measures rounds per second on each of the first `size` nodes while all are busy. */
 async function speeds({ machines, programs, signal }: BalanceLab, size: number): Promise<readonly number[]> {
   signal.throwIfAborted();
   const line = `perl ${programs}/job.pl spin ${spin.before} ${spin.seconds} ${spin.after}`;
@@ -220,7 +220,7 @@ async function run(
 /** Returns the number that job.pl prints for job `number`. */
 function expectedResult(number: number, rounds: number): number {
   const prime = 1_000_003;
-  // The job does x -> a x + b `rounds` times; here the step itself is doubled, so a few steps are enough.
+  // The job iterates x -> a x + b `rounds` times. Repeated squaring gets the same result in a few steps.
   let [a, b] = [31, 7];
   let x = number;
   for (let left = rounds; left > 0; left = Math.floor(left / 2)) {

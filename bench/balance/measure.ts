@@ -1,5 +1,5 @@
-// The balancing tables of docs/benchmarks.md, all from fixed seeds: 40 jobs on few nodes, and jobs that come at random
-// to many.
+// Computes the balancing tables of docs/benchmarks.md from fixed seeds: 40 jobs on a few nodes, and random arrivals on
+// many.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Arrival, ideal, type Outcome, randomArrivals, simulate } from '../../test/support/balance-simulation.ts';
 
@@ -40,7 +40,7 @@ function makespans(): string {
 interface Fixture {
   readonly nodes: number;
   readonly load: number;
-  /** Every second node has twice the speed. */
+  /** Every other node is twice as fast. */
   readonly mixed: boolean;
 }
 

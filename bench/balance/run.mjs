@@ -1,9 +1,9 @@
-// npm run bench:balance: compares the rules of balancing with static placement and with a scheduler that knows
-// everything. Runs on a virtual clock with 1 to 2,000 nodes, and writes the tables of docs/benchmarks.md. This takes
-// minutes, most of them for 2,000 nodes.
-//   --nodes 10,100    measures only these numbers of nodes, and only prints
-//   --smoke           measures 10 nodes, which takes some seconds
-//   --lab DIR         runs real jobs on the machines of the lab of the farm in DIR, which must be up, and only prints
+// npm run bench:balance: compares the balancer with static placement and an omniscient scheduler. Simulates 1 to 2,000
+// nodes on a virtual clock and updates docs/benchmarks.md. Takes minutes, mostly for 2,000 nodes.
+//
+// --nodes 10,100: measure only these cluster sizes; print only
+// --smoke: measure 10 nodes, in a few seconds
+// --lab DIR: run real jobs in the running lab of the farm in DIR; print only
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const { values } = parseArgs({
     // The rest is for --lab.
     jobs: { type: 'string', default: '40' },
     ways: { type: 'string', default: 'plain,mosrun,placed' }, // how the jobs are started; placed is mosrun -b
-    work: { type: 'string', default: '8' }, // seconds that a job computes on a machine of its own
+    work: { type: 'string', default: '8' }, // seconds per job on an idle machine
     minutes: { type: 'string', default: '40' },
     smoke: { type: 'boolean', default: false },
   },

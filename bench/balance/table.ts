@@ -25,7 +25,7 @@ export interface BalanceRow {
   readonly jobs: number;
   /** The number of rounds that each job computed. */
   readonly rounds: number;
-  /** Speeds of the nodes before and after the runs, while all of them compute; 1 is the first node alone. */
+  /** Node speeds under full load before and after the runs, relative to the first node running alone. */
   readonly before: readonly number[];
   readonly after: readonly number[];
   /** Seconds. */

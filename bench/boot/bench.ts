@@ -1,4 +1,4 @@
-// Runs the rounds of the boot benchmark: for each number of machines the sides take turns. Prints a table and writes
+// Runs the boot benchmark, alternating between the sides for each machine count. Prints a table and writes
 // .farm/bench/boot.json.
 import { rmSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -28,9 +28,7 @@ interface Options {
 
 const machineCount = numberArgument(1, 64);
 
-/**
- * Runs the benchmark with the arguments of a command line; returns the exit status. `peerProgram` is peer.ts, bundled.
- */
+/** Runs the benchmark and returns the exit status. `peerProgram` is the bundled peer.ts. */
 export async function bench(args: readonly string[], peerProgram: string): Promise<number> {
   const abort = new AbortController();
   const stop = () =>
@@ -56,7 +54,7 @@ export async function bench(args: readonly string[], peerProgram: string): Promi
     );
     return 2;
   } finally {
-    rmSync(join(directory, 'peer'), { recursive: true, force: true }); // gigabytes of roots
+    rmSync(join(directory, 'peer'), { recursive: true, force: true }); // the root copies take gigabytes
   }
 }
 
@@ -79,7 +77,7 @@ function readOptions(args: readonly string[]): Options {
       deliveries,
       ['http'],
     )
-    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2)) // as every command of farm
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2)) // like every farm command
     .parse(args, { from: 'user' })
     .opts<Options>();
 }
@@ -103,7 +101,7 @@ async function measure({ machines, runs, deliver }: Options, peerProgram: string
       console.log(
         `\n${count} ${count === 1 ? 'machine' : 'machines'}, run ${round} of ${runs}: writing each node's root for the peer`,
       );
-      // All sides are prepared before the first clock starts: then the image is in the page cache for every side.
+      // Prepare all sides before timing any, so that each finds the image in the page cache.
       for (const side of [ours, ...peers]) await side.prepare(farm.nodes.slice(0, count), signal);
       for (const side of [ours, ...peers]) {
         console.log(`${side.title}:`);

@@ -1,5 +1,5 @@
-// Boots machines once with the servers of one side: starts the lab, follows it until all machines are up, verifies it,
-// and takes it down.
+// Boots the machines once from one side's servers: starts the lab, waits until all are up, verifies them and shuts
+// down.
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/clock.ts';
 import { FarmError } from '../../src/base/errors.ts';

@@ -1,5 +1,4 @@
-// Farm's side of the boot benchmark: a farm directory of its own with the image that all tests share, and nodes without
-// any state.
+// Farm's side of the boot benchmark: a dedicated farm directory with the shared test image and fresh nodes.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +17,7 @@ import type { BenchFarm, Side } from './sides.ts';
 const image = 'debian-13';
 const sharedImages = join(commandPath, '../../.farm/images');
 
-/** Makes a farm with `count` nodes. The image is built if there is none yet. */
+/** Creates a farm with `count` nodes, building the image if needed. */
 export async function makeFarm(directory: string, count: number): Promise<BenchFarm> {
   initFarm(
     directory,
@@ -64,7 +63,7 @@ export function farmSide({ directory, network, version }: BenchFarm): Side {
       command: process.execPath,
       args: [commandPath, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],
     },
-    /** Node.js calls its main thread `MainThread` from version 22 on. */
+    /** Node.js 22 and later name the main thread `MainThread`. */
     nfsProcess: /^(node|MainThread)$/,
     programs: /^(node|MainThread)$/,
     root: () => `${network.server}:/${version}`,

@@ -20,8 +20,8 @@ import type { TagClient } from '../../src/tree/tags/tags.ts';
 import type { ObjectId } from '../../src/tree/tree.ts';
 
 /**
- * Writes everything that `client` sees of `base` below `directory`, which must not exist: with resolved tags, owners,
- * modes, device nodes, hard links and times. Only root can do this.
+ * Writes `client`'s view of `base` to the new `directory`, resolving tags and preserving owners, modes, device nodes,
+ * hard links and times. Requires root.
  */
 export async function writeRoot(base: Base, client: TagClient, directory: string, signal: AbortSignal): Promise<void> {
   const written = new Map<ObjectId, Buffer>();

@@ -1,5 +1,4 @@
-// The peers' side of the boot benchmark: dnsmasq and nfs-ganesha as their users configure them, with a writable root
-// for each node.
+// The peers' side of the boot benchmark: a typical dnsmasq and nfs-ganesha setup with a writable root per node.
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { networkAddress } from '../../src/base/addresses.ts';
@@ -28,7 +27,7 @@ export interface PeerSettings {
   readonly machines: readonly Pick<Node, 'name' | 'id' | 'address'>[];
 }
 
-/** nfs-ganesha cannot answer MOUNT on the port of NFS. */
+/** nfs-ganesha cannot serve MOUNT on the NFS port. */
 const mountPort = 20_048;
 const httpPort = 8080;
 const ipv6Prefix = 'fd00:11::';
@@ -60,7 +59,7 @@ export function peerSide(farm: BenchFarm, directory: string, how: Delivery, prog
         writeFileSync(join(files, `${node.name}.ipxe`), script(farm, node, root(node), how));
         await writeRoot(farm.base, tagClient(farm.farm, node), join(roots, node.name), signal);
       }
-      await run('sync', ['-f', roots]); // or the disk would be busy while the boot is measured
+      await run('sync', ['-f', roots]); // otherwise writeback would disturb the measurement
       const settings: PeerSettings = {
         address,
         ipv6: { interface: network.link.interface, address: `${ipv6Prefix}1/64` },
@@ -77,7 +76,7 @@ export function peerSide(farm: BenchFarm, directory: string, how: Delivery, prog
   };
 }
 
-/** An iPXE script with the same kernel arguments as farm's, except for the place of the root. */
+/** An iPXE script with the same kernel arguments as farm's, except for the root location. */
 function script({ network: { server }, version }: BenchFarm, node: Node, root: string, how: Delivery): string {
   const [name = '', hash = ''] = version.split('/');
   const line = kernelCommandLine({

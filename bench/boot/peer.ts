@@ -39,7 +39,7 @@ function end(wrong?: string): void {
   if (ending) return;
   ending = true;
   log(wrong === undefined ? 'info' : 'error', 'serve.ended', { error: wrong });
-  for (const child of children) child.kill('SIGKILL'); // no file of theirs is used again
+  for (const child of children) child.kill('SIGKILL'); // their files are never reused
   process.exit(wrong === undefined ? 0 : 2);
 }
 
@@ -58,10 +58,7 @@ async function startDnsmasq(): Promise<void> {
   );
 }
 
-/**
- * Starts rpcbind and nfs-ganesha, which needs it. The socket of rpcbind has a fixed name in /run, so both get a /run of
- * their own.
- */
+/** Starts rpcbind and nfs-ganesha, which needs it. They get a private /run, because rpcbind's socket path is fixed. */
 function startGanesha(): Promise<void> {
   const inside = /* sh */ 'mount -t tmpfs tmpfs /run && rpcbind && exec "$0" "$@"';
   const ganesha = [
@@ -101,7 +98,7 @@ function startHttpd({ port, directory }: { readonly port: number; readonly direc
       if (what === 'closed') log('info', 'http.done', { ...done });
     },
   );
-  // busybox prints nothing when it is ready; it listens before dnsmasq has answered anybody.
+  // busybox does not signal readiness, but it is listening before dnsmasq's first reply.
   begun.catch((error: unknown) => end(errorMessage(error)));
 }
 

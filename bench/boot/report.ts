@@ -36,7 +36,7 @@ interface Row {
 }
 
 /**
- * The stages, and the time from the root to `up`: there the NFS servers differ, while the stages before are mostly
+ * The stages, plus the time from root mount to `up`. That interval compares the NFS servers; earlier stages are mostly
  * firmware.
  */
 const rows: readonly Row[] = [
@@ -48,7 +48,7 @@ const rows: readonly Row[] = [
   },
 ];
 
-/** Makes one summary for each number of machines and each peer. The machines of all runs of a side count as one set. */
+/** Returns one summary per machine count and peer, pooling all runs of a side. */
 export function summarise(boots: readonly Boot[], ours: Side, peers: readonly Side[]): readonly Summary[] {
   const counts = [...new Set(boots.map(({ machines }) => machines))];
   return counts.flatMap((machines) =>

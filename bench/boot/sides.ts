@@ -25,12 +25,12 @@ export interface Side {
   readonly name: string;
   readonly title: string;
   readonly serve: ServeCommand;
-  /** Matches the name of the process that has port 2049. */
+  /** Matches the name of the process listening on port 2049. */
   readonly nfsProcess: RegExp;
   /** Matches the names of all processes of this side. */
   readonly programs: RegExp;
   /** What a node of this side mounts as its root. */
   readonly root: (node: Node) => string;
-  /** Makes everything ready for a first boot of `nodes`. */
+  /** Prepares for the first boot of `nodes`. */
   readonly prepare: (nodes: readonly Node[], signal: AbortSignal) => Promise<void>;
 }

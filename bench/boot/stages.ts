@@ -1,5 +1,4 @@
-// Reads the stages of a boot from the log of the server: the first line that shows that a node has reached a stage
-// gives its time.
+// Extracts boot stage times from the server log, using the first matching line for each node and stage.
 import { FarmError } from '../../src/base/errors.ts';
 import type { MachineStage } from '../../src/lab/stages.ts';
 import type { BenchNode } from './sides.ts';
@@ -61,7 +60,7 @@ interface LogEntry {
   readonly aborted?: boolean;
 }
 
-/** Follows the boot of `nodes`. */
+/** Tracks the boot of `nodes`. */
 export function openBoot(nodes: readonly BenchNode[]): BootLog {
   const boots = nodes.map((node): BootProgress => ({ node, boot: { at: {}, details: {} } }));
   return {
@@ -79,7 +78,7 @@ export function openBoot(nodes: readonly BenchNode[]): BootLog {
       if (stage === undefined || at[stage] !== undefined) return;
       at[stage] = Date.parse(entry.time);
       if (entry.detail !== undefined) details[stage] = entry.detail;
-      // An agent that starts late first reports when the node is up.
+      // A late-starting agent may not report until the node is already up.
       if (stage === 'up') at.agent ??= at[stage];
     },
     get isComplete() {

@@ -1,7 +1,8 @@
-// Measures what one agent costs in a cluster of 100 nodes: resident memory, CPU time, time to start. Needs `npm run
-// build`.
-//   node bench/cluster/agent.mjs [--seconds 60] [--nodes 100] [--smoke] [-- FLAGS OF NODE]; --smoke is a run of some seconds with 5 nodes
-// The other nodes are one process (peers.ts) on loopback addresses.
+// Measures one agent's resident memory, CPU time and startup time in a 100-node cluster. One process (peers.ts)
+// simulates the other nodes on loopback. Needs `npm run build`.
+//
+// Usage: node bench/cluster/agent.mjs [--seconds 60] [--nodes 100] [--smoke] [-- NODE_FLAGS]
+// --smoke: a few seconds with 5 nodes
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -29,7 +29,7 @@ const facts = {
   },
 };
 for (const [id, address] of addresses) {
-  if (id === 1) continue; // the real one
+  if (id === 1) continue; // node 1 is the real agent
   await startMembership({
     cluster: 'farm',
     port: Number(port),

@@ -1,4 +1,4 @@
-// The age of information against the size of the cluster, measured and by formula, as an SVG with logarithmic axes.
+// Plots measured and predicted information age against cluster size as a log-log SVG.
 interface Point {
   readonly nodes: number;
   readonly age: number;

@@ -1,9 +1,9 @@
-// npm run bench:cluster: simulates the cluster's rules on a virtual clock with 10 to 2,000 nodes, next to the closed
-// formulas. Writes the table of docs/benchmarks.md and the plot docs/cluster-age.svg. This takes minutes, most of them
-// for 2,000 nodes.
-//   --nodes 10,100    simulates only these numbers of nodes
-//   --print           only prints
-//   --smoke           simulates 10 nodes and only prints, which takes some seconds
+// npm run bench:cluster: simulates 10 to 2,000 nodes on a virtual clock and compares with the closed-form predictions.
+// Updates docs/benchmarks.md and docs/cluster-age.svg. Takes minutes, mostly for 2,000 nodes.
+//
+// --nodes 10,100: simulate only these cluster sizes
+// --print: print only
+// --smoke: simulate 10 nodes, in a few seconds; print only
 import { fileURLToPath } from 'node:url';
 import { bundle } from '../bundle.mjs';
 import { isSmoke } from '../smoke.mjs';

@@ -1,5 +1,4 @@
-// The cluster figures of docs/benchmarks.md: one row for each size of the cluster and loss of the network, all from
-// fixed seeds.
+// Computes the cluster figures of docs/benchmarks.md from fixed seeds: one row per cluster size and packet loss rate.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -1,5 +1,7 @@
-// Runs farm's DHCP server alone, with the registry and the lease journal that it has in `farm serve`.
-//   node ours.mjs INTERFACE FARM_DIRECTORY; prints `ready` to stderr, logs to stdout, and ends with SIGTERM
+// Runs farm's DHCP server standalone, with the same registry and lease journal as `farm serve`. Prints `ready` to
+// stderr, logs to stdout and exits on SIGTERM.
+//
+// Usage: node ours.mjs INTERFACE FARM_DIRECTORY
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/clock.ts';
 import { openLog } from '../../src/base/log.ts';

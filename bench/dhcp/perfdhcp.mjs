@@ -35,7 +35,7 @@ function read(text, rate, seconds) {
 }
 
 /**
- * Yields the milliseconds from each packet to its answer: `-x t` prints both times since the start of the run, as
+ * Yields each packet's reply latency in ms. `-x t` prints send and receive times since the start of the run, as
  * hhmmss.microseconds.
  */
 function* timers(text) {

@@ -1,9 +1,9 @@
-// Compares farm's DHCP server with Kea (with its lease file) and dnsmasq; perfdhcp asks them through a pair of network
-// namespaces.
-//   node bench/dhcp/run.mjs [--seconds 5] [--nodes 0,1000,50000] [--only farm,dnsmasq] [--json] [--smoke]
-// --smoke is a run of some seconds, which fails if a server does not answer. Needs root. Peers that are not installed
-// are left out. perfdhcp keeps more than one processor busy. On a machine with two it takes turns with the server, and
-// every figure is a lower bound.
+// Compares farm's DHCP server with Kea (with its lease file) and dnsmasq, using perfdhcp across two network namespaces.
+// Needs root. Servers that are not installed are skipped. perfdhcp uses more than one CPU, so on a two-CPU host it
+// competes with the server and all figures are lower bounds.
+//
+// Usage: node bench/dhcp/run.mjs [--seconds 5] [--nodes 0,1000,50000] [--only farm,dnsmasq] [--json] [--smoke]
+// --smoke: a short run that fails if a server does not reply
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
@@ -27,10 +27,7 @@ const seconds = Number(values.seconds);
 const counts = values.nodes.split(',').map(Number);
 const wanted = values.only?.split(',');
 
-/**
- * Rates of offered exchanges a second. After the first rate with too many losses, rates between this one and the last
- * good one are tried.
- */
+/** Offered exchanges per second. Once a rate loses too much, the search narrows between it and the last good rate. */
 const ladder = values.smoke ? [100] : [250, 500, 1_000, 2_000, 4_000, 6_000, 8_000, 10_000, 12_000, 16_000, 24_000];
 const halvings = values.smoke ? 0 : 2;
 const tolerableLoss = 0.01;

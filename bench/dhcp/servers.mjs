@@ -10,7 +10,7 @@ export const client = { interface: 'c0', address: '10.98.0.2' };
 export const prefix = 15;
 
 const address = (number) => `10.${98 + (number >> 16)}.${(number >> 8) & 255}.${number & 255}`;
-/** Nodes have addresses from 10.98.1.0 on; the dynamic range begins at 10.99.0.0. */
+/** Node addresses start at 10.98.1.0, and the dynamic range at 10.99.0.0. */
 const nodeAddress = (index) => address(256 + index);
 const range = [address(65_536), address(131_070)];
 
@@ -26,8 +26,8 @@ const nodes = (count) =>
   Array.from({ length: count }, (_, index) => ({ name: `n${index}`, mac: nodeMac(index), ip: nodeAddress(index) }));
 
 /**
- * The servers by name. `command` writes the configuration and returns the program and its arguments; `ready` matches
- * the log once the server serves.
+ * The servers by name. `command` writes the configuration and returns the command line; `ready` matches the log once
+ * the server is up.
  */
 export const servers = {
   farm: {
@@ -107,7 +107,7 @@ export function isInstalled(program) {
 /** Milliseconds that a server may take to read 50,000 nodes. */
 const startLimit = 120_000;
 
-/** Starts a server in the namespace `space`. Its log goes to a file, as in service. */
+/** Starts a server in the namespace `space`. It logs to a file, as in production. */
 export async function start(name, count, folder, space, ours) {
   const place = join(folder, `${name.replace(/\W+/g, '-')}-${count}`);
   mkdirSync(place, { recursive: true });

@@ -1,6 +1,7 @@
-// Farm's side of the HTTP benchmark: the HTTP server alone, and a UDP echo in the same event loop, which stands for
-// DHCP.
-//   node farm.mjs DIRECTORY PORT TLS_PORT ECHO_PORT CERTIFICATE KEY; prints `ready`
+// Farm's side of the HTTP benchmark: the HTTP server, plus a UDP echo in the same event loop as a stand-in for DHCP.
+// Prints `ready`.
+//
+// Usage: node farm.mjs DIRECTORY PORT TLS_PORT ECHO_PORT CERTIFICATE KEY
 import { createSocket } from 'node:dgram';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';

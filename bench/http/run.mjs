@@ -1,7 +1,8 @@
-// Compares farm's HTTP server with nginx: 100 MB to one client and to 32 at once, plain and by TLS, on loopback.
-//   node bench/http/run.mjs [--json] [--smoke]; --smoke is a run of some seconds with small files
-// Also measures how long a datagram to the same process waits during many downloads. Needs the Debian packages
-// nginx-light, curl and openssl.
+// Compares farm's HTTP server with nginx on loopback: 100 MB to 1 and 32 clients, with and without TLS. Also measures
+// UDP latency in the same process during many downloads. Needs the Debian packages nginx-light, curl and openssl.
+//
+// Usage: node bench/http/run.mjs [--json] [--smoke]
+// --smoke: a short run with small files
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -46,10 +47,7 @@ async function measure(server, url, clients, times) {
 
 const middle = (values) => values.sort((a, b) => a - b)[Math.floor(values.length / 2)];
 
-/**
- * Measures how many milliseconds a datagram waits for its answer while `clients` download. A process of its own sends
- * the datagrams.
- */
+/** Measures UDP echo latency in ms, from a separate process, while `clients` download. */
 async function echoDelay(port, url, clients) {
   const script = `
     const socket = require('node:dgram').createSocket('udp4');
@@ -75,7 +73,7 @@ async function echoDelay(port, url, clients) {
   return { clients, datagrams: delays.length, p50: at(0.5), p99: at(0.99), max: at(1) };
 }
 
-/** Makes a directory with the file, and a certificate. Returns them with the digest of the file. */
+/** Creates the document root and a certificate. Returns them with the test file's digest. */
 function prepare(place) {
   const directory = join(place, 'root');
   mkdirSync(directory);
@@ -91,7 +89,7 @@ function prepare(place) {
   return { directory, digest: createHash('sha256').update(file).digest('hex'), tls };
 }
 
-/** Measures the servers in turn, so that other work on the machine slows both. Returns the medians of all rounds. */
+/** Alternates between the servers so that background load affects both equally. Returns the medians. */
 async function compare(servers, scheme, clients) {
   const measured = servers.map(({ name, child, urls }) => ({ name, child, url: urls[scheme], rates: [], costs: [] }));
   for (let round = 0; round < rounds; round += 1) {

@@ -1,5 +1,4 @@
-// Starts the HTTP servers that are compared, farm's and nginx with one worker; each serves one directory, plain and by
-// TLS.
+// Starts farm's HTTP server and a single-worker nginx. Each serves one directory, with and without TLS.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -51,7 +50,7 @@ function parent(pid) {
   try {
     return Number(fields(pid)[1]);
   } catch {
-    return undefined; // the process has ended meanwhile
+    return undefined; // the process has exited
   }
 }
 
@@ -64,7 +63,7 @@ export function cpuSeconds({ pid }) {
   return processTree(pid).reduce((sum, member) => sum + ofProcess(member), 0);
 }
 
-/** Returns the largest resident memory of a server so far, in MB, summed over its processes. */
+/** Returns a server's peak resident memory in MB, summed over its processes. */
 export function peakMemory(/** @type {import('node:child_process').ChildProcess} */ { pid }) {
   const peak = (member) =>
     Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${member}/status`, 'latin1'))?.[1] ?? 0) / 1024;

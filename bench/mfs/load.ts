@@ -1,6 +1,7 @@
-// Asks a server what the kernel's NFS client asks with the mount options of /mfs. Prints the milliseconds of each task
-// as JSON.
-//   node load.mjs PORT MOUNT_PORT PATH_TO_MOUNT PATH_BELOW [--smoke]; `getattr` is the median of single calls
+// Sends the calls that the kernel's NFS client would with /mfs's mount options. Prints each task's time in ms as JSON;
+// `getattr` is the median per call.
+//
+// Usage: node load.mjs PORT MOUNT_PORT PATH_TO_MOUNT PATH_BELOW [--smoke]
 import { performance } from 'node:perf_hooks';
 import { Nfs3Client } from '../../test/support/nfs3-client.ts';
 import { tcpExchange } from '../../test/support/rpc-client.ts';

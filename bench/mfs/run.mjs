@@ -87,7 +87,7 @@ async function compare() {
   }
 }
 
-/** Writes 1000 small files, 500 files of 100 KiB, and one of 50 MiB; for --smoke a fiftieth of all. */
+/** Writes 1000 small files, 500 of 100 KiB and one of 50 MiB. --smoke scales this to 2%. */
 function fill(directory) {
   const part = options.smoke ? 0.02 : 1;
   mkdirSync(join(directory, 'many'), { recursive: true });
@@ -98,7 +98,7 @@ function fill(directory) {
   writeFileSync(join(directory, 'large'), Buffer.alloc(50 * part * 1024 * 1024, 7));
 }
 
-/** Starts a node, and waits until it is ready. Returns the function that ends it. */
+/** Starts a node and waits until it is ready. Returns a function that stops it. */
 async function startNode(program, self, folder) {
   const other = 3 - self;
   const settings = {

@@ -1,4 +1,4 @@
-// Runs the two nodes of the migration benchmark on the first two machines of a lab that is up.
+// Runs the migration benchmark's nodes on the first two machines of a running lab.
 import { setTimeout as delay } from 'node:timers/promises';
 import { deployFiles, type LabMachine, labMachines } from '../lab-console.ts';
 
@@ -23,13 +23,13 @@ export async function labNodes(directory: string, files: Readonly<Record<string,
   const start = async (machine: LabMachine, index: number): Promise<void> => {
     const ready = `cp ${place}/job.pl /tmp/; mount -o remount,size=90% /tmp; rm -f ${orders}; mkfifo ${orders}; : > /run/bench-answers`;
     const run = `${node} ${place}/node.mjs ${index} ${first.address} ${second.address} /sys/fs/cgroup/bench-migration`;
-    // The node opens the FIFO for reading and writing, so that the FIFO never ends.
+    // Open the FIFO read-write so that it never reaches EOF.
     await machine.on(
       `${ready}; (${run} <> ${orders} > /run/bench-answers 2> /run/bench-errors & echo $! > /run/bench-pid)`,
     );
     await answers(machine, 1);
   };
-  /** Waits for answer number `count`, a line of JSON. */
+  /** Waits for reply number `count`, a line of JSON. */
   const answers = async (
     machine: LabMachine,
     count: number,

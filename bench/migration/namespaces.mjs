@@ -1,5 +1,4 @@
-// Makes two nodes on this machine: network and mount namespaces with the root of an image, and a link of a given rate
-// between them.
+// Creates two local nodes: network and mount namespaces rooted in an image, joined by a rate-limited link.
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,8 +14,8 @@ const run = (program, ...args) => execFileSync(program, args, { stdio: ['ignore'
 const ip = (...args) => run('ip', ...args);
 
 /**
- * `image` is a root directory with criu, node and perl, `rate` the speed of the link as tc(8) writes it, `files` are
- * node.mjs and job.pl.
+ * `image` is a root directory with criu, node and perl; `rate` is the link speed in tc(8) syntax; `files` are node.mjs
+ * and job.pl.
  */
 export async function namespaceNodes(image, rate, files) {
   const work = mkdtempSync(join(tmpdir(), 'farm-migration-bench-'));
@@ -29,7 +28,7 @@ export async function namespaceNodes(image, rate, files) {
     for (const each of ['lo', nic]) ip('-n', name, 'link', 'set', each, 'up');
     run('tc', '-n', name, 'qdisc', 'add', 'dev', nic, 'root', 'tbf', 'rate', rate, 'burst', '256k', 'latency', '20ms');
   }
-  // A cgroup for the nodes; cgroup2 may be mounted beside cgroup1.
+  // A cgroup for the nodes. cgroup2 may be mounted alongside cgroup1.
   const group = `bench-migration-${process.pid}`;
   const startNode = (name, index) => {
     const inside = [

@@ -24,7 +24,7 @@ const self = Number(id);
 const [own, peer] = self === 1 ? [first, second] : [second, first];
 const addresses = new Map([first, second].map((address, index) => [index + 1, ipv4(address)]));
 const peerPort = 7000;
-/** The port is not the agent's, because the node may have an agent. */
+/** Differs from the agent's port, since an agent may be running on the node. */
 const linkPort = 7001;
 const peerImages = '/run/peer-images';
 /** MB/s of TCP payload. */
@@ -188,7 +188,7 @@ const commands: Readonly<Record<string, (...words: string[]) => Promise<object>>
     const after = megabytes / (await timed('link', megabytes));
     return { size: Number(size), kind, writes, link: [before * 1000, after * 1000], ...ways, byHand };
   },
-  /** MiB, kind, MB/s: the same job without farm, moved by criu dump, tar over plain TCP, criu restore. */
+  /** Baseline without farm: criu dump, tar over plain TCP, criu restore. Arguments: MiB, kind, MB/s. */
   async peer(...words) {
     const file = `/tmp/peer-${self}`;
     rmSync(file, { force: true });
@@ -295,7 +295,7 @@ const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => 
   socket.on('error', () => {});
   servePeer(socket).catch((error: unknown) => socket.end(`failed ${String(error)}\n`));
 });
-// The other node connects as soon as this one has said that it is ready.
+// The peer connects as soon as this node reports ready.
 await once(server.listen(peerPort, own), 'listening');
 
 const answer = (value: object): void => void process.stdout.write(`${JSON.stringify(value)}\n`);

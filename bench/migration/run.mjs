@@ -1,7 +1,7 @@
-// npm run bench:migration: measures moves of a job, frozen at once and with pre-copy, next to the same done by hand
-// with criu and tar over TCP. Runs on two nodes made of network namespaces, or with --lab on the first two machines of
-// a lab that is up. Needs root.
-//   --smoke    one small job, which ends after two minutes at the latest
+// npm run bench:migration: times stop-and-copy and pre-copy migration against plain criu with tar over TCP. Uses two
+// network namespaces, or with --lab the first two machines of a running lab. Needs root.
+//
+// --smoke: one small job, with a two-minute timeout
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const { values } = parseArgs({
     sizes: { type: 'string', default: '4,64,256,512' }, // MiB
     kinds: { type: 'string', default: 'random,hex' },
     dirty: { type: 'string', default: '10' }, // MB/s, or `part`: 10 MB/s scaled from Gigabit Ethernet to this link
-    rate: { type: 'string', default: '1gbit' }, // of the link between the namespaces, as tc(8) writes it
+    rate: { type: 'string', default: '1gbit' }, // link speed between the namespaces, in tc(8) syntax
     image: {
       type: 'string',
       default: fileURLToPath(new URL('../../.farm/images/debian-13/current/root', import.meta.url)),

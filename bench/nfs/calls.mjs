@@ -1,4 +1,4 @@
-// Writes calls of NFS version 3 and MOUNT, and reads what a load needs from the replies. RFC 1813, RFC 5531.
+// Encodes NFSv3 and MOUNT calls, and decodes the reply fields that the load generator needs (RFC 1813, RFC 5531).
 import { connect } from 'node:net';
 
 export const nfs = { program: 100_003, version: 3 };
@@ -45,13 +45,13 @@ export function opaque(bytes) {
   return Buffer.concat([words(bytes.length), bytes, Buffer.alloc(-bytes.length & 3)]);
 }
 
-/** Makes the bytes of one call over TCP. The xid is in bytes 4 to 7. */
+/** Encodes one call for TCP. The xid is in bytes 4 to 7. */
 export function call({ program, version }, procedure, args) {
   const message = Buffer.concat([words(0, 0, 2, program, version, procedure), credential, args]);
   return Buffer.concat([words((lastFragment | message.length) >>> 0), message]);
 }
 
-/** The arguments of each procedure that is played; `handle` is the object's, or the directory's. */
+/** Argument encoders for the replayed procedures. `handle` refers to the object or its directory. */
 export const args = {
   null: () => Buffer.alloc(0),
   getattr: ({ handle }) => opaque(handle),
@@ -66,7 +66,7 @@ export const args = {
   pathconf: ({ handle }) => opaque(handle),
 };
 
-/** Opens a TCP connection; with `privileged` from a port below 1024, as servers ask of root's mounts. */
+/** Opens a TCP connection. `privileged` uses a source port below 1024, as servers require for root's mounts. */
 export async function open({ host, port, from, privileged, onread }) {
   for (let localPort = 1023; ; localPort -= 1) {
     const socket = connect({
@@ -144,7 +144,7 @@ export async function mountPath(client, path) {
 const kinds = ['', 'file', 'directory', 'block', 'character', 'symlink', 'socket', 'fifo'];
 const attributeBytes = 84;
 
-/** fattr3 at an offset: what kind of object, and its size. */
+/** Decodes the object type and size from the fattr3 at an offset. */
 export function attributes(reply, at) {
   return {
     kind: kinds[reply.readUInt32BE(at)],

@@ -1,10 +1,10 @@
-// Measures how long a DHCP client waits for its ACK while nobody reads, while nodes read by NFS, and while farm.yaml
-// changes. Needs root.
-//   node bench/nfs/dhcp.mjs --images .farm/images
-//   --farm PROGRAM    the bin/farm of another version, to compare with
-//   --smoke           a run of some seconds, which fails if no answers come; without --images, of a small image
-// A node renews its address 200 times a second (RFC 2131 4.3.2, RENEWING). The others read over 8 connections, with 4
-// reads of 128 KiB at once on each.
+// Measures DHCP ACK latency when idle, under NFS read load, and while farm.yaml changes. One node renews 200 times per
+// second (RFC 2131 4.3.2, RENEWING). The others read over 8 connections, each with 4 concurrent 128 KiB reads. Needs
+// root.
+//
+// Usage: node bench/nfs/dhcp.mjs --images .farm/images
+// --farm PROGRAM: another version's bin/farm, for comparison
+// --smoke: a short run that fails if there are no replies; uses a small image unless --images is given
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -90,7 +90,7 @@ async function measure() {
     reading.stdout.on('data', (chunk) => {
       said += chunk;
     });
-    await delay(3000); // it has mounted and warmed up
+    await delay(3000); // let the load generator mount and warm up
     const result = await renew(Number(options.seconds) - 2);
     await within(60, "farm's NFS service", closed);
     const { megabytesPerSecond: megabytes } = JSON.parse(said);
@@ -104,7 +104,7 @@ async function measure() {
   }
 }
 
-/** Prints the waits for DHCP and NFS in a large farm that gets another node every second. */
+/** Prints DHCP and NFS latency in a large farm while a node is added every second. */
 async function whileReloading(server, log) {
   let last = nodes;
   const addNodes = (count) => {
@@ -128,7 +128,7 @@ async function whileReloading(server, log) {
   print('the same, NFS NULL calls', nfs);
 }
 
-/** Calls procedure 0 of NFS 3 (RFC 1813 3.3.0), one call after the other, as a node that has its root mounted. */
+/** Sends sequential NFSv3 NULL calls (RFC 1813 3.3.0), acting as a node with its root mounted. */
 async function pingNfs(seconds) {
   const socket = connect({ host: address, port: 2049, localAddress: clientAddress(1), noDelay: true });
   await once(socket, 'connect');
@@ -155,7 +155,7 @@ function print(reading, { latencies, asked, megabytes = 0 }) {
   );
 }
 
-/** The node's DHCPREQUEST as it renews; its answer goes to port 68 of its address. */
+/** Builds the node's renewing DHCPREQUEST. The reply goes to port 68 at its address. */
 function request(xid) {
   const packet = Buffer.alloc(300);
   packet.set([1, 1, 6, 0]);

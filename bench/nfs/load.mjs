@@ -1,8 +1,7 @@
-// Loads any NFSv3 server over TCP with a recorded boot or a mix of operations, over many connections with many calls at
-// once.
-//   node bench/nfs/load.mjs --server 10.0.0.1 --path /srv/root --mix boot --connections 8 --depth 8
-// `--help` lists all options. Prints operations and bytes per second, latencies, and the CPU time and memory of
-// the server, if --pid names it.
+// Load generator for any NFSv3 server over TCP. Replays a recorded boot or an operation mix over many pipelined
+// connections. Prints throughput, latencies and, with --pid, the server's CPU time and memory. See `--help`.
+//
+// Example: node bench/nfs/load.mjs --server 10.0.0.1 --path /srv/root --mix boot --connections 8 --depth 8
 
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';

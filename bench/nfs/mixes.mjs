@@ -1,11 +1,10 @@
-// Makes the calls of one client, as bytes: a recording as it is, or a mix of operations on the objects that the
-// recording names.
+// Encodes one client's calls: either a verbatim recording or an operation mix on the recorded objects.
 import { args, call, nfs, procedures } from './calls.mjs';
 
 /** The number of calls in a mix. Their order is the same every time. */
 const mixCalls = 4096;
 
-/** Shares in percent of the mix by which servers were first compared: what a workstation does rather than a boot. */
+/** Percentages of the original comparison mix, which resembles a workstation rather than a boot. */
 const usual = { lookup: 30, getattr: 15, access: 20, readlink: 2, read: 30, readdirplus: 3 };
 
 const pure = {
@@ -28,7 +27,7 @@ function seededRandom(seed) {
   };
 }
 
-/** Makes calls of the recorded operations. Operations on objects that this server lacks are left out. */
+/** Encodes the recorded operations, skipping objects that this server lacks. */
 function recorded(operations, objects, { plus }) {
   const calls = [];
   for (const operation of operations) {
@@ -47,9 +46,8 @@ function suits({ operation }, { kind }) {
 }
 
 /**
- * `objects`: what the recording's paths are, { handle, kind, size } by path. `plus`: whether the server has
- * READDIRPLUS. `client` shifts where in the recording its calls begin, unless they are to begin at its start
- * (`fromStart`).
+ * `objects` maps recorded paths to { handle, kind, size }. `plus` is true if the server supports READDIRPLUS. `client`
+ * determines the starting offset in the recording, unless `fromStart` is set.
  */
 export function callsOf(mix, operations, objects, { plus, client, fromStart }) {
   if (mix === 'boot') {
@@ -91,7 +89,7 @@ export function callsOf(mix, operations, objects, { plus, client, fromStart }) {
   });
 }
 
-/** Makes reads of whole large files, from start to end. */
+/** Builds sequential reads of whole large files. */
 function streamed(files, bytes, client) {
   const large = files.filter(({ size }) => size >= bytes * 4).sort((a, b) => b.size - a.size);
   if (large.length === 0) throw new Error(`no file is large enough to be read ${bytes} bytes at a time`);

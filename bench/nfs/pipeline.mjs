@@ -1,21 +1,17 @@
-// Keeps a number of calls under way on one connection, at a small cost compared with the server that is measured.
-// Calls are made beforehand, and only the xid is set. All replies are read into one buffer, and only their first 28
-// bytes are examined. One write sends all calls that are ready.
+// Keeps several calls in flight on one connection with little client overhead. Calls are prebuilt except for the xid,
+// and sent in batches. Replies share one buffer, and only their first 28 bytes are examined.
 import { NOENT, OK, open } from './calls.mjs';
 
-/**
- * A record begins with its mark. The 28 bytes after it are xid, type, reply_stat, verifier, accept_stat, and the status
- * of NFS.
- */
+/** The record mark is followed by 28 bytes: xid, type, reply_stat, verifier, accept_stat and NFS status. */
 const markBytes = 4;
 const headBytes = 28;
 const lastFragment = 0x8000_0000;
 const receiveBytes = 256 * 1024;
 
-/** Latencies are counted by the microsecond up to 200 ms. The last counter is for all longer ones. */
+/** The latency histogram has 1 µs buckets up to 200 ms, and an overflow bucket. */
 const microseconds = 200_000;
 
-/** Makes the counters that all connections of a run share. */
+/** Creates the counters shared by all connections of a run. */
 export function newTally() {
   const latencies = new Uint32Array(microseconds + 1);
   return {
@@ -28,7 +24,7 @@ export function newTally() {
   };
 }
 
-/** Returns the latency in microseconds that a share of the operations stayed within. */
+/** Returns the latency at the given quantile, in microseconds. */
 export function percentile({ latencies, operations, maxWait }, share) {
   let left = Math.ceil(operations * share);
   for (let time = 0; time < latencies.length; time += 1) {

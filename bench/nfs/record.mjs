@@ -1,8 +1,8 @@
-// Makes a recording from a capture of one client's NFSv3 traffic over TCP, with any server:
-//   tcpdump -i eth1 -s 0 -B 65536 -w boot.pcap 'tcp port 2049'    while the client boots
-//   node bench/nfs/record.mjs boot.pcap > boot.txt
-// Operations that change something are left out: a boot of a diskless node has a handful, and they could not be played
-// twice.
+// Converts a capture of one client's NFSv3 TCP traffic, with any server, to a recording. Modifying operations are
+// omitted: a diskless boot has few, and they cannot be replayed.
+//
+// While the client boots: tcpdump -i eth1 -s 0 -B 65536 -w boot.pcap 'tcp port 2049'
+// Then: node bench/nfs/record.mjs boot.pcap > boot.txt
 import { readFileSync } from 'node:fs';
 import { nfs, procedures } from './calls.mjs';
 import { formatRecording } from './recording.mjs';
@@ -11,7 +11,7 @@ const nfsPort = 2049;
 const names = new Map(Object.entries(procedures).map(([name, number]) => [number, name]));
 const readdirplus = procedures.readdirplus;
 
-/** Segments of each direction of each connection, in the order of their sequence numbers, as one stream of bytes. */
+/** Reassembles each direction of each TCP connection into a byte stream. */
 function streams(file) {
   const capture = readFileSync(file);
   if (capture.readUInt32LE(0) !== 0xa1b2c3d4 || capture.readUInt32LE(20) !== 1)

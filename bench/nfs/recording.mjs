@@ -1,16 +1,15 @@
-// A recording of NFS operations, as text: paths, each once, then the operations in their order. `record.mjs` makes one,
-// `load.mjs` plays it.
+// Text format for NFS recordings: unique paths, then the operations in order. Written by `record.mjs` and replayed by
+// `load.mjs`.
 import { readFileSync } from 'node:fs';
 
 const title = 'NFS recording 1';
 
 /**
- * `operations`: { operation, path, name (lookup), offset and bytes (read) }, in the order they were asked.
- *
- *     NFS recording 1
- *     path /usr/bin/env              numbered from 0 in the order they stand
- *     lookup 12 env                  operation, number of the path, name
- *     read 13 0 69632                operation, number of the path, offset, bytes
+ * Formats `operations`, a list of { operation, path, name (lookup), offset and bytes (read) } in call order. After the
+ * header `NFS recording 1`, lines look like this:
+ * - `path /usr/bin/env`: paths are numbered from 0 in order of appearance
+ * - `lookup 12 env`: path number, name
+ * - `read 13 0 69632`: path number, offset, bytes
  */
 export function formatRecording(operations) {
   const numbers = new Map();

@@ -44,7 +44,7 @@ const { values: options } = parseArgs({
 if (options.smoke) Object.assign(options, { loads: 'boot@1x1,getattr@4x4,read:32768@4x4', rounds: '1', seconds: '1' });
 
 const clientsMax = 64;
-/** Seconds that a load may take beyond its own time: to mount, and to play whole boots. */
+/** Extra time allowed for mounting and for replaying whole boots. */
 const graceSeconds = options.smoke ? 30 : 120;
 const load = fileURLToPath(new URL('load.mjs', import.meta.url));
 

@@ -1,5 +1,4 @@
-// Starts the NFS servers that are compared, each as its users run it, all with the files of one image and in one
-// network namespace.
+// Starts the NFS servers under test in typical configurations, serving the same image in one network namespace.
 import { spawn } from 'node:child_process';
 import {
   closeSync,
@@ -31,12 +30,12 @@ export const networkCommands = [
 export const clientAddress = (number) => `10.99.1.${number}`;
 const ports = { ganesha: 2050, ganeshaMount: 20_048, unfs3: 2051 };
 
-/** Seconds within which a server is ready. */
+/** Server startup timeout in seconds. */
 const startLimit = 60;
 
 /**
- * Starts a program, and waits until its log matches `ready`. The output goes straight to the file `log`: a pipe that
- * nobody empties while a load runs would stop the server as soon as the pipe is full.
+ * Starts a program and waits until its log matches `ready`. Output goes directly to the file `log`, since an undrained
+ * pipe would block the server.
  */
 async function start(log, program, args, ready) {
   const file = openSync(log, 'w');
@@ -89,8 +88,8 @@ export async function imagesFor({ images, smoke }, directory) {
 }
 
 /**
- * Starts a farm of `nodes` nodes over the image in `images`. The directories that a boot reads most have a tagged file
- * for each node, so that the translation of tags, which is never off, has work to do.
+ * Starts a farm of `nodes` nodes on the image in `images`. The busiest directories get a tagged file per node to
+ * exercise tag resolution, which is always on.
  */
 export async function startFarm(directory, images, nodes, settings = '', { command = ours, only = 'nfs' } = {}) {
   const farm = join(directory, 'farm');
@@ -156,7 +155,7 @@ EXPORT {
   return { name: 'nfs-ganesha', ...server, port: ports.ganesha, mountPort: ports.ganeshaMount, path: root };
 }
 
-/** Starts unfs3; with `tags`, its cluster extensions are on, for which `program` must have been configured. */
+/** Starts unfs3. `tags` enables its cluster extensions, which must be compiled into `program`. */
 export async function startUnfs3(directory, program, root, tags) {
   const exportsFile = join(directory, 'exports');
   writeFileSync(exportsFile, `${root} (rw,no_root_squash)\n`);

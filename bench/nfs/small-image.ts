@@ -1,12 +1,11 @@
-// Makes an image for --smoke of the NFS benchmarks: the files that a recorded boot reads, cut short, so that nobody has
-// to build a real one.
+// Builds a small image for NFS smoke runs, with truncated versions of the files that a recorded boot reads.
 import { makeImage } from '../../test/support/made-image.ts';
 
 /** Applies to all files except the streamed one. */
 const bytesMax = 65_536;
 const streamed = { path: '/usr/lib/x86_64-linux-gnu/libc.so.6', bytes: 2 * 2 ** 20 };
 
-/** Publishes it in the directory `images` as `debian-13`. */
+/** Publishes the image in `images` as `debian-13`. */
 export async function makeSmallImage(
   images: string,
   operations: readonly { readonly operation: string; readonly path: string }[],

@@ -1,7 +1,7 @@
 // Reads CPU time and memory of a process tree from proc(5).
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** USER_HZ, which Linux fixes for programs. */
+/** USER_HZ, which is constant in the Linux ABI. */
 const ticksPerSecond = 100;
 
 /** Lists a process and its descendants. */
@@ -17,7 +17,7 @@ function processTree(pid) {
   return found;
 }
 
-/** The fields behind the command's name: state, parent, ... (proc(5)). Undefined when the process is gone. */
+/** Returns the stat fields after the command name: state, parent, ... (proc(5)). Undefined if the process is gone. */
 function statOf(pid) {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
@@ -49,7 +49,7 @@ export function memory(pid) {
       resident += Number(/^Rss:\s+(\d+)/m.exec(text)?.[1] ?? 0) * 1024;
       proportional += Number(/^Pss:\s+(\d+)/m.exec(text)?.[1] ?? 0) * 1024;
     } catch {
-      // The process has ended meanwhile.
+      // The process has exited.
     }
   }
   return { resident, proportional };

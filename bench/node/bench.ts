@@ -1,4 +1,4 @@
-// Times commands on the first of three emulated nodes, and a stand-in for the pointer on the third.
+// Times commands on the first of three emulated nodes, and simulated mouse pointer latency on the third.
 import { setInFarm } from '../../test/support/native-queue.ts';
 import { ciNodeOptions } from '../../test/support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../../test/support/three-nodes.ts';
@@ -7,10 +7,7 @@ const files = {
   '/usr/local/bin/timed': /* bash */ `#!/bin/bash
 TIMEFORMAT=%R
 for ((round = 0; round <= $1; round++)); do time eval "$2" < /dev/null > /dev/null 2>&1 || echo "failed: $2"; done 2>&1`,
-  /**
-   * Wakes every 10 ms, works for a moment as a desktop does to draw, and prints the longest time between two of these,
-   * in milliseconds.
-   */
+  /** Wakes every 10 ms and computes briefly, like a desktop redraw. Prints the longest gap in ms. */
   '/usr/local/bin/pointer': /* perl */ String.raw`#!/usr/bin/perl
 sub now { my $time = pack("q2"); syscall(228, 1, $time); my ($s, $ns) = unpack("q2", $time); $s * 1e3 + $ns / 1e6 }
 my ($last, $longest) = (now(), 0);
@@ -74,7 +71,7 @@ async function pointer({ on, directory }: ThreeNodes, seconds: number): Promise<
     'until grep -q ^PEOPLEFIRST /etc/openmosix/openmosix.config; do sleep 1; done; systemctl restart farm-agent',
   );
   await on('n3', 'until [ -e /run/farm-agent/deputies/agent ] && mosctl isup n1 > /dev/null; do sleep 1; done', 300);
-  // A weight makes systemd switch the controller on, as the first login at a desktop does.
+  // Setting a weight makes systemd enable the CPU controller, as the first desktop login does.
   await on('n3', 'systemd-run -q -p CPUWeight=100 --slice=user.slice sleep 3600');
   const longest = (): Promise<string> => on('n3', `systemd-run -q --scope --slice=user.slice pointer ${seconds}`, 300);
   console.log('\n| | longest pause of the pointer, ms |\n|---|---:|');

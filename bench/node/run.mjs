@@ -6,7 +6,7 @@ import { bootPackages, ready } from '../../scripts/ready.mjs';
 import { isSmoke, within } from '../smoke.mjs';
 
 ready(bootPackages);
-// esbuild may have been installed just now.
+// Imported late, since esbuild may only just have been installed.
 const { bundle } = await import('../bundle.mjs');
 if (process.argv.includes('--batch-boot')) {
   const { bench } = /** @type {typeof import('./batch-boot.ts')} */ (await import(await bundle('node/batch-boot')));

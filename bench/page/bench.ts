@@ -7,7 +7,7 @@ import { simulateRoom } from '../../test/support/simulated-room.ts';
 
 export interface Size {
   readonly nodes: number;
-  /** Number of times that the page is loaded. */
+  /** Number of page loads. */
   readonly loads: number;
   /** Length of each measurement of the server; the drag takes a sixth of it. */
   readonly seconds: number;
@@ -16,7 +16,7 @@ export interface Size {
 const jobsEach = 4;
 const turns = 4;
 
-/** Runs in the page: notes the end of the first frame that has all dots, in milliseconds since the navigation began. */
+/** Runs in the browser. Records when the first frame showing all job dots ends, in ms since navigation start. */
 const watchFirstPicture = (jobs: number) => `(function look() {
   if (location.href === 'about:blank') return;
   if (document.querySelectorAll('[data-job]').length < ${jobs}) requestAnimationFrame(look);
@@ -38,7 +38,7 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
       const pictures: number[] = [];
       for (let load = 0; load < loads; load++) pictures.push(await firstPicture(page));
       pictures.sort((one, other) => one - other);
-      // The machine's speed drifts, so the two are measured in turns.
+      // Host speed drifts, so alternate between the two measurements.
       let [alone, watched] = [0, 0];
       for (let turn = 0; turn < turns; turn++) {
         await page.goto('about:blank');
@@ -76,7 +76,7 @@ async function firstPicture(page: Page): Promise<number> {
   throw new Error('the page has not shown all jobs');
 }
 
-/** Drags a job in circles and drops it on n2. Returns the milliseconds between the frames meanwhile. */
+/** Drags a job in circles and drops it on n2. Returns the frame intervals in ms. */
 async function dragFrames(page: Page, seconds: number): Promise<readonly number[]> {
   await page.locator('[data-job="1-100-7"]').hover();
   await page.mouse.down();

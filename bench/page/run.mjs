@@ -1,11 +1,12 @@
-// npm run bench:page: measures the page in Chromium with 500 simulated nodes and 2,000 jobs, and what it costs the
-// server. Needs root.
-// --smoke: the same with 20 nodes, for some seconds.
+// npm run bench:page: measures the web UI in Chromium, and its server overhead, with 500 simulated nodes and 2,000
+// jobs. Needs root.
+//
+// --smoke: a short run with 20 nodes
 import { pagePackages, ready } from '../../scripts/ready.mjs';
 import { isSmoke, within } from '../smoke.mjs';
 
 ready(pagePackages);
-// esbuild may have been installed just now.
+// Imported late, since esbuild may only just have been installed.
 const { bundle } = await import('../bundle.mjs');
 const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('page/bench')));
 await within(

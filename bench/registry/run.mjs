@@ -1,7 +1,8 @@
-// npm run bench:registry: measures how long farm's commands take in farms of 10, 1,000 and 10,000 nodes, next to the
-// start of Node.js itself.
-//   node bench/registry/run.mjs [--json] [--smoke] [ROUNDS]; --smoke is one round with 10 nodes
-// Prints the shortest of the rounds. Other work on the machine changes CPU time less than wall-clock time.
+// npm run bench:registry: times farm's commands with 10, 1,000 and 10,000 nodes, against bare Node.js startup. Prints
+// the fastest round. Background load affects CPU time less than wall-clock time.
+//
+// Usage: node bench/registry/run.mjs [--json] [--smoke] [ROUNDS]
+// --smoke: one round with 10 nodes
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,6 @@ import { isSmoke } from '../smoke.mjs';
 const farm = fileURLToPath(new URL('../../bin/farm', import.meta.url));
 const yaml = fileURLToPath(import.meta.resolve('yaml'));
 const rounds = Number(process.argv.find((word) => /^\d+$/.test(word)) ?? (isSmoke ? 1 : 5));
-/** Seconds that a command may take. */
 const commandTimeoutSeconds = 120;
 const sizes = isSmoke ? [10] : [10, 1000, 10_000];
 
@@ -74,7 +74,7 @@ try {
     run('completion words', ['completion', 'words', '--', 'node', 'show', 'n']);
     run('add-node', ['add-node', '52:54:00:ff:ff:ff'], () => writeFileSync(config, text));
     writeFileSync(config, text);
-    // The first render makes the ssh host keys, so it is not measured.
+    // The first render generates the ssh host keys, so it is not measured.
     execFileSync(process.execPath, [farm, '-C', directory, 'render'], { stdio: 'ignore' });
     run('render', ['render']);
     const out = join(work, 'out');

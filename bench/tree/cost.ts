@@ -14,7 +14,7 @@ export interface Cost {
 }
 
 function times(): NonNullable<Cost['turn']> {
-  process.cpuUsage(); // makes the kernel count up to now, and not to its last tick
+  process.cpuUsage(); // forces the kernel to account CPU time since the last tick
   return {
     processor: Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6,
     clock: performance.now(),
@@ -39,7 +39,7 @@ export async function costOf(work: () => Promise<unknown>): Promise<Required<Cos
   return { seconds: (user + system) / 1e6, megabytes: process.resourceUsage().maxRSS / 1024, turn };
 }
 
-/** Returns the cost of a Node.js program with all that it starts. It must be the first child of this process. */
+/** Returns the cost of a Node.js program and its descendants. It must be this process's first child. */
 export async function costOfProgram(...args: readonly string[]): Promise<Cost> {
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] });
   const errors = child.stderr.toArray();

@@ -1,4 +1,4 @@
-// Takes and frees locks in the table of the lock service.
+// Acquires and releases locks in the lock service's table.
 import { ipv4 } from '../../src/base/addresses.ts';
 import { forEach, type Steps } from '../../src/base/steps.ts';
 import { defaultLockLimits, type LockRequest } from '../../src/nlm/lock.ts';
@@ -8,8 +8,8 @@ const clients = Array.from({ length: 9 }, (_, index) => ipv4(`10.11.0.${11 + ind
 const ownerHandle = Buffer.alloc(8);
 
 /**
- * Yields requests of three kinds in turn: each in a file of its own, each of another owner in one file, and many of one
- * owner in one file.
+ * Cycles through three request patterns: one file per lock, many owners in one file, and one owner with many locks in
+ * one file.
  */
 function* requests(count: number): Iterable<LockRequest> {
   for (let number = 0; number < count; number++) {
@@ -32,7 +32,7 @@ function* requests(count: number): Iterable<LockRequest> {
   }
 }
 
-/** Takes `count` locks, and frees them whenever the table is full. */
+/** Acquires `count` locks, releasing them whenever the table is full. */
 export function* locking(count: number): Steps {
   const table = new LockTable();
   for (let left = count; left > 0; left -= defaultLockLimits.inAll) {

@@ -1,6 +1,5 @@
-// Does one thing with the private tree of a node that has written many files, and prints its cost as JSON. run.mjs
-// starts a new process for each. Arguments: the phase, a directory, the number of files, the number of files in one
-// directory, the path of the command farm.
+// Runs one benchmark phase on a large private tree and prints its cost as JSON. run.mjs starts a process per phase.
+// Arguments: phase, directory, file count, files per directory, path to the farm command.
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -45,7 +44,7 @@ async function open(version = versions.first) {
   return { store, tree, top: tree.lookup(tree.root, 'var') };
 }
 
-/** Makes the files that the other phases use: half of them have a byte. */
+/** Creates the files for the other phases. Half of them contain one byte. */
 function* createFiles(tree: LayeredTree, top: ObjectId): Steps {
   let parent = top;
   for (let file = 0; file < files; file++) {
@@ -57,7 +56,7 @@ function* createFiles(tree: LayeredTree, top: ObjectId): Steps {
   }
 }
 
-/** Lists all directories with attributes as a client does, some entries a call. */
+/** Lists all directories with attributes in batches, like a client. */
 function* listing(tree: LayeredTree, top: ObjectId): Steps {
   let bytes = 0;
   for (const { id } of tree.entries(top, 0)) {
@@ -107,8 +106,8 @@ const phases: Readonly<Record<string, () => Promise<Cost>>> = {
       if (statSync(journal).ino === ino) throw new Error(`${journal} was not rewritten`);
     });
   },
-  // Time and memory are those of the command with restic. The turns are those of the tree, whose node overwrites its
-  // files meanwhile.
+  // Time and memory are measured for the command plus restic. Event loop turns are measured for the tree, whose files
+  // are being overwritten.
   backup: async () => {
     const { store, tree, top } = await open();
     const [first] = tree.entries(top, 0);

@@ -1,9 +1,9 @@
-// npm run bench:tree: measures how the cost of a private tree grows with its files, and that of locks with their
-// number.
-//   [--sizes 1000,10000,100000,1000000] [--wide 1000] [--only open,rebase] [--in /dev/shm] [--smoke]
-//   --wide is the number of files in one directory; --smoke is one size of 1,000 files
-// Prints CPU time, the memory of the whole process, and the longest turn of its event loop, in which no node is
-// served.
+// npm run bench:tree: measures how private trees scale with file count, and locks with lock count. Prints CPU time,
+// process memory, and the longest event loop turn, during which no node is served.
+//
+// Options: [--sizes 1000,10000,100000,1000000] [--wide 1000] [--only open,rebase] [--in /dev/shm] [--smoke]
+// --wide: files per directory
+// --smoke: 1,000 files only
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -36,10 +36,9 @@ const titles = {
 const phases = Object.entries(titles).filter(
   ([phase]) => phase === 'write' || (options.only?.split(',').includes(phase) ?? true),
 );
-/** Milliseconds that one phase may take. */
 const phaseTimeoutMs = 600_000;
 
-if (!options.smoke) ready(['restic']); // `npm test` has done that
+if (!options.smoke) ready(['restic']); // for smoke runs, `npm test` has already done this
 const program = await bundle('tree/phase');
 console.log(
   '| files | | processor, s | memory, MB | longest turn, ms | by the clock |\n|---:|---|---:|---:|---:|---:|',

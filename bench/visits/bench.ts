@@ -52,10 +52,7 @@ async function visit(side: Side, signal: AbortSignal): Promise<number> {
   }
 }
 
-/**
- * Returns the seconds of a job's last run, and of the runs before it. Throws unless the last run has made each step
- * once.
- */
+/** Returns the seconds spent in a job's last run and in earlier runs. Throws unless the last run did each step once. */
 function stepsOf(path: string, steps: number): { readonly useful: number; readonly vain: number } {
   const lines = readFileSync(path, 'utf8').trim().split('\n');
   const made = lines.map((line) => line.split(' ').map(Number));

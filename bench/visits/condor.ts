@@ -91,7 +91,7 @@ export async function condorSide(): Promise<Side> {
       const said = await asUser('sh -c "condor_submit jobs.submit && condor_wait jobs.log"');
       if (!said.includes('All jobs done')) throw new Error(`HTCondor has said: ${said}`);
     },
-    // These nodes have no keyboard, so the policy itself is changed, and the daemon is told to read it.
+    // These nodes have no keyboard, so rewrite the policy and have the daemon reload it.
     seat(node, isThere) {
       writeFileSync(join(nodes.shared, `condor.${node}`), settings(node, isThere));
       return on(

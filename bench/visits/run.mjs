@@ -1,7 +1,8 @@
-// npm run bench:visits: the same jobs on three nodes at which people sit down, run by farm, by Slurm with requeue, and
-// by HTCondor. Needs root.
-//   --only farm,slurm,condor   --jobs 40   --seconds 15   (of CPU time for each job)
-//   --smoke                    three short jobs by farm alone: the others need images of their own, which take minutes to build
+// npm run bench:visits: runs the same jobs under farm, Slurm with requeue, and HTCondor, on three nodes where users
+// come and go. Needs root.
+//
+// Options: --only farm,slurm,condor --jobs 40 --seconds 15 (CPU time per job)
+// --smoke: three short jobs under farm only, since the other images take minutes to build
 import { parseArgs } from 'node:util';
 import { bootPackages, ready } from '../../scripts/ready.mjs';
 import { within } from '../smoke.mjs';
@@ -15,7 +16,7 @@ const { values } = parseArgs({
   },
 });
 ready(bootPackages);
-// esbuild may have been installed just now.
+// Imported late, since esbuild may only just have been installed.
 const { bundle } = await import('../bundle.mjs');
 const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('visits/bench')));
 const work = values.smoke ? { jobs: 3, seconds: 4 } : { jobs: Number(values.jobs), seconds: Number(values.seconds) };

@@ -29,9 +29,9 @@ for my $step (1 .. $steps) {
 }`;
 
 export interface Side {
-  /** The directory of this machine that has the file `job.pl`, and gets the files `steps.0`, `steps.1` and so on. */
+  /** The host directory that contains `job.pl` and receives `steps.0`, `steps.1` and so on. */
   readonly directory: string;
-  /** Runs all jobs, each with `steps` steps, and settles when they have ended. */
+  /** Runs all jobs, each with `steps` steps, and waits for them to finish. */
   run(jobs: number, steps: number): Promise<void>;
   /** Simulates a user arriving at or leaving a node. */
   seat(node: 2 | 3, isThere: boolean): Promise<unknown>;

@@ -40,7 +40,7 @@ async function handle(path: string): Promise<Buffer> {
   return at;
 }
 
-/** Reads a file as cat(1) does: first its size, then so many bytes. */
+/** Reads a file like cat(1): gets its size, then reads that many bytes. */
 async function cat(path: string): Promise<string> {
   const file = await handle(path);
   const { attributes } = await environment.client.getattr(file);
@@ -169,7 +169,7 @@ describe('writing', () => {
     expect(cluster.text).toBe('');
   });
 
-  test('a map that was written to admin/config is read back in its canonical text', async () => {
+  test('a map written to admin/config is read back in canonical form', async () => {
     expect(await echo('# mine\n2  10.11.0.12 1\n1 10.11.0.11 1\n', 'admin/config')).toBe(ok);
     now += 1000;
     expect(await cat('admin/config')).toBe('1 10.11.0.11 2\n');
@@ -205,7 +205,7 @@ describe('writing', () => {
     expect(environment.faults).toEqual([]);
   });
 
-  test('writes to read-only files, changes of names, and writes by users other than root are refused', async () => {
+  test('writes to read-only files, directory changes and non-root writes are refused', async () => {
     expect(await echo('1\n', 'nodes/1/load')).toBe(eacces);
     expect((await environment.client.create(await handle('admin'), 'new')).status).not.toBe(ok);
     expect((await environment.client.remove(await handle('admin'), 'stay')).status).not.toBe(ok);
@@ -285,7 +285,7 @@ describe('a client that caches', () => {
   });
 });
 
-describe('the mount that a killed agent has left is recognised', () => {
+describe('detection of a mount left by a killed agent', () => {
   const mountinfo = `22 1 0:21 / / rw,relatime shared:1 - nfs 10.11.0.1:/debian-13 rw,vers=3
 40 22 0:35 / /hpc rw,nosuid - nfs 127.0.0.1:/hpc rw,soft
 41 22 0:36 / /data rw - ext4 /dev/sda1 rw

@@ -70,8 +70,8 @@ describe('why', () => {
     expect(explainJob(hpcJob(7), { ...flags, lstay: true }, name)).toContain('  mosctl nolstay');
   });
 
-  test('looks at the flags of the node where the job is', async () => {
-    const environment = toolEnvironment(); // its node 3 has stay set
+  test("checks the flags of the job's current node", async () => {
+    const environment = toolEnvironment(); // the job is on node 3, which has stay set
     environment.cluster.jobList = [hpcJob(7, { node: 3, atHome: false }), hpcJob(8, { node: 2, atHome: false })];
     environment.cluster.setFlag('stay', true);
     const { out } = await environment.run(why, '7');
@@ -80,7 +80,7 @@ describe('why', () => {
     expect((await environment.run(why, '8')).out).toContain('nothing blocks its migration');
   });
 
-  test('says that a process is no job, and fails if there is no such process', async () => {
+  test('reports that a process is not a job, and fails if it does not exist', async () => {
     const environment = toolEnvironment();
     expect(await environment.run(why, String(process.pid))).toMatchObject({
       status: 1,
@@ -111,7 +111,7 @@ describe('a process of a job, as top shows it', () => {
     return environment;
   };
 
-  test('is moved and explained with its job', async () => {
+  test('resolves to its job for migration and explanation', async () => {
     const environment = environmentWith('/farm-jobs/1-7-123');
     expect((await environment.run(migrate, '815', '2')).status).toBe(0);
     expect(environment.cluster.asked).toEqual(['send 7 2']);
@@ -131,13 +131,13 @@ describe('a process of a job, as top shows it', () => {
     });
   });
 
-  test("is no part of a job if its cgroup is another's", async () => {
+  test('is not part of the job if it is in another cgroup', async () => {
     expect((await environmentWith('/farm-jobs/holders').run(migrate, '815', '2')).status).toBe(2);
   });
 });
 
 describe('migrate', () => {
-  test("writes the job's target, and waits until the job is there", async () => {
+  test("writes the job's target and waits for it to arrive", async () => {
     const environment = toolEnvironment();
     environment.cluster.jobList = [hpcJob(7, { asked: 'done', node: 2, atHome: false })];
     expect((await environment.run(migrate, '7', '2')).status).toBe(0);
@@ -166,7 +166,7 @@ describe('migrate', () => {
     expect((await environment.run(why, '7')).out).not.toContain('the last request');
   });
 
-  test('sends a guest of another home by its pid here', async () => {
+  test('migrates a guest by its local pid', async () => {
     const environment = toolEnvironment();
     environment.cluster.guestList = [
       { pid: 812, home: 2, deputy: 99, uid: 1000, gid: 1000, command: 'awk', memory: 8192, used: 1500, moves: 2 },
@@ -175,7 +175,7 @@ describe('migrate', () => {
     expect(environment.cluster.asked).toEqual(['send guest 812 0']);
   });
 
-  test('refuses a process that is no job', async () => {
+  test('refuses a process that is not a job', async () => {
     expect(await toolEnvironment().run(migrate, String(process.pid), '2')).toMatchObject({
       status: 2,
       complaint: expect.stringContaining('it was not started with mosrun'),
@@ -190,7 +190,7 @@ describe.each([
   const pid = process.pid;
   const starting = () => {
     const environment = toolEnvironment();
-    environment.timeoutMs = 1000;
+    environment.maxPauses = 1000;
     environment.files.set(`/proc/${pid}/comm`, 'cpujob\n');
     return environment;
   };
@@ -202,7 +202,7 @@ describe.each([
     expect(await environment.run(tool, String(pid), ...more)).toMatchObject({ status: 0, complaint: '' });
   });
 
-  test('does not wait for ever', async () => {
+  test('times out', async () => {
     expect(await starting().run(tool, String(pid), ...more)).toMatchObject({
       status: 2,
       complaint: expect.stringContaining('is still being started'),
@@ -242,7 +242,7 @@ describe('the files of a job', () => {
     expect(read(path)).toBe(text);
   });
 
-  test('belong to the owner of the job, so that nobody else but root may write them', () => {
+  test("belong to the job's owner, so only the owner and root can write them", () => {
     for (const file of ['goto', 'migrate', 'lock'])
       expect(tree.attributes(find(`jobs/7/${file}`))).toMatchObject({ uid: 1000, mode: 0o644 });
     expect(tree.attributes(find('jobs/7/where'))).toMatchObject({ uid: 0, mode: 0o444 });
@@ -299,7 +299,7 @@ describe('mosctl bring', () => {
       asked = true;
     };
     Object.assign(environment.cluster, { bring, abroad: () => (asked && left > 0 ? --left : left) });
-    environment.timeoutMs = 20;
+    environment.maxPauses = 20;
     expect(await environment.run(mosctl, 'bring')).toMatchObject({
       status: 0,
       out: expect.stringMatching(/^\d+ jobs are abroad\n/),
@@ -308,7 +308,7 @@ describe('mosctl bring', () => {
   });
 });
 
-describe('a plain process on a node that adopts', () => {
+describe('a plain process on a node with adoption enabled', () => {
   const plain = hpcJob(70, { isPlain: true, thinks: '' });
 
   test('`why` reports its migration blocker', async () => {

@@ -1,4 +1,4 @@
-// Starts real agents, each in a process and on a loopback address of its own, and waits for their log events.
+// Starts real agents, each with its own process and loopback address, and waits for their log events.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ const eventTimeoutMs = 15_000;
 export interface AgentWorkspace {
   readonly path: string;
   readonly bundle: string;
-  /** Lets `systemctl is-system-running` of all agents say that the boot is complete. */
+  /** Makes `systemctl is-system-running` report a completed boot to all agents. */
   finishBoot(): void;
   remove(): void;
 }
@@ -64,7 +64,7 @@ export interface Launched {
   said(): string;
   /** Waits for a matching line after offset `since`, and returns the log length at that point. */
   until(pattern: RegExp, since?: number): Promise<number>;
-  /** Settles with the exit status, or the signal that ended it. */
+  /** Resolves to the exit status or the terminating signal. */
   readonly ended: Promise<number | string>;
 }
 

@@ -6,7 +6,7 @@ import { openAgentLog } from '../../src/agent/log.ts';
 test.each([
   [false, 'map.refused reason="a b" id=3\nmember.alive\n'],
   [true, '<4>map.refused reason="a b" id=3\n<6>member.alive\n'],
-])('each event is a line, and the journal (%j) gets its priority first', (prefixed, expected) => {
+])('each event is one line, with a priority prefix for the journal (%j)', (prefixed, expected) => {
   const out = new PassThrough().setEncoding('utf8');
   const log = openAgentLog(out, prefixed);
   log('warn', 'map.refused', { reason: 'a b', id: 3, line: undefined });

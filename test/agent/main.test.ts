@@ -118,7 +118,7 @@ describe('an agent that cannot start exits with 2, a message and a hint', () => 
   });
 });
 
-test('an agent replaces the socket that a dead one left, and survives SIGHUP', async () => {
+test('an agent replaces a stale socket and survives SIGHUP', async () => {
   const first = launch(place, 'main', options());
   await first.until(/^agent.started /m);
   first.child.kill('SIGKILL');
@@ -140,7 +140,7 @@ describe('status', () => {
     expect(status).toBe(2);
   });
 
-  test('status of something that is no agent is an error, not a stack trace', async () => {
+  test('status prints an error, not a stack trace, if the peer is not an agent', async () => {
     const path = join(place.path, 'liar.sock');
     const liar = createServer((socket) => socket.end('hello')).listen(path);
     const { status, stderr } = await runAgent(place, ['status', '--socket', path]);
@@ -150,7 +150,7 @@ describe('status', () => {
   });
 });
 
-test('--help and --version answer', async () => {
+test('--help and --version work', async () => {
   expect((await runAgent(place, ['--help'])).stdout).toContain('farm-agent status');
   expect((await runAgent(place, ['--version'])).stdout).toBe(`${manifest.version}\n`);
 });

@@ -1,4 +1,4 @@
-// The thread that serves a node's files: it starts when it is needed, ends when it is idle, and can fail.
+// Tests the thread that serves a node's files: start on demand, exit when idle, and failures.
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ function start(idle?: number): LocalFiles {
   return files;
 }
 
-/** Threads of this process besides those that Node.js has anyway: their message ports. */
+/** Counts worker threads by their message ports. */
 const threads = () => process.getActiveResourcesInfo().filter((kind) => kind === 'MessagePort').length;
 
 test('no thread runs before the first call', async () => {
@@ -55,7 +55,7 @@ test('no thread runs before the first call', async () => {
   expect(threads()).toBe(before);
 });
 
-test('the thread starts with a call, ends after a while without calls, and then serves the same handles again', async () => {
+test('the thread starts on demand, exits when idle, and serves the same handles after restarting', async () => {
   const before = threads();
   const thread = start(50);
   const root = await thread.root(false);
@@ -66,7 +66,7 @@ test('the thread starts with a call, ends after a while without calls, and then 
   expect(said).toEqual([]);
 });
 
-test('a call that arrives while the thread ends is answered by the next thread', async () => {
+test('a call that arrives during thread shutdown is handled by the next thread', async () => {
   const thread = start(1);
   for (let count = 0; count < 5; count += 1) {
     await thread.root(false);
@@ -76,7 +76,7 @@ test('a call that arrives while the thread ends is answered by the next thread',
   expect(new Set(all.map(({ length }) => length))).toEqual(new Set([handleAndAttributes]));
 });
 
-test('a program that cannot be started is an error for the caller and one line in the log, and no endless loop', async () => {
+test('a failure to start is returned to the caller and logged once, without looping', async () => {
   files = new ThreadedFiles(join(scratch, 'absent.mjs'), { node: 1, top: scratch, state: scratch }, (_level, event) =>
     said.push(event),
   );

@@ -9,7 +9,7 @@ test('/mfs caches nothing by default', () => {
   expect(mfsOptions(0)).not.toMatch(/ac(?:reg|dir)m/);
 });
 
-test('with MFSCACHE, names, attributes and listings are cached for that time, but missing names and writes never', () => {
+test('MFSCACHE caches names, attributes and listings, but never negative lookups or writes', () => {
   const options = mfsOptions(3).split(',');
   for (const option of ['sync', 'lookupcache=positive', 'acregmin=3', 'acregmax=3', 'acdirmin=3', 'acdirmax=3'])
     expect(options).toContain(option);

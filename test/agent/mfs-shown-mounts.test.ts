@@ -1,4 +1,4 @@
-// The mounts that other nodes see, for tables of proc_pid_mountinfo(5) from real nodes.
+// Tests which mounts other nodes see, using proc_pid_mountinfo(5) tables from real nodes.
 import { expect, test } from 'vitest';
 import { parseSharedPaths } from '../../src/agent/mfs/shared-paths.ts';
 import { parseMounts, shownMounts, whyRootIsHidden } from '../../src/agent/mfs/shown-mounts.ts';
@@ -45,7 +45,7 @@ test('mounts below an empty directory are left out', () => {
   expect(shown(node).join('\n')).not.toMatch(/cgroup|binfmt/);
 });
 
-test('a node with its root on a disk shows no NFS mounts, because their server may use file numbers again', () => {
+test('a node with a disk root hides NFS mounts, because their server may reuse inode numbers', () => {
   const mountinfo = [
     '21 1 8:1 / / rw - ext4 /dev/sda1 rw',
     '28 21 0:26 / /home rw - nfs 10.11.0.1:/home rw,addr=10.11.0.1',
@@ -115,7 +115,7 @@ test.each([
   expect(shown(lines.join('\n'))).toEqual(expected);
 });
 
-test('with a directory as top, only mounts below it are shown', () => {
+test('when a subdirectory is exported, only mounts below it are shown', () => {
   expect(shown(node, '/mnt')).toEqual(['/mnt files -', '/mnt/a b files 0']);
   expect(shown(node, '/home')).toEqual(['/home files -']);
 });

@@ -1,4 +1,4 @@
-// /mfs of two nodes in one process, over real sockets, also when a node refuses, is down or is restarted.
+// Tests /mfs with two nodes in one process over real sockets, including refusals, outages and restarts.
 import {
   lstatSync,
   mkdirSync,
@@ -32,7 +32,7 @@ interface Environment {
   readonly network: FakeNetwork;
   readonly services: MfsService[];
   readonly wires: TcpExchange[];
-  /** An NFS client in the place of node 1's kernel. */
+  /** An NFS client that stands in for node 1's kernel. */
   readonly client: Nfs3Client;
   /** File handle of node 1's /mfs. */
   readonly top: Buffer;
@@ -105,7 +105,7 @@ describe('/mfs', () => {
       )
     ).target;
 
-  test('/mfs has a directory for each node that is up, and the names of openMosix', async () => {
+  test("/mfs has a directory for each live node, plus openMosix's special names", async () => {
     const { entries } = await environment.client.readdir(environment.top);
     expect(entries.map(({ name }) => name).sort()).toEqual([
       '.',
@@ -126,7 +126,7 @@ describe('/mfs', () => {
     ]);
   });
 
-  test('lastexec is a symlink to nothing, whose target explains why it does not work', async () => {
+  test('lastexec is a dangling symlink whose target explains why it is unsupported', async () => {
     const reason = (await target('lastexec')) ?? '';
     expect(reason).toMatch(/^unknown: [^/]+$/);
     expect((await environment.client.lookup(environment.top, reason)).status).toBe(NOENT);
@@ -153,7 +153,7 @@ describe('/mfs', () => {
     expect((await environment.client.fsstat(await node(2))).numbers[0]).toBeGreaterThan(0);
   });
 
-  test('all of /mfs is one file system, in which no two objects have the same number', async () => {
+  test('/mfs is a single file system with unique inode numbers', async () => {
     writeFileSync(there('f'), '');
     writeFileSync(join(environment.scratch, 'node1', 'f'), '');
     const found = [environment.top, await node(1), await node(2)];
@@ -231,8 +231,8 @@ describe('the files of another node', () => {
   });
 });
 
-describe('a node that does not answer', () => {
-  test('a node with nomfs refuses all calls at once, until nomfs is taken back', async () => {
+describe('an unresponsive node', () => {
+  test('a node with nomfs refuses all calls immediately until the flag is cleared', async () => {
     const root = await node(2);
     environment.nomfs.add(2);
     expect((await environment.client.lookup(environment.top, '2')).status).toBe(ACCES);
@@ -261,7 +261,7 @@ describe('a node that does not answer', () => {
     expect((await environment.client.getattr(root)).status).toBe(OK);
   });
 
-  test('files of a node whose agent has ended fail with EIO after a limited time, while other nodes answer', async () => {
+  test('files of a node whose agent has exited time out with EIO, while other nodes still respond', async () => {
     const root = await node(2);
     await environment.services.pop()?.close();
     environment.network.fail(2);
@@ -281,7 +281,7 @@ describe('a node that does not answer', () => {
     expect((await asked).status).toBe(OK);
   });
 
-  test('few calls wait for a silent node; the kernel repeats the others later, and other nodes are served', async () => {
+  test('only a few calls wait for an unresponsive node; the kernel retries the rest, and other nodes are served', async () => {
     const one = await node(1);
     const root = (await environment.client.mount('/root/2')).handle ?? environment.top;
     environment.network.fail(2);
@@ -297,7 +297,7 @@ describe('a node that does not answer', () => {
     const root = (await environment.client.mount('/root/2')).handle ?? environment.top;
     environment.network.fail(2);
     const asked = expect(environment.client.getattr(root)).rejects.toThrow('connection closed');
-    await environment.client.getattr(one); // so the other has arrived, too
+    await environment.client.getattr(one); // ensures that the other call has arrived too
     await environment.services[0]?.close();
     await asked;
   });
@@ -404,7 +404,7 @@ describe('random trees', () => {
     fc.array(names, { minLength: 1, maxLength: 3 }).map((parts) => parts.join('/')),
   );
 
-  /** Reads everything below a directory by node:fs. */
+  /** Reads a directory recursively with node:fs. */
   function local(path: string, name = ''): string[] {
     const stat = lstatSync(path);
     if (stat.isSymbolicLink()) return [`${name} -> ${readlinkSync(path)}`];

@@ -1,4 +1,4 @@
-// Tests what a node starts: the startup snapshot where it works, and the plain programs everywhere else.
+// Tests that a node uses the startup snapshot where it works, and the plain programs otherwise.
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,

@@ -56,7 +56,7 @@ test.each([
   ['migrate', '1', 'nowhere'],
   ['mps', '-p', '4194303'],
   ['mps', '9999999999'],
-])('the agent answers as the program does: %j %j %j', async (name, ...args) => {
+])("the agent's output matches the standalone program: %j %j %j", async (name, ...args) => {
   const { run } = quickTools[name] ?? expect.unreachable();
   const own = await environment.run(run, ...args);
   const errorText = own.complaint === '' ? '' : `${name}: ${own.complaint}`;
@@ -67,7 +67,7 @@ test.each([
   expect(readdirSync(join(place, 'tools'))).toEqual(['agent']);
 });
 
-test('mps lists the processes of its user, also to a reader that stops early', async () => {
+test("mps lists its user's processes, even if the reader stops early", async () => {
   expect((await start('mps -p $$; true').ended).out).toMatch(
     /^ +PID TTY +NODE STAT +TIME COMMAND\n *\d+ \S+ +0 S.* bash -c mps -p \$\$; true\n$/,
   );
@@ -105,7 +105,7 @@ test('Node.js runs the other tools, those for another /hpc, and all if the agent
   expect((await start('mosctl whois').ended).out).toMatch(/^node .*farm-tools.mjs mosctl whois\n$/);
 });
 
-test('Node.js takes over from a user who has many tools waiting, and for a very long list of processes', async () => {
+test('tools fall back to Node.js if a user has many pending, or the process list is very long', async () => {
   Object.assign(environment.cluster, {
     jobs: () => [hpcJob(77, { uid: process.getuid?.() ?? 0, asked: 'moving' })],
     send() {},
@@ -117,14 +117,14 @@ test('Node.js takes over from a user who has many tools waiting, and for a very 
   expect((await start('mps').ended).out).toMatch(/^node .*farm-tools.mjs mps\n$/);
 });
 
-test('a directory with directories in it is put aside, and not walked', async () => {
+test('a directory with subdirectories is moved away, not traversed', async () => {
   await start('mkdir -p deep/er; touch deep/er/file; mv deep tools/1').ended;
   await expect
     .poll(() => readdirSync(join(place, 'tools'), { recursive: true }).sort().join())
     .toMatch(/^1\.[^,]+,[^,]+\/er,[^,]+\/er\/file,agent$/);
 });
 
-test('files that no tool has written are removed, and nothing is run', async () => {
+test('files not written by a tool are removed without running anything', async () => {
   await start(
     String.raw`printf 'mosctl\0stay\0\n' > tools/${process.pid}; mkdir tools/1; ln -s /etc/passwd tools/2; : > tools/4194303`,
   ).ended;

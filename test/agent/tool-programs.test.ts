@@ -1,4 +1,4 @@
-// Runs tools in processes of their own: mtop on a terminal, and mosrun where no agent takes jobs.
+// Runs tools as separate processes: mtop on a terminal, and mosrun with no agent accepting jobs.
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(place, { recursive: true }));
 
-test('mtop -n leaves its frames on the terminal, as wide as the terminal is', async () => {
+test('mtop -n leaves its frames on screen, at terminal width', async () => {
   const program = join(place, 'farm-tools.mjs');
   const entry = fileURLToPath(new URL('../../src/agent/tools/main.ts', import.meta.url));
   await build({
@@ -61,7 +61,7 @@ describe('mosrun', () => {
     );
   });
 
-  test('ignores the file of an agent that has ended', () => {
+  test('ignores the stale file of an exited agent', () => {
     const file = join(place, 'no-jobs');
     writeFileSync(file, readFileSync(file, 'utf8').replace(/^(\d+) \d+/, '$1 1'));
     expect(said()).toMatch(/^mosrun: no agent of farm runs on this node/);

@@ -95,7 +95,7 @@ function described(): ToolWorld {
 describe('the tools', async () => {
   const sessions = await Promise.all(lines.map((line) => session(line, described())));
 
-  test('print the texts of test/golden/tools.txt', () => {
+  test('match test/golden/tools.txt', () => {
     const text = sessions.join('\n');
     if (process.env['UPDATE_GOLDEN'] !== undefined) writeFileSync(goldenPath, text);
     expect(text).toBe(readFileSync(goldenPath, 'utf8'));
@@ -103,7 +103,7 @@ describe('the tools', async () => {
 });
 
 describe('setpe', () => {
-  test('-w gives the agent the table, from a file or standard input, and -W does the same', async () => {
+  test('-w and -W load the table into the agent from a file or stdin', async () => {
     for (const [option, file] of [
       ['-w', '/etc/openmosix.map'],
       ['-W', '-'],
@@ -128,13 +128,13 @@ describe('setpe', () => {
     expect(environment.cluster.text).toBe(before);
   });
 
-  test('-r -f writes a table that -w takes again', async () => {
+  test('-r -f writes a table that -w accepts', async () => {
     await environment.run(setpe, '-r', '-f', '/tmp/map');
     expect(environment.files.get('/tmp/map')).toBe(environment.cluster.text);
     expect((await environment.run(setpe, '-w', '-f', '/tmp/map')).status).toBe(0);
   });
 
-  test('-off takes the map away, -g sets the gateways, alone or with a table', async () => {
+  test('-off clears the map; -g sets the gateways, with or without a table', async () => {
     await environment.run(setpe, '-g', '2');
     expect(environment.cluster.gatewayCount).toBe(2);
     environment.files.set('-', goodMap);
@@ -145,7 +145,7 @@ describe('setpe', () => {
     expect((await environment.run(mosctl, 'whois')).complaint).toContain('this node is not configured');
   });
 
-  test('finds this machine by its interfaces where /etc/hosts has its name on the line of 127.0.0.1, and says so', async () => {
+  test('identifies this machine by its interfaces if /etc/hosts maps its name to 127.0.0.1, and reports that', async () => {
     environment.files.set('/etc/hosts', '127.0.0.1 localhost n1\n');
     environment.files.set('-', goodMap);
     const said = await environment.run(setpe, '-w');
@@ -210,7 +210,7 @@ describe('mosctl', () => {
       return { ...hpcNode(1), guests };
     };
     Object.assign(environment.cluster, { expel, self });
-    environment.timeoutMs = 20;
+    environment.maxPauses = 20;
     const { status, out } = await environment.run(mosctl, 'expel');
     expect([asked, guests, status]).toEqual([true, 0, 0]);
     expect(out).toMatch(/^\d+ guests are leaving\n/);
@@ -219,7 +219,7 @@ describe('mosctl', () => {
   test('expel exits with 1 if interrupted', async () => {
     Object.assign(environment.cluster, { expel: () => {} });
     environment.cluster.change(1, { guests: 1 });
-    environment.timeoutMs = 2; // pauses
+    environment.maxPauses = 2;
     expect((await environment.run(mosctl, 'expel')).status).toBe(1);
   });
 
@@ -252,7 +252,7 @@ describe('mosctl', () => {
 });
 
 describe('mosmon', () => {
-  test('has its keys as options, together or apart', () => {
+  test('accepts its keys as options, combined or separate', () => {
     expect(viewOf(['-Ld', '-t', '+12'], () => 0)).toMatchObject({ metric: 'log', dead: true, totals: true, from: 12 });
     expect(viewOf(['-V', '-m'], () => 0)).toMatchObject({ layout: 'tight', metric: 'memory' });
   });
@@ -278,7 +278,7 @@ describe('mps', () => {
     expect(formatProcessTable(ps, () => ({ node: -1, job: undefined }), undefined)).toContain('pts/0      -1 R+');
   });
 
-  test('has the columns of migration with --ominfo', () => {
+  test('shows migration columns with --ominfo', () => {
     expect(formatProcessTable(ps, atHome, '--ominfo').split('\n').slice(0, 2)).toEqual([
       '    PID NODE NMIGS LOCK CANTMOVE COMMAND',
       '      1    0     - -    -        /sbin/init splash',
@@ -288,7 +288,7 @@ describe('mps', () => {
     );
   });
 
-  test('lists this process, and refuses what it does not know', async () => {
+  test('lists this process and rejects unknown arguments', async () => {
     const { out } = await environment.run(mps, String(process.pid));
     expect(out).toMatch(new RegExp(`^ *PID TTY +NODE STAT +TIME COMMAND\\n *${process.pid} \\S+ +0 `));
     expect((await environment.run(mps, '--forest')).status).toBe(2);
@@ -304,7 +304,7 @@ describe('mps', () => {
     ['u', String(process.pid)],
     ['-p', String(process.pid)],
     [`-fp${process.pid}`],
-  ])('chooses as ps does with %s %s', async (...args) => {
+  ])('selects processes like ps with %s %s', async (...args) => {
     const { status, out } = await environment.run(mps, ...args);
     expect(status).toBe(0);
     expect(out).toMatch(new RegExp(`^ *${process.pid} `, 'm'));
@@ -324,7 +324,7 @@ describe('mps', () => {
 });
 
 describe('mtop', () => {
-  test('puts N# behind PID, in the heading and in every row below it', () => {
+  test('inserts N# after PID in the heading and every row', () => {
     const frame =
       'top - 12:00:00 up 1 day\nTasks:  2 total\n\n    PID USER      PR  NI %CPU COMMAND\n      1 root      20   0  0.0 init\n   4711 eva       20   0 99.0 awk';
     expect(withNodes(frame, (pid) => ({ node: pid === '4711' ? 3 : 0, job: undefined }))).toEqual([
@@ -341,7 +341,7 @@ describe('mtop', () => {
 describe('the files below /hpc/info', () => {
   const never = hpcNode(7, { status: 'unknown', speed: 0, cpus: 0, version: '', age: Number.POSITIVE_INFINITY });
   const whole = [hpcNode(1), never].map((node) => JSON.stringify(node)).join('\n');
-  /** Reads the list of nodes from a file that has each of `texts` in turn, and then the last one for good. */
+  /** Reads the node list from a file that returns each of `texts` in turn, then repeats the last. */
   const nodesFrom = (...texts: readonly string[]) => {
     let reads = 0;
     return allNodes(openHpc('/hpc', { read: () => texts[Math.min(reads++, texts.length - 1)] ?? '', write: () => {} }));

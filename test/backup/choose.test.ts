@@ -19,7 +19,7 @@ it.each([
   ['2026-12-19', 0],
   ['2026-12-18', -1],
   ['11111111', 1],
-])('%s is the backup %i', (at, index) => {
+])('%s selects backup %i', (at, index) => {
   expect(backups.findLastIndex(backupMatcher(at))).toBe(index);
 });
 
@@ -42,12 +42,12 @@ it.each([
 });
 
 it.each(['ssh://nas/lab', 'smb://nas/lab', 'nas::lab', '//no-such-nas/lab', '\\\\nas\\lab', '[::1]:/lab'])(
-  '%s is no local directory',
+  '%s is not a local directory',
   (to) => {
     expect(() => resolveLocation(to)).toThrow(expect.objectContaining({ code: 'backup.place' }));
   },
 );
 
-it('takes local: on the command line for a directory', () => {
+it('treats local: on the command line as a directory', () => {
   expect(resolveLocation('local:/mnt/disk')).toBe('/mnt/disk');
 });

@@ -1,4 +1,4 @@
-// The lists of shared files before and after a backup: what changed meanwhile, and which file a path stands for.
+// Tests the inventories of shared files taken before and after a backup: what changed, and which file a path refers to.
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

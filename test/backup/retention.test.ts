@@ -10,7 +10,7 @@ it.each([
   ['all after day 13 are incomplete', 13, 40, [11, 12, 13, 31, 39, 40]],
   ['none is complete', 0, 40, [31, 39, 40]],
   ['some are dated in the future', 40, 37, [31, 32, 36, 37, 38, 39, 40]],
-])('keeps two days, weeks and months if %s', (_, lastComplete, today, kept) => {
+])('keeps two daily, weekly and monthly backups if %s', (_, lastComplete, today, kept) => {
   const backups = Array.from({ length: 40 }, (_, index) => ({
     day: index + 1,
     time: noon(index + 1),

@@ -1,4 +1,4 @@
-// Missing disks, a stage that a user has replaced, and the states in which a killed restore leaves a node's tree.
+// Tests missing disks, a staging directory replaced by a user, and a node's tree after a killed restore.
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +39,7 @@ function survey(forget = false): readonly string[] {
   return found.unmounted;
 }
 
-it('misses a disk of fstab at the first backup', () => {
+it('detects an unmounted fstab disk on the first backup', () => {
   const shared = `${top.replaceAll(' ', '\\040')}/shared`;
   const lines = [
     `UUID=1\t${shared}/home/ ext4 nofail`,
@@ -51,7 +51,7 @@ it('misses a disk of fstab at the first backup', () => {
   expect(survey()).toEqual([`${top}/shared/home: not mounted, but ${top}/fstab lists it`]);
 });
 
-it('tells a shared path that was emptied from an empty directory in its place', () => {
+it('distinguishes an emptied shared path from a different, empty directory', () => {
   const home = join(top, 'shared', 'home');
   make(home, 'ann');
   survey();
@@ -64,7 +64,7 @@ it('tells a shared path that was emptied from an empty directory in its place', 
   expect([survey(), survey(), survey(true), survey()].map(({ length }) => length)).toEqual([1, 1, 0, 0]);
 });
 
-it('refuses a stage that others can write', () => {
+it('refuses a staging directory writable by others', () => {
   const swapped = join(top, 'swapped');
   make(swapped);
   chmodSync(swapped, 0o777);
@@ -83,7 +83,7 @@ it.each([
     () => renameSync(privateDirectory(top, 'pc-1'), privateDirectory(top, '.wiped-pc-1-0a0b0c0d')),
   ],
   ['while the old tree is deleted', 'new', () => removingPrivate(top, 'pc-1').next()],
-])('a restore that ends %s leaves the %s tree, which can be wiped', async (_, expected, progress) => {
+])('a restore interrupted %s leaves the %s tree, which can be wiped', async (_, expected, progress) => {
   make(privateDirectory(top, 'pc-1'), 'content', 'old');
   make(replacementDirectory(top, 'pc-1'), 'content', 'new');
   progress();

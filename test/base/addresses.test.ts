@@ -1,4 +1,4 @@
-// Reading MAC addresses in the spellings of ROMs, switches, operating systems and labels.
+// Tests parsing of the MAC address notations used by ROMs, switches, operating systems and labels.
 import { describe, expect, it } from 'vitest';
 import { parseMac } from '../../src/base/addresses.ts';
 
@@ -16,7 +16,7 @@ describe('a MAC address', () => {
     ['52:54:0:aa:0:1', 'Solaris'],
     ['01-52-54-00-aa-00-01', 'PXELINUX'],
     [' 52:54:00:aa:00:01\t', 'a spreadsheet'],
-  ])('%s is read as %s writes it', (text) => {
+  ])('%s is parsed (notation of %s)', (text) => {
     expect(parseMac(text)).toBe('52:54:00:aa:00:01');
   });
 

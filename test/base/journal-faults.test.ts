@@ -1,4 +1,4 @@
-// The journals of a farm on a disk that fails or loses its power. Those of private trees are in tree/faults.test.ts.
+// Tests a farm's journals under disk errors and power loss. For private trees, see tree/faults.test.ts.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
@@ -9,7 +9,7 @@ import type { FollowedFarm } from '../../src/farm/published/live.ts';
 import { describeFaults, retryOnce } from '../support/disk-faults.ts';
 import { claimOf, testPool } from '../support/leases.ts';
 
-/** An open store of numbered things. */
+/** An open store of numbered entries. */
 interface Store {
   /** Resolves when the item is durable. */
   readonly add: (number: number) => Promise<unknown> | undefined;

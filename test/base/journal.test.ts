@@ -26,7 +26,7 @@ function newPath(): string {
 }
 
 describe('a journal', () => {
-  it('returns the appended entries in order, also to another reader', async () => {
+  it('returns appended entries in order, including to another reader', async () => {
     const path = newPath();
     const { journal } = open(path);
     for (const entry of [1, 2, 3]) journal.append(entry);
@@ -36,7 +36,7 @@ describe('a journal', () => {
     expect(journal.size).toBe(statSync(path).size);
   });
 
-  it('loses only the line that was cut off, wherever it was cut, and can be appended to', () => {
+  it('loses only the torn line when truncated at any offset, and remains appendable', () => {
     const whole = '10\n200\n3000\n';
     for (let length = 0; length <= whole.length; length++) {
       const path = newPath();
@@ -74,10 +74,10 @@ describe('a journal', () => {
     expect(() => [...readJournal(path)]).toThrow(`journal line ${lines.length + 1} is not valid JSON`);
   });
 
-  it('opens with more than 2 GiB, which no single read returns', { timeout: 120_000 }, async () => {
+  it('opens when larger than the 2 GiB limit of a single read', { timeout: 120_000 }, async () => {
     const path = newPath();
     writeFileSync(path, '1\n2\n');
-    truncateSync(path, 2 ** 31 + 5); // a hole, as a power failure can leave behind the last whole line
+    truncateSync(path, 2 ** 31 + 5); // a hole after the last complete line, as a power failure can leave
     const { journal, replayed } = open(path);
     expect(replayed).toEqual([1, 2]);
     journal.append(3);
@@ -175,7 +175,7 @@ describe('a journal', () => {
     expect([...readJournal(path)]).toEqual([1, 3]);
   });
 
-  it('keeps what is appended after it was replaced, also if its directory could not be synced', async () => {
+  it('keeps entries appended after replacement, even if the directory sync failed', async () => {
     const path = newPath();
     const { journal } = open(path);
     journal.append(1);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { fullBudget, servedClientLimits, spendToken } from '../../src/base/log-budget.ts';
 
-test('a burst is written, a flood is not, and the lines that are left out are counted', () => {
+test('bursts are logged, floods are suppressed, and dropped lines are counted', () => {
   let budget = fullBudget(0);
   let written = 0;
   for (let line = 0; line < 1000; line++) {

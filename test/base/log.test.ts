@@ -26,6 +26,6 @@ test('JSON output has one object per line', () => {
   expect(JSON.parse(line)).toMatchObject({ level: 'info', event: 'serve.ready', pid: 7 });
 });
 
-test('debug lines are left out unless they are asked for', () => {
+test('debug lines are omitted unless enabled', () => {
   expect(logged('pretty', ['debug', 'x', {}])).toBe('');
 });

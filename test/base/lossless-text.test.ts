@@ -1,4 +1,4 @@
-// A text that is read, changed and written keeps all bytes that nobody changed, whatever their encoding.
+// Tests that editing a text preserves all untouched bytes, whatever their encoding.
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodeLossless, encodeLossless } from '../../src/base/lossless-text.ts';

@@ -5,7 +5,7 @@ import { runCooperatively, type Steps } from '../../src/base/steps.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
-/** Returns work whose steps take a millisecond each, on a clock that nothing else moves. */
+/** Returns a task whose steps each advance a mock clock by 1 ms. */
 function slowWork(): (steps: number) => Steps<number> {
   let now = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => now);
@@ -27,7 +27,7 @@ test('a hundred tasks share the time slice of one', async () => {
   expect(performance.now()).toBe(1000);
 });
 
-test('short work does not wait for the end of long work', async () => {
+test('a short task does not wait for a long one', async () => {
   const work = slowWork();
   const both = [runCooperatively(work(100)), runCooperatively(work(10))];
   expect(await Promise.race(both)).toBe(10);

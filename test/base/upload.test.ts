@@ -18,7 +18,7 @@ import { openUpload } from '../../src/base/upload.ts';
 const place = mkdtempSync(join(tmpdir(), 'farm-uploads-'));
 afterAll(() => rmSync(place, { recursive: true }));
 
-/** Room for 100 blocks: a file of n blocks takes n + 1. */
+/** A quota of 100 blocks; a file of n blocks uses n + 1. */
 const limit = 100 * 4096;
 const blocks = (count: number) => Buffer.alloc(count * 4096);
 const inside = (directory: string) => readdirSync(join(place, directory));
@@ -31,7 +31,7 @@ const at = (directory: string, more: object = {}) => ({
 });
 const isFull = { code: 'upload.full' };
 
-/** Bytes that another file may have. */
+/** Returns the bytes available for another file. */
 async function freeBytes(upload: Parameters<typeof openUpload>[0]): Promise<number> {
   const file = await openUpload(upload);
   await file.discard();
@@ -39,7 +39,7 @@ async function freeBytes(upload: Parameters<typeof openUpload>[0]): Promise<numb
 }
 
 describe('an upload', () => {
-  it('has its name only when it is complete, and belongs to this user alone', async () => {
+  it('gets its final name only when complete, and is private to this user', async () => {
     const file = await openUpload(at('whole'));
     await file.write(Buffer.from('hel'));
     expect(inside('whole')).toEqual([expect.stringMatching(/^\.upload-/)]);
@@ -60,14 +60,14 @@ describe('an upload', () => {
     expect(inside('given-up')).toEqual([]);
   });
 
-  it('stays if it is discarded after it got its name', async () => {
+  it('survives a discard after the final rename', async () => {
     const file = await openUpload(at('stays'));
     await file.commit();
     await file.discard();
     expect(inside('stays')).toEqual(['log']);
   });
 
-  it('replaces one of the same name only if that is allowed, even if both came at once', async () => {
+  it('overwrites an existing file only if allowed, even with concurrent uploads', async () => {
     const [first, second] = [
       await openUpload(at('same', { replace: false })),
       await openUpload(at('same', { replace: false })),
@@ -95,14 +95,14 @@ describe('an upload', () => {
     ]);
   });
 
-  it("fails with the system's error if it cannot get its name, and leaves nothing behind", async () => {
+  it('fails with the system error if the final rename fails, and cleans up', async () => {
     mkdirSync(join(place, 'blocked/log'), { recursive: true });
     const file = await openUpload(at('blocked'));
     await expect(file.commit()).rejects.toMatchObject({ code: 'EISDIR' });
     expect(inside('blocked')).toEqual(['log']);
   });
 
-  it.each(['', '.', '..', '.hidden', 'a/b', 'a\0b', 'x'.repeat(201)])('cannot be called %j', async (name) => {
+  it.each(['', '.', '..', '.hidden', 'a/b', 'a\0b', 'x'.repeat(201)])('cannot be named %j', async (name) => {
     await expect(openUpload(at('names', { name }))).rejects.toMatchObject({ code: 'upload.name' });
     expect(existsSync(join(place, 'names'))).toBe(false);
   });
@@ -149,13 +149,13 @@ describe('the limit', () => {
     expect(await freeBytes(at('again', { name: 'next' }))).toBe(99 * 4096);
   });
 
-  it('holds for each directory separately', async () => {
+  it('applies per directory', async () => {
     await (await openUpload(at('one'), 90 * 4096)).commit();
     const [a, b] = [await openUpload(at('two'), 90 * 4096), await openUpload(at('three'), 90 * 4096)];
     await Promise.all([a.discard(), b.discard()]);
   });
 
-  it('holds for the number of files too, but a file may always be replaced', async () => {
+  it('also applies to the file count, but a file can always be replaced', async () => {
     mkdirSync(join(place, 'many'));
     for (let number = 0; number < 1000; number += 1) writeFileSync(join(place, 'many', `f${number}`), '');
     const wide = { limit: 2 ** 30 };

@@ -1,4 +1,4 @@
-// Aliases in YAML: any number of them is read, and only the work that they cause has a limit.
+// Tests YAML aliases: the cost of expanding them is limited, but not their number.
 import { describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
 import { plainValue } from '../../src/base/yaml-value.ts';
@@ -8,17 +8,17 @@ function read(text: string): unknown {
 }
 
 describe('the data of a YAML document', () => {
-  it('has the value of an anchor at each of 5,000 aliases', () => {
+  it('resolves 5,000 aliases of one anchor', () => {
     const count = 5_000;
     const data = read(`common: &common { a: [1, two] }\nlist:\n${'  - *common\n'.repeat(count)}`);
     expect(data).toEqual({ common: { a: [1, 'two'] }, list: Array.from({ length: count }, () => ({ a: [1, 'two'] })) });
   });
 
-  it('has at an alias the last anchor of that name before it', () => {
+  it('resolves an alias to the closest preceding anchor of that name', () => {
     expect(read('[&a 1, *a, &a 2, *a, { *a : &b { c: *a } }, *b]')).toEqual([1, 1, 2, 2, { 2: { c: 2 } }, { c: 2 }]);
   });
 
-  it('has merged keys where the file says YAML 1.1', () => {
+  it('supports merge keys if the file declares YAML 1.1', () => {
     expect(read('%YAML 1.1\n---\na: &a { b: 1 }\nc: { <<: *a, d: 2 }\n')).toEqual({ a: { b: 1 }, c: { b: 1, d: 2 } });
   });
 

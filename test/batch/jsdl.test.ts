@@ -1,4 +1,4 @@
-// Job descriptions in JSDL become arguments of sbatch, or an error with the line.
+// Tests conversion of JSDL job descriptions to sbatch arguments, and line numbers in errors.
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { sbatchArguments } from '../../src/batch/jsdl.ts';
@@ -33,11 +33,11 @@ describe('a job description', () => {
       '<ExclusiveExecution>false</ExclusiveExecution><CPUArchitecture><CPUArchitectureName>x86_64</CPUArchitectureName></CPUArchitecture>',
       [],
     ],
-  ])('with %s asks for %j', (resources, options) => {
+  ])('with %s requests %j', (resources, options) => {
     expect(sbatchArguments(job(program, resources), 'job.xml')).toEqual([...options, '--wrap=exec /bin/true']);
   });
 
-  it('keeps the text of arguments, variables and file names as it is', () => {
+  it('preserves arguments, variables and file names verbatim', () => {
     const texts = `<Executable>sh</Executable><Argument>-c</Argument><Argument><![CDATA[printf '%s|' "$A" "$@"]]></Argument><Argument/>
       <Argument>$(id) &amp; it&apos;s &#x3c;&#228;</Argument><Argument> * </Argument><Environment name="A">a;b</Environment><Output>100%j</Output>`;
     const [output, wrap = ''] = sbatchArguments(job(texts), 'job.xml');

@@ -60,7 +60,7 @@ it.each([
     'farm: did not boot when it was woken; farm status says kernel',
   ],
   ['down+drain', 'farm: did not boot when it was woken; farm status says kernel', up(), both, 'resume'],
-] as const)('a node that Slurm has as %s (%s), case %#', (states, reason, status, setting, wanted) => {
+] as const)('a node in Slurm state %s (%s), case %#', (states, reason, status, setting, wanted) => {
   const change = stateChange({ name: 'n1', states: states.split('+'), reason }, status, hardware, setting);
   expect(change?.to === 'drain' ? change.reason : change?.to).toBe(wanted);
 });

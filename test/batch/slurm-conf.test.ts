@@ -63,7 +63,7 @@ describe('slurm.conf', () => {
     ]);
   });
 
-  it("makes slurmd count efficiency cores, also with the administrator's SlurmdParameters", () => {
+  it('makes slurmd count efficiency cores, even with custom SlurmdParameters', () => {
     expect(linesOf('batch: slurm')).toContain('SlurmdParameters=allow_ecores');
     const files = slurmFiles(
       farmWith('batch: slurm'),
@@ -107,12 +107,12 @@ describe('slurm.conf', () => {
     ]);
   });
 
-  it('lets nodes sleep if farm.yaml says so', () => {
+  it('enables power saving if set in farm.yaml', () => {
     expect(linesOf('batch: { queue: slurm, sleep_after: 30m }')).toContain('SuspendTime=1800');
   });
 });
 
-describe('`batch` of farm.yaml', () => {
+describe('`batch` in farm.yaml', () => {
   it.each([
     ['batch: pbs', 'expected slurm'],
     ['batch: true', 'expected slurm'],
@@ -132,7 +132,7 @@ describe('`batch` of farm.yaml', () => {
     );
   });
 
-  it('leaves the queue to a service of its own', () => {
+  it('runs the queue as a separate service', () => {
     const start = (batch: string) =>
       /^ExecStart=.*/m.exec(unitText(farmWith(batch), { program: ['farm'], user: undefined }))?.[0];
     expect([start(''), start('batch: slurm')]).toEqual([
@@ -142,7 +142,7 @@ describe('`batch` of farm.yaml', () => {
   });
 });
 
-it('Slurm is added to a recipe of packages, in the version that the recipe names, and not to one of busybox', () => {
+it("Slurm is added to package recipes, in the recipe's version, but not to busybox recipes", () => {
   const recipe = { ...loadRecipe('debian-13'), packages: ['slurmd=24.11.5-4'] };
   expect(withSlurm(recipe).packages).toEqual(['slurmd=24.11.5-4', 'munge', 'slurm-client', 'slurmctld']);
   expect(withSlurm(loadRecipe('minimal'))).toEqual(loadRecipe('minimal'));

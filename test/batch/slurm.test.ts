@@ -1,4 +1,4 @@
-// Tests which jobs of a node go back into the queue, by what squeue says of them.
+// Tests which of a node's jobs are requeued, based on squeue output.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { batchPaths } from '../../src/batch/paths.ts';
 import { requeueJobsOf } from '../../src/batch/slurm.ts';
 
-test('batch jobs that allow it are requeued, however often they were before', async () => {
+test('requeueable batch jobs are requeued regardless of earlier requeues', async () => {
   const farm = mkdtempSync(join(tmpdir(), 'farm-slurm-'));
   onTestFinished(() => rmSync(farm, { recursive: true }));
   const { commands } = batchPaths(farm);

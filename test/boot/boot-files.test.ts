@@ -113,7 +113,7 @@ describe('the path of a menu', () => {
     ['of the asker for GRUB', 'grub/grub.cfg', n2, 'n2'],
     ['of nobody', 'pxelinux.cfg/default', unknownMachine, undefined],
     ['of nobody by name', 'boot/n3.ipxe', n1, undefined],
-  ])('leads to the menu %s', (_, path, client, expected) => {
+  ])('resolves to the menu %s', (_, path, client, expected) => {
     const found = files.find(path, client);
     expect([found?.menuOf?.name, found?.stage]).toEqual(
       expected === undefined ? [undefined, undefined] : [expected, 'menu'],
@@ -212,7 +212,7 @@ describe('a net boot image', () => {
   }
 
   test.each([1, 511, 512, 1468, 8000, 65_464])(
-    "is the image's with the node's command line in it, read by %i bytes",
+    "is served with the node's command line patched in, in %i-byte reads",
     async (piece) => {
       const expected = Buffer.from(generic);
       const [first] = nodes;
@@ -226,7 +226,7 @@ describe('a net boot image', () => {
     ['shell', 'debian-13/0123456789ab/kernel.nbi'],
     ['memtest', 'debian-13/0123456789ab/loaders/memtest.nbi'],
     ['local', undefined],
-  ])('has for the action %s the path %s', (action, path) => {
+  ])('for action %s has the path %s', (action, path) => {
     actions.set('n1', action);
     const found = files.find('boot/n1.nbi', n1);
     actions.clear();

@@ -1,4 +1,4 @@
-// Tests the texts on a boot medium; test/machines/media.test.ts starts machines from one.
+// Tests the text files on a boot medium. test/machines/media.test.ts boots from one.
 import { expect, it } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../../src/boot/media.ts';
@@ -13,12 +13,12 @@ it('the script chains to the NIC’s menu on the given server and port', () => {
   expect(menuRequest(asked)).toEqual({ menu: 'ipxe', of: { by: 'mac', mac: '52:54:00:12:34:56' } });
 });
 
-it('the menu starts iPXE with the script, both under names that every disc can have', () => {
+it('the menu starts iPXE with the script, using file names valid on any disc', () => {
   expect(mediaMenu()).toContain(`LINUX /${mediaFiles.ipxe}\n  INITRD /${mediaFiles.script}\n`);
   for (const name of Object.values(mediaFiles)) expect(name).toMatch(/^[a-z]{1,8}\.[a-z]{3}$/);
 });
 
-it('a medium takes no typed kernel arguments, unless it has a whole image of a profile with console_login', () => {
+it('a medium accepts typed kernel arguments only with a full image and a console_login profile', () => {
   const medium = {
     server: ipv4('10.11.0.1'),
     httpPort: 80,

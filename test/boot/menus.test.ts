@@ -77,7 +77,7 @@ describe('the menu of each loader for each action', () => {
   });
 });
 
-it('a command line that Linux would cut off is refused', () => {
+it('a command line that Linux would truncate is refused', () => {
   const menu = (length: number): string =>
     renderMenu('ipxe', templates, 'lab', { ...plan, kernelArgs: ['x'.repeat(length)] });
   const room = maxCommandLineBytes - kernelCommandLine({ ...plan, kernelArgs: [''] }).length;
@@ -88,7 +88,7 @@ it('a command line that Linux would cut off is refused', () => {
   );
 });
 
-it("a word that GRUB's shell would change is quoted", () => {
+it("an argument that GRUB's shell would alter is quoted", () => {
   const kernelArgs = ['plain=1,a:b', 'a;b', 'x=$y', "it's", '"q"'];
   expect(renderMenu('grub', templates, 'lab', { ...plan, kernelArgs })).toContain(
     ` plain=1,a:b 'a;b' 'x=$y' 'it'\\''s' '"q"';`,

@@ -1,4 +1,4 @@
-// Tests net boot images, byte by byte against one that wraplinux made.
+// Compares net boot images byte for byte with one built by wraplinux.
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
@@ -7,8 +7,8 @@ import { readLinuxImage } from '../../src/boot/linux-image.ts';
 import { nbiCommandLine, nbiCommandLineOffset, nbiImage, readNbiHeader, writeNbiHeader } from '../../src/boot/nbi.ts';
 
 /**
- * Start of an image that wraplinux 1.7 of Debian 13 made (`wraplinux -N -p "console=ttyS0 hello" -i initrd vmlinuz`):
- * header, boot sector and the first 0x68 bytes of the setup.
+ * Start of an image built by Debian 13's wraplinux 1.7 (`wraplinux -N -p "console=ttyS0 hello" -i initrd vmlinuz`):
+ * header, boot sector and the first 0x68 bytes of the setup code.
  */
 const wraplinux = Buffer.from(
   readFileSync(new URL('wraplinux.hex', import.meta.url), 'latin1').replace(/\s+/g, ''),
@@ -18,8 +18,8 @@ const kernelBytes = 12_142_528;
 const initramfsBytes = 3_000_000;
 
 /**
- * The kernel that this image was made of, up to the end of its setup. Fields that wraplinux filled in are zero, or
- * Debian's again; the rest of the kernel is left out.
+ * The original kernel of that image, up to the end of its setup code. Fields set by wraplinux are reset to zero or
+ * Debian's values.
  */
 function kernelHead(): Buffer {
   const setup = Buffer.alloc(20_480);
@@ -30,7 +30,7 @@ function kernelHead(): Buffer {
   return setup;
 }
 
-/** Returns the whole image of a kernel and an initramfs with these bytes. */
+/** Builds a complete image from a kernel and an initramfs. */
 function image(kernel: Buffer, initramfs: Buffer, commandLine: string): Buffer {
   const { head, kernelFrom, kernelPadding, initramfsPadding } = nbiImage(
     kernel,
@@ -48,7 +48,7 @@ function image(kernel: Buffer, initramfs: Buffer, commandLine: string): Buffer {
 }
 
 describe('the header of a net boot image', () => {
-  it('that wraplinux made is read: setup and command line below 1 MiB, kernel and initramfs in one piece above', () => {
+  it('built by wraplinux is parsed: setup and command line below 1 MiB, kernel and initramfs in one segment above', () => {
     expect(readNbiHeader(wraplinux)).toEqual({
       location: 0x15400,
       entry: { kind: 'linear', address: 0x15018 },
@@ -112,7 +112,7 @@ describe('the net boot image of a kernel', () => {
   );
   const header = readNbiHeader(head);
 
-  it('starts in real mode, as the oldest ROMs want it', () => {
+  it('starts in real mode, as the oldest ROMs require', () => {
     expect(header.entry).toEqual({ kind: 'real', address: 0x20200 });
   });
 
@@ -161,13 +161,13 @@ describe('the net boot image of a kernel', () => {
     ]).toEqual([0x47ef000, 3_000_000, 0xde00, 0x1e000]);
     expect([theirs.readUInt32LE(0x21c), theirs.readUInt32LE(0x228)]).toEqual([3_000_000, 0x1ffe0]);
     for (const bytes of [ours, theirs]) {
-      bytes.fill(0, 0x218, 0x21c); // wraplinux moves the initramfs when its code runs, so its address differs
+      bytes.fill(0, 0x218, 0x21c); // wraplinux relocates the initramfs at run time, so its address differs
       bytes.fill(0, 0x224, 0x22c);
     }
     expect(ours.equals(theirs)).toBe(true);
   });
 
-  it('has its code set the segments and enter the setup', () => {
+  it('has a stub that sets the segment registers and jumps to the setup code', () => {
     // cli; cld; mov ax,1000; mov ds,ax; mov es,ax; mov fs,ax; mov gs,ax; mov ss,ax; mov sp,e000; jmp 1020:0000
     expect(head.toString('hex', 512, 512 + 23)).toBe('fafcb800108ed88ec08ee08ee88ed0bc00e0ea00002010');
   });

@@ -88,7 +88,7 @@ describe('the loader that a ROM gets', () => {
   });
 
   test.each<BootAction>(['local', 'memtest', 'shell', 'reinstall'])(
-    'is the same for the action %s, which is in its menu',
+    'is the same for action %s, which the menu handles',
     (action) => {
       expect([next({}, { action }), next(efi, { action })]).toEqual([
         'tftp loaders/undionly.kpxe',
@@ -158,12 +158,12 @@ describe('what a loader gets', () => {
     ['an iPXE on ARM', { ...ipxe, firmware: 'efi-arm64' }, '- efi-arm64 firmware cannot start a kernel for x86-64'],
     ['an architecture that nobody knows', { firmware: 'other' }, '- other firmware cannot start a kernel for x86-64'],
     ['U-Boot', { loader: 'uboot' }, '- U-Boot starts no kernel for x86-64'],
-  ])('nothing if it is %s, and the log can say why', (_, values, expected) => {
+  ])('nothing if it is %s, with a reason for the log', (_, values, expected) => {
     expect(next(values)).toBe(expected);
     expect(nextBoot(client(values), plan).kind).toBe('nothing');
   });
 
-  it('never leads a client to the file that it has just loaded', () => {
+  it('is never the file that the client has just loaded', () => {
     for (const loader of ['auto', 'ipxe', 'ipxe-snp', 'pxelinux', 'grub', 'shim', 'nbi'] as const) {
       expect(next({ ...ipxe, ...efi }, { loader })).not.toMatch(/loaders\/.*(ipxe|undionly|snponly)/);
       expect(next(ipxe, { loader })).not.toMatch(/loaders\/.*(ipxe|undionly|snponly)/);
@@ -195,7 +195,7 @@ describe('the kernel command line', () => {
     );
   });
 
-  it('names the root in one file with its checksum and size', () => {
+  it('names the single-file root with its checksum and size', () => {
     const packed = { kind: 'ram', file: 'root.squashfs', sha256: 'ab'.repeat(32), bytes: 123 } as const;
     expect(kernelCommandLine({ ...plan, root: packed })).toContain(
       ` farm.root=ram:http://10.11.0.1/images/debian-13/0123456789ab/root.squashfs,sha256=${'ab'.repeat(32)},bytes=123,overlay=/boot/n1/overlay.tar `,

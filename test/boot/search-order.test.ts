@@ -1,4 +1,4 @@
-// Tests which menu a file name stands for, with the names that real boot loaders try.
+// Tests the mapping of file names to menus, using names that real boot loaders try.
 import fc from 'fast-check';
 import { expect, it, test } from 'vitest';
 import { type MenuRequest, menuRequest } from '../../src/boot/search-order.ts';
@@ -8,7 +8,7 @@ const nic = { by: 'mac', mac: '52:54:00:12:34:56' };
 const guid = { by: 'uuid', uuid: 'b8945908-d6a6-41a9-611d-74a6ab80b83d' };
 const address = { by: 'address', address: '10.11.0.10' };
 
-// File names that PXELINUX 6.04, Debian's GRUB 2.12 and iPXE of 2025 asked for in QEMU.
+// File names requested in QEMU by PXELINUX 6.04, Debian's GRUB 2.12 and a 2025 iPXE.
 test.each<[string, string, MenuRequest['menu'], unknown]>([
   [
     'PXELINUX by GUID',
@@ -37,7 +37,7 @@ test.each<[string, string, MenuRequest['menu'], unknown]>([
   ['a net boot image by name', 'boot/n1.nbi', 'nbi', { by: 'name', name: 'n1' }],
   ['a person who looks', 'boot/n1.pxelinux', 'pxelinux', { by: 'name', name: 'n1' }],
   ['a person who looks again', 'boot/n1.grub', 'grub', { by: 'name', name: 'n1' }],
-])('%s asks for its menu as %s', (_, path, menu, of) => {
+])('%s requests its menu as %s', (_, path, menu, of) => {
   expect(menuRequest(path)).toEqual({ menu, of });
 });
 

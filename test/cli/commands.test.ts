@@ -1,4 +1,4 @@
-// Tests which commands are loaded for which arguments: with too few a command does nothing, with too many farm is slow.
+// Tests lazy loading of commands. Loading too few breaks a command; loading too many slows startup.
 import { describe, expect, it } from 'vitest';
 import { commandNames, loadCommands, wantedCommands } from '../../src/cli/commands.ts';
 

@@ -39,7 +39,7 @@ describe('a failed command', () => {
     expect(failureText(thrownBy(() => readFileSync(path)))).toMatch(text);
   });
 
-  it('prints the stack of anything else, which is a bug', () => {
+  it('prints a stack trace for unexpected errors', () => {
     const thrown = thrownBy(() => readFileSync('/dev/null', { encoding: 'nonsense' as BufferEncoding }));
     expect(failureText(thrown)).toMatch(/^farm: internal error; please report it[\s\S]*failure-text\.test\.ts/);
     expect(exitStatus(thrown)).toBe(2);
@@ -64,7 +64,7 @@ describe('a failed command', () => {
       { code: 'internal', message: expect.stringContaining('failure-text.test.ts'), hint: 'please report it' },
     ],
     [systemError('EMFILE'), { code: 'internal', message: expect.stringContaining('EMFILE'), hint: 'please report it' }],
-  ])('is one line of JSON for a program: %s', (error, told) => {
+  ])('prints one line of JSON for scripts: %s', (error, told) => {
     const text = failureJson(error);
     expect(text.indexOf('\n')).toBe(text.length - 1);
     expect(JSON.parse(text)).toEqual({ error: told });

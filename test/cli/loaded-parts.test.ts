@@ -16,7 +16,7 @@ const { metafile } = await build({
   metafile: true,
 });
 
-/** Returns all files that `entries` import, without those that a function imports when it is called. */
+/** Returns all files that `entries` import, excluding dynamic imports. */
 function loadedBy(entries: readonly string[]): readonly string[] {
   const found = new Set(entries);
   for (const file of found) {
@@ -30,7 +30,7 @@ it.each([
   ['farm --version and farm --help', 7, []],
   ['the Tab key', 14, ['src/cli/help/completion.ts']],
   ['farm status, if the server answers,', 23, ['src/cli/nodes/status.ts']],
-])('%s loads no package but commander, and at most %i files of farm', (_, count, command) => {
+])('%s loads only commander and at most %i source files', (_, count, command) => {
   const files = loadedBy(['src/cli/main.ts', ...command]);
   const packages = new Set(files.flatMap((file) => /^node_modules\/([^/]+)/.exec(file)?.[1] ?? []));
   expect([...packages]).toEqual(['commander']);

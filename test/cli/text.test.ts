@@ -1,4 +1,4 @@
-// The texts that several commands print alike.
+// Tests output formatting shared by several commands.
 import { describe, expect, it } from 'vitest';
 import { table } from '../../src/cli/text.ts';
 
@@ -13,7 +13,7 @@ describe('a table', () => {
     ).toBe('NAME       ID\nn1         1\nlong-name  10\n');
   });
 
-  it('may have more rows than a call can have arguments', () => {
+  it('may have more rows than the function argument limit', () => {
     const rows = Array.from({ length: 200_000 }, (_, row) => [String(row), 'x']);
     expect(table(rows).split('\n')).toHaveLength(200_001);
   });

@@ -14,7 +14,7 @@ import {
 import { CommonInstructions } from '../../src/farm/machines/common-instructions.ts';
 
 describe('the tunable', () => {
-  test('hides what is not allowed, by the names of glibc', () => {
+  test("masks disallowed features, using glibc's names", () => {
     expect(tunablesFor(['ssse3', 'avx2'])).toMatch(/^glibc\.cpu\.hwcaps=-SSE4_1,.*-AVX,-FMA,.*-LZCNT,.*-AVX512VL$/);
     expect(portableTunables).toMatch(/=-SSSE3,.*-AVX2,.*-AVX_Fast_Unaligned_Load$/);
   });
@@ -43,7 +43,7 @@ describe('the server', () => {
     expect(commonOf(['n1', ''], ['n2', 'ssse3'])).toEqual([]);
   });
 
-  test('hides XSAVE where CPUs differ, unless sessions would lose FMA with it', () => {
+  test('masks XSAVE where CPUs differ, unless sessions would also lose FMA', () => {
     expect(commonOf(['n1', 'ssse3 xsave'], ['n2', 'ssse3 avx xsave'])).toEqual(['ssse3']);
     expect(commonOf(['n1', 'fma xsave'], ['n2', 'fma xsave xsavec'])).toEqual(['fma', 'xsave']);
   });

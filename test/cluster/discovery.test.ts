@@ -30,7 +30,7 @@ const hellos: fc.Arbitrary<Hello> = fc.record({
 });
 
 describe('a hello', () => {
-  test('is read back as it was written', () => {
+  test('round-trips', () => {
     fc.assert(
       fc.property(hellos, (hello) => {
         expect(decodeHello(encodeHello(hello, key), [otherKey, key])).toEqual(hello);
@@ -38,7 +38,7 @@ describe('a hello', () => {
     );
   });
 
-  test('is refused with a WireError if it was changed or cut, is noise, or has another key', () => {
+  test('is rejected with a WireError if modified, truncated, random or signed with another key', () => {
     const changed = fc.tuple(hellos, fc.nat(), fc.integer({ min: 1, max: 255 })).map(([hello, at, bits]) => {
       const bytes = encodeHello(hello, key);
       bytes[at % bytes.length]! ^= bits;
@@ -59,7 +59,7 @@ test.each([
   ['10.0.0.98', 98],
   ['192.168.10.220', 2780],
   ['10.1.0.0', 65535],
-])('the id of %s is %i, as omdiscd had it', (text, id) => {
+])('the id of %s is %i, as in omdiscd', (text, id) => {
   expect(idOfAddress(ipv4(text))).toBe(id);
 });
 
@@ -69,7 +69,7 @@ interface Machine {
   up: boolean;
 }
 
-/** Machines on one wire: multicast reaches all, or nobody and there are seeds. */
+/** Machines on one segment. Multicast either reaches all of them, or is disabled and seeds are used. */
 class Wire {
   readonly machines = new Map<Ipv4, Machine>();
   readonly recorded: { hello: Hello; from: Ipv4; to: Ipv4 }[] = [];
@@ -131,7 +131,7 @@ class Wire {
 }
 
 describe('nodes without a map', () => {
-  test('find each other at the first call, and a late one is found by all', () => {
+  test('find each other on the first hello, and all discover a late joiner', () => {
     const wire = new Wire();
     const all = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((text) => wire.start(text));
     for (const machine of all) expect(wire.ids(machine)).toEqual([1, 2, 3]);
@@ -146,7 +146,7 @@ describe('nodes without a map', () => {
     for (const machine of wire.machines.values()) expect(wire.ids(machine)).toEqual([1, 2, 3, 4]);
   });
 
-  test('forget a node that leaves at once, and a silent one after six calls', () => {
+  test('forget a departing node immediately, and a silent one after six hellos', () => {
     const wire = new Wire();
     const [first, second, third] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((text) => wire.start(text));
     wire.take(third!, {
@@ -175,7 +175,7 @@ describe('nodes without a map', () => {
       [7, 8],
     ]);
     const lost = late.reports.find(({ renumber }) => renumber !== undefined);
-    // The node has not heard of node 8 yet, and would lose that id as well.
+    // The node does not know of node 8 yet, and would lose that id too.
     expect(lost).toMatchObject({
       renumber: 8,
       collision: { id: 7, winner: '10.0.5.7', loser: '10.1.0.7', ours: true },

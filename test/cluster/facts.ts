@@ -1,4 +1,4 @@
-// Makes facts about nodes for tests.
+// Builds node facts for tests.
 import fc from 'fast-check';
 import { type Entry, type Measures, type NodeFacts, noFlags } from '../../src/cluster/entry.ts';
 

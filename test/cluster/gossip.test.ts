@@ -1,4 +1,4 @@
-// Tests the datagrams of gossip: written and read back, changed on their way, and made of random bytes.
+// Tests gossip datagrams: round trips, tampering and random input.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
@@ -93,7 +93,7 @@ describe('a datagram', () => {
     );
   });
 
-  test('is read back as it was written, and has the announced length', () => {
+  test('round-trips and has the predicted length', () => {
     fc.assert(
       fc.property(gossips, (gossip) => {
         const bytes = encodeGossip(gossip, key);
@@ -104,7 +104,7 @@ describe('a datagram', () => {
     );
   });
 
-  test('holds the largest numbers that its fields take', () => {
+  test('holds the maximum value of each field', () => {
     const big = {
       ...sample.entries[0]!,
       age: 2 ** 40,
@@ -133,13 +133,13 @@ describe('a datagram', () => {
     expect(codeOf(Buffer.concat([bytes, Buffer.alloc(1)]))).toBe('gossip.key');
   });
 
-  test('made with another key is refused, and the error names the cluster it claims', () => {
+  test('signed with another key is rejected, and the error names the claimed cluster', () => {
     expect(() => decodeGossip(encodeGossip(sample, otherKey), [key])).toThrow(
       'made with another key than ours, for cluster farm',
     );
   });
 
-  test('made with either of two keys is accepted while a key is replaced', () => {
+  test('signed with either key is accepted during key rotation', () => {
     for (const used of [key, otherKey]) expect(codeOf(encodeGossip(sample, used), [key, otherKey])).toBe('accepted');
   });
 
@@ -164,11 +164,11 @@ describe('a datagram', () => {
     ['gossip.trailing', (body: Buffer) => Buffer.concat([body, Buffer.alloc(1)])],
     ['gossip.long', (body: Buffer) => Buffer.concat([body, Buffer.alloc(1400)])],
     ['short', (body: Buffer) => body.subarray(0, 50)],
-  ])('with a correct key and wrong contents is refused with %s', (code, change) => {
+  ])('with a valid key but invalid contents is rejected with %s', (code, change) => {
     expect(codeOf(forged(change))).toBe(code);
   });
 
-  test('of noise is refused with a WireError', () => {
+  test('of random bytes is rejected with a WireError', () => {
     const noise = fc.oneof(
       fc.uint8Array({ maxLength: 1500 }).map((bytes) => Buffer.from(bytes)),
       fc.uint8Array({ maxLength: 1300 }).map((bytes) => forged((body) => Buffer.concat([body.subarray(0, 15), bytes]))),
@@ -192,7 +192,7 @@ test.each([
   ['', false],
   ['-a', false],
   ['a b', false],
-])('a cluster may be called "%s": %s', (name, may) => {
+])('cluster name "%s" is valid: %s', (name, may) => {
   expect(isClusterName(name)).toBe(may);
 });
 

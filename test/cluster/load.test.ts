@@ -28,7 +28,7 @@ describe('a load that rises from 0 to 8 and falls again', () => {
   });
 });
 
-test('a guest may take the free memory less a twentieth of all memory', () => {
+test('a guest may use the free memory minus a twentieth of total memory', () => {
   expect(usableMemory(1000, 500)).toBe(450);
   expect(usableMemory(1000, 40)).toBe(0);
 });

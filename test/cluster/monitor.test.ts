@@ -1,4 +1,4 @@
-// Tests the screens of mosmon: golden ones in test/golden/mosmon.txt, the effect of keys, and any size of terminal.
+// Tests mosmon's screens against test/golden/mosmon.txt, its keys, and arbitrary terminal sizes.
 import { readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -15,7 +15,7 @@ import { fourNodes, hpcNode } from '../support/hpc-cluster.ts';
 const goldenPath = new URL('../golden/mosmon.txt', import.meta.url);
 const paper = { columns: 80, rows: 24 };
 
-/** `count` nodes with loads that differ, every seventh of them down. */
+/** Returns `count` nodes with varying loads; every seventh is down. */
 function many(count: number): MonitorNode[] {
   return Array.from({ length: count }, (_, index) =>
     hpcNode(index + 1, { load: (index * 37) % 400, status: index % 7 === 6 ? 'down' : 'up' }),
@@ -46,7 +46,7 @@ const screens: readonly (readonly [
 ];
 
 describe('the screen', () => {
-  test('is as test/golden/mosmon.txt has it', () => {
+  test('matches test/golden/mosmon.txt', () => {
     const text = screens
       .map(
         ([title, nodes, view, size]) =>
@@ -71,7 +71,7 @@ describe('the screen', () => {
     pressure: fc.record({ memory: fc.double({ min: 0, max: 100, noNaN: true }) }),
   });
 
-  test('has exactly its rows, none too long, and printable characters only, for every cluster, view and size', () => {
+  test('fits the terminal and has only printable characters, for any cluster, view and size', () => {
     const view = fc.record({
       metric,
       layout,
@@ -150,11 +150,11 @@ describe('keys', () => {
     expect(typing(keys)).toEqual({ ...defaultMonitorView, ...change });
   });
 
-  test.each(['q', '\u0003', 'mq'])('%j ends it', (keys) => {
+  test.each(['q', '\u0003', 'mq'])('%j quits', (keys) => {
     expect(typing(keys)).toBe('quit');
   });
 
-  test('scrolling in an empty cluster goes nowhere', () => {
+  test('scrolling in an empty cluster does nothing', () => {
     expect(typing('\u001b[C', defaultMonitorView, [])).toEqual(defaultMonitorView);
   });
 });

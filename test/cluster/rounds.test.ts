@@ -65,7 +65,7 @@ describe('a datagram is refused', () => {
     expect(state(before, 2)).toBe('unknown');
   });
 
-  test('as stale if it comes twice, comes late, or is of an earlier start', () => {
+  test('as stale if duplicated, late, or from an earlier incarnation', () => {
     const before = table();
     hear(before, from(2, 5));
     for (const old of [from(2, 5), from(2, 4), from(2, 9, { incarnation: 499 })])
@@ -85,7 +85,7 @@ describe('a datagram is refused', () => {
   });
 });
 
-test('two nodes that know nothing of each other know each other after two answers', () => {
+test('two nodes discover each other after two replies', () => {
   const [a, b] = [table([1, 2]), newMemberTable('farm', 2, [1, 2], 500, facts, interval, 0)];
   const tables = new Map([
     [1, a],
@@ -118,7 +118,7 @@ describe('a member', () => {
     expect(said).toEqual(['ask about 2', '2 is suspect', '2 is dead']);
   });
 
-  test('stays alive if a helper says that it answers', () => {
+  test('stays alive if an indirect probe succeeds', () => {
     const ours = table();
     hear(ours, from(2, 1));
     hear(ours, from(3, 1));
@@ -136,7 +136,7 @@ describe('a member', () => {
     expect(hear(ours, from(2, 2)).send).toContainEqual({ kind: 'relay', recipient: 3, subject: 2 });
   });
 
-  test('that denies a false report stays alive, and the same report has no effect any more', () => {
+  test('that refutes a false report stays alive, and a repeat of the report is ignored', () => {
     const ours = table();
     hear(ours, from(2, 1, { claims: [claim(3, 'suspect')] }));
     expect(state(ours, 3)).toBe('suspect');
@@ -176,7 +176,7 @@ describe('a member', () => {
     expect(state(ours, 2)).toBe('left');
   });
 
-  test('that the map no longer has is forgotten', () => {
+  test('removed from the map is forgotten', () => {
     const ours = table();
     hear(ours, from(2, 1));
     hear(ours, from(3, 1));
@@ -187,7 +187,7 @@ describe('a member', () => {
   });
 });
 
-describe('this node itself', () => {
+describe('the local node', () => {
   test.each([
     ['suspect', claim(1, 'suspect', 1000, 0), 1000, 1],
     ['dead', claim(1, 'dead', 1000, 7), 1000, 8],
@@ -195,7 +195,7 @@ describe('this node itself', () => {
     ['dead, in an earlier start', claim(1, 'dead', 999, 0), 1000, 0],
     ['alive, in a later start than this', claim(1, 'alive', 2000, 3), 2001, 0],
     ['dead, as often as can be counted', claim(1, 'dead', 1000, 0xffff), 1001, 0],
-  ])('denies the report that it is %s', (_what, rumour, incarnation, refutation) => {
+  ])('refutes a report that it is %s', (_what, rumour, incarnation, refutation) => {
     const ours = table();
     hear(ours, from(2, 1, { claims: [rumour] }));
     expect([ours.incarnation, ours.refutation]).toEqual([incarnation, refutation]);
@@ -205,7 +205,7 @@ describe('this node itself', () => {
       );
   });
 
-  test('suspects nobody after it has slept', () => {
+  test('suspects no peers after waking from sleep', () => {
     const ours = table();
     hear(ours, from(2, 1));
     tick(ours, interval);
@@ -214,7 +214,7 @@ describe('this node itself', () => {
   });
 });
 
-describe('a datagram of this node', () => {
+describe('an outgoing datagram', () => {
   const ids = Array.from({ length: 200 }, (_, i) => i + 1);
 
   test("has the node's own entry and the freshest others, and fits into a frame", () => {

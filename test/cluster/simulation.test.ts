@@ -6,7 +6,7 @@ import { mean, Simulation } from '../support/cluster-simulation.ts';
 
 const interval = 1000;
 
-/** Returns the times at which each of the others took `id` for `state`, in milliseconds after `since`. */
+/** Returns when each peer saw `id` enter `state`, in ms after `since`. */
 function noticed(simulation: Simulation, id: number, state: string, since: number): number[] {
   return simulation.events
     .filter((event) => event.id === id && event.to === state && event.at >= since)
@@ -14,7 +14,7 @@ function noticed(simulation: Simulation, id: number, state: string, since: numbe
 }
 
 describe('the formulas', () => {
-  test('agree with each other: the oldest entry of a window has its age, and the average is younger', () => {
+  test("are consistent: a window's oldest entry has the window's age, and the mean is lower", () => {
     for (const nodes of [20, 100, 2000]) {
       expect(spread(nodes, stepsToReach(nodes, 14))).toBeCloseTo(14);
       expect(windowAge(nodes, 14)).toBeGreaterThan(0);
@@ -26,7 +26,7 @@ describe('the formulas', () => {
 });
 
 describe('information', () => {
-  test('of 100 nodes is as old as the formula says', () => {
+  test('about 100 nodes has the predicted age', () => {
     const simulation = new Simulation({ nodes: 100, seed: 3 });
     simulation.run(25_000);
     const ages: number[] = [];
@@ -34,7 +34,7 @@ describe('information', () => {
       simulation.run(2_000);
       ages.push(...simulation.ages(Array.from({ length: 100 }, (_, id) => id + 1)));
     }
-    const wanted = meanAge(100, 16) / 2; // an answer and a push a round are two of its steps
+    const wanted = meanAge(100, 16) / 2; // each round has a push and a reply, or two steps of the formula
     expect(mean(ages)).toBeGreaterThan(wanted * 0.8);
     expect(mean(ages)).toBeLessThan(wanted * 1.35);
   });
@@ -62,7 +62,7 @@ describe('a cluster', () => {
     const found = noticed(simulation, nodes, 'dead', since);
     const { suspect, dead } = failureTimeouts(nodes, interval);
     expect(found).toHaveLength(nodes - 1);
-    // A probe comes within some rounds, ticks are up to a round late each time, and the news spreads.
+    // Allow a few rounds for the probe, up to one round of delay per tick, and time for propagation.
     expect(Math.max(...found)).toBeLessThan(4 * interval + suspect + interval + dead + interval + 3 * interval);
     expect(simulation.events.filter(({ to, id }) => (to === 'dead' || to === 'suspect') && id !== nodes)).toEqual([]);
   });

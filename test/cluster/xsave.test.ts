@@ -1,4 +1,4 @@
-// Tests that no job reaches a CPU whose XSAVE area is larger than the one that its C library has measured.
+// Tests that no job migrates to a CPU with a larger XSAVE area than its C library measured.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
@@ -25,7 +25,7 @@ test.each([
   ['mpx', haswell, skylake],
   ['avx512f', haswell, iceLake],
   ['amx_tile', iceLake, [...iceLake, 'amx_tile']],
-])('the registers of %s stop a move, a return home and a restore', (registers, from, to) => {
+])('the registers of %s block migration, return home and restore', (registers, from, to) => {
   const reason = `larger XSAVE area (${registers})`;
   expect(versionMismatch(node(to), node(from))).toContain(reason);
   expect(versionMismatch(node(to), node(from), true)).toContain(reason);
@@ -38,7 +38,7 @@ test.each([
   ['to a CPU with protection keys', haswell, [...haswell, 'pku', 'ospke']],
   ['between equal CPUs with limited instructions', featuresOfLimitedJob(skylake, haswell), skylake],
   ['to an older CPU with XSAVE hidden', featuresOfLimitedJob(skylake, core2), penryn],
-])('a job moves %s', (_, job, cpu) => {
+])('a job migrates %s', (_, job, cpu) => {
   expect(versionMismatch(node(cpu), node(job))).toBeUndefined();
 });
 
@@ -47,7 +47,7 @@ test.skipIf(process.getuid?.() !== 0).each([
   ['may', portableTunables, undefined],
   ['may not', tunablesFor(penryn), expect.stringContaining('XSAVE')],
 ])(
-  'a real process with arbitrary code %s move to a larger area, depending on its tunable',
+  'a real process with arbitrary code %s migrate to a larger XSAVE area, depending on its tunable',
   async (_, tunables, expected) => {
     const child = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'], {
       env: { GLIBC_TUNABLES: tunables },
@@ -60,7 +60,7 @@ test.skipIf(process.getuid?.() !== 0).each([
   },
 );
 
-test('a job that starts a program with XSAVE between offer and freeze stays', async () => {
+test('a job is not migrated if it starts a program using XSAVE between offer and freeze', async () => {
   const offeredFeatures = featuresOfFxsaveJob(penryn);
   const frozenWith = (now: readonly string[]) =>
     ({ isOfferNarrow: true, offeredFeatures, job: { instructions: async () => now } }) as HostedJob;

@@ -1,4 +1,4 @@
-// Tests which DHCP and BOOTP requests are answered, and the reasons for silence: RFC 2131 section 4.3 as tables.
+// Table tests of RFC 2131 section 4.3: which DHCP and BOOTP requests get a reply, and why others are ignored.
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpDecision } from '../../src/dhcp/answer.ts';
@@ -32,7 +32,7 @@ const relay = ipv4('10.11.0.254');
 const elsewhere = ipv4('10.99.0.1');
 const bound = { ciaddr: node.address };
 
-describe('who is answered', () => {
+describe('which clients get a reply', () => {
   test.each([
     ['a node', message('discover'), 'OFFER 10.11.0.7'],
     ['a node on an IEEE 802 network', message('discover', [], { htype: 6 }), 'OFFER 10.11.0.7'],
@@ -95,7 +95,7 @@ describe('REQUEST', () => {
     expect(verdict(message('request', options, fields))).toBe(expected);
   });
 
-  test('of an unknown machine is never refused: its address may be another server’s (RFC 2131 4.3.2)', () => {
+  test('from an unknown machine is never NAKed, since another server may own its address (RFC 2131 4.3.2)', () => {
     const unknownMachine = { chaddr: Buffer.from('525400999999', 'hex') };
     expect(verdict(message('request', [own], unknownMachine))).toBe('silence unknown-machine');
     expect(verdict(message('request', [], { ...unknownMachine, ...bound }))).toBe('silence unknown-machine');
@@ -103,7 +103,7 @@ describe('REQUEST', () => {
 });
 
 describe('a second DHCP server', () => {
-  test('is reported when a client takes its offer, and the address counts as used', () => {
+  test('is reported when a client accepts its offer, and the address is marked as used', () => {
     const heard: string[] = [];
     const leases = {
       ...noLeases,
@@ -131,7 +131,7 @@ describe('a second DHCP server', () => {
     expect(heard).toEqual(['10.11.0.8']);
   });
 
-  test('is not this server at the address of another of its networks', () => {
+  test("is not confused with this server's address on another network", () => {
     const leases = { ...noLeases, recordForeignLease: () => expect.unreachable('the address is ours to give') };
     const context = { ...farmOf(), leases };
     const questions: DhcpCallbacks = { ...context.callbacks, isServer: (address) => address === '10.11.0.99' };
@@ -152,7 +152,7 @@ describe('a second DHCP server', () => {
 
 describe('rapid commit (RFC 4039)', () => {
   const rapid: readonly [number, Buffer] = [option.rapidCommit, Buffer.alloc(0)];
-  test('a DISCOVER with option 80 gets its ACK at once, with option 80 in it', () => {
+  test('a DISCOVER with option 80 gets an immediate ACK with option 80', () => {
     const said = answerDhcp(message('discover', [rapid]), farmOf());
     expect(said.exchange.event).toBe('dhcp.ack');
     expect(replied(said).options.get(option.rapidCommit)).toEqual(Buffer.alloc(0));
@@ -161,19 +161,19 @@ describe('rapid commit (RFC 4039)', () => {
   test('a REQUEST with option 80 gets an ACK without that option', () => {
     expect(replied(answerDhcp(message('request', [rapid, own]), farmOf())).options.has(option.rapidCommit)).toBe(false);
   });
-  test('a DISCOVER with option 80 from another network than the node’s gets silence', () => {
+  test("a DISCOVER with option 80 from outside the node's network is ignored", () => {
     expect(verdict(message('discover', [rapid], { giaddr: elsewhere }))).toBe('silence wrong-network');
   });
 });
 
 describe('networks', () => {
-  test('without DHCP, or unknown to the farm, get silence', () => {
+  test('that are unknown or have DHCP disabled are ignored', () => {
     const context = farmOf();
     const questions: DhcpCallbacks = { ...context.callbacks, mode: () => 'off' };
     expect(verdict(message('discover'), { ...context, callbacks: questions })).toBe('silence off');
   });
 
-  test('a renewal without a relay counts for the network of its address, if the farm has that network', () => {
+  test('an unrelayed renewal is matched to a farm network by its address', () => {
     const links: string[] = [];
     const context = farmOf();
     const place: DhcpCallbacks['place'] = (client) => {
@@ -226,7 +226,7 @@ describe('the other messages', () => {
 });
 
 describe('NAK', () => {
-  test('has no address, but a reason and the server that sent it', () => {
+  test('has a reason and a server identifier, but no address', () => {
     const packet = replied(
       answerDhcp(
         message('request', [other, [option.clientIdentifier, Buffer.from('01aa', 'hex')]], { flags: 1 }),
@@ -257,7 +257,7 @@ describe('NAK', () => {
   });
 });
 
-describe('the farm is asked about', () => {
+describe('the farm callback receives', () => {
   test('the MAC address, the relay and the UUID of the machine', () => {
     const clients: unknown[] = [];
     const context = farmOf();

@@ -22,7 +22,7 @@ test.each<[string, readonly (readonly [asked: string, seconds: number, route?: R
   expect(messages.map(([asked, seconds, route = alone, client = 'a']) => unheard.route(route, client, asked, seconds * 1000).kind)).toEqual(routes);
 }); // biome-ignore format: a table
 
-test('the number of clients that are remembered has a limit', () => {
+test('the number of remembered clients is limited', () => {
   const unheard = new BroadcastFallback();
   const ask = (client: string) => unheard.route(alone, client, 'DISCOVER', 0).kind;
   ask('first');

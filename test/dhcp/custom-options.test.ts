@@ -109,7 +109,7 @@ test('any name and value is read as an option or refused with a FarmError', () =
   );
 });
 
-test('no name or code stands for two options', () => {
+test('names and codes are unique', () => {
   expect(optionNames().length).toBe(new Set(optionNames()).size);
   const codes = knownOptions.map(({ code }) => code);
   expect(codes).toEqual([...new Set(codes)].sort((a, b) => a - b));
@@ -129,11 +129,11 @@ describe('the options of farm.yaml in replies', () => {
     new Map(sent(asked, context)).get(code);
   const ntp: [string, unknown] = ['ntp-servers', '10.11.0.1'];
 
-  test('go to clients that ask for them', () => {
+  test('are sent to clients that request them', () => {
     expect(value(message('discover', [wants(1, 42)]), farm(ntp), 42)).toBe('0a0b0001');
     expect(value(message('discover', [wants(1)]), farm(ntp), 42)).toBeUndefined();
   });
-  test('go to all clients with `always`, and to clients that do not say what they want', () => {
+  test('are sent to all clients with `always`, and to clients without a parameter request list', () => {
     expect(
       value(message('discover', [wants(1)]), farm(['ntp-servers', { value: '10.11.0.1', always: true }]), 42),
     ).toBe('0a0b0001');
@@ -147,7 +147,7 @@ describe('the options of farm.yaml in replies', () => {
   test('have a renewal time only for finite leases', () => {
     expect(value(message('inform', [wants(58)], { ciaddr: node.address }), farm(['t1', 7]), 58)).toBeUndefined();
   });
-  test('have 66 and 67 only for clients without a boot file of the farm', () => {
+  test('include 66 and 67 only if farm has no boot file for the client', () => {
     const written: [string, unknown][] = [['tftp-server-name', 'phones.lan'], ['boot-file-name', 'phone.cfg']]; // biome-ignore format: a pair
     const booting = farm(...written);
     const others = { ...booting, callbacks: { ...booting.callbacks, bootFile: () => undefined } };
@@ -157,7 +157,7 @@ describe('the options of farm.yaml in replies', () => {
     expect([text(66, others), text(67, others)]).toEqual(['phones.lan', 'phone.cfg\0']);
     expect([text(66, booting), text(67, booting)]).toEqual(['10.11.0.1', 'undionly.kpxe\0']);
   });
-  test('have 43 only for clients that need none to boot', () => {
+  test('include 43 only if the client does not need it for booting', () => {
     const written = farm(['43', '010203']);
     expect(value(message('discover', [...pxeRom, wants(43)]), written, 43)).toBe('060108ff');
     expect(value(message('discover', [wants(43)]), written, 43)).toBe('010203');
@@ -168,7 +168,7 @@ describe('docs/reference/dhcp-options.md', () => {
   const page = readFileSync(fileURLToPath(new URL('../../docs/reference/dhcp-options.md', import.meta.url)), 'utf8');
   const rows = page.split('\n').filter((line) => line.startsWith('| '));
 
-  test('has every option that can be set, with its type and its other names', () => {
+  test('lists every settable option with its type and aliases', () => {
     const expected = knownOptions
       .filter(({ code }) => !reservedOptions.has(code))
       .map(
@@ -177,11 +177,11 @@ describe('docs/reference/dhcp-options.md', () => {
       );
     expect(rows.filter((row) => /^\| \d+ \| `[^`]+` \| [a-z]/.test(row))).toEqual(expected);
   });
-  test('has every option that cannot, with the reason', () => {
+  test('lists every option that cannot be set, with the reason', () => {
     const expected = [...reservedOptions].map(([code, reason]) => `| ${code} | ${reason} |`);
     expect(rows.filter((row) => expected.includes(row))).toEqual(expected);
   });
-  test('has every type', () => {
+  test('lists every type', () => {
     const expected = Object.entries(optionTypes).map(([type, what]) => `| \`${type}\` | ${what} |`);
     expect(rows.filter((row) => expected.includes(row))).toEqual(expected);
   });

@@ -1,4 +1,4 @@
-// Tests that no reply has an option for which UEFI firmware would drop it whole.
+// Tests that replies omit options that would make UEFI firmware discard them.
 import { expect, test } from 'vitest';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
 import { parseCustomOption } from '../../src/dhcp/custom-options.ts';
@@ -41,7 +41,7 @@ const samples: Readonly<Record<OptionType, unknown>> = {
   hex: '01ff',
 };
 
-test('every known option of its own type is taken, but for the router solicitation address', () => {
+test('every correctly typed known option is accepted, except the router solicitation address', () => {
   const refused = knownOptions.filter(({ code, type }) => {
     const value = optionBytes(type, samples[type]);
     return typeof value === 'string' || uefiRejectionReason(code, value) !== undefined;
@@ -49,7 +49,7 @@ test('every known option of its own type is taken, but for the router solicitati
   expect(refused.map(({ code }) => code)).toEqual([32]);
 });
 
-test('UEFI firmware gets its reply without such an option, and everybody else with it', () => {
+test('an offending option is omitted for UEFI firmware only', () => {
   const written = parseCustomOption('mtu', { type: 'u32', value: 9000, always: true });
   const told = ([rom, file]: readonly [typeof efiRom, typeof kernelFile]) => {
     const said = answerDhcp(message('discover', [...rom, wants(1, 3)]), farmOf({ ...node, options: [written] }, file));

@@ -1,4 +1,4 @@
-// Tests that captured UDP frames are built again with the same bytes and checksums.
+// Tests that captured UDP frames are rebuilt with identical bytes and checksums.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { ipv4, ipv4FromBytes, mac, macBytes } from '../../src/base/addresses.ts';
@@ -14,7 +14,7 @@ const template: UdpFrame = {
   payload: Buffer.alloc(300, 1),
 };
 
-/** Returns every UDP frame of a capture, without the bytes that Ethernet padded. */
+/** Returns every UDP frame in a capture, without Ethernet padding. */
 function* captured(name: string): Iterable<Buffer> {
   const file = readFileSync(new URL(`../golden/dhcp/${name}.pcap`, import.meta.url));
   for (let at = 24; at < file.length; ) {
@@ -34,7 +34,7 @@ function comparable(frame: Buffer): Buffer {
   return copy;
 }
 
-/** Returns the sum of 16-bit words, which is all ones for a header with its right checksum (RFC 1071). */
+/** Returns the ones' complement sum of 16-bit words: all ones if the checksum is valid (RFC 1071). */
 function onesSum(bytes: Buffer): number {
   let sum = 0;
   for (let at = 0; at < bytes.length; at += 2) sum += bytes.readUInt8(at) * 256 + (bytes[at + 1] ?? 0);
@@ -43,7 +43,7 @@ function onesSum(bytes: Buffer): number {
 }
 
 describe.each(['edk2-pxe-then-ipxe', 'edk2-pxe-and-http-unanswered', 'ipxe-bios-rom'])('%s', (name) => {
-  test('each frame of the capture is built again to the byte, UDP checksum and all', () => {
+  test('each captured frame is rebuilt byte for byte, including the UDP checksum', () => {
     let count = 0;
     for (const frame of captured(name)) {
       const built = encodeUdpFrame({
@@ -70,7 +70,7 @@ test('a checksum that comes out as zero is sent as all ones, because zero means 
   expect(encodeUdpFrame({ ...template, payload }).readUInt16BE(40)).toBe(0xffff);
 });
 
-test('an odd length is summed as if a zero followed', () => {
+test('odd-length data is zero-padded for the checksum', () => {
   const odd = encodeUdpFrame({ ...template, payload: Buffer.from([1, 2, 3]) });
   const pseudo = Buffer.concat([odd.subarray(26, 34), Buffer.from([0, 17, 0, 11])]);
   expect(onesSum(Buffer.concat([pseudo, odd.subarray(34)]))).toBe(0xffff);

@@ -1,8 +1,8 @@
-// Sends millions of mutated datagrams through decode, answer and encode, as fast as one core goes.
-// Run: npx esbuild test/dhcp/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/fuzz-long.mjs && node dist/test/fuzz-long.mjs 10000000
-// [seed]
-// From Node.js 22.18 on also: node test/dhcp/fuzz-long.ts 10000000
-// The program ends with status 1 at the first fault, and prints the datagram.
+// Fuzzes the DHCP codec and rules with millions of mutated datagrams on one core. On the first failure, prints the
+// datagram and exits with 1.
+//
+// Run: npx esbuild test/dhcp/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/fuzz-long.mjs && node dist/test/fuzz-long.mjs 10000000 [seed]
+// Or, with Node.js 22.18 or later: node test/dhcp/fuzz-long.ts 10000000
 
 import { fuzzFarms, fuzzOnce } from '../support/dhcp-fuzz.ts';
 import { goldenPayloads } from '../support/dhcp-goldens.ts';
@@ -10,7 +10,7 @@ import { goldenPayloads } from '../support/dhcp-goldens.ts';
 const total = Number(process.argv[2] ?? 1_000_000);
 let state = Number(process.argv[3] ?? 1) >>> 0 || 1;
 
-/** Random numbers by xorshift32: the same seed gives the same datagrams. */
+/** Seeded xorshift32, so that runs are reproducible. */
 function random(below: number): number {
   state ^= state << 13;
   state ^= state >>> 17;
@@ -19,7 +19,7 @@ function random(below: number): number {
 }
 
 const seeds = goldenPayloads();
-/** Option codes and lengths with a meaning. */
+/** Values that are significant as option codes or lengths. */
 const meaningful = [
   0, 1, 4, 12, 43, 50, 51, 52, 53, 54, 55, 57, 60, 61, 66, 67, 77, 80, 82, 93, 97, 118, 128, 150, 175, 254, 255,
 ];
@@ -35,7 +35,7 @@ function mutated(into: Buffer): Buffer {
     into[at % into.length] = random(2) === 0 ? (meaningful[random(meaningful.length)] ?? 0) : random(256);
   }
   if (random(8) === 0) {
-    // A stretch of the datagram is repeated: options that repeat, containers that do not end.
+    // Duplicate a byte range, producing repeated options and unterminated containers.
     const from = 240 + random(Math.max(1, length - 240));
     const size = Math.min(random(300), into.length - length, length - from);
     if (size > 0) {

@@ -1,4 +1,4 @@
-// Tests DHCP with mutated captures: the codec throws nothing but a WireError, and the rules throw nothing.
+// Fuzzes DHCP with mutated captures: the codec may throw only WireError, and the rules never throw.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
@@ -19,7 +19,7 @@ const seeds: readonly Buffer[] = [
   encodePacket(message('request', [...pxeRom, wants(1, 3, 6, 15, 66, 67)], { ciaddr: node.address })),
 ];
 
-/** Changes bytes, cuts the datagram, repeats a stretch, or writes a wrong length. */
+/** Changes bytes, truncates, duplicates a range, or corrupts a length. */
 const mutated = fc
   .tuple(
     fc.constantFrom(...seeds),
@@ -53,7 +53,7 @@ function wireErrorOrNothing(act: () => void): void {
   }
 }
 
-test('a mutated datagram is read or refused, and what is read is answered within the size that the client takes', {
+test("a mutated datagram is parsed or rejected, and any reply fits the client's size limit", {
   timeout,
 }, () => {
   let answered = 0;
@@ -66,7 +66,7 @@ test('a mutated datagram is read or refused, and what is read is answered within
   expect(answered).toBeGreaterThan(0);
 });
 
-test('noise is read or refused', { timeout }, () => {
+test('random bytes are parsed or rejected', { timeout }, () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 1500, size: 'max' }), (bytes) =>
       wireErrorOrNothing(() => decodePacket(Buffer.from(bytes))),
@@ -90,7 +90,7 @@ test('decoded packets can be re-encoded, unless a name leaves no space for its N
   );
 });
 
-test('the seeds themselves are answered', () => {
+test('the unmutated seeds get replies', () => {
   const verdicts = seeds.map((seed) => answerDhcp(decodePacket(seed), farmOf()).exchange);
   expect(verdicts.filter(({ mac }) => mac === nodeMac).length).toBeGreaterThan(20);
 });

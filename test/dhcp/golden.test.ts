@@ -10,8 +10,8 @@ import { goldenFolder, goldenNames, readGolden } from '../support/dhcp-goldens.t
 import { farmOf, hostAt, node, server as usualServer } from './packets.ts';
 
 /**
- * Returns a farm in the place of the server in the capture, with the address that the machine was given there; a proxy
- * if that server gave none.
+ * Returns a farm that stands in for the captured server and assigns the same address, or a proxy if that server
+ * assigned none.
  */
 function farmOfCapture(name: string): DhcpContext {
   const replies = readGolden(name).filter(({ payload }) => payload[0] === 2);
@@ -65,21 +65,21 @@ function story(name: string): string {
   return `${blocks.join('\n')}\n`;
 }
 
-test('there are captures, and every expected text has one', () => {
+test('captures exist, and every golden file has one', () => {
   expect(goldenNames.length).toBeGreaterThanOrEqual(13);
   const texts = readdirSync(goldenFolder).filter((name) => name.endsWith('.txt'));
   expect(texts.sort()).toEqual(goldenNames.map((name) => name.replace(/(pcap|hex)$/, 'txt')).sort());
 });
 
 describe.each(goldenNames)('%s', (name) => {
-  test('reads and is answered as expected', () => {
+  test('is decoded and gets the expected replies', () => {
     const expected = goldenFolder + name.replace(/(pcap|hex)$/, 'txt');
     const text = story(name);
     if (process.env['UPDATE_GOLDEN'] !== undefined) writeFileSync(expected, text);
     expect(text).toBe(readFileSync(expected, 'utf8'));
   });
 
-  test('every datagram means the same after it was written again', () => {
+  test('every datagram round-trips', () => {
     for (const { payload } of readGolden(name)) {
       const packet = decodePacket(payload);
       expect(

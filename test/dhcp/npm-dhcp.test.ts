@@ -1,4 +1,4 @@
-// Tests datagrams that the npm package `dhcp` 0.2.20 fails on (its issue 73 and others): each is answered here.
+// Tests that farm replies to datagrams that break the npm package `dhcp` 0.2.20 (its issue 73 and others).
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpDecision } from '../../src/dhcp/answer.ts';

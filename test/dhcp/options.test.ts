@@ -1,4 +1,4 @@
-// Tests the readers of option values: an absent option is undefined, a value of a wrong length is a WireError.
+// Tests the option decoders: an absent option is undefined, and a wrong length is a WireError.
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { WireError } from '../../src/base/errors.ts';
@@ -43,7 +43,7 @@ test.each([
   ['an address', readAddress, '0a0b'],
   ['addresses', readAddresses, '0a0b00010a'],
   ['no address at all', readAddresses, ''],
-] as const)('%s of another length is refused', (_, read, hex) => {
+] as const)('%s with the wrong length is rejected', (_, read, hex) => {
   expect(() => read(only(hex), 1)).toThrow(WireError);
 });
 
@@ -56,11 +56,11 @@ test('writers are the inverse of readers', () => {
   expect(readText(new Map([[12, textValue('n1')]]), 12)).toBe('n1');
 });
 
-test('containers are split up to the first damage', () => {
+test('containers are parsed up to the first malformed entry', () => {
   const parts = subOptions(Buffer.from('0102aabb000301cc0409', 'hex'));
   expect([...parts].map(([code, value]) => `${code}=${value.toString('hex')}`)).toEqual(['1=aabb', '3=cc']);
 });
 
-test('every option has a name to be called by', () => {
+test('every option has a name', () => {
   expect([optionName(60), optionName(203)]).toEqual(['vendor-class(60)', 'option(203)']);
 });

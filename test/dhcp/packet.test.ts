@@ -8,7 +8,7 @@ import { message, request } from './packets.ts';
 
 const cookie = Buffer.from([99, 130, 83, 99]);
 
-/** Returns a request: a header of 236 bytes, and these bytes after it. */
+/** Builds a request: a 236-byte header followed by `area`. */
 function datagram(area: readonly number[] | Buffer, header: (bytes: Buffer) => void = () => {}): Buffer {
   const bytes = Buffer.alloc(236);
   bytes.set([1, 1, 6, 0]);
@@ -89,7 +89,7 @@ describe('decoding', () => {
   test.each([
     [1, '', 'head'],
     [2, 'vmlinuz', ''],
-  ])('overload %i takes only its own field', (bits, file, sname) => {
+  ])('overload %i applies only to its own field', (bits, file, sname) => {
     const packet = decodePacket(
       datagram([...cookie, 52, 1, bits, 255], (header) => {
         header.write(bits === 2 ? '\x0c\x01A' : 'head', 44, 'latin1');
@@ -144,7 +144,7 @@ describe('decoding', () => {
     expect(codeOf(bytes)).toBe(code);
   });
 
-  test('the error says where', () => {
+  test('the error gives the location', () => {
     expect(() => decodePacket(withOptions(53, 1, 1, 60, 9, 1))).toThrow(
       'option 60 at offset 243 claims 9 bytes, 1 left',
     );
@@ -152,7 +152,7 @@ describe('decoding', () => {
 });
 
 describe('encoding', () => {
-  test('a short datagram is padded to the 300 bytes that kernels want', () => {
+  test('a short datagram is padded to the 300 bytes that kernels require', () => {
     expect(encodePacket(message('discover')).length).toBe(300);
     expect(encodePacket(request([], { cookie: false })).length).toBe(300);
   });
@@ -178,14 +178,14 @@ describe('encoding', () => {
     expect(encodePacket(packet).length).toBe(Math.max(300, datagramLength(packet.options)));
   });
 
-  test('names keep room for their NUL', () => {
+  test('names leave space for the terminating NUL', () => {
     expect(encodePacket(request([], { file: 'f'.repeat(127), sname: 's'.repeat(63) }))[235]).toBe(0);
     expect(() => encodePacket(request([], { file: 'f'.repeat(128) }))).toThrow(WireError);
     expect(() => encodePacket(request([], { sname: 's'.repeat(64) }))).toThrow(WireError);
     expect(() => encodePacket(request([], { file: 'a\0b' }))).toThrow(WireError);
   });
 
-  test.each([0, 52, 255, 256])('code %i is no option', (code) => {
+  test.each([0, 52, 255, 256])('code %i is not a valid option', (code) => {
     expect(() => encodePacket(request([[code, Buffer.from([1])]]))).toThrow(WireError);
   });
 });
@@ -220,7 +220,7 @@ describe('round trip', () => {
   });
   const sorted = (packet: DhcpPacket) => ({ ...packet, options: [...packet.options].sort(([a], [b]) => a - b) });
 
-  test('every packet with options comes back as it was', () => {
+  test('every packet with options round-trips', () => {
     fc.assert(
       fc.property(packets, (packet) => {
         expect(sorted(decodePacket(encodePacket(packet)))).toEqual(sorted(packet));
@@ -228,7 +228,7 @@ describe('round trip', () => {
     );
   });
 
-  test('every packet without the cookie comes back as it was', () => {
+  test('every packet without the cookie round-trips', () => {
     const vendor = bytes(64).filter(
       (area) => area.length === 0 || (area[area.length - 1] !== 0 && !area.subarray(0, 4).equals(cookie)),
     );

@@ -1,4 +1,4 @@
-// DHCP requests and a farm of one node, for the tests of this folder.
+// Fixtures for the DHCP tests: requests and a one-node farm.
 import { type Ipv4, ipv4, ipv4Any, macBytes, parseMac } from '../../src/base/addresses.ts';
 import type { DhcpContext } from '../../src/dhcp/answer.ts';
 import type { BootFile, DhcpHost, Leases, Placement } from '../../src/dhcp/callbacks.ts';
@@ -24,7 +24,7 @@ export const node: DhcpHost = {
 export const kernelFile: BootFile = { kind: 'tftp', server, file: 'undionly.kpxe' };
 export const scriptUrl: BootFile = { kind: 'url', url: 'http://10.11.0.1:8080/boot/n1.ipxe' };
 
-/** Leases of a farm whose machines are all registered: nobody gets one. */
+/** A lease store that never grants a lease, for farms with only registered machines. */
 export const noLeases: Leases = {
   offer: () => ({ kind: 'full', why: 'there is no dynamic range' }),
   request: () => ({ kind: 'unknown' }),

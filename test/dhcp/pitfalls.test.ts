@@ -1,5 +1,5 @@
-// Tests one pitfall each of real firmware, relays and servers that a DHCP server for booting has to know.
-// The pitfalls are from bug reports of iPXE, EDK2, dnsmasq, FOG, Warewulf, xCAT and others.
+// Tests netboot quirks of real firmware, relays and servers, taken from bug reports against iPXE, EDK2, dnsmasq, FOG,
+// Warewulf, xCAT and others.
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
@@ -44,7 +44,7 @@ const routeTo = (asked: DhcpPacket, context: DhcpContext = farmOf(node, kernelFi
   const said = answerDhcp(asked, context);
   return said.kind === 'reply' ? said.route : undefined;
 };
-/** A farm that boots each firmware from a file that fits it. */
+/** A farm that selects the boot file by firmware. */
 function farmByClient(file: (client: ReturnType<typeof bootClient>) => BootFile | undefined): DhcpContext {
   const context = farmOf();
   return { ...context, callbacks: { ...context.callbacks, bootFile: file } };
@@ -54,7 +54,7 @@ const proxy = (context: DhcpContext): DhcpContext => ({
   callbacks: { ...context.callbacks, mode: () => 'proxy' },
 });
 
-test('option 93 decides, not the numbers in option 60; a client without it is a BIOS', () => {
+test('option 93 determines the architecture, not option 60; the default is BIOS', () => {
   expect(bootClient(message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(7)])).firmware).toBe(
     'efi-x64',
   );
@@ -74,7 +74,7 @@ test('option 93 may list several architectures', () => {
   expect([client.firmware, client.architectures]).toEqual(['efi-x64', [0x7777, 7, 0]]);
 });
 
-test('option 60 comes back as HTTPClient or PXEClient, to firmware only', () => {
+test('option 60 is echoed as HTTPClient or PXEClient, to firmware only', () => {
   const classOf = (options: readonly Pair[], context = farmOf(node, scriptUrl)) =>
     readText(replyTo(message('discover', options), context).options, 60);
   expect(classOf(httpRom)).toBe('HTTPClient');
@@ -83,7 +83,7 @@ test('option 60 comes back as HTTPClient or PXEClient, to firmware only', () => 
   expect(readText(replyTo(message('discover', efiRom), proxy(farmOf(node, kernelFile))).options, 60)).toBe('PXEClient');
 });
 
-test('a full answer with option 60 has option 43 too, or EDK2 would ask port 4011 for the file', () => {
+test('a full reply with option 60 also has option 43, or EDK2 would query port 4011', () => {
   const { options } = replyTo(message('discover', efiRom));
   expect([
     options.has(60),
@@ -93,7 +93,7 @@ test('a full answer with option 60 has option 43 too, or EDK2 would ask port 401
   ]).toEqual([true, '08']);
 });
 
-test('a proxy’s answer to UEFI has no option 43, and port 4011 answers', () => {
+test('a proxy reply to UEFI has no option 43, and port 4011 responds', () => {
   const context = proxy(farmOf(node, kernelFile));
   expect(replyTo(message('discover', efiRom), context).options.has(43)).toBe(false);
   expect(verdict(message('request', efiRom, { ciaddr: node.address }), { ...context, port: 4011 })).toBe('ACK 0.0.0.0');
@@ -104,7 +104,7 @@ test('option 43 has neither boot servers (8) nor menus (9, 10), which would over
     expect([...subOptions(replyTo(message('discover', rom)).options.get(43) ?? Buffer.alloc(0)).keys()]).toEqual([6]);
 });
 
-test('option 43 has a menu for the Raspberry Pi, which boots with nothing else', () => {
+test('option 43 has a menu for the Raspberry Pi, which requires one', () => {
   const asked = message('discover', [vendor('PXEClient:Arch:00000:UNDI:002001'), architecture(0)], {
     chaddr: Buffer.from('b827ebe8271e', 'hex'),
   });
@@ -118,7 +118,7 @@ test('option 43 has a menu for the Raspberry Pi, which boots with nothing else',
   expect(parts.get(9)?.toString('latin1')).toBe('\0\0\x11Raspberry Pi Boot');
 });
 
-test('a UUID of zeros or ones identifies nobody, and goes back to the client as it came', () => {
+test('an all-zeros or all-ones UUID identifies no node, and is echoed unchanged', () => {
   const uuid = (hex: string): Pair => [option.clientUuid, Buffer.from(hex, 'hex')];
   for (const hex of [`00${'00'.repeat(16)}`, `00${'ff'.repeat(16)}`]) {
     const asked = message('discover', [...efiRom, uuid(hex)]);
@@ -127,13 +127,13 @@ test('a UUID of zeros or ones identifies nobody, and goes back to the client as 
   expect(replyTo(message('discover', efiRom)).options.has(97)).toBe(false);
 });
 
-test('option 77 is read with the lengths of RFC 3004 or without', () => {
+test('option 77 is parsed with or without RFC 3004 length prefixes', () => {
   for (const hex of ['0469505845', '69505845', '6950584500']) {
     expect(bootClient(message('discover', [[option.userClass, Buffer.from(hex, 'hex')]])).loader).toBe('ipxe');
   }
 });
 
-test('option 175 says what this iPXE can do; Etherboot’s container is 150', () => {
+test('option 175 lists iPXE features; Etherboot uses container 150', () => {
   const client = bootClient(message('discover', [[option.ipxe, Buffer.from('150101190101240101130100', 'hex')]]));
   expect([...client.features]).toEqual(['tftp', 'multiboot', 'efi']);
   expect(
@@ -161,7 +161,7 @@ test('a node keeps one address through all boot stages, however they identify', 
   for (const options of stages) expect(verdict(message('discover', options))).toBe('OFFER 10.11.0.7');
 });
 
-test('a machine that leases its address keeps it, though its iPXE sends option 61 and its ROM does not', () => {
+test('a machine keeps its leased address although iPXE sends option 61 and the ROM does not', () => {
   const keys = new Set<string>();
   const { address: _, leaseSeconds: __, name: ___, ...host } = node;
   const pool = {
@@ -188,7 +188,7 @@ test('a machine that leases its address keeps it, though its iPXE sends option 6
   expect([...keys]).toEqual(['01525400123456']);
 });
 
-test('a client over InfiniBand has no hardware address: it is known by its identifier, and answered by broadcast', () => {
+test('an InfiniBand client has no hardware address, so it is matched by identifier and gets a broadcast reply', () => {
   const identifier: Pair = [61, Buffer.from('ff00000000000002000002c9000002c90300001232', 'hex')];
   const context = farmOf();
   const questions: DhcpContext['callbacks'] = {
@@ -212,7 +212,7 @@ test('a client over InfiniBand has no hardware address: it is known by its ident
   );
 });
 
-test('the boot file of a registered machine fits the client that asks, HTTP boot too', () => {
+test("a node's boot file suits the requesting client, including HTTP boot", () => {
   const context = farmByClient((client) =>
     client.http ? { kind: 'url', url: 'http://10.11.0.1/ipxe.efi' } : kernelFile,
   );
@@ -220,7 +220,7 @@ test('the boot file of a registered machine fits the client that asks, HTTP boot
   expect(replyTo(message('discover', pxeRom), context).file).toBe('undionly.kpxe');
 });
 
-test('a BOOTP reply has 64 bytes of options that RFC 1497 knows, 300 bytes in all, and no lease time', () => {
+test('a BOOTP reply is 300 bytes, with 64 bytes of RFC 1497 options and no lease time', () => {
   const bytes = bytesTo(request([]));
   expect([bytes.length, [...decodePacket(bytes).options.keys()]]).toEqual([300, [1, 3, 12, 6, 15, 17]]);
   expect(
@@ -230,13 +230,13 @@ test('a BOOTP reply has 64 bytes of options that RFC 1497 knows, 300 bytes in al
   ).toBe(true);
 });
 
-test('a relayed request is answered to giaddr whatever its flags, and hops, giaddr and flags stay', () => {
+test('the reply to a relayed request always goes to giaddr, and preserves hops, giaddr and flags', () => {
   const asked = message('discover', [], { giaddr: relay, hops: 3, flags: 0x8000 });
   expect(routeTo(asked)).toEqual({ kind: 'relay', address: relay });
   expect(replyTo(asked)).toMatchObject({ giaddr: relay, hops: 3, flags: 0x8000 });
 });
 
-test('option 82 comes back unchanged, the last before the end, even if it is empty or too long', () => {
+test('option 82 is echoed unchanged just before END, even if empty or too long', () => {
   for (const value of [Buffer.from('0104aabbccdd0202ffff', 'hex'), Buffer.alloc(0), Buffer.alloc(400, 7)]) {
     const bytes = bytesTo(message('discover', [[82, value], wants(1, 3, 6)], { giaddr: relay }));
     expect([...decodePacket(bytes).options].at(-1)).toEqual([82, value]);
@@ -255,7 +255,7 @@ test('a NAK is broadcast, by the relay if there is one', () => {
 });
 const ipv4Zero = ipv4('0.0.0.0');
 
-test('the name of the boot file ends with a NUL, in the header and in option 67', () => {
+test('the boot file name is NUL-terminated in the header and in option 67', () => {
   const bytes = bytesTo(
     message('discover', [...pxeRom, wants(67)]),
     farmOf(node, { kind: 'tftp', server, file: 'f'.repeat(127) }),
@@ -264,10 +264,7 @@ test('the name of the boot file ends with a NUL, in the header and in option 67'
   expect(decodePacket(bytes).options.get(67)?.toString('latin1')).toBe(`${'f'.repeat(127)}\0`);
 });
 
-/**
- * Does what EDK2 does to a reply before it reads it again: writes a NUL behind the value of option 67, unless the value
- * ends with one.
- */
+/** Mimics EDK2, which writes a NUL after an unterminated option 67 and then parses the reply again. */
 function afterEdk2(reply: Buffer): Buffer {
   const bytes = Buffer.from(reply);
   for (let at = 240; bytes[at] !== 255; at += 2 + (bytes[at + 1] ?? 0)) {
@@ -278,7 +275,7 @@ function afterEdk2(reply: Buffer): Buffer {
   return bytes;
 }
 
-test('EDK2 reads the same options before and after it has ended the name of the boot file itself', () => {
+test('EDK2 parses the same options before and after NUL-terminating the boot file name', () => {
   const telephones = { ...node, options: [{ code: 67, value: Buffer.from('phone.cfg'), always: true }] };
   const asked = wants(67, 3, 6);
   const replies = [
@@ -297,7 +294,7 @@ test('EDK2 reads the same options before and after it has ended the name of the 
   }
 });
 
-test('the boot file is in siaddr and file, and in options 66 and 67 if asked for; overload is read and never written', () => {
+test('the boot file is in siaddr and file, and in options 66 and 67 on request; overload is parsed but never sent', () => {
   const packet = replyTo(message('discover', [...pxeRom, wants(66, 67)]));
   expect([packet.siaddr, packet.file, readText(packet.options, 66), readText(packet.options, 67)]).toEqual([
     server,
@@ -329,12 +326,12 @@ test('no reply is longer than option 57 allows, 576 without it', () => {
   ]);
 });
 
-test('an answer that came too soon for a ROM is the same when it asks again', () => {
+test('a ROM that missed an early reply gets the same one on retry', () => {
   const [first, second] = [0, 4].map((secs) => bytesTo(message('discover', pxeRom, { secs, xid: 7 })));
   expect(second).toEqual(first);
 });
 
-test('iPXE that takes no proxy’s offer after its ACK is told at 4011, and a full server spares it the wait', () => {
+test('an iPXE that ignores proxy offers after its ACK is served on port 4011, and a full server tells it not to wait', () => {
   const ipxe: readonly Pair[] = [...pxeRom, [option.userClass, Buffer.from('iPXE')]];
   const context = { ...proxy(farmOf(node, scriptUrl)), port: 4011 } as const;
   expect(replyTo(message('request', [...ipxe, serverIdentifier(server)], { ciaddr: node.address }), context).file).toBe(
@@ -348,7 +345,7 @@ test('a ROM delayed by a switch is answered however long it has been retrying', 
   for (const secs of [0, 60, 65535]) expect(verdict(message('discover', pxeRom, { secs }))).toBe('OFFER 10.11.0.7');
 });
 
-test('a second server is noticed by the clients that take its offers', () => {
+test('a second server is detected when clients accept its offers', () => {
   const { exchange } = answerDhcp(
     message('request', [serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.50')]),
     farmOf(),
@@ -365,12 +362,12 @@ test('replies to machines without an address bypass the ARP table', () => {
   for (const flags of [0, 0x8000]) expect(routeTo(message('discover', [], { flags }))?.kind).not.toBe('unicast');
 });
 
-test('the URL of a boot file has an address and no name, and no slash too many', () => {
+test('the boot file URL uses an IP address and has no extra slashes', () => {
   const { options, file } = replyTo(message('discover', httpRom), farmOf(node, { kind: 'url', url }));
   expect([readText(options, 67), file]).toEqual([url, url]);
 });
 
-test('a client of HTTP boot is never sent to TFTP', () => {
+test('an HTTP boot client is never sent to TFTP', () => {
   const packet = replyTo(message('discover', [...httpRom, wants(66, 67)]));
   expect([packet.file, packet.options.has(66), packet.options.has(67), packet.options.has(60)]).toEqual([
     '',
@@ -380,7 +377,7 @@ test('a client of HTTP boot is never sent to TFTP', () => {
   ]);
 });
 
-test('GRUB after shim reads its server from the DHCP answer: siaddr and 66 name it in ACKs too', () => {
+test('ACKs also carry siaddr and option 66, where GRUB after shim finds its server', () => {
   const elsewhere: BootFile = { kind: 'tftp', server: ipv4('10.11.0.3'), file: 'shimx64.efi' };
   const packet = replyTo(
     message('request', [...efiRom, requestedAddress(node.address), wants(66)]),

@@ -1,4 +1,4 @@
-// Tests the answers to machines that lease an address: RFC 2131 section 4.3, with leases that are written down here.
+// Tests replies to clients with dynamic leases (RFC 2131 section 4.3).
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
@@ -171,7 +171,7 @@ test.each([
   ['the answer to INFORM', message('inform', [], { ...unknownMachine, ciaddr: leased }), false],
   ['a NAK', message('request', [requestedAddress('192.168.1.5')], unknownMachine), false],
   ['an ACK to a registered machine', message('request', [requestedAddress(node.address)]), false],
-] as const)('a reply that promises a lease is marked to wait for the disk: %s', (_, asked, commits) => {
+] as const)('a reply that grants a lease is marked to wait for the disk sync: %s', (_, asked, commits) => {
   expect(answerDhcp(asked, farm({ ...offered, ...granted }))).toMatchObject({ kind: 'reply', commits });
 });
 
@@ -183,7 +183,7 @@ test('the reply has the lease’s time, its network, no name and no node', () =>
   expect(said.exchange.host?.name).toBeUndefined();
 });
 
-test('a client that names us and no address gets the one that it was offered', () => {
+test('a client that selects this server without naming an address gets the offered one', () => {
   const context = { ...farm(), leases: new LeaseTable(() => false) };
   const other = { chaddr: Buffer.from('525400888888', 'hex') };
   const said = [unknownMachine, other, unknownMachine, other].map((who, turn) =>
@@ -192,7 +192,7 @@ test('a client that names us and no address gets the one that it was offered', (
   expect(said).toEqual(['OFFER 10.11.0.100', 'OFFER 10.11.0.101', 'ACK 10.11.0.100', 'ACK 10.11.0.101']);
 });
 
-test('a BOOTP client has its address at once and for good, and no later client gets it', () => {
+test('a BOOTP client gets its address immediately and permanently', () => {
   const table = new LeaseTable(() => false);
   const context = { ...farm(), leases: table };
   const asked = request([], unknownMachine);
@@ -213,7 +213,7 @@ test('a BOOTP client has its address at once and for good, and no later client g
   });
 });
 
-test('a lease without end has no T1', () => {
+test('an infinite lease has no T1', () => {
   const said = answerDhcp(
     message('discover', [wants(58, 59)], unknownMachine),
     farm(offers({ kind: 'address', address: leased, seconds: Number.POSITIVE_INFINITY })),
@@ -221,7 +221,7 @@ test('a lease without end has no T1', () => {
   expect(said.kind === 'reply' && [...said.packet.options.keys()]).toEqual([53, 54, 51, 1]);
 });
 
-describe('a client is known', () => {
+describe('a client is identified', () => {
   function claimed(options: readonly (readonly [number, Buffer])[], fields = {}): Partial<LeaseClaim> | undefined {
     let seen: LeaseClaim | undefined;
     const offer = (claim: LeaseClaim): LeaseOffer => {

@@ -1,4 +1,4 @@
-// Tests proxyDHCP beside another server, and PXE boot server requests on port 4011: PXE 2.1 sections 2.2.3 and 3.
+// Tests proxyDHCP alongside another server, and PXE boot server requests on port 4011 (PXE 2.1 sections 2.2.3 and 3).
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
@@ -81,7 +81,7 @@ describe('port 67', () => {
     expect(verdict(message('discover', httpRom), proxy(kernelFile))).toBe('silence no-boot-file');
   });
 
-  test('no address is leased where another server gives them', () => {
+  test('no address is leased where another server assigns them', () => {
     const overheard = () => {
       throw new Error('the other server is meant to be there');
     };
@@ -108,7 +108,7 @@ describe('port 67', () => {
     expect([packet.siaddr, packet.options.has(43), readAddress(packet.options, 54)]).toEqual([server, false, server]);
   });
 
-  test('iPXE is not told that there is no proxy (175), since this is one', () => {
+  test('iPXE does not get the no-proxy flag (175) from a proxy', () => {
     const { packet } = reply(message('discover', [...pxeRom, ipxeClass]), proxy(scriptUrl));
     expect(codes(packet)).toEqual([53, 54, 60, 67, 97]);
     expect([readText(packet.options, 60), packet.file]).toEqual([
@@ -133,7 +133,7 @@ describe('port 67', () => {
     expect([route, packet.flags, codes(packet).at(-1)]).toEqual(['relay', 0x8000, 82]);
   });
 
-  test('an offer through a relay with an identifier of its own (RFC 5107) names this server, whose port 4011 is asked', () => {
+  test('an offer through a relay with a server identifier override (RFC 5107) still names this server, for port 4011', () => {
     const signed: readonly [number, Buffer] = [82, Buffer.from('0b040a0b00fe', 'hex')];
     const offer = reply(message('discover', [...efiRom, signed], { giaddr: ipv4('10.11.0.254') }), proxy()).packet;
     const ack = reply(
@@ -171,7 +171,7 @@ describe('port 4011', () => {
     expect(verdict(asked, at4011())).toBe(expected);
   });
 
-  test('UEFI is told its file, at the port it asks from', () => {
+  test('UEFI gets its boot file name at its source port', () => {
     const { packet, route, event } = reply(message('request', [...efiRom, wants(66, 67)], told), at4011(elsewhere));
     expect([event, route]).toEqual(['dhcp.boot-server', 'source']);
     expect(packet).toMatchObject({ ciaddr: '10.11.0.77', yiaddr: '0.0.0.0', siaddr: '10.11.0.3', file: 'ipxe.efi' });
@@ -179,7 +179,7 @@ describe('port 4011', () => {
     expect(packet.options.has(43)).toBe(false);
   });
 
-  test('the menu item that is asked for comes back (43.71), and only that', () => {
+  test('only the requested menu item is echoed (43.71)', () => {
     const { packet } = reply(
       message('request', [...pxeRom, [43, Buffer.from('470400000000ff', 'hex')]], told),
       at4011(),
@@ -189,7 +189,7 @@ describe('port 4011', () => {
     expect(damaged.packet.options.get(43)?.toString('hex')).toBe('060108ff');
   });
 
-  test('is served too where farm gives the addresses, for firmware that asks', () => {
+  test('is also served where farm assigns the addresses', () => {
     expect(
       verdict(message('request', efiRom, { ciaddr: node.address }), { ...farmOf(node, kernelFile), port: 4011 }),
     ).toBe('ACK 0.0.0.0');

@@ -79,7 +79,7 @@ test('gPXE is distinguished from iPXE, whose scripts it cannot run', () => {
   expect([isGpxe('gPXE'), isGpxe('\x04gPXE'), isGpxe('iPXE')]).toEqual([true, true, undefined]);
 });
 
-test('http and pxe repeat option 60, bootp the lack of option 53', () => {
+test('http and pxe reflect option 60, and bootp the absence of option 53', () => {
   expect(bootClient(message('discover', [vendor('HTTPClient:Arch:00016')]))).toMatchObject({
     http: true,
     pxe: false,
@@ -120,7 +120,7 @@ describe('option 175', () => {
   const featuresOf = (hex: string) => [
     ...bootClient(message('discover', [[option.ipxe, Buffer.from(hex, 'hex')]])).features,
   ];
-  test('says what iPXE was built with', () => {
+  test("lists iPXE's build features", () => {
     const client = bootClient(
       message('discover', [[option.ipxe, Buffer.from('b105018086100eeb03010f11170101130101', 'hex')]]),
     );

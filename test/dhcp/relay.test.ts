@@ -71,7 +71,7 @@ describe('replies', () => {
     expect(verdict(message('discover', [], giaddr), farmOf(behind))).toBe('silence wrong-network');
   });
 
-  test('have option 82 as it was, last before the end, and 118', () => {
+  test('echo option 118, and option 82 just before END', () => {
     const said = inNetwork([option82(link, part(1, Buffer.from('x'))), subnet('10.14.0.0')]);
     if (said.kind !== 'reply') throw new Error('silence');
     const bytes = encodePacket(said.packet);
@@ -80,7 +80,7 @@ describe('replies', () => {
     expect(readAddress(said.packet.options, option.subnetSelection)).toBe('10.14.0.0');
   });
 
-  test('have the server identifier that the relay wants (RFC 5107), and REQUESTs to that identifier are answered', () => {
+  test("use the relay's server identifier override (RFC 5107), which is also accepted in REQUESTs", () => {
     const asked = message('discover', [option82(override)], giaddr);
     const said = answerDhcp(asked, farmOf(hostAt(ipv4('10.12.0.7'))));
     expect(said.kind === 'reply' && readAddress(said.packet.options, option.serverIdentifier)).toBe(relay);

@@ -1,4 +1,4 @@
-// Tests the content of replies: header, options, the boot file for each kind of client, and what does not fit.
+// Tests reply contents: header, options, the boot file for each client type, and overflow.
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { answerDhcp } from '../../src/dhcp/answer.ts';
@@ -65,7 +65,7 @@ describe('header (RFC 2131 table 3)', () => {
 });
 
 describe('options', () => {
-  test('a client that asks for nothing gets all that is known', () => {
+  test('a client without a parameter request list gets all options', () => {
     const { options } = reply(message('discover'));
     expect(readAddress(options, 54)).toBe(server);
     expect(readAddress(options, 1)).toBe('255.255.255.0');
@@ -103,7 +103,7 @@ describe('options', () => {
     expect(codes(packet)).toEqual([53, 54, 1, 3]);
   });
 
-  test('the client identifier comes back (RFC 6842), the relay’s information too and last (RFC 3046)', () => {
+  test('the client identifier is echoed (RFC 6842), and so is the relay information, last (RFC 3046)', () => {
     const identifier = Buffer.from('01525400123456', 'hex');
     const information = Buffer.from('0104deadbeef', 'hex');
     const packet = reply(message('discover', [[82, information], [61, identifier], wants(3)])); // biome-ignore format: one row
@@ -122,7 +122,7 @@ describe('the boot file', () => {
     expect(packet.options.get(97)?.toString('hex')).toBe('0000112233445566778899aabbccddeeff');
   });
 
-  test('is also in options 66 and 67 if they are asked for', () => {
+  test('is also in options 66 and 67 on request', () => {
     const { options } = reply(message('discover', [...pxeRom, wants(66, 67)]), node, kernelFile);
     expect([66, 67].map((code) => readText(options, code))).toEqual([server, 'undionly.kpxe']);
   });
@@ -132,11 +132,11 @@ describe('the boot file', () => {
     expect(options.has(97)).toBe(false);
   });
 
-  test('a ROM that has nothing to boot is not told that this is a PXE answer', () => {
+  test('a ROM with nothing to boot gets a non-PXE reply', () => {
     expect(codes(reply(message('discover', [...pxeRom, wants(1)])))).toEqual([53, 54, 51, 1]);
   });
 
-  test('of UEFI HTTP boot is a URL in option 67, asked for or not, and option 60 says HTTPClient', () => {
+  test('for UEFI HTTP boot is a URL in option 67, requested or not, with HTTPClient in option 60', () => {
     const packet = reply(message('discover', [...httpRom, wants(1)]), node, scriptUrl);
     expect([60, 67].map((code) => readText(packet.options, code))).toEqual([
       'HTTPClient',
@@ -145,7 +145,7 @@ describe('the boot file', () => {
     expect(packet.options.has(43)).toBe(false);
   });
 
-  test('UEFI HTTP boot cannot use a TFTP file: it gets an address, and the log says why no more', () => {
+  test('UEFI HTTP boot with only a TFTP file gets just an address, and the reason is logged', () => {
     const said = answerDhcp(message('discover', [...httpRom, wants(1, 66, 67)]), farmOf(node, kernelFile));
     if (said.kind !== 'reply') throw new Error('no reply');
     expect([said.packet.file, codes(said.packet)]).toEqual(['', [53, 54, 51, 1]]);
@@ -153,7 +153,7 @@ describe('the boot file', () => {
     expect(said.exchange.file).toBeUndefined();
   });
 
-  test('of iPXE comes with a sign not to wait for a proxy (175.176), and without the options of a ROM', () => {
+  test('for iPXE comes with the no-proxy flag (175.176) and without the ROM options', () => {
     const packet = reply(message('discover', [...pxeRom, ipxeClass, wants(1)]), node, scriptUrl);
     expect(codes(packet)).toEqual([53, 54, 51, 1, 175, 67, 97]);
     expect(packet.options.get(175)?.toString('hex')).toBe('b00101');
@@ -166,7 +166,7 @@ describe('the boot file', () => {
     expect([packet.file, readText(packet.options, 67)]).toEqual(['', file]);
   });
 
-  test('siaddr is the server of the file, which may be another', () => {
+  test("siaddr is the boot file's server, which may be another host", () => {
     expect(reply(message('discover'), node, { kind: 'tftp', server: ipv4('10.11.0.3'), file: 'x' }).siaddr).toBe(
       '10.11.0.3',
     );
@@ -183,7 +183,7 @@ describe('BOOTP', () => {
     expect(codes(reply(request([]), node, kernelFile))).toEqual([1, 3, 12, 6, 15, 17]);
   });
 
-  test('leaves out what its 64 bytes do not hold, and says so', () => {
+  test('omits and reports options that do not fit in 64 bytes', () => {
     const said = answerDhcp(request([]), farmOf({ ...node, rootPath: `10.11.0.1:/${'r'.repeat(40)}` }));
     expect(said.exchange.omitted).toEqual([17]);
   });
@@ -224,7 +224,7 @@ describe('option space', () => {
     expect(packet.options.has(17)).toBe(false);
   });
 
-  test('does not limit the relay information, which always goes back', () => {
+  test('does not limit the relay information, which is always echoed', () => {
     const information = Buffer.alloc(300, 1);
     expect(reply(message('discover', [[82, information], [60, textValue('x')]])).options.get(82)).toEqual(information); // biome-ignore format: one row
   });
@@ -244,7 +244,7 @@ test.each([
   ['a boot ROM', message('discover', pxeRom), 'nothing to boot: it is broken'],
   ['a ROM that says nothing but BOOTP', request([]), 'nothing to boot: it is broken'],
   ['an operating system', message('discover'), undefined],
-] as const)('the exchange says why there is nothing to boot, if that matters: %s', (_, asked, detail) => {
+] as const)('the exchange records why there is nothing to boot, where relevant: %s', (_, asked, detail) => {
   const context = farmOf(node);
   const said = answerDhcp(asked, {
     ...context,

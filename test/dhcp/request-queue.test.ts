@@ -1,4 +1,4 @@
-// Tests which DHCP requests are answered first, and which are dropped in an overload.
+// Tests DHCP request priorities and load shedding.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
@@ -10,7 +10,7 @@ const chaddr = (client: number) => Buffer.from([2, 0, 0, 0, client >> 8, client 
 const from = (type: keyof typeof types, client: number, fields: object = {}) =>
   encodePacket(message(type, [], { chaddr: chaddr(client), ...fields }));
 
-/** Returns all waiting requests in the order in which they are answered. */
+/** Dequeues all requests in service order. */
 function drain(intake: RequestQueue<string>): string[] {
   const order: string[] = [];
   for (let arrived = intake.next(); arrived !== undefined; arrived = intake.next()) order.push(arrived.from);
@@ -20,8 +20,8 @@ function drain(intake: RequestQueue<string>): string[] {
 type Message = { readonly client: number; readonly type: 'discover' | 'request' };
 
 /**
- * Simulates `offered` new machines a millisecond on a server that answers `able` messages a millisecond. Returns the
- * number of exchanges that are finished in the second second.
+ * Simulates `offered` new machines per ms on a server that handles `able` messages per ms. Returns the exchanges
+ * completed between 1 s and 2 s.
  */
 function finished(offered: number, able: number): number {
   const intake = new RequestQueue<Message>();
@@ -40,21 +40,21 @@ function finished(offered: number, able: number): number {
   return done;
 }
 
-test('requests are answered in the order in which they came', () => {
+test('requests are served in arrival order', () => {
   const intake = new RequestQueue<string>();
   for (const client of [1, 2, 3]) expect(intake.admit(from('discover', client), `${client}`, client)).toBe('waiting');
   expect(drain(intake)).toEqual(['1', '2', '3']);
   expect(intake.size).toBe(0);
 });
 
-test('a REQUEST goes before DISCOVERs that came earlier: work was spent on it already', () => {
+test('a REQUEST overtakes earlier DISCOVERs, since its exchange is already under way', () => {
   const intake = new RequestQueue<string>();
   for (const client of [1, 2]) intake.admit(from('discover', client), `discover ${client}`, 0);
   for (const type of ['request', 'release', 'decline', 'inform'] as const) intake.admit(from(type, 3), type, 1);
   expect(drain(intake)).toEqual(['request', 'release', 'decline', 'inform', 'discover 1', 'discover 2']);
 });
 
-test('BOOTP begins an exchange as DISCOVER does', () => {
+test('BOOTP starts an exchange, like DISCOVER', () => {
   const intake = new RequestQueue<string>();
   intake.admit(encodePacket(request([])), 'bootp', 0);
   intake.admit(encodePacket(request([], { cookie: false })), 'bootp without cookie', 0);
@@ -112,7 +112,7 @@ describe('overload', () => {
     expect(intake.admit(from('request', 2), 'request', 10 * maxQueueDelayMs)).toBe('waiting');
   });
 
-  test('the number of waiting requests is bounded, however fast they come', () => {
+  test('the queue length is limited at any arrival rate', () => {
     const intake = new RequestQueue<string>();
     const admissions = Array.from({ length: maxQueueLength + 10 }, (_, client) =>
       intake.admit(from('discover', client), '', 0),
@@ -124,7 +124,7 @@ describe('overload', () => {
   test.each([2, 4, 8])(
     'a server that is offered %i times its capacity still finishes exchanges at full capacity',
     (times) => {
-      expect(finished(2 * times, 4)).toBeGreaterThan(1_950); // four answers a millisecond make two exchanges
+      expect(finished(2 * times, 4)).toBeGreaterThan(1_950); // four replies per ms complete two exchanges
     },
   );
 });

@@ -55,7 +55,7 @@ function options(more: Partial<DhcpServerOptions> = {}): DhcpServerOptions {
   };
 }
 
-/** Waits until the condition holds; the time limit of the test ends the wait. */
+/** Waits until the condition holds or the test times out. */
 async function until(isSo: () => boolean): Promise<void> {
   while (!isSo()) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -84,7 +84,7 @@ afterEach(async () => {
   await service.close();
 });
 
-test('a renewal is acknowledged at the address that the client has', async () => {
+test("a renewal is acknowledged to the client's address", async () => {
   const packet = await ask(renewal);
   expect(packet).toMatchObject({ op: 'reply', yiaddr: address, xid: renewal.xid });
   expect(logged).toEqual([
@@ -98,7 +98,7 @@ test('a renewal is acknowledged at the address that the client has', async () =>
   expect(Object.fromEntries(service.counters())).toEqual({ received: 1, 'dhcp.ack': 1 });
 });
 
-test('a BOOTP request is answered', async () => {
+test('a BOOTP request gets a reply', async () => {
   expect(await ask(request([], { ciaddr: address }))).toMatchObject({ yiaddr: address });
   expect(logged[0]?.[1]).toBe('bootp.reply');
 });
@@ -221,7 +221,7 @@ describe('a dynamic lease', () => {
     expect(service.counters().get('unkept')).toBe(1);
   });
 
-  test('that is being written is still acknowledged when the service ends', async () => {
+  test('that is being written at shutdown is still acknowledged', async () => {
     const replied = once(pooled, 'message');
     await granted();
     const closed = service.close();
@@ -231,7 +231,7 @@ describe('a dynamic lease', () => {
   });
 });
 
-test('a ROM is answered on the boot server port, at the port it asked from', async () => {
+test("the boot server replies to a ROM's source port", async () => {
   const asking = createSocket('udp4');
   asking.bind(0, address);
   await once(asking, 'listening');
@@ -254,7 +254,7 @@ test('a ROM is answered on the boot server port, at the port it asked from', asy
   asking.close();
 });
 
-test('the service can be closed twice, and its port is free then', async () => {
+test('the service can be closed twice, and releases its port', async () => {
   const port = Number(service.sockets[0]?.split(':')[1]);
   await expect(startDhcpServer(options({ address, port }))).rejects.toMatchObject({
     code: 'port.taken',

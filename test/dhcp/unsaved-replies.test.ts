@@ -1,8 +1,8 @@
-// Tests that replies which promise a lease wait for the disk, share a sync, and keep their order.
+// Tests that replies granting a lease wait for a shared disk sync and stay in order.
 import { expect, test } from 'vitest';
 import { maxUnsavedReplies, UnsavedReplies } from '../../src/dhcp/unsaved-replies.ts';
 
-/** A disk whose syncs end when the test says so. */
+/** A fake disk whose syncs the test completes. */
 function disk() {
   const syncs: { readonly done: () => void; readonly failed: (error: Error) => void }[] = [];
   const released: string[] = [];
@@ -19,7 +19,7 @@ function disk() {
   return { held, syncs, released, lost, turn };
 }
 
-test('no reply is sent before its lease is on the disk, and one sync does for all replies added before it', async () => {
+test('no reply is sent before its lease is on disk, and one sync covers all earlier replies', async () => {
   const { held, syncs, released, turn } = disk();
   for (const name of ['a', 'b', 'c']) held.add(name, `ack ${name}`);
   held.flush();
@@ -30,7 +30,7 @@ test('no reply is sent before its lease is on the disk, and one sync does for al
   expect(released).toEqual(['ack a', 'ack b', 'ack c']);
 });
 
-test('a client with a waiting reply is known until the reply is sent', async () => {
+test('a client with a pending reply is tracked until the reply is sent', async () => {
   const { held, syncs, turn } = disk();
   held.add('a', 'first');
   held.flush();
@@ -44,7 +44,7 @@ test('a client with a waiting reply is known until the reply is sent', async () 
   expect(held.has('a')).toBe(false);
 });
 
-test('the replies of a sync that failed are reported and not sent', async () => {
+test('after a failed sync, the replies are reported and not sent', async () => {
   const { held, syncs, released, lost, turn } = disk();
   held.add('a', 'ack a');
   held.flush();
@@ -53,7 +53,7 @@ test('the replies of a sync that failed are reported and not sent', async () => 
   expect([released, lost, held.has('a')]).toEqual([[], ['ack a: disk full'], false]);
 });
 
-test('the number of waiting replies is bounded', () => {
+test('the number of pending replies is limited', () => {
   const { held } = disk();
   const added = Array.from({ length: maxUnsavedReplies + 1 }, (_, index) => held.add(`${index}`, ''));
   expect([added.at(-2), added.at(-1)]).toEqual([true, false]);

@@ -1,4 +1,4 @@
-// Writes an answer of the DHCP rules as a few words, for tables in tests.
+// Summarises a DHCP decision for table tests.
 import { answerDhcp, type DhcpContext } from '../../src/dhcp/answer.ts';
 import { dhcpMessageTypes, option, readU8 } from '../../src/dhcp/options.ts';
 import type { DhcpPacket } from '../../src/dhcp/packet.ts';

@@ -1,5 +1,4 @@
-// Tests the copy of a farm from which a saved lab goes on: file handles of nodes lead to the same files, and images
-// take no space.
+// Tests the farm copy that a saved lab resumes from: file handles stay valid, and images use no extra space.
 import { existsSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +30,7 @@ function openHome(of: string) {
   });
 }
 
-test('objects of shared paths keep their numbers, also in a copy of the copy', async () => {
+test('objects in shared paths keep their numbers, even in a copy of the copy', async () => {
   const home = sharedDirectory(farm, '/home');
   mkdirSync(join(home, 'alice'), { recursive: true });
   writeFileSync(join(home, 'alice', 'a letter'), 'dear Bob');

@@ -166,14 +166,14 @@ describe('farm job', () => {
       { error: { code: 'checkpoint.none', message: 'there is none' } },
     ],
   ])(
-    'farm job %s goes to the home of the job, and the answer of the home comes back',
+    "farm job %s is sent to the job's home, and returns its reply",
     async (_name, question, did, said) => {
       expect(await order(question)).toEqual(said);
       expect(asked).toEqual([did]);
     },
   );
 
-  test('farm job kill reaches a job whose home runs and does not report, and leaves the checkpoints to that home', async () => {
+  test('farm job kill reaches a home that is up but not reporting, and leaves the checkpoints to it', async () => {
     await checkpointed({ ...jobSpec(1, 100), id: running.id });
     expect(await order({ ask: 'list' }, [])).toMatchObject({
       ok: { jobs: [], left: [{ id: running.id, state: 'lost' }] },

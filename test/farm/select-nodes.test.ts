@@ -95,7 +95,7 @@ describe('folded names', () => {
     );
   });
 
-  it('are as short as can be', () => {
+  it('are as short as possible', () => {
     expect(foldNames(['n08', 'n09', 'n10', 'n9', 'server', 'n100'])).toBe('n[08-10],n[9,100],server');
     expect(foldNames([])).toBe('');
   });

@@ -4,7 +4,7 @@ import { packageChanges, pathChanges } from '../../src/image/difference.ts';
 import { parseMtree } from '../../src/image/formats/mtree.ts';
 
 describe('the packages of two images', () => {
-  it('are compared by version, also those of the kernel and the loaders', () => {
+  it('are compared by version, including kernel and loader packages', () => {
     const old = { packages: { bash: '5.2', dash: '0.5', login: '4.1' }, bootPackages: { ipxe: '1' } };
     const now = { packages: { bash: '5.3', dash: '0.5', zsh: '5.9' }, bootPackages: { ipxe: '2' } };
     expect(packageChanges(old, now)).toEqual([

@@ -45,7 +45,7 @@ describe('a system error during an image build becomes', () => {
     ['a program that fails otherwise', new FarmError('program.failed', 'tar ended with 2')],
     ['a file that is missing', system('ENOENT')],
     ['what is no error', 'interrupted'],
-  ])('other errors stay as they are: %s', (_what, error) => {
+  ])('other errors pass through unchanged: %s', (_what, error) => {
     expect(translateImageError(error, tmpdir())).toBe(error);
   });
 

@@ -17,7 +17,7 @@ const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(p
 
 interface Machine {
   readonly commandLine?: string;
-  /** Answers of DHCP servers, one after the other, as udhcpc's variables. */
+  /** Successive DHCP replies, as udhcpc variables. */
   readonly leases?: readonly string[];
   /** NIC state; the link is up by default. */
   readonly card?: 'none' | 'no link' | 'cannot be switched on';
@@ -26,7 +26,7 @@ interface Machine {
   readonly deviceNodes?: string;
 }
 
-/** The only address to which the server lets the root be mounted. */
+/** The only address allowed to mount the root. */
 const right = '10.11.0.10/24';
 
 /** PCI devices: a NIC and a disk controller. */
@@ -136,7 +136,7 @@ describe.skipIf(busybox === undefined)('a node', () => {
   test.each([
     ['by its command line', 'farm.root=10.11.0.2:/own farm.server=10.11.0.2:8080', '10.11.0.2:8080', '10.11.0.2:/own'],
     ['by DHCP alone', '', '10.11.0.1', '10.11.0.1:/debian-13/1'],
-  ])('asks DHCP again if the root of the first server is refused, and boots %s', (_how, commandLine, server, root) => {
+  ])('retries DHCP if mounting the root fails with the first lease, and boots %s', (_how, commandLine, server, root) => {
     const { environment, addresses } = boot({
       commandLine,
       leases: [`${office} rootpath=192.168.7.1:/pc`, office, farm],
@@ -166,11 +166,11 @@ describe.skipIf(busybox === undefined)('a node', () => {
   const deviceNodes =
     '# Device nodes to trigger on-demand module loading.\nautofs4 autofs c10:235\ntun net/tun c10:200\nloop loop b7:0\n';
 
-  test('makes the device nodes that load a module when they are opened', () => {
+  test('creates the device nodes that autoload modules', () => {
     expect(boot({ ...root, deviceNodes }).nodes).toBe('-m 0600 /dev/autofs c 10 235\n-m 0666 /dev/net/tun c 10 200\n');
   });
 
-  test('loads the drivers of disks only if the root has none', () => {
+  test('loads disk drivers only if the root has none', () => {
     const { drivers } = boot({ ...root, deviceNodes });
     expect(drivers).toContain(devices['0000:00:02.0']);
     expect(drivers).not.toContain(devices['0000:00:01.1']);

@@ -1,4 +1,4 @@
-// Tests from which mirror an image is built.
+// Tests mirror selection for image builds.
 import { expect, test } from 'vitest';
 import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
 
@@ -42,7 +42,7 @@ test('an image has the release, its updates and its security fixes', () => {
   ]);
 });
 
-test('an image has the components that its recipe names, beside those that every image needs', () => {
+test("an image has its recipe's components in addition to the required ones", () => {
   for (const components of [['non-free-firmware'], ['main', 'non-free-firmware']]) {
     expect(sourceLines('debian', 'trixie', 'http://mirror.site/debian', components, undefined)).toEqual([
       'deb http://mirror.site/debian trixie main non-free-firmware',

@@ -42,7 +42,7 @@ describe('a new version of an image', () => {
     const made = { name: 'debian', files: { 'etc/issue': 'one\n' } };
     const inode = (path: string): number => statSync(join(image, 'current', path)).ino;
 
-    test('stays as it is, for it may be in use', async () => {
+    test('is left unchanged, since it may be in use', async () => {
       const version = await makeImage(join(image, '..'), made);
       const before = inode('root');
       expect(await makeImage(join(image, '..'), made)).toBe(version);
@@ -72,11 +72,10 @@ describe('a new version of an image', () => {
     });
   });
 
-  test('begins by removing what a killed build left, and leaves the current version alone', () => {
+  test('first cleans up after killed builds, leaving the current version alone', () => {
     mkdirSync(join(image, 'aaaaaaaaaaaa'), { recursive: true });
     symlinkSync('aaaaaaaaaaaa', join(image, 'current'));
-    // These names are all leftovers: this process's number with an old start time, a number that no process can have,
-    // and names of no build.
+    // All of these are stale: our pid with an old start time, an impossible pid, and malformed names.
     for (const name of [`.build-${process.pid}-1`, '.build-4194305-77', '.build-', '.build-x', '.build-current'])
       mkdirSync(join(image, name, 'root'), { recursive: true });
     const building = openBuildDirectory(image);

@@ -1,4 +1,4 @@
-// Recipes that add to others, their languages, and the recipes that farm image recipe writes.
+// Tests recipe inheritance, locale settings, and the output of farm image recipe.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -25,7 +25,7 @@ function fileOf({ files }: Recipe, path: string): readonly string[] {
   );
 }
 
-describe('a recipe with from', () => {
+describe('a recipe with `from`', () => {
   it('extends the parent’s lists and files, overrides other keys, and resolves sources relative to each recipe', () => {
     write('site/motd', 'of the site\n');
     write(
@@ -48,12 +48,12 @@ describe('a recipe with from', () => {
     expect(fileOf(recipe, 'etc/systemd/system/farm-later.timer')).toHaveLength(1);
   });
 
-  it('keeps the base and the distribution of the other', () => {
+  it("inherits its parent's base and distribution", () => {
     expect(loadRecipe(write('a.yaml', 'from: minimal\n')).base).toBe('busybox');
     expect(loadRecipe(write('b.yaml', 'from: ubuntu-24.04\n')).distribution).toBe('ubuntu');
   });
 
-  it('sets language, keyboard and time zone in place of the files of the other', () => {
+  it("overrides its parent's language, keyboard and time zone files", () => {
     const recipe = loadRecipe(
       write('own.yaml', 'from: classroom\nlanguage: sr_RS@latin\nkeyboard: rs(latin),us\ntimezone: Europe/Belgrade\n'),
     );
@@ -97,7 +97,7 @@ describe("the server's settings", () => {
     expect(ofServer()).toEqual({ language, keyboard: undefined, timezone: undefined });
   });
 
-  it('are refused if they make no sense', () => {
+  it('are refused if invalid', () => {
     write('etc/default/locale', 'LANG=german\n');
     expect(ofServer).toThrow('the language of this server, "german", is not valid for an image');
   });
@@ -108,7 +108,7 @@ it('looks for translations with and without the country', () => {
 });
 
 describe('farm image recipe', () => {
-  it('makes a recipe that is found by its name, and adds to it without losing comments', () => {
+  it('creates a recipe that can be found by name, and extends it without losing comments', () => {
     const path = writeOwnRecipe(top, 'art', 'classroom', ['gimp']);
     writeFileSync(path, `${readFileSync(path, 'utf8')}# for 7a\nlanguage: fr_FR\n`);
     writeOwnRecipe(top, 'art', undefined, ['gimp', 'inkscape', '2048']);

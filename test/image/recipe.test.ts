@@ -64,7 +64,7 @@ files:
     });
   });
 
-  test('may start only what a node needs; its own files come before those that this takes', () => {
+  test('may start only essential services; its own files override the ones this adds', () => {
     const masked = 'etc/systemd/system/sysinit.target.wants/systemd-udev-trigger.service';
     const paths = (text: string) =>
       new Map(parseRecipe(`${head}${text}`, 'r.yaml').files.map((file) => [file.path, file]));
@@ -84,11 +84,11 @@ files:
   test.each([
     ['none', 'none'],
     ['http://ftp.example/debian-security/', 'http://ftp.example/debian-security'],
-  ])('may have its security fixes from %s', (written, security) => {
+  ])('may get its security fixes from %s', (written, security) => {
     expect(parseRecipe(`${head}security: ${written}\n`, 'r.yaml')).toMatchObject({ security });
   });
 
-  test('may have all modules, keys of its own beside it, another kernel, and further components', () => {
+  test('may specify all modules, local key files, another kernel and extra components', () => {
     const text = `${head.replace('[ethernet, nfs]', 'all')}keyring: keys.gpg\nkernel: linux-image-rt-amd64\ncomponents: [main, non-free-firmware]\n`;
     expect(parseRecipe(text, join(directory, 'small.yaml'))).toMatchObject({
       modules: 'all',
@@ -180,7 +180,7 @@ files:
     expect(read).toThrow(message);
   });
 
-  test('whose file name cannot be a directory of images is refused', () => {
+  test('whose file name is not a valid image directory name is refused', () => {
     expect(() => parseRecipe(head, '/somewhere/My Image.yaml')).toThrow('"My Image" cannot be an image\'s name');
   });
 

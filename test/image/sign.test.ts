@@ -1,4 +1,4 @@
-// Tests signatures of images with openssl, and with the lines of shell that a node runs.
+// Tests image signatures with openssl and with the shell code that nodes run.
 import { execFileSync } from 'node:child_process';
 import { createHash, createPublicKey } from 'node:crypto';
 import { chownSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ describe('the image key', () => {
     expect(() => generateImageKey(join(directory, 'key'))).toThrow(/EEXIST/);
   });
 
-  test.runIf(isRoot)('is made by root for the owner of its directory, whose server signs with it', () => {
+  test.runIf(isRoot)("belongs to the directory's owner when root creates it, so the server can sign", () => {
     const state = join(directory, 'state');
     mkdirSync(state);
     chownSync(state, 1234, 5678);
@@ -38,7 +38,7 @@ describe('the image key', () => {
     expect(statSync(join(state, 'image-key'))).toMatchObject({ uid: 1234, gid: 5678, mode: 0o100600 });
   });
 
-  test('is undefined until it is made, and refused if it is damaged', () => {
+  test('is undefined until created, and refused if corrupt', () => {
     expect(readImageKey(join(directory, 'none'))).toBeUndefined();
     writeFileSync(join(directory, 'broken'), 'no key');
     expect(() => readImageKey(join(directory, 'broken'))).toThrow(/is not a private key/);
@@ -50,7 +50,7 @@ describe('the image key', () => {
     expect(signBytes(key(), bytes)).toHaveLength(384);
   });
 
-  test('makes signatures that openssl verifies', () => {
+  test('produces signatures that openssl verifies', () => {
     writeFileSync(join(directory, 'public.pem'), createPublicKey(key()).export({ type: 'spki', format: 'pem' }));
     writeFileSync(join(directory, 'file'), bytes);
     writeFileSync(join(directory, 'file.sig'), signBytes(key(), bytes));
@@ -93,7 +93,7 @@ describe.skipIf(busybox === undefined)('a node', () => {
     expect(verifyOnNode(bytes, signBytes(key(), bytes), publicModulus(key()))).toBe('accepted');
   });
 
-  test('refuses other bytes, the signature of another key, a damaged, cut or padded signature, and a missing one', () => {
+  test('rejects modified data and foreign, corrupt, truncated, padded or missing signatures', () => {
     generateImageKey(join(directory, 'other'));
     const signature = signBytes(key(), bytes);
     const damaged = Buffer.from(signature);

@@ -21,7 +21,7 @@ function faults(): readonly string[] {
   return verifyVersion(directory, version, manifest, () => {}).map(({ path, says }) => `${path} ${says}`);
 }
 
-describe('an image as it was built', () => {
+describe('an unmodified image', () => {
   it('has no errors', () => {
     expect(faults()).toEqual([]);
   });
@@ -94,7 +94,7 @@ describe('verify reports', () => {
     expect(faults()).toEqual(expected);
   });
 
-  it('a manifest that was changed to fit changed files', () => {
+  it('a manifest altered to match modified files', () => {
     const path = join(directory, 'manifest.json');
     writeFileSync(path, readFileSync(path, 'utf8').replace(/("kernel":\{"sha256":")./, '$1x'));
     expect(faults()).toEqual([

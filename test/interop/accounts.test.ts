@@ -1,5 +1,5 @@
-// The users of farm.yaml as glibc sees them on a node: the rendered overlay laid over /etc in a mount namespace of its
-// own, asked through nss-systemd.
+// Tests how glibc resolves farm.yaml users through nss-systemd, with the rendered overlay mounted over /etc in a
+// private namespace.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -63,7 +63,7 @@ mount -t tmpfs none /run
   return stdout;
 }
 
-it('knows users and groups by name and number', () => {
+it('resolves users and groups by name and id', () => {
   expect(
     runWithUserdb('getent passwd zannx 31002; getent group zannx 32000'),
   ).toBe(`zannx:x:31001:31001:Ann Example:/home/zannx:/bin/bash
@@ -82,12 +82,12 @@ it('has the password where set, and allows no login without one', () => {
   expect(runWithUserdb('getent shadow zbobx || echo none')).toMatch(/^(none|zbobx:[!*]+.*)\n$/);
 });
 
-it('knows a login with a dot, and gives nodes no key of a locked account', () => {
+it("resolves a login with a dot, and withholds a locked account's keys from nodes", () => {
   expect(runWithUserdb('id -Gn zida.hbs; id -un 31003')).toBe('zida.hbs video\nzida.hbs\n');
   expect(readdirSync(join(directory, 'out/etc/ssh/authorized_keys.d'))).toEqual(['zida.hbs$$CLIENT$$']);
 });
 
-it('tells PAM the day on which an account is closed, and none for an account without a password', () => {
+it('gives PAM the account expiry date, and none for an account without a password', () => {
   expect(runWithUserdb('getent shadow zlocked zpast zlater zida.hbs | cut -d: -f1,8')).toBe(
     'zlocked:1\nzpast:18262\nzlater:47482\nzida.hbs:\n',
   );

@@ -1,4 +1,4 @@
-// POSIX ACLs of a served directory: what NFS allows and creates is compared with what the kernel does. Needs root.
+// Compares POSIX ACL enforcement and inheritance over NFS with the kernel's. Needs root.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -46,7 +46,7 @@ function serve(acls: AclSource = 'local') {
   return { directory, tree, client, root, events, run, handle };
 }
 
-/** Serves a file of root and Ann's group, and returns a function that gives the status of a READ by Ann. */
+/** Serves a file owned by root and Ann's group. Returns a function that reports the status of a READ by Ann. */
 async function serveFile() {
   const served = serve();
   writeFileSync(join(served.directory, 'file'), 'text', { mode: 0o640 });
@@ -104,7 +104,7 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
 
   it('follow setfacl and chmod while the file is served', async () => {
     const { client, file, run, read } = await serveFile();
-    await setTimeout(50); // Only the ACL of a file with an older ctime is cached.
+    await setTimeout(50); // An ACL is cached only once the file's ctime is old enough.
     expect(await read()).toBe(0);
     run('setfacl', '-m', 'u:1001:-', 'file');
     expect(await read()).toBe(statusNumbers.ACCES);
@@ -115,7 +115,7 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     expect(run('getfacl', '-cnE', 'file')).toBe('user::rw-\nuser:1001:r--\ngroup::---\nmask::-w-\nother::---\n\n');
   });
 
-  it("give an agent what any user has to root's files", async () => {
+  it("give an agent only an ordinary user's access to root's files", async () => {
     const { tree, run } = await serveFile();
     run('setfacl', '--set', 'u::6,u:1002:4,g::0,g:0:6,o::0', 'file');
     const attributes = tree.attributes(tree.lookup(tree.root, 'file'));
@@ -148,7 +148,7 @@ describe.skipIf(process.geteuid?.() !== 0)('POSIX ACLs', () => {
     },
   );
 
-  it('outlast a killed perl, and refuse access if none can be started', async () => {
+  it('survive a killed Perl helper, and deny access if it cannot be restarted', async () => {
     const { client, file, events, read } = await serveFile();
     const killPerl = async (): Promise<void> => {
       const children = readFileSync('/proc/thread-self/children', 'utf8').trim().split(' ');

@@ -1,5 +1,5 @@
-// Makes the startup snapshot of agent and tools with real Node.js: that of the tests, and that of a Debian image if one
-// is built.
+// Builds the startup snapshot of the agent and tools with the host's Node.js, and with a Debian image's if one is
+// built.
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -32,7 +32,7 @@ afterEach(() => rmSync(place, { recursive: true }));
 const node = (...args: readonly string[]): string =>
   execFileSync(process.execPath, args, { encoding: 'utf8', env: { PATH: process.env['PATH'] } });
 
-test('agent and tools start from one snapshot, by the name of the plain program', () => {
+test('the agent and tools start from one snapshot, selected by program name', () => {
   const snapshot = join(place, 'snapshot');
   writeFileSync(join(place, 'config.json'), JSON.stringify({ builder: script, withoutCodeCache: true }));
   node('--snapshot-blob', snapshot, '--build-snapshot-config', join(place, 'config.json'));
@@ -40,7 +40,7 @@ test('agent and tools start from one snapshot, by the name of the plain program'
   expect(node('--snapshot-blob', snapshot, '/usr/lib/farm/farm-tools.mjs', 'mps', '--help')).toMatch(/^usage: mps /);
 });
 
-test('the program reads nothing of the machine on which its snapshot is made', () => {
+test('the program reads no host state while its snapshot is built', () => {
   // Replaces `require` to count calls whose result depends on the machine or the time.
   const watch = `
     const text = require('node:fs').readFileSync(process.argv[1], 'utf8');

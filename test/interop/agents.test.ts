@@ -73,7 +73,7 @@ afterAll(async () => {
 });
 
 describe.sequential('three agents', () => {
-  test('see each other alive and tell the server', async () => {
+  test('see each other alive and report to the server', async () => {
     for (const id of [1, 2, 3]) start(id);
     for (const id of [1, 2, 3]) {
       for (const other of [1, 2, 3].filter((one) => one !== id))
@@ -122,7 +122,7 @@ describe.sequential('three agents', () => {
     });
   });
 
-  test('stay small', () => {
+  test('use little memory', () => {
     for (const id of [1, 2, 3]) expect(residentMemory(agent(id))).toBeLessThan(residentMax);
   });
 
@@ -197,7 +197,7 @@ describe.sequential('three agents', () => {
     const attacks = [
       ['gossip.key', encodeGossip(lie, gossipKey(Buffer.from('deadbeef'.repeat(8))))],
       ['gossip.key', changed],
-      ['address', good], // even with the key: not from node 2's address
+      ['address', good], // valid key, but not sent from node 2's address
       ['stranger', encodeGossip({ ...lie, sender: 9, entries: [] }, key)],
     ] as const;
     const liar = createSocket('udp4');
@@ -275,7 +275,7 @@ describe.sequential('three agents', () => {
     await server.until('of all three', () => new Set(server.reports.map(({ id }) => id)).size === 3);
   });
 
-  test('follow the map on disk, and keep the old one while the new one is wrong', async () => {
+  test('reload the map from disk, and keep the old one while the new one is invalid', async () => {
     const before = agent(1).said().length;
     writeFileSync(map(), `1 ${network}.1\n`);
     const refused = await agent(1).until(

@@ -1,5 +1,4 @@
-// A node that keeps the file handles it once got, as Linux does. Commands on stdin, a line of JSON each; each answer is
-// a line of JSON.
+// A simulated node that caches file handles, as Linux does. Reads commands from stdin and replies, one JSON line each.
 import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Nfs3Client } from '../support/nfs3-client.ts';
@@ -10,7 +9,7 @@ const nfsPort = 2049;
 const handles = new Map<string, Buffer>();
 let connected: Promise<Nfs3Client> | undefined;
 
-/** Calls the server, on a new connection if the last one has failed. */
+/** Returns a client, reconnecting if the last connection failed. */
 async function client(): Promise<Nfs3Client> {
   connected ??= tcpExchange(nfsPort, '10.11.0.1').then(({ exchange }) => new Nfs3Client(exchange));
   return connected;
@@ -30,7 +29,7 @@ async function handleOf(path: string): Promise<Buffer> {
   return handle;
 }
 
-/** Writes the text over the beginning of the file, and waits until it is on disk. Returns the status of NFS. */
+/** Writes the text at offset 0 and waits until it is on disk. Returns the NFS status. */
 async function write(path: string, text: string): Promise<number> {
   return (await (await client()).write(await handleOf(path), 0, Buffer.from(text), 2)).status;
 }
@@ -43,7 +42,7 @@ async function read(path: string): Promise<string> {
 let isCounting = false;
 let counted: Promise<number> = Promise.resolve(0);
 
-/** Writes one number after the other into two files, always first into the first. */
+/** Writes an increasing counter to `first` and then `second`. */
 async function count(first: string, second: string): Promise<number> {
   let number = 0;
   while (isCounting) {

@@ -55,7 +55,7 @@ let answers: Interface;
 
 const farmIn = (name: string): string => join(top, name);
 
-/** Arguments of ip(8) that run a command of farm in the server's namespace. */
+/** Returns ip(8) arguments that run farm in the server's namespace. */
 function inServer(directory: string, ...args: readonly string[]): readonly string[] {
   return ['netns', 'exec', spaces.server, process.execPath, command, '-C', directory, ...args];
 }
@@ -207,7 +207,7 @@ describe.skipIf(lacking !== undefined)(
       ];
       expect(first - second, `${first} and ${second} are of one moment`).toBeGreaterThanOrEqual(0);
       expect(first - second).toBeLessThanOrEqual(1);
-      // New objects do not get the numbers of those that were lost.
+      // New objects must not reuse the numbers of lost ones.
       await sendToNode('write', '/home/new', 'new');
       await sendToNode('write', '/etc/new', 'new');
       expect(await sendToNode('read', '/home/after')).toBe(stale);
@@ -215,7 +215,7 @@ describe.skipIf(lacking !== undefined)(
       expect(readdirSync(join(farmIn('new'), 'state', 'backup'))).toEqual([]);
     });
 
-    it('brings back one file, one directory elsewhere, and one node, as they were at a time', async () => {
+    it('restores a file, a directory to another location, and a node, as of a given time', async () => {
       const directory = farmIn('new');
       const home = join(directory, 'shared', 'home');
       mkdirSync(join(home, 'ann [*]'));
@@ -277,7 +277,7 @@ describe.skipIf(lacking !== undefined)(
 
     it('works over ssh, and explains an unusable location', () => {
       const directory = farmIn('new');
-      // Stands for ssh, which starts this program on the other machine.
+      // A fake ssh that runs the remote program locally.
       writeFileSync(join(top, 'ssh'), '#!/bin/sh\necho "$@" >> "$0-calls"\nexec /usr/lib/openssh/sftp-server\n', {
         mode: 0o755,
       });
@@ -355,7 +355,7 @@ describe.skipIf(lacking !== undefined)(
       ]);
     });
 
-    it('stores the parts that are symlinks, and restores a path as it was without following the symlink of a user', () => {
+    it("backs up symlinked parts of the farm, and restores a path without following a user's symlink", () => {
       const [directory, big, place] = [farmIn('linked'), join(top, 'big'), join(top, 'big', 'home', 'backups')];
       const ann = join(big, 'home', 'ann');
       makeFarm(directory);
@@ -433,11 +433,11 @@ describe.skipIf(lacking !== undefined)(
       expect(backupFindings(directory, Date.now())).toMatchObject([{ state: 'ok' }]);
     });
 
-    it('stores a bind mount without the backups in it, and fails while it is not mounted', () => {
+    it('backs up a bind mount, excluding the backups in it, and fails while it is unmounted', () => {
       const [directory, disk] = [farmIn('bound'), join(top, 'bound-disk')];
       const [home, place] = [join(directory, 'shared', 'home'), join(disk, 'backups')];
       makeFarm(directory);
-      // A server makes homes in an empty mount point too.
+      // The server creates homes even in an empty mount point.
       for (const path of [join(home, 'new'), join(disk, 'ann')]) mkdirSync(path, { recursive: true });
       execFileSync('mount', ['--bind', disk, home]);
       try {
@@ -454,7 +454,7 @@ describe.skipIf(lacking !== undefined)(
       expect(readdirSync(join(top, 'unbound'))).toEqual(['ann']);
     });
 
-    it('marks a backup as incomplete that could not read an overlay', () => {
+    it('marks a backup as incomplete if an overlay is unreadable', () => {
       const [directory, place] = [farmIn('unreadable'), join(top, 'of-unreadable')];
       makeFarm(directory);
       mkdirSync(join(directory, 'overlays'));
@@ -477,7 +477,7 @@ describe.skipIf(lacking !== undefined)(
       );
     });
 
-    it('leaves a node its files if the disk fills up during a restore, or the restore is killed', async () => {
+    it("preserves a node's files if a restore fills the disk or is killed", async () => {
       const [directory, place] = [farmIn('new'), join(top, 'of-full')];
       const trees = join(directory, 'state', 'private');
       await sendToNode('write', '/etc/large', 'x'.repeat(20_000));
@@ -493,7 +493,7 @@ describe.skipIf(lacking !== undefined)(
         expect(refusal(directory, ...restore)).toMatch(/no space left on the disk of .*n1; nothing has changed/);
         execFileSync('diff', ['-r', join(top, 'trees', 'n1'), join(trees, 'n1')]);
         rmSync(join(trees, '.filler'));
-        // sync(1) runs when everything is unpacked; this one kills the restore.
+        // sync(1) runs after unpacking; this fake one kills the restore.
         mkdirSync(join(top, 'killing'));
         writeFileSync(join(top, 'killing', 'sync'), '#!/bin/sh\nkill -KILL "$PPID"\n', { mode: 0o755 });
         const env = { ...process.env, PATH: `${join(top, 'killing')}:${process.env['PATH']}` };
@@ -509,7 +509,7 @@ describe.skipIf(lacking !== undefined)(
     });
 
     it.skipIf(unmountable).each(['btrfs', 'ext4'])(
-      'has shared files on %s as of one moment, or says which changed',
+      'captures shared files on %s atomically, or reports which changed',
       async (kind) => {
         const disk = join(top, kind);
         mkdirSync(disk);
@@ -521,8 +521,7 @@ describe.skipIf(lacking !== undefined)(
         try {
           makeFarm(join(disk, 'lab'));
           mkdirSync(join(home, 'ann'), { recursive: true });
-          // The writes are synced, as those of a node are that closes its file: btrfs flushes other data file by file,
-          // ahead of the snapshot.
+          // Sync the writes, as a node does on close. btrfs flushes unsynced data file by file before the snapshot.
           const numbers = `use Fcntl; my @files = map { sysopen(my $file, $_, O_WRONLY | O_CREAT | O_SYNC) or die $!; $file } "first", "second";
         for (my $n = 1; ; $n++) { for (@files) { sysseek $_, 0, 0; syswrite $_, sprintf "%09d", $n } }`;
           writer = spawn('perl', ['-e', numbers], { cwd: join(home, 'ann'), stdio: 'ignore' });

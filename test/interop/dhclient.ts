@@ -22,7 +22,7 @@ export function killDhclient(pidFile: string): void {
   rmSync(pidFile, { force: true });
 }
 
-/** Ends the daemon, and gives its lease back. */
+/** Stops the daemon and releases its lease. */
 export async function releaseDhclient(where: string, pidFile: string, args: readonly string[]): Promise<void> {
   await inside(where, 'dhclient', ['-r', '-pf', pidFile, ...args]);
   rmSync(pidFile, { force: true });

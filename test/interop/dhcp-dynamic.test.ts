@@ -24,7 +24,7 @@ const servePool = (first: number, last: number, more: object = {}) =>
 
 const pidOf = (who: string) => join(folder, `${who}.pid`);
 
-/** dhclient has a lease file and an identifier of its own for each name: two of them are two machines. */
+/** Each name gets its own lease file and client identifier, and so acts as a separate machine. */
 function optionsOf(who: string, configuration = who): string[] {
   return [
     '-v',
@@ -85,7 +85,7 @@ describe('a range of one address', () => {
   });
 });
 
-describe('a range of several', () => {
+describe('a range of several addresses', () => {
   testRequiring(['dhclient'], 'two clients at once get two addresses, and keep them when they come back', async () => {
     await servePool(50, 59);
     const first = (await Promise.all([dhclient('one'), dhclient('two')])).map(addressIn);

@@ -1,5 +1,6 @@
-// A DHCP service in a process of its own, for a network namespace: `node dhcp-farm.mjs <interface> <server> <farm as
-// JSON>`. Tells each log event as a line of JSON; ends when its stdin does.
+// A standalone DHCP service for a network namespace. Logs JSON lines and exits on stdin EOF.
+//
+// Usage: `node dhcp-farm.mjs <interface> <server> <farm as JSON>`
 import { type Cidr, inNetwork, ipv4, type Mac } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log.ts';
@@ -10,7 +11,7 @@ import { startDhcpServer } from '../../src/dhcp/server.ts';
 
 export interface InteropFarm {
   readonly hosts: Record<Mac, DhcpHost>;
-  /** For machines that are not in `hosts`, by the network that they ask from. */
+  /** Per-network pools for machines not in `hosts`. */
   readonly pools?: readonly (Omit<Pool, 'isReserved'> & { readonly subnet: Cidr })[];
   /** The lease journal. */
   readonly leases: string;

@@ -1,4 +1,4 @@
-// A relay that adds option 82 (ISC dhcrelay) in front of another network, and nodes known by the relay's port.
+// Tests a network behind ISC dhcrelay with option 82, and nodes identified by relay port.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -22,7 +22,7 @@ import {
 
 let relay: ChildProcess | undefined;
 
-/** Between c0 and the server; appends agent information: the circuit is the interface's name. */
+/** Starts a relay between c0 and the server that adds the interface name as the circuit id. */
 async function startRelay(): Promise<void> {
   const args = [
     'netns',

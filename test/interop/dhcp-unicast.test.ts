@@ -1,5 +1,5 @@
-// What is on the wire when a client clears the broadcast flag: a frame to its hardware address, or a broadcast where
-// that cannot be (RFC 2131 4.1).
+// Tests replies to a client that clears the broadcast flag: unicast to its MAC address if possible, otherwise broadcast
+// (RFC 2131 4.1).
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,7 +26,7 @@ import {
 const file = join(folder, 'wire.pcap');
 const mac = macs.a.replaceAll(':', '');
 
-/** Everything on the client's wire from or to a DHCP server's port. */
+/** Captures all traffic to or from the DHCP server port on the client's link. */
 async function capture(): Promise<() => Promise<readonly Buffer[]>> {
   const args = [
     'netns',
@@ -61,7 +61,7 @@ function* frames(pcap: Buffer): Iterable<Buffer> {
   }
 }
 
-/** To which hardware and IP address the server's replies went. */
+/** Returns the destination MAC and IP address of each reply. */
 function replies(captured: readonly Buffer[]): readonly string[] {
   const isReply = (frame: Buffer) => frame.readUInt16BE(12) === 0x0800 && frame.readUInt16BE(34) === 67;
   return captured

@@ -70,7 +70,7 @@ export function pool(network: string, first: number, last: number, more: object 
   };
 }
 
-/** One exchange with busybox's client; its script prints what it was told. */
+/** Runs one exchange with busybox udhcpc, whose script prints the received settings. */
 export function udhcpc(where: string, name: string, ...args: string[]): Promise<string> {
   return inside(where, 'udhcpc', [
     '-i',
@@ -98,14 +98,14 @@ class Server extends ServiceProcess {
   /** Simulates a power cut. */
   async kill(): Promise<void> {
     const exit = once(this.child, 'exit');
-    this.child.kill('SIGKILL'); // `ip netns exec` has become the program
+    this.child.kill('SIGKILL'); // `ip netns exec` has exec'd the program
     await exit;
   }
 }
 
 const running: Server[] = [];
 
-/** Starts our service on an interface of the server's namespace; `closeServices` ends it. */
+/** Starts the service on an interface in the server's namespace. `closeServices` stops it. */
 export async function serve(
   name: string,
   address: string,

@@ -169,7 +169,7 @@ describe('an operating system’s client', () => {
     ip('-n', space.a, 'addr', 'add', '10.77.1.7/24', 'dev', 'a0');
     ip('-n', space.a, 'route', 'add', '255.255.255.255/32', 'dev', 'a0');
     expect(await inside(space.a, process.execPath, [client, macs.a])).toContain('BOUND 10.77.1.7');
-    // It asks for an address only in its second REQUEST; the first names neither address nor server.
+    // The client names an address only in its second REQUEST; the first has neither address nor server.
     expect(await service.events(4)).toEqual(['dhcp.offer', 'dhcp.ignore', 'dhcp.offer', 'dhcp.ack']);
   });
 });

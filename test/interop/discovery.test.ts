@@ -74,7 +74,7 @@ afterAll(() => {
 });
 
 describe.sequential('agents without a map', () => {
-  test('find each other by multicast, a late one too, with nothing restarted', async () => {
+  test('find each other and a late joiner by multicast, without restarts', async () => {
     start(1);
     start(2);
     await hear(1, /^member.alive id=2 address=10.99.0.2$/m);

@@ -1,5 +1,4 @@
-// A disk tree behind the NFS server, with libnfs' programs; and on file systems of its own: full, read-only, mounted
-// in, an overlay.
+// Tests a disk tree over NFS with the libnfs tools, and on full, read-only, nested and overlay file systems.
 import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -78,7 +77,7 @@ describe('with libnfs', () => {
 
   const url = (path: string) => `nfs://127.0.0.1${path}?nfsport=${service.port}&mountport=${service.port}`;
 
-  test.each([0, 1, 5_000_001])('a file of %i bytes goes to the disk and comes back', async (size) => {
+  test.each([0, 1, 5_000_001])('a file of %i bytes is written and read back', async (size) => {
     const content = randomBytes(size);
     writeFileSync(join(base, 'out'), content);
     await execute('nfs-cp', [join(base, 'out'), url('/export/file')]);
@@ -87,7 +86,7 @@ describe('with libnfs', () => {
     expect(readFileSync(join(base, 'back')).equals(content)).toBe(true);
   });
 
-  test('a directory of 1000 names is listed whole, with what has changed a moment ago', async () => {
+  test('a directory of 1000 entries is listed completely, including recent changes', async () => {
     mkdirSync(join(directory, 'many'));
     for (let index = 0; index < 1000; index += 1)
       writeFileSync(join(directory, 'many', `file-${index}-${'x'.repeat(index % 60)}`), '');
@@ -139,7 +138,7 @@ describe('on a file system', () => {
     await tree.close();
   });
 
-  test('in which another is mounted, that one is no part of the tree', async () => {
+  test('with a nested mount, that mount is excluded from the tree', async () => {
     const directory = mount('outer', '-t', 'tmpfs', 'tmpfs');
     mkdirSync(join(directory, 'd'));
     const tree = openTree(directory);
@@ -153,7 +152,7 @@ describe('on a file system', () => {
     await tree.close();
   });
 
-  test('that is an overlay, numbers outlive copying up', async () => {
+  test('that is an overlay, object numbers survive copy-up', async () => {
     for (const name of ['lower/d/e', 'upper', 'work']) mkdirSync(join(base, name), { recursive: true });
     writeFileSync(join(base, 'lower/d/e/f'), 'lower');
     const options = `lowerdir=${base}/lower,upperdir=${base}/upper,workdir=${base}/work`;
@@ -175,7 +174,7 @@ describe('on a file system', () => {
     await tree.close();
   });
 
-  test('that is a tmpfs over a squashfs, as a root in memory, numbers outlive copying up by another program', async () => {
+  test('that is a tmpfs over a squashfs, like an in-memory root, object numbers survive copy-up by another program', async () => {
     mkdirSync(join(base, 'image/d'), { recursive: true });
     for (const name of ['f', 'g']) writeFileSync(join(base, 'image/d', name), 'lower');
     execFileSync('mksquashfs', [join(base, 'image'), join(base, 'squashfs'), '-quiet', '-no-progress']);
@@ -232,7 +231,7 @@ describe('on a file system', () => {
     await tree.close();
   });
 
-  test('a program that was written can be run when nobody writes it any more', async () => {
+  test('a newly written program can be executed once writing has stopped', async () => {
     mkdirSync(join(base, 'tree'));
     const tree = openTree(join(base, 'tree'));
     const id = tree.create(tree.root, 'true', { kind: 'file' }, { mode: 0o755 });

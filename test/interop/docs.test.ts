@@ -1,5 +1,5 @@
-// Every command in README and docs/*.md is run, one page after the other as a reader would, and prints what the page
-// shows. What cannot be run here is listed with the reason and the place where it is.
+// Runs every command in README and docs/*.md, page by page, and checks the documented output. Commands that cannot run
+// here are listed with the reason and where they are tested.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +37,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^(systemctl|nginx|useradd|chown|apt-get|ip|journalctl)\b/, 'not ours'],
 ];
 
-/** Pages that begin with a farm of this kind, instead of making one. */
+/** Pages that assume an existing farm instead of creating one. */
 const prepared = /^(nodes|images)\/|^server\/(service|https)\.md$/;
 /** test/machines/start.test.ts follows the classroom guide. */
 const excluded = /^(reference|decisions)\/|\/classroom\.md$/;
@@ -84,7 +84,7 @@ function run(
 describe.each(pages)('%s', (page) => {
   const commands = documentedCommands(readFileSync(path(page), 'utf8'));
 
-  it(`has ${commands.length} commands, and what can be run here works`, async () => {
+  it(`has ${commands.length} commands, and the runnable ones work`, async () => {
     const directory = join(scratch, page);
     mkdirSync(directory, { recursive: true });
     if (commands.length > 0 && prepared.test(page)) await preparedFarm(directory);

@@ -35,7 +35,7 @@ interface Found {
   readonly says: string;
 }
 
-/** The namespace has its own /sys only with a mount of its own: `ip netns exec` makes it. */
+/** Uses `ip netns exec`, which mounts the namespace's own /sys. */
 function doctor(): { readonly findings: readonly Found[]; readonly status: number | null } {
   const { stdout, status } = spawnSync('ip', ['netns', 'exec', here, command, '-C', directory, 'doctor', '--json'], {
     encoding: 'utf8',

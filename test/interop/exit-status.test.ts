@@ -1,4 +1,4 @@
-// Exit statuses and what --json says of a failure, of the program as it is installed: docs/reference/errors.md.
+// Tests the installed program's exit statuses and --json errors (docs/reference/errors.md).
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

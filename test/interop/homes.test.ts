@@ -127,7 +127,7 @@ describe('farm serve', () => {
     expect(readlinkSync(home('ann/data'))).toBe('/srv/data');
   });
 
-  it('follows farm.yaml, leaves homes that exist alone, and clears what a crash has left', async () => {
+  it('follows farm.yaml, leaves existing homes alone, and cleans up after a crash', async () => {
     await build();
     for (const path of ['ann', 'gone', '.farm-new-home/half']) mkdirSync(home(path), { recursive: true, mode: 0o700 });
     configure('ann: { uid: 1001 }, gone: { uid: 1005 }');
@@ -149,7 +149,7 @@ describe('farm serve', () => {
     expect(readFileSync(home('ann/.profile'), 'utf8')).toBe('image');
   });
 
-  it('follows no symlink out of the shared path, and makes the other homes', async () => {
+  it('does not follow symlinks out of the shared path, and creates the other homes', async () => {
     await build();
     const outside = mkdtempSync(join(top, 'outside-'));
     mkdirSync(home(''), { recursive: true });
@@ -189,11 +189,11 @@ describe('farm doctor', () => {
     chownSync(home(name), uid, uid);
   }
 
-  it('says nothing of homes in a farm without users', () => {
+  it('does not mention homes in a farm without users', () => {
     expect(findings()).toEqual([]);
   });
 
-  it('names a farm with users whose /home is not shared', () => {
+  it('reports a farm that has users but does not share /home', () => {
     configure('ann: { uid: 1001 }', '[]');
     const { stdout } = spawnSync('ip', ['netns', 'exec', space, command, '-C', directory, 'doctor'], {
       encoding: 'utf8',
@@ -202,7 +202,7 @@ describe('farm doctor', () => {
     expect(stdout).toContain('homes: write `shared: [/home]` in profile default');
   });
 
-  it("names homes that are missing, another's, or left behind, but not those of root and of the image's users", async () => {
+  it("reports missing, wrongly owned and orphaned homes, except for root and the image's users", async () => {
     await build();
     configure('ann: { uid: 1001 }');
     for (const [name, uid] of Object.entries({ ann: 1001, guest: 1000, 'lost+found': 0 })) made(name, uid);

@@ -22,7 +22,7 @@ describe('libnfs on /hpc', () => {
     execFileSync('sh', ['-c', 'command -v nfs-cat nfs-cp nfs-ls']);
     folder = mkdtempSync(join(tmpdir(), 'farm-hpc-'));
     const log = (_level: string, event: string) => void events.push(event);
-    // nfs-cat as root has no port below 1024.
+    // nfs-cat does not use a privileged port, even as root.
     service = await startHpc(cluster, { log, port: 0, key: Buffer.from('a key of this test'), privileged: false });
   });
 
@@ -39,14 +39,14 @@ describe('libnfs on /hpc', () => {
     expect(stdout).toMatch(/^-r--r--r-- .* 4 .*load$/m);
   });
 
-  test('reads values, as they are now', async () => {
+  test('reads current values', async () => {
     expect(await cat('/nodes/2/load')).toBe('380\n');
     cluster.change(2, { load: 1_234_567 });
     await expect.poll(() => cat('/nodes/2/load')).toBe('1234567\n');
     expect(await cat('/admin/config')).toBe(cluster.text);
   });
 
-  test('reads what needs several calls', async () => {
+  test('reads a file that takes several calls', async () => {
     const [first] = cluster.list;
     cluster.list = Array.from({ length: 3000 }, (_, index) => ({ ...first!, id: index + 1, name: `n${index + 1}` }));
     await expect.poll(async () => (await cat('/info/nodes')).trim().split('\n').length).toBe(3000);

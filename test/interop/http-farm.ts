@@ -1,5 +1,7 @@
-// An HTTP service in a process of its own, behind nginx in a network namespace: `node http-farm.mjs <directory>
-// <secret>`. Appends each log event to <directory>/farm.log; ends when its stdin does.
+// A standalone HTTP service to run behind nginx in a network namespace. Logs to <directory>/farm.log and exits on stdin
+// EOF.
+//
+// Usage: `node http-farm.mjs <directory> <secret>`
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ipv4 } from '../../src/base/addresses.ts';

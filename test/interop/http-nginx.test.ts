@@ -25,7 +25,7 @@ const children: ChildProcess[] = [];
 
 const ip = (...args: string[]) => execFileSync('ip', args, { stdio: ['ignore', 'pipe', 'inherit'] });
 
-/** What curl prints as the node with address 10.99.0.`host`. */
+/** Runs curl from 10.99.0.`host` and returns its output. */
 function curl(host: number, ...args: string[]): string {
   return execFileSync(
     'ip',
@@ -50,7 +50,7 @@ function start(command: string, args: readonly string[]): ChildProcess {
 describe.skipIf(isMissing)('nginx in front of farm', () => {
   beforeAll(async () => {
     place = mkdtempSync(join(tmpdir(), 'farm-nginx-'));
-    chmodSync(place, 0o755); // nginx's workers are another user
+    chmodSync(place, 0o755); // nginx's workers run as another user
     mkdirSync(join(place, version, 'loaders'), { recursive: true });
     writeFileSync(join(place, version, 'kernel'), kernel);
     writeFileSync(join(place, version, 'loaders', 'snponly.efi'), 'MZ');
@@ -108,7 +108,7 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
       () => spawnSync('ip', ['netns', 'exec', nodeSide, 'curl', '-s', 'http://10.99.0.1/up']).status === 0,
       { timeout: 10_000 },
     );
-    // farm logs a request after its answer, and the tests count lines from here on.
+    // farm logs a request after responding. Wait for that line, since the tests count lines from here.
     await vi.waitUntil(() => log().some((line) => line['path'] === '/up'), { timeout: 10_000 });
   });
 
@@ -138,8 +138,8 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     );
   });
 
-  test('nothing else of an image comes from nginx, and no link leads out', () => {
-    // farm's own decision, here to serve it.
+  test('nginx serves no other image files, and symlinks cannot escape', () => {
+    // The request reaches farm, which decides to serve it.
     expect(curl(7, '-D', '-', '-o', '/dev/null', `http://10.99.0.1/${version}/root.mtree`)).toContain('200');
     expect(curl(7, '-o', '/dev/null', '-w', '%{http_code}', `http://10.99.0.1/${version}/root.squashfs`)).toMatch(
       /40[34]/,
@@ -183,7 +183,7 @@ describe.skipIf(isMissing)('nginx in front of farm', () => {
     expect(JSON.parse(local)).toMatchObject({ client: '127.0.0.1' });
   });
 
-  test("TLS is nginx's, with the same answers", () => {
+  test('nginx terminates TLS and gives the same responses', () => {
     const tls = ['--cacert', join(place, 'server.pem'), '--resolve', 'farm.lan:443:10.99.0.1'];
     expect(JSON.parse(curl(7, ...tls, 'https://farm.lan/status'))).toMatchObject({ client: '10.99.0.7' });
     curl(7, ...tls, '-o', join(place, 'got'), `https://farm.lan/${version}/kernel`);

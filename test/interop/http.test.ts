@@ -56,7 +56,7 @@ function testRequiring(program: string, name: string, body: () => Promise<void>)
   test.skipIf(isMissing)(isMissing ? `${name} (needs ${program})` : name, body);
 }
 
-/** What it prints; throws if it fails. */
+/** Returns the client's output, or throws if it fails. */
 function runClient(program: string, ...args: string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     execFile(program, args, { timeout: 30_000 }, (error, stdout, stderr) => {

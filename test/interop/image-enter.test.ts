@@ -62,7 +62,7 @@ function paths(version: string): readonly string[] {
   return parseMtree(readFileSync(join(images, 'tiny', version, 'root.mtree'))).map(({ path }) => path);
 }
 
-/** What is in the image's directory besides versions and their links. */
+/** Lists the image directory, excluding versions and their symlinks. */
 function left(): readonly string[] {
   return readdirSync(join(images, 'tiny')).filter((name) => name.startsWith('.'));
 }
@@ -81,7 +81,7 @@ beforeAll(async () => {
   top = mkdtempSync(join(tmpdir(), 'farm-enter-'));
   chmodSync(top, 0o755);
   farm = join(top, 'farm');
-  // A disk of its own, small enough to be filled.
+  // A separate file system, small enough to fill.
   mkdirSync(farm);
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=96m,mode=0755', 'tmpfs', farm]);
   execFileSync(process.execPath, [
@@ -149,7 +149,7 @@ describe('a command in an image', () => {
     expectWhole();
   });
 
-  it('gives the same version when it does the same again, and no new one when it changes nothing', () => {
+  it('yields the same version when repeated, and no new version if it changes nothing', () => {
     const same = ['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo same >/etc/same; chmod 0600 /etc/same'];
     run(same);
     const version = current();
@@ -163,7 +163,7 @@ describe('a command in an image', () => {
     expect(current()).toBe(first);
   });
 
-  it('gives a new initramfs when it changes modules', () => {
+  it('rebuilds the initramfs if it changes modules', () => {
     const before = readFileSync(join(images, 'tiny', first, 'initramfs'));
     expect(
       run(['image', 'exec', 'tiny', '--', 'sh', '-c', 'echo another >/lib/modules/6.1.0-1/kernel/fs/nfs.ko']),
@@ -190,7 +190,7 @@ describe('a command in an image', () => {
     expect(left()).toEqual([]);
   });
 
-  it('sees the image and nothing of the server but its network and name servers, which it does not keep', () => {
+  it("sees only the image and the server's network and name servers, which are not saved", () => {
     const script =
       'hostname; id -u; ls /; cat /etc/resolv.conf; ls /proc | grep -c "^[0-9]"; ls /dev; echo "$HOME $FARM_IMAGE"; /usr/sbin/policy-rc.d; echo $?';
     const { stdout } = run([
@@ -217,7 +217,7 @@ describe('a command in an image', () => {
     expect(paths(current())).not.toContain('usr/sbin/policy-rc.d');
   });
 
-  it('can be given to a shell on its standard input', () => {
+  it("can be passed on a shell's stdin", () => {
     const { status, stdout } = run(['image', 'shell', 'tiny'], { input: 'echo from the shell\necho s >/etc/shell\n' });
     expect({ status, stdout }).toEqual({ status: 0, stdout: 'from the shell\n' });
     expect(paths(current())).toContain('etc/shell');
@@ -258,7 +258,7 @@ describe('while a command runs in an image', () => {
     await ended;
   });
 
-  it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)('%s ends it, and nothing is left', async (signal) => {
+  it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)('%s terminates it and leaves nothing behind', async (signal) => {
     const { child, ended, stderr } = await sleeper();
     child.kill(signal);
     expect(await ended).toEqual([2, null]);
@@ -268,12 +268,12 @@ describe('while a command runs in an image', () => {
     expectWhole();
   });
 
-  it('SIGKILL leaves what gc removes, and nothing mounted', async () => {
+  it('SIGKILL leaves no mounts, only files that gc removes', async () => {
     const { child, ended } = await sleeper();
     const silent = once(child.stdout, 'close');
     child.kill('SIGKILL');
     await ended;
-    await silent; // the command inside had it too
+    await silent; // the inner command got the signal too
     expect(left()).toHaveLength(1);
     expect(current()).toBe(first);
     const { stdout, status } = run(['image', 'gc', '--keep', '9']);
@@ -287,7 +287,7 @@ describe('while a command runs in an image', () => {
 });
 
 describe('a build', () => {
-  it.each(['SIGINT', 'SIGTERM'] as const)('that gets %s says so, and leaves nothing', async (signal) => {
+  it.each(['SIGINT', 'SIGTERM'] as const)('that receives %s reports it and cleans up', async (signal) => {
     const child = spawn(process.execPath, [command, '-C', farm, 'image', 'build', 'minimal'], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -316,7 +316,7 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     ['remove', () => ['image', 'remove', 'tiny']],
   ];
 
-  it.each(changes)('a disk that is read-only, when %s', (_name, args) => {
+  it.each(changes)('a read-only disk, when %s', (_name, args) => {
     execFileSync('mount', ['-o', 'remount,ro', farm]);
     const { status, stderr } = run(args());
     execFileSync('mount', ['-o', 'remount,rw', farm]);
@@ -341,7 +341,7 @@ describe('a failure to create a version leaves the old ones intact:', () => {
     expectWhole();
   });
 
-  /** A file that leaves so much of the farm's disk free. */
+  /** Fills the farm's disk until only `free` remains. */
   function fill(free: number): void {
     const available = Number(execFileSync('stat', ['-f', '-c', '%a', farm]).toString()) * 4096;
     writeFileSync(join(farm, 'filling'), Buffer.alloc(Math.max(0, available - free)));

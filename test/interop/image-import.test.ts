@@ -1,5 +1,5 @@
-// farm image import with the real tar, mksquashfs, zstd and busybox: of a directory, of a tar, with the newest kernel
-// or the one that is asked for.
+// Tests farm image import from directories and tarballs, and kernel selection, with real tar, mksquashfs, zstd and
+// busybox.
 import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -77,7 +77,7 @@ describe('a root directory', () => {
     expect(files).toContain('lib/modules/6.1.0-10/kernel/fs/nfs.ko\n');
   });
 
-  it('gives the same version each time, and as a tar, packed or not', async () => {
+  it('yields the same version each time, even from a plain or compressed tar', async () => {
     const { version } = await imported(join(top, 'root'));
     const tar = join(top, 'root.tar');
     execFileSync('tar', ['-C', join(top, 'root'), '--format=pax', '--exclude=./proc/*', '-cf', tar, '.']);
@@ -87,7 +87,7 @@ describe('a root directory', () => {
     expect(readdirSync(join(top, 'images/own')).sort()).toEqual([version, 'current'].sort());
   });
 
-  it('has /boot and /var from file systems of their own, and not /home', async () => {
+  it('includes separately mounted /boot and /var, but not /home', async () => {
     const mounted = ['boot', 'var', 'home'].map((name) => join(top, 'root', name));
     const kept = join(top, 'kept');
     cpSync(join(top, 'root/boot'), kept, { recursive: true });
@@ -112,7 +112,7 @@ describe('a root directory', () => {
     }
   });
 
-  it('boots the kernel that is asked for', async () => {
+  it('boots the requested kernel', async () => {
     expect((await imported(join(top, 'root'), '6.1.0-9')).manifest.kernel.release).toBe('6.1.0-9');
   });
 });

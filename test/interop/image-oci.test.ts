@@ -1,5 +1,5 @@
-// farm image import of container images that umoci made and skopeo copied: in layouts, in archives and through
-// docker-registry. The same image by umoci's own hand must be the same tree, to the last attribute.
+// Imports container images built by umoci and copied by skopeo, from layouts, archives and docker-registry. The result
+// must match umoci's unpacked tree in every attribute.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -64,7 +64,7 @@ afterAll(async () => {
   rmSync(top, { recursive: true });
 });
 
-/** Three layers of umoci's: everything that a root has, changed and removed, and changed again. */
+/** Builds three layers with umoci: a full root, then changes and removals, then more changes. */
 function makeContainer(): void {
   run('umoci', 'init', '--layout', at('layout'));
   run('umoci', 'new', '--image', at('layout:v0'));
@@ -122,7 +122,7 @@ function layer(from: string, to: string, change: (root: string) => void): void {
   run('umoci', 'repack', '--image', at(`layout:${to}`), at(to));
 }
 
-/** A line for each name: what tar(1) finds there, without the modules that came from another image. */
+/** Lists a directory with tar(1), one line per entry, excluding modules from another image. */
 async function listed(directory: string): Promise<readonly string[]> {
   const tar = execFileSync(
     'tar',
@@ -262,7 +262,7 @@ describe('a container image', () => {
     });
   });
 
-  it('in an archive of skopeo, for podman or for docker, packed or not, becomes the same', async () => {
+  it('in a podman or docker archive from skopeo, compressed or not, yields the same tree', async () => {
     skopeo('copy', `oci:${at('layout')}:v3`, `oci-archive:${at('oci.tar')}:v3`);
     expect(await treeOf(at('oci.tar'))).toEqual(wanted);
     skopeo('copy', `oci:${at('layout')}:v3`, `docker-archive:${at('docker.tar')}:lab/render:v3`);
@@ -271,7 +271,7 @@ describe('a container image', () => {
     expect(await treeOf(at('docker.tar.zst'), { tag: 'lab/render:v3' })).toEqual(wanted);
   });
 
-  it('with layers packed by zstd, or not at all, becomes the same', async () => {
+  it('with zstd or uncompressed layers yields the same tree', async () => {
     cpSync(at('layout'), at('zstd'), { recursive: true });
     repacked(at('zstd'), (tar) => execFileSync('zstd', ['-q', '-c'], { input: tar }), '+zstd');
     expect(await treeOf(at('zstd'), { tag: 'v3' })).toEqual(wanted);
@@ -319,7 +319,7 @@ describe('a container image', () => {
     expect(readdirSync(join(images, 'own')).filter((name) => name.startsWith('.build'))).toEqual([]);
   });
 
-  it('is pulled by the command from a registry that wants a password, which skopeo has logged in to', async () => {
+  it("is pulled by the CLI from a password-protected registry, using skopeo's login", async () => {
     // htpasswd(1) of "secret"; the registry takes bcrypt only.
     writeFileSync(at('htpasswd'), 'teacher:$2y$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a\n');
     const host = await registry(`auth: {htpasswd: {realm: lab, path: ${at('htpasswd')}}}\n`);
@@ -363,7 +363,7 @@ describe('a container image', () => {
   });
 });
 
-/** Packs the layers of the last image in a layout in another way. */
+/** Recompresses the layers of the last image in a layout. */
 function repacked(layout: string, pack: (tar: Buffer) => Buffer, suffix: string): void {
   const put = (bytes: Buffer): { readonly digest: string; readonly size: number } => {
     const hex = createHash('sha256').update(bytes).digest('hex');

@@ -1,5 +1,4 @@
-// farm init as root at a terminal, on servers made of namespaces, with the real ifupdown. A script stands in for
-// systemctl.
+// Runs farm init as root on a terminal, in namespaces with the real ifupdown and a fake systemctl.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,8 +13,7 @@ afterAll(() => rmSync(top, { recursive: true }));
 writeFileSync(join(top, 'systemctl'), '#!/bin/sh\n[ "$*" = "is-active --quiet $RUNNING" ]\n', { mode: 0o755 });
 
 /**
- * Makes a server whose eth0 leads to the internet, changes it by $1, runs farm init with $2, and shows the settings
- * afterwards.
+ * Simulates a server with eth0 as its uplink, applies $1, runs farm init with $2, and prints the resulting settings.
  */
 const server = /* sh */ `
 mount -t sysfs sysfs /sys
@@ -31,7 +29,7 @@ script -q -e -f -c "\\"\\$FARM\\" init /srv/room $2" /dev/null
 echo "status $?; farms: $(ls /srv); files: $(ls /etc/network/interfaces.d); addresses: $(ip -o -4 address | awk '{ print $2, $4 }' | xargs)"
 `;
 
-/** Returns the screen, and the last line apart. `answers` are typed one for each question. */
+/** Types one of `answers` at each prompt. Returns the screen and, separately, its last line. */
 async function init(
   change: string,
   options: string,
@@ -120,7 +118,7 @@ it.each([
     2,
     'eth1 did not get its address: ifup ended with 1',
   ],
-])('makes the farm and leaves the machine alone if %s', async (_, change, options, answers, status, words) => {
+])('creates the farm without reconfiguring the host if %s', async (_, change, options, answers, status, words) => {
   const { screen, after } = await init(change, options, ...answers);
   expect(screen).toContain(words);
   expect(after).toBe(`status ${status}; farms: room; ${untouched}`);
@@ -139,7 +137,7 @@ it.each([
     'this machine has no interface eht1; it has eth0, eth1',
   ],
   ['the image is typed wrongly', '', '--image clasroom', [], 2, 'did you mean classroom?'],
-])('makes nothing if %s', async (_, change, options, answers, status, words) => {
+])('creates nothing if %s', async (_, change, options, answers, status, words) => {
   const { screen, after } = await init(change, options, ...answers);
   expect(screen).toContain(words);
   expect(after).toBe(`status ${status}; farms: ; ${untouched}`);

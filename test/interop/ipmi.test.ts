@@ -1,4 +1,4 @@
-// farm power with the real ipmitool, against OpenIPMI's simulator of a management controller, ipmi_sim(1).
+// Tests farm power with the real ipmitool against OpenIPMI's BMC simulator, ipmi_sim(1).
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,8 +22,8 @@ esac
 `;
 
 /**
- * The simulator enforces the privilege of a session, but grants any at login: test/power/ipmi.test.ts has the logins
- * that are refused.
+ * The simulator enforces session privileges but grants any level at login. test/power/ipmi.test.ts covers refused
+ * logins.
  */
 const settings = `name "bmc"
 set_working_mc 0x20

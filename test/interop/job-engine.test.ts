@@ -73,7 +73,7 @@ function processOf(job: RunningJob, name: string) {
 }
 
 test.each(['merged', 'separate'] as const)(
-  'a job whose output nobody reads any more has SIGPIPE (%s)',
+  'a job gets SIGPIPE once its output has no reader (%s)',
   async (streams) => {
     const { job, shows } = await start({ args: ['yes'], streams });
     await shows('y\n');
@@ -116,7 +116,7 @@ test('a frozen shell is not in vfork, where criu could not stop it', async () =>
   await job.ended;
 });
 
-test('processes that work are not taken for ones that hang', async () => {
+test('busy processes are not mistaken for hung ones', async () => {
   const busy = 'for i in 1 2 3 4 5 6 7 8 9 10 11 12; do for j in 1 2 3 4 5 6 7 8; do /bin/true; done; sleep 0.2; done';
   const [works, hangs] = await Promise.all([start({ args: ['sh', '-c', busy] }), start({ args: ['sleep', '1000'] })]);
   const emptyOrIdle = ({ job }: typeof works): Promise<boolean> =>
@@ -126,7 +126,7 @@ test('processes that work are not taken for ones that hang', async () => {
   await Promise.all([works.job.ended, hangs.job.ended]);
 });
 
-/** sched(7). A kernel without autogroups has no sessions to prefer; that of CI has them. */
+/** Needs a kernel with autogroups (sched(7)), which CI has. */
 const isSkipped = !existsSync('/proc/self/autogroup') && process.env['CI'] === undefined;
 test.skipIf(isSkipped)(
   'all sessions of a job can be prioritised (needs autogroups) without affecting the caller',
@@ -172,7 +172,7 @@ test('Ctrl-Z in a terminal stops the program, which can be resumed', async () =>
 
 const mosrun = fileURLToPath(new URL('../../src/agent/tools/mosrun', import.meta.url));
 
-test('mosrun within a job starts a part of it, with the environment as it is', async () => {
+test('a nested mosrun runs within the same job, with the environment unchanged', async () => {
   const environment = ['name=mine', 'place=here', 'PATH=/usr/bin:/bin'];
   const { job, shows } = await start({
     args: [mosrun, '-h', '-j', '1,2', 'sh', '-c', 'echo "$name $place"'],
@@ -188,19 +188,19 @@ test('mosrun within a job starts a part of it, with the environment as it is', a
   expect(await named.job.ended).toMatchObject({ status: 0 });
 });
 
-test('a program may see another name', async () => {
+test('argv[0] can be overridden', async () => {
   const { job, shows } = await start({ args: ['/bin/sh', '-c', 'tr "\\0" " " < /proc/$$/cmdline'], name: 'odd one' });
   await shows('odd one -c');
   expect(await job.ended).toMatchObject({ status: 0 });
 });
 
-/** Maps the file, shared, and reads all its pages: mmap(2) by its number on x86-64. */
+/** Maps the file shared and reads all its pages. System call 9 is mmap(2) on x86-64. */
 const mapping = `open F, "<", "/dev/shm/big"; $at = syscall 9, 0, 20 << 20, 1, 0x8001, fileno F, 0; $at > 0 or die $!;`;
 
 test.each([
   ['that nobody has mapped', ''],
   ['that a process has mapped', mapping],
-])('a file in /dev/shm %s counts once as the memory of a job, since it moves with the job', async (_name, before) => {
+])("a file in /dev/shm %s counts once towards a job's memory, since it migrates with the job", async (_name, before) => {
   const program = `perl -e '${before} $| = 1; print "made\\n"; sleep 1000'`;
   const { job, shows } = await start({ args: ['sh', '-c', `head -c 20M /dev/zero > /dev/shm/big; exec ${program}`] });
   await shows('made\n');
@@ -209,7 +209,7 @@ test.each([
   await job.ended;
 });
 
-test('a job is not awaited before its root is mounted, so that its source does not freeze it in vain', async () => {
+test("the target mounts a job's root before accepting it, so the source does not freeze it needlessly", async () => {
   const spec = plainSpec(++number, 'n1');
   rootOf.mockRejectedValueOnce(new Error('the home is silent'));
   await expect(engine.receive(spec)).rejects.toThrow('the home is silent');

@@ -1,4 +1,4 @@
-// The locks that a home keeps for its jobs, on real files, as flock(1) and fcntl(2) of other programs see them.
+// Tests the locks that a home holds for its jobs, as other programs see them through flock(1) and fcntl(2).
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -45,7 +45,7 @@ const asked = (changes: Partial<NodeLockRequest>): NodeLockRequest => ({
 });
 const act = async (changes: Partial<NodeLockRequest> = {}) => (await locks.act(asked(changes))).outcome;
 
-/** Lines of Perl by which another program locks the file, without waiting. */
+/** Perl snippets with which another program tries a non-blocking lock. */
 const flocks = (how: 1 | 2 = 2) => `flock L, ${how} | 4`;
 const ranges = (byte: number) => `fcntl L, 6, $lock = pack "s x6 q q x8", 1, ${byte}, 1`;
 const perl = (line: string) => [
@@ -82,7 +82,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-test('a lock of the whole file keeps out both flock and fcntl, until the last holder has let go', async () => {
+test('a whole-file lock blocks both flock and fcntl until the last holder releases it', async () => {
   expect([await act({ exclusive: false }), await act({ exclusive: false, node: 3 }), await act()]).toEqual([
     'granted',
     'granted',
@@ -98,7 +98,7 @@ test('a lock of the whole file keeps out both flock and fcntl, until the last ho
 test.each([
   ['flock', flocks(1), ranges(5)],
   ['fcntl', ranges(5), flocks(1)],
-])('a lock that a program at home refuses by %s leaves nothing behind', async (_, taken, other) => {
+])("a lock denied by a local program's %s leaves nothing behind", async (_, taken, other) => {
   await act({ node: 3, start: 0n, end: 0n, exclusive: false });
   const program = await holder(taken);
   expect([await act({ node: 3 }), isFree(other), isFree(ranges(0))]).toEqual(['denied', true, false]);
@@ -106,7 +106,7 @@ test.each([
   expect(await act({ node: 3 })).toBe('granted');
 });
 
-test('a test names the lock that is in the way, of a program at home or of a job', async () => {
+test('a lock test reports the conflicting lock, whether held by a local program or a job', async () => {
   const program = await holder(ranges(5));
   await act({ node: 3, start: 8n, end: 9n, exclusive: false });
   expect(await locks.act(asked({ act: 'test', end: 6n }))).toEqual({
@@ -161,7 +161,7 @@ test('a script that is locked can still be run', async () => {
   ]);
 });
 
-test('a file of data is locked against readers, even if its mode lets it be run', async () => {
+test('a data file is locked against readers, even if its mode is executable', async () => {
   writeFileSync(file, 'data');
   chmodSync(file, 0o755);
   expect([await act(), isFree('fcntl L, 6, $lock = pack "x32"'), await act({ end: 9n })]).toEqual([
@@ -171,7 +171,7 @@ test('a file of data is locked against readers, even if its mode lets it be run'
   ]);
 });
 
-test('a link or another file in the place of the file is not opened', async () => {
+test('a link or file that has replaced the original is not opened', async () => {
   renameSync(file, join(directory, 'moved'));
   symlinkSync('moved', file);
   expect(await act()).toBe('stale');
@@ -194,7 +194,7 @@ test('the next agent inherits all locks and frees unrecorded ones', async () => 
   expect([await act({ node: 3 }), events]).toEqual(['granted', []]);
 });
 
-test('the loss of the keeper is logged, and locks can be taken again', async () => {
+test('the death of the lock helper is logged, and locks can be acquired again', async () => {
   await act();
   process.kill(keeperPid(), 'SIGKILL');
   await expect.poll(() => act({ node: 3 })).toBe('granted');
@@ -221,7 +221,7 @@ test('locks are freed when their node reboots or is declared lost, not while it 
   await expect.poll(() => locks.holders().map(({ node }) => node)).toEqual([2, 4]);
 });
 
-test('the network of the roots leads each address to the agent, as the address of its caller, and outlives the agent', async () => {
+test("the job roots' network routes each address to the agent with that source address, and outlives the agent", async () => {
   const network = join(directory, 'network');
   for (const wasMade of [false, true]) {
     expect(hasNetwork(network)).toBe(wasMade);
@@ -235,7 +235,7 @@ test('the network of the roots leads each address to the agent, as the address o
     expect(rootAddressIn(`vers=3,mountaddr=127.0.0.1,addr=${address}`)).toBe(address);
     for (const each of [listener, datagrams]) each.close();
   }
-  // A caller that tries all the time, as the kernel does while no agent runs, is served from the first moment on.
+  // A client that keeps retrying, as the kernel does while no agent is running, is served immediately.
   const eager =
     'use Socket; do { socket S, 2, 1, 0 } until connect S, pack_sockaddr_in(111, inet_aton "127.128.0.1"); print <S>';
   const heard = run('nsenter', [`--net=${network}`, 'perl', '-e', eager], { signal: AbortSignal.timeout(30_000) });

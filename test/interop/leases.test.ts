@@ -1,5 +1,4 @@
-// Probes on real wires, answered by the kernels of other namespaces, and a lease journal on a disk that is full. Needs
-// root.
+// Tests address probes against other network namespaces, and the lease journal on a full disk. Needs root.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +20,7 @@ const ip = (...args: string[]) => execFileSync('ip', args, { stdio: 'pipe' });
 const inside = (where: string, ...command: string[]) => ip('netns', 'exec', where, ...command);
 let runs = 0;
 
-/** What the program of test/support/lease-prober.ts says in the server's namespace. */
+/** Runs test/support/lease-prober.ts in the server's namespace and returns its output. */
 function probing(before: readonly string[], name: string, ...probes: string[]): readonly Record<string, unknown>[] {
   const args = [
     'netns',
@@ -88,7 +87,7 @@ const leases = [
 ];
 
 describe('probing', () => {
-  it('finds a host on the Ethernet that answers no ping, and does not give its address', () => {
+  it('detects an on-link host that ignores pings, and does not offer its address', () => {
     expect(probing([], 's0', 'main:10.11.0.2', 'main:10.11.0.77')).toEqual([
       { probe: '10.11.0.2', can: true, kind: 'answered', by: routerMac },
       { probe: '10.11.0.77', can: true, kind: 'silent' },
@@ -120,7 +119,7 @@ describe('probing', () => {
       's0',
       'this user may not open a packet socket on s0',
     ],
-  ])('that is impossible is logged once, and addresses are given without: %s', (_what, before, name, reason) => {
+  ])('that is unavailable is logged once, and addresses are offered unprobed: %s', (_what, before, name, reason) => {
     const said = probing(before, name, 'main:10.11.0.2');
     expect(said).toMatchObject([
       { event: 'lease.probing-lost', interface: name, reason },

@@ -1,5 +1,5 @@
-// An agent of mosrun.test.ts in a network namespace: link, deputies and plain processes. Tells events as lines of JSON
-// and ends with its stdin.
+// A test agent for mosrun.test.ts in a network namespace: link, deputies and plain processes. Logs JSON lines and exits
+// on stdin EOF.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,10 +31,7 @@ const link = await startLink({
   refuse: (reason, from) => void tell('refused', { reason, from }),
   log,
 });
-/**
- * The nodes that a test has declared dead. The clock is a hundred times as fast as a real one, so a minute of silence
- * is soon over.
- */
+/** Nodes that a test has declared dead. The clock runs 100 times faster, to shorten the one-minute timeout. */
 const dead = new Set<number>();
 const node = fakeNode(self, {
   ...{ link, log, now: () => 100 * performance.now() },
@@ -66,7 +63,7 @@ const findLost = createLostJobDetector(node, {
 });
 const looks = setInterval(() => {
   findLost();
-  // A node is dead until its jobs are given up: later tests need it again.
+  // Revive a node once its jobs are declared lost, since later tests need it.
   for (const other of dead) if (![...home.table.jobs.values()].some((job) => job.node === other)) dead.delete(other);
 }, 50);
 tell('ready');

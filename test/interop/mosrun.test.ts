@@ -36,7 +36,7 @@ const env = {
   PS1: '$ ',
 };
 
-/** An agent in its network namespace; the files are the same for all. */
+/** An agent in its own network namespace. All agents share the file system. */
 class Agent {
   readonly child: ChildProcessWithoutNullStreams;
   readonly lines: string[] = [];
@@ -60,7 +60,7 @@ class Agent {
   }
 }
 
-/** A program that makes a file and ends by itself once its agent is gone. */
+/** A program that creates a file and exits once its agent is gone. */
 const untilNobodyListens = (file: string) => `sh -c "echo up > ${file}; while echo x; do sleep 0.2; done"`;
 
 /** Returns a shell's output and exit status. */
@@ -78,9 +78,7 @@ async function sh(text: string, shell = 'bash'): Promise<string> {
   return `${said}[${code ?? signal}]`;
 }
 
-/**
- * Waits for the number that a shell writes into a file. The shell makes the file first, so it is empty for a moment.
- */
+/** Waits for a shell to write a pid to a file, which is briefly empty at first. */
 async function pidIn(name: string): Promise<number> {
   const path = join(top, name);
   await expect.poll(() => existsSync(path) && readFileSync(path, 'utf8').endsWith('\n')).toBe(true);
@@ -197,15 +195,15 @@ describe('in a shell', () => {
     );
   });
 
-  test('signals reach the program, and its death by one is passed on', async () => {
+  test('signals reach the program, and death by signal is propagated', async () => {
     expect(await sh('mosrun sleep 60 & sleep 1; kill $!; wait $!; echo $?', 'dash')).toMatch(/143\n\[0\]$/);
     const trap =
       'mosrun sh -c \'trap "echo usr; exit 7" USR1; echo up; while :; do sleep 0.1; done\' 2>/dev/null & sleep 1; kill -USR1 $!; wait $!; echo $?';
-    // The sleep is in the program's group and has the signal too, of which its shell complains.
+    // sleep is in the same process group and also gets the signal, which its shell reports.
     expect(await sh(trap, 'dash')).toBe('up\nusr\n7\n[0]');
   });
 
-  test('a deputy that is killed takes its program with it', async () => {
+  test('killing the deputy kills its program', async () => {
     await sh('mosrun sleep 3141 & sleep 1; kill -9 $!', 'dash');
     await expect.poll(() => sh('pgrep -fx "sleep 3141"'), { timeout: 10_000 }).toBe('[1]');
   });
@@ -229,7 +227,7 @@ describe('at a terminal', () => {
     await terminal.end();
   });
 
-  test('Ctrl-Z gives the terminal back, and fg takes it again', async () => {
+  test('Ctrl-Z releases the terminal, and fg reclaims it', async () => {
     const terminal = new Terminal('bash --norc -i');
     terminal.type('mosrun cat\n');
     await one.heard('job.started');
@@ -251,7 +249,7 @@ describe('at a terminal', () => {
   });
 
   test.each(['out', '/dev/null 2> out'])(
-    'Ctrl-D ends what is typed for a program whose output goes elsewhere (%s)',
+    'Ctrl-D sends EOF to a program whose output is redirected (%s)',
     async (file) => {
       const terminal = new Terminal('bash --norc -i');
       rmSync(join(top, 'up'), { force: true });
@@ -291,7 +289,7 @@ describe('when an agent stops', () => {
     one = new Agent(1);
     await one.heard('"ready"');
     writeFileSync(join(top, 'again'), '');
-    // Its deputy has come back to the new agent.
+    // Wait for the deputy to reconnect to the new agent.
     await expect
       .poll(() => readdirSync(join(top, '1', 'homes')).some((name) => name.endsWith('.streams')), { timeout: 20_000 })
       .toBe(false);
@@ -320,7 +318,7 @@ describe('when an agent stops', () => {
     return { said, pid: Number(readFileSync(join(top, `${file}.pid`), 'utf8')) };
   }
 
-  test('a program that has ended is not lost, though its output is still being read', async () => {
+  test('an exited program is not declared lost while its output is still being read', async () => {
     const said = sh(
       `(mosrun sh -c 'seq 1 30000; touch wrote; exit 3'; echo $? > ended) | (until [ -e read ]; do sleep 0.1; done; cksum)`,
     );
@@ -364,7 +362,7 @@ describe('when an agent stops', () => {
     await expect.poll(() => sh('pgrep -fx "sleep 1618"'), { timeout: 15_000 }).toBe('[1]');
   });
 
-  /** Until the agent has that mosrun's files. */
+  /** Waits until the agent has opened this mosrun's files. */
   async function taken(pid: number): Promise<void> {
     const files = `/proc/${one.child.pid}/fd`;
     const opened = () =>
@@ -379,7 +377,7 @@ describe('when an agent stops', () => {
       'touch waits; until [ -e reads ]; do sleep 0.1; done; cksum',
       `${input} > long; exec < long`,
     );
-    // The writer can end only while an agent takes its bytes. The two that stay carry the output.
+    // The writer can exit only while an agent is reading from it. The two remaining cats carry the output.
     await expect.poll(() => sh(`pgrep -c -r R,S,D -P ${pid} -x cat`), { timeout: 10_000 }).toBe('2\n[0]');
     await withoutAgent(() => expect.poll(() => sh(`pgrep -P ${pid} -x cat`), { timeout: 10_000 }).toBe('[1]'));
     writeFileSync(join(top, 'reads'), '');
@@ -404,7 +402,7 @@ describe('when an agent stops', () => {
     writeFileSync(join(top, '1/undecided'), '');
     const said = sh('echo $$ > early.pid; echo word > word; exec mosrun -b cat < word');
     await taken(await pidIn('early.pid'));
-    await new Promise((resolve) => setTimeout(resolve, 300)); // it is read
+    await new Promise((resolve) => setTimeout(resolve, 300)); // let the agent read the input
     await withoutAgent(() => rmSync(join(top, '1/undecided')));
     expect(await said).toBe('word\n[0]');
   });
@@ -446,13 +444,13 @@ describe('when an agent stops', () => {
   });
 
   test.each(['before', 'after'])(
-    'a job whose node is lost %s that runs once, though its output is still being read',
+    'a job runs once if its node is lost %s the agent restarts, while its output is still being read',
     async (when) => {
       const said = sh(
         `(mosrun -2 sh -c 'echo run >> ${when}; seq 1 300000; exec sleep 987'; echo $? > ${when}.status) | (until [ -e ${when}.read ]; do sleep 0.1; done; wc -l)`,
       );
       await expect.poll(() => existsSync(join(top, when)), { timeout: 10_000 }).toBe(true);
-      await new Promise((resolve) => setTimeout(resolve, 500)); // its pipes are full
+      await new Promise((resolve) => setTimeout(resolve, 500)); // let its pipes fill
       if (when === 'before') one.child.stdin.write('gone 2\n');
       if (when === 'before') await one.heard('job.lost');
       await withoutAgent(() => {});
@@ -464,9 +462,9 @@ describe('when an agent stops', () => {
     },
   );
 
-  test('a node that is lost ends its jobs like a crash', async () => {
+  test('jobs on a lost node exit as if they had crashed', async () => {
     const job = sh(`exec mosrun -2 ${untilNobodyListens('there')} > heard`);
-    // The program runs before its home knows that. Its output comes after.
+    // The program starts before its home knows, so wait for its output, which arrives later.
     await expect.poll(() => readFileSync(join(top, 'heard'), 'utf8'), { timeout: 10_000 }).not.toBe('');
     await two.end('SIGKILL');
     one.child.stdin.write('gone 2\n');
@@ -501,7 +499,7 @@ describe('a program', () => {
   });
 
   test('stops and resumes with its mosrun on SIGSTOP', async () => {
-    // Not dash: stopped amid a vfork(2), it would wait for its stopped child in state D.
+    // Avoid dash: if stopped during vfork(2), it would wait for its stopped child in state D.
     const said = sh(
       'echo $$ > stops.pid; exec mosrun -2 bash -c "echo \\$\\$ > stands; until [ -e over ]; do sleep 0.1; done; echo went on"',
     );
@@ -516,7 +514,7 @@ describe('a program', () => {
     expect(await said).toBe('went on\n[0]');
   });
 
-  test('does so at a terminal, where fg takes it again', async () => {
+  test('also stops on a terminal, where fg resumes it', async () => {
     const terminal = new Terminal('bash --norc -i');
     terminal.type('mosrun sh -c "echo \\$\\$ > reads; echo up; exec cat"\n');
     await terminal.shows('\nup');
@@ -531,7 +529,7 @@ describe('a program', () => {
     terminal.type('fg\n');
     await terminal.shows('fg');
     await terminal.shows('mosrun sh');
-    // mosrun has made it raw again.
+    // Wait until mosrun has restored raw mode.
     await expect.poll(() => sh(`stty -a -F /dev/$(ps -o tty= ${pid})`), { timeout: 10_000 }).toContain('-opost');
     terminal.type('two\n');
     await terminal.shows('two\r\ntwo');
@@ -544,7 +542,7 @@ describe('a program', () => {
     await terminal.end();
   });
 
-  test('gets both of two signals, however closely the second follows the first', async () => {
+  test('receives both of two signals sent in quick succession', async () => {
     const counter = /* perl */ `my $got = 0; $| = 1; $SIG{$_} = sub { $got++ } for "USR1", "USR2"; print "up\\n";
       for (1 .. 300) { select undef, undef, undef, 0.001 until $got == 2; $got = 0; print "both\\n" }`;
     const sender = /* perl */ `my $both; my $pid = open(my $job, "-|", "mosrun", "perl", "-e", $ARGV[0]); <$job>;
@@ -552,7 +550,7 @@ describe('a program', () => {
     expect(await sh(`exec perl -e '${sender}' '${counter}'`)).toBe('300[0]');
   });
 
-  test('is not started with another name than it was given', async () => {
+  test('is refused, rather than given a mangled argument, if an argument is not UTF-8', async () => {
     expect(await sh("mosrun echo $'caf\\xe9.dat'")).toBe(
       'mosrun: the argument caf?.dat is not UTF-8, which jobs require\n  convmv(1) renames files to UTF-8, or start the program without mosrun\n[2]',
     );

@@ -35,7 +35,7 @@ export async function bundle(program: URL, outfile: string): Promise<void> {
   });
 }
 
-/** Nothing of the tester's own environment: clients hand theirs to their scripts, which print it. */
+/** Use a clean environment: clients pass theirs to their scripts, which print it. */
 const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin' };
 
 /** Runs a program in a namespace and returns its output plus `status <n>`. */
@@ -87,7 +87,7 @@ export class ServiceProcess {
     }
   }
 
-  /** Settles with the next line; rejects if none will come. */
+  /** Waits for the next line. Rejects if the process has exited. */
   protected async more(awaited: string): Promise<void> {
     if (this.ended) throw new Error(`ended without ${awaited}; told ${JSON.stringify(this.lines)}`);
     await new Promise<void>((resolve) => {

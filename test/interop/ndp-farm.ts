@@ -1,6 +1,6 @@
-// A router advertiser in a process of its own, for a network namespace: `node ndp-farm.mjs <interface> <MAC address of
-// a loading machine>...`. Tells each log event as a line of JSON; ends when its stdin does, after a last line with its
-// counters.
+// A standalone router advertiser for a network namespace. Logs JSON lines. On stdin EOF, prints its counters and exits.
+//
+// Usage: `node ndp-farm.mjs <interface> <MAC address of a booting machine>...`
 import { systemClock } from '../../src/base/clock.ts';
 import { startRouterAdvertiser } from '../../src/ndp/server.ts';
 

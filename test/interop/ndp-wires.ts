@@ -1,5 +1,4 @@
-// The wire of ndp.test.ts: two network namespaces joined by veth, our service in one, programs that solicit routers in
-// the other.
+// The network for ndp.test.ts: a server and a client namespace joined by veth.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,17 +10,14 @@ export { inside, ip } from './namespaces.ts';
 
 const tag = `fndp${process.pid % 10000}`;
 export const space = { server: `${tag}s`, client: `${tag}c` };
-/** As in the frames of test/ndp, which are captures. */
+/** These match the captured frames in test/ndp. */
 export const macs = { server: '02:00:0a:0b:00:01', client: '52:54:00:fa:00:01' };
 export const folder = mkdtempSync(join(tmpdir(), 'farm-ndp-'));
 const service = join(folder, 'ndp-farm.mjs');
 
 export const sysctl = (where: string, setting: string) => ip('netns', 'exec', where, 'sysctl', '-qw', setting);
 
-/**
- * Sends a frame from the client's interface and gives the first router advertisement that comes within `seconds`, in
- * hex; else ''.
- */
+/** Sends a frame from the client. Returns the first router advertisement within `seconds` in hex, or ''. */
 export async function exchange(frame: Buffer, seconds: number): Promise<string> {
   const program = /* perl */ `
     my ($name, $hex, $seconds) = @ARGV;
@@ -116,7 +112,7 @@ export function removeWire(): void {
 export async function makeSpaces(): Promise<void> {
   await bundle(new URL('ndp-farm.ts', import.meta.url), service);
   namespaces.makeSpaces(Object.values(space));
-  // The tests count those they send.
+  // Disable the kernel's solicitations, since the tests count their own.
   for (const name of Object.values(space)) sysctl(name, 'net.ipv6.conf.default.router_solicitations=0');
 }
 

@@ -98,7 +98,7 @@ describe('a machine in its boot loader', () => {
   });
 });
 
-describe('others', () => {
+describe('other machines', () => {
   testRequiring(['rdisc6'], 'a machine that is not in its loader hears nothing', async () => {
     const service = await advertise('sa', '52:54:00:fa:00:99');
     expect(await inside(space.client, 'rdisc6', ['-1', '-r', '2', '-w', '300', 'a0'])).toContain('status 2');

@@ -1,5 +1,6 @@
-// An NFS service in a process of its own, in a network namespace: `node nfs-portmap-farm.mjs <address> <log file>
-// [<client>]`. Ends when its stdin does.
+// A standalone NFS service for a network namespace. Exits on stdin EOF.
+//
+// Usage: `node nfs-portmap-farm.mjs <address> <log file> [<client>]`
 import { appendFileSync } from 'node:fs';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';

@@ -1,5 +1,5 @@
-// rpcinfo and showmount, and the system's rpcbind on port 111, against our port mapper: in network namespaces.
-// http://git.linux-nfs.org (rpcbind, nfs-utils)
+// Tests the port mapper in network namespaces with rpcinfo, showmount, and the system's rpcbind on port 111. See
+// http://git.linux-nfs.org (rpcbind, nfs-utils).
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -74,7 +74,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     await exited;
   }
 
-  /** Our server; resolves with the sockets that it says it has. */
+  /** Starts the server and returns the sockets it reports. */
   async function farm(): Promise<{ readonly child: ChildProcess; readonly sockets: string }> {
     const child = spawn(
       'ip',
@@ -88,7 +88,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     return { child, sockets: String(line).trim() };
   }
 
-  /** The distribution's rpcbind, with a /run of its own. */
+  /** Starts the distribution's rpcbind with a private /run. */
   async function rpcbind(): Promise<void> {
     const script = 'mount -t tmpfs tmpfs /run && exec rpcbind -f';
     const child = spawn(
@@ -101,14 +101,14 @@ describe.skipIf(missing.length > 0)(title, () => {
     children.push(child);
     for (let tries = 0; listed().length === 0; tries += 1) {
       if (tries > 50) throw new Error('rpcbind does not answer');
-      await new Promise((resolve) => setTimeout(resolve, 100)); // it has no way to say that it is ready
+      await new Promise((resolve) => setTimeout(resolve, 100)); // rpcbind does not signal readiness
     }
   }
 
   const run = (command: string, ...args: string[]) =>
     execFileSync('ip', ['netns', 'exec', namespace, command, ...args], { encoding: 'utf8', timeout: 20_000 });
 
-  /** Program, version, protocol and port of `rpcinfo -p`; empty if nobody answers. */
+  /** Returns program, version, protocol and port from `rpcinfo -p`, or nothing if there is no reply. */
   function listed(): readonly string[] {
     try {
       return run('sh', '-c', `rpcinfo -p ${server} 2>/dev/null`)
@@ -126,7 +126,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     `${version} udp 2049`,
   ]);
 
-  test('is answered by our own port mapper where it is free', async () => {
+  test("is served by farm's port mapper if it is free", async () => {
     const { sockets } = await farm();
     expect(sockets).toBe(`tcp ${server}:2049, udp ${server}:2049, tcp ${server}:111, udp ${server}:111`);
     expect(listed()).toEqual(expect.arrayContaining([...ours, '100000 2 udp 111', '100000 4 tcp 111']));
@@ -142,7 +142,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     expect(() => run('rpcinfo', '-T', 'tcp', server, '100227', '3')).toThrow();
   });
 
-  test('is left to the rpcbind that has it, which knows our programs until we end', async () => {
+  test("is left to a running rpcbind, which lists farm's programs until shutdown", async () => {
     await rpcbind();
     const before = listed();
     expect(before.filter((line) => !line.startsWith('100000'))).toEqual([]);

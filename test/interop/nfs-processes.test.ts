@@ -1,5 +1,5 @@
-// The NFS processes of `farm serve`: killed one by one and with their server, in a network namespace whose loopback has
-// an address for each node.
+// Tests killing the NFS workers of `farm serve`, singly and with their server. Runs in a network namespace with a
+// loopback address per node.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -59,7 +59,7 @@ async function serve(): Promise<ChildProcess> {
   return child;
 }
 
-/** Processes whose parent is the server: `ip netns exec` becomes the program it runs. */
+/** Lists the server's children. `ip netns exec` execs its program, so the pid is the server's. */
 function nfsProcesses(): readonly number[] {
   const parent = server?.pid;
   return readdirSync('/proc')
@@ -165,12 +165,12 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it('are as many as farm.yaml says, and each node is served by one', () => {
+  it('match the count in farm.yaml, and each node is served by one', () => {
     expect(nfsProcesses()).toHaveLength(2);
     expect(nodesRead()).toMatchObject(all);
   });
 
-  it('answer by UDP too', () => {
+  it('also reply over UDP', () => {
     expect(inside('rpcinfo', '-n', '2049', '-u', '10.11.0.1', '100003', '3')).toContain('ready and waiting');
   });
 
@@ -184,7 +184,7 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     expect(nfsProcesses()).not.toContain(killed);
   });
 
-  it('end with a server that is killed, and the next one serves', async () => {
+  it('exit when the server is killed, and a new server works', async () => {
     const before = nfsProcesses();
     server?.kill('SIGKILL');
     server = await serve();
@@ -192,7 +192,7 @@ describe.skipIf(lacking !== undefined)(`the NFS processes${lacking === undefined
     expect(nodesRead()).toMatchObject(all);
   });
 
-  it('end with a server that ends although a node is connected, and leave none behind', async () => {
+  it('all exit on server shutdown, even with a node connected', async () => {
     const before = nfsProcesses();
     const program =
       "require('net').connect({ host: '10.11.0.1', port: 2049, localAddress: '10.11.0.11' }, () => console.log('connected'))";

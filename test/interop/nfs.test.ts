@@ -82,7 +82,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     expect(stdout).toMatch(/^-\S+ +1 +0 +0 +5000001 file-5000001$/m);
   });
 
-  test('a directory of 3000 names is listed whole', async () => {
+  test('a directory of 3000 entries is listed completely', async () => {
     const { stdout } = await execute('nfs-ls', [url('/many')], { maxBuffer: 2 ** 24 });
     const names = stdout
       .trim()
@@ -92,7 +92,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     expect(names.toSorted()).toEqual(expected.toSorted());
   });
 
-  test('a listing goes down into directories', async () => {
+  test('a listing recurses into directories', async () => {
     const { stdout } = await execute('nfs-ls', ['-R', url('/export')]);
     expect(stdout).toContain('deep');
   });
@@ -105,7 +105,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     return `${failed.stdout}${failed.stderr}`;
   }
 
-  test('another user is kept out', async () => {
+  test('another user is denied access', async () => {
     const user = '&uid=5&gid=5';
     expect(await failureOutput('nfs-ls', [url('/closed', user)])).toMatch(/ACCES/);
     expect(await failureOutput('nfs-cp', [join(folder, 'out-1'), url('/export/of-5', user)])).toMatch(/ACCES/);

@@ -1,6 +1,6 @@
-// What a node's kernel does about locks, beside the real rpcbind and rpc.statd of its namespace: monitors the server,
-// locks, takes callbacks. Argument is statd's state directory. Commands on stdin: lock, wait, unlock, restart
-// (sm-notify(8), as at boot); tells events as lines of JSON.
+// Simulates a node's kernel lock client, alongside a real rpcbind and rpc.statd: monitors the server, locks, and
+// accepts callbacks. The argument is statd's state directory. Reads lock, wait, unlock and restart (sm-notify(8), as at
+// boot) from stdin, and logs JSON lines.
 import { spawn } from 'node:child_process';
 import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';

@@ -1,5 +1,5 @@
-// The lock server in a namespace, with a port mapper of ours: argument is the journal. Tells its log as lines of JSON;
-// ends with its stdin.
+// A standalone lock server and port mapper for a namespace. The argument is the journal path. Logs JSON lines and exits
+// on stdin EOF.
 import { writeSync } from 'node:fs';
 import { ipv4 } from '../../src/base/addresses.ts';
 import type { LockAccessChecks } from '../../src/nlm/dependencies.ts';

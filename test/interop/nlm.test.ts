@@ -26,7 +26,7 @@ const missing = ['rpcbind', 'rpc.statd', 'sm-notify', 'rpcinfo'].filter((program
 const title =
   missing.length === 0 ? 'locks' : `locks (skipped: ${missing.join(', ')} missing, apt-get install nfs-common rpcbind)`;
 
-/** rpcbind and statd in a /run of their own, then the node. */
+/** Starts rpcbind and statd with a private /run, then the node. */
 const nodeScript = /* sh */ `
   set -e
   mount -t tmpfs none /run
@@ -40,7 +40,7 @@ const nodeScript = /* sh */ `
   exec "$0" "$1" "$2" "$3"
 `;
 
-/** A node is a shell script first. */
+/** A node, started through a shell script. */
 class Node extends ServiceProcess {
   constructor(where: string, script: string, program: string, state: string, own: string) {
     super(where, script, [program, state, own]);
@@ -53,7 +53,7 @@ class Node extends ServiceProcess {
     return line['status'];
   }
 
-  /** As at boot. */
+  /** Runs sm-notify, as at boot. */
   async restarts(): Promise<unknown> {
     this.child.stdin?.write('restart\n');
     return this.heard('sm-notify');
@@ -109,7 +109,7 @@ describe.skipIf(missing.length > 0)(title, () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('rpcinfo finds every version on both transports, and each answers', async () => {
+  test('rpcinfo reaches every version on both transports', async () => {
     const said = await inside(space.one, 'rpcinfo', ['-p', '10.11.0.1']);
     for (const version of [1, 3, 4])
       for (const transport of ['tcp', 'udp'])
@@ -144,13 +144,13 @@ describe.skipIf(missing.length > 0)(title, () => {
     expect(await one.heard('rebooted')).toEqual({ event: 'rebooted', name: '10.11.0.1', state: 3, ours: true });
     expect(await one.heard('reclaimed')).toMatchObject({ status: 'GRANTED' });
     expect(await server.heard('nlm.grace-over')).toMatchObject({ reclaimed: 1, others: ['10.11.0.3'] });
-    // Two held a lock a moment ago: it is told too, and has nothing to reclaim.
+    // Node two recently held a lock, so it is notified too, but has nothing to reclaim.
     const notified = server.lines.filter(({ event }) => event === 'nlm.notified').map(({ client }) => client);
     expect(notified.toSorted()).toEqual(['10.11.0.2', '10.11.0.3']);
     expect(await two.does('lock')).toBe('DENIED');
   });
 
-  test('a node that restarted says so by sm-notify, and its locks are free', async () => {
+  test("a rebooted node's sm-notify releases its locks", async () => {
     const { one, two } = nodes;
     expect(await two.does('wait')).toBe('BLOCKED');
     expect(await one.restarts()).toMatchObject({ status: 0 });

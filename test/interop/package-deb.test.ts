@@ -1,5 +1,5 @@
-// The Debian package: the same bytes each time, what Debian expects where it expects it, and a program that runs from
-// there. On a clean Debian 13: npm run test:deb.
+// Tests that the Debian package is reproducible, follows Debian's layout, and runs. For a clean Debian 13, use npm run
+// test:deb.
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -36,7 +36,7 @@ beforeAll(async () => {
 }, 300_000);
 
 describe('the Debian package', () => {
-  it('has the same bytes from another user, in another time zone', () => {
+  it('is identical when built by another user in another time zone', () => {
     expect(deb).toBe(join(work, 'one', `farm_${version}_all.deb`));
     expect(again).not.toBe(deb);
     expect(readFileSync(again).equals(readFileSync(deb))).toBe(true);
@@ -94,7 +94,7 @@ describe('the Debian package', () => {
     expect(scripts).not.toMatch(/enable|\bstart\b/);
   });
 
-  it('runs from where it is', () => {
+  it('runs from its unpacked location', () => {
     const farm = (...words: readonly string[]): string =>
       execFileSync(join(root, 'usr/bin/farm'), words, { encoding: 'utf8', cwd: '/' });
     expect(farm('--version')).toBe(`${version}\n`);

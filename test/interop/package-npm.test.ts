@@ -21,13 +21,12 @@ function farm(...words: readonly string[]): string {
 
 beforeAll(() => {
   mkdirSync(home);
-  // Built already, by `npm test`; npm would build it again.
+  // `npm test` has already built it, so skip npm's rebuild.
   const packed = execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', top], {
     cwd: source,
     encoding: 'utf8',
   }).trim();
-  // The packages it needs come from npm's cache, where `npm install` of this repository has put them, or from the
-  // registry.
+  // Dependencies come from npm's cache, filled by this repository's `npm install`, or else from the registry.
   const arguments_ = [
     'install',
     '--global',
@@ -66,11 +65,11 @@ describe('installed by npm', () => {
     expect(readdirSync(join(installed, 'node_modules'))).not.toEqual(expect.arrayContaining(['typescript']));
   });
 
-  it('knows its version', () => {
+  it('prints its version', () => {
     expect(farm('--version')).toBe(`${JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')).version}\n`);
   });
 
-  it('makes a farm, adds a node and renders its files', () => {
+  it('creates a farm, adds a node and renders its files', () => {
     expect(farm('init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24')).toContain(
       'next: farm image build',
     );
@@ -80,7 +79,7 @@ describe('installed by npm', () => {
     ]);
     farm('-C', directory, 'render', '--out', join(top, 'rendered'));
     expect(readFileSync(join(top, 'rendered/etc/openmosix.map$$CLIENT$$'), 'utf8')).toMatch(/^1 +10\.11\.0\.10 +1$/m);
-    // The node's agent is a file of the package.
+    // The node agent ships in the package.
     expect(readFileSync(join(top, 'rendered/usr/lib/farm/farm-agent.mjs$$CLIENT$$')).length).toBeGreaterThan(100_000);
   });
 
@@ -96,7 +95,7 @@ describe('installed by npm', () => {
     expect(existsSync(join(installed, 'images/debian-13.yaml'))).toBe(true);
   });
 
-  it('starts the processes that it consists of', () => {
+  it('starts its subprocesses', () => {
     // Startup proceeds until it finds the interface missing.
     const { status, stderr } = spawnSync('farm', ['-C', directory, 'serve'], {
       encoding: 'utf8',

@@ -65,7 +65,7 @@ beforeAll(async () => {
 afterAll(() => room?.end());
 
 describe('without a login', () => {
-  it('the page comes with a policy that allows no script but its own', () => {
+  it("the web UI's content security policy allows only its own scripts", () => {
     const { status, head, body } = curl(`${http}/`);
     expect([status, body]).toEqual([200, expect.stringContaining('/page/page.js')]);
     expect(head).toMatch(/Content-Security-Policy: default-src 'none'; script-src 'self';.*frame-ancestors 'none'/);
@@ -78,7 +78,7 @@ describe('without a login', () => {
     expect(curl(`${http}/metrics`).body).toContain('farm_node_up{node="n2"} 1\n');
   });
 
-  it('only the session, the room, its events and the description are open', () => {
+  it('only the session, the room, its events and the API description are public', () => {
     const open = operations.filter(({ isOpen }) => isOpen).map(({ method, path }) => `${method} ${path}`);
     expect(open).toEqual(['GET /session', 'POST /session', 'GET /room', 'GET /events', 'GET /openapi.json']);
     for (const { method, path } of operations.filter(({ isOpen }) => !isOpen)) {
@@ -110,14 +110,14 @@ describe('a login', () => {
     ['Origin: null', '403 page.origin'],
     ['Sec-Fetch-Site: same-site', '403 page.origin'],
     ['Content-Type: text/plain', '400 page.invalid'],
-  ])('changes nothing in a request with "%s"', (header, refused) => {
+  ])('cannot make changes in a request with "%s"', (header, refused) => {
     expect(refusal(`${https}/api/v1/boot`, ...cookieOf({ token: newToken() }), '-H', header, ...localBoot)).toBe(
       refused,
     );
     expect(bootOfFirst()).toBe('default');
   });
 
-  it('changes nothing after the logout, or after its time; its link does not log in again', () => {
+  it('cannot make changes after logout or expiry, and its link cannot be reused', () => {
     const token = newToken();
     const cookie = cookieOf({ token });
     expect(refusal(`${https}/api/v1/session`, ...json({ token }))).toBe('401 page.login');
@@ -190,7 +190,7 @@ describe('a login', () => {
 describe('a password', () => {
   let certificate: string;
 
-  /** Restarts the server with accounts of its own: ann and old, whose account has ended, are teachers; bob is not. */
+  /** Restarts the server with test accounts: ann and old (expired) are teachers; bob is not. */
   beforeAll(async () => {
     const hash = execFileSync('openssl', ['passwd', '-6', 'grün 7'], { encoding: 'utf8' }).trim();
     const people = ['ann', 'bob', 'old'];
@@ -201,7 +201,7 @@ describe('a password', () => {
     };
     for (const [name, lines] of Object.entries(files))
       writeFileSync(join(room.directory, name), `${lines.join('\n')}\n`);
-    // `ip netns exec` gives the server mounts of its own.
+    // `ip netns exec` gives the server a private mount namespace.
     const mounts = Object.keys(files).map(
       (name) => `execFileSync('mount', ['--bind', ${JSON.stringify(join(room.directory, name))}, '/etc/${name}']);`,
     );
@@ -215,7 +215,7 @@ describe('a password', () => {
     await room.startServer(program);
   });
 
-  it('logs a member of the group in; tokens and certificate have outlived the restart', () => {
+  it('logs in a group member; tokens and certificate survive the restart', () => {
     expect(
       JSON.parse(curl(`${https}/api/v1/session`, ...cookieOf({ user: 'ann', password: 'grün 7' })).body).user,
     ).toBe('ann');
@@ -244,7 +244,7 @@ describe('behind nginx', () => {
       join(place, 'nginx.conf'),
       `user root; pid ${place}/pid; events {}\nhttp { access_log off; ${paths}\n${farm(place, 'nginx')}}\n`,
     );
-    // nginx has its ports when it goes to the background, and ends with the namespace.
+    // nginx binds its ports before daemonising, and is stopped with the namespace.
     execFileSync(
       'ip',
       ['netns', 'exec', room.space, 'nginx', '-e', join(place, 'nginx.err'), '-c', join(place, 'nginx.conf')],
@@ -252,14 +252,14 @@ describe('behind nginx', () => {
     );
   });
 
-  it('a login counts by HTTPS and not by HTTP, although both reach farm from 127.0.0.1', () => {
+  it('a login is valid over HTTPS but not HTTP, although both reach farm from 127.0.0.1', () => {
     expect(curl(`${https}/api/v1/history`, ...cookieOf({ token: newToken() }), '-H', `Origin: ${https}`).status).toBe(
       200,
     );
     expect(refusal(`${http}/api/v1/history`, ...bearer, '-H', 'X-Forwarded-Proto: https')).toBe('403 page.exposed');
   });
 
-  it('events are not held back', async () => {
+  it('events are not buffered', async () => {
     const events = spawn('ip', [...curlWords(`${https}/api/v1/events`), '-N'], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });

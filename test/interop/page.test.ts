@@ -36,14 +36,14 @@ afterAll(async () => {
 });
 
 describe('the web UI', { timeout: 180_000 }, () => {
-  it('is below 100 KB packed', () => {
+  it('is under 100 KB compressed', () => {
     const packed = ['index.html', 'page.js', 'page.css', 'icon.svg'].map(
       (name) => gzipSync(readFileSync(join(top, 'dist/page/files', name))).length,
     );
     expect(packed.reduce((sum, bytes) => sum + bytes)).toBeLessThan(100_000);
   });
 
-  it('logs in by its link, which leaves no token in the address and none for scripts, and shows who sits where', async () => {
+  it('logs in by link without leaving the token in the URL or visible to scripts, and shows who sits where', async () => {
     room.change({ node: 'n3', people: [1001] });
     await tile(page, 'n3', 'ann, 2 jobs').waitFor();
     expect([page.url(), await page.evaluate('document.cookie')]).toEqual([`${browser.origin}/`, '']);
@@ -77,7 +77,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await dot('1-100-7', 'on n1').waitFor();
   });
 
-  it('moves a job by keys alone', async () => {
+  it('migrates a job using only the keyboard', async () => {
     await tile(page, 'n1').focus();
     for (const key of ['ArrowRight', 'Enter']) await page.keyboard.press(key);
     await tile(page, 'n2').and(page.locator('[aria-pressed="true"]')).waitFor();
@@ -88,7 +88,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await dot('2-100-7', 'on n3').waitFor();
   });
 
-  it('keeps the places of dragged machines in room.txt, and follows an edit of that file', async () => {
+  it('saves the positions of dragged machines in room.txt, and picks up edits to that file', async () => {
     await page.getByRole('button', { name: 'Arrange' }).click();
     await dragTo(tile(page, 'n1').locator('b'), tile(page, 'n6'));
     await expectNotice(page, 'saved in room.txt');
@@ -120,7 +120,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await page.getByRole('button', { name: 'Close' }).first().click();
   });
 
-  it('gives a machine another image, shuts it down, and says what Wake-on-LAN cannot do', async () => {
+  it("changes a machine's image, shuts it down, and explains the limits of Wake-on-LAN", async () => {
     await press(page, 'n6', 'Set image');
     await expectNotice(page, 'from the next boot on');
     await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
@@ -136,7 +136,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     ['DHCP reply', /It is n6/],
     ['Files that differ from the image', /Nothing|nothing/],
     ['Console in a lab', /n6 is not a lab machine/],
-  ])('unfolds "%s" of a machine', async (title, text) => {
+  ])('expands "%s" for a machine', async (title, text) => {
     await page.getByText(title, { exact: true }).click();
     await page.locator('details', { hasText: title }).locator('pre', { hasText: text }).waitFor();
   });
@@ -182,7 +182,7 @@ describe('the web UI', { timeout: 180_000 }, () => {
     expect(await page.locator('img').count()).toBe(0);
   });
 
-  it('says why a job was not moved, and what farm doctor finds', async () => {
+  it("shows why a job was not migrated, and farm doctor's findings", async () => {
     await dragTo(dot('1-101-7'), tile(page, 'n5'));
     await expectNotice(page, 'node 5 is not up');
     await page.getByRole('button', { name: 'Check the server' }).click();

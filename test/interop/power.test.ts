@@ -84,7 +84,7 @@ it('wakes every NIC of a node', () => {
   execFileSync(command, ['-C', directory, 'node', 'remove', 'n3']);
 });
 
-it('says what Wake-on-LAN cannot do, and does the rest', () => {
+it('reports what Wake-on-LAN cannot do, and does the rest', () => {
   const { stdout, stderr, status } = power('cycle', 'all');
   expect(stdout).toBe('n2  ipmi  told  Chassis Power is off\n');
   expect(stderr).toContain('n1: Wake-on-LAN can only switch on\n  while its agent reports: farm power restart n1');
@@ -92,7 +92,7 @@ it('says what Wake-on-LAN cannot do, and does the rest', () => {
   expect(tool.calls().map((args) => args.at(-1))).toEqual(['status', 'on']); // it was off
 });
 
-it('shows which are on, for programs too', () => {
+it('shows which nodes are on, also as JSON', () => {
   expect(power('status', 'all').stdout).toBe('n1  wol   unknown  its agent does not report\nn2  ipmi  off\n');
   expect(JSON.parse(power('status', 'n2', '--json').stdout)).toEqual([
     { node: 'n2', by: 'ipmi', outcome: { kind: 'state', state: 'off' } },

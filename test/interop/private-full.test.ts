@@ -57,12 +57,12 @@ describe.skipIf(!isRoot)('on a full disk', () => {
     tree.write(file, 0, Buffer.alloc(100, 'a'));
     expect(refused(() => tree.write(file, 100, Buffer.alloc(600 * 1024, 'b')))).toBe('NOSPC');
     expect(tree.attributes(file).size).toBe(100);
-    tree.change(file, { size: 8192 }); // no `b` comes up
+    tree.change(file, { size: 8192 }); // must not expose any `b` bytes
     const target = Buffer.alloc(8192);
     expect([tree.read(file, 0, target), target.indexOf('b')]).toEqual([8192, -1]);
     expect(target.equals(Buffer.concat([Buffer.alloc(100, 'a'), Buffer.alloc(8092)]))).toBe(true);
 
-    // Now not a byte is left, for the journal neither.
+    // Fill the disk completely, leaving no space even for the journal.
     const ballast = join(disk, 'ballast');
     expect(() => writeFileSync(ballast, Buffer.alloc(1024 * 1024))).toThrow('ENOSPC');
     const made: string[] = [];

@@ -41,7 +41,7 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     const out = execFileSync('strace', [...args, process.execPath, program, join(scratch, `state${runs}`), ...steps], {
       encoding: 'utf8',
       timeout: 50_000,
-      env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, // strace counts calls thread by thread
+      env: { ...process.env, UV_THREADPOOL_SIZE: '1' }, // strace counts calls per thread
     });
     const answers = out
       .trim()
@@ -50,7 +50,7 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     return { answers, calls: readFileSync(trace, 'utf8').split('\n') };
   }
 
-  /** What was synced, successfully or not, between a step's request and its answer: of contents, of the journal. */
+  /** Lists the content and journal syncs attempted between a step's request and its reply. */
   function synced(calls: readonly string[], step: string): readonly string[] {
     const from = calls.findIndex((call) => call.includes(`/mark/${step}-begins`));
     const to = calls.findIndex((call) => call.includes(`/mark/${step}-answered`));
@@ -66,7 +66,7 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
   }
 
   it.each(['data', 'file'])(
-    'answers WRITE with stable_how %s when bytes and name are on disk, after CREATE had the journal there',
+    'replies to CREATE after syncing the journal, and to WRITE with stable_how %s after syncing data and name',
     (step) => {
       const { answers, calls } = traced(['create', step]);
       expect(answers.map(({ status }) => status)).toEqual([nfs.OK, nfs.OK]);
@@ -75,14 +75,14 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     },
   );
 
-  it('waits for nothing with UNSTABLE, and for all of it with COMMIT', () => {
+  it('syncs nothing for UNSTABLE, and everything for COMMIT', () => {
     const { calls } = traced(['create', 'unstable', 'commit']);
     expect(synced(calls, 'unstable')).toEqual([]);
     expect(synced(calls, 'commit')).toEqual(['content', 'names']);
   });
 
   it('reports a failed fsync to every waiting COMMIT, and makes clients resend', () => {
-    // The first fsync is that of the journal's directory, in which its name is new.
+    // The first fsync is for the directory of the newly created journal.
     const { answers } = traced(
       ['create', 'unstable', 'commit+commit', 'unstable', 'commit'],
       ['fsync:error=EIO:when=2'],
@@ -99,7 +99,7 @@ describe.skipIf(lacking !== undefined)('a private tree', () => {
     expect(calls.some((call) => /fsync\(\d+<[^>]*journal\.new>/.test(call))).toBe(true);
   });
 
-  it('answers IO when that fails too, for as long as it does', () => {
+  it('returns IO for as long as that also fails', () => {
     const { answers } = traced(['create', 'create'], ['fdatasync,fsync:error=EIO']);
     expect(answers.map(({ status }) => status)).toEqual([nfs.IO, nfs.IO]);
   });

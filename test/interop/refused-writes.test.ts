@@ -1,5 +1,5 @@
-// Registry commands where nothing can be written: a clear error, status 2, and farm.yaml as it was, to the letter, with
-// nothing left beside it.
+// Tests node commands on unwritable storage: a clear error, exit status 2, an unchanged farm.yaml and no leftover
+// files.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -38,7 +38,7 @@ function farmSnapshot(): readonly string[] {
   ];
 }
 
-/** `words` of farm where `setup` has been done in a mount namespace of its own, through `as`. */
+/** Runs farm with arguments `words` under the wrapper `as`, after running `setup` in a private mount namespace. */
 function refused(setup: string, as: readonly string[], words: readonly string[]): string {
   const before = farmSnapshot();
   const given = [
@@ -85,7 +85,7 @@ const hundred = [
 
 it.each([
   ['full', 0, hundred],
-  // There is room for half of the text.
+  // Only half of the text fits.
   ['nearly full', 4096, hundred],
   ['full', 0, ['node', 'set', 'all', 'kernel_args=[quiet]']],
 ] as const)('a %s disk (%i bytes left) leaves farm.yaml unchanged and no temporary file', (_how, left, words) => {

@@ -1,4 +1,4 @@
-// The registry under two commands at once, and with many nodes: the program itself.
+// Tests the node registry through the real CLI, with concurrent commands and many nodes.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -35,7 +35,7 @@ async function run(...words: readonly string[]): Promise<number | null> {
   return status;
 }
 
-it('two add-node of 200 each at the same time lose nothing, and neither is refused', async () => {
+it('two concurrent add-node commands of 200 nodes each both succeed and lose nothing', async () => {
   expect(await Promise.all([run('add-node', ...macs(0, 200)), run('add-node', ...macs(1000, 200))])).toEqual([0, 0]);
   const { nodes } = loadFarm(directory);
   expect(nodes.map(({ mac }) => mac).sort()).toEqual([...macs(0, 200), ...macs(1000, 200)].sort());
@@ -52,7 +52,7 @@ it('a concurrent manual edit of farm.yaml is not lost', async () => {
   expect(loadFarm(directory).nodes).toHaveLength(50);
 });
 
-describe('the lock of farm.yaml', () => {
+describe('the farm.yaml lock', () => {
   afterEach(() => rmSync(`${config}.lock`, { force: true }));
 
   it('is taken over if its holder was killed', async () => {
@@ -67,7 +67,7 @@ describe('the lock of farm.yaml', () => {
     expect(loadFarm(directory).nodes).toHaveLength(1);
   });
 
-  it('is respected if a command on another machine has it, which the error names', () => {
+  it('is respected if held from another machine, which the error names', () => {
     const holder = 'other-server 4242 1 00000000-0000-4000-8000-000000000000';
     symlinkSync(holder, `${config}.lock`);
     const { status, stderr } = spawnSync(command, ['-C', directory, 'add-node', ...macs(0, 1)], { encoding: 'utf8' });
@@ -80,7 +80,7 @@ describe('the lock of farm.yaml', () => {
   it('loses no change when several processes find it stale', async () => {
     const counter = join(directory, 'counter');
     writeFileSync(counter, '0');
-    // After every change each process leaves a lock behind, which all others want to take over.
+    // After each change, a process leaves a stale lock that the others race to take over.
     const program = `
       import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
       import { underLock } from ${JSON.stringify(new URL('../../dist/farm/edit/config-lock.js', import.meta.url).href)};
@@ -100,7 +100,7 @@ describe('the lock of farm.yaml', () => {
   });
 });
 
-/** The id of a process that has ended. */
+/** Returns the pid of an exited process. */
 async function endedProcess(): Promise<string> {
   const child = spawn('true');
   await once(child, 'exit');

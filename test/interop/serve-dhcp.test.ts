@@ -62,7 +62,7 @@ class Served {
     this.child.once('exit', () => this.wake());
   }
 
-  /** The first such event from line `from` on, past or to come. */
+  /** Returns the first matching event at or after line `from`, waiting if necessary. */
   async heard(event: string, matching: Readonly<Record<string, unknown>> = {}, from = 0): Promise<Line> {
     const end = AbortSignal.timeout(20_000);
     end.addEventListener('abort', () => this.wake());
@@ -106,7 +106,7 @@ async function serve(directory: string): Promise<Served> {
   return served;
 }
 
-/** `farm init`, and what its user then writes under the network `main` and in place of `nodes`. */
+/** Runs `farm init`, then adds `main` to the main network and replaces `nodes` with `rest`. */
 function newFarm(main: readonly string[], rest = 'nodes: {}'): string {
   const directory = join(folder, `farm${farms++}`);
   const args = [
@@ -166,7 +166,7 @@ function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<strin
   );
 }
 
-/** The lease that dhclient writes down, with these options asked for. */
+/** Runs dhclient requesting these options, and returns the lease it records. */
 async function dhclient(space: Space, definitions: string, asked: string): Promise<string> {
   const path = (name: string): string => join(folder, `dhclient-${space}-${name}`);
   rmSync(path('leases'), { force: true });
@@ -241,7 +241,7 @@ function why(directory: string, ...args: readonly string[]): string {
   return spawnSync(process.execPath, [command, '-C', directory, 'dhcp', 'why', ...args], { encoding: 'utf8' }).stdout;
 }
 
-describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === undefined ? '' : ` (${lacking})`}`, () => {
+describe.skipIf(lacking !== undefined)(`DHCP in farm serve${lacking === undefined ? '' : ` (${lacking})`}`, () => {
   beforeAll(() => {
     writeFileSync(sender, senderProgram);
     const names = 'ip router ntpsrv hostname lease mtu opt224 wpad';
@@ -281,7 +281,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     inside('router', 'sysctl', '-qw', 'net.ipv4.ip_forward=1');
     for (const space of ['a', 'b', 'far'] as const) {
       ip('-n', spaces[space], 'link', 'set', 'eth0', 'address', macs[space], 'up');
-      // For broadcasts of a program without an address.
+      // Needed for broadcasting without an address.
       ip('-n', spaces[space], 'route', 'add', 'default', 'dev', 'eth0');
     }
     ip('-n', spaces.server, 'route', 'add', '10.12.0.0/24', 'via', '10.11.0.2');
@@ -328,7 +328,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     }
   });
 
-  it('makes nodes of machines that boot, in the order seen, up to the limit', async () => {
+  it('registers booting machines in the order seen, up to the limit', async () => {
     const directory = newFarm(['unknown: { policy: register, limit: 2 } # my lab']);
     const server = await serve(directory);
     expect(udhcpc('b', '-t', '1')).toEqual({});
@@ -357,7 +357,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     expect(server.lines.filter(({ event }) => event === 'image.missing')).toHaveLength(1);
   });
 
-  it('adds what to boot to the offers of dnsmasq, on ports 67 and 4011', async () => {
+  it("supplements dnsmasq's offers with boot information, on ports 67 and 4011", async () => {
     const directory = newFarm(['dhcp: proxy'], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
     mkdirSync(join(directory, 'images', 'debian-13', '0123456789ab'), { recursive: true });
     symlinkSync('0123456789ab', join(directory, 'images', 'debian-13', 'current'));
@@ -400,7 +400,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     expect(why(directory, macs.a)).not.toContain('without end');
   });
 
-  it('says that another server gives addresses too', async () => {
+  it('reports that another server is also assigning addresses', async () => {
     const directory = newFarm([], `nodes:\n  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.150 }`);
     const pool = ['-F', '10.11.0.160,10.11.0.160,1h', `--dhcp-leasefile=${join(folder, 'dnsmasq2')}`];
     await other(
@@ -479,7 +479,7 @@ describe.skipIf(lacking !== undefined)(`the DHCP of farm serve${lacking === unde
     expect(unknown).toEqual([]);
   });
 
-  it('sends the options of farm, network, profile and node, the narrower first, and changes them as farm.yaml changes', async () => {
+  it('sends farm, network, profile and node options, preferring the most specific, and follows farm.yaml changes', async () => {
     const vendor = 'vendor-x: { code: 224, type: u16, value: 5, always: true }';
     const node = `  n1: { id: 1, mac: "${macs.a}", ip: 10.11.0.20, options: { ${vendor} } }`;
     const directory = newFarm([...leased, 'options: { ntp-servers: [10.11.0.8, 10.11.0.7] }'], `nodes:\n${node}`);

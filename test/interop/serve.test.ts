@@ -184,7 +184,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(status.unknown.map(({ mac }: { mac: string }) => mac)).toEqual([macOf('stranger')]);
   });
 
-  it('shows each node the shared root as its own', () => {
+  it('gives each node its own view of the shared root', () => {
     expect(inside('n1', 'nfs-cat', url('/etc/hostname'))).toBe('n1\n');
     expect(inside('n2', 'nfs-cat', url('/etc/hostname'))).toBe('n2\n');
     expect(inside('n1', 'nfs-cat', url('/etc/issue'))).toBe('image\n');
@@ -192,7 +192,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(() => inside('stranger', 'nfs-cat', url('/etc/issue'))).toThrow(/ACCES|denied/i);
   });
 
-  it('refuses a program on a node that is not root, and could claim to be', () => {
+  it('refuses an unprivileged program on a node, which could claim to be root', () => {
     const asNobody = [
       'setpriv',
       '--reuid=65534',
@@ -205,7 +205,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(inside('n1', 'nfs-cat', url('/etc/issue'))).toBe('image\n');
   });
 
-  it('keeps what a node writes for that node alone, also when the server is killed', async () => {
+  it("keeps a node's writes private, and preserves them when the server is killed", async () => {
     const note = join(directory, 'note');
     writeFileSync(note, 'of n1\n');
     inside('n1', 'nfs-cp', note, url('/root/note'));
@@ -232,7 +232,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(explain('n99', '/').status).toBe(2);
   });
 
-  it("shows a node that is added, and its line in everybody's files, without a restart", async () => {
+  it("picks up a new node, and adds it to every node's files, without a restart", async () => {
     farm(directory, 'add-node', '--name', 'late', macOf('stranger'), '--ip', addresses.stranger);
     const deadline = Date.now() + 10_000;
     while (!inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late'))
@@ -241,7 +241,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(inside('n1', 'nfs-cat', url('/etc/openmosix.map'))).toBe(farm(directory, 'map'));
   });
 
-  it('adds the next machine that boots from the network, and no operating system', async () => {
+  it('adds the next machine that netboots, ignoring DHCP from operating systems', async () => {
     farm(directory, 'node', 'remove', 'late');
     const deadline = Date.now() + 10_000;
     while (inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late'))
@@ -250,7 +250,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     const ended = once(finder, 'exit');
-    await once(finder.stderr, 'data'); // it waits now
+    await once(finder.stderr, 'data'); // the command is now waiting
     const ask = (...options: readonly string[]): unknown =>
       spawnSync('ip', [
         'netns',
@@ -293,7 +293,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     writeFileSync(path, good);
   });
 
-  it('starts with a template that cannot be rendered and a FIFO in the overlays, and names both', async () => {
+  it('starts despite a broken template and a FIFO in the overlays, and reports both', async () => {
     const etc = join(directory, 'overlays', 'root', 'etc');
     mkdirSync(etc, { recursive: true });
     writeFileSync(join(etc, 'motd.hbs'), '{{farm.nothing}}');
@@ -308,7 +308,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     rmSync(etc, { recursive: true });
   });
 
-  it('leaves out a file of the overlays whose directory is a file in the image, names it, and serves the rest', async () => {
+  it('skips and reports an overlay file whose parent is a file in the image, and serves the rest', async () => {
     await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'image\n' } });
     const etc = join(directory, 'overlays/root/etc');
     mkdirSync(join(etc, 'issue'), { recursive: true });
@@ -329,7 +329,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     ['manifest.json', 'manifest.json is missing, or no manifest'],
     ['root.mtree', 'root.mtree has 3 bytes instead of'],
     ['kernel', 'kernel has 3 bytes instead of 6'],
-  ])('names an image whose %s is damaged, and starts again for the nodes of other images', async (file, says) => {
+  ])('reports an image whose %s is corrupt, and still starts for nodes on other images', async (file, says) => {
     await makeImage(join(directory, 'images'), { name: 'other', files: { 'etc/issue': file } });
     farm(directory, 'node', 'set', 'n2', 'image=other', 'root=ram');
     writeFileSync(join(directory, 'images/other/current', file), 'bad');
@@ -384,7 +384,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     rmSync(other, { recursive: true });
   });
 
-  it('says what to do when it may not open the ports', () => {
+  it('gives a hint when it lacks permission to open the ports', () => {
     const other = mkdtempSync(join(tmpdir(), 'farm-other-'));
     execFileSync(process.execPath, [
       command,
@@ -416,7 +416,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     rmSync(other, { recursive: true });
   });
 
-  it('ends cleanly on SIGTERM', async () => {
+  it('exits cleanly on SIGTERM', async () => {
     const ended = once(server!, 'exit');
     server?.kill('SIGTERM');
     expect((await ended)[0]).toBe(0);

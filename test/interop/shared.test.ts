@@ -1,5 +1,5 @@
-// Shared paths of a farm as a user runs it: two nodes and a third of another profile, each libnfs in a network
-// namespace, asking farm serve.
+// End-to-end tests of shared paths in farm serve. libnfs clients in network namespaces act as three nodes, one with a
+// different profile.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -289,10 +289,10 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     expect(inside('n1', 'showmount', '-e', '--no-headers', '10.11.0.1')).not.toContain(path);
   });
 
-  it('are read-only where the profile says so, the same path for one profile and not for another', () => {
+  it('can be read-only for one profile and writable for another', () => {
     expect(failureOutput('n1', 'nfs-cp', join(directory, 'note'), url('/opt/note'))).toMatch(/ROFS/);
     expect(failureOutput('n3', 'nfs-cp', join(directory, 'note'), url('/home/note'))).toMatch(/ROFS/);
-    // Everybody on n3 is user 1000 there.
+    // All users on n3 are mapped to uid 1000 in this path.
     expect(inside('n3', 'nfs-cat', url('/home/guest/readme', '&uid=7&gid=7'))).toBe('image\n');
     expect(failureOutput('n1', 'nfs-cat', url('/home/guest/readme', '&uid=7&gid=7'))).toMatch(/ACCES/);
   });
@@ -333,7 +333,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     await views.close();
   });
 
-  it('keep no locks of a node that has left', async () => {
+  it('drop the locks of a removed node', async () => {
     configure({ n1: 'default', n2: 'default', n3: 'reader' });
     rmSync(locksJournal(directory), { force: true });
     const events: string[] = [];

@@ -36,8 +36,8 @@ function isOpenToAll(path: string): boolean {
   return path === '/' || ((statSync(path).mode & 0o005) === 0o005 && isOpenToAll(dirname(path)));
 }
 
-// What systemd does with socket units (systemd.socket(5), sd_listen_fds(3)): NAME|KIND|ADDRESS|PORT|CARD of each
-// socket, then -- and the server's command line.
+// Emulates systemd socket activation (systemd.socket(5), sd_listen_fds(3)). Arguments: NAME|KIND|ADDRESS|PORT|INTERFACE
+// for each socket, then -- and the server's command line.
 const asSystemd = /* perl */ `
 use POSIX;
 my (@open, @names);
@@ -140,7 +140,7 @@ function makeUnits(): void {
 beforeAll(async () => {
   execFileSync(command, ['init', directory, '--name', 'lab', '--interface', 'eth1', '--address', '10.11.0.1/24']);
   const config = join(directory, 'farm.yaml');
-  // Shared paths need more rights, and have a test of their own.
+  // Shared paths need more privileges and are tested separately.
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, ''));
   execFileSync(command, ['-C', directory, 'add-node', mac]);
   const [, image = ''] = /^\s+image: (\S+)/m.exec(readFileSync(join(directory, 'farm.yaml'), 'utf8')) ?? [];
@@ -164,7 +164,7 @@ afterAll(() => {
 });
 
 describe('farm unit --sockets', () => {
-  it('systemd understands every line of its units', () => {
+  it('systemd accepts every line of the units', () => {
     const paths = readdirSync(units).map((name) => join(units, name));
     expect(paths.length).toBe(5);
     const { stdout, stderr, status } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' });
@@ -184,7 +184,7 @@ describe('farm unit --sockets', () => {
     expect(served.errors).toMatch(/UDP port 67 on eth1 may not be opened by this user/);
   });
 
-  it('with them a node has DHCP, TFTP, HTTP and NFS', async () => {
+  it('the passed sockets serve DHCP, TFTP, HTTP and NFS to a node', async () => {
     const served = await serve(listed());
     try {
       expect(served.errors).toBe('');
@@ -201,7 +201,7 @@ describe('farm unit --sockets', () => {
       );
       const status = readFileSync(`/proc/${served.child.pid}/status`, 'utf8');
       expect(status).toMatch(new RegExp(`^Uid:\\t${user}\\t`, 'm'));
-      // CAP_NET_RAW, 13, and nothing else: capability.h
+      // only CAP_NET_RAW (13 in capability.h)
       expect(status).toMatch(/^CapEff:\t0{12}2000$/m);
 
       expect(
@@ -248,7 +248,7 @@ describe('farm unit --sockets', () => {
     }
   });
 
-  it("systemd's own program passes a socket, and the first client starts the server", async () => {
+  it('systemd-socket-activate passes a socket, and the first client starts the server', async () => {
     const activate = [
       'systemd-socket-activate',
       '-l',

@@ -31,8 +31,8 @@ function farm(...words: readonly string[]): {
 }
 
 /**
- * Starts an sshd with the host key of `keyOf`. It has a /run and accounts of its own, and root's home is the directory
- * with the node's name.
+ * Starts an sshd with the host key of `keyOf`, a private /run and its own accounts. Root's home is named after the
+ * node.
  */
 async function startNode(name: string, address: string, keyOf: string): Promise<void> {
   mkdirSync(at(name));
@@ -103,7 +103,7 @@ describe('farm ssh', () => {
     expect(readdirSync(at('scratch'))).toEqual([]);
   });
 
-  it('refuses a machine with another key, unless the user knows that key', () => {
+  it('refuses a machine with a different key, unless the user trusts that key', () => {
     expect(farm('ssh', 'n3', '--', 'true')).toMatchObject({
       status: 255,
       stderr: expect.stringContaining('Host key verification failed'),
@@ -130,7 +130,7 @@ describe('farm cp', () => {
     expect(statSync(at('n1/-a: $b')).mode & 0o777).toBe(0o750);
   });
 
-  it('copies from nodes into a directory for each, without set-uid bits, and names the nodes that fail', () => {
+  it('copies from nodes into per-node directories, strips set-uid bits, and reports failed nodes', () => {
     for (const name of ['n1', 'n2']) {
       writeFileSync(at(name, 'my result'), name);
       chmodSync(at(name, 'my result'), 0o4755);
@@ -145,7 +145,7 @@ describe('farm cp', () => {
     expect(statSync(at('results/n2/my result')).mode & 0o7000).toBe(0);
   });
 
-  it('tells programs what scp said', () => {
+  it("includes scp's messages in the JSON output", () => {
     const { stdout, status } = farm('cp', '--json', '-x', 'n[2-4]', 'all:absent', 'results');
     expect([status, JSON.parse(stdout)]).toMatchObject([
       1,

@@ -1,4 +1,5 @@
-// farm status --watch without a terminal: a line for each change, through an edit that is half done, until a signal.
+// Tests farm status --watch without a terminal: it prints a line per change, survives a half-finished edit, and exits
+// on a signal.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

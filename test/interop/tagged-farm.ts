@@ -1,6 +1,7 @@
-// A directory with tagged names in a process of its own, in a network namespace: `node tagged-farm.mjs <address>
-// <directory> <state> <clients>`, clients a JSON array of tag clients. It prints its sockets when it serves and ends
-// when its stdin does.
+// A standalone server for a directory with tagged names, run in a network namespace. Prints its sockets when ready and
+// exits on stdin EOF.
+//
+// Usage: `node tagged-farm.mjs <address> <directory> <state> <JSON array of tag clients>`
 import { ipv4 } from '../../src/base/addresses.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { openAccess } from '../../src/nfs/access.ts';

@@ -71,14 +71,14 @@ const tree: Readonly<Record<string, readonly string[]>> = {
   'always_here/g': [],
 };
 
-/** Where they differ: by byte order in place of ranks, by missing checks, and by what unfs3 has not. */
+/** Cases where unfs3 differs: it uses byte order instead of ranks, and lacks some checks and features. */
 const differing: Readonly<Record<string, readonly string[]>> = {
   foo: ['foo', 'foobar$$HOST=n1$$'],
   exact: ['exact$$HOST=n1$$', 'exact$$HOST=n1*$$'],
   ranks: ['ranks$$IP=10.0.0.0_24$$', 'ranks$$IP=10.0.0.0_8$$'],
   fqdn: ['fqdn', 'fqdn$$HOST=n1.farm.lan$$'],
   odd: ['odd', 'odd$$IP=10.77.1.8_29$$'],
-  // The directory of a file is what libnfs mounts, and unfs3 does not translate what is mounted.
+  // libnfs mounts the file's directory, and unfs3 does not resolve tags in mount paths.
   'sub/inside': ['sub/inside', 'sub$$IP=10.77.2.13$$/inside'],
 };
 
@@ -166,13 +166,13 @@ async function startOurs(): Promise<ChildProcess> {
   return child;
 }
 
-describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined ? '' : ` (${lacking})`}`, () => {
+describe.skipIf(lacking !== undefined)(`tags compared with unfs3${lacking === undefined ? '' : ` (${lacking})`}`, () => {
   beforeAll(async () => {
     top = mkdtempSync(join(tmpdir(), 'farm-tags-'));
     fill(join(top, 'unfs3', 'tree'));
     cpSync(join(top, 'unfs3'), join(top, 'ours'), { recursive: true, verbatimSymlinks: true });
     makeSpaces([server, ...names.map((name) => nodes[name].space)]);
-    // unfs3 asks the name service for the client's name; `ip netns exec` puts this file over /etc/hosts.
+    // unfs3 resolves the client's name. `ip netns exec` mounts this file over /etc/hosts.
     mkdirSync(hostsOfServer, { recursive: true });
     writeFileSync(
       join(hostsOfServer, 'hosts'),
@@ -223,7 +223,7 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
     ['n1', 'fqdn', 'fqdn', 'fqdn$$HOST=n1.farm.lan$$'],
     ['n1', 'odd', 'odd', 'odd$$IP=10.77.1.8_29$$'],
     ['other', 'sub/inside', 'sub/inside', 'sub$$IP=10.77.2.13$$/inside'],
-  ] as const)('%s asks for %s and they differ as documented', async (client, path, theirs, we) => {
+  ] as const)('%s requests %s and the servers differ as documented', async (client, path, theirs, we) => {
     expect({ unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) }).toEqual({
       unfs3: theirs,
       ours: we,
@@ -252,7 +252,7 @@ describe.skipIf(lacking !== undefined)(`tags beside unfs3${lacking === undefined
     expect(made).toContain('own$$IP=10.77.1.11$$');
     expect(made).toContain('all$$CLIENT$$');
     expect(made).toContain('forced$$IP=10.0.0.14$$');
-    // nfs-cp creates GUARDED: where a version matches, the name exists.
+    // nfs-cp uses GUARDED creation, and a name counts as existing if a tagged version matches.
     expect(content('ours', 'made')).toContainEqual(['there$$HOST=n1$$', 'there$$HOST=n1$$']);
     expect(made).not.toContain('there$$IP=10.77.1.11$$');
   });

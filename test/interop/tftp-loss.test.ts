@@ -65,14 +65,14 @@ async function onBadNetwork(
   }
 }
 
-// A last ACK that is lost keeps the server waiting, longer than a test usually may take.
+// A lost final ACK keeps the server waiting beyond the default test timeout.
 describe.concurrent.each([
   ['a socket for each transfer', false],
   ['a single port', true],
 ])('with %s', { timeout: 240_000 }, (_, singlePort) => {
   for (const [name, client] of clients) {
-    // atftp repeats an ACK once and then waits 5 s for silence, so every second loss in a row costs it ten seconds,
-    // whatever a server does.
+    // atftp resends an ACK once, then waits for 5 s of silence. Two consecutive losses cost it ten seconds with any
+    // server.
     for (const percent of client.program === 'atftp' ? [0, 1] : [0, 1, 5]) {
       testRequiring(
         client.program,
@@ -91,7 +91,7 @@ describe.concurrent.each([
   }
 });
 
-describe.concurrent('a client that writes', { timeout: 240_000 }, () => {
+describe.concurrent('an uploading client', { timeout: 240_000 }, () => {
   for (const [name, client] of uploaders.filter(([, { program }]) => program !== 'atftp')) {
     testRequiring(
       client.program,

@@ -42,7 +42,7 @@ beforeAll(async () => {
   writeFileSync(join(root, 'text'), 'one\ntwo\r\nthree\rfour');
   writeFileSync(join(place, 'secret'), 'secret');
   symlinkSync('../secret', join(root, 'outside'));
-  const sparse = openSync(join(root, 'sparse'), 'w'); // 512-byte blocks: past 65535, with something to see there
+  const sparse = openSync(join(root, 'sparse'), 'w'); // has data beyond block 65535, with 512-byte blocks
   ftruncateSync(sparse, 65_535 * 512 + 1024);
   writeSync(sparse, noise(2048), 0, 2048, 65_533 * 512);
   closeSync(sparse);
@@ -79,7 +79,7 @@ async function fetched(client: TftpClient, file: string, at = port): Promise<voi
   expect(digest(into)).toBe(digest(join(root, file)));
 }
 
-/** The next such event, or one that came since the last download began. */
+/** Waits for this event, counting any logged since the last download started. */
 async function logged(event: string): Promise<Fields> {
   for (;;) {
     const found = events.find((entry) => entry.event === event);
@@ -117,7 +117,7 @@ describe.each(clients)('%s', (_, client) => {
   }
 });
 
-describe.each(uploaders)('%s writes', (_, client) => {
+describe.each(uploaders)('%s uploads', (_, client) => {
   for (const file of ['0', '1', '512', '1468', '700001']) {
     for (const [how, server] of [
       ['', () => port],

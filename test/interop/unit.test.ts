@@ -35,8 +35,8 @@ afterAll(() => {
 });
 
 /**
- * Takes messages as systemd would, until it is ended: systemd-notify waits until a second one, its barrier, was taken.
- * sd_notify(3).
+ * Receives sd_notify(3) messages until killed: systemd-notify blocks until its second message, the barrier, is
+ * received.
  */
 const asManager = `
 socket(my $socket, AF_UNIX, SOCK_DGRAM, 0) or die "socket: $!";
@@ -61,7 +61,7 @@ function verify(text: string): { readonly said: string; readonly status: number 
 }
 
 describe('farm unit', () => {
-  it.each([[[]], [['--user', named]]])('systemd understands every line of it: %j', (options) => {
+  it.each([[[]], [['--user', named]]])('systemd accepts every line: %j', (options) => {
     expect(verify(unit(...options))).toEqual({ said: '', status: 0 });
   });
 

@@ -1,4 +1,4 @@
-// Types passwords into the real farm user, at a terminal of script(1) and through a pipe.
+// Enters passwords into the real farm user, through a script(1) terminal and through a pipe.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -29,7 +29,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const hashOf = (login: string): string | undefined =>
   loadFarm(directory).users.find(({ name }) => name === login)?.password;
 
-/** Types each of `answers` when its question is on the screen. */
+/** Types each of `answers` when its prompt appears. */
 async function atTerminal(
   words: string,
   answers: readonly string[],
@@ -50,7 +50,7 @@ async function atTerminal(
   return { screen, status };
 }
 
-it('asks twice at a terminal, and shows nothing of what is typed', async () => {
+it('prompts twice on a terminal, without echo', async () => {
   const { screen, status } = await atTerminal('add ann', ['geheimX\x7fü\r', 'geheimü\r']);
   expect({ status, screen }).toEqual({ status: 0, screen: expect.not.stringContaining('geheim') });
   expect(crypt('geheimü', hashOf('ann') ?? '*')).toBe(hashOf('ann'));
@@ -59,12 +59,12 @@ it('asks twice at a terminal, and shows nothing of what is typed', async () => {
 it.each([
   ['two passwords that differ', ['one\r', 'two\r'], 'the two passwords differ'],
   ['Ctrl-C', ['\x03'], 'no password was given'],
-])('adds nobody after %s', async (_, answers, errorText) => {
+])('adds no user after %s', async (_, answers, errorText) => {
   expect(await atTerminal('add bob', answers)).toEqual({ status: 2, screen: expect.stringContaining(errorText) });
   expect(hashOf('bob')).toBeUndefined();
 });
 
-it('reads one line of a pipe, and refuses an empty input', () => {
+it('reads one line from a pipe, and refuses empty input', () => {
   const piped = (input: string, ...words: readonly string[]) =>
     spawnSync(command, ['-C', directory, 'user', ...words], { input, encoding: 'utf8' });
   expect(piped('', 'add', 'eve')).toMatchObject({ status: 2, stderr: expect.stringContaining('--make-password') });

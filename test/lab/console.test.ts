@@ -34,7 +34,7 @@ function terminal(isTTY: boolean) {
   return Object.assign(new PassThrough(), { isTTY, setRawMode: (on: boolean) => raw.push(on) });
 }
 
-test('keys go to the machine, its text comes back, and Ctrl-] leaves with the terminal as it was', async () => {
+test('input and output are relayed, and Ctrl-] exits and restores the terminal', async () => {
   const [stdin, stdout] = [terminal(true), new PassThrough()];
   const session = attachConsole(lab, 'n1', stdin, stdout);
   const serial = await machine;
@@ -58,7 +58,7 @@ test('keys go to the machine, its text comes back, and Ctrl-] leaves with the te
   expect(await rest).toBe('ab');
 });
 
-test('the console begins with the last lines that the machine printed', async () => {
+test("the console starts with the machine's most recent output", async () => {
   const [stdin, stdout] = [terminal(true), new PassThrough()];
   const session = attachConsole(lab, 'n1', stdin, stdout);
   await machine;
@@ -69,7 +69,7 @@ test('the console begins with the last lines that the machine printed', async ()
   expect(seen).not.toContain('old');
 });
 
-test('the terminal is restored when the machine ends', async () => {
+test('the terminal is restored when the machine stops', async () => {
   const session = attachConsole(lab, 'n1', terminal(true), new PassThrough());
   (await machine).destroy();
   expect(await session).toBe('ended');

@@ -1,4 +1,4 @@
-// Tests the answers and refusals of a lab, and what happens if no lab listens.
+// Tests replies and errors from a lab's control socket, and the case where no lab is listening.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { Server, Socket } from 'node:net';
 import { createServer } from 'node:net';
@@ -27,7 +27,7 @@ const status = {
   machines: [],
 };
 
-test('a lab’s answer is its state', async () => {
+test('a lab replies with its state', async () => {
   await listen((connection) => connection.write(`${JSON.stringify({ ok: true, status })}\n`));
   expect(await sendLabRequest(path, { do: 'status' })).toEqual(status);
 });
@@ -43,19 +43,19 @@ test('a refusal comes with its code and hint', async () => {
 });
 
 test.each(['nonsense', '{}', '[]', '{"ok":true}', 'null'])(
-  'an answer like %s is not taken for a state',
+  'a reply like %s is not mistaken for a state',
   async (line) => {
     await listen((connection) => connection.write(`${line}\n`));
     await expect(sendLabRequest(path, { do: 'status' })).rejects.toMatchObject({ code: 'lab.control' });
   },
 );
 
-test('a lab that ends instead of answering is reported as gone', async () => {
+test('a lab that exits without replying is reported as gone', async () => {
   await listen((connection) => connection.destroy());
   await expect(sendLabRequest(path, { do: 'down' })).rejects.toMatchObject({ code: 'lab.gone' });
 });
 
-test('where nothing listens there is no lab', async () => {
+test('no lab is found if nothing is listening', async () => {
   await expect(sendLabRequest(join(top, 'absent'), { do: 'status' })).rejects.toMatchObject({ code: 'lab.gone' });
   writeFileSync(join(top, 'file'), '');
   await expect(sendLabRequest(join(top, 'file'), { do: 'status' })).rejects.toMatchObject({ code: 'lab.gone' });

@@ -1,4 +1,4 @@
-// Tests the reading of a file that grows.
+// Tests following a growing file.
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { followFile, waitForText } from '../../src/lab/follow.ts';
 const top = mkdtempSync(join(tmpdir(), 'lab-follow-'));
 afterAll(() => rmSync(top, { recursive: true, force: true }));
 
-test('the existing text comes first, then added text, until the caller has enough', async () => {
+test('existing text comes first, then appended text, until the caller stops', async () => {
   const path = join(top, 'log');
   writeFileSync(path, 'one ');
   let seen = '';
@@ -26,7 +26,7 @@ test('the existing text comes first, then added text, until the caller has enoug
   expect(seen).toBe('one two three');
 });
 
-test('a pattern is found across writes, and in the middle of a character', async () => {
+test('a pattern is found across writes, even if they split a character', async () => {
   const path = join(top, 'prompt');
   writeFileSync(path, '');
   const found = waitForText(path, /(\S+) login: /, new AbortController().signal);

@@ -1,4 +1,4 @@
-// Tests the plan of a lab, and the commands for `ip` and QEMU that follow from it.
+// Tests the lab plan and the `ip` and QEMU commands derived from it.
 import { describe, expect, test } from 'vitest';
 import { ipv4, mac } from '../../src/base/addresses.ts';
 import { type LabPlan, parsePlan, planMachines } from '../../src/lab/lab-plan.ts';
@@ -16,7 +16,7 @@ const paths = {
 const valuesIn = (args: readonly string[]) => (option: string) => args.filter((_, index) => args[index - 1] === option);
 const network = (name: string) => ({ interface: name, address: { address: ipv4('10.11.0.1'), prefix: 24 } });
 
-describe('a machine of the lab', () => {
+describe('a lab machine', () => {
   test('defaults to 512 MiB, one CPU and an e1000 with its ROM', () => {
     expect(planMachines([n1])).toEqual([{ ...n1, screen: false, memoryMiB: 512, cpus: 1, card: 'e1000', rom: 'card' }]);
   });
@@ -87,7 +87,7 @@ describe('a machine of the lab', () => {
     expect(valuesOf('-device')).toEqual(['e1000,netdev=net0,mac=52:54:00:12:34:56,romfile=/roms/etherboot,,5.rom']);
   });
 
-  test('escapes a comma in the farm’s path, which QEMU would take for its own', () => {
+  test("escapes commas in the farm's path, which QEMU treats as separators", () => {
     const [plan] = planMachines([n1]);
     const args = qemuArguments(plan!, 'labtap0', {
       serial: '/a,b/s',
@@ -102,7 +102,7 @@ describe('a machine of the lab', () => {
 });
 
 describe('the lab’s network', () => {
-  test('is a bridge with the farm’s name, address and a MAC that stays, and a tap for each machine', () => {
+  test("is a bridge with the farm's interface name and address, a stable MAC, and a tap per machine", () => {
     expect(networkCommands(network('eth1'), 2)).toEqual([
       'link set lo up',
       'link add eth1 address 02:00:0a:0b:00:01 type bridge forward_delay 0 stp_state 0',
@@ -123,7 +123,7 @@ describe('the lab’s network', () => {
   );
 });
 
-describe('the plan of a lab', () => {
+describe('a lab plan', () => {
   const plan: LabPlan = {
     ...{ farmDirectory: '/farm', directory: '/farm/lab', sockets: '/farm/lab/sockets', network: network('eth1') },
     machines: planMachines([
@@ -133,7 +133,7 @@ describe('the plan of a lab', () => {
     ...{ serve: { command: 'node', args: ['farm', 'serve'] }, powerOn: true, keep: false },
   };
 
-  test('is read back as it was written', () => {
+  test('round-trips', () => {
     expect(parsePlan(JSON.stringify(plan))).toEqual(plan);
   });
 

@@ -1,4 +1,4 @@
-// Tests the QMP client with a peer that answers, refuses, writes nonsense and hangs up.
+// Tests the QMP client against replies, errors, garbage and disconnects.
 import { PassThrough } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { openQmp } from '../../src/lab/qmp.ts';
 import { assertInTime } from '../support/fuzz.ts';
 
-/** A QEMU that answers each command with what `answer` says, and is silent where that is undefined. */
+/** A fake QEMU that replies with the result of `answer`, or not at all if that is undefined. */
 function peer(answer: (command: string) => object | undefined) {
   const [input, output] = [new PassThrough(), new PassThrough()];
   output.on(
@@ -31,7 +31,7 @@ describe('the QMP client', () => {
     expect(events).toEqual(['RESET']);
   });
 
-  test('tells replies apart by their id, in whatever order they come', async () => {
+  test('matches replies by id, in any order', async () => {
     const { input, output } = peer(() => undefined);
     const qmp = await openQmp(input, output, () => {});
     const [first, second] = [qmp.execute('query-status'), qmp.execute('system_reset')];
@@ -48,7 +48,7 @@ describe('the QMP client', () => {
     });
   });
 
-  test('ends every wait when the machine ends, and refuses later commands', async () => {
+  test('aborts pending waits when the machine exits, and refuses later commands', async () => {
     const { input, output } = peer(() => undefined);
     const qmp = await openQmp(input, output, () => {});
     const waiting = qmp.execute('quit');
@@ -64,7 +64,7 @@ describe('the QMP client', () => {
     await expect(opening).rejects.toMatchObject({ code: 'qmp.closed' });
   });
 
-  test('ignores lines that are no message', async () => {
+  test('ignores lines that are not messages', async () => {
     const noise = fc.oneof(
       fc.string({ unit: 'binary' }).map((text) => text.replaceAll('\n', '')),
       fc.json(),
@@ -80,7 +80,7 @@ describe('the QMP client', () => {
   });
 });
 
-test('lines come out the same however the bytes were cut', () => {
+test('line splitting is independent of chunk boundaries', () => {
   fc.assert(
     fc.property(
       fc.array(fc.string({ unit: 'grapheme' }).map((text) => text.replace(/[\r\n]/g, ''))),

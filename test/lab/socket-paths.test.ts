@@ -15,7 +15,7 @@ function directory(name: string): string {
   return path;
 }
 
-test('a short directory holds its sockets itself, and only its owner may enter', () => {
+test('a directory with a short path holds the sockets itself, and is private to its owner', () => {
   const lab = directory('short');
   const sockets = makeSocketDirectory(lab, ['n1'], undefined);
   expect(sockets).toBe(join(lab, 'sockets'));
@@ -24,7 +24,7 @@ test('a short directory holds its sockets itself, and only its owner may enter',
   expect(existsSync(sockets)).toBe(false);
 });
 
-test('a long directory links to a short one, where a socket can be bound', async () => {
+test('a directory with a long path links to a shorter one, where sockets can be bound', async () => {
   const lab = directory('x'.repeat(100));
   const sockets = makeSocketDirectory(lab, ['n1'], directory('run'));
   expect(sockets.startsWith(join(top, 'run'))).toBe(true);
@@ -39,7 +39,7 @@ test('a long directory links to a short one, where a socket can be bound', async
   expect(existsSync(join(lab, 'sockets'))).toBe(false);
 });
 
-test('/tmp is used if the runtime directory is too long itself', () => {
+test("/tmp is used if the runtime directory's path is also too long", () => {
   const lab = directory('y'.repeat(100));
   const sockets = makeSocketDirectory(lab, ['n1'], directory('z'.repeat(100)));
   expect(sockets).toMatch(/^\/tmp\/farm-lab-/);
@@ -47,7 +47,7 @@ test('/tmp is used if the runtime directory is too long itself', () => {
   expect(existsSync(sockets)).toBe(false);
 });
 
-test('the sockets of an earlier lab are removed, with the directory that they were in', () => {
+test("an earlier lab's sockets and their directory are removed", () => {
   const lab = directory('w'.repeat(100));
   const before = makeSocketDirectory(lab, ['n1'], undefined);
   const after = makeSocketDirectory(lab, ['n1'], undefined);

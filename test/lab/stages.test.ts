@@ -1,4 +1,4 @@
-// Tests the view of a booting farm: its lines, and how they are redrawn or logged.
+// Tests the boot progress display: its lines, and how they are redrawn or logged.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type MachineStage, openStages, renderStages, stages } from '../../src/lab/stages.ts';
@@ -6,7 +6,7 @@ import { type MachineStage, openStages, renderStages, stages } from '../../src/l
 const n1: MachineStage = { name: 'n1', stage: 'DHCP', since: 1000, detail: '' };
 
 describe('a machine’s line', () => {
-  test('shows its stage, how far it is, its seconds and what it does', () => {
+  test('shows its stage, progress, elapsed seconds and activity', () => {
     expect(
       renderStages(
         [
@@ -78,7 +78,7 @@ describe('the view', () => {
     expect(seen[1]).toMatch(/^ESC\[2AESC\[0Jthe server was killed\nn1 .*\nn2 .*\n$/);
   });
 
-  test('writes elsewhere a line for each change of stage or detail, and none for progress', () => {
+  test('without a terminal, prints a line per change of stage or detail, but not for progress', () => {
     const { written, out } = output(false);
     const view = openStages(out, { now: () => 6000 });
     view.update([n1]);

@@ -1,5 +1,5 @@
-// Two hundred moves of adopted programs that check themselves, natively, while the faults of docs/jobs/migration.md
-// strike at seeded moments. It needs nft(8), of the package nftables.
+// Runs 200 migrations of self-checking adopted programs on the host kernel, injecting the faults in
+// docs/jobs/migration.md at seeded times. Needs nft(8) from nftables.
 import { setTimeout as delay } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -23,8 +23,8 @@ afterEach(({ task }) => {
 });
 
 /**
- * Counts in its memory and in a file, so that a step that is lost or made twice shows, whatever becomes of its streams.
- * Too small for pre-copy, which not every kernel has.
+ * Counts both in memory and in a file, to detect lost or repeated steps independently of its streams. Too small for
+ * pre-copy, which not every kernel supports.
  */
 const program = `perl -e '$| = 1; @memory = (0) x 50000; open P, ">pid"; print P $$; close P; open F, ">steps";
   until (-e "go") { $memory[$n++ * 977 % @memory]++; syswrite F, "$n\\n"; print "$n\\n"; select undef, undef, undef, 0.01 }
@@ -50,7 +50,7 @@ const faultInjectors: Readonly<
     nodes.inNetwork('nft', `table ip cut { chain in { type filter hook input priority 0; ${rules}; }; }`);
     return during(seconds, () => nodes.inNetwork('nft', 'delete table ip cut'));
   },
-  // The criu that holds the job at the source is spared: killing that one may end the job, as the manual says.
+  // Spare the source's criu: as documented, killing it may kill the job.
   criu({ target }) {
     const ofTarget = 'grep -Fx "$(find /sys/fs/cgroup -name cgroup.procs -exec cat {} +)"';
     return nodes.run(
@@ -64,7 +64,7 @@ const faultInjectors: Readonly<
   },
 };
 
-/** Each program is asked to move five times; each request meets a fault, or none, some milliseconds later. */
+/** Each program gets five migration requests, each possibly followed by a fault a few ms later. */
 const faults = fc.record({
   node: fc.constantFrom(1, 2),
   kind: fc.constantFrom(...Object.keys(faultInjectors)),
@@ -93,14 +93,14 @@ test.each(lives.map((life, index) => [index + 1, life] as const))(
     await run('touch go');
     expect(await ended).toBe('5\n');
     expect(await run('seq $(wc -l < steps) | cmp - steps && echo each step once')).toBe('each step once\n');
-    // A killed agent may lose output (docs/jobs/migration.md), but no line comes twice or out of order.
+    // A killed agent may lose output (docs/jobs/migration.md), but lines are never duplicated or reordered.
     const isWhole = life.every(({ kind }) => kind !== 'killed');
     expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
     await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);
   },
 );
 
-test('a node is lost: its guest ends as if it were killed, and a program on its way there runs on at home', {
+test('when a node is lost, its guest exits as if killed, and a program migrating to it resumes at home', {
   timeout: 240_000,
 }, async () => {
   const [guest = '', staying = ''] = (await nodes.run('mktemp -d; mktemp -d')).split('\n');
@@ -111,7 +111,7 @@ test('a node is lost: its guest ends as if it were killed, and a program on its 
   expect(await nodes.run(`move $(cat ${guest}/pid) 2`)).toBe('done\n');
   nodes.signalAgent(2, 'SIGSTOP');
   await nodes.run(`ask $(cat ${staying}/pid) 2; sleep 1`);
-  await nodes.markLocksLost(2);
+  await nodes.killNode(2);
   expect(await ended[0]).toBe('137\n');
   await nodes.run(`touch ${staying}/go`);
   expect(await ended[1]).toBe('5\n');

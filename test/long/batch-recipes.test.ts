@@ -1,5 +1,4 @@
-// The recipes of docs/jobs/slurm.md for MPI and for accounting, with an image that has their packages, and without an
-// emulator.
+// Tests the MPI and accounting recipes in docs/jobs/slurm.md without an emulator, using an image with their packages.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -47,7 +46,7 @@ it('an MPI program adds a million numbers on two nodes', async () => {
   expect(await queue.ann('sbatch -Q --wait -N2 --output=sum.out job; cat sum.out')).toBe('2 ranks: 500000500000');
 });
 
-/** Stands for a Debian 13 server: the root of the image in the server's network, with the farm in /srv/lab. */
+/** Simulates a Debian 13 server: the image's root in the server's network, with the farm in /srv/lab. */
 const server = /* sh */ `set -eu
 mount -t tmpfs tmpfs /mnt
 cd /mnt
@@ -62,7 +61,7 @@ printf %s "$2" | install -o 64030 -m 0600 /dev/stdin root/etc/slurm/slurmdbd.con
 exec chroot root sh -ec "service mariadb start; $1
 slurmdbd -D"`;
 
-it('sacct has a job that has ended', async () => {
+it('sacct lists a finished job', async () => {
   const words = [
     'sh',
     '-c',

@@ -1,4 +1,4 @@
-// The batch queue as a service of a real systemd, and with an emulated PC that really goes to sleep.
+// Tests the batch queue under a real systemd, and power saving with an emulated PC.
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -9,7 +9,7 @@ import { asAnn, makeBatchFarm, setInFarm } from '../support/native-queue.ts';
 
 const timeout = { timeout: 400_000, interval: 1000 };
 
-it('farm unit --install serves the queue on a fresh Debian 13, and systemd starts it again when it is killed', async () => {
+it('farm unit --install runs the queue on a fresh Debian 13, and systemd restarts it after a kill', async () => {
   const images = join(makeBatchFarm('batch-service'), 'images/debian-13');
   const { run, srv, end } = await startFreshServer({ systemd: true });
   onTestFinished(end);

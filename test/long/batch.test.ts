@@ -103,8 +103,8 @@ describe('forty jobs, while users log in at the nodes in turn', () => {
     return (jobs * steps) / done;
   }
 
-  it('do fewer steps twice with checkpoints than with a plain requeue', async () => {
-    // Not always all steps: a job that ends between Slurm's decision and its signal runs again.
+  it('repeat fewer steps with checkpoints than with a plain requeue', async () => {
+    // Some steps may still repeat: a job that exits between Slurm's decision and its signal is rerun.
     expect(await usefulPart('checkpoints', 'resumable')).toBeGreaterThan(await usefulPart('plain', ''));
   }, 1_200_000);
 });
@@ -115,7 +115,7 @@ describe('with `sleep_after`', () => {
       ([, nodes = '']) => nodes,
     );
 
-  it('an idle node is told to shut down, but not one that somebody uses', async () => {
+  it('an idle node is shut down, but not one with a user', async () => {
     await poll(() => queue.states()).toBe(bothIdle);
     queue.told.n1 = { hardware, people: [21_001] };
     queue.addToSlurmConf('SuspendTimeout=5\nResumeTimeout=30\n');

@@ -2,4 +2,4 @@
 import { describe } from 'vitest';
 import { buildTrials } from '../support/build-trials.ts';
 
-describe('the image debian-13', () => buildTrials('debian-13', ['extracting', 'creating tarball']));
+describe('the debian-13 image', () => buildTrials('debian-13', ['extracting', 'creating tarball']));

@@ -1,5 +1,5 @@
-// docs/getting-started/classroom.md as it stands, with the desktop: somebody logs in at a PC of 1 GB and opens the
-// home. Prints the figures of docs/benchmarks.md. With UPDATE_GOLDEN=1 it takes the screenshot of the README anew.
+// Follows docs/getting-started/classroom.md verbatim, with the desktop: a user logs in on a 1 GB PC and opens the home
+// directory. Prints the figures for docs/benchmarks.md. UPDATE_GOLDEN=1 retakes the README screenshot.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -11,7 +11,7 @@ import { followStartPage, type Room, typedPassword } from '../support/start-page
 const places = {
   loginDialog: [478, 470],
   panel: [900, 780],
-  /** The white mouse of the wallpaper. */
+  /** The white mouse on the wallpaper. */
   wallpaper: [920, 400],
   filesButton: [144, 781],
   filesWindow: [400, 440],
@@ -32,7 +32,7 @@ afterAll(async () => {
   await room?.lab.down();
 });
 
-/** Waits until something white or light grey is drawn at a place: the wallpapers are dark. */
+/** Waits until the position turns white or light grey; the wallpapers are dark. */
 async function appears(place: keyof typeof places): Promise<void> {
   await expect
     .poll(() => screen.brightness(places[place]), { timeout: 400_000, interval: 2000, message: place })
@@ -48,7 +48,7 @@ it('lets a user log in to a desktop with the home from the server', async () => 
   await appears('loginDialog');
   const [booted, began] = [await sent(), Date.now()];
   await screen.press([...'ann', 'tab']);
-  // The dialog empties the field of the password when it has checked the name, and nothing shows when that is.
+  // The dialog clears the password field after checking the name, with no visible sign, so retry.
   const home = join(room.directory, 'shared/home/ann');
   for (let tries = 0; tries < 3 && !existsSync(join(home, '.Xauthority')); tries++) {
     await delay(5000);
@@ -85,9 +85,9 @@ it('lets a user log in to a desktop with the home from the server', async () => 
   );
 });
 
-it('opens the home at a click', async () => {
+it('opens the home directory with a click', async () => {
   await screen.click(places.filesButton);
   await appears('filesWindow');
-  await delay(15_000); // for the picture alone: the icons follow the window
+  await delay(15_000); // only for the screenshot: the icons appear after the window
   if (process.env['UPDATE_GOLDEN'] === '1') await screen.savePng(join(top, 'docs', 'classroom.png'));
 });

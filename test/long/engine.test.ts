@@ -1,4 +1,4 @@
-// The engine of jobs by itself, in real kernels: jobs of every kind are frozen, restored and moved.
+// Tests the job engine in isolation on real kernels: freezing, restoring and migrating every kind of job.
 import { afterAll, beforeAll, describe } from 'vitest';
 import { jobsMoveByEngine } from '../machines/nodes/engine.ts';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
@@ -14,4 +14,4 @@ beforeAll(async () => {
 }, 1_500_000);
 afterAll(() => three?.end());
 
-describe('the engine of jobs', () => jobsMoveByEngine(() => three));
+describe('the job engine', () => jobsMoveByEngine(() => three));

@@ -1,4 +1,4 @@
-// Jobs between PCs of different age: n1 has a CPU with XSAVE but without SSE4.2 and AVX, and n2 one with both.
+// Tests migration between CPU generations: n1 has XSAVE but neither SSE4.2 nor AVX; n2 has all three.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -33,10 +33,7 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.down());
 
-/**
- * A program that keeps glibc's copying, searching and mathematics busy, and checks them. When told, it starts another
- * program in its own place.
- */
+/** Exercises and checks glibc's copy, search and math routines. On request, it execs another program. */
 const work = `perl -e 'until (-e "/run/enough") { $s = "ab" x 5000 . "c"; index($s, "c") == 10000 && abs(exp(log(7)) - 7) < 1e-9 or die; exec "sleep", 1000 if -e "/run/next" } print "right\\n"'`;
 const begin = (mosrun: string): string =>
   `unset GLIBC_TUNABLES; rm -f /run/enough /run/next; ${mosrun} -L ${work} > /run/said 2>&1 & P=$!; sleep 3`;
@@ -51,7 +48,7 @@ test('a larger XSAVE area corrupts the stack of a job that falsely claims to be 
   expect(await on('n1', `${start}; migrate $P n2; ${finish}`)).toMatch(/^139$/m);
 });
 
-test('a job that uses XSAVE stays on the older PC, and why has the reason', async () => {
+test('a job that uses XSAVE stays on the older PC, and `why` gives the reason', async () => {
   const said = await on('n1', `${begin('mosrun')}; migrate $P n2 2>&1; why $P; ${finish}`);
   expect(said).toMatch(/^migrate: .*larger XSAVE area \(avx\).*\n.*larger XSAVE area.*\n0\nright$/s);
 });
@@ -67,7 +64,7 @@ test('timesyncd sets the time, but the kernel does not write it to the RTC', asy
   ).toBe('5\n0');
 });
 
-test('a job of the newer PC stays there, and is told what the older one lacks', async () => {
+test('a job started on the newer PC stays there, and the missing CPU features are reported', async () => {
   expect(await on('n2', `${begin('mosrun')}; migrate $P n1 2>&1; ${finish}`)).toMatch(
     /^migrate: .*the CPU here lacks .*\n0\nright$/s,
   );
@@ -81,7 +78,7 @@ test('with --portable it runs on the older PC, and comes back', async () => {
   expect(said).toBe('1\n0\nright');
 });
 
-test('a job of the older PC without XSAVE comes home from the newer one', async () => {
+test('a job started without XSAVE on the older PC returns from the newer one', async () => {
   expect(
     await on(
       'n1',

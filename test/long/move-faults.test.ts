@@ -23,17 +23,14 @@ cat /run/migrate.out; exit 1
 `;
 
 const agentKill = 'systemctl kill -s KILL --kill-whom=main farm-agent';
-/**
- * Returns a line of shell that waits in the background until a job's record on this node reaches a stage, and then
- * kills the agent.
- */
+/** Returns a background shell command that kills the agent when a job's record reaches `stage`. */
 const killAt = (stage: string): string =>
   `(for n in $(seq 600); do grep -qs '"stage":"${stage}"' /run/farm-agent/jobs/*/job.json && exec ${agentKill}; sleep 0.05; done) > /dev/null 2>&1 &`;
 
 let three: ThreeNodes;
 /**
- * Kinds of jobs. Agents are killed for `tough` only: streams that such an agent has in memory may be lost, or written
- * twice (docs/decisions/deputy.md).
+ * Job types. Agents are killed only with `tough`, since their buffered stream data may be lost or duplicated
+ * (docs/decisions/deputy.md).
  */
 type Job = 'small' | 'large' | 'tough';
 const megabytes: Readonly<Record<Job, number>> = { small: 0, large: 12, tough: 12 };
@@ -101,16 +98,16 @@ async function whereIs(job: Job): Promise<Name> {
 
 const idOf = (name: Name): number => names.indexOf(name) + 1;
 
-/** Lines that do not follow the one before. */
+/** Counts out-of-sequence lines. */
 const countSequenceBreaks = (lines: readonly string[]): number =>
   lines.filter((line, index) => Number(line) !== (index === 0 ? 1 : Number(lines[index - 1]) + 1)).length;
-/** Most lines of a `tough` job that may be lost or written twice: one for each agent that is killed. */
+/** Maximum lost or duplicated lines for a `tough` job: one per killed agent. */
 const killsMax = 7;
 
 interface Fault {
   /** True if the fault is tested by default; the others need FARM_TORTURE. */
   readonly isFirst?: boolean;
-  /** Kind of the job that is moved; `small` by default. */
+  /** Type of job to migrate; `small` by default. */
   readonly job?: Job;
   /** Shell command run on the source before the migration. */
   readonly source?: string;
@@ -119,7 +116,7 @@ interface Fault {
   /** Runs during the migration. */
   readonly meanwhile?: (source: Name, target: Name) => Promise<void>;
   readonly after?: { readonly source?: string; readonly target?: string };
-  /** Message that migrate has to print, if it can print one. */
+  /** Expected message from migrate, if any. */
   readonly says?: RegExp;
 }
 
@@ -185,7 +182,7 @@ const kills: readonly (readonly [string, Fault])[] = [
   ['the agent that it leaves is killed when it was given away', { job: 'tough', source: killAt('given') }],
 ];
 
-/** All of them take half an hour on a slow machine. */
+/** The full set takes half an hour on a slow machine. */
 const isAll = process.env['FARM_TORTURE'] !== undefined;
 const chosen = (all: typeof faults) => all.filter(([, { isFirst = false }]) => isAll || isFirst);
 
@@ -256,8 +253,8 @@ describe('a job whose agents are killed', () => {
 });
 
 if (isAll) {
-  describe('a machine that is lost', () => {
-    it('ends the mosruns whose jobs it had, and the jobs whose home it was', async () => {
+  describe('losing a machine', () => {
+    it('terminates the mosruns of its guests, and the jobs whose home it was', async () => {
       const far = 'mosrun -L -3 perl /root/count.pl 0 /home/stop.far > /run/far 2>&1; echo "status $?" >> /run/far';
       await three.on('n1', `(${far}) & until grep -q 3 /run/far; do sleep 1; done`);
       await three.on(

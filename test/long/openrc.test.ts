@@ -1,5 +1,4 @@
-// A root that OpenRC starts, as it starts Alpine's, is imported and boots to a node of the cluster. The root is made of
-// Debian's packages.
+// Imports an OpenRC root, like Alpine's but built from Debian packages, and boots it into the cluster.
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +7,7 @@ import { hostSources } from '../../src/image/making/bootstrap.ts';
 import { hostMirror } from '../../src/image/mirror.ts';
 import { farm, labOf, makeFarm, waitForNodes } from '../support/farm-under-test.ts';
 
-it('a root with OpenRC boots to a node whose agent says that it is up', async () => {
+it('an OpenRC root boots, and its agent reports the node as up', async () => {
   const directory = makeFarm('openrc-test');
   const root = join(directory, 'root.tar');
   const packages = 'sysvinit-core,openrc,nodejs,kmod,iproute2';

@@ -1,6 +1,6 @@
-// Moves programs among three nodes every few seconds, and compares everything that they print.
-// The programs compute, grow, write and read files, fork, have threads and read pipes. Nothing of them may be left
-// behind. By default the number of moves is small; FARM_TORTURE=moves:200 makes more.
+// Migrates programs among three nodes every few seconds, verifies all output and checks for leaks. The programs
+// compute, grow, access files, fork, use threads and read pipes. The default run is short; FARM_TORTURE=moves:200
+// extends it.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -10,7 +10,7 @@ import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { beginScript, moveScript, roundsOf, torturePrograms } from '../support/torture-programs.ts';
 import { consoleHelperScript, sitAt } from '../support/user-at-console.ts';
 
-/** Moves of the run in CI: each kind of program twice. */
+/** Migrations in CI: two per kind of program. */
 const fewMoves = 14;
 /** A small job migrates in 5 to 12 s under emulation, and takes several times that under load. */
 const slowest = 60;
@@ -22,17 +22,15 @@ let three: ThreeNodes;
 let place: string;
 let before: readonly Traces[];
 
-/** Things that migration might leave on a node. */
+/** Resources that migration might leak on a node. */
 interface Traces {
   readonly left: string;
   readonly mounts: string;
-  /**
-   * Open descriptors of the agent, without those that its file server keeps open: up to 256 to read and 256 to write.
-   */
+  /** The agent's open descriptors, excluding its file server's cache (up to 256 each for reading and writing). */
   readonly descriptors: number;
-  /** Kinds of these descriptors, to find the place that does not close one. */
+  /** Descriptor types, for locating a leak. */
   readonly kinds: string;
-  /** kB of the agent. */
+  /** The agent's memory in kB. */
   readonly memory: number;
 }
 
@@ -63,7 +61,7 @@ async function traces(): Promise<readonly Traces[]> {
   });
 }
 
-/** Returns a plan of programs and distances, from a seed: the same each time. */
+/** Returns a seeded, reproducible plan of programs and hop distances. */
 function plan(count: number): string {
   let x = seed;
   const random = (below: number): number => {
@@ -72,7 +70,7 @@ function plan(count: number): string {
   };
   const lines: string[] = [];
   while (lines.length < count) {
-    // Each once in a random order, then each again: no program is spared.
+    // Shuffle in rounds, so that every program is covered.
     const order = torturePrograms
       .map(({ name }) => ({ name, by: random(1_000_000) }))
       .sort((one, other) => one.by - other.by);
@@ -133,7 +131,7 @@ describe(`${moves} migrations of ${torturePrograms.length} programs`, () => {
     }
   });
 
-  it('leave nothing behind, and the agents as they were', async () => {
+  it('leak nothing on the nodes or in the agents', async () => {
     let after: readonly Traces[] = [];
     for (let round = 0; round < 10; round += 1) {
       after = await traces();
@@ -163,10 +161,10 @@ describe('an interactive shell', () => {
       user.type("echo 'here'-$((6 * 7))-$(hostname)");
       await user.sees(/here-42-n1/);
       user.type('echo 2 > /run/order');
-      user.type("word=kept; echo 'ahead'-$((40 + 2))"); // typed while it moves, or before: it is not lost
+      user.type("word=kept; echo 'ahead'-$((40 + 2))"); // input typed before or during migration must not be lost
       await user.sees(/ahead-42/);
       await user.sees(/ordered 2: 2/);
-      // The next key waits until the program has the terminal: bash keeps a key that it gets while it starts a program.
+      // Wait until the program owns the terminal: bash swallows keys typed while it is starting a program.
       user.type('word=$word sh -c \'echo "there"-$word-$(hostname); exec sleep 1000\'');
       await user.sees(/there-kept-n1/);
       user.press('\x03');
@@ -183,7 +181,7 @@ describe('an interactive shell', () => {
       await user.sees(/k:\[1\].*Stopped.*sleep 2000/);
       user.type("echo 'fore'-ground; fg");
       await user.sees(/fore-ground[\s\S]*sleep 2000/);
-      await delay(3000); // it says so before it has given it the terminal
+      await delay(3000); // fg prints the command before handing over the terminal
       user.press('\x03');
       user.type("echo 'killed'-$?");
       await user.sees(/killed-130/);

@@ -1,5 +1,4 @@
-// PCs join the cluster from a CD and a stick that have the whole image. They boot as real ones do, with all that a lab
-// leaves out.
+// Boots PCs into the cluster from a CD and a USB stick holding the full image, without a lab's usual shortcuts.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +36,7 @@ const asksAsUnknownMachine = (nic: string) =>
     'boot medium',
   );
 
-it('the medium has loaders and the image, and nothing of a node', () => {
+it('the medium has the loaders and the image, but nothing node-specific', () => {
   const files = execFileSync('xorriso', ['-indev', medium, '-find', '/', '-type', 'f'], {
     encoding: 'utf8',
     stdio: 'pipe',
@@ -55,7 +54,7 @@ it('the medium has loaders and the image, and nothing of a node', () => {
   ]);
 });
 
-it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins the cluster, and sets its wrong clock by the server', () =>
+it.concurrent('a BIOS PC boots from the CD, waits to be admitted, joins the cluster, and corrects its clock from the server', () =>
   withMachine(lab, { name: 'cd', mac: nics.cd, qemu: ['-cdrom', medium, '-rtc', 'base=2003-01-01'] }, async () => {
     await asksAsUnknownMachine(nics.cd);
     farm(directory, 'add-node', nics.cd, '--name', 'cd');
@@ -70,7 +69,7 @@ it.concurrent('a BIOS starts from the CD; the PC waits until it is let in, joins
     expect(await onConsole(lab, 'cd', 'systemctl --failed --no-legend --plain')).toBe('');
   }));
 
-it.concurrent('UEFI starts from the same image as a stick, and as a CD', async () => {
+it.concurrent('UEFI boots the same image as a USB stick and as a CD', async () => {
   farm(directory, 'add-node', nics.stick, '--name', 'stick');
   const stick = [
     '-device',

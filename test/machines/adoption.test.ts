@@ -24,7 +24,7 @@ afterEach(async ({ task }) => {
  */
 const pause =
   'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go";';
-/** A line of Perl that locks the file `lock` by fcntl(2), or ends with 1. */
+/** Perl code that locks the file `lock` with fcntl(2), or exits with 1. */
 const fcntlLock = 'open L, ">>lock"; fcntl L, 6, $lock = pack "s x30", 1 or exit 1;';
 const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x32" or exit 1;';
 const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
@@ -52,7 +52,7 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said).toBe('done\ndone\ndone\nps is the same\n"node":2,"atHome":false,"moves":3\npid same\nstatus 7\n');
   });
 
-  test('keeps its nice value, as a copy and as a deputy, also if its adoption fails', async () => {
+  test('keeps its nice value in both the copy and the deputy, even if adoption fails', async () => {
     const program = (line: string) => `nice -n 5 perl -e '${line} print getpriority(0, 0), "\\n"' $PWD/go`;
     const unfit =
       'open P, ">pid"; print P $$; chdir "/sys/fs/cgroup"; close P; select undef, undef, undef, 0.02 until -e $ARGV[0];';
@@ -63,14 +63,14 @@ describe('an adopted program', { timeout: limit }, () => {
     );
   });
 
-  test('gets signals, and its parent sees it die by one', async () => {
+  test('receives signals, and its parent sees a death by signal', async () => {
     const said =
       await run(`perl -e '$| = 1; $SIG{USR1} = $SIG{NUM40} = sub { print "got $_[0]\\n"; open G, ">$_[0]" }; ${pause}' & moved 2
       for name in USR1 40; do kill -$name $P; until [ -e $name -o -e NUM$name ]; do sleep 0.02; done; done; kill -SEGV $P; wait $P 2>/dev/null; echo status $?`);
     expect(said).toBe('done\ngot USR1\ngot NUM40\nstatus 139\n');
   });
 
-  test('ends when its deputy is killed', async () => {
+  test('exits when its deputy is killed', async () => {
     expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe(
       'done\nstatus 137\n',
     );
@@ -91,12 +91,12 @@ describe('an adopted program', { timeout: limit }, () => {
     ['a pipe', 'seq 4 | { LOOP; }'],
     ['a file', 'seq 4 > list; { LOOP; } < list'],
     ['a file that a neighbour has too', 'seq 4 > list; { sleep 1000 <&0 & LOOP; kill $!; } < list'],
-  ])('takes no more of %s than it reads, and leaves the rest to the loop that started it', async (_, line) => {
+  ])('consumes only what it reads from %s, leaving the rest to the loop that started it', async (_, line) => {
     const loop = `read a; perl -e '${pause} sysread STDIN, $b, 2; print "program $b"'; while read a; do echo loop $a; done`;
     expect(await runMoved(line.replace('LOOP', () => loop))).toBe('program 2\nloop 3\nloop 4\ndone\n');
   });
 
-  test('takes no more of a pipe while it has not read what it was given', async () => {
+  test('consumes nothing more from a pipe while it has unread input', async () => {
     const line = `{ ${standing}; seq 3; sleep 2; touch on; } | { perl -e '${slowReader(2)}'; cat; }`;
     expect(await runMoved(line)).toBe('program 1\n2\n3\ndone\n');
   });
@@ -142,19 +142,19 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(await run(`perl -e '${pause} print "mine\\n"' & ${squat}; moved 2; touch go; wait $P`)).toBe('done\nmine\n');
   });
 
-  test('runs once if it is asked to move together with its parent', async () => {
+  test('runs once if it and its parent are told to migrate together', async () => {
     const said = await run(`sh -c 'perl -e "$0"; echo parent' '${pause} print "child\\n"' & S=$!
       C=$(waiting); move $S 2 > /dev/null & move $C 2 > /dev/null; wait $!; touch go; wait $S`);
     expect(said).toBe('child\nparent\n');
   });
 
-  test('takes its children and the pipes between them along', async () => {
+  test('migrates with its children and the pipes between them', async () => {
     const said = await run(`sh -c 'seq 3 | perl -e "$0"; echo parent goes on' '${pause} print <STDIN>' & S=$!
       C=$(waiting); move $S 2; [ -e /proc/$C ] || echo the child has left; touch go; wait $S; echo status $?`);
     expect(said).toBe('done\nthe child has left\n1\n2\n3\nparent goes on\nstatus 0\n');
   });
 
-  test('takes its threads along', async () => {
+  test('migrates with its threads', async () => {
     const reader = `{ read first; P=$(cat pid); ls /proc/$P/task | wc -l; move $P 2; cmp - <(seq 2 400000) && echo sorted; }`;
     expect(await run(`seq 400000 -1 1 | sh -c 'echo $$ > pid; exec sort -n --parallel=2 -S 60M' | ${reader}`)).toBe(
       '2\ndone\nsorted\n',
@@ -193,7 +193,7 @@ describe('at a terminal', { timeout: limit }, () => {
     return { type: (keys: string) => shell.stdin.write(keys), sees, aside, leave: () => shell.stdin.end('exit\n') };
   }
 
-  test('Ctrl-Z, bg, fg and Ctrl-C work, and what is typed ahead stays for the shell', async () => {
+  test('Ctrl-Z, bg, fg and Ctrl-C work, and typeahead is left for the shell', async () => {
     const user = await openTerminal();
     user.type(`perl -e '${pause}'\n`);
     expect(await user.aside('moved 2')).toBe('done\n');
@@ -217,7 +217,7 @@ describe('at a terminal', { timeout: limit }, () => {
     user.leave();
   });
 
-  test('a second line stays for the shell while the program has not read the first', async () => {
+  test('a second line is left for the shell if the program has not read the first', async () => {
     const user = await openTerminal();
     user.type(`perl -e '${slowReader(99)}'\n`);
     expect(await user.aside(`moved 2; touch go; ${standing}`)).toBe('done\n');
@@ -227,7 +227,7 @@ describe('at a terminal', { timeout: limit }, () => {
     user.leave();
   });
 
-  test('the program reads lines, a password and Ctrl-D, and knows the size of the window', async () => {
+  test('the program reads lines, a password and Ctrl-D, and sees the window size', async () => {
     const user = await openTerminal();
     const asks = `print "tty ", -t STDIN && -t STDOUT, " ", \`stty size\`, "name? "; $n = <STDIN>; system "stty -echo"; print "word? "; $w = <STDIN>; system "stty echo"`;
     user.type(
@@ -244,7 +244,7 @@ describe('at a terminal', { timeout: limit }, () => {
     user.leave();
   });
 
-  test('a program in the background that reads is stopped, and reads after fg', async () => {
+  test('a background program is stopped when it reads, and continues after fg', async () => {
     const user = await openTerminal();
     user.type(`set -b; perl -e '${pause} print uc <STDIN>' &\n`);
     expect(await user.aside('moved 2; touch go')).toBe('done\n');
@@ -305,7 +305,7 @@ test('a program whose adoption fails after its dump is not woken', { timeout: li
   );
 });
 
-describe('agents that end', { timeout: 5 * limit }, () => {
+describe('agents that exit', { timeout: 5 * limit }, () => {
   const counter = `perl -e '$| = 1; open P, ">pid"; print P $$; close P; until (-e "go") { print ++$n, "\\n"; select undef, undef, undef, 0.005 } print "end\\n"'`;
   const inOrder = `awk '$1 != NR && $1 != "end" { print "line " NR " is " $1; exit } { last = $1 } END { print last }'`;
 
@@ -343,7 +343,7 @@ describe('agents that end', { timeout: 5 * limit }, () => {
   });
 
   test.each(['held', 'dumped', 'restored', 'replaced'])(
-    'lose no program when one is killed amid an adoption: %s',
+    'lose no program when killed during an adoption: %s',
     async (step) => {
       const signs: Record<string, string> = {
         held: 'origin.json',
@@ -362,10 +362,10 @@ describe('agents that end', { timeout: 5 * limit }, () => {
   );
 });
 
-describe('a job of mosrun', { timeout: limit }, () => {
+describe('a mosrun job', { timeout: limit }, () => {
   const begun = 'J=$!; waiting > /dev/null';
 
-  test('takes a large /dev/shm along', async () => {
+  test('migrates with a large /dev/shm', async () => {
     const job = `head -c 70M /dev/urandom | tee /dev/shm/big > copy; perl -e '${pause}'; cmp /dev/shm/big copy && echo equal`;
     expect(
       await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`),
@@ -379,7 +379,7 @@ describe('a job of mosrun', { timeout: limit }, () => {
     ).toBe('done\n');
   });
 
-  test('stays at home as long as it has an exclusive lock of fcntl, which keeps others out', async () => {
+  test('stays at home while it holds an exclusive fcntl lock, which remains in force', async () => {
     const job = `${fcntlLock} ${pause} close L; open F, ">free"; select undef, undef, undef, 0.02 until -e "end"`;
     const said = await run(`mosrun perl -e '${job}' & ${begun}; move $J 2; perl -e '${fcntlLock}' || echo held
       touch go; until [ -e free ]; do sleep 0.02; done; ask $J 2 > /dev/null; until show $J | grep -q '"node":2'; do sleep 0.1; done; touch end; wait $J; echo $?`);

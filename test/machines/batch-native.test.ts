@@ -33,7 +33,7 @@ describe('the queue', () => {
     expect(await queue.ann('salloc -Q -N2 srun pwd')).toBe('/home/ann\n/home/ann');
   });
 
-  it('drains a blocked node and one that has lost memory, and takes them back', async () => {
+  it('drains a blocked node and one that has lost memory, and later resumes them', async () => {
     const { memoryMiB } = ownHardware();
     queue.told.n1 = { block: true };
     queue.told.n2 = { hardware: { ...ownHardware(), memoryMiB: 900 } };
@@ -57,7 +57,7 @@ describe('the queue', () => {
     queue.addToSlurmConf(good);
   });
 
-  it('loses no job when the server is killed, and the doctor says meanwhile that slurmctld is stopped', async () => {
+  it('loses no job when the server is killed, and farm doctor reports slurmctld as stopped', async () => {
     const running = await queue.ann(
       "sbatch --parsable -p short --exclusive --wrap 'touch begun; until [ -e go ]; do sleep 0.2; done; echo one >> done'",
     );
@@ -70,14 +70,14 @@ describe('the queue', () => {
     await expect.poll(() => queue.ann('cat done 2>&1; true'), timeout).toBe('one\ntwo');
   });
 
-  it('says that a node was shut down, and the doctor names it when it comes back with another munge key', async () => {
+  it('reports a node as shut down, and farm doctor flags it when it returns with a different munge key', async () => {
     await queue.shutDown('n2');
     await states().toMatch(/^n2 drained\*? farm: was shut down$/m);
     queue.boot('n2', { 'etc/farm/munge.key': 'x'.repeat(64) });
     await doctor().toMatch(/^warn +batch +n2: has another munge key$/m);
   });
 
-  it('forgets a node that is removed, and the doctor takes it for one of another farm', async () => {
+  it("forgets a removed node, which farm doctor then treats as another farm's", async () => {
     queue.addToSlurmConf('PartitionName=second Nodes=n2\n');
     await expect.poll(() => queue.root('sinfo -h -p second -o %N'), timeout).toBe('n2');
     await queue.root("sed -i '/^ *n2:/d' farm.yaml");

@@ -1,5 +1,5 @@
-// `batch: slurm` on real machines, with no line of Slurm's written by hand: two nodes join the queue, a third is added,
-// and a job goes on from its checkpoint.
+// Tests `batch: slurm` on booted machines with no manual Slurm configuration: two nodes join, a third is added, and a
+// job resumes from a checkpoint.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -40,7 +40,7 @@ afterAll(async () => {
 });
 
 describe('a farm with `batch: slurm`', () => {
-  it('has its nodes idle in the queue, with the memory that each has', async () => {
+  it('shows its nodes as idle, with their actual memory', async () => {
     await expect.poll(states, timeout).toBe('n1 idle n2 idle');
     for (const name of ['n1', 'n2']) {
       const memory = await onConsole(lab, name, "awk '/^MemTotal/ { print int($2 / 1024) }' /proc/meminfo");
@@ -49,13 +49,13 @@ describe('a farm with `batch: slurm`', () => {
     expect(farm(directory, 'status')).not.toContain('degraded');
   });
 
-  it('runs a program on both for a user on the server, in her home', async () => {
+  it("runs a server user's program on both nodes, in the user's home directory", async () => {
     expect(await ann("srun -N2 sh -c 'echo $(hostname) $(id -un) $PWD' | sort")).toBe(
       'n1 ann /home/ann\nn2 ann /home/ann',
     );
   });
 
-  it('runs ten tasks of sbatch, while a third node is added and boots', async () => {
+  it('runs ten sbatch tasks while a third node is added and boots', async () => {
     await ann("sbatch --array=1-10 --output=task-%a --wrap 'echo $((SLURM_ARRAY_TASK_ID * 2))'");
     farm(directory, 'add-node', third, '--tag', 'late');
     await expect.poll(() => ann("sinfo -h -p late -o '%N %E'"), timeout).toBe('n3 farm: has never booted');
@@ -67,7 +67,7 @@ describe('a farm with `batch: slurm`', () => {
     );
   });
 
-  it('uses the third node, in the partition of its tag, for a user on a node', async () => {
+  it("runs a job submitted from a node on the third node, through its tag's partition", async () => {
     await expect.poll(states, timeout).toBe('n1 idle n2 idle n3 idle');
     expect(
       await onConsole(lab, 'n1', "runuser -u ann -- sh -c 'cd && srun -Q -p late hostname' </dev/null", bootSeconds),
@@ -82,7 +82,7 @@ describe('a farm with `batch: slurm`', () => {
     await expect.poll(counted, timeout).toMatch(/^2$|resumable/m);
     await ann(`scontrol requeue ${job}`);
     await expect.poll(() => ann(`squeue -h -j ${job} -o %T`), timeout).toBe('PENDING');
-    // Slurm would let the job wait two minutes.
+    // Skip Slurm's two-minute requeue delay.
     await ann(`scontrol update JobId=${job} ExcNodeList=n1,n3 StartTime=now`);
     await expect.poll(counted, timeout).toMatch(/goes on|anew|no checkpoint|keeper/);
     writeFileSync(join(home, 'enough'), '');
@@ -102,7 +102,7 @@ describe('a farm with `batch: slurm`', () => {
     expect(readdirSync(join(directory, 'shared/var/lib/farm/checkpoints/slurm'))).toEqual([]);
   });
 
-  it('has farm doctor name a node whose clock is wrong', async () => {
+  it('reports a node with a wrong clock in farm doctor', async () => {
     await onConsole(lab, 'n3', "date -s '+1 hour' && ! squeue");
     const doctor = async () =>
       (await lab.exec('sh', ['-c', '"$0" -C "$1" doctor | grep batch', command, directory])).toString();

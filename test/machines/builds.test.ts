@@ -2,4 +2,4 @@
 import { describe } from 'vitest';
 import { buildTrials } from '../support/build-trials.ts';
 
-describe('the image minimal', () => buildTrials('minimal', ['creating tarball']));
+describe('the minimal image', () => buildTrials('minimal', ['creating tarball']));

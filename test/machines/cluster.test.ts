@@ -7,8 +7,7 @@ import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
 /**
- * docs/jobs/cluster.md promises about 11 s in a cluster of three; emulated machines that share two cores are late with
- * everything.
+ * docs/jobs/cluster.md promises about 11 s for three nodes, but emulated machines sharing two cores are much slower.
  */
 const deathSeconds = 40;
 
@@ -33,7 +32,7 @@ beforeAll(async () => {
   const settings = (id: number) => `printf 'AUTODISC=1\\nMYOMID=${id}\\n' > /etc/openmosix/openmosix.config`;
   await on('n3', `${settings(3)}; sync`);
   await lab.power('n3', 'off');
-  // Both agents are off before one starts again: neither can hear of n3 from the other.
+  // Stop both agents before restarting either, so that neither learns of n3 from the other.
   for (const [index, name] of ['n1', 'n2'].entries())
     await on(name, `systemctl stop farm-agent; ${settings(index + 1)}`);
   for (const name of ['n1', 'n2']) await on(name, 'systemctl start farm-agent');
@@ -44,14 +43,14 @@ afterAll(async () => {
 });
 
 describe('nodes without a map', () => {
-  it('find one another, under the ids that their farm gives them', async () => {
+  it('find each other, using the ids assigned by the farm', async () => {
     await pollUntil('n1', 'mosctl isup 2', /^yes$/, 30);
     await pollUntil('n2', 'mosctl isup 1', /^yes$/, 30);
     expect(await on('n1', 'journalctl -u farm-agent -o cat | grep -c discovery.started')).toBe('1');
     expect(await on('n2', 'mosctl whois')).toBe('This is openMosix #2, n2 at 10.11.0.12');
   });
 
-  it('take in one that comes late, with nothing restarted', async () => {
+  it('admit a late joiner without restarts', async () => {
     expect(await on('n1', 'mosctl isup 3 2>&1; true')).not.toMatch(/^yes/);
     const before = Date.now();
     await lab.power('n3', 'on');
@@ -67,7 +66,7 @@ describe('nodes without a map', () => {
 });
 
 describe('a load', () => {
-  it('is the same to mosmon, to /hpc of every node and to farm status', async () => {
+  it("is the same in mosmon, every node's /hpc and farm status", async () => {
     await on('n1', "for i in 1 2 3; do awk 'BEGIN { while (1) i++ }' & echo $! >> /run/loops; done");
     const ownLoad = 'cat /hpc/nodes/1/load';
     await pollUntil('n1', `[ $(${ownLoad}) -gt 200 ] && echo loaded`, /loaded/, 60);

@@ -10,7 +10,7 @@ import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
-/** Three emulated machines share two cores with the server; a boot alone takes a third of this. */
+/** Three emulated machines share two cores with the server. A single boot takes a third of this. */
 const bootSeconds = 300;
 const unknownMachine = '52:54:00:fe:00:99';
 
@@ -49,14 +49,14 @@ describe('two diskless machines with 512 MB each', () => {
       expect(Object.keys(reached ?? {})).toEqual(['dhcp', 'menu', 'kernel', 'root', 'agent', 'up']);
   });
 
-  it('cannot be spoken for by their users', () => expectForgeryIgnored(lab, directory, 'n1'));
+  it('cannot be impersonated by their users', () => expectForgeryIgnored(lab, directory, 'n1'));
 
-  it('say when they take jobs', async () => {
+  it('report when they accept jobs', async () => {
     await waitForNodes(directory, ['n1', 'n2'], ({ agent }) => agent?.takesJobs === true, 120);
     expect(farm(directory, 'status')).not.toContain('nojobs');
   });
 
-  it('have an agent that says when it is a member', async () => {
+  it('have an agent that reports joining the cluster', async () => {
     const [began = 0, started = 0] = (
       await onConsole(
         lab,
@@ -70,7 +70,7 @@ describe('two diskless machines with 512 MB each', () => {
     console.log(`the agent of n1 was a member ${((started - began) / 1e6).toFixed(1)} s after its start`);
   });
 
-  it('have started their agent from the snapshot of the image, if that was built with this agent', async () => {
+  it("start their agent from the image's snapshot, if it matches this agent", async () => {
     const [served, used] = (
       await onConsole(
         lab,
@@ -81,7 +81,7 @@ describe('two diskless machines with 512 MB each', () => {
     expect(used).toBe(served);
   });
 
-  it('see one shared root, each as its own, and nothing of the tags', async () => {
+  it('each have their own view of the shared root, with tags hidden', async () => {
     for (const name of ['n1', 'n2']) {
       expect(await onConsole(lab, name, 'hostname; cat /etc/hostname; ls /etc | grep -c "[$]" || true')).toBe(
         `${name}\n${name}\n0`,
@@ -91,7 +91,7 @@ describe('two diskless machines with 512 MB each', () => {
     expect(await onConsole(lab, 'n1', 'findmnt -nro FSTYPE,OPTIONS /')).toMatch(/^nfs .*vers=3.*hard.*proto=tcp/);
   });
 
-  it('have nothing but our servers in their network', async () => {
+  it("have only farm's servers on their network", async () => {
     const listeners = (await lab.exec('ss', ['-Hlnup'])).toString() + (await lab.exec('ss', ['-Hlntp'])).toString();
     expect(listeners).toContain(':67 ');
     for (const line of listeners.trim().split('\n')) expect(line).toMatch(/users:\(\("(node|MainThread)"/);
@@ -112,7 +112,7 @@ describe('two diskless machines with 512 MB each', () => {
   });
 });
 
-describe('a machine that the farm does not know', () => {
+describe('an unknown machine', () => {
   it('gets no address, and is shown with the command that adds it', async () => {
     const { unknown }: FarmStatus = JSON.parse(farm(directory, 'status', '--json'));
     expect(unknown.map((machine) => machine.mac)).toEqual([unknownMachine]);

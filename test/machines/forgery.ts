@@ -1,4 +1,4 @@
-// Asserts on a booted node that an unprivileged user can neither read the boot key nor speak for the node.
+// Asserts that an unprivileged user on a booted node can neither read the boot key nor impersonate the node.
 import { expect } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
 import { onConsole, waitForNodes } from '../support/farm-under-test.ts';

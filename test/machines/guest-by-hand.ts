@@ -1,12 +1,12 @@
-// A client machine to try things on: each line of stdin is run by its shell. How, and for what:
-// docs/reference/nfs-suites.md.
+// A client VM for manual experiments: its shell runs each line of stdin. See docs/reference/nfs-suites.md.
+//
 // npx esbuild test/machines/guest-by-hand.ts --bundle --platform=node --format=esm --packages=external --outfile=dist/test/guest.mjs && cp test/support/guest-init.sh dist/test/
 // node dist/test/guest.mjs '{"image":"...","root":"...","space":"...","tap":"...","mac":"...","address":"10.11.0.11/24","scratch":"..."}'
 import { mkdirSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Guest, type GuestOptions } from '../support/guest.ts';
 
-/** A suite may take as long as this. */
+/** Long enough for a whole test suite. */
 const lineSeconds = 3600;
 
 const options: GuestOptions = JSON.parse(process.argv[2] ?? '');

@@ -1,4 +1,4 @@
-// Looks into the default image as `farm image build` has made it, and boots its kernel and initramfs in QEMU.
+// Inspects the default image from `farm image build`, and boots its kernel and initramfs in QEMU.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,7 +19,7 @@ const stored = findVersion(makeFarm('image-test'), 'debian-13');
 const image = { ...stored, manifest: manifestOf(stored) };
 
 describe('a built image', () => {
-  test('has everything that a node boots, under a name made of its contents', () => {
+  test('has everything a node needs to boot, under a content-derived name', () => {
     expect(image.version).toBe(versionOf(image.manifest.contents));
     expect(
       [...new Set(readdirSync(image.directory).map((name) => name.replace(/^agent-\w+/, 'agent')))].sort(),
@@ -74,7 +74,7 @@ describe('a built image', () => {
     expect(entries.filter(({ mtime }) => mtime.seconds > image.manifest.epoch)).toEqual([]);
   });
 
-  test('can be entered with chroot and runs there', () => {
+  test('works as a chroot', () => {
     const { stdout } = spawnSync('chroot', [join(image.directory, 'root'), '/usr/bin/node', '--version']);
     expect(stdout.toString()).toMatch(/^v2\d\./);
   });
@@ -179,7 +179,7 @@ describe('the initramfs', () => {
     ]);
     await machine.until(/cannot boot: .*Connection refused/);
     await machine.until(/trying again in 2 s\r/);
-    // Without farm.console_login Enter gives no shell, in which the boot would wait.
+    // Without farm.console_login, Enter must not open a shell, which would block the boot.
     machine.type('');
     await machine.until(/trying again in 4 s\r/);
     while (urls.length < 2) await once(server, 'stage');

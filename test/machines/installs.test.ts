@@ -1,5 +1,5 @@
-// The three ways to install farm, on a fresh Debian 13 and on this machine: each leads from farm init to a booted PC,
-// outside of any checkout.
+// Tests the three installation methods, on a fresh Debian 13 and on this host, from farm init to a booted PC without a
+// checkout.
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

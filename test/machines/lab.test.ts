@@ -58,7 +58,7 @@ function processesWith(text: string): string[] {
         const command = readFileSync(`/proc/${name}/cmdline`, 'utf8').replaceAll('\0', ' ');
         return command.includes(text) ? [`${name} ${command}`] : [];
       } catch {
-        return []; // ended while we looked
+        return []; // exited during the scan
       }
     });
 }
@@ -136,7 +136,7 @@ function freshDirectory(): void {
 }
 
 describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? '' : ` (skipped: ${lacking})`}`, () => {
-  test('the boot ROM of each machine asks for an address on the bridge, and prints on the console log', async () => {
+  test("each machine's boot ROM requests an address on the bridge, and its output reaches the console log", async () => {
     freshDirectory();
     const machines = [
       { name: 'n1', mac: mac('52:54:00:11:00:01'), memoryMiB: 128, firmware: 'bios' },
@@ -160,7 +160,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     }
   });
 
-  test('inside, the bridge has the name and the address of the farm’s interface; outside there is none', async () => {
+  test("the bridge has the farm interface's name and address, and is invisible outside the lab", async () => {
     freshDirectory();
     const lab = await up();
     const inside = String(await lab.exec('ip', ['-brief', '-4', 'address', 'show', 'dev', 'eth1']));
@@ -184,7 +184,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     await lab.power('n1', 'on');
     expect(await state()).toEqual(['running']);
     await waitForText(lab.consoleLog('n1'), /Booting from ROM/, seconds(30));
-    await lab.power('n1', 'shutdown'); // an ACPI button, which a boot ROM does not look at
+    await lab.power('n1', 'shutdown'); // the ACPI power button, which a boot ROM ignores
     await lab.power('n1', 'reset');
     const again = await waitForText(lab.consoleLog('n1'), /Booting from ROM[\s\S]*SeaBIOS/, seconds(30));
     expect(again?.[0]).toBeDefined();
@@ -228,7 +228,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     const [again, output] = [new PassThrough(), new PassThrough()];
     const second = attachConsole(lab, 'n1', again, output);
     await once(output, 'readable');
-    expect(String(output.read())).toContain('iPXE>'); // what was on the screen before
+    expect(String(output.read())).toContain('iPXE>'); // replayed earlier output
     await lab.power('n1', 'off');
     expect(await second).toBe('ended');
     await expect(attachConsole(lab, 'n1', new PassThrough(), output)).rejects.toMatchObject({ code: 'lab.console' });
@@ -308,10 +308,10 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(findLab(directory)).toBeUndefined();
     expect(existsSync(join(directory, 'sockets'))).toBe(false);
     await expect(lab.status()).rejects.toMatchObject({ code: 'lab.gone' });
-    await found?.down(); // twice is no error
+    await found?.down(); // idempotent
   });
 
-  test('a directory too deep for a unix socket works all the same', async () => {
+  test('a directory whose path is too long for a unix socket still works', async () => {
     freshDirectory();
     directory = join(directory, 'd'.repeat(100));
     mkdirSync(directory, { recursive: true });
@@ -324,7 +324,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(existsSync(short.replace('/n1.serial', ''))).toBe(false);
   });
 
-  test.each(['supervisor', 'unshare', 'pid 1'])('everything ends when %s is killed', async (which) => {
+  test.each(['supervisor', 'unshare', 'pid 1'])('everything stops when %s is killed', async (which) => {
     freshDirectory();
     const lab = await up();
     const orphan = lab.spawn('sleep', ['1000'], 'ignore');
@@ -339,7 +339,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(existsSync(join(directory, 'sockets'))).toBe(false);
   });
 
-  test.each(['SIGKILL', 'SIGINT'] as const)('the lab ends with the process that started it (%s)', async (signal) => {
+  test.each(['SIGKILL', 'SIGINT'] as const)('the lab exits with the process that started it (%s)', async (signal) => {
     freshDirectory();
     const { child } = await starter(process.execPath, [join(top, 'start.mjs'), JSON.stringify(options())]);
     const lab = findLab(directory)!;
@@ -364,7 +364,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(readFileSync(lab.log, 'utf8')).toMatch(/lab\.ended/);
   });
 
-  test('a supervisor that hangs is ended too', { timeout: 60_000 }, async () => {
+  test('a hung supervisor is terminated too', { timeout: 60_000 }, async () => {
     freshDirectory();
     const lab = await up();
     const supervisor = processesWith('lab.json').find(
@@ -372,10 +372,11 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     );
     process.kill(Number(supervisor?.split(' ')[0]), 'SIGSTOP');
     await lab.down();
-    await expect.poll(() => processesWith(directory), { timeout: 5000 }).toEqual([]); // the kernel ends them, soon
+    // The kernel kills them asynchronously.
+    await expect.poll(() => processesWith(directory), { timeout: 5000 }).toEqual([]);
   });
 
-  test('orphans of programs run inside are collected', async () => {
+  test('orphaned processes in the lab are reaped', async () => {
     freshDirectory();
     const lab = await up();
     await lab.exec('sh', ['-c', '(sleep 0.01 & echo $! > "$0")', join(top, 'orphan')]);
@@ -414,14 +415,13 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
   });
 
   test.skipIf(process.geteuid?.() !== 0)(
-    'a user who is not root, where /dev/net/tun may be opened, has the same lab',
+    'a non-root user with access to /dev/net/tun can run a lab',
     async () => {
       freshDirectory();
       mkdirSync(directory);
       chmodSync(directory, 0o777);
       const device = join(top, 'tun');
-      // A tun device of our own that everybody may open, over the real one in a mount namespace: the host's stays as it
-      // is.
+      // Bind-mount a world-accessible tun device in a private mount namespace, leaving the host's untouched.
       const script =
         'mknod "$0" c 10 200 && chmod 666 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
       const args = [
@@ -442,14 +442,14 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
       const lab = findLab(directory)!;
       running.push(lab);
       expect(await waitForText(lab.serveLog, /"op":1,"mac":"525400110001"/, seconds(60))).toBeDefined();
-      // Root comes in from outside.
+      // Root can enter the lab from outside.
       expect(String(await lab.exec('ip', ['-brief', 'link', 'show', 'dev', 'eth1']))).toContain('eth1');
       child.kill('SIGKILL');
       await lab.ended();
     },
   );
 
-  test.skipIf(process.geteuid?.() !== 0)('a user who may not open /dev/net/tun is told what to do', async () => {
+  test.skipIf(process.geteuid?.() !== 0)('a user without access to /dev/net/tun gets a hint', async () => {
     freshDirectory();
     mkdirSync(directory);
     chmodSync(directory, 0o777);
@@ -470,7 +470,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
   });
 });
 
-/** Saves the lab, and gives the states of the server's processes while the farm is copied; or fails then. */
+/** Saves the lab and returns the server's process states during the copy. `failure` makes the copy fail. */
 async function statesWhileSaved(lab: Lab, saved: string, failure?: Error): Promise<readonly string[]> {
   let states: readonly string[] = [];
   await lab.save(saved, async () => {
@@ -481,7 +481,7 @@ async function statesWhileSaved(lab: Lab, saved: string, failure?: Error): Promi
   return states;
 }
 
-/** The letters of ps(1) for the server's processes. */
+/** Returns the ps(1) state letters of the server's processes. */
 async function serverStates(lab: Lab): Promise<readonly string[]> {
   const processes = String(await lab.exec('ps', ['-eo', 'state=,args='])).split('\n');
   return processes
@@ -489,7 +489,7 @@ async function serverStates(lab: Lab): Promise<readonly string[]> {
     .map((line) => line.slice(0, 1));
 }
 
-/** Waits for a text on the console of n1, types, and waits for the answer. */
+/** Waits for `prompt` on n1's console, types `keys`, and waits for `answer`. */
 async function typeAt(lab: Lab, prompt: string, keys: string, answer: RegExp): Promise<void> {
   expect(await waitForText(lab.consoleLog('n1'), new RegExp(prompt), seconds(60))).toBeDefined();
   const socket = connect(lab.consoleSocket('n1'));

@@ -1,5 +1,4 @@
-// Starts a PC from each kind of boot medium, with firmware that boots from no network, until it asks the farm's server
-// for its menu.
+// Boots a PC without netboot firmware from each kind of medium, until it requests its menu from the server.
 import { spawn } from 'node:child_process';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -1,4 +1,4 @@
-// The image of busybox alone: built, booted by NFS and in memory, and booted again after a command has changed it.
+// Builds the busybox-only image, boots it over NFS and in memory, then modifies it and boots again.
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -32,7 +32,7 @@ afterAll(async () => {
 const isUp = ({ stage }: { stage: string }): boolean => stage === 'up';
 
 describe('the minimal image', () => {
-  it('has a root of a few megabytes, and says what it is made of', () => {
+  it('has a root of a few megabytes, and lists its components', () => {
     const image = join(directory, 'images/minimal/current');
     const manifest: ImageManifest = JSON.parse(readFileSync(join(image, 'manifest.json'), 'utf8'));
     expect(manifest.root.bytes).toBeLessThan(3_000_000);
@@ -44,7 +44,7 @@ describe('the minimal image', () => {
     expect(manifest.initramfs.choice).toContain('ethernet');
   });
 
-  it('boots machines of 256 MB, by NFS and in memory, and says that they are up', async () => {
+  it('boots 256 MB machines over NFS and in memory, and reports them as up', async () => {
     const nodes = await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
     for (const { detail } of nodes) expect(detail).toMatch(/^busybox, Linux 6\.\S+-amd64$/);
     for (const [name, type] of [

@@ -1,5 +1,5 @@
-// Linux' own NFS client, versions 3 and 2, on a node's root as `farm serve` serves it: every kind of operation, and a
-// server that is killed under it.
+// Tests a node's root with the Linux NFSv3 and NFSv2 clients: every kind of operation, and killing `farm serve` while
+// in use.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -71,13 +71,10 @@ afterAll(async () => {
 /** Forces later reads to go to the server. */
 const dropCaches = 'sync; echo 3 > /proc/sys/vm/drop_caches';
 
-/**
- * perl: shares the file's second page with the kernel and lets read(2) write into it. System calls by their numbers on
- * x86-64.
- */
+/** Maps the file's second page shared and has read(2) write into it. Uses x86-64 system call numbers. */
 const mapped = `perl -e 'open F, "+<", "mapped"; my $at = syscall 9, 0, 8192, 3, 1, fileno F, 0; pipe R, W; syswrite W, "through memory"; syscall 0, fileno R, $at + 5000, 14'`;
 
-/** What is done, in a directory of its own, and what it prints. */
+/** Shell commands, each run in its own directory, and their expected output. */
 const operations: readonly (readonly [sentence: string, lines: string, says: string])[] = [
   ['a file is created, renamed over another and read', 'echo new > a; echo old > b; mv a b; ls; cat b', 'b\nnew'],
   [
@@ -107,8 +104,7 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
     `printf 0123456789 > f; truncate -s 4 f; truncate -s 8 f; ${dropCaches}; od -An -c f`,
     '0   1   2   3  \\0  \\0  \\0  \\0',
   ],
-  // Times are unsigned in both versions and the client knows it: what is before 1970 becomes 1970 (fs/nfs/super.c,
-  // s_time_min).
+  // Times are unsigned in both NFS versions, so the client clamps earlier dates to 1970 (fs/nfs/super.c, s_time_min).
   [
     'a time after 2038 is kept, one before 1970 becomes 1970',
     `touch -d @4102444800 late; touch -d @-9 early; ${dropCaches}; stat -c %Y late early`,
@@ -163,12 +159,12 @@ const operations: readonly (readonly [sentence: string, lines: string, says: str
   ],
 ];
 
-/** perl: makes the calls that fail if they run twice, again and again, and prints each error. */
+/** Loops over non-idempotent calls and prints each error. */
 const namesChange = `$| = 1; for (1..100) { print "under way\\n" if $_ == 5;
   mkdir "d" or print "mkdir: $!\\n"; symlink "d", "s" or print "symlink: $!\\n"; link "s", "l" or print "link: $!\\n"; rename "l", "r" or print "rename: $!\\n";
   unlink("r", "s") == 2 or print "unlink: $!\\n"; rmdir "d" or print "rmdir: $!\\n" }`;
 
-describe.each([3, 2])("Linux' client of version %i", (version) => {
+describe.each([3, 2])('the Linux NFSv%i client', (version) => {
   const root = `/mnt/v${version}`;
 
   it('mounts', async () => {

@@ -1,5 +1,4 @@
-// What nodes do for one another, in real kernels: /hpc, /mfs, jobs that move, spread and outlive machines. All on one
-// lab.
+// Tests cluster features on real kernels in one shared lab: /hpc, /mfs, migration, balancing and checkpoints.
 import { afterAll, beforeAll, describe } from 'vitest';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
@@ -26,5 +25,5 @@ afterAll(async () => {
 describe('/hpc', () => hpcWorks(nodes));
 describe('/mfs', () => mfsWorks(nodes));
 describe('migration', () => migrationWorks(nodes));
-// The last: it switches machines off.
+// Must run last, since it powers machines off.
 describe('checkpoints', () => checkpointsWork(nodes));

@@ -1,5 +1,4 @@
-// A container image, imported with the kernel of another image, and booted: from the layers of a layout to a node of
-// the cluster.
+// Imports an OCI layout with another image's kernel, and boots it into the cluster.
 import { realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -58,7 +57,7 @@ describe('a container image', () => {
     expect(told).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
   });
 
-  it('boots to a node of the cluster', async () => {
+  it('boots and joins the cluster', async () => {
     const [node] = await waitForNodes(
       directory,
       ['n1'],

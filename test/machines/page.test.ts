@@ -1,5 +1,5 @@
-// The page in Chromium, on three real nodes: a job is dragged, a cable pulled, a machine switched off and on and let
-// in. With UPDATE_GOLDEN=1 the screenshots go to docs/, else to the farm of this test.
+// Tests the web UI in Chromium with three real nodes: dragging a job, pulling a cable, and power-cycling and admitting
+// a machine. Screenshots go to the test's farm, or to docs/ with UPDATE_GOLDEN=1.
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
@@ -35,14 +35,14 @@ afterAll(async () => {
 it('shows who is logged in, and types at a console', async () => {
   await tile(page, 'n3').click();
   await page.getByText('Console in a lab').click();
-  // login(1) gives a console to its user in the same way.
+  // login(1) also chowns the console to its user.
   await page.getByLabel('A line for the console').fill('chown 1001 /dev/tty6; echo $(hostname) has heard');
   await page.keyboard.press('Enter');
   await page.getByText('n3 has heard').waitFor();
   await tile(page, 'n3', 'ann').waitFor();
 });
 
-it('drags a running counter from n1 to n2 and home, and no number is missing or there twice', async () => {
+it('drags a running counter from n1 to n2 and back, with no number lost or repeated', async () => {
   await three.on('n1', 'for i in 1 2; do mosrun -h sleep 3600 < /dev/null & done');
   await three.on(
     'n1',
@@ -75,7 +75,7 @@ it('drags a running counter from n1 to n2 and home, and no number is missing or 
   expect(await three.on('n1', `touch /run/enough; wait $P; echo status $?; ${counted}`)).toBe('status 0\neach once');
 });
 
-it('sees a pulled cable, as farm doctor does, and sees it plugged in again', async () => {
+it('detects an unplugged cable, as farm doctor does, and its reconnection', async () => {
   await cable('down');
   await tile(page, 'n2', 'silent, needs attention').waitFor();
   await page

@@ -26,7 +26,7 @@ const machinesIn = (network: keyof typeof networks) =>
     };
   });
 
-/** Makes a second network, a router with a relay agent between both, and a rival in both. */
+/** Creates a second network, a relaying router between the two, and a rival DHCP server in each. */
 const neighbours = /* sh */ `set -e
 mount -t tmpfs tmpfs /run
 ip link add far0 up type bridge forward_delay 0
@@ -64,15 +64,15 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.down());
 
-/** Returns a function that reads what a log gets from now on. */
+/** Returns a function that reads the lines logged from now on. */
 function newLines(log: string): () => string {
   const { length } = readFileSync(log, 'utf8');
   return () => readFileSync(log, 'utf8').slice(length);
 }
 
-describe.each(['main', 'far'] as const)('beside a rival DHCP server in network %s', (network) => {
+describe.each(['main', 'far'] as const)('with a rival DHCP server in network %s', (network) => {
   it.concurrent.for(machinesIn(network))(
-    "$name fetches its menu from the farm's address for it",
+    '$name fetches its menu using the address assigned by farm',
     { timeout: boots * 200_000 },
     async (machine, { expect }) => {
       for (let boot = 0; boot < boots; boot++) {

@@ -1,5 +1,5 @@
-// Shared paths and their locks, for real: two diskless machines, one with its root mounted and one with its root in
-// memory, and what Linux' own NFS client and nfs-utils' rpc.statd make of our servers.
+// Tests shared paths and locks with the Linux NFS client and rpc.statd on two diskless machines, one with an NFS root
+// and one with an in-memory root.
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 
-/** Two emulated machines share two cores with the server; a boot alone takes a third of this. */
+/** Two emulated machines share two cores with the server. A single boot takes a third of this. */
 const bootSeconds = 300;
 /** The lock grace period is 50 s. */
 const graceSeconds = 120;
@@ -22,7 +22,7 @@ let lab: Lab;
 
 const isUp = ({ stage }: { readonly stage: string }) => stage === 'up';
 
-/** What the server has logged of one kind. */
+/** Returns the server's log entries for `event`. */
 function logged(event: string): readonly Readonly<Record<string, unknown>>[] {
   return readFileSync(lab.serveLog, 'utf8')
     .split('\n')
@@ -69,7 +69,7 @@ afterAll(async () => {
 });
 
 describe('two nodes with the same shared paths', () => {
-  it('have them mounted when they are up, with locks, whether their root is mounted or in memory', async () => {
+  it('mount them with locking at boot, with either an NFS or an in-memory root', async () => {
     for (const name of ['n1', 'n2']) {
       expect(await onConsole(lab, name, 'findmnt -nro FSTYPE,SOURCE,OPTIONS /home')).toMatch(
         /^nfs 10\.11\.0\.1:\/home rw.*vers=3.*hard.*proto=tcp.*local_lock=none/,
@@ -88,7 +88,7 @@ describe('two nodes with the same shared paths', () => {
     expect(farm(directory, 'status')).not.toContain('degraded');
   });
 
-  it('see at once what the other writes', async () => {
+  it("see each other's writes immediately", async () => {
     await onConsole(
       lab,
       'n1',
@@ -111,7 +111,7 @@ describe('two nodes with the same shared paths', () => {
     );
   });
 
-  it('keep a user to one quota on both', async () => {
+  it('enforce one quota per user across both', async () => {
     const quinn = (line: string) =>
       `setpriv --reuid=1500 --regid=1500 --clear-groups sh -c 'cd /home/quinn; ${line}' 2>&1; true`;
     const write = (name: string) => `dd if=/dev/zero of=${name} bs=600k count=1 conv=fsync status=none && echo written`;
@@ -128,7 +128,7 @@ describe('a job on the other node', () => {
     ['mounted', 'n1', 'n2'],
     ['in memory', 'n2', 'n1'],
   ])(
-    'has the files of a home whose root is %s, and is the same user in shared paths as there',
+    'sees the files of a home whose root is %s, and keeps its identity in shared paths',
     async (_, home, other) => {
       const box = join(directory, 'shared', 'srv', 'data', home);
       mkdirSync(box);
@@ -150,7 +150,7 @@ describe('a job on the other node', () => {
     },
   );
 
-  it('is bound by the ACLs of a shared path, like a program at home and one that uses /mfs', async () => {
+  it("is subject to a shared path's ACLs, like programs at home or using /mfs", async () => {
     const cwd = join(directory, 'shared', 'srv', 'data', 'team');
     mkdirSync(cwd);
     for (const name of ['granted', 'denied']) writeFileSync(join(cwd, name), `${name}\n`);
@@ -174,10 +174,10 @@ describe('a job on the other node', () => {
   });
 });
 
-/** Tries for the lock without waiting. */
+/** A non-blocking lock attempt. */
 const attempt = 'flock -n /home/lock true && echo free || echo held';
 
-describe('a lock of one node', () => {
+describe("a node's lock", () => {
   it('excludes the other node, except on a nolock mount', async () => {
     await onConsole(lab, 'n1', 'flock /home/lock sleep 3600 & sleep 2');
     expect(await onConsole(lab, 'n1', attempt)).toBe('held');
@@ -210,7 +210,7 @@ describe('a lock of one node', () => {
     expect(await onConsole(lab, 'n1', attempt)).toBe('free');
   });
 
-  it('on its private root is between its own processes only', async () => {
+  it('on its private root affects only its own processes', async () => {
     const own = attempt.replaceAll('/home', '/root');
     await onConsole(
       lab,

@@ -62,7 +62,7 @@ test('six loops typed at a console spread over three nodes, yield to a user, and
   console.log(`the loops computed on three nodes ${Math.round((Date.now() - began) / 1000)} s after they were typed`);
   expect(await n1('ps -o comm= -p "$(echo $LOOPS)" | uniq -c')).toBe('6 awk');
 
-  // On a PC udev loads the driver; a lab does without udev.
+  // On a real PC udev loads the driver, but labs run without udev.
   await three.on('n2', 'modprobe evdev; sleep 3; press-a-key');
   const pressed = Date.now();
   await expect.poll(places, patiently).not.toContain('2');
@@ -82,7 +82,7 @@ test('`why` reports the blocker of any process, and `migrate` refuses a daemon',
   expect(await n1('migrate $(pgrep -o systemd-journal) 3 2>&1; echo status $?')).toMatch(/is a daemon.*status 2$/s);
 });
 
-test('a program in a home of mode 700, which root may not enter, moves and writes there as its user', async () => {
+test('a program in a mode 700 home directory closed to root migrates, and writes there as its user', async () => {
   expect(await n1('ls /home/ada 2>&1; true')).toMatch(/Permission denied/);
   const ada = 'setpriv --reuid=1000 --regid=1000 --clear-groups';
   await n1(`${ada} sh -c 'cd /home/ada; homework > said 2>&1; echo status $? >> said' & S=$!`);
@@ -96,7 +96,7 @@ test('a program in a home of mode 700, which root may not enter, moves and write
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
 });
 
-test('an agent knows the kernel of its node, not that of the machine that has built its image', async () => {
+test("an agent reports its node's kernel, not the image build host's", async () => {
   const [told, real] = (
     await n1('journalctl -u farm-agent -o cat | sed -n "s/^migration.started.* kernel=//p" | tail -n 1; uname -r')
   ).split('\n');
@@ -112,7 +112,7 @@ test('a large job is pre-copied while it runs', async () => {
 
 describe('file locks', () => locksHold(() => three));
 
-test('a node that is shut down first sends its guests away, and frees the locks of those that cannot go', async () => {
+test('a node expels its guests before shutdown, and releases the locks of those that cannot migrate', async () => {
   const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
   expect(await n1(`. /root/locks.sh; begin /tmp mosrun -L -j3; ${mapped}; go 2 2>&1`)).toMatch(
     /^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s,

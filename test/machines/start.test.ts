@@ -1,5 +1,5 @@
-// docs/getting-started/classroom.md with the default image, from the installation to a pupil's login; and what the room
-// can do then.
+// Follows docs/getting-started/classroom.md with the default image, from installation to a pupil's login, then tests
+// the running classroom.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -28,7 +28,7 @@ it('persists the interface address for ifupdown', async () => {
   expect(addresses.toString()).toMatch(/^eth1 +\w+ +10\.11\.0\.1\/24 *\n$/);
 });
 
-it('lets a pupil log in with the password of the slip, in a home that jobs on the other PC see too', async () => {
+it('lets a pupil log in with the printed password, to a home directory that jobs on the other PC also see', async () => {
   const password = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1];
   const hash = loadFarm(room.directory).users.find(({ name }) => name === 'jmueller')?.password ?? 'none';
   await expect
@@ -50,7 +50,7 @@ it('lets a pupil log in with the password of the slip, in a home that jobs on th
   expect(readFileSync(join(room.directory, 'shared/home/jmueller/answer.txt'), 'utf8')).toBe('DRAW A TREE.\n');
 });
 
-it('copies files out of the machines of a lab', () => {
+it('copies files from lab machines', () => {
   const target = join(room.directory, 'collected');
   expect(farm(room.directory, 'cp', 'all:/etc/hostname', target)).toBe('n[1-2]: copied\n');
   expect(pcs.map((name) => readFileSync(join(target, name, 'hostname'), 'utf8'))).toEqual(['n1\n', 'n2\n']);
@@ -61,7 +61,7 @@ it('knows the link speed of the PCs', async () => {
   expect(nodes.map(({ agent }) => agent?.linkSpeed)).toEqual([1000, 1000]);
 });
 
-it('names a PC that cannot mount /home, and that PC mounts it as soon as it can', async () => {
+it('reports a PC that cannot mount /home, and the PC retries until it can', async () => {
   on(
     'n2',
     'systemctl stop home.mount && mount --bind /bin/false /usr/sbin/mount.nfs && ! systemctl restart remote-fs.target 2>/dev/null',

@@ -1,5 +1,5 @@
-// Every way from the power button to the root, for real: each firmware, each ROM and each loader that
-// docs/nodes/booting.md names, in one virtual farm.
+// Tests every boot path in docs/nodes/booting.md, from power-on to the root, with each firmware, ROM and loader in one
+// lab.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -136,10 +136,10 @@ async function far(
   });
 }
 
-/** The system on the mounted root runs: what comes after is the same for all. */
+/** True once the system on the mounted root is running. From there on, all boot paths are the same. */
 const hasRoot = ({ reached }: NodeStatus): boolean => reached?.root !== undefined;
 
-/** Settles when the console, from byte `from` on, has printed this. */
+/** Waits for `pattern` in the console output, starting at byte `from`. */
 async function printed(name: string, pattern: RegExp, from = 0, seconds = bootSeconds): Promise<void> {
   const chunks: Buffer[] = [];
   const found = await followFile(
@@ -175,7 +175,7 @@ beforeAll(async () => {
   });
 });
 
-/** The shared images as links, so that a file can be replaced here and nowhere else. */
+/** Links the shared images, so that files can be replaced without affecting other tests. */
 function ownImages(): void {
   const images = join(directory, 'images');
   execFileSync('cp', ['-al', `${images}/.`, `${images}.own`]);
@@ -193,7 +193,7 @@ describe('a machine boots', () => {
     ['virtio', 'uefi'],
     ['uefi-http', 'pxelinux'],
     ['grub', 'shim'],
-  ])('by the ways %s and %s, each by what docs/nodes/booting.md says', async (...pair) => {
+  ])('via %s and %s, as described in docs/nodes/booting.md', async (...pair) => {
     const nodes = await powerOn(pair, hasRoot);
     for (const name of pair) await lab.power(name, 'off');
     expect(nodes.map(({ detail }) => detail)).toEqual(pair.map(() => expect.stringContaining(`debian-13/${version}`)));
@@ -221,7 +221,7 @@ describe('a root in memory', () => {
     renameSync(whole, packed);
     await far(['ram'], isUp);
     expect(await onConsole(lab, 'ram', 'hostname; findmnt -nro FSTYPE /')).toBe('ram\noverlay');
-    // The boot has got the secrets. A process of the running node gets the overlay without them.
+    // The secrets were delivered at boot. A process on the running node gets the overlay without them.
     const key = await onConsole(lab, 'ram', 'head -n 1 /etc/farm/key');
     expect(key).toMatch(/^[0-9a-f]{64}$/);
     const download = `exec 3<>/dev/tcp/10.11.0.1/80; printf "GET /boot/ram/overlay.tar HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3 >/tmp/overlay`;
@@ -233,7 +233,7 @@ describe('a root in memory', () => {
   it('runs without the server, and reports again when it returns', async () => {
     await lab.killServe('SIGKILL');
     const before = Date.now();
-    // Programs that nothing has read yet, and a write.
+    // Read programs that are not cached yet, and write a file.
     expect(
       await onConsole(
         lab,
@@ -248,7 +248,7 @@ describe('a root in memory', () => {
   });
 });
 
-describe('an action for one boot', () => {
+describe('a one-shot boot action', () => {
   it('survives a server kill and runs exactly once', async () => {
     farm(directory, 'boot', 'virtio', 'shell', '--once');
     await lab.killServe('SIGKILL');
@@ -263,7 +263,7 @@ describe('an action for one boot', () => {
     expect(JSON.parse(farm(directory, 'boot', '--json'))).toContainEqual({ node: 'virtio', action: 'default' });
   });
 
-  it('local goes to the disk once, although there is none', async () => {
+  it('`local` tries the disk once, although there is none', async () => {
     farm(directory, 'boot', 'virtio', 'local', '--once');
     await lab.power('virtio', 'off');
     const start = printedSoFar('virtio');
@@ -280,7 +280,7 @@ async function resetTo(name: string, test: (node: NodeStatus) => boolean): Promi
   await far([name], (node) => test(node) && (node.bootedAt ?? 0) > before);
 }
 
-/** Presses Enter until the initramfs has given a shell, and runs a line in it. */
+/** Presses Enter until the initramfs opens a shell, and runs a command in it. */
 async function initramfsShell(name: string, line: string): Promise<string> {
   const start = printedSoFar(name);
   const socket = connect(lab.consoleSocket(name));

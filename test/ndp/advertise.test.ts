@@ -1,4 +1,4 @@
-// Tests who gets a router advertisement, and that it can do no harm.
+// Tests which clients get a router advertisement, and that it is harmless.
 import { describe, expect, test } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
 import {
@@ -21,7 +21,7 @@ function verdictOn(bytes: Buffer, isLoading: (from: string) => boolean = always)
   return evaluateSolicitation(frame, message, isLoading, fullReplyBudget(0), 0).verdict;
 }
 
-test('a solicitation of iPXE is answered, to iPXE alone', () => {
+test('an iPXE solicitation gets a unicast reply', () => {
   expect(verdictOn(ipxeSolicitation)).toEqual({ kind: 'answer', to: client, destination: clientLinkLocal });
 });
 
@@ -56,14 +56,14 @@ describe('no reply is sent', () => {
   });
 });
 
-test('the address that the frame came from tells if a machine is in its loader', () => {
+test("the frame's source address determines whether a machine is in its loader", () => {
   expect(verdictOn(solicitation({ from: mac('52:54:00:fa:00:02') }), (from) => from === client)).toEqual({
     kind: 'silent',
     why: 'not-loading',
   });
 });
 
-test('a thousand solicitations at once are answered, then a hundred a second', () => {
+test('replies are limited to a burst of 1000, then 100 per second', () => {
   const { frame, message } = readSolicitation(ipxeSolicitation);
   let budget: ReplyBudget = fullReplyBudget(0);
   const answered = (count: number, now: number) => {

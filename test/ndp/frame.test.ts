@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { decodeIcmpFrame, encodeIcmpFrame } from '../../src/ndp/frame.ts';
 import { allRouters, client, clientLinkLocal, dnsmasqFrame, ipxeSolicitation } from './frames.ts';
 
-test('a captured frame is read, and written again byte by byte', () => {
+test('a captured frame round-trips byte for byte', () => {
   const frame = decodeIcmpFrame(ipxeSolicitation);
   expect(frame).toMatchObject({ from: client, to: '33:33:00:00:00:02', hopLimit: 255 });
   expect(frame.source).toEqual(clientLinkLocal);
@@ -19,17 +19,17 @@ test('a frame with traffic class and flow label is read', () => {
   });
 });
 
-test('padding behind the packet is not part of it', () => {
+test('trailing padding is not part of the packet', () => {
   expect(decodeIcmpFrame(Buffer.concat([ipxeSolicitation, Buffer.alloc(6, 0xff)])).message).toEqual(
     ipxeSolicitation.subarray(54),
   );
 });
 
-test('a message of odd length has the checksum of one with a zero behind it', () => {
+test('an odd-length message is zero-padded for the checksum', () => {
   const frame = { ...decodeIcmpFrame(ipxeSolicitation), message: Buffer.from('8500000000000000ab', 'hex') };
   const even = { ...frame, message: Buffer.from('8500000000000000ab00', 'hex') };
   const [odd, padded] = [frame, even].map((each) => decodeIcmpFrame(encodeIcmpFrame(each)).message.readUInt16BE(2));
-  expect(odd).toBe((padded ?? 0) + 1); // all is the same but for the length, one less, which the pseudo-header has
+  expect(odd).toBe((padded ?? 0) + 1); // only the length in the pseudo-header differs, by one
 });
 
 test.each([

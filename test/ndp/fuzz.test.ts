@@ -1,4 +1,4 @@
-// Tests neighbour discovery with mutated frames: the codecs throw nothing but a WireError, and the rule throws nothing.
+// Fuzzes neighbour discovery: the codecs may throw only WireError, and the rules never throw.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
@@ -21,13 +21,13 @@ const mutated = fc
     const bytes = Buffer.from(seed);
     for (const [at, value] of edits) if (at < bytes.length) bytes[at] = value;
     const whole = cut === undefined ? bytes : bytes.subarray(0, cut);
-    // The checksum is made right again, because otherwise it would be the only thing to notice most changes.
+    // Recompute the checksum, or most mutations would get no further than that check.
     if (!sealed || whole.length < 58) return whole;
     const { from, to, source, destination, hopLimit } = decodeIcmpFrame(ipxeSolicitation);
     return encodeIcmpFrame({ from, to, source, destination, hopLimit, message: whole.subarray(54) });
   });
 
-test('a mutated frame is read or refused, and an answer goes to who sent it', { timeout }, () => {
+test('a mutated frame is parsed or rejected, and any reply goes to its sender', { timeout }, () => {
   let answered = 0;
   const check = (bytes: Buffer) => {
     let read: ReturnType<typeof readSolicitation>;

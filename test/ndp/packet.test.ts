@@ -1,18 +1,18 @@
-// Tests that router solicitations and advertisements are read and written.
+// Tests the codec for router solicitations and advertisements.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
 import { decodeMessage, encodeMessage, type NdpMessage } from '../../src/ndp/packet.ts';
 import { dnsmasqAdvertisement, ipxeSolicitation } from './frames.ts';
 
-test('iPXE’s solicitation says its link-layer address', () => {
+test("iPXE's solicitation carries its link-layer address", () => {
   expect(decodeMessage(ipxeSolicitation.subarray(54))).toEqual({
     kind: 'solicitation',
     options: [{ type: 1, value: Buffer.from('525400fa0001', 'hex') }],
   });
 });
 
-test('another server’s advertisement is read whole, options we do not know included', () => {
+test("another server's advertisement is fully parsed, including unknown options", () => {
   const message = decodeMessage(dnsmasqAdvertisement);
   expect(message).toMatchObject({
     kind: 'advertisement',
@@ -73,7 +73,7 @@ const messages: fc.Arbitrary<NdpMessage> = fc.oneof(
   }),
 );
 
-test('what is written is read back the same', () => {
+test('messages round-trip', () => {
   fc.assert(
     fc.property(messages, (message) => {
       expect(decodeMessage(encodeMessage(message))).toEqual(message);

@@ -1,4 +1,4 @@
-// Permissions as the Linux server applies them to NFS, and the owner and mode of new objects.
+// Tests that permission checks match the Linux NFS server's, and the owner and mode of new objects.
 import { describe, expect, test } from 'vitest';
 import {
   accessBits,
@@ -43,7 +43,7 @@ function object(mode: number, more: Partial<Attributes> = {}): Attributes {
 
 const directory = (mode: number, more: Partial<Attributes> = {}) => object(mode, { kind: 'directory', ...more });
 
-describe('permission by the mode', () => {
+describe('permission by mode bits', () => {
   test.each<[number, User, string]>([
     [0o700, owner, 'rwx'],
     [0o070, owner, '---'],
@@ -79,7 +79,7 @@ describe("a node's agent on an export that squashes root", () => {
   const closed = (uid: number, kind: Attributes['kind'] = 'directory', mode = 0o700) =>
     ({ kind, mode, uid, gid: uid }) as Attributes;
 
-  test('enters a closed home, which root and a user in its group do not', () => {
+  test('can enter a private home directory, unlike root and group members', () => {
     expect(
       [agent, caller(0, []), caller(1001, [agentGroup])].map((user) => permits(closed(1000), user, 'execute')),
     ).toEqual([true, false, false]);
@@ -92,7 +92,7 @@ describe("a node's agent on an export that squashes root", () => {
     ]).toEqual([false, { refused: 'PERM' }]);
   });
 
-  test('gives a file to any user and group but root', () => {
+  test('can chown a file to any user and group except root', () => {
     const changes = [{ uid: 1000, gid: 50 }, { uid: 0 }, { gid: 0 }];
     expect(changes.map((change) => 'refused' in checkSetattr(closed(65_534, 'file'), agent, change))).toEqual([
       false,
@@ -132,7 +132,7 @@ describe('ACCESS grants', () => {
   });
 });
 
-describe('names in a directory', () => {
+describe('directory entries', () => {
   test.each<[string, boolean, Attributes, User, number]>([
     ['who may write and search removes', true, directory(0o777), unknownMachine, 1],
     ['who may only write does not', false, directory(0o772), unknownMachine, 1],

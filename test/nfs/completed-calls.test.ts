@@ -1,4 +1,4 @@
-// A call that a killed server has carried out, and that the client sends to the next server.
+// Tests calls that a killed server executed and the client retransmits to its successor.
 import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,8 +32,8 @@ function open(log = silentLog): CompletedCalls {
 }
 
 /**
- * A tree with the file `f` and the directory `d`, and a client whose every call is carried out by one server and
- * answered by the next.
+ * A tree with file `f` and directory `d`, and a client whose calls are each executed by one server and replied to by
+ * the next.
  */
 async function killedAtEachCall() {
   const tree = new MemoryTree();
@@ -59,7 +59,7 @@ test.each<[string, (environment: Environment) => Promise<{ status: number }>, nu
   ['RMDIR', ({ client, root }) => client.rmdir(root, 'd'), nfs.NOENT],
   ['RENAME', ({ client, root }) => client.rename(root, 'f', root, 'x'), nfs.NOENT],
 ])(
-  '%s succeeds when it is sent again, and a new call of the same kind is refused both times',
+  '%s succeeds when retransmitted, and a new call of the same kind fails both times',
   async (_, call, refusal) => {
     const environment = await killedAtEachCall();
     expect((await call(environment)).status).toBe(nfs.OK);
@@ -77,7 +77,7 @@ test('the file stays small, and each server continues after the newest line', ()
   expect(statSync(path).size).toBe(256 * 1024);
 });
 
-test('a damaged file is written over, and one that cannot be opened is logged once', () => {
+test('a corrupt file is overwritten, and a failure to open it is logged once', () => {
   const call = { client: loopback, callKey: '1/2/3' };
   writeFileSync(path, Buffer.alloc(1000, 0xff));
   open().record(call);

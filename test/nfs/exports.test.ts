@@ -21,7 +21,7 @@ const unix = (uid: number, gid: number, gids: readonly number[] = []) =>
   ({ flavor: 'unix', machine: 'n', uid, gid, gids }) as const;
 const anon = { anonuid: 65_533, anongid: 65_532 };
 
-describe('the user of a call', () => {
+describe('the effective user of a call', () => {
   test.each<[string, Access['squash'], Parameters<typeof squashCredential>[0], [number, number, readonly number[]]]>([
     ['root for root', 'none', unix(0, 0, [0, 4]), [0, 0, [0, 4]]],
     ['root for the anonymous user', 'root', unix(0, 0), [65_533, 65_532, []]],
@@ -35,8 +35,8 @@ describe('the user of a call', () => {
   });
 });
 
-describe('root that is squashed', () => {
-  test('squashed root creates files as the anonymous user and cannot give them away', async () => {
+describe('root squashing', () => {
+  test('squashed root creates files as the anonymous user and cannot chown them', async () => {
     const { client, open } = environment({ squash: 'root', ...anon });
     const { handle } = await client.create(open, 'file', { mode: 0o644, uid: 0, gid: 0 });
     expect((await client.getattr(handle!)).attributes).toMatchObject({ uid: 65_533, gid: 65_532 });
@@ -55,7 +55,7 @@ describe('root that is squashed', () => {
 });
 
 describe('a read-only export', () => {
-  test('a read-only export refuses every change with ROFS, also for root, and changes nothing', async () => {
+  test('a read-only export refuses every change with ROFS, even for root', async () => {
     const { client, root, open, secret, tree } = environment({ readOnly: true });
     const before = tree.attributes(tree.root);
     const unknownMachine = client.as({ uid: 9, gid: 9, gids: [] });
@@ -78,7 +78,7 @@ describe('a read-only export', () => {
     expect(tree.attributes(tree.root)).toEqual(before);
   });
 
-  test('a read-only export can be read, and ACCESS grants no right to write', async () => {
+  test('a read-only export is readable, and ACCESS grants no write permission', async () => {
     const { client, root, secret, open } = environment({ readOnly: true });
     expect((await client.read(secret, 0, 1)).status).toBe(nfs.OK);
     expect((await client.readdir(root)).status).toBe(nfs.OK);

@@ -1,7 +1,7 @@
-// Sends millions of random and broken calls of NFS, MOUNT and the port mapper. To be run by hand:
-// npx esbuild test/nfs/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/nfs-fuzz-long.mjs && node dist/test/nfs-fuzz-long.mjs 5000000 [seed] [private]
-// `private` uses a node's private tree on disk instead of a tree in memory. Ends with status 1 at the first fault, and
-// prints seed and call.
+// Manual fuzzer: sends millions of random and malformed NFS, MOUNT and portmap calls. On the first failure, prints the
+// seed and call, and exits with 1. `private` uses an on-disk private tree instead of an in-memory one.
+//
+// Run: npx esbuild test/nfs/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/nfs-fuzz-long.mjs && node dist/test/nfs-fuzz-long.mjs 5000000 [seed] [private]
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ import { client, testDisk, testImage } from '../tree/fixtures.ts';
 const total = Number(process.argv[2] ?? 1_000_000);
 const first = Number(process.argv[3] ?? 1);
 const isPrivate = process.argv[4] === 'private';
-/** Number of calls in a round: enough to fill a small tree, and few enough to repeat a fault quickly. */
+/** Enough to fill a small tree, but few enough to reproduce a failure quickly. */
 const callsPerRound = 2000;
 
 const image = testImage('debian/1', {
@@ -42,7 +42,7 @@ async function round(seed: number, counts: FuzzCounts): Promise<void> {
   try {
     await fuzzRound(seed, callsPerRound, tree, () => {}, counts);
     await store.close();
-    await runToCompletion(PrivateStore.opening(directory, image, client)).close(); // what is on disk can be read again
+    await runToCompletion(PrivateStore.opening(directory, image, client)).close(); // the store must still open
   } finally {
     rmSync(directory, { recursive: true });
   }

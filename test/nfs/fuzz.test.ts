@@ -1,4 +1,4 @@
-// Random and broken calls of NFS, MOUNT and the port mapper.
+// Fuzzes NFS, MOUNT and the port mapper with random and malformed calls.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
@@ -35,10 +35,7 @@ const change = fc.record(
   { requiredKeys: [] },
 );
 
-/**
- * A random call: its procedure, the handles that it uses among those seen so far, its arguments, and the bytes that are
- * changed.
- */
+/** A random call: procedure, choice of known handles, arguments and byte mutations. */
 const step: fc.Arbitrary<GivenCall> = fc.record({
   version: fc.constantFrom(2, 3),
   transport: fc.constantFrom('tcp' as const, 'udp' as const),
@@ -70,7 +67,7 @@ test(
         const exchanges = { tcp: exchangeAs(loopback, 'tcp'), udp: exchangeAs(loopback, 'udp') };
         await client.setattr(root, { mode: 0o1777 });
         await client.mkdir(root, 'dir', { mode: 0o777 });
-        // The tree gives ids in order, so these are handles of objects that the calls below can create.
+        // Ids are sequential, so these handles refer to objects that the calls below may create.
         const handles = [
           root,
           ...Array.from({ length: 12 }, (_, index) =>
@@ -142,7 +139,7 @@ test(
 );
 
 test(
-  'the server answers further calls over TCP and UDP after random bytes and broken calls',
+  'the server still replies over TCP and UDP after random bytes and malformed calls',
   async () => {
     const faults: string[] = [];
     const tree = new MemoryTree();

@@ -1,4 +1,4 @@
-// File handles: their form, and that changed ones are refused.
+// Tests the file handle format and tamper detection.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FileHandles } from '../../src/nfs/handles.ts';

@@ -42,7 +42,7 @@ describe('MNT', () => {
     expect((await client.lookup(usr ?? root, 'share')).handle).toEqual(handle);
   });
 
-  test('MNT of a path with `..` does not lead out of the root', async () => {
+  test('MNT cannot escape the root with `..`', async () => {
     const { client, root } = environment();
     expect((await client.mount('/usr/../../..')).handle).toEqual(root);
   });
@@ -69,8 +69,8 @@ describe('MNT', () => {
   });
 });
 
-describe.each([1, 2])('MNT of version %i', (version) => {
-  test('MNT of version 1 returns a handle of 32 bytes and nothing else', async () => {
+describe.each([1, 2])('MNT version %i', (version) => {
+  test('MNT version 1 returns only a 32-byte handle', async () => {
     const { client2, root, events } = environment();
     expect(await client2.mount('/', version)).toEqual({ status: 0, handle: padHandle(root), left: 0 });
     expect(events).toEqual([{ kind: 'mounted', client: '127.0.0.1', path: '/', owner: 7 }]);
@@ -82,11 +82,11 @@ describe.each([1, 2])('MNT of version %i', (version) => {
     ['what the tree refuses', '/full', 28],
     ['a name that is too long', `/${'n'.repeat(256)}`, 63],
     ['what is a bug of ours', '/broken', 5],
-  ])('MNT of version 1 refuses %s with the number of a UNIX error', async (_, path, status) => {
+  ])('MNT version 1 refuses %s with a UNIX errno', async (_, path, status) => {
     expect(await environment().client2.mount(path, version)).toEqual({ status, left: 0 });
   });
 
-  test('all versions share one list of mounts, and EXPORTALL, which version 3 does not have, equals EXPORT', async () => {
+  test('all versions share one mount list, and EXPORTALL (absent in version 3) equals EXPORT', async () => {
     const { client, client2 } = environment();
     await client2.mount('/usr', version);
     await client.mount('/usr/share');

@@ -72,7 +72,7 @@ describe('handles', () => {
     expect(faults).toEqual([]);
   });
 
-  test('a handle of another client is refused as stale', async () => {
+  test("another client's handle is refused as stale", async () => {
     const { exchangeAs, root } = environment();
     expect((await new Nfs3Client(exchangeAs(ipv4('10.0.0.9'))).getattr(root)).status).toBe(nfs.STALE);
   });
@@ -114,14 +114,14 @@ describe('GETATTR', () => {
     expect((await client.lookup(root, 'file')).object?.mtime).toEqual({ seconds: 0, nanoseconds: 7 });
   });
 
-  test('GETATTR shows that a file takes its size in whole blocks', async () => {
+  test('GETATTR rounds used space up to whole blocks', async () => {
     const { client, file } = await withFile('f', 0o644, 'x'.repeat(4097));
     expect((await client.getattr(file)).attributes).toMatchObject({ size: 4097, used: 8192 });
   });
 });
 
 describe('SETATTR', () => {
-  test('SETATTR changes attributes and returns those from before and after', async () => {
+  test('SETATTR changes attributes and returns the old and new values', async () => {
     const { client, file } = await withFile();
     const { attributes: before } = await client.getattr(file);
     const { status, wcc } = await client.setattr(file, {
@@ -139,7 +139,7 @@ describe('SETATTR', () => {
     expect((await client.getattr(file)).attributes).toEqual(wcc.after);
   });
 
-  test('SETATTR with a guard changes nothing if the object was changed before', async () => {
+  test('a guarded SETATTR does nothing if the object has changed', async () => {
     const { client, file } = await withFile();
     const { attributes } = await client.getattr(file);
     const guard = attributes!.ctime;
@@ -278,7 +278,7 @@ describe('READ', () => {
 });
 
 describe('WRITE', () => {
-  test('WRITE after the end of a file fills the gap with zeros', async () => {
+  test('WRITE past the end of a file fills the gap with zeros', async () => {
     const { client, file } = await withFile('f', 0o644, 'ab');
     const { wcc, count } = await client.write(file, 4, Buffer.from('cd'));
     expect(count).toBe(2);
@@ -292,7 +292,7 @@ describe('WRITE', () => {
     expect((await client.as(user).write(file, 0, Buffer.from('x'))).wcc.after?.mode).toBe(0o777);
   });
 
-  test('WRITE refuses a count above the data, and writes less than the data if the count is smaller', async () => {
+  test('WRITE refuses a count larger than the data, and honours a smaller one', async () => {
     const { client, file } = await withFile();
     expect((await client.write(file, 0, Buffer.from('abc'), 0, 4)).status).toBe(nfs.INVAL);
     expect(await client.write(file, 0, Buffer.from('abc'), 0, 2)).toMatchObject({
@@ -332,7 +332,7 @@ describe('WRITE', () => {
 });
 
 describe('CREATE', () => {
-  test('CREATE makes a file with the given attributes', async () => {
+  test('CREATE creates a file with the given attributes', async () => {
     const { client, root } = environment();
     const made = await client.create(root, 'f', { mode: 0o4640, uid: 3, gid: 4, size: 5 });
     expect(made).toMatchObject({
@@ -432,7 +432,7 @@ describe('MKDIR, SYMLINK and MKNOD', () => {
     expect(made).toMatchObject({ status: nfs.OK, object: { kind, mode: 0o600, device: type < 5 ? [1, 3] : [0, 0] } });
   });
 
-  test('MKNOD makes devices for root only, and never files', async () => {
+  test('MKNOD creates devices only for root, and never regular files', async () => {
     const { client, root } = environment();
     await client.setattr(root, { mode: 0o777 });
     expect((await client.as(user).mknod(root, 'x', 4, [1, 3])).status).toBe(nfs.PERM);
@@ -453,7 +453,7 @@ describe('MKDIR, SYMLINK and MKNOD', () => {
 });
 
 describe('REMOVE and RMDIR', () => {
-  test('REMOVE and RMDIR remove names, and an object with its last name', async () => {
+  test('REMOVE and RMDIR unlink names, and delete an object with its last link', async () => {
     const { client, root, file, tree } = await withFile();
     await client.link(file, root, 'second');
     expect((await client.remove(root, 'file')).status).toBe(nfs.OK);

@@ -18,7 +18,7 @@ function environment(names: readonly string[] = []) {
 const many = Array.from({ length: 200 }, (_, index) => `name-${'x'.repeat(index % 50)}-${index}`);
 
 describe('READDIR and READDIRPLUS', () => {
-  test('a listing begins with the directory and its parent', async () => {
+  test('a listing starts with `.` and `..`', async () => {
     const { client, root } = environment();
     const { handle } = await client.mkdir(root, 'd', { mode: 0o755 });
     const { entries, endOfDirectory, verifier, attributes } = await client.readdir(handle!);
@@ -39,7 +39,7 @@ describe('READDIR and READDIRPLUS', () => {
     }
   });
 
-  test('a listing has every name once and never more bytes than asked for', async () => {
+  test('a listing has every name once and never exceeds the requested size', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 450, max: 9000 }),
@@ -80,7 +80,7 @@ describe('READDIR and READDIRPLUS', () => {
     expect(bytes).toBeGreaterThan(400);
   });
 
-  test.each([0, 100, 104])('say TOOSMALL if nothing fits into %i bytes', async (count) => {
+  test.each([0, 100, 104])('return TOOSMALL if nothing fits in %i bytes', async (count) => {
     const { client, root } = environment(['a']);
     expect((await client.readdir(root, 0, count)).status).toBe(nfs.TOOSMALL);
     expect((await client.readdirplus(root, 0, 65_536, count)).status).toBe(nfs.TOOSMALL);

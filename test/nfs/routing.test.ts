@@ -1,4 +1,4 @@
-// Reading the owner of a file handle from a call.
+// Tests extracting the file handle's owner from a call.
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../src/base/bytes.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';

@@ -120,7 +120,7 @@ describe('the NFS server', () => {
     });
   });
 
-  test('after a restart, handles are valid and the write verifier is another one', async () => {
+  test('after a restart, handles stay valid and the write verifier changes', async () => {
     const tree = new MemoryTree();
     const first = await serve(tree);
     const { client } = await first.connect();
@@ -134,7 +134,7 @@ describe('the NFS server', () => {
     expect(written.verifier).not.toEqual(verifier);
   });
 
-  test('an unexpected exception becomes SERVERFAULT, is logged once with its stack, and does not end the server', async () => {
+  test('an unexpected exception returns SERVERFAULT, is logged once with its stack, and does not crash the server', async () => {
     class BrokenTree extends MemoryTree {
       override lookup(): never {
         throw new RangeError('a bug of ours');
@@ -150,7 +150,7 @@ describe('the NFS server', () => {
     ]);
   });
 
-  test('a call that is repeated on a new connection runs once', async () => {
+  test('a call retransmitted on a new connection runs once', async () => {
     const { connect } = await serve(new MemoryTree());
     const first = await connect();
     const { handle: root } = await first.client.mount('/');

@@ -1,4 +1,4 @@
-// SipHash-2-4 against the values of its authors.
+// Tests SipHash-2-4 against the reference vectors.
 import { expect, test } from 'vitest';
 import { sipHash, sipKey } from '../../src/nfs/siphash.ts';
 
@@ -11,7 +11,7 @@ test.each([
   [7, '37d1018bf50002ab'],
   [8, '6224939a79f5f593'],
   [15, 'e545be4961ca29a1'],
-])('SipHash-2-4 of %i bytes is that of the reference', (length, expected) => {
+])('SipHash-2-4 of %i bytes matches the reference', (length, expected) => {
   const target = Buffer.alloc(10);
   sipHash(key, Buffer.from(Array.from({ length: 16 }, (_, index) => index)), length, target, 1);
   expect(target.toString('hex')).toBe(`00${expected}00`);

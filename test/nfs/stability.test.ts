@@ -7,7 +7,7 @@ import { nfsFixture } from '../support/nfs-fixture.ts';
 import { Nfs3Client } from '../support/nfs3-client.ts';
 import type { Exchange } from '../support/rpc-client.ts';
 
-/** A tree whose disk is slow, or fails, as the test tells it. */
+/** A tree whose disk can be set to stall or fail. */
 class SlowTree extends MemoryTree {
   slow = false;
   failing = false;
@@ -54,7 +54,7 @@ async function settled(promise: Promise<unknown>): Promise<boolean> {
   return done;
 }
 
-describe('an answer waits for the disk', () => {
+describe('a reply waits for the disk', () => {
   test.each<[string, (it: Environment) => Promise<{ status: number }>]>([
     ['SETATTR', ({ client, file }) => client.setattr(file, { mode: 0o600 })],
     ['CREATE', ({ client, root }) => client.create(root, 'x')],
@@ -104,7 +104,7 @@ describe('an answer waits for the disk', () => {
     expect(tree.asked.map((what) => what.split(' ')[0])).toEqual(asked);
   });
 
-  test('a failing disk becomes IO, and wcc_data shows the change that was made', async () => {
+  test('a disk failure returns IO, and wcc_data shows the applied change', async () => {
     const { client, root, tree } = await environment();
     tree.failing = true;
     expect(await client.create(root, 'x')).toMatchObject({ status: nfs.IO, wcc: { before: {}, after: {} } });
@@ -139,7 +139,7 @@ describe('the write verifier', () => {
     ['LINK', ({ client, root, file }) => client.link(file, root, 'x')],
     ['WRITE FILE_SYNC', ({ client, file }) => client.write(file, 0, Buffer.from('x'), 2)],
   ])(
-    'the write verifier changes also when the disk fails for %s, because the failure is reported only once',
+    'the write verifier also changes when the disk fails for %s, since a failure is reported only once',
     async (_, act) => {
       const it = await environment();
       const { verifier } = await it.client.write(it.file, 0, Buffer.from('x'));
@@ -195,13 +195,13 @@ describe('a retransmitted call', () => {
         return client.setattr(file, { mode: 0o600 }, attributes!.ctime);
       },
     ],
-  ])('%s succeeds again when the call is repeated', async (_, act) => {
+  ])('%s succeeds again when retransmitted', async (_, act) => {
     const it = await environment();
     expect((await act(it, new Nfs3Client(twice(it.exchange)))).status).toBe(nfs.OK);
     it.tree.check();
   });
 
-  test('a call that is repeated while the first runs waits for the same answer', async () => {
+  test('a retransmission of a running call waits for the same reply', async () => {
     const it = await environment();
     it.tree.slow = true;
     let copy: Promise<Buffer> | undefined;

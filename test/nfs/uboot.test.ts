@@ -1,5 +1,5 @@
-// Answers to recorded calls of the boot loader U-Boot, which loads a file by NFS version 2 over UDP.
-// U-Boot 2023.01 (qemu_arm64 of Debian) sent them for `nfs 0x41000000 10.98.1.1:/dir/file`, from port 1000.
+// Tests replies to recorded U-Boot calls (NFSv2 over UDP). Debian's U-Boot 2023.01 for qemu_arm64 sent them from port
+// 1000 for `nfs 0x41000000 10.98.1.1:/dir/file`.
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';

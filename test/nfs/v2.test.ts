@@ -1,4 +1,4 @@
-// The procedures of NFS version 2 (RFC 1094), as far as they differ from version 3.
+// Tests where NFSv2 (RFC 1094) differs from NFSv3.
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
@@ -31,7 +31,7 @@ const user = { uid: 1000, gid: 100 };
 const times = { atime: [5, 6] as const, mtime: [7, 8] as const };
 
 describe('handles', () => {
-  test('handles of version 2 are those of version 3 with zeros up to 32 bytes', async () => {
+  test('v2 handles are v3 handles zero-padded to 32 bytes', async () => {
     const { client, client3, root, root3 } = environment();
     expect(root).toHaveLength(32);
     expect(root.subarray(0, 24)).toEqual(root3);
@@ -60,7 +60,7 @@ describe('handles', () => {
       'of an object that is gone',
       padHandle(new FileHandles(testKey).encode({ owner: environmentOwner, generation: 9, object: 77 })),
     ],
-  ])('handles %s are stale for every procedure of version 2', async (_, bad) => {
+  ])('handles %s are stale for every v2 procedure', async (_, bad) => {
     const { client, root, faults } = environment();
     const results = await Promise.all([
       client.getattr(bad),
@@ -86,7 +86,7 @@ describe('handles', () => {
     expect(faults).toEqual([]);
   });
 
-  test('handles of another client are stale in version 2', async () => {
+  test("another client's handles are stale in v2", async () => {
     const { exchangeAs, root } = environment();
     expect((await new Nfs2Client(exchangeAs(ipv4('10.0.0.9'))).getattr(root)).status).toBe(nfs.STALE);
   });
@@ -138,7 +138,7 @@ describe('attributes', () => {
     ['what has no kind in its mode: a file', { mode: 0o600 }, { kind: 1, mode: 0o100_600 }],
     ['what has no mode: a file', {}, { kind: 1, mode: 0o100_600 }],
   ];
-  test.each(kinds)('CREATE makes %s, and GETATTR says so', async (_, sattr, expected) => {
+  test.each(kinds)('CREATE creates %s, as GETATTR confirms', async (_, sattr, expected) => {
     const { client, root } = environment();
     const { status, handle, attributes, left } = await client.create(root, 'x', sattr);
     expect([status, left]).toEqual([nfs.OK, 0]);
@@ -146,7 +146,7 @@ describe('attributes', () => {
     expect((await client.getattr(handle!)).attributes).toEqual(attributes);
   });
 
-  test('GETATTR of version 2 returns all attributes', async () => {
+  test('v2 GETATTR returns all attributes', async () => {
     const { client, root, client3, root3 } = environment();
     const { handle } = await client.create(root, 'x', { mode: 0o4711, uid: 3, gid: 4, size: 5000, ...times });
     const { attributes } = await client.getattr(handle!);
@@ -172,7 +172,7 @@ describe('attributes', () => {
     });
   });
 
-  test('values above 32 bits are shown as the largest value', async () => {
+  test('values above 32 bits are clamped', async () => {
     const { tree, client, file, id } = await withFile('', { fileSizeMax: 2 ** 40 });
     tree.change(id, {
       size: 2 ** 33,
@@ -189,7 +189,7 @@ describe('attributes', () => {
 });
 
 describe('SETATTR', () => {
-  test('SETATTR of version 2 changes the values that are not all ones, and returns the new attributes', async () => {
+  test('v2 SETATTR skips all-ones fields, and returns the new attributes', async () => {
     const { client, file } = await withFile('content');
     const { status, attributes, left } = await client.setattr(file, { mode: 0o600, uid: 5, size: 3, ...times });
     expect([status, left]).toEqual([nfs.OK, 0]);
@@ -197,7 +197,7 @@ describe('SETATTR', () => {
     expect((await client.getattr(file)).attributes).toEqual(attributes);
   });
 
-  test('a mode of sixteen ones leaves the mode as it is', async () => {
+  test('mode 0xffff leaves the mode unchanged', async () => {
     const { client, file } = await withFile();
     expect((await client.setattr(file, { mode: 0xffff, uid: 5 })).attributes).toMatchObject({
       mode: 0o100_644,
@@ -235,7 +235,7 @@ describe('SETATTR', () => {
     await expect(client.setattr(file, { atime: [1, 1_000_001] })).rejects.toThrow('RPC refused: 4');
   });
 
-  test('a time of which one half is all ones stays as it is', async () => {
+  test('a time is left unchanged if either half is all ones', async () => {
     const { client, file } = await withFile();
     await client.setattr(file, times);
     expect(
@@ -248,7 +248,7 @@ describe('SETATTR', () => {
 });
 
 describe('LOOKUP and READLINK', () => {
-  test('LOOKUP of version 2 finds names, `.` and `..`', async () => {
+  test('v2 LOOKUP finds names, `.` and `..`', async () => {
     const { client, root } = environment();
     const { handle: a } = await client.mkdir(root, 'a', { mode: 0o755 });
     const { handle: b } = await client.mkdir(a!, 'b', { mode: 0o755 });
@@ -267,12 +267,12 @@ describe('LOOKUP and READLINK', () => {
     ['is not there', 'x', nfs.NOENT],
     ['is too long', 'n'.repeat(256), nfs.NAMETOOLONG],
     ['is none', 'a/b', nfs.INVAL],
-  ])('LOOKUP of version 2 of a name that %s', async (_, name, status) => {
+  ])('v2 LOOKUP of a name that %s', async (_, name, status) => {
     const { client, root } = environment();
     expect(await client.lookup(root, name)).toEqual({ status, left: 0 });
   });
 
-  test('READLINK of version 2 returns the longest path that version 2 allows', async () => {
+  test('v2 READLINK returns a path of the maximum length', async () => {
     const { client, client3, root, root3 } = environment();
     const target = 't'.repeat(1024);
     expect(await client.symlink(root, 'l', target, { mode: 0 })).toEqual({ status: nfs.OK, left: 0 });
@@ -287,7 +287,7 @@ describe('LOOKUP and READLINK', () => {
 });
 
 describe('READ and WRITE', () => {
-  test('READ and WRITE of version 2 carry up to 8 KiB', async () => {
+  test('v2 READ and WRITE transfer up to 8 KiB', async () => {
     const { client, file } = await withFile();
     const data = Buffer.from(Array.from({ length: 8192 }, (_, index) => index % 251));
     expect(await client.write(file, 8192, data)).toMatchObject({
@@ -304,7 +304,7 @@ describe('READ and WRITE', () => {
   test.each([
     ['a directory', 'd', nfs.ISDIR],
     ['a FIFO', 'p', nfs.INVAL],
-  ])('READ and WRITE of version 2 refuse %s', async (_, name, status) => {
+  ])('v2 READ and WRITE refuse %s', async (_, name, status) => {
     const { client, root } = environment();
     const { handle: d } = await client.mkdir(root, 'd');
     const { handle: p } = await client.create(root, 'p', { mode: 0o010_644 });
@@ -323,7 +323,7 @@ describe('READ and WRITE', () => {
     expect((await client.setattr(file, { size: 0 })).attributes?.size).toBe(0);
   });
 
-  test('data of a version 2 WRITE is on disk before the reply', async () => {
+  test('v2 WRITE data is on disk before the reply', async () => {
     const asked: string[] = [];
     class Recording extends MemoryTree {
       override async commit(id: number) {
@@ -342,7 +342,7 @@ describe('READ and WRITE', () => {
 });
 
 describe('CREATE', () => {
-  test('CREATE of an existing file in version 2 sets only its size', async () => {
+  test('v2 CREATE of an existing file sets only its size', async () => {
     const { client, root, file } = await withFile('content');
     expect(await client.create(root, 'file', { mode: 0o100_777, uid: 9, size: 0 })).toMatchObject({
       status: nfs.OK,
@@ -352,7 +352,7 @@ describe('CREATE', () => {
     expect((await client.create(root, 'file', { mode: 0o777 })).status).toBe(nfs.OK);
   });
 
-  test('CREATE without a kind opens an existing device for users who may write to it', async () => {
+  test('CREATE without a file type opens an existing device for users with write permission', async () => {
     const { client, root } = environment();
     const { handle } = await client.create(root, 'disk', { mode: 0o060_660, size: 0x0801 });
     expect(await client.create(root, 'disk', { mode: 0o600, size: 0 })).toMatchObject({
@@ -370,7 +370,7 @@ describe('CREATE', () => {
     ['a symlink', { mode: 0o120_777 }, nfs.INVAL],
     ['what is nothing at all', { mode: 0o150_777 }, nfs.INVAL],
     ['a file of a size that the tree refuses', { size: 0xffff_fffe }, nfs.FBIG],
-  ])('CREATE of version 2 refuses to make %s', async (_, sattr, status) => {
+  ])('v2 CREATE refuses to create %s', async (_, sattr, status) => {
     const { client, root } = environment({ fileSizeMax: 2 ** 20 });
     expect(await client.create(root, 'x', sattr)).toEqual({ status, left: 0 });
     expect((await client.lookup(root, 'x')).status).toBe(nfs.NOENT);
@@ -453,7 +453,7 @@ describe('READDIR', () => {
     },
   );
 
-  test('READDIR of version 2 uses all allowed bytes, and returns IO if there is no room for one entry', async () => {
+  test('v2 READDIR fills the allowed size, and returns IO if no entry fits', async () => {
     const { tree, client, root, file } = await withFile();
     for (const name of names) tree.create(tree.root, name, { kind: 'file' }, {});
     expect((await client.readdir(root, 0, 2048)).bytes).toBeGreaterThan(2048 - 64);
@@ -468,13 +468,13 @@ describe('STATFS', () => {
     expect(await client.statfs(root)).toEqual({ status: nfs.OK, numbers: [8192, 4096, 65_536, 65_536, 65_536] });
   });
 
-  test('STATFS counts larger blocks if their number would not fit', async () => {
+  test('STATFS uses larger blocks if the count would overflow', async () => {
     const { client, root } = environment({ totalBytes: 2 ** 45 });
     expect((await client.statfs(root)).numbers).toEqual([8192, 32_768, 2 ** 30, 2 ** 30, 2 ** 30]);
   });
 });
 
-test('every status of version 3 has a number in version 2', () => {
+test('every v3 status maps to a v2 status', () => {
   for (const status of Object.keys(nfs) as ErrorStatus[]) expect(toV2Status(status)).toBeLessThan(100);
   expect([toV2Status('NOENT'), toV2Status('BADHANDLE'), toV2Status('SERVERFAULT'), toV2Status('NOTSUPP')]).toEqual([
     2,
@@ -484,7 +484,7 @@ test('every status of version 3 has a number in version 2', () => {
   ]);
 });
 
-test('a repeated call of version 2 runs once', async () => {
+test('a retransmitted v2 call runs once', async () => {
   const { exchange, root, client } = environment();
   const call = encodeCall({ xid: 77, program: nfsProgram, version: 2, procedure: 14, user: rootUser }, (to) => {
     to.put(root);

@@ -25,8 +25,8 @@ const as = (uid: number, gid = uid, client = loopback): Caller => ({
   credential: { flavor: 'unix', machine: 'n', uid, gid, gids: [] },
 });
 
-describe('the file of a handle', () => {
-  test('a handle of NFS version 2, with zeros at its end, means the same file', () => {
+describe('resolving a handle', () => {
+  test('a zero-padded NFSv2 handle resolves to the same file', () => {
     const identity = questions.identify(handle, loopback);
     expect(identity).toBe(`7/${tree.generation}/${file}`);
     expect(questions.identify(Buffer.concat([handle, Buffer.alloc(8)]), loopback)).toBe(identity);
@@ -41,7 +41,7 @@ describe('the file of a handle', () => {
       loopback,
     ],
     ['is of a former tree', handles.encode({ owner, generation: tree.generation + 1, object: file }), loopback],
-  ])('a handle means no file if it %s', (_, forged, client) => {
+  ])('a handle does not resolve if it %s', (_, forged, client) => {
     expect(questions.identify(forged, client)).toBeUndefined();
     expect(questions.permit(forged, as(0, 0, client), false)).toBe('stale');
   });

@@ -1,4 +1,4 @@
-// Byte ranges, against an array with one cell for each byte.
+// Checks byte ranges against a per-byte model.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -18,7 +18,7 @@ const range = fc
   .map(([one, other]) => ({ start: BigInt(Math.min(one, other)), end: BigInt(Math.max(one, other)) }));
 const kind = fc.constantFrom('shared' as const, 'exclusive' as const, undefined);
 
-/** Does the same with an array that has one cell for each byte. */
+/** Applies a range operation to the per-byte model. */
 function paint(
   cells: (boolean | undefined)[],
   { start, end }: { start: bigint; end: bigint },
@@ -39,7 +39,7 @@ function cellsOf(held: readonly HeldRange[]): (boolean | undefined)[] {
 }
 
 describe('ranges', () => {
-  test('ranges agree with an array of one cell for each byte, and are sorted, separate and joined', () => {
+  test('ranges match the per-byte model, and are sorted, disjoint and merged', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(range, kind), { maxLength: 30 }), (steps) => {
         let held: readonly HeldRange[] = [];
@@ -60,7 +60,7 @@ describe('ranges', () => {
     );
   });
 
-  test('`within` looks at exactly the given bytes', () => {
+  test('`within` checks exactly the given bytes', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(range, kind), { maxLength: 10 }), range, (steps, asked) => {
         const held = steps.reduce<readonly HeldRange[]>((all, [where, what]) => withRange(all, where, what), []);
@@ -83,7 +83,7 @@ describe('ranges', () => {
     expect(rangeOf(extentOf({ start, end }))).toEqual({ start, end });
   });
 
-  test('a range that begins at 2^63 is refused', () => {
+  test('a range starting at 2^63 is refused', () => {
     expect(rangeOf({ offset: lastByte + 1n, length: 1n })).toBeUndefined();
   });
 });

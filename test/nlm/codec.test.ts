@@ -1,4 +1,4 @@
-// Arguments and results of the lock manager, against bytes that Linux sends.
+// Tests the NLM codec against bytes that Linux sends.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
@@ -129,7 +129,7 @@ const lock = fc.record({
   length: fc.bigInt(0n, 0x3fff_ffffn),
 });
 
-test('reading returns the arguments and results that were written', () => {
+test('arguments and results round-trip', () => {
   const args = fc.record({
     cookie: bytes(1024),
     block: fc.boolean(),

@@ -1,4 +1,4 @@
-// Random and broken calls of the lock manager and the status monitor.
+// Fuzzes the lock manager and status monitor with random and malformed calls.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';

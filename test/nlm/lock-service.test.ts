@@ -1,4 +1,4 @@
-// The lock service with a clock and clients of the test: waiting, restarts, and records on disk.
+// Tests blocking locks, restarts and persistence in the lock service, with a virtual clock and fake clients.
 import { describe, expect, test } from 'vitest';
 import { gracePeriodMs } from '../../src/nlm/grace.ts';
 import { defaultLockLimits } from '../../src/nlm/lock.ts';
@@ -37,7 +37,7 @@ describe('refusals', () => {
     ['stale', 'STALE_FH'],
     ['denied', 'FAILED'],
     ['read-only', 'ROFS'],
-  ] as const)('%s files are not locked, and what is locked in them is freed all the same', async (permit, status) => {
+  ] as const)('%s files cannot be locked, but their existing locks can be released', async (permit, status) => {
     const environment = new LockFixture();
     await environment.lock(one, 1);
     environment.permit = () => permit;
@@ -56,8 +56,8 @@ describe('refusals', () => {
   });
 });
 
-describe('a client that waits', () => {
-  test('a waiting client is told at once when it gets its lock, with its own handle, range and process', async () => {
+describe('a waiting client', () => {
+  test('a waiting client is notified as soon as its lock is granted, with its own handle, range and process', async () => {
     const environment = await contended();
     expect(environment.unlock(one, 1)).toBe('GRANTED');
     await settle();
@@ -76,7 +76,7 @@ describe('a client that waits', () => {
     expect(environment.test(one, 1)).toBe('DENIED');
   });
 
-  test('a waiting client that refuses its lock frees it', async () => {
+  test('a lock is released if the waiting client rejects the grant', async () => {
     const environment = await contended();
     environment.reacts(two, 'DENIED');
     environment.unlock(one, 1);
@@ -84,7 +84,7 @@ describe('a client that waits', () => {
     expect(environment.test(one, 1)).toBe('GRANTED');
   });
 
-  test('a waiting client that cannot be reached is called again by both kinds of call, and then given up with all its requests', async () => {
+  test('an unreachable waiter is retried with both callback types, then dropped with all its requests', async () => {
     const environment = await contended();
     expect(await environment.lock(one, 2, { offset: 50n })).toBe('GRANTED');
     expect(await environment.lock(two, 9, { offset: 50n, block: true })).toBe('BLOCKED');
@@ -101,7 +101,7 @@ describe('a client that waits', () => {
     expect(environment.test(one, 1, { offset: 50n })).toBe('GRANTED');
   });
 
-  test('a client keeps its lock when it answers DENIED to a repeated call, because it may have taken the lock at the first', async () => {
+  test('a client that replies DENIED to a repeated callback keeps its lock, since it may have accepted the first', async () => {
     const environment = await contended();
     environment.reacts(two, 'silent', 'silent', 'DENIED');
     environment.unlock(one, 1);
@@ -112,7 +112,7 @@ describe('a client that waits', () => {
     expect(environment.test(one, 1)).toBe('GRANTED');
   });
 
-  test('a waiting client that asks again gets its lock by that answer, and is not called any more', async () => {
+  test('a waiting client that retries gets its lock in the reply, and no further callbacks', async () => {
     const environment = await contended();
     environment.reacts(two, 'unreachable');
     environment.unlock(one, 1);
@@ -123,7 +123,7 @@ describe('a client that waits', () => {
     expect(environment.test(one, 1)).toBe('DENIED');
   });
 
-  test('a waiting client in its own grace period is called again after that', async () => {
+  test('a waiting client in its own grace period is called back afterwards', async () => {
     const environment = await contended();
     environment.reacts(two, 'DENIED_GRACE_PERIOD', 'GRANTED');
     environment.unlock(one, 1);
@@ -134,7 +134,7 @@ describe('a client that waits', () => {
     expect(environment.test(one, 1)).toBe('DENIED');
   });
 
-  test('a client that asked by LOCK_MSG is called by GRANTED_MSG and answers by GRANTED_RES', async () => {
+  test('a LOCK_MSG client is called back with GRANTED_MSG and replies with GRANTED_RES', async () => {
     const environment = new LockFixture();
     await environment.lock(one, 1);
     await environment.lock(two, 1, waits, true);
@@ -150,7 +150,7 @@ describe('a client that waits', () => {
     expect(environment.told.length).toBe(1);
   });
 
-  test('a client that cancels its request is not called, and a second CANCEL is denied, so that the client unlocks', async () => {
+  test('a cancelled request gets no callback, and a second CANCEL is denied so that the client unlocks', async () => {
     const environment = await contended();
     expect(environment.cancel(two, 1)).toBe('GRANTED');
     expect(environment.cancel(two, 1)).toBe('DENIED');
@@ -159,7 +159,7 @@ describe('a client that waits', () => {
     expect(environment.told).toEqual([]);
   });
 
-  test('a client that cancels while it is called gives the lock to the next one', async () => {
+  test('cancelling during the callback passes the lock to the next waiter', async () => {
     const environment = await contended();
     await environment.lock(one, 2, waits);
     environment.reacts(two, 'unreachable');
@@ -171,7 +171,7 @@ describe('a client that waits', () => {
   });
 });
 
-describe('a restart of the server', () => {
+describe('a server restart', () => {
   test('lock holders are notified and reclaim before others get any lock', async () => {
     const environment = new LockFixture();
     await environment.lock(one, 1);
@@ -223,7 +223,7 @@ describe('a restart of the server', () => {
     expect(await environment.lock(two, 2, { reclaim: true })).toBe('GRANTED');
   });
 
-  test('a client that never answers is given up after 15 minutes', async () => {
+  test('a client that never replies is dropped after 15 minutes', async () => {
     const environment = new LockFixture();
     environment.reacts(one, 'unreachable');
     await environment.lock(one, 1);
@@ -265,8 +265,8 @@ describe('a restart of the server', () => {
   });
 });
 
-describe('a restart of a client', () => {
-  test('a restarted client loses the locks of its former state, and waiting clients are told', async () => {
+describe('a client restart', () => {
+  test('a restarted client loses its old locks, and waiters are notified', async () => {
     const environment = await contended();
     // A late notification of the previous restart; the locks belong to this state.
     environment.service.restarted(one, 1);
@@ -286,7 +286,7 @@ describe('a restart of a client', () => {
     expect(environment.test(one, 2)).toBe('GRANTED');
   });
 
-  test('a client that restarted too is not told of a restart of the server', async () => {
+  test('a client that also restarted is not notified of the server restart', async () => {
     const environment = new LockFixture();
     await environment.lock(one, 1);
     environment.service.restarted(one, 3);

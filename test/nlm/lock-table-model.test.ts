@@ -1,4 +1,4 @@
-// The lock table against a model with one cell for each byte of each owner.
+// Checks the lock table against a per-owner, per-byte model.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
@@ -6,7 +6,7 @@ import { lastByte } from '../../src/nlm/byte-ranges.ts';
 import type { Grant, LockRequest } from '../../src/nlm/lock.ts';
 import { LockTable } from '../../src/nlm/lock-table.ts';
 
-/** The cell behind the last stands for everything beyond. */
+/** One extra cell represents all bytes beyond these. */
 const bytes = 12;
 const clients = ['10.0.0.1', '10.0.0.1', '10.0.0.2', '10.0.0.2'].map(ipv4);
 
@@ -100,7 +100,7 @@ class Comparison {
     this.expectGrants(grants);
   }
 
-  /** Asks for each byte whether it is in the way of each owner. */
+  /** Checks every byte for conflicts with every owner. */
   check(): void {
     for (let cell = 0; cell <= bytes; cell += 1) {
       for (const owner of clients.keys()) {
@@ -136,7 +136,7 @@ class Comparison {
     );
   }
 
-  /** The model grants too; the table must have granted the same in the same order. */
+  /** Applies the model's grants, and checks that the table made the same ones in the same order. */
   private expectGrants(grants: readonly Grant<string>[]): void {
     const granted: Asked[] = [];
     for (const asked of this.waiting) {
@@ -160,7 +160,7 @@ const step = fc.record({
   exclusive: fc.boolean(),
 });
 
-test('the lock table does the same as a simple model with a cell for each byte', () => {
+test('the lock table matches a per-byte model', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const comparison = new Comparison();

@@ -32,7 +32,7 @@ const table = (limits = {}) => new LockTable<string>({ ...defaultLockLimits, ...
 const names = (grants: readonly Grant<string>[]) => grants.map(({ waiter }) => waiter.callback);
 
 describe('byte-range locks', () => {
-  test('a lock excludes other processes of the same and of other clients, but not its own', () => {
+  test('a lock excludes other processes on any client, but not its owner', () => {
     const locks = table();
     expect(locks.lock(wanted(one, 1, 0, 9)).outcome).toBe('granted');
     expect(locks.lock(wanted(one, 1, 0, 9)).outcome).toBe('granted');
@@ -42,7 +42,7 @@ describe('byte-range locks', () => {
     expect(locks.lock(wanted(two, 1, 0, 9, true, { file: 'g' })).outcome).toBe('granted');
   });
 
-  test('an equal process number over another version or transport means another process', () => {
+  test('the same pid over another version or transport is a different process', () => {
     const locks = table();
     locks.lock(wanted(one, 1, 0, 9));
     expect(locks.lock(wanted(one, 1, 0, 9, true, { owner: { client: one, via: 'wide/udp', svid: 1 } })).outcome).toBe(
@@ -66,7 +66,7 @@ describe('byte-range locks', () => {
     expect(locks.test(wanted(one, 7, 0, 100))).toBeUndefined();
   });
 
-  test('waiting requests are granted in their order, as many as possible', () => {
+  test('as many waiting requests as possible are granted, in order', () => {
     const locks = table();
     locks.lock(wanted(one, 1, 0, 9));
     expect(locks.lock(wanted(two, 1, 0, 4, false), 'reader').outcome).toBe('blocked');
@@ -88,7 +88,7 @@ describe('byte-range locks', () => {
     expect(locks.used(one)).toEqual({ held: 2, waiting: 0 });
   });
 
-  test('a repeated request waits once, and stops waiting when it is repeated without waiting', () => {
+  test('a repeated request is queued once, and dequeued if repeated as non-blocking', () => {
     const locks = table();
     locks.lock(wanted(one, 1, 0, 9));
     locks.lock(wanted(two, 1, 0, 9), 'first');
@@ -143,7 +143,7 @@ describe('a grant', () => {
     expect(locks.test(wanted(one, 9, 9, 9))).toMatchObject({ exclusive: true });
   });
 
-  test('a CANCEL takes back a grant that its client has not confirmed', () => {
+  test('CANCEL revokes an unconfirmed grant', () => {
     const { locks, grant } = granted();
     const { found, grants } = locks.cancel(wanted(two, 1, 0, 9));
     expect([found, names(grants), locks.isPending(grant)]).toEqual([true, ['next'], false]);
@@ -151,7 +151,7 @@ describe('a grant', () => {
 });
 
 describe('a client that restarts', () => {
-  test('a restarted client loses only the locks of its former state', () => {
+  test('a restarted client loses only its pre-restart locks', () => {
     const locks = table();
     locks.lock(wanted(one, 1, 0, 9, true, { state: 3 }));
     locks.lock(wanted(one, 2, 20, 29, true, { state: 5 }));
@@ -177,7 +177,7 @@ describe('a client that restarts', () => {
 });
 
 describe('limits', () => {
-  test('the number of ranges is limited for one client and for all, also when ranges are split', () => {
+  test('ranges are limited per client and in total, even when they are split', () => {
     const locks = table({ perClient: 2, inAll: 3 });
     locks.lock(wanted(one, 1, 0, 9));
     expect(locks.unlock(wanted(one, 1, 4, 4)).outcome).toBe('granted');

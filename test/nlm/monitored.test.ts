@@ -39,7 +39,7 @@ test.each([
   expect(nextState(before)).toBe(after);
 });
 
-describe('what is on disk', () => {
+describe('the on-disk state', () => {
   test('each start has a new state number and knows which clients held locks', async () => {
     let monitored = open();
     expect([monitored.state, ...monitored.clients]).toEqual([1]);
@@ -99,7 +99,7 @@ test('a client that cannot be recorded is dropped', async () => {
   await expect(monitored.hold(one, server)).rejects.toThrow('full');
 });
 
-test('damaged lines are left out and named, and the state number is still a new one', async () => {
+test('corrupt lines are skipped and reported, and the state number is still fresh', async () => {
   const path = join(folder, 'locks-monitored');
   writeFileSync(path, `{"state":\n{"client":"${one}","server":"${server}","holds":false}\n{"client":7}\n`);
   const events: object[] = [];

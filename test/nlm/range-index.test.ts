@@ -1,4 +1,4 @@
-// The index of locked ranges, against a list.
+// Checks the index of locked ranges against a plain list.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { overlap } from '../../src/nlm/byte-ranges.ts';
@@ -12,7 +12,7 @@ const rangeOf = (start: number, more: number, key: string) => ({
 type Item = ReturnType<typeof rangeOf>;
 const anyRange = fc.tuple(fc.nat(40), fc.nat(8), fc.constantFrom('a', 'b', 'c')).map((values) => rangeOf(...values));
 
-test('the index finds a range of another owner exactly if a list has one', () => {
+test("the index finds another owner's range if and only if a linear search does", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(anyRange, anyRange), { maxLength: 80, size: 'max' }), (steps) => {
       const index = new RangeIndex<Item>();
@@ -30,7 +30,7 @@ test('the index finds a range of another owner exactly if a list has one', () =>
   );
 });
 
-test('a search among 10,000 ranges that came in order looks at few of them', () => {
+test('a search among 10,000 ranges inserted in order visits only a few', () => {
   const index = new RangeIndex<Item>();
   const seen = new Set<number>();
   for (let start = 0; start < 20_000; start += 2) {

@@ -16,7 +16,7 @@ import { serveWithMapper } from '../support/lock-node.ts';
 const program = 400_001;
 const from = ipv4('127.0.0.1');
 const to = ipv4('127.0.0.2');
-/** Factor for all times: 7 s become 70 ms. */
+/** Scales all timeouts: 7 s becomes 70 ms. */
 const pace = 0.01;
 
 let open: (Service | RpcClient)[] = [];
@@ -80,13 +80,13 @@ describe('a call', () => {
     ['no such program', { program: program + 1 }],
     ['no such version', { version: 2 }],
     ['no such address of ours', { from: ipv4('203.0.113.9') }],
-  ])('a call without an answer is reported as not done: %s', async (_, rest) => {
+  ])('a call without a reply is reported as not executed: %s', async (_, rest) => {
     const { port } = await serve(['tcp', 'udp']);
     expect(await caller(port).call(echoCall(rest))).toMatchObject({ kind: 'unanswered', arrived: false });
     expect(called).toEqual([]);
   });
 
-  test('a call to a machine that is off is given up', async () => {
+  test('a call to a powered-off machine is abandoned', async () => {
     const { port } = await serve(['tcp']);
     expect(await caller(port).call(echoCall({ to: ipv4('127.0.0.77') }))).toMatchObject({
       kind: 'unanswered',
@@ -103,7 +103,7 @@ describe('a call', () => {
     expect((await calls.call(echoCall())).kind).toBe('answered');
   });
 
-  test('a call that arrived without an answer counts as possibly done', async () => {
+  test('a delivered call without a reply counts as possibly executed', async () => {
     const silent = createServer((socket) => socket.on('error', () => {})).listen(0, to);
     await once(silent, 'listening');
     const address = silent.address();
@@ -112,7 +112,7 @@ describe('a call', () => {
     silent.close();
   });
 
-  test('a call over UDP is repeated, and only an answer from the called address counts', async () => {
+  test('a UDP call is retransmitted, and only a reply from the called address is accepted', async () => {
     const deaf = createSocket('udp4').bind(0, to);
     await once(deaf, 'listening');
     const liar = createSocket('udp4').bind(0, to);
@@ -128,12 +128,13 @@ describe('a call', () => {
     });
     const answer = await callSomething(deaf.address().port, 'udp');
     expect(answer).toMatchObject({ kind: 'answered', repeated: true });
-    expect(heard).toBeGreaterThanOrEqual(3); // on a busy machine a further call goes out before the answer is read
+    // On a busy host, another retransmission may go out before the reply is read.
+    expect(heard).toBeGreaterThanOrEqual(3);
     deaf.close();
     liar.close();
   });
 
-  test('`close` ends calls that are under way, and no further ones begin', async () => {
+  test('`close` aborts calls in progress and prevents new ones', async () => {
     const deaf = createSocket('udp4').bind(0, to);
     await once(deaf, 'listening');
     const calls = openRpcClient({ portmapPort: deaf.address().port });
@@ -142,7 +143,7 @@ describe('a call', () => {
     calls.close();
     expect(await pending).toMatchObject({ kind: 'unanswered', arrived: false });
     expect(await calls.call(echoCall())).toMatchObject({ kind: 'unanswered', reason: 'the server is shutting down' });
-    calls.close(); // again: a start that failed is taken down as a whole
+    calls.close(); // closing twice must work, since a failed startup closes everything
     deaf.close();
   });
 });
@@ -167,7 +168,7 @@ describe('concurrency limits', () => {
   const limits = { underWay: 3, underWayPerPeer: 2, waitingPerPeer: 3 };
   const never = new Promise<number>(() => {});
 
-  test('the number of calls at once is limited for one machine and for all', async () => {
+  test('concurrent calls are limited per machine and in total', async () => {
     const turns = new CallLimiter(limits);
     const begun: string[] = [];
     const finish: (() => void)[] = [];
@@ -187,7 +188,7 @@ describe('concurrency limits', () => {
     expect(await Promise.all(all)).toEqual([1, 1, 1, 1, 1]);
   });
 
-  test('a machine with too many waiting calls is refused further ones, and others are not', () => {
+  test('calls to a machine with a full queue are refused, without affecting other machines', () => {
     const turns = new CallLimiter(limits);
     const taken = Array.from({ length: 8 }, () => turns.take('a', () => never) !== undefined);
     expect(taken).toEqual([true, true, true, true, true, false, false, false]);

@@ -44,7 +44,7 @@ let lockServer: LockServer;
 let mapper: Service;
 let nodes: LockNode[] = [];
 
-/** The server, with a port mapper that knows it; the nodes' mappers listen on the same port of theirs. */
+/** Starts the server and its port mapper. The nodes' port mappers use the same port on their own addresses. */
 async function start(): Promise<void> {
   locks = openLocks({
     path: join(folder, 'locks-monitored'),
@@ -160,7 +160,7 @@ describe('callbacks', () => {
     expect((await first!.grants.next()).lock.svid).toBe(2);
   });
 
-  test('a request by LOCK_MSG is answered by LOCK_RES, and its grant is a GRANTED_MSG that GRANTED_RES answers', async () => {
+  test('LOCK_MSG gets LOCK_RES, and the grant uses GRANTED_MSG and GRANTED_RES', async () => {
     const [first, second] = nodes;
     await first!.lock(server, wide, 1);
     await second!.lock(server, wide, 1, { block: true }, 'LOCK_MSG');
@@ -200,7 +200,7 @@ describe('a restart', () => {
     expect(second!.notices.count).toBe(0);
   });
 
-  test('after a restart of a node, its locks are free and waiting nodes are told', async () => {
+  test('after a node restarts, its locks are released and waiters are notified', async () => {
     const [first, second] = nodes;
     await first!.lock(server, wide, 1);
     await second!.lock(server, wide, 1, { block: true });
@@ -246,7 +246,7 @@ describe('a restart', () => {
   });
 });
 
-describe('the wire', () => {
+describe('the wire protocol', () => {
   const portOf = (program: number) => lockServer.mappings.find((mapping) => mapping.program === program)?.port ?? 0;
 
   test.each([
@@ -255,7 +255,7 @@ describe('the wire', () => {
     ['a procedure that does not exist', 4, 17, 3],
     ['SHARE in version 1', 1, nlmProcedures.SHARE, 3],
     ['version 2', 2, nlmProcedures.TEST, 2],
-  ])('%s is answered as RFC 5531 says', async (_, version, procedure, status) => {
+  ])('%s gets the reply specified by RFC 5531', async (_, version, procedure, status) => {
     const { exchange, close } = await tcpExchange(portOf(nlmProgram));
     expect(decodeReply(await exchange(encodeCall({ xid: 1, program: nlmProgram, version, procedure })))).toMatchObject({
       denied: false,
@@ -266,7 +266,7 @@ describe('the wire', () => {
 
   test('a repeated call with the same xid does not run again, so a late UNLOCK frees nothing', async () => {
     const { exchange, close } = await tcpExchange(portOf(nlmProgram));
-    // The call comes from 127.0.0.1, which is no client of the farm. Its reply is remembered all the same.
+    // 127.0.0.1 is not a farm client, but its reply is cached anyway.
     const unlock = encodeCall({ xid: 5, program: nlmProgram, version: 4, procedure: nlmProcedures.UNLOCK }, (writer) =>
       writeUnlockArguments(writer, 4, { cookie, lock: wantedLock(1) }),
     );

@@ -27,7 +27,7 @@ test.each([
   expect(shares.share(share(two, 'a', otherMode, otherAccess, 'g'))).toBe('granted');
 });
 
-test('an owner can change and give back its own share, but not that of another owner on the same client', () => {
+test("an owner can change and release its own share, but not another owner's on the same client", () => {
   const shares = new ShareTable();
   shares.share(share(one, 'a', read | write, read));
   expect(shares.share(share(one, 'a', write, read))).toBe('granted');
@@ -47,7 +47,7 @@ test('a restarted client loses all of its shares and no others', () => {
   expect([shares.held(one), shares.held(two)]).toEqual([0, 1]);
 });
 
-test('the number of shares is limited for one client and for all', () => {
+test('shares are limited per client and in total', () => {
   const shares = new ShareTable({ perClient: 1, inAll: 2 });
   expect(shares.share(share(one, 'a', 0, read))).toBe('granted');
   expect(shares.share(share(one, 'b', 0, read))).toBe('full');

@@ -1,4 +1,4 @@
-// The time server answers clients as RFC 4330 says, and nobody else.
+// Tests that the time server replies only to clients, following RFC 4330.
 import { expect, it } from 'vitest';
 import { buildNtpReply } from '../../src/ntp/reply.ts';
 
@@ -9,7 +9,7 @@ function request(first: number, length = 48): Buffer {
   return bytes.subarray(0, length);
 }
 
-it("the answer has the client's version, poll and time, and the server's time", () => {
+it("the reply has the client's version, poll and time, and the server's time", () => {
   const now = '83aa7e8180000000';
   expect(buildNtpReply(request(0x1b), 1500)?.toString('hex')).toBe(
     `1c0a06f6${'0'.repeat(16)}7f7f0101${now}0102030405060708${now}${now}`,
@@ -25,6 +25,6 @@ it.each([
   ["another server's answer", request(0x24)],
   ['a control message', request(0x26)],
   ['an unknown version', request(0x2b)],
-])('%s gets no answer', (_, bytes) => {
+])('%s gets no reply', (_, bytes) => {
   expect(buildNtpReply(bytes, 0)).toBeUndefined();
 });

@@ -129,7 +129,7 @@ describe('a rendered set', () => {
   const folded = overlayForUnfs3(traps, clients);
   const names = folded.map(({ path }) => path);
 
-  it.each(clients.map((client) => [client.host, client] as const))('shows %s what our tree does', (_host, client) => {
+  it.each(clients.map((client) => [client.host, client] as const))("shows %s the same files as farm's tree", (_host, client) => {
     writeRendered(join(work, 'out'), folded);
     const expected = ours(traps, client);
     expect(Object.keys(expected).length).toBeGreaterThan(25);
@@ -139,7 +139,7 @@ describe('a rendered set', () => {
     );
   });
 
-  it('a file that all nodes get has one name, and a node with another version has its own', () => {
+  it('a file common to all nodes has one name, and a node-specific version has its own', () => {
     const of = (plain: string): readonly string[] =>
       names.filter((name) => name.startsWith(plain)).map((name) => name.slice(plain.length));
     expect(of('etc/same')).toEqual(['$$CLIENT$$']);
@@ -152,7 +152,7 @@ describe('a rendered set', () => {
     expect(names.filter((name) => !/\$\$(IP=[0-9.]+|HOST=n[0-9]|CLIENT)\$\$$/.test(name))).toEqual([]);
   });
 
-  it('rendering again gives the same bytes, modes and times, also over an older result', () => {
+  it('rendering is reproducible in bytes, modes and times, even over older output', () => {
     writeRendered(join(work, 'a'), folded);
     writeRendered(join(work, 'b'), overlayForUnfs3([...traps].reverse(), clients));
     writeRendered(join(work, 'c'), folded.slice(5));
@@ -162,7 +162,7 @@ describe('a rendered set', () => {
     expect(readdirSync(work).filter((name) => /\.(new|old)-/.test(name))).toEqual([]);
   });
 
-  it('a file whose time was changed is written again, and no second copy remains', () => {
+  it('a file with a changed mtime is rewritten, leaving no second copy', () => {
     const out = join(work, 'out');
     writeRendered(join(work, 'a'), folded);
     writeRendered(out, folded);
@@ -172,7 +172,7 @@ describe('a rendered set', () => {
     expect(statSync(join(out, 'etc/fstab$$CLIENT$$')).nlink).toBe(1);
   });
 
-  it('a file that a power failure has emptied is written again, although it has its name and time', () => {
+  it('a file emptied by a power failure is rewritten, although its name and mtime match', () => {
     const out = join(work, 'out');
     const file = join(out, 'etc/hosts$$CLIENT$$');
     writeRendered(join(work, 'a'), folded);
@@ -230,7 +230,7 @@ describe('a rendered set', () => {
     expect(readFileSync(out, 'utf8')).toBe('a file');
   });
 
-  it('the files of a node that is rendered alone get a tag for this node', () => {
+  it("rendering a single node tags its files with that node", () => {
     const paths = overlayForUnfs3(traps, clients.slice(0, 1)).map(({ path }) => path);
     expect(paths.filter((path) => /host_ed25519|hostname|hosts/.test(path))).toEqual([
       'etc/hostname$$HOST=n1$$',
@@ -240,7 +240,7 @@ describe('a rendered set', () => {
     ]);
   });
 
-  it('versions for users are refused', () => {
+  it('per-user versions are refused', () => {
     expect(() => overlayForUnfs3(own({ 'etc/x$$UID=1$$': 'x' }), clients)).toThrow('versions for users');
     expect(() => overlayForUnfs3(own({ 'etc/x$$HOST=n1$$/y$$GID=1$$': 'x' }), clients)).toThrow('versions for users');
   });

@@ -38,7 +38,7 @@ function errorOf(action: () => unknown): FarmError {
   throw new Error('no error');
 }
 
-/** Makes partials p1, p2 and so on, each of which uses the one before it twice. */
+/** Builds partials p1, p2 and so on, each including the previous one twice. */
 function doubling(count: number): string {
   return Array.from({ length: count }, (_, at) => `{{#*inline "p${at + 1}"}}{{> p${at}}}{{> p${at}}}{{/inline}}`).join(
     '',
@@ -52,14 +52,14 @@ describe('an overlay template', () => {
     ]);
   });
 
-  it('a template with node in its name is rendered for each node', () => {
+  it('a template with `node` in its name is rendered for each node', () => {
     expect(render('etc/hostname$$HOST={{node.name}}$$.hbs', '{{!-- mode=0600 --}}\n{{node.name}}\n')).toEqual([
       ['etc/hostname$$HOST=n1$$', '600', 'n1\n'],
       ['etc/hostname$$HOST=n2$$', '600', 'n2\n'],
     ]);
   });
 
-  it('a template can become a symlink with another target for each node', () => {
+  it('a template can produce a symlink with a per-node target', () => {
     const files = renderOverlay(
       [template('etc/x$$HOST={{node.name}}$$.hbs', '{{!-- symlink --}}\n/srv/{{node.name}}\n')],
       { farm: {}, nodes },
@@ -92,7 +92,7 @@ describe('an overlay template', () => {
       /more than 128 MiB of text/,
     ],
     ['text without each', '{{farm.text}}'.repeat(9000), 1, /more than 128 MiB of text/],
-  ])('a template that takes too much work is refused by its name: %s', (_, text, count, message) => {
+  ])('a template that is too expensive fails with an error naming it: %s', (_, text, count, message) => {
     const many = Array.from({ length: count }, (_each, index) => ({ name: `n${index}` }));
     const error = errorOf(() => render('etc/large.hbs', text, { farm: { text: 'x'.repeat(20_000) }, nodes: many }));
     expect(error).toMatchObject({
@@ -111,7 +111,7 @@ describe('an overlay template', () => {
       '{{#*inline "x"}}{{name}}{{/inline}}{{#each nodes as |one|}}{{> x one}} {{one.name}} {{../farm.name}}{{/each}}',
       'n1 n1 lab',
     ],
-  ])('partials of a template itself are used: %s', (text, rendered) => {
+  ])("a template's inline partials work: %s", (text, rendered) => {
     expect(render('a-{{node.name}}.hbs', text, { farm: { name: 'lab' }, nodes: [{ name: 'n1' }] })).toEqual([
       ['a-n1', '644', rendered],
     ]);
@@ -129,7 +129,7 @@ describe('an overlay template', () => {
     expect(render('a-{{node.name}}.hbs', text, context as never)).toEqual([['a-n1', '644', 'yes']]);
   });
 
-  it('a missing value is an error with file, line and node, and never an empty text', () => {
+  it('a missing value is an error with file, line and node, never an empty string', () => {
     const error = errorOf(() => render('etc/a$$HOST={{node.name}}$$.hbs', 'one\ntwo {{node.colour}}\n'));
     expect(error.code).toBe('overlay.render');
     expect(error.message).toMatch(
@@ -183,11 +183,11 @@ describe('an overlay template', () => {
     expect([code, message.includes(fault)]).toEqual(['overlay.path', true]);
   });
 
-  it('a template that uses node must have it in its name', () => {
+  it('a template that uses `node` must have it in its name', () => {
     expect(errorOf(() => render('etc/a.hbs', '{{node.name}}')).message).toContain('for all nodes');
   });
 
-  it('a syntax error is reported with its place', () => {
+  it('a syntax error is reported with its location', () => {
     expect(errorOf(() => render('etc/a.hbs', '{{#if farm.name}}')).code).toBe('overlay.template');
   });
 

@@ -27,7 +27,7 @@ const rendered = (path: string, text: string): readonly OverlayFile[] =>
 const bytesOf = (files: readonly OverlayFile[]): readonly unknown[] =>
   files.map(({ body }) => (body.kind === 'bytes' ? body.bytes : body));
 
-describe('a template for each node', () => {
+describe('a per-node template', () => {
   it('a template is rendered once for all nodes with the same values', () => {
     const files = rendered('a$$HOST={{node.name}}$$.hbs', '{{#if (eq node.profile "even")}}2{{else}}1{{/if}}');
     expect(files).toHaveLength(300);
@@ -132,7 +132,7 @@ describe('a template for each node', () => {
             },
           ),
         );
-        // `nodes` is read by none of the pieces.
+        // None of the template fragments reads `nodes`.
         const sorted = [...again].sort((a, b) => (a.path < b.path ? -1 : 1));
         const files = renderOverlay(
           [
@@ -155,7 +155,7 @@ describe('a template for each node', () => {
     );
   });
 
-  it('an each whose block is a number alone prints that number', () => {
+  it('an `each` block containing only a number prints that number', () => {
     const [file] = rendered(
       'a$$HOST={{node.name}}$$.hbs',
       '{{#each node.list}}{{lookup this "a"}}{{/each}} {{node.name}}',
@@ -183,7 +183,7 @@ describe('a template for users and groups', () => {
     ).toEqual(files);
   });
 
-  it('a template for users cannot use node', () => {
+  it('a per-user template cannot use `node`', () => {
     expect(() => rendered('{{user.uid}}.hbs', '{{node.name}}')).toThrow(/for user ann: "node.name"/);
   });
 });

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { tagPrecedence } from '../../src/tree/tags/tags.ts';
 import { expectParts } from '../reference/generated.ts';
 
-it('docs/reference/tags.md has the order that the program ranks by', () => {
+it("docs/reference/tags.md matches the program's ranking order", () => {
   const rows = tagPrecedence.map(({ tag, fits }, index) => `| ${index + 1} | \`${tag}\` | ${fits} |`);
   const plain = `| ${tagPrecedence.length + 1} | none | the plain name, unless \`$$ALWAYS=...$$\` hides it |`;
   expectParts(

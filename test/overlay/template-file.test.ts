@@ -56,7 +56,7 @@ it('a template in Latin-1 keeps its bytes, and values are UTF-8', () => {
 });
 
 it.each(['\n', '\r\n'])(
-  'a template with crlf in its first line and the line end %j gives the line ends of Windows',
+  'a template with `crlf` in its first line and %j line endings produces CRLF',
   (end) => {
     const file = rendered(['{{!-- mode=0600 crlf --}}', 'farm={{farm.name}}', 'end', ''].join(end));
     expect(file).toMatchObject({ mode: 0o600, body: { bytes: Buffer.from('farm=Büro\r\nend\r\n') } });
@@ -66,7 +66,7 @@ it.each(['\n', '\r\n'])(
 it.each([
   ['half a UTF-16 character', Buffer.from([0xff, 0xfe, 0x41]), '/o/etc/key.hbs: the template is not UTF-16LE'],
   ['UTF-16 without a mark', Buffer.from('text', 'utf16le'), '/o/etc/key.hbs: the template has NUL characters'],
-])('a template in %s is refused by its name', (_, content, message) => {
+])('a template in %s fails with an error naming it', (_, content, message) => {
   expect(refusal(content)).toBe(message);
 });
 
@@ -109,7 +109,7 @@ it.each([
   ),
 );
 
-it('a file with a name in Latin-1 is refused by that name', () => {
+it('a Latin-1 file name fails with an error naming it', () => {
   const directory = mkdtempSync(join(tmpdir(), 'farm-names-'));
   try {
     writeFileSync(Buffer.from(`${directory}/Grüße`, 'latin1'), 'x');
@@ -119,7 +119,7 @@ it('a file with a name in Latin-1 is refused by that name', () => {
   }
 });
 
-it('everything behind a first line with plain is kept byte for byte', () => {
+it('everything after a `plain` first line is copied verbatim', () => {
   const bytes = Buffer.from([0, 0xff, 0x0d, 0x0a, ...Buffer.from('{{farm.nme}} \\{{'), 0x80]);
   for (const mark of ['', '\ufeff']) {
     const file = rendered(Buffer.concat([Buffer.from(`${mark}{{!-- mode=0400 owner=munge plain --}}\n`), bytes]));

@@ -36,7 +36,7 @@ test('an edit keeps comments and unknown names, and rejects an occupied cell', (
   expect(() => withPlaces('n1 n2', places({ n1: at(1, 0) }), isNode)).toThrow('n2 is already at that place');
 });
 
-test('after any series of drags the file has every machine where the page has shown it', () => {
+test('after any series of drags, the file matches the positions shown in the web UI', () => {
   const names = ['n1', 'n2', 'n3', 'n4', 'n5'];
   const drags = fc.array(fc.tuple(fc.constantFrom(...names), fc.nat(4), fc.nat(4)), { minLength: 1 });
   const check = fc.property(drags, (all) => {

@@ -40,7 +40,7 @@ test('nodes with the same problem share one alert; nodes that are off, booting o
   expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1', 'n2'], ['n3']]);
 });
 
-test('a browser gets the room once, then only changes, and nothing after its login has ended', () => {
+test('a browser gets the full room once, then only changes, and nothing after its session ends', () => {
   let [status, isSignedIn] = [statusOf(node(1, 'up'), node(2, 'up'), node(3, 'up')), true];
   const watchers = new Watchers(() => publicRoom(status, 0), silentLog);
   const heard: unknown[] = [];
@@ -61,7 +61,7 @@ test('a browser gets the room once, then only changes, and nothing after its log
   ]);
 });
 
-test('a login that cannot be read ends the streams, and not the server', () => {
+test('an unreadable session closes the streams without crashing the server', () => {
   const heard: string[] = [];
   const watchers = new Watchers(
     () => publicRoom(statusOf(), 0),
@@ -75,7 +75,7 @@ test('a login that cannot be read ends the streams, and not the server', () => {
   expect(heard).toEqual(['page.failed', 'end']);
 });
 
-test('a machine that has left its loader for its own disk is away after some minutes', () => {
+test('a machine that booted from its local disk is shown as away after a few minutes', () => {
   const isAway = (now: number) =>
     [...publicRoom(statusOf(node(1, 'menu'), node(2, 'root')), now).machines.values()].map((machine) => machine.isAway);
   expect([isAway(60_000), isAway(3_600_000)]).toEqual([
@@ -100,7 +100,7 @@ test('the last hour has 360 values, the oldest first, with gaps where a machine 
   expect([farm.busy[0], farm.up?.slice(-2), farm.jobs?.[0], farm.end]).toEqual([0.7, [1, 2], 40, 399]);
 });
 
-test('metrics are in seconds and bytes, and a silent node keeps no old load', () => {
+test('metrics use seconds and bytes, and a silent node has no stale load', () => {
   const lines = metricsText(statusOf(node(1, 'up'), node(2, 'silent')), 0).split('\n');
   const expected = [
     'farm_nodes{stage="silent"} 1',

@@ -84,7 +84,7 @@ describe('power by IPMI', () => {
     );
   });
 
-  it('says that a controller does not answer', async () => {
+  it('reports an unresponsive BMC', async () => {
     refuseAdministrator('Get Auth Capabilities error');
     await expect(powerByIpmi(power, 'on', directory)).rejects.toMatchObject({ code: 'power.silent' });
   });

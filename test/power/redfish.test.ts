@@ -1,4 +1,4 @@
-// Tests switching by Redfish, with a service over HTTPS, and with services whose answers are wrong.
+// Tests Redfish power control against an HTTPS service and against misbehaving services.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -64,20 +64,20 @@ describe('power by Redfish', () => {
     expect(service.resets).toEqual(resets);
   });
 
-  it('trusts any certificate only where farm.yaml says so', async () => {
+  it('skips certificate verification only if farm.yaml says so', async () => {
     expect(await give('status', { ca: undefined })).toMatchObject(
       failure(/certificate of 127\.0\.0\.1 is not trusted/),
     );
     expect(await give('status', { ca: undefined, insecure: true })).toEqual({ kind: 'state', state: 'off' });
   });
 
-  it('accepts the very certificate that `ca` names, also if it has expired, in a file with others and CRLF', async () => {
+  it('accepts the exact certificate in `ca`, even if expired or in a CRLF bundle', async () => {
     service.present(expiredCertificate);
     writeFileSync(join(directory, 'own.pem'), `${renewedCertificate}${expiredCertificate}`.replaceAll('\n', '\r\n'));
     expect(await give('status', { ca: 'own.pem' })).toEqual({ kind: 'state', state: 'off' });
   });
 
-  it('sends no password to a controller with another certificate than `ca`', async () => {
+  it('sends no password to a BMC whose certificate does not match `ca`', async () => {
     service.present(renewedCertificate);
     expect(await give('status', { password_file: 'wrong' })).toMatchObject(
       failure(/certificate of 127\.0\.0\.1 is not trusted/),
@@ -95,7 +95,7 @@ describe('power by Redfish', () => {
       /409: The fan is broken\.$/,
     ],
     [{ message: 'See below.', '@Message.ExtendedInfo': [{ MessageId: 'Fan.1.Broken' }] }, /409: Fan\.1\.Broken$/],
-  ])('quotes the most exact message of %j', async (error, errorText) => {
+  ])('quotes the most specific message in %j', async (error, errorText) => {
     service.odd.set(reset, { status: 409, body: { error } });
     expect(await give('on')).toMatchObject(failure(errorText));
   });
@@ -113,7 +113,7 @@ describe('power by Redfish', () => {
     expect(await give('on')).toMatchObject(failure(/has no On or ForceOn$/));
   });
 
-  it('chooses among the values of ActionInfo, and tries the usual one where that is missing', async () => {
+  it('chooses from the ActionInfo values, and falls back to the usual one', async () => {
     service.hasActionInfo = true;
     service.states.set('1', 'On');
     expect(await give('cycle')).toEqual(told('ForceRestart'));
@@ -126,12 +126,12 @@ describe('power by Redfish', () => {
     ['no collection', {}, /Members/],
     ['no system', { Members: [] }, /0 computer systems/],
     ['too much', ' '.repeat(2 ** 20 + 1), /more than 1048576 bytes/],
-  ])('refuses a service that answers with %s', async (_name, body, errorText) => {
+  ])('refuses a service that responds with %s', async (_name, body, errorText) => {
     service.odd.set(systems, { status: 200, body });
     expect(await give('on')).toMatchObject(failure(errorText));
   });
 
-  it('finds a system on any page, and asks which of several is meant', async () => {
+  it('finds a system on any result page, and requires a choice if there are several', async () => {
     for (const id of 'abcd') service.states.set(id, 'Off');
     expect(await give('on')).toMatchObject({
       reason: 'the controller has 5 computer systems',
@@ -167,7 +167,7 @@ describe('power by Redfish', () => {
     }
   });
 
-  it('turns any answer of a service into an outcome or a FarmError', async () => {
+  it('turns any response into an outcome or a FarmError', async () => {
     const lists = fc.oneof(fc.jsonValue(), fc.constant({ Members: [{ '@odata.id': '/1' }] }));
     await assertInTime(
       fc.asyncProperty(lists, fc.jsonValue(), async (list, system) => {
@@ -191,7 +191,7 @@ describe('a Redfish service that demands an ETag', () => {
     expect(service.resets).toEqual(['On']);
   });
 
-  it('is given up if no tag matches', async () => {
+  it('causes an error if no tag matches', async () => {
     service.etag = { place: 'header', shown: ['"1"'], needed: '"2"' };
     expect(await give('on')).toMatchObject(failure(/status 412: The ETag does not match/));
   });

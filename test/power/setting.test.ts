@@ -1,4 +1,4 @@
-// Tests `power:` of farm.yaml, and the parts of it that nodes inherit from their profiles.
+// Tests `power:` in farm.yaml and its inheritance from profiles.
 import { describe, expect, it } from 'vitest';
 import { errorMessage } from '../../src/base/errors.ts';
 import { parseFarm } from '../../src/farm/config/config.ts';

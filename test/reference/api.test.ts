@@ -1,5 +1,4 @@
-// Compares docs/reference/api.md and the dashboard for Grafana with the program. `npm run golden` writes the tables
-// there.
+// Checks docs/reference/api.md and the Grafana dashboard against the program. `npm run golden` regenerates the tables.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -24,11 +23,11 @@ it('docs/reference/api.md has every operation and metric', () => {
   expectParts('docs/reference/api.md', new Map(Object.entries(parts)));
 });
 
-it('the description by OpenAPI has each operation under an id of its own', () => {
+it('the OpenAPI description gives each operation a unique id', () => {
   expect(new Set(JSON.stringify(openApi(operations)).match(/"operationId":"[^"]+"/g)).size).toBe(operations.length);
 });
 
-it('the dashboard asks only for metrics that exist', () => {
+it('the dashboard queries only existing metrics', () => {
   const { panels }: { panels: { targets: { expr: string }[] }[] } = JSON.parse(
     readFileSync(join(top, 'docs/grafana.json'), 'utf8'),
   );

@@ -49,8 +49,8 @@ function visibleOptions(command: Command): readonly Option[] {
 const item = ({ term, meaning }: Term): string => `- \`${term}\`: ${meaning}`;
 
 /**
- * Markdown of a command's help: a sentence, the synopsis, and a list of arguments and options. Lines in `shared` are
- * replaced by one that names them.
+ * Renders a command's help as Markdown: summary, synopsis, arguments and options. Lines in `shared` are collapsed into
+ * one.
  */
 function synopsis({ path, command }: Documented, shared: ReadonlySet<string>): string {
   const description = command.description();
@@ -74,7 +74,7 @@ function synopsis({ path, command }: Documented, shared: ReadonlySet<string>): s
   ].join('\n\n');
 }
 
-/** The lines about arguments and options that are the same for at least four commands. */
+/** Returns the argument and option lines shared by at least four commands. */
 function sharedItems(all: readonly Documented[]): ReadonlySet<string> {
   const lines = all.flatMap(({ command }) => termsOf(command).map(item));
   return new Set(lines.filter((line) => lines.filter((other) => other === line).length >= 4));
@@ -88,7 +88,7 @@ describe(page, async () => {
     );
   const shared = sharedItems(topLevel.flatMap(withSynopsis));
 
-  it('has a page for every command, and for no other', () => {
+  it('has exactly one page per command', () => {
     expect(readdirSync(join(top, directory)).sort()).toEqual(topLevel.map((command) => `${command.name()}.md`).sort());
     expect(topLevel.length).toBeGreaterThan(10);
   });

@@ -80,7 +80,7 @@ it('every farm command in the documentation is valid', () => {
   expect(count).toBeGreaterThan(80);
 });
 
-it('the pages install the build tools before they install farm from its sources', () => {
+it('the docs install the build tools before installing farm from source', () => {
   const installs = pages.flatMap((page) =>
     documentedCommands(readFileSync(join(top, page), 'utf8')).filter(({ command }) =>
       /install -g \.( |$)/.test(command),

@@ -1,4 +1,4 @@
-// Compares docs/reference/errors.md with the source: the page has every code of a FarmError once, and no others.
+// Checks that docs/reference/errors.md lists exactly the FarmError codes in the source, once each.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -19,15 +19,15 @@ describe('docs/reference/errors.md', () => {
   const { thrown, unclear } = collectThrown();
   const rows = documented();
   const known = new Set(rows.map(({ code }) => code));
-  /** Codes that report.ts prints for errors of the system. */
+  /** Codes printed for system errors. */
   const others = [...Object.keys(systemHints), 'internal'];
 
-  it('can be compared with every FarmError of the source', () => {
+  it('can be checked against every FarmError in the source', () => {
     expect(unclear).toEqual([]);
     expect(thrown.length).toBeGreaterThan(250);
   });
 
-  it('has every code of the source', () => {
+  it('lists every code in the source', () => {
     expect(thrown.filter(({ code }) => !known.has(code)).map(({ place, code }) => `${place}: ${code}`)).toEqual([]);
     expect(others.filter((code) => !known.has(code))).toEqual([]);
   });

@@ -10,7 +10,7 @@ interface Documented {
   readonly row: string;
 }
 
-/** Rows of the tables: | `event` | level, level | `field` ... | sentence | */
+/** Parses table rows: | `event` | level, level | `field` ... | description | */
 function documented(): readonly Documented[] {
   const text = readFileSync(join(top, 'docs/reference/events.md'), 'utf8');
   return text.split('\n').flatMap((row) => {
@@ -23,12 +23,12 @@ describe('docs/reference/events.md', () => {
   const { logged, unclear } = collect();
   const rows = documented();
 
-  it('can be compared with every log call of the source', () => {
+  it('can be checked against every log call in the source', () => {
     expect(unclear).toEqual([]);
     expect(logged.length).toBeGreaterThan(50);
   });
 
-  it('has every event of the source', () => {
+  it('lists every event in the source', () => {
     const absent = logged.filter(({ event }) => !rows.some((row) => event.test(row.event)));
     expect(absent.map(({ place, event }) => `${place}: ${event.source}`)).toEqual([]);
   });
@@ -42,8 +42,8 @@ describe('docs/reference/events.md', () => {
     expect(rows.map(({ event }) => event).filter((event, index, all) => all.indexOf(event) !== index)).toEqual([]);
   });
 
-  it('gives the levels and fields of the source', () => {
-    // A name that is a literal in the source does not come from a pattern.
+  it('matches the levels and fields in the source', () => {
+    // A literal event name takes precedence over patterns.
     const isNamed = (name: string): boolean => logged.some(({ event, isPattern }) => !isPattern && event.test(name));
     const wrong = logged.flatMap(({ place, event, isPattern, level, fields }) =>
       rows

@@ -6,10 +6,7 @@ import { z } from 'zod';
 import { schemasByPath } from '../../src/farm/config/schema.ts';
 import { top } from './logged.ts';
 
-/**
- * The heading below which the keys of each map are described, and the row of its table for small maps without a
- * section.
- */
+/** The heading that documents each map, plus the table row for small maps without their own section. */
 const places: Readonly<Record<string, readonly [heading: string, row?: string]>> = {
   '': ['Top level'],
   unknown: ['unknown'],
@@ -49,7 +46,7 @@ const places: Readonly<Record<string, readonly [heading: string, row?: string]>>
 const text = readFileSync(join(top, 'docs/reference/farm.yaml.md'), 'utf8');
 const sections = new Map(text.split(/^##+ /m).map((section) => [section.split('\n', 1)[0] ?? '', section]));
 
-/** The rows of a section's tables, by each key in their first cell. */
+/** Returns a section's table rows, indexed by each key in the first cell. */
 function rowsOf(heading: string): ReadonlyMap<string, string> {
   const rows = (sections.get(heading) ?? '').split('\n').filter((line) => line.startsWith('| `'));
   return new Map(
@@ -60,7 +57,7 @@ function rowsOf(heading: string): ReadonlyMap<string, string> {
 const names = (part: string, key: string): boolean => new RegExp(`(^|[^\\w])${key}($|[^\\w])`, 'm').test(part);
 
 describe('docs/reference/farm.yaml.md', () => {
-  it('has a place for every map of the schema', () => {
+  it('covers every map in the schema', () => {
     expect(Object.keys(schemasByPath).sort()).toEqual(Object.keys(places).sort());
     expect(Object.values(places).filter(([heading]) => !sections.has(heading))).toEqual([]);
   });
@@ -97,14 +94,14 @@ describe('docs/reference/farm.yaml.md', () => {
       const untold = Object.entries(properties).flatMap(([key, property]) => {
         const row = rows.get(key) ?? '';
         const { enum: choices = [], default: value } = Object(property);
-        // The page has bytes and seconds in larger units, and says in words that a value is empty.
+        // The docs use larger units for bytes and seconds, and describe empty values in prose.
         const words = [
           ...choices,
           ...(typeof value === 'string' || typeof value === 'boolean' || (typeof value === 'number' && value < 40_000)
             ? [value]
             : []),
         ];
-        // Keys that nodes share with profiles are described there.
+        // Keys common to nodes and profiles are documented under profiles.
         return row === '' || row.includes('as in profiles')
           ? []
           : words.filter((word) => word !== '' && !row.includes(String(word))).map((word) => `${key}: ${word}`);

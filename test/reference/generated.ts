@@ -1,4 +1,4 @@
-// Writes the parts of a page that come from the source (`npm run golden`), and compares them in tests.
+// Checks the generated sections of documentation pages, or rewrites them under `npm run golden`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';

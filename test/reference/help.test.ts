@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { commands } from '../support/commands.ts';
 import { top } from './logged.ts';
 
-/** Width of the help text, whatever terminal runs the test. */
+/** Fixed help width, independent of the terminal. */
 const columns = 120;
 
 function helpOf(command: Command, path: string): readonly string[] {
@@ -19,7 +19,7 @@ function helpOf(command: Command, path: string): readonly string[] {
 
 const everyCommand = await commands();
 
-it('--help of every command is that of the golden file', () => {
+it("every command's --help matches the golden file", () => {
   const program = new Command('farm');
   for (const command of everyCommand) program.addCommand(command);
   const help = program.commands.map((command) => helpOf(command, `farm ${command.name()}`).join('\n')).sort();

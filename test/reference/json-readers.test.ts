@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { top } from './logged.ts';
 
-/** The files that may call JSON.parse, each with the check that the parsed value meets there. */
+/** The files allowed to call JSON.parse, and how each validates the result. */
 const parsers = {
   'agent/settings/persistent-state.ts': 'parseFile reads it with the readers of base/fields.ts',
   'base/fields.ts': 'readJson hands it to a reader',

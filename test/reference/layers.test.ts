@@ -26,7 +26,7 @@ describe('an import', () => {
   });
 });
 
-test(`no folder of src/ holds more than ${filesMax} files`, () => {
+test(`no directory in src/ holds more than ${filesMax} files`, () => {
   const folders = new Map<string, number>();
   for (const entry of readdirSync(join(top, 'src'), { recursive: true, withFileTypes: true })) {
     if (entry.isFile()) folders.set(entry.parentPath, (folders.get(entry.parentPath) ?? 0) + 1);
@@ -34,7 +34,7 @@ test(`no folder of src/ holds more than ${filesMax} files`, () => {
   expect([...folders].filter(([, files]) => files > filesMax)).toEqual([]);
 });
 
-/** Lints a checkout that has only this file, by the rule of the real one. */
+/** Lints a checkout containing only this file, using the real layering rule. */
 function lint(file: string, specifier: string): string {
   const checkout = mkdtempSync(join(tmpdir(), 'farm-rooms-'));
   try {

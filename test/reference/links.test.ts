@@ -1,5 +1,5 @@
-// Links and file names in README, CHANGELOG, CONTRIBUTING and docs/ lead to files and headings that exist, and so do
-// the pages that source files name.
+// Checks that links and file names in README, CHANGELOG, CONTRIBUTING and docs/ resolve, as do references to the docs
+// in source files.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -46,26 +46,26 @@ function linkResolves(page: string, target: string): boolean {
 describe.each(pages)('%s', (page) => {
   const text = textOf(page);
 
-  it('has links that lead to files and headings', () => {
+  it('has no broken links', () => {
     const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)]
       .map(([, target = '']) => target)
       .filter((target) => !/^[a-z]+:/.test(target));
     expect(targets.filter((target) => !linkResolves(page, target))).toEqual([]);
   });
 
-  it('names files of the project that exist', () => {
+  it('mentions only project files that exist', () => {
     const named = [...text.matchAll(/(?<![\w./:$*-]|\]\()(?:[\w.-]+\/)+[\w.-]+\.(?:ts|mjs|md|svg)\b/g)].map(
       ([path]) => path,
     );
-    // A path may leave out the folders in front: `nfs/handles.ts` is `src/nfs/handles.ts`. Nothing below dist/ exists
-    // before a build.
+    // Leading directories may be omitted: `nfs/handles.ts` is `src/nfs/handles.ts`. dist/ does not exist before a
+    // build.
     const pathExists = (path: string): boolean =>
       path.startsWith('dist/') || files.some((file) => `/${file}`.endsWith(`/${path}`));
     expect(named.filter((path) => !pathExists(path))).toEqual([]);
   });
 });
 
-it('CHANGELOG.md begins with the version of package.json', () => {
+it('CHANGELOG.md starts with the version in package.json', () => {
   expect(/^## (.+)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(manifest.version);
 });
 
@@ -75,7 +75,7 @@ it('docs/architecture.md shows every directory of src/', () => {
   expect(rooms.filter((room) => !new RegExp(`(?<![\\w/])${room}/`).test(shown))).toEqual([]);
 });
 
-it('source files name pages of docs/ that exist, and sections with their numbers', () => {
+it('source files refer only to existing docs pages and section numbers', () => {
   const readable = sources.filter((path) => /\.(?:ts|mjs|yaml|hbs)$/.test(path));
   // `docs/reference/openmosix.md 4.1` is the section with the heading `### 4.1 admin`.
   const named = readable.flatMap((source) =>

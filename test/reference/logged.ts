@@ -8,7 +8,7 @@ export const top = fileURLToPath(new URL('../..', import.meta.url));
 
 export interface Logged {
   readonly place: string;
-  /** A name, or the pattern of names made at run time: `member.${to}` is /^member\.[a-z_-]+$/. */
+  /** A name, or a pattern for names built at run time: `member.${to}` is /^member\.[a-z_-]+$/. */
   readonly event: RegExp;
   readonly isPattern: boolean;
   /** The level, or undefined if the program chooses it at run time. */
@@ -18,11 +18,11 @@ export interface Logged {
 
 export interface Collection {
   readonly logged: readonly Logged[];
-  /** Calls whose event cannot be read from the syntax. */
+  /** Calls whose event cannot be determined statically. */
   readonly unclear: readonly string[];
 }
 
-/** Calls that pass on an event whose name is found elsewhere in the source. */
+/** Calls that forward an event named elsewhere in the source. */
 const passedOn = /^(event|exchange\.event)$/;
 
 export function collect(): Collection {

@@ -1,4 +1,4 @@
-// Compares docs/reference/templates.md with the values of templates: the page has every value of a sample farm.
+// Checks that docs/reference/templates.md lists every template value of a sample farm.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -7,7 +7,10 @@ import { farmMap } from '../../src/farm/published/own-map.ts';
 import { templateValues } from '../../src/farm/published/values.ts';
 import { top } from './logged.ts';
 
-/** `farm.name`, `node.network.router`; for lists of objects `nodes` and the keys of their objects: `users.uid`. */
+/**
+ * Returns dotted paths such as `node.network.router`. A list of objects yields its own name and its items' keys, such
+ * as `users.uid`.
+ */
 function pathsOf(value: unknown, path: string): readonly string[] {
   if (Array.isArray(value))
     return [path, ...value.filter((each) => typeof each === 'object').flatMap((each) => pathsOf(each, path))];
@@ -15,7 +18,7 @@ function pathsOf(value: unknown, path: string): readonly string[] {
   return Object.entries(value).flatMap(([key, part]) => pathsOf(part, `${path}.${key}`));
 }
 
-it('docs/reference/templates.md has every value of a template', () => {
+it('docs/reference/templates.md lists every template value', () => {
   const farm = parseFarm(readFileSync(join(top, 'test/overlay/sample-farm.yaml'), 'utf8'), '/srv/sample');
   const { nodes, ...others } = templateValues(farm, Buffer.alloc(32, 7), farmMap(farm));
   const paths = new Set([
@@ -25,7 +28,7 @@ it('docs/reference/templates.md has every value of a template', () => {
   const rows = readFileSync(join(top, 'docs/reference/templates.md'), 'utf8')
     .split('\n')
     .filter((line) => line.startsWith('| `'));
-  // A value has a row of its own, or is named in the row of its list: `uid` in that of `users`.
+  // A value has its own row, or appears in its list's row, as `uid` does under `users`.
   const isDocumented = (path: string): boolean => {
     const [, above = '', key = ''] = /^(.*)\.(.*)$/.exec(path) ?? [];
     return rows.some(

@@ -1,4 +1,4 @@
-// The table of times that `npm test` ends with.
+// Tests the timing table printed at the end of `npm test`.
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -27,7 +27,7 @@ it('lists the slowest first, unfinished runs, and totals per part', async () => 
   ]);
 });
 
-it('names 30 at most', async () => {
+it('lists at most 30 entries', async () => {
   const { timesTable } = await import(join(top, 'scripts/test-times.mjs'));
   const lines = Array.from({ length: 40 }, (_, at) => ({ part: 'unit', name: `file${at}`, at: 1000, seconds: at }));
   expect(timesTable(lines, 9000).match(/ file\d+$/gm)).toHaveLength(30);

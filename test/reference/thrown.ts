@@ -1,4 +1,4 @@
-// Finds the code of every FarmError in the source: literals, choices between literals, and arguments of calls.
+// Finds every FarmError code in the source: literals, conditional expressions and call arguments.
 import ts from 'typescript';
 import { nodes, place } from './logged.ts';
 
@@ -9,11 +9,11 @@ export interface Thrown {
 
 export interface ThrownCodes {
   readonly thrown: readonly Thrown[];
-  /** Places where the code of an error cannot be read from the syntax. */
+  /** Locations where the error code cannot be determined statically. */
   readonly unclear: readonly string[];
 }
 
-/** Expressions that pass on the code of another error, which is thrown elsewhere in the source. */
+/** Expressions that forward the code of an error thrown elsewhere. */
 const passedOn = /^(reply|answer|word|error)\.code$/;
 
 export function collectThrown(): ThrownCodes {
@@ -35,7 +35,7 @@ function codesOf(code: ts.Expression): readonly string[] {
   return ts.isIdentifier(code) ? given(code) : [];
 }
 
-/** The codes in the type of the parameter `name`; without such a type, those that callers in the same file pass. */
+/** Returns the codes in the type of parameter `name`, or else those passed by callers in the same file. */
 function given(name: ts.Identifier): readonly string[] {
   let around: ts.Node = name;
   while (!ts.isFunctionDeclaration(around)) {

@@ -1,4 +1,4 @@
-// RPC over UDP: answers, repeated calls and limits.
+// Tests RPC over UDP: replies, retransmissions and limits.
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -83,7 +83,7 @@ const call = (xid: number, number: number, args = Buffer.alloc(0)) =>
 const word = (value: number) => Buffer.from([value >>> 24, value >>> 16, value >>> 8, value]);
 
 describe('a datagram', () => {
-  test('a call over UDP is answered from the address and port that it was sent to', async () => {
+  test('a UDP reply comes from the address and port that the call was sent to', async () => {
     const { port, sockets } = await start();
     expect(sockets).toEqual([`tcp 127.0.0.1:${port}`, `udp 127.0.0.1:${port}`]);
     const { exchange } = await dial(port);
@@ -92,7 +92,7 @@ describe('a datagram', () => {
   });
 
   test.each([4, 1472, 32_768, 65_507 - 24])(
-    'carries %i bytes of answer, in as many fragments as it takes',
+    'carries a %i-byte reply, fragmented as needed',
     async (bytes) => {
       const { port } = await start();
       const { exchange } = await dial(port);
@@ -100,7 +100,7 @@ describe('a datagram', () => {
     },
   );
 
-  test('a call whose answer is too long for a datagram gets SYSTEM_ERR', async () => {
+  test('a call whose reply is too long for a datagram gets SYSTEM_ERR', async () => {
     const { port } = await start();
     const { exchange } = await dial(port);
     expect(decodeReply(await exchange(call(1, 2, word(65_507 - 20)))).status).toBe(5);
@@ -112,7 +112,7 @@ describe('a datagram', () => {
     expect(decodeReply(await exchange(call(1, 1, Buffer.alloc(60_000, 3)))).results.left).toBe(60_004);
   });
 
-  test('a datagram that is not a call is dropped, and the next call is answered', async () => {
+  test('a datagram that is not a call is dropped, and the next call is served', async () => {
     const { port } = await start();
     const { exchange, socket } = await dial(port);
     for (const bytes of ['', 'rubbish', '01020304000000010000000000000000'])
@@ -141,7 +141,7 @@ describe('a datagram', () => {
 });
 
 describe('a retransmitted call', () => {
-  test('a call that is repeated over the other transport does not run again', async () => {
+  test('a call retransmitted over the other transport does not run again', async () => {
     const { port } = await start();
     const udp = await dial(port);
     const tcp = await tcpExchange(port);
@@ -155,7 +155,7 @@ describe('a retransmitted call', () => {
 });
 
 describe('the limits', () => {
-  test('calls above the limit are dropped, and others are answered', async () => {
+  test('calls above the limit are dropped, and the rest are served', async () => {
     const { port } = await start({ datagramsInFlight: 2 });
     const { exchange, socket } = await dial(port);
     const first = exchange(call(1, 3));
@@ -170,7 +170,7 @@ describe('the limits', () => {
     expect(decodeReply(await exchange(call(4, 0))).status).toBe(0);
   });
 
-  test('calls that are under way are answered before the socket closes, if they end in time', async () => {
+  test('calls in progress get their replies before the socket closes, if they finish in time', async () => {
     const service = await start();
     const { exchange } = await dial(service.port);
     const reply = exchange(call(1, 3));
@@ -181,7 +181,7 @@ describe('the limits', () => {
     await closed;
   });
 
-  test('a call that never ends does not keep the socket open', async () => {
+  test('a hung call does not keep the socket open', async () => {
     const service = await start({ closingTime: 20 });
     const { socket } = await dial(service.port);
     socket.send(call(1, 3), service.port, '127.0.0.1');
@@ -189,7 +189,7 @@ describe('the limits', () => {
     await service.close();
   });
 
-  test('from an unprivileged port only NULL is answered, and other calls get AUTH_TOOWEAK', async () => {
+  test('an unprivileged port may call only NULL; other calls get AUTH_TOOWEAK', async () => {
     const { port } = await start({}, true);
     const { exchange, socket } = await dial(port);
     expect(socket.address().port).toBeGreaterThan(1023);
@@ -199,7 +199,7 @@ describe('the limits', () => {
   });
 });
 
-test('a server can be closed twice, and its port is free then', async () => {
+test('a server can be closed twice, and releases its port', async () => {
   const service = await start();
   await service.close();
   await service.close();

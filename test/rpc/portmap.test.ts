@@ -1,4 +1,4 @@
-// The port mapper in versions 2 to 4 (RFC 1833), also on machines with an rpcbind.
+// Tests port mapper versions 2 to 4 (RFC 1833), and coexistence with rpcbind.
 import { afterEach, describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
@@ -112,7 +112,7 @@ test.each([
   ['CALLIT', 3, 5],
   ['BCAST', 4, 5],
   ['INDIRECT', 4, 10],
-])('%s of version %i, which would call other programs, is missing', async (_, version, procedure) => {
+])('%s in version %i, which would call other programs, is not implemented', async (_, version, procedure) => {
   await expect(ask(version, procedure, words(100_003, 3, 0, 0))).rejects.toThrow('accept_stat 3');
 });
 
@@ -247,7 +247,7 @@ describe('on a port', () => {
     return probe.port;
   }
 
-  test('on a free port, the port mapper answers itself', async () => {
+  test('if the port is free, the built-in port mapper serves it', async () => {
     const port = await freePort();
     const service = await startPortmap({ address: loopback, port, mappings, log, clock });
     closers.push(() => service.close());
@@ -260,7 +260,7 @@ describe('on a port', () => {
     close();
   });
 
-  test('on a port of rpcbind, the programs are registered there until `close`', async () => {
+  test('if rpcbind has the port, the programs are registered with it until `close`', async () => {
     const { port, known } = await systemRpcbind();
     const service = await startPortmap({ address: loopback, port, mappings, log, clock });
     expect(service.sockets).toEqual([]);
@@ -301,7 +301,7 @@ describe('on a port', () => {
     expect([...known]).toEqual([['100003/2/17', 2050]]);
   });
 
-  test('on a port of another program, a warning is logged', async () => {
+  test('if another program has the port, a warning is logged', async () => {
     const other = await startRpcServer({
       name: 'other',
       address: loopback,

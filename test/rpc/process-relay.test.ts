@@ -1,4 +1,4 @@
-// Calls that are passed on to another process.
+// Tests relaying calls to another process.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -71,8 +71,8 @@ function relayTo(): Relay {
 
 const text = (message: Buffer) => message.subarray(24).toString().trimEnd();
 
-describe('a call that another process answers', () => {
-  test('a relayed call is answered as if the other process had received it', async () => {
+describe('a call handled by another process', () => {
+  test('a relayed call gets the same reply as a direct one', async () => {
     await other();
     const reply = await relayTo().forward(peer, call(7, 1));
     expect(reply).toMatchObject({ kind: 'relayed', xid: 7 });
@@ -84,7 +84,7 @@ describe('a call that another process answers', () => {
     await expect(relayTo().forward(peer, Buffer.from('rubbish'))).rejects.toThrow(NoReplyError);
   });
 
-  test('a relayed call gets no reply if the other process ends, and the next call reaches its successor', async () => {
+  test('a relayed call gets no reply if the other process exits, and the next call reaches its successor', async () => {
     const first = await other();
     const relay = relayTo();
     await relay.forward(peer, call(1, 0));
@@ -96,7 +96,7 @@ describe('a call that another process answers', () => {
     expect(await relay.forward(peer, call(4, 0))).toMatchObject({ kind: 'relayed', xid: 4 });
   });
 
-  test('a relayed call that is too long gets no reply and ends neither process', async () => {
+  test('an oversized relayed call gets no reply and crashes neither process', async () => {
     await other();
     const relay = relayTo();
     await expect(relay.forward(peer, call(1, 3))).rejects.toThrow(NoReplyError);
@@ -126,7 +126,7 @@ describe('a call that another process answers', () => {
     return client;
   }
 
-  test('a call from a connection is relayed, and an answer of one megabyte comes back', async () => {
+  test('a call from a connection is relayed, and gets a one-megabyte reply', async () => {
     await other();
     const { exchange } = await front();
     expect(decodeReply(await exchange(call(1, 0)))).toMatchObject({ xid: 1, status: 0 });
@@ -145,7 +145,7 @@ describe('a call that another process answers', () => {
   });
 });
 
-test('a server with UDP and TCP still answers on both', async () => {
+test('a server with UDP and TCP still replies on both', async () => {
   const service = await startRpcServer({
     name: 'test',
     address: loopback,

@@ -1,4 +1,4 @@
-// The ways in which an RPC call is answered or refused. RFC 5531 9.
+// Tests accepted and denied RPC replies (RFC 5531 section 9).
 import { describe, expect, test } from 'vitest';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
@@ -48,7 +48,7 @@ const answering: DispatchContext = {
 const exchange = directExchange(answering, client);
 const base: CallOptions = { xid: 0x01020304, program: 400_000, version: 2, procedure: 0, user: rootUser };
 
-describe('the ways an RPC call is answered (RFC 5531 9)', () => {
+describe('RPC reply types (RFC 5531 section 9)', () => {
   test.each<[string, Partial<CallOptions>, string]>([
     ['success without results', {}, '01020304 00000001 00000000 00000000 00000000 00000000'],
     ['an unknown program', { program: 400_001 }, '01020304 00000001 00000000 00000000 00000000 00000001'],
@@ -87,7 +87,7 @@ describe('the ways an RPC call is answered (RFC 5531 9)', () => {
     ['half an xid', '0102'],
     ['a reply', '01020304 00000001'],
     ['a call that ends before its program', '01020304 00000000 00000002'],
-  ])('a message cannot be answered if it is %s', (_, hex) => {
+  ])('a message gets no reply if it is %s', (_, hex) => {
     expect(() =>
       dispatchCall(answering, { client, port: 700, transport: 'tcp' }, Buffer.from(hex.replaceAll(' ', ''), 'hex')),
     ).toThrow(WireError);
@@ -141,7 +141,7 @@ describe('credentials', () => {
     expect(decodeCall(new ByteReader(message))).toEqual({ kind: 'denied', xid: 9, reason: 'bad-credential' });
   });
 
-  test('a denied call gets the reply of RFC 5531', async () => {
+  test('a denied call gets the reply specified by RFC 5531', async () => {
     const reply = await exchange(call(6, () => {}));
     expect(reply.toString('hex')).toBe('0000000900000001000000010000000100000001');
   });

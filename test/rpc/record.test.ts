@@ -23,7 +23,7 @@ function readAll(chunks: readonly Buffer[], most = 1000): Buffer[] {
 }
 
 describe('record marking', () => {
-  test('records in fragments are read whole, at whatever byte the stream is split', () => {
+  test('fragmented records are reassembled wherever the stream is split', () => {
     const stream = Buffer.concat([
       fragment(Buffer.from('first '), false),
       fragment(Buffer.from('record '), false),
@@ -36,7 +36,7 @@ describe('record marking', () => {
     }
   });
 
-  test('records are read whole when they arrive byte by byte', () => {
+  test('records arriving byte by byte are reassembled', () => {
     const stream = Buffer.concat([
       fragment(Buffer.from('one'), true),
       fragment(Buffer.alloc(0), true),
@@ -45,7 +45,7 @@ describe('record marking', () => {
     expect(readAll(Array.from(stream, (byte) => Buffer.from([byte]))).map(String)).toEqual(['one', '', 'two']);
   });
 
-  test('random records in random fragments and chunks are read whole', () => {
+  test('random records in random fragments and chunks are reassembled', () => {
     const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
     fc.assert(
       fc.property(
@@ -94,7 +94,7 @@ describe('record marking', () => {
     expect(() => readAll(chunks)).toThrow(WireError);
   });
 
-  test('a record in thousands of pieces is refused', () => {
+  test('a record split into thousands of parts is refused', () => {
     const stream = Buffer.concat(Array.from({ length: 10_000 }, () => fragment(Buffer.from('x'), false)));
     expect(() => readAll([stream], 1_000_000)).toThrow(WireError);
   });

@@ -1,4 +1,4 @@
-// The cache of answers to repeated calls.
+// Tests the duplicate request cache.
 import { describe, expect, test } from 'vitest';
 import { ipv4FromNumber } from '../../src/base/addresses.ts';
 import type { Reply } from '../../src/rpc/message.ts';
@@ -28,14 +28,14 @@ function setup(most?: number) {
 }
 
 describe('the reply cache', () => {
-  test('a repeated call of a client runs once', () => {
+  test('a retransmitted call runs once', () => {
     const { cache, perform, count } = setup();
     const first = cache.once(one, message(5), perform());
     expect(cache.once(one, message(5), perform(success(99)))).toBe(first);
     expect(count()).toBe(1);
   });
 
-  test('a call that Linux 4.19 repeats, with the present time as its stamp, runs once', () => {
+  test('a call retransmitted by Linux 4.19, which updates the stamp, runs once', () => {
     const { cache, perform, count } = setup();
     const stamped = (stamp: number, uid = 0) => {
       const call = encodeCall({ xid: 5, program: 1, version: 1, procedure: 1, user: { uid, gid: 0 } });
@@ -61,7 +61,7 @@ describe('the reply cache', () => {
     expect(count()).toBe(2);
   });
 
-  test('a call that is repeated while it runs gets the same answer', async () => {
+  test('a retransmission of a running call gets the same reply', async () => {
     const { cache, perform, count } = setup();
     let finish: (reply: Reply) => void = () => {};
     const pending = new Promise<Reply>((resolve) => {

@@ -1,4 +1,4 @@
-// The RPC server over TCP: order of answers, limits, and closing.
+// Tests the RPC server over TCP: reply order, limits and shutdown.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -66,7 +66,7 @@ const call = (xid: number, number: number) =>
   encodeCall({ xid, program: programNumber, version: 1, procedure: number });
 
 describe('one connection', () => {
-  test('an answer that is ready overtakes one that is not', async () => {
+  test('a fast reply overtakes a slow one', async () => {
     const { port } = await start();
     const { exchange, close } = await tcpExchange(port);
     const slow = exchange(call(1, 1));
@@ -94,7 +94,7 @@ describe('one connection', () => {
     other.close();
   });
 
-  test('calls of a client that does not take its answers are not read, and it gets all answers later', async () => {
+  test('a client that stops reading is throttled, and gets all its replies later', async () => {
     const { port } = await start({ outputBytes: 2 * bigTail });
     const socket = connect(port, '127.0.0.1');
     await once(socket, 'connect');
@@ -120,7 +120,7 @@ describe('one connection', () => {
     ['a record above the limit', Buffer.from('fffffff0', 'hex')],
     ['what is no call', marked(Buffer.from('0102030400000001', 'hex'))],
     ['an empty record', Buffer.from('80000000', 'hex')],
-  ])('%s ends the connection and nothing else', async (_, bytes) => {
+  ])('%s closes only that connection', async (_, bytes) => {
     const { port } = await start();
     const other = await tcpExchange(port);
     const socket = connect(port, '127.0.0.1');
@@ -131,7 +131,7 @@ describe('one connection', () => {
     other.close();
   });
 
-  test('a connection without traffic is closed', async () => {
+  test('an idle connection is closed', async () => {
     const { port } = await start({ idleTime: 20 });
     const socket = connect(port, '127.0.0.1').resume();
     await once(socket, 'close');
@@ -151,7 +151,7 @@ describe('one connection', () => {
 });
 
 describe('the server', () => {
-  test('`close` waits for calls that are under way', async () => {
+  test('`close` waits for calls in progress', async () => {
     const { port } = await start();
     const { exchange, close } = await tcpExchange(port);
     const reply = exchange(call(1, 1));
@@ -163,7 +163,7 @@ describe('the server', () => {
     close();
   });
 
-  test('`close` ends although a call never does', async () => {
+  test('`close` returns even if a call hangs', async () => {
     const { port } = await start({ closingTime: 20 });
     const { exchange } = await tcpExchange(port);
     const reply = exchange(call(1, 1)).catch((error: Error) => error.message);
@@ -172,7 +172,7 @@ describe('the server', () => {
     expect(await reply).toBe('connection closed');
   });
 
-  test('a port that is taken is an error which says how to find the other program', async () => {
+  test('the error for a port in use explains how to find the other program', async () => {
     const other = createServer().listen(0, '127.0.0.1');
     await once(other, 'listening');
     const address = other.address();
@@ -182,7 +182,7 @@ describe('the server', () => {
     other.close();
   });
 
-  test('an address of another machine is an error', async () => {
+  test('a non-local address is an error', async () => {
     const failed = startRpcServer({
       name: 'nfs',
       address: ipv4('192.0.2.1'),

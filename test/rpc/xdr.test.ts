@@ -26,7 +26,7 @@ function written(write: (writer: ByteWriter) => void): Buffer {
   return writer.bytes();
 }
 
-describe('the bytes of RFC 4506', () => {
+describe('the RFC 4506 encodings', () => {
   test.each([
     ['a boolean', (w: ByteWriter) => writeBool(w, true), '00000001'],
     ['a hyper', (w: ByteWriter) => writeHyper(w, 0x1_0000_0002), '0000000100000002'],
@@ -62,7 +62,7 @@ describe('invalid XDR is a WireError', () => {
 });
 
 describe('round trips', () => {
-  test('strings and opaque data of any length are read again with their padding', () => {
+  test('strings and opaque data of any length round-trip with their padding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 70 }), fc.boolean(), (bytes, optional) => {
         const data = Buffer.from(bytes);
@@ -90,7 +90,7 @@ describe('round trips', () => {
     expect(readHyper(new ByteReader(Buffer.alloc(8, 255)))).toBeGreaterThan(Number.MAX_SAFE_INTEGER);
   });
 
-  test('padding fills up to a multiple of four', () => {
+  test('data is padded to a multiple of four bytes', () => {
     expect([0, 1, 2, 3, 4, 5].map(padding)).toEqual([0, 3, 2, 1, 0, 3]);
   });
 });

@@ -1,4 +1,4 @@
-// Requests that use up a one-shot boot action: by TFTP and HTTP, and by DHCP for ROMs that take no menu.
+// Tests which requests consume a one-shot boot action: TFTP, HTTP, and DHCP for ROMs without menus.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -115,14 +115,14 @@ describe('a one-shot action in a menu', () => {
     expect(await menu('n1', n1)).toBe('default');
   });
 
-  it('is used up from any address if another server gives the addresses', async () => {
+  it('is consumed from any address if another server assigns the addresses', async () => {
     await order(pc2, 'shell');
     expect(await menu('n2', ipv4('10.12.0.77'))).toBe('shell');
     actions.note('n2', 'began', now);
     expect(await menu('n2', ipv4('10.12.0.77'))).toBe('default');
   });
 
-  it('is not used up by asking for the net boot image over HTTP, which would lack the command line', async () => {
+  it('is not consumed by an HTTP request for the net boot image, which would lack the command line', async () => {
     await order(pc1, 'shell');
     expect(await http('/boot/n1.nbi', n1)).toMatchObject({ kind: 'error', status: 404 });
     actions.note('n1', 'began', now);
@@ -142,13 +142,13 @@ describe('a one-shot disk boot, for a ROM without menus', () => {
   };
   const bootp: BootClient = { ...etherboot, loader: 'none', bootp: true };
   const image = 'boot/n1.nbi';
-  /** Etherboot goes by the ACK. */
+  /** Etherboot uses the values in the ACK. */
   const boot = () => {
     dhcp(etherboot, 'dhcp.offer');
     return dhcp(etherboot, 'dhcp.ack');
   };
 
-  it('is used up with the ACK, and stays the same while a boot repeats its request', async () => {
+  it('is consumed by the ACK, and stays the same across retries within a boot', async () => {
     await order(pc1, 'local');
     expect([dhcp(etherboot, 'dhcp.offer'), dhcp(etherboot, 'dhcp.offer')]).toEqual([undefined, undefined]);
     for (let again = 0; again < 10; again += 1) {
@@ -161,14 +161,14 @@ describe('a one-shot disk boot, for a ROM without menus', () => {
     expect(boot()).toBe(image);
   });
 
-  it('is used up with the reply of BOOTP, and stays the same until ten minutes without a request have passed', async () => {
+  it('is consumed by the BOOTP reply, and stays the same until ten minutes pass without a request', async () => {
     await order(pc1, 'local');
     expect([dhcp(bootp, 'bootp.reply'), dhcp(bootp, 'bootp.reply')]).toEqual([undefined, undefined]);
     seconds(601);
     expect(dhcp(bootp, 'bootp.reply')).toBe(image);
   });
 
-  it('is not used up by an operating system that asks for its address', async () => {
+  it("is not consumed by an operating system's DHCP request", async () => {
     await order(pc1, 'local');
     dhcp({ ...bootp, bootp: false }, 'dhcp.ack');
     seconds(601);

@@ -1,5 +1,5 @@
-// Tests that only root of a node speaks for it: signatures, replays, faked boots, one-shot actions, the reinstall
-// program.
+// Tests that only a node's root user can act on its behalf: signatures, replays, faked boots, one-shot actions and the
+// reinstall program.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -146,7 +146,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     rmSync(top, { recursive: true });
   });
 
-  it('unsigned reports count until the node signs; then no forgery or replay does, also after a restart', async () => {
+  it('unsigned reports are accepted until the node signs; then forgeries and replays are rejected, even after a restart', async () => {
     await call('/agent/report', report('up'));
     expect(stage()).toBe('up');
     const replay = await sendSigned(report('agent'));
@@ -165,7 +165,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     expect(stage()).toBe('leaving');
   });
 
-  it('an unsigned report gets no orders', async () => {
+  it('an unsigned report gets no commands', async () => {
     await sendSigned(report('up'));
     const outcome = bootTracker.orders.submit(1, ['block'], 1);
     expect(await call('/agent/report', report('up'))).toEqual({
@@ -175,7 +175,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     await outcome;
   });
 
-  it("a key from the administrator's overlay signs too", async () => {
+  it("a key from the administrator's overlay is also valid for signing", async () => {
     await sendSigned(report('agent'));
     mkdirSync(join(live.directory, 'overlays/root/etc/farm'), { recursive: true });
     writeFileSync(join(live.directory, 'overlays/root/etc/farm/key'), `${bootKey}\n`);
@@ -183,7 +183,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     expect(stage()).toBe('up');
   });
 
-  it('a signed stage counts once, and silence opens nothing', async () => {
+  it('a signed stage is accepted once, and silence does not unlock the reinstall program', async () => {
     bootTracker.registeredKey(node, bootKey);
     expect(await getsReinstall()).toBe(true);
     await call(signedStage('failed', '9.50'));
@@ -212,7 +212,7 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     expect([stage(), await getsReinstall()]).toEqual(['failed', true]);
   });
 
-  it('a user who fetches the menu uses no one-shot action up, and a boot does', async () => {
+  it('a boot consumes a one-shot action, but a user fetching the menu does not', async () => {
     await sendSigned(report('up'));
     await actions.take({ id: '1', nodes: [mac], action: 'reinstall', once: true }, now);
     await call('/boot/n1.ipxe');

@@ -1,6 +1,5 @@
-// Computes how old information is that spreads by gossip, by the formulas of gossimon (MOSIX).
-// Each of N nodes sends its `window` freshest entries to one random other node in each step. Ages are in steps.
-// docs/reference/openmosix.md 5.4.
+// Predicts the age of gossiped information, using the formulas of gossimon (MOSIX). In each step, each of N nodes sends
+// its `window` freshest entries to a random peer. Ages are in steps. See docs/reference/openmosix.md 5.4.
 
 /** Returns how many nodes have an entry that is `steps` old. */
 export function spread(nodes: number, steps: number): number {
@@ -9,8 +8,7 @@ export function spread(nodes: number, steps: number): number {
 }
 
 /**
- * Returns the steps that an entry takes until `window` nodes have it; this is also the age of the oldest entry in a
- * window of that size.
+ * Returns the steps for an entry to reach `window` nodes. This is also the age of the oldest entry in such a window.
  */
 export function stepsToReach(nodes: number, window: number): number {
   return (Math.log((window * (nodes - 1)) / (nodes - window)) * (nodes - 1)) / nodes;

@@ -21,7 +21,7 @@ import { noLoad, type SmoothedLoad, smoothLoad, standardSpeed } from '../../src/
 import { stepsToReach, windowAge } from './ages.ts';
 
 export interface Arrival {
-  /** Ms. */
+  /** Arrival time in ms. */
   readonly at: number;
   readonly home: number;
   /** Milliseconds on the standard CPU. */
@@ -41,13 +41,13 @@ export interface BalanceOptions {
 }
 
 export interface Outcome {
-  /** Ms from arrival to end, by arrival. */
+  /** Response time of each arrival, in ms. */
   readonly responses: readonly number[];
   readonly makespan: number;
   readonly migrations: number;
-  /** Indexes of the arrivals that have moved. */
+  /** Indexes of the arrivals that migrated. */
   readonly moved: readonly number[];
-  /** Returns to a node that the job had left in the last five minutes. */
+  /** Number of migrations back to a node left within the last five minutes. */
   readonly pingPongs: number;
   readonly refusals: number;
 }
@@ -55,7 +55,7 @@ export interface Outcome {
 const tick = 250;
 const second = 1000;
 const ticksPerSecond = second / tick;
-/** 16 entries a datagram, two datagrams a round: docs/jobs/cluster.md. */
+/** 16 entries per datagram, two datagrams per round (docs/jobs/cluster.md). */
 const window = 16;
 /** The rules see only this many of the freshest entries, which dominate decisions, to keep 2,000 nodes feasible. */
 const seenMax = 32;
@@ -250,7 +250,7 @@ export function simulate(options: BalanceOptions): Outcome {
   const carry = (transfer: Transfer): void => {
     const { from, to, running, freezeAt, doneAt } = transfer;
     if (!from.jobs.has(running.job.id)) {
-      // The job has ended while it was copied.
+      // The job exited during the copy.
       transfers.delete(transfer);
       happen(from, { kind: 'failed', to: to.id });
       happen(to, { kind: 'broken', from: from.id });

@@ -11,8 +11,7 @@ exec resumable sh -c 'first=$(hostname); echo "begun on $first"; n=0; until [ -e
 export const asUser: readonly string[] = ['ann', 'CapPrm:\t0000000000000000'];
 
 /**
- * Returns the lines of that job's output that are neither numbers nor Slurm's, and true if no number is missing or
- * there twice.
+ * Returns the output lines that are neither numbers nor from Slurm, and whether the count has no gaps or duplicates.
  */
 export function countedOutput(text: string): { readonly said: readonly string[]; readonly isInOrder: boolean } {
   const lines = text.trim().split('\n');
@@ -23,7 +22,7 @@ export function countedOutput(text: string): { readonly said: readonly string[];
   };
 }
 
-/** Returns the indented block of docs/jobs/slurm.md that begins with these words, or the rest of it from there. */
+/** Returns the docs/jobs/slurm.md code block from `beginning` to its end. */
 export function documented(beginning: string): string {
   const page = readFileSync(new URL('../../docs/jobs/slurm.md', import.meta.url), 'utf8');
   const at = page.indexOf(`    ${beginning}`);

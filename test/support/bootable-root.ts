@@ -1,9 +1,9 @@
-// Makes a root directory that can be imported: all necessary files are there, and all of them are tiny.
+// Creates an importable root directory with tiny stand-ins for all required files.
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { moduleClasses } from '../../src/image/formats/modules.ts';
 
-/** A bzImage of nothing but its header, by the Linux/x86 boot protocol. */
+/** A header-only bzImage, following the Linux/x86 boot protocol. */
 export function bootableKernel(release: string): Buffer {
   const bytes = Buffer.alloc(8192);
   bytes.write(release, 4096);
@@ -21,7 +21,7 @@ export function bootableKernel(release: string): Buffer {
 
 const required = Object.values(moduleClasses).flatMap((each) => [...each.required]);
 
-/** A root directory with what an import looks for: kernels, of which two have modules, and a package's record. */
+/** Creates what an import looks for: kernels, two of them with modules, and a package record. */
 export function makeBootableRoot(root: string): void {
   for (const path of ['boot', 'etc', 'proc/1', 'usr/bin', 'var/lib/dpkg'])
     mkdirSync(join(root, path), { recursive: true });

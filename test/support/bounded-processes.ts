@@ -1,5 +1,5 @@
-// Limits every program that an interop or boot test waits for synchronously to ten minutes.
-// Vitest's own limits cannot end such a wait, and one program that hangs would hang the whole run.
+// Adds a ten-minute timeout to synchronous child processes in interop and boot tests. Vitest cannot interrupt them, so
+// one hang would block the whole run.
 import processes from 'node:child_process';
 import { syncBuiltinESMExports } from 'node:module';
 

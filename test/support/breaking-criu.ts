@@ -1,5 +1,5 @@
-// Puts a script in place of criu that fails when the test says so.
-// On every node, the script does what /run/fault says, once, and then runs the real criu.
+// Wraps criu for fault injection. On each node, the wrapper performs the action in /run/fault once, then runs the real
+// criu.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -5,7 +5,7 @@ import { type BrowserContextOptions, chromium, type Locator, type Page } from 'p
 import { command } from './farm-under-test.ts';
 
 export interface PageBrowser {
-  /** The link that logs in, and the address of the page without its token. */
+  /** The login link, and the web UI's URL without the token. */
   readonly link: string;
   readonly origin: string;
   /** Script exceptions and content security policy violations. */

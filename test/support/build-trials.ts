@@ -1,5 +1,5 @@
-// Builds an image for real, interrupts and kills further builds, and builds it again. CI takes the smallest recipe, the
-// long tests the default one.
+// Builds a real image, interrupts and kills further builds, then rebuilds. CI uses the smallest recipe, and the long
+// tests the default one.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -44,7 +44,7 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
   });
 
   test.each(moments)(
-    'survives a build that is interrupted at "%s", of which nothing is left, mounts included',
+    'survives a build interrupted at "%s", which leaves no files or mounts',
     async (when) => {
       const abort = new AbortController();
       const steps = new Set<string>();
@@ -60,7 +60,7 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
     },
   );
 
-  test("is not rebuilt over a leftover on which something is mounted, for that may be the server's own /dev", async () => {
+  test("is not rebuilt over leftovers that contain a mount, which could be the server's /dev", async () => {
     const mounted = join(imagesDirectory, recipe, '.build-4194305-1/a chroot/dev');
     mkdirSync(mounted, { recursive: true });
     run('mount', '-t', 'tmpfs', 'tmpfs', mounted);
@@ -90,9 +90,7 @@ function run(program: string, ...args: string[]): void {
   if (status !== 0) throw new Error(`${program}: ${stderr}`);
 }
 
-/**
- * A build in a process of its own, killed by SIGKILL while it unpacks the root. Returns the directory that it leaves.
- */
+/** Starts a build and sends it SIGKILL while it unpacks the root. Returns the leftover directory. */
 async function startKilledBuild(directory: string, imagesDirectory: string, recipe: string): Promise<string> {
   const packed = mkdtempSync(join(directory, 'package-'));
   for (const name of ['images', 'node_modules', 'package.json']) symlinkSync(join(top, name), join(packed, name));

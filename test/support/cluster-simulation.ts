@@ -8,7 +8,7 @@ import { sampleLive, step } from '../../src/cluster/rounds.ts';
 export interface SimulationOptions {
   readonly nodes: number;
   readonly seed: number;
-  /** Part of the datagrams that are lost. */
+  /** Fraction of datagrams lost. */
   readonly loss?: number;
   /** True if all nodes know each other at the start, as after minutes of running; otherwise they know only the map. */
   readonly settled?: boolean;
@@ -18,7 +18,7 @@ interface SimulatedNode {
   readonly id: number;
   table: MemberTable;
   up: boolean;
-  /** Side of a split network: nodes hear only nodes of their own side. */
+  /** Network partition. Nodes can reach only their own side. */
   side: number;
   bytes: number;
   datagrams: number;
@@ -85,7 +85,7 @@ export class Simulation {
     }
   }
 
-  /** Lets `ms` of virtual time pass. */
+  /** Advances virtual time by `ms`. */
   run(ms: number): void {
     for (const end = this.now + ms; this.now < end; this.now += 1) {
       const events = this.due.get(this.now);

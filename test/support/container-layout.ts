@@ -1,4 +1,4 @@
-// Writes OCI layouts with given layers, correct or wrong in one place.
+// Writes OCI layouts from the given layers, optionally with one defect.
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ export interface LayoutParts {
     config: Record<string, unknown>;
     manifest: Record<string, unknown> & { layers: { digest: string; size: number }[] };
   }) => void;
-  /** Changes a layer's packed bytes after its digest is taken. */
+  /** Corrupts a layer's compressed bytes after its digest is computed. */
   readonly damage?: (packed: Buffer) => Buffer;
 }
 

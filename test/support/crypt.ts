@@ -1,4 +1,4 @@
-// Asks this system's crypt(3), through perl.
+// Calls the system's crypt(3) through Perl.
 import { execFileSync } from 'node:child_process';
 
 /** Returns `hash` itself if it is the hash of this password. */

@@ -90,7 +90,7 @@ export const fuzzFarms: readonly DhcpContext[] = [
 
 export type FuzzVerdict = 'unreadable' | 'silence' | 'reply';
 
-/** A datagram against one farm. */
+/** Runs one datagram against one farm. */
 export function fuzzOnce(datagram: Buffer, context: DhcpContext): FuzzVerdict {
   let request: DhcpPacket;
   try {

@@ -1,8 +1,7 @@
-// Reads the DHCP datagrams of test/golden/dhcp, from captures and from files of hex.
-//
-//   # where it comes from
-//   == DISCOVER, 67          what it is, and the port that it goes to
-//   0101060000123456...
+// Reads the DHCP datagrams in test/golden/dhcp, from captures and hex files. A hex file has these lines:
+// - `# ...`: where the data comes from
+// - `== DISCOVER, 67`: a datagram's label and destination port
+// - `0101060000123456...`: its bytes
 import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ipv4Any, ipv4Broadcast } from '../../src/base/addresses.ts';

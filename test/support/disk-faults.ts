@@ -9,11 +9,11 @@ import { type Call, type Fault, RecordedDisk } from './recorded-disk.ts';
 /** Imports the store at run time, so that it uses the recorded disk. */
 export interface Workload {
   /**
-   * Makes changes, repeats those that are refused, and reports each one that is acknowledged. Returns the function that
-   * closes the store.
+   * Applies changes, retrying failures, and calls `acknowledge` for each success. Returns a function that closes the
+   * store.
    */
   readonly run: (directory: string, acknowledge: () => void) => Promise<() => Promise<void>>;
-  /** Opens a copy of the store, and throws unless it has the first changes. */
+  /** Opens a copy of the store, and throws unless it has the first `acknowledged` changes. */
   readonly check: (directory: string, acknowledged: number) => Promise<void>;
 }
 
@@ -28,7 +28,7 @@ const faults: readonly (readonly [Call, Fault['code']])[] = [
   ['open', 'EMFILE'],
 ];
 
-/** Returns the numbers below `end` in the long form, else a few of them. */
+/** Returns all numbers below `end` in a full run, otherwise a sample. */
 function samplePoints(end: number, few: number, random: () => number): readonly number[] {
   return courses !== undefined || end <= few
     ? [...new Array(end).keys()]

@@ -1,15 +1,15 @@
-// Finds the commands in a page of documentation.
-// They are in blocks indented by four blanks, after `$ ` or `# `, or alone in a block that has no prompts.
+// Extracts commands from a documentation page's indented code blocks. A command follows a `$ ` or `# ` prompt, or
+// stands alone in a block without prompts.
 
 export interface Documented {
   readonly command: string;
-  /** Number of the line, counted from 1. */
+  /** 1-based line number. */
   readonly line: number;
   /** Output that the page shows for the command; undefined if it shows none. */
   readonly output: string | undefined;
 }
 
-/** Beginning of a line that is a command, in blocks without prompts. */
+/** Recognises commands in blocks without prompts. */
 const programs = /^(?:farm|npm|git|cd|ip|systemctl|nginx|useradd|chown|apt-get|mkdir|echo|install)\b/;
 
 export function documentedCommands(page: string): readonly Documented[] {
@@ -57,7 +57,7 @@ function blocks(page: string): readonly Block[] {
   return found;
 }
 
-/** Returns true if `printed` is the output that the page shows, in which a line `...` stands for any lines. */
+/** Returns true if `printed` matches the documented output, where a `...` line matches any lines. */
 export function isShown(shown: string, printed: string): boolean {
   const pattern = shown
     .split('\n')

@@ -48,14 +48,14 @@ export function jobSpec(home: number, deputy: number, more: Partial<JobSpec> = {
 
 /** Tracks the running copy of each job across all nodes. */
 export class FakeJobCluster {
-  /** Job -> node, of the copies that run. */
+  /** Running copies: job -> node. */
   readonly running = new Map<string, number>();
-  /** The number to which each job has counted, wherever it ran. */
+  /** Each job's counter, across all nodes. */
   readonly counts = new Map<string, number>();
   readonly faults: string[] = [];
   /** Open page server connections. */
   talking = 0;
-  /** Bytes of each job. */
+  /** Memory per job in bytes. */
   memory = 1000;
   obstacles: readonly MigrationBlocker[] = [];
 
@@ -80,7 +80,7 @@ export class FakeJobCluster {
 }
 
 export class FakeEngine implements JobEngine {
-  /** Functions that end a job, by the job's id. */
+  /** Callbacks that terminate a job, by job id. */
   readonly ends = new Map<string, (ended: Ended) => void>();
   /** Number of frozen copies, outgoing or incoming. */
   standing = 0;
@@ -223,7 +223,7 @@ async function pageServer(): Promise<Duplex> {
   return agents;
 }
 
-/** Announces `bytes` as criu does, and waits for the answer. */
+/** Announces `bytes` as CRIU does, and waits for the reply. */
 async function sendPages(pages: PageStreamHandler, bytes: number): Promise<number> {
   const [agents, own] = await socketPair();
   pages(agents);
@@ -236,7 +236,7 @@ async function sendPages(pages: PageStreamHandler, bytes: number): Promise<numbe
   return bytes;
 }
 
-/** Streams that only have positions. */
+/** Fake streams that track only offsets. */
 export const fakeAttach: Attach = (job, from): AttachedStreams => {
   let release = (): void => {};
   const released = new Promise<void>((resolve) => {

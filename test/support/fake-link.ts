@@ -9,11 +9,11 @@ type Handler = Parameters<Link['serve']>[1];
 type Answerer = Parameters<Link['answer']>[1];
 
 export interface FakeNetwork {
-  /** The same link each time. */
+  /** Returns the node's link, always the same instance. */
   readonly link: (node: number) => Link;
   /** Destroys every stream. */
   readonly cut: () => void;
-  /** Cuts a node off: nobody reaches it, and its streams break. */
+  /** Makes a node unreachable and breaks its streams. */
   readonly fail: (node: number) => void;
   readonly heal: (node: number) => void;
 }

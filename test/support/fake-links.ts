@@ -1,4 +1,4 @@
-// Connects several agents in one process, by calls and streams that the test can let arrive or be lost.
+// Connects several agents in one process, with calls and streams that a test can deliver or drop.
 import type { Duplex } from 'node:stream';
 import { duplexPair } from '../../src/base/duplex-pair.ts';
 import { FarmError } from '../../src/base/errors.ts';
@@ -12,7 +12,7 @@ export type DeliveryOutcome = 'arrives' | 'lost' | 'cut';
 
 export class FakeLinks {
   fate: (from: number, to: number, what: string) => DeliveryOutcome = () => 'arrives';
-  /** Nodes whose agent does not run. */
+  /** Nodes whose agent is not running. */
   readonly down = new Set<number>();
   private readonly handlers = new Map<string, Handler>();
   private readonly answerers = new Map<string, Answerer>();
@@ -53,7 +53,7 @@ export class FakeLinks {
     };
   }
 
-  /** Every stream of this node breaks. */
+  /** Breaks all streams of this node. */
   cut(node: number): void {
     for (const { ends, near } of this.streams) if (ends.includes(node)) near.destroy();
   }

@@ -15,7 +15,7 @@ export const top: string = fileURLToPath(new URL('../..', import.meta.url));
 export const command: string = join(top, 'bin', 'farm');
 const supervisor: string = join(top, 'dist', 'lab', 'supervisor.js');
 
-/** Images are built once and shared by the test files and later runs; the content decides the version. */
+/** Images are built once and shared across test files and runs. Versions are content-addressed. */
 export const sharedImages: string = join(top, '.farm', 'images');
 
 export function farm(directory: string, ...args: readonly string[]): string {
@@ -25,9 +25,7 @@ export function farm(directory: string, ...args: readonly string[]): string {
   });
 }
 
-/**
- * A fresh farm in `.farm/<name>` with the Debian 13 image, or that of another recipe, root logged in on the consoles.
- */
+/** Creates a fresh farm in `.farm/<name>` with the given image and root autologin on the consoles. */
 export function makeFarm(name: string, image = 'debian-13'): string {
   const directory = join(top, '.farm', name);
   rmSync(directory, { recursive: true, force: true });
@@ -49,7 +47,7 @@ export function makeFarm(name: string, image = 'debian-13'): string {
   symlinkSync(sharedImages, join(directory, 'images'));
   if (!existsSync(join(sharedImages, image, 'current'))) farm(directory, 'image', 'build', image);
   const config = join(directory, 'farm.yaml');
-  // Tests that need a shared path name it: the others boot faster without, and some of their images cannot mount one.
+  // Shared paths are opt-in: machines boot faster without them, and some images cannot mount them.
   const text = readFileSync(config, 'utf8')
     .replace('    image: debian-13', `    image: ${image}`)
     .replace(/^ {4}shared:.*\n/m, '');
@@ -124,9 +122,7 @@ export async function waitForNodes(
 
 let marks = 0;
 
-/**
- * Runs a line in the root shell of a machine's console and gives what it printed. Throws if it does not end in time.
- */
+/** Runs a command in a machine's root console and returns its output. Throws on timeout. */
 export async function onConsole(lab: Lab, machine: string, line: string, seconds = 90): Promise<string> {
   const mark = `mark${++marks}x${process.pid}`;
   const log = lab.consoleLog(machine);
@@ -148,7 +144,7 @@ export async function onConsole(lab: Lab, machine: string, line: string, seconds
     socket.destroy();
     const found = await waitForText(log, new RegExp(`${mark}-begin\\r?\\n([\\s\\S]*?)${mark}-end (\\d+)`), end);
     if (found === undefined) throw failed();
-    // The kernel's messages come to the same console.
+    // Strip kernel messages, which share the console.
     const text = (found[1] ?? '')
       .replaceAll('\r', '')
       .replace(/^\[ *\d+\.\d+\] .*\n/gm, '')

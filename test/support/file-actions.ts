@@ -15,10 +15,7 @@ export type Action =
   | { readonly kind: 'rename'; readonly name: string; readonly to: string }
   | { readonly kind: 'remove'; readonly name: string };
 
-/**
- * The mode of new files. A shared tree makes files with this one first, and leaves it if an unanswered CREATE was cut
- * short.
- */
+/** Mode of new files. A shared tree creates files with this mode first, so an interrupted CREATE leaves it in place. */
 const newMode = 0o600;
 const names = ['a', 'b', 'c', 'd', 'e'];
 
@@ -50,7 +47,7 @@ export function changed(state: State, action: Action): State {
   return next;
 }
 
-/** Does one action as a client does: calls that failed and writes that were lost are repeated. */
+/** Performs one action, retrying failed calls and lost writes like a real client. */
 export async function perform(client: Nfs3Client, root: Buffer, action: Action, isRepeated: boolean): Promise<void> {
   for (let tries = isRepeated ? 1 : 0; tries < 6; tries += 1) if (await isDone(client, root, action, tries > 0)) return;
   throw new Error(`${action.kind} ${action.name} fails again and again`);

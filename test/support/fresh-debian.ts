@@ -12,16 +12,16 @@ import { documentedCommands } from './documented.ts';
 import { top } from './farm-under-test.ts';
 
 export interface FreshServer {
-  /** Its /srv, as this machine sees it. */
+  /** Host path of the instance's /srv. */
   readonly srv: string;
-  /** Runs a script for sh -e as root, and returns its output. */
+  /** Runs a script with sh -e as root, and returns its output. */
   run(script: string): Promise<string>;
   end(): Promise<void>;
 }
 
 /**
- * The packages of docs/getting-started/classroom.md, those that it takes for granted, and those that a lab, the image
- * `minimal` and the batch queue need.
+ * The packages that docs/getting-started/classroom.md installs or assumes, plus those for a lab, the `minimal` image
+ * and the batch queue.
  */
 function packages(): readonly string[] {
   const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
@@ -69,8 +69,8 @@ function freshRoot(): string {
 }
 
 /**
- * Arguments: the root, a directory for all that is written, npm's cache, and the first program. Names and certificates
- * are this machine's.
+ * Arguments: the root, a writable directory, npm's cache and the init program. Name resolution and certificates come
+ * from the host.
  */
 const enter = /* sh */ `set -e
 root=$1 cache=$3

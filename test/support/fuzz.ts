@@ -1,9 +1,9 @@
-// Limits fuzzing by time: 0.3 s a test, or FUZZ_SECONDS of the environment.
+// Limits fuzzing to 0.3 s per test, or $FUZZ_SECONDS.
 import fc from 'fast-check';
 
 export const fuzzMilliseconds = Number(process.env['FUZZ_SECONDS'] ?? 0.3) * 1000;
 
-/** Options of fc.assert that make as many runs as there is time for. */
+/** fc.assert options to run until the time limit. */
 export const untilTimeIsUp = {
   numRuns: Number.MAX_SAFE_INTEGER,
   interruptAfterTimeLimit: fuzzMilliseconds,
@@ -15,9 +15,8 @@ export function untilFuzzed<Value>(arbitrary: fc.Arbitrary<Value>, check: (value
 }
 
 /**
- * Checks cases of an asynchronous property until the time is up or `most` are done, and one at least. Each case runs to
- * its end: fast-check's own time limit leaves a case running in the background, and fails a test whose first case is
- * slow.
+ * Checks an async property at least once, until the time limit or `most` cases. Each case runs to completion, whereas
+ * fast-check's own limit abandons a running case and fails if the first one is slow.
  */
 export async function assertInTime<Values>(
   property: fc.IAsyncProperty<Values>,

@@ -1,5 +1,5 @@
-// Starts a Debian machine in QEMU, with a shell on its serial line, to test servers with the kernel's clients.
-// The machine does not boot from the network, so that any server may be tested, and may be away.
+// Starts a Debian VM with a serial shell, to test servers against the kernel's clients. It does not netboot, so it
+// works with any server and survives outages.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,12 +13,9 @@ import { labKernelArgs } from '../../src/lab/lab.ts';
 import { labCpuModel } from '../../src/lab/qemu.ts';
 
 export interface GuestOptions {
-  /**
-   * A built image: its kernel, its initramfs' drivers, and `root.squashfs` as the machine's own root unless `root` is
-   * given.
-   */
+  /** A built image. Supplies the kernel, the initramfs drivers and, unless `root` is given, `root.squashfs`. */
   readonly image: string;
-  /** Another root, a squashfs too; it needs no kernel. */
+  /** An alternative squashfs root, which needs no kernel. */
   readonly root?: string;
   /** A tar that is unpacked at `/`. */
   readonly files?: string;
@@ -28,18 +25,18 @@ export interface GuestOptions {
   readonly mac: string;
   readonly address: string;
   readonly memoryMiB?: number;
-  /** True if systemd is the root's first program; otherwise only a shell runs. */
+  /** If true, systemd runs as init; otherwise only a shell runs. */
   readonly systemd?: boolean;
   /** Directory for the initramfs and `console.log`. */
   readonly scratch: string;
 }
 
 const init = fileURLToPath(new URL('guest-init.sh', import.meta.url));
-/** The kernel reads archives one after another if each begins at a multiple of this. */
+/** The kernel requires this alignment for concatenated archives. */
 const archiveAlignment = 4;
-/** Emulated on a busy machine. */
+/** Allows for emulation on a busy host. */
 const bootSeconds = 120;
-/** The shell of `guest-init.sh` has the serial line, and nothing waits for a network that nobody configures. */
+/** Leave the serial line to `guest-init.sh`, and do not wait for the unconfigured network. */
 const systemdArgs =
   ' guest.systemd systemd.show_status=no systemd.mask=serial-getty@ttyS0.service systemd.mask=systemd-networkd-wait-online.service';
 
@@ -61,7 +58,7 @@ export class Guest {
     child.once('exit', () => this.wake());
   }
 
-  /** Settles when the machine's shell answers. */
+  /** Resolves once the machine's shell responds. */
   static async start(options: GuestOptions): Promise<Guest> {
     const { image, space, tap, mac, scratch } = options;
     const log = join(scratch, 'console.log');
@@ -112,15 +109,11 @@ export class Guest {
     return guest;
   }
 
-  /**
-   * Runs lines of shell and gives what they print. Throws if the last one's status is not 0, or it takes longer than
-   * `seconds`.
-   */
+  /** Runs shell commands and returns their output. Throws if the last one fails, or after `seconds`. */
   async run(lines: string, seconds = 60): Promise<string> {
     this.marks += 1;
     const mark = `mark${this.marks}`;
-    // The marks are typed in halves, which the shell joins: the echo of the typed line must not be taken for the
-    // answer.
+    // The markers are typed in two halves, so that the terminal echo is not mistaken for output.
     this.child.stdin?.write(`echo '${mark}'-'begin'; { ${lines}\n}; echo '${mark}'-'end' $?\n`);
     const [, said = '', status] = await this.until(
       new RegExp(`${mark}-begin\\r?\\n([\\s\\S]*?)${mark}-end (\\d+)\\r?\\n`),
@@ -176,10 +169,7 @@ export class Guest {
   }
 }
 
-/**
- * Returns the files that the image's initramfs does not have: the test's init, and the client for version 2 with
- * everything it needs.
- */
+/** Returns the additions to the initramfs: the test's init, and the NFSv2 client with its dependencies. */
 async function additions({ image }: GuestOptions): Promise<Buffer> {
   const all = join(image, 'root/usr/lib/modules');
   const modules = join(all, kernelRelease(all));

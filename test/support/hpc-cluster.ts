@@ -1,4 +1,4 @@
-// A small cluster with nodes in several states, as a source for /hpc that takes flags, speeds and maps.
+// A fake /hpc backend: a small cluster with nodes in various states, and settable flags, speeds and maps.
 import type { HpcGuest, HpcJob } from '../../src/agent/hpc/job-files.ts';
 import type { HpcNode, HpcSource } from '../../src/agent/hpc/source.ts';
 import { FarmError } from '../../src/base/errors.ts';
@@ -51,7 +51,7 @@ export function hpcJob(pid: number, more: Partial<HpcJob> = {}): HpcJob {
   };
 }
 
-/** Four nodes: this one, a busy one, one that stays and blocks, and one that is down. */
+/** Four nodes: the local one, a busy one, one with `stay` and `block` set, and one that is down. */
 export function fourNodes(): HpcNode[] {
   return [
     hpcNode(1, { load: 25, utilization: 0.12 }),
@@ -122,7 +122,7 @@ export class HpcCluster implements HpcSource {
   plainList: HpcJob[] = [];
   readonly plain = (pid: number) => this.plainList.find((each) => each.pid === pid);
   readonly guests = () => this.guestList;
-  /** The requests that were written, in words. */
+  /** The requests received, as text. */
   readonly asked: string[] = [];
   readonly send = (pid: number, place: string) => void this.asked.push(`send ${pid} ${place.trim()}`);
   readonly sendGuest = (pid: number, place: string) => void this.asked.push(`send guest ${pid} ${place.trim()}`);

@@ -1,4 +1,4 @@
-// Serves and mounts /hpc of a made-up cluster on a node in a boot test, as the agent does; prints `ready`.
+// Serves and mounts a fake cluster's /hpc on a boot test node, as the agent does. Prints `ready`.
 
 import { startHpc } from '../../src/agent/hpc/server.ts';
 import { openAgentLog } from '../../src/agent/log.ts';

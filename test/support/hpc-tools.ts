@@ -1,4 +1,4 @@
-// Runs a tool of the nodes in this process: /hpc is the live tree itself, and the tool's output is kept.
+// Runs a node tool in-process against the live /hpc tree, and captures its output.
 import { hpcDirectory } from '../../src/agent/hpc/hpc-directory.ts';
 import { openHpc } from '../../src/agent/tools/hpc.ts';
 import { processToolEnvironment } from '../../src/agent/tools/process-environment.ts';
@@ -24,8 +24,8 @@ export interface ToolWorld {
   readonly files: Map<string, string>;
   hostname: string;
   addresses: LocalAddress[];
-  /** Number of pauses that pass before the user interrupts. */
-  timeoutMs: number;
+  /** Number of pauses before the simulated user interrupts. */
+  maxPauses: number;
   run(tool: Tool, ...args: readonly string[]): Promise<Said>;
 }
 
@@ -54,7 +54,7 @@ export function toolEnvironment(): ToolWorld {
     files,
     hostname: 'n1',
     addresses: [local('lo', '127.0.0.1'), local('eth0', '10.11.0.11')],
-    timeoutMs: 3,
+    maxPauses: 3,
     async run(tool, ...args) {
       let out = '';
       let errorText = '';
@@ -77,7 +77,7 @@ export function toolEnvironment(): ToolWorld {
         },
         async pause() {
           pauses += 1;
-          return pauses >= made.timeoutMs;
+          return pauses >= made.maxPauses;
         },
       };
       try {

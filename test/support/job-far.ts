@@ -1,5 +1,5 @@
-// Receives jobs on another machine of a boot test, over plain TCP in place of the agents' link.
-// Calls are lines of JSON, and pages have connections of their own.
+// Receives jobs on another boot test machine, over plain TCP instead of the agent link. Calls are JSON lines; pages use
+// separate connections.
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
@@ -13,7 +13,7 @@ export interface RemoteJob {
   readonly errors: NodeJS.ReadableStream;
   write(text: string): void;
   end(): void;
-  /** Settles with its status. */
+  /** Resolves to the job's exit status. */
   readonly ended: Promise<number>;
   signal(name: NodeJS.Signals): Promise<void>;
 }

@@ -1,4 +1,4 @@
-// Programs for the boot test of moving jobs: each prints 1, 2, 3 ..., and shows by that whether it was disturbed.
+// Programs for the migration boot tests. Each prints 1, 2, 3, ..., so any disruption is visible.
 import type { JobSpec } from '../../src/cluster/messages/job-spec.ts';
 
 const counter = 'i=0; while :; do i=$((i+1)); echo $i; sleep 0.1; done';
@@ -11,7 +11,7 @@ const shared = `$| = 1; $id = shmget(0, 64, 0600 | 01000); shmwrite($id, pack("N
 if (!fork) { while (1) { shmread($id, $v, 0, 4); shmwrite($id, pack("N", unpack("N", $v) + 1), 0, 4); select(undef, undef, undef, 0.1) } }
 $l = 0; while (1) { shmread($id, $v, 0, 4); $n = unpack("N", $v); while ($l < $n) { $l++; print "$l\\n" } select(undef, undef, undef, 0.05) }`;
 
-/** 64 MiB, of which it changes ten pages a second. */
+/** Allocates 64 MiB and dirties ten pages per second. */
 const memory = `$| = 1; $x = "a" x (64 << 20); $x .= "b"; while (1) { print ++$i, "\\n"; substr($x, ($i * 4096) % (64 << 20), 1) = "c"; select(undef, undef, undef, 0.1) }`;
 
 const scenes: Readonly<Record<string, Partial<JobSpec> & { readonly args: readonly string[] }>> = {

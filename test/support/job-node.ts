@@ -1,7 +1,7 @@
-// Runs a job engine without the rest of the agent, on a node in a boot test.
-// `serve PORT` receives jobs. `move HOST:PORT|here SCENE...` starts a job of each scene, moves it, checks whether it
-// goes on, and prints the result as a line of JSON. `leave` and `find` test the files and processes that a killed agent
-// leaves.
+// Runs a standalone job engine on a boot test node.
+// - `serve PORT` receives jobs.
+// - `move HOST:PORT|here FIXTURE...` starts and migrates each fixture, checks that it resumes, and prints a JSON line.
+// - `leave` and `find` test the files and processes left by a killed agent.
 import { startJobEngine } from '../../src/agent/jobs/criu/engine.ts';
 import { openAgentLog } from '../../src/agent/log.ts';
 import { far, near, type Place, serveEngine } from './job-far.ts';
@@ -26,7 +26,7 @@ if (command === 'serve') {
   await serveEngine(await engineAt('target'), Number(args[0]));
   process.stdout.write('ready\n');
 } else if (command === 'leave') {
-  // This process ends without tidying up, like an agent that is killed.
+  // Exit without cleaning up, like a killed agent.
   const job = await (await engineAt('source')).start({
     ...plainSpec(50, 'n1'),
     args: ['sh', '-c', 'while read -r x; do echo "$x"; done; exit 5'],

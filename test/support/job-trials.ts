@@ -37,7 +37,7 @@ class JobOutput {
     while (this.lines < end) await this.until(/\n/, this.text.length);
   }
 
-  /** True if the lines are 1, 2, 3 ...; the last line may be cut. */
+  /** True if the lines are 1, 2, 3, ...; the last may be incomplete. */
   get counts(): boolean {
     return this.text
       .split('\n')
@@ -48,7 +48,7 @@ class JobOutput {
 
 const now = (): number => Math.round(performance.now());
 
-/** Moves a counting job after `rounds` of pre-copy. */
+/** Migrates a counting job after `rounds` of pre-copy. */
 export async function move(source: JobEngine, place: Place, spec: JobSpec, rounds: number): Promise<object> {
   const t0 = now();
   const job = await source.start(spec);
@@ -135,7 +135,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     output.listen(moved.output);
     moved.write('y'.repeat(1000));
     moved.end();
-    await moved.signal('SIGUSR1'); // to the group: it ends the sleep
+    await moved.signal('SIGUSR1'); // sent to the process group, so it also kills the sleep
     return { unread: frozen.unread.length, status: await moved.ended, text: output.text.replace('up\n', '').trim() };
   },
 
@@ -235,7 +235,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     return { seen };
   },
 
-  /** criu refuses; nothing is killed by the attempt. */
+  /** A dump that CRIU refuses must not kill anything. */
   async refused(source, place) {
     const program =
       '$| = 1; $a = pack("Sna4x8", 2, 4712, "\\x7f\\0\\0\\1"); socket(L, 2, 1, 6); bind(L, $a); listen(L, 1); socket(S, 2, 1, 6); connect(S, $a); accept(C, L); while (<STDIN>) { print $_ }';
@@ -259,7 +259,7 @@ export const trials: Readonly<Record<string, (source: JobEngine, place: Place) =
     return { status: (await job.ended).status, text: output.text, codes, error };
   },
 
-  /** Starts the job again from a copy on disk, twice. */
+  /** Restores the job twice from an on-disk checkpoint. */
   async checkpoint(source) {
     const spec = { ...plainSpec(41, 'n1'), args: ['sh', '-c', 'while read -r x; do n=$((n+1)); echo "$n $x"; done'] };
     const directory = '/tmp/checkpoint-of-41';

@@ -1,5 +1,5 @@
-// Probes addresses and gives leases inside a namespace, and prints JSON lines.
-// Arguments are the interface, and then each `network:address` to be probed; `lease` leases 10.11.0.2 to .4 after that.
+// Probes addresses and grants leases inside a namespace, printing JSON lines. Arguments: the interface, then each
+// `network:address` to probe. `lease` then leases 10.11.0.2 to .4.
 import { writeSync } from 'node:fs';
 import { parseIpv4 } from '../../src/base/addresses.ts';
 import { openLeases } from '../../src/dhcp/leases/lease-store.ts';

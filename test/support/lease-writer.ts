@@ -1,4 +1,4 @@
-// Gives leases as fast as it can until it is killed, and prints `address key` of each lease that may be acknowledged.
+// Grants leases in a tight loop until killed, printing `address key` once each is safe to acknowledge.
 import { writeSync } from 'node:fs';
 import { openLeases } from '../../src/dhcp/leases/lease-store.ts';
 import { claimOf, testPool } from './leases.ts';

@@ -1,4 +1,4 @@
-// A lock service with a virtual clock, and with clients whose answers the test chooses.
+// A lock service with a virtual clock and scripted clients.
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { readTestArguments } from '../../src/nlm/arguments.ts';
@@ -15,7 +15,7 @@ export const server = ipv4('10.0.0.254');
 export const one = ipv4('10.0.0.1');
 export const two = ipv4('10.0.0.2');
 
-/** Reaction of a client to a call: an answer, `unreachable`, or `silent` if it takes the call and does not answer. */
+/** A client's reaction to a call: a status, `unreachable`, or `silent` (received but no reply). */
 export type Reaction = NlmStatus | 'unreachable' | 'silent';
 
 export interface Told {
@@ -27,7 +27,7 @@ export interface Told {
   readonly from: Ipv4;
 }
 
-/** A disk that survives its servers. */
+/** A fake disk that persists across server restarts. */
 export class Disk {
   private lines: MonitoredEntry[] = [];
   isFull = false;

@@ -56,7 +56,7 @@ export interface LockNode extends Pick<Service, 'close'> {
   /** `_RES` calls. */
   readonly results: AsyncQueue<{ readonly procedure: string; readonly status: NlmStatus; readonly cookie: Buffer }>;
   readonly notices: AsyncQueue<StateChange>;
-  /** The answer of this node to GRANTED. */
+  /** This node's reply to GRANTED. */
   willingness: NlmStatus;
   ask(
     to: Ipv4,
@@ -89,7 +89,7 @@ export interface NodeOptions {
   readonly transports?: readonly Transport[];
 }
 
-/** Programs and a port mapper that knows them, all on one address. */
+/** Serves the programs and their port mapper on one address. */
 export async function serveWithMapper(
   address: Ipv4,
   port: number,

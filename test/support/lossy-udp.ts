@@ -1,4 +1,4 @@
-// A bad network for TFTP clients: forwards UDP on loopback, and loses and delays datagrams by a seed.
+// A loopback UDP proxy for TFTP clients, with seeded loss and delay.
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 
@@ -12,8 +12,8 @@ export interface LossyUdp {
 const lateDelayMs = 3;
 
 /**
- * Forwards to `serverPort`, then to whatever port the answers come from. `loss` and `late`: of each direction, 0 to 1.
- * Requests themselves are not lost.
+ * Forwards to `serverPort`, then to the port that replies. `loss` and `late` are per-direction probabilities. Initial
+ * requests are never dropped.
  */
 export async function lossyUdp(serverPort: number, loss: number, random: () => number, late = 0): Promise<LossyUdp> {
   const front = createSocket('udp4');

@@ -1,4 +1,4 @@
-// Makes images of a few files, in the layout that `farm image build` publishes, with correct checksums.
+// Creates tiny images in the `farm image build` layout, with valid checksums.
 import { createHash } from 'node:crypto';
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { RootWriter } from '../../src/image/root/root-writer.ts';
 
 export interface MadeImage {
   readonly name: string;
-  /** Content by path from the root. */
+  /** File contents by root-relative path. */
   readonly files: Readonly<Record<string, string>>;
   readonly packages?: Readonly<Record<string, string>>;
   /** Milliseconds since the epoch. */

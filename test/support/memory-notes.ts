@@ -1,9 +1,9 @@
-// Keeps the notes about a job in memory, in place of a directory.
+// Stores a job's notes in memory instead of a directory.
 
 import type { JobNotes, RecoveredStreams } from '../../src/agent/jobs/job/notes.ts';
 import type { JobMetadata } from '../../src/cluster/messages/job-metadata.ts';
 
-/** `noted` is there from the first note on, as if the last second had never been. */
+/** Each note is recorded immediately, without the usual one-second delay. */
 export function memoryNotes(): JobNotes & { readonly kept: () => RecoveredStreams | undefined } {
   let left: RecoveredStreams | undefined;
   let jobMetadata: JobMetadata | undefined;

@@ -1,4 +1,4 @@
-// A Tree in memory, the shortest implementation of tree.ts: the reference with which other trees are compared.
+// A minimal in-memory implementation of tree.ts, used as the reference for other trees.
 import type { Clock } from '../../src/base/clock.ts';
 import {
   type AttributeChange,
@@ -32,7 +32,7 @@ interface MemoryObject {
   atime: Timestamp;
   mtime: Timestamp;
   ctime: Timestamp;
-  /** A file's pages by number; one that is absent is all zeros. What lies behind `size` is zero too. */
+  /** A file's pages by number. Missing pages and bytes beyond `size` are zero. */
   readonly pages: Map<number, Buffer>;
   size: number;
   readonly target: string | undefined;
@@ -45,9 +45,9 @@ interface MemoryObject {
 export interface MemoryTreeOptions {
   readonly clock?: Clock;
   readonly generation?: number;
-  /** Bytes that the pages of all files together may have: NOSPC above it. */
+  /** Limit on the total size of all pages (NOSPC). */
   readonly totalBytes?: number;
-  /** The largest size of one file: FBIG above it. */
+  /** Limit on the size of one file (FBIG). */
   readonly fileSizeMax?: number;
   readonly totalObjects?: number;
   readonly linkMax?: number;
@@ -188,7 +188,7 @@ export class MemoryTree implements Tree {
     if (replaced !== undefined && this.isWithin(from, replaced.id))
       throw new TreeError('NOTEMPTY', 'it holds what is to be moved');
     if (replaced !== undefined) this.checkReplacing(object, replaced);
-    // The directory that is replaced gives up the link that this one needs.
+    // A replaced directory frees the link that this one needs.
     if (object.kind === 'directory' && source !== target && replaced === undefined) this.countLink(target, 1);
     else if (object.kind === 'directory' && replaced !== undefined)
       this.directory(to).links += source === target ? 0 : 1;
@@ -354,7 +354,7 @@ export class MemoryTree implements Tree {
     }
   }
 
-  /** Later than every time given before, so that each change shows in the ctime. */
+  /** Returns a strictly increasing time, so that every change shows in the ctime. */
   private now(): Timestamp {
     const now = this.clock.now();
     const time = { seconds: Math.floor(now / 1000), nanoseconds: (now % 1000) * 1_000_000 };
@@ -370,7 +370,7 @@ export class MemoryTree implements Tree {
   }
 }
 
-/** The parts of the pages that a range of a file covers; `at` is where each begins within the range. */
+/** Splits a file range into per-page chunks. `at` is each chunk's offset within the range. */
 function* pieces(
   offset: number,
   length: number,

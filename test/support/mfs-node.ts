@@ -16,7 +16,7 @@ interface Settings {
   readonly scratch: string;
   /** Directory where /mfs is mounted; without it, the files are only served. */
   readonly mountPoint?: string;
-  /** True, the default, if clients must be root, as a kernel's client is. */
+  /** Whether clients must be root, like the kernel's client. Default: true. */
   readonly privileged?: boolean;
   readonly linkPort: number;
   readonly mfsPort: number;

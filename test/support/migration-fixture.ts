@@ -137,7 +137,7 @@ export class MigrationFixture {
     return spec.id;
   }
 
-  /** Returns the node on which its home believes a job to be. */
+  /** Returns the job's location according to its home. */
   believedAt(job: string): number {
     return this.node(homeOf(job)).table.get(job).node;
   }

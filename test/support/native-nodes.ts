@@ -1,6 +1,5 @@
-// Nodes on this machine's own kernel, made of namespaces and the root of the built image. Jobs move between them at
-// native speed. Only root's programs move here: for those of other users criu needs CAP_SYS_RESOURCE, which containers
-// lack.
+// Nodes built from namespaces and the image's root on the host kernel, so jobs migrate at native speed. Only root's
+// programs can migrate: for other users CRIU needs CAP_SYS_RESOURCE, which containers lack.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -25,7 +24,7 @@ import { bundle, type Line } from '../interop/namespaces.ts';
 import { sharedImages, top } from './farm-under-test.ts';
 
 export interface NativeOptions {
-  /** A tree of Debian with criu, node and perl. Default: the image of the boot tests. */
+  /** A Debian root with criu, node and perl. Default: the boot test image. */
   readonly root?: string;
   /** Default: 2. */
   readonly count?: number;
@@ -38,23 +37,23 @@ export interface NativeOptions {
 }
 
 export interface NativeNodes {
-  /** /tmp of all nodes. */
+  /** The /tmp shared by all nodes. */
   readonly shared: string;
   /** The events of all agents, each with its `node`. */
   readonly events: readonly Line[];
   /**
-   * Starts a script for bash in a session of root, by default on node 1. It has the commands `move PID NODE`, `ask PID
-   * NODE`, `show PID` and `mosrun`.
+   * Starts a bash script in a root session, by default on node 1. It can use `move PID NODE`, `ask PID NODE`, `show
+   * PID` and `mosrun`.
    */
   start(script: string, node?: number): ChildProcessWithoutNullStreams;
-  /** Returns all that such a script prints. */
+  /** Like `start`, but returns the script's output. */
   run(script: string, node?: number): Promise<string>;
   /** Restarts an agent with a signal. After SIGKILL its children are killed too, as by systemd. */
   restart(node: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
   signalAgent(node: number, signal: NodeJS.Signals): void;
-  /** Kills all processes of a node at once, as a loss of power does. The node does not come back. */
-  markLocksLost(node: number): Promise<void>;
-  /** Runs a program of this machine in the network of the nodes. */
+  /** Simulates a permanent power loss by killing all of a node's processes at once. */
+  killNode(node: number): Promise<void>;
+  /** Runs a host program in the nodes' network namespace. */
   inNetwork(...words: readonly string[]): void;
   /** Returns a node's total CPU time in ms. */
   cpuTime(node: number): number;
@@ -62,7 +61,7 @@ export interface NativeNodes {
    * Waits for this file in a job directory on node 1, for at most five seconds, since a short-lived file may be missed.
    */
   whenMade(name: string): Promise<void>;
-  /** Returns the cgroups that are left of jobs and adoptions. */
+  /** Returns the cgroups left over from jobs and adoptions. */
   leftovers(): readonly string[];
   end(): Promise<void>;
 }
@@ -90,7 +89,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
   const events: Line[] = [];
 
-  /** Starts the process that keeps a node's namespaces. All nodes have the network of the first. */
+  /** Starts the process that holds a node's namespaces. All nodes share the first node's network. */
   async function boot(node: number, network: readonly string[]): Promise<number> {
     for (const name of ['user.slice/session', 'farm-agent.service'])
       mkdirSync(join(groups, String(node), name), { recursive: true });
@@ -151,7 +150,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     return agent;
   };
 
-  // The streams of a child of Node.js are sockets, and a program with a socket is not adopted.
+  // Node.js gives its children sockets for stdio, which would prevent adoption, so use pipes.
   const piped = /* sh */ 'cd /tmp && cat | bash -c "$0" 2>&1 | cat';
   const start = (script: string, node = 1) => within(node, 'user.slice/session', ['sh', '-c', piped, script]);
   const below = (path: string): readonly string[] =>
@@ -181,7 +180,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
       agents.set(node, await startAgent(node));
     },
     signalAgent: (node, signal) => void agentOf(node).kill(signal),
-    markLocksLost: (node) => new Cgroup(join(groups, String(node))).kill(),
+    killNode: (node) => new Cgroup(join(groups, String(node))).kill(),
     inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
     cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
     async whenMade(name) {

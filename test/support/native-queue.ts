@@ -32,8 +32,8 @@ import { command, farm, makeFarm, top } from './farm-under-test.ts';
 const ann = { name: 'ann', uid: 21_001 } as const;
 
 /**
- * Makes a farm with `batch: slurm`, the user ann, a shared /home and the nodes n1 and n2. Its image has Slurm and
- * `packages`; later runs use it again.
+ * Creates a farm with `batch: slurm`, user ann, a shared /home and nodes n1 and n2. Its image, with Slurm and
+ * `packages`, is cached for later runs.
  */
 export function makeBatchFarm(name: string, packages: readonly string[] = []): string {
   const batchImages = join(top, '.farm', ['batch-images', ...packages].join('+'));
@@ -60,9 +60,7 @@ export function setInFarm(directory: string, path: readonly string[], value: unk
   writeFileSync(config, String(text));
 }
 
-/**
- * Returns the arguments of `sh` that run a line on the server as ann, in her home, with Slurm's commands of the farm.
- */
+/** Returns `sh` arguments that run a command on the server as ann, in her home, with the farm's Slurm commands. */
 export function asAnn(directory: string, line: string): readonly string[] {
   // Let ann traverse the checkout's parent directories, which may be private.
   const passing = '--inh-caps=+dac_read_search --ambient-caps=+dac_read_search';
@@ -76,7 +74,7 @@ export const bothIdle = 'n1 idle none\nn2 idle none';
 const ids = { n1: 1, n2: 2, n3: 3 } as const;
 export type NativeNode = keyof typeof ids;
 
-/** Slurm without systemd and without controllers of cgroups, which this machine may keep for itself. */
+/** Run Slurm without systemd or cgroup controllers, which the host may not delegate. */
 const withoutSystemd = {
   'cgroup.conf': 'CgroupPlugin=cgroup/v2\nIgnoreSystemd=yes\n',
   'slurm.conf': 'TaskPlugin=task/none\nJobAcctGatherType=jobacct_gather/none\n',
@@ -85,7 +83,7 @@ const withoutSystemd = {
 export class NativeQueue {
   readonly directory: string;
   readonly log: string;
-  /** The parts of each node's reports that differ from those of a quiet node with this machine's hardware. */
+  /** Per-node report overrides. The default is an idle node with the host's hardware. */
   readonly told: Record<NativeNode, Partial<AgentReport> & { readonly block?: boolean }> = { n1: {}, n2: {}, n3: {} };
   private readonly names: readonly NativeNode[];
   private readonly prefix = `fq${process.pid}`;
@@ -133,7 +131,7 @@ export class NativeQueue {
     }
   }
 
-  /** Writes batch/conf/slurm.conf with these lines, in place of those of the last call. */
+  /** Writes these lines to batch/conf/slurm.conf, replacing those of the previous call. */
   addToSlurmConf(lines: string): void {
     writeFileSync(join(this.directory, 'batch', 'conf', 'slurm.conf'), `${withoutSystemd['slurm.conf']}${lines}`);
   }
@@ -159,7 +157,7 @@ export class NativeQueue {
     await end(this.server, signal);
   }
 
-  /** Starts a node. `files` replace what the overlays give it. */
+  /** Starts a node. `files` override its overlay files. */
   boot(node: NativeNode, files: Readonly<Record<string, string>> = {}): void {
     const root = join(this.directory, '.nodes', node);
     rmSync(root, { recursive: true, force: true });
@@ -265,7 +263,7 @@ export class NativeQueue {
     ]);
   }
 
-  /** Returns the name, state and reason of each node, as sinfo has them. */
+  /** Returns each node's name, state and reason from sinfo. */
   states(): Promise<string> {
     return this.root("sinfo -h -N -p all -o '%N %T %E' 2>&1 || true");
   }

@@ -1,4 +1,4 @@
-// Makes calls of NFS 2 and 3 and of MOUNT from a few random numbers, for the fuzzers; well formed unless `broken`.
+// Builds NFSv2, NFSv3 and MOUNT calls from random numbers for the fuzzers. They are well formed unless `broken`.
 import type { ByteWriter } from '../../src/base/bytes.ts';
 import { statusNumbers } from '../../src/nfs/status.ts';
 import { writeHyper, writeOpaque, writeString } from '../../src/rpc/xdr.ts';
@@ -7,7 +7,7 @@ import { writeSattr2 } from './nfs2-client.ts';
 import { mountProgram, nfsProgram, writeSattr } from './nfs3-client.ts';
 import { encodeCall } from './rpc-client.ts';
 
-/** A call: its procedure, the number of a handle that was seen before, arguments, and the bytes that are broken. */
+/** A call: procedure, index of a known handle, arguments and byte mutations. */
 export interface GivenCall {
   readonly version: 2 | 3;
   readonly transport: 'tcp' | 'udp';
@@ -28,7 +28,7 @@ export interface GivenCall {
   readonly cut: number | undefined;
 }
 
-/** Statuses of version 3, and of version 2: those that are numbers of UNIX errors, and EOPNOTSUPP. */
+/** Valid statuses by NFS version. Version 2 has only those that are UNIX errnos, plus EOPNOTSUPP. */
 export const knownStatuses: Readonly<Record<number, ReadonlySet<number>>> = {
   2: new Set([...Object.values(statusNumbers).filter((number) => number < 100), 45]),
   3: new Set(Object.values(statusNumbers)),
@@ -48,7 +48,7 @@ const writeCookie: Write = (to, { offset, numbers }) => {
   for (const word of numbers.slice(0, 2)) to.u32(word);
 };
 
-/** Arguments behind the handle with which all procedures of version 3 but NULL begin. */
+/** The arguments after the leading handle, which every v3 procedure except NULL has. */
 const argumentsAfterHandle3: Readonly<Record<number, readonly Write[]>> = {
   2: [writeChange, (to) => to.u32(0)],
   3: [writeName],
@@ -151,7 +151,7 @@ export function callOf(given: GivenCall, handles: readonly Buffer[], xid: number
   );
 }
 
-/** Fills a handle up to 32 bytes, the length that version 2 has. */
+/** Pads a handle to the 32 bytes of NFSv2. */
 function padHandle(handle: Buffer): Buffer {
   return Buffer.concat([handle, Buffer.alloc(32)]).subarray(0, 32);
 }

@@ -1,4 +1,4 @@
-// Answers NFS and MOUNT calls from a tree in memory, without sockets, through all layers of the server.
+// Serves NFS and MOUNT calls from an in-memory tree, through all server layers except sockets.
 import type { Ipv4 } from '../../src/base/addresses.ts';
 import { BufferPool } from '../../src/base/buffer-pool.ts';
 import type { CompletedCalls } from '../../src/nfs/completed-calls.ts';
@@ -25,7 +25,7 @@ export interface NfsFixture {
   readonly handles: FileHandles;
   readonly root: Buffer;
   readonly events: NfsEvent[];
-  /** Exceptions that should not have been thrown. */
+  /** Unexpected exceptions. */
   readonly faults: unknown[];
 }
 

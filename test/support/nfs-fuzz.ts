@@ -12,7 +12,7 @@ import { environmentOwner, nfsFixture } from './nfs-fixture.ts';
 import { nfsProgram } from './nfs3-client.ts';
 import { decodeReply, type Exchange, marked } from './rpc-client.ts';
 
-/** Gives a whole number from 0 to below its argument. */
+/** Returns an integer in [0, below). */
 type Random = (below: number) => number;
 
 /** xorshift32: the same seed gives the same numbers. */
@@ -26,7 +26,7 @@ function randomFrom(seed: number): Random {
   };
 }
 
-/** accept_stat of RFC 5531: the server is at fault. */
+/** SYSTEM_ERR in the accept_stat of RFC 5531. */
 const systemError = 5;
 /** 32 KiB plus headers, the most a UDP client requests. */
 const datagramMax = 33_000;
@@ -126,7 +126,7 @@ function mutated(random: Random, bytes: Buffer): Buffer {
   }
 }
 
-/** A message through the record marking, in fragments and chunks of any size; undefined if it is cut off on the way. */
+/** Passes a message through record marking with random fragments and chunks. Returns undefined if it is cut off. */
 function throughRecords(random: Random, message: Buffer): Buffer | undefined {
   const parts: Buffer[] = [];
   for (let at = 0; at < message.length; ) {
@@ -214,7 +214,7 @@ function ours(handle: Buffer, codec: FileHandles): Buffer {
   return handle;
 }
 
-/** Keeps a handle; if there are enough, it replaces any but the first five. */
+/** Remembers a handle. When the list is full, replaces a random one other than the first five. */
 function keep(handles: Buffer[], handle: Buffer, random: Random): void {
   handles[handles.length < handlesMax ? handles.length : 5 + random(handlesMax - 5)] = handle;
 }

@@ -11,7 +11,7 @@ export interface TestNfsOptions extends NfsOptions {
   readonly address: Ipv4;
   /** The port of NFS and MOUNT; 0 takes any free one. Default 2049. */
   readonly port?: number;
-  /** Makes the programs known on port 111 too. Default false. */
+  /** Also advertises the programs on port 111. Default false. */
   readonly portmap?: boolean;
   readonly clock: Clock;
 }

@@ -1,10 +1,10 @@
-// NFSv2 and MOUNT v1 from the client's side, for tests: arguments out, results in. RFC 1094.
+// An NFSv2 and MOUNT v1 client for tests (RFC 1094).
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { readBool, readFixedOpaque, readOpaque, readString, writeOpaque, writeString } from '../../src/rpc/xdr.ts';
 import { mountProgram, nfsProgram } from './nfs3-client.ts';
 import { decodeReply, type Exchange, encodeCall, rootUser, type UnixUser } from './rpc-client.ts';
 
-/** Seconds and microseconds; 1,000,000 of them mean now. */
+/** Seconds and microseconds. 1,000,000 microseconds means "now". */
 export type Time2 = readonly [seconds: number, microseconds: number];
 
 /** Attributes to set; missing ones are sent as all ones. */
@@ -160,7 +160,7 @@ export class Nfs2Client {
     return this.callForStatus(15, (to) => writeNameAt(to, directory, name));
   }
 
-  /** Procedures that answer with a status and nothing else. */
+  /** Calls a procedure that returns only a status. */
   private async callForStatus(procedure: number, args: (writer: ByteWriter) => void) {
     const from = await this.nfs(procedure, args);
     return { status: from.u32(), left: from.left };

@@ -1,4 +1,4 @@
-// NFSv3 and MOUNT v3 from the client's side, for tests and benchmarks: arguments out, results in. RFC 1813.
+// An NFSv3 and MOUNT v3 client for tests and benchmarks (RFC 1813).
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import {
   readBool,
@@ -58,7 +58,7 @@ export class Nfs3Client {
     this.user = user;
   }
 
-  /** The same server as another user; undefined is AUTH_NONE. */
+  /** Returns a client for the same server as another user; undefined means AUTH_NONE. */
   as(user: UnixUser | undefined): Nfs3Client {
     const other = new Nfs3Client(this.exchange);
     return Object.assign(other, { user });

@@ -71,7 +71,7 @@ export class PlainDirectory {
     return Buffer.from([this.top, ...path].join('/'), 'latin1');
   }
 
-  /** The object at a path, no symlink followed; ENOENT or ENOTDIR of whatever component. */
+  /** Returns the object at a path without following symlinks. Any component can cause ENOENT or ENOTDIR. */
   object(path: Path): PlainObject {
     for (let depth = 0; depth < path.length; depth++) {
       if (this.stat(path.slice(0, depth)).kind !== 'directory') throw new PlainError('ENOTDIR');
@@ -84,7 +84,7 @@ export class PlainDirectory {
     return described(lstatSync(this.at(path), { bigint: true }));
   }
 
-  /** The directory at `path` has to be one before a name in it is looked at. */
+  /** Throws unless `path` is a directory. This is checked before any name in it. */
   private directory(path: Path): void {
     if (this.object(path).kind !== 'directory') throw new PlainError('ENOTDIR');
   }
@@ -109,7 +109,7 @@ export class PlainDirectory {
   mkdir(path: Path, mode: number): void {
     const at = this.newName(path);
     mkdirSync(at);
-    chmodSync(at, mode | (lstatSync(at).mode & 0o2000)); // inherited
+    chmodSync(at, mode | (lstatSync(at).mode & 0o2000)); // keep the inherited set-gid bit
   }
 
   symlink(path: Path, target: string): void {
@@ -137,7 +137,8 @@ export class PlainDirectory {
   link(path: Path, newPath: Path): void {
     const { kind } = this.object(path);
     const at = this.newName(newPath);
-    if (kind === 'directory') throw new PlainError('EISDIR'); // what the Linux NFS server says for link(2)'s EPERM
+    // The Linux NFS server returns this instead of link(2)'s EPERM.
+    if (kind === 'directory') throw new PlainError('EISDIR');
     linkSync(this.at(path), at);
   }
 

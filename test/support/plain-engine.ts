@@ -61,7 +61,7 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
         try {
           process.kill(each, name);
         } catch {
-          // gone meanwhile
+          // already exited
         }
       }
     },
@@ -82,7 +82,7 @@ function plainJob(spec: JobSpec, child: ChildProcess): RunningJob {
   };
 }
 
-/** A process and all below it. */
+/** Lists a process and its descendants. */
 async function tree(pid: number): Promise<readonly number[]> {
   const children = await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8').catch(() => '');
   const below = await Promise.all(

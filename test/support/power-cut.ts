@@ -9,7 +9,7 @@ export type Step =
   | { readonly kind: 'write'; readonly of: number; readonly at: number; readonly bytes: Buffer }
   | { readonly kind: 'resize'; readonly of: number; readonly size: number }
   | { readonly kind: 'mode'; readonly of: number; readonly mode: number }
-  /** Gives a name to a file, or removes it. */
+  /** Links or unlinks a name. */
   | {
       readonly kind: 'name';
       readonly of: string;
@@ -24,7 +24,7 @@ export type Step =
    */
   | { readonly kind: 'synced' | 'lost'; readonly of: DiskObject; readonly end: number };
 
-/** Writes each file that is left after the steps `done` to `placeOf` its path. */
+/** Writes each file that survives the steps in `done` to `placeOf(path)`. */
 export function writeAfterCut(done: readonly Step[], placeOf: (path: string) => string, random: () => number): void {
   const kept = new Set<Step>();
   for (const of of new Set(done.map((step) => step.of))) for (const step of survivors(done, of, random)) kept.add(step);

@@ -1,4 +1,4 @@
-// Runs NFS procedures on a node's root in a process of its own, to be watched by strace; arguments choose them.
+// Runs the NFS procedures named in its arguments on a node's root, as a separate process for strace.
 import { runToCompletion } from '../../src/base/steps.ts';
 import { FileHandles } from '../../src/nfs/handles.ts';
 import { OpenFiles } from '../../src/tree/open-files.ts';

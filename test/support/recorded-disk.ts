@@ -59,7 +59,7 @@ export class RecordedDisk {
   private readonly sizes = new Map<number, number>();
   private files = 0;
 
-  /** Records everything from now on, for modules that are loaded from now on, until `end`. */
+  /** Records until `end`. Affects only modules loaded after this call. */
   constructor(top: string) {
     this.top = top;
     Object.assign(fs, {
@@ -80,7 +80,7 @@ export class RecordedDisk {
         length = bytes.length - from,
         position: number | null = null,
       ) => {
-        // A disk that fills up takes a part of the bytes, and the next call fails.
+        // A disk that fills up causes a short write, and the next call fails.
         const isShort =
           this.open.has(fd) &&
           from === 0 &&
@@ -144,7 +144,7 @@ export class RecordedDisk {
     syncBuiltinESMExports();
   }
 
-  /** Forgets all steps and calls, because the directory is empty again. Lets one call fail from now on. */
+  /** Resets the recording for an emptied directory, and arms `fault`. */
   begin(fault: Fault | undefined): void {
     this.steps.length = 0;
     this.calls = { ...noCalls };
@@ -257,7 +257,7 @@ export class RecordedDisk {
   }
 }
 
-/** Returns the true path for one below /proc/self/fd, by which shared trees reach their files. */
+/** Resolves a path under /proc/self/fd, which shared trees use to reach their files. */
 function resolved(path: string | Buffer): string {
   return String(path).replace(/^\/proc\/self\/fd\/\d+/, (link) => fs.readlinkSync(link));
 }

@@ -30,13 +30,13 @@ function refusal(status: number, message: string): Reply {
   };
 }
 
-/** The service has the user admin with the password geheim, and lists two systems on a page. */
+/** Accepts user `admin` with password `geheim`, and lists two systems per page. */
 export class RedfishService {
   /** Power state of each system, by its Id: `On`, `Off`. */
   readonly states = new Map([['1', 'Off']]);
   /** ResetType of each Reset, in order. */
   readonly resets: string[] = [];
-  /** Answers that replace the regular ones, by path. */
+  /** Response overrides, by path. */
   readonly odd = new Map<string, Reply>();
   /** Number of requests that each open session has left, by its token. */
   readonly sessions = new Map<string, number>();
@@ -44,9 +44,9 @@ export class RedfishService {
   wrongPasswords = 0;
   allowed: readonly string[] = ['On', 'ForceOff', 'GracefulShutdown', 'ForceRestart'];
   hasActionInfo = false;
-  /** Number of requests after which a session expires. With it the service takes no Basic authentication. */
+  /** Number of requests after which a session expires. If set, Basic authentication is refused. */
   sessionLife: number | undefined;
-  /** The tags that the system shows one after the other, and the one that a Reset needs. */
+  /** The successive ETags that the system reports, and the one that Reset requires. */
   etag: { readonly place: 'header' | 'body'; readonly shown: string[]; readonly needed: string } | undefined;
 
   private readonly server = createServer({ key: serverKey, cert: serverCertificate }, async (request, response) => {

@@ -78,7 +78,7 @@ export function decodeReply(message: Buffer): DecodedReply {
   return { xid, denied, status: results.u32(), results };
 }
 
-/** The reply that a server gives to one message. */
+/** Sends one message and returns the reply. */
 export type Exchange = (message: Buffer) => Promise<Buffer>;
 
 /** Calls the server without a network, and returns the bytes that it would send. */

@@ -23,14 +23,14 @@ const bootSeconds = 500;
 
 export interface NodesOptions {
   readonly memoryMiB: number;
-  /** Further settings of the default profile in farm.yaml, beside a shared /home. */
+  /** Extra settings for the default profile in farm.yaml, in addition to a shared /home. */
   readonly profile: Readonly<Record<string, unknown>>;
 }
 
 /** Shared by all CI tests, so that the nodes boot only once. */
 export const ciNodeOptions: NodesOptions = { memoryMiB: 768, profile: { openmosix: { home_lost: 'restart' } } };
 
-/** Three nodes between which jobs can move, on a farm of their own in `.farm/<name>`. Their clocks are right. */
+/** Resumes three migration-ready nodes with corrected clocks, in their own farm at `.farm/<name>`. */
 export async function resumeNodes(
   name: string,
   options: NodesOptions,
@@ -50,7 +50,7 @@ export async function resumeNodes(
   return { lab, directory };
 }
 
-/** The directory of the saved lab; boots and saves it if there is none that fits. */
+/** Returns the directory of a matching saved lab, booting and saving one if needed. */
 async function savedNodes(options: NodesOptions): Promise<string> {
   const place = join(top, '.farm', 'saved-nodes', digest([JSON.stringify(options)]));
   const [saved, madeOf] = [join(place, 'lab'), join(place, 'made-of')];

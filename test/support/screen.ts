@@ -7,20 +7,20 @@ import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Lab } from '../../src/lab/lab.ts';
 
-/** A place on the screen, in pixels from its upper left corner. */
+/** A screen position in pixels from the top left. */
 export type Place = readonly [x: number, y: number];
 
 export interface Screen {
   /** Presses keys by QEMU's names for them: `a`, `tab`, `ret`. */
   press(keys: readonly string[]): Promise<void>;
   click(place: Place): Promise<void>;
-  /** Returns the brightness of a place, from 0 to 255. */
+  /** Returns a pixel's brightness, from 0 to 255. */
   brightness(place: Place): Promise<number>;
   savePng(path: string): Promise<void>;
   leave(): void;
 }
 
-/** The size that QEMU's VGA card asks for. */
+/** The preferred resolution of QEMU's VGA adapter. */
 const [width, height] = [1280, 800];
 /** Human typing speed; a busy machine would drop faster keys. */
 const keyDelayMs = 200;

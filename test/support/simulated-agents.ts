@@ -1,6 +1,5 @@
-// Plays the agents of a farm's nodes, in the namespace of simulated-room.ts: real reports and a real link, and made-up
-// loads and jobs. Arguments: the farm's directory, and the number of jobs of each node. Each line of the input changes
-// a node: {"node": "n1", "isSilent": true}.
+// Simulates a farm's agents in the namespace of simulated-room.ts, with real reports and links but fake loads and jobs.
+// Arguments: farm directory, jobs per node. Each stdin line updates a node: {"node": "n1", "isSilent": true}.
 import { request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { serveJobRequests, servePowerRequests } from '../../src/agent/jobs/server-requests.ts';

@@ -1,5 +1,5 @@
-// Starts a real `farm serve` with simulated agents in a network namespace, for the tests and the benchmark of the page.
-// Needs root.
+// Starts a real `farm serve` with simulated agents in a network namespace, for the web UI tests and benchmark. Needs
+// root.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
@@ -15,7 +15,7 @@ export const serverAddress = '10.11.0.1';
 export interface RoomOptions {
   readonly nodes: number;
   readonly jobsEach: number;
-  /** Further lines of farm.yaml. */
+  /** Extra lines for farm.yaml. */
   readonly settings?: string;
 }
 
@@ -29,7 +29,7 @@ export interface SimulatedRoom {
   server: ServiceProcess;
   change(change: AgentChange): void;
   stopServer(): Promise<void>;
-  /** `program` runs in place of the command farm, with its arguments and `more`. */
+  /** `program` replaces the farm command, and gets its arguments plus `more`. */
   startServer(program?: string, ...more: readonly string[]): Promise<void>;
   end(): Promise<void>;
 }

@@ -1,9 +1,9 @@
-// Makes a farm whose image has a few directories and one file, which is enough for serving NFS.
+// Creates a farm whose image has a few directories and one file, enough to serve NFS.
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatMtree } from '../../src/image/formats/mtree.ts';
 
-/** Makes the current version of `debian-13`, with /etc/issue and further directories. */
+/** Creates the current version of `debian-13`, with /etc/issue and the directories in `further`. */
 export function makeSmallImage(farm: string, version: string, further: readonly string[]): void {
   const image = join(farm, 'images', 'debian-13', version);
   const common = {

@@ -1,4 +1,4 @@
-// Makes two connected sockets, as criu and the agent have them: each may end its side and read on.
+// Creates a connected socket pair that supports half-close, like that between CRIU and the agent.
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 

@@ -8,7 +8,7 @@ import { labCpuModel } from '../../src/lab/qemu.ts';
 export const uefi: readonly string[] = ['-machine', 'q35', '-bios', '/usr/share/ovmf/OVMF.fd'];
 
 export interface SpareMachine {
-  /** The name under which the lab has the machine's console. */
+  /** The name of the machine's console in the lab. */
   readonly name: string;
   readonly mac: string;
   readonly bridge?: string;

@@ -1,7 +1,7 @@
-// Follows docs/getting-started/classroom.md word for word, as root at the terminal of a server with two PCs that are
-// switched off. The server is a lab's namespaces, with a card eth1 without an address, and with ifupdown. Three things
-// differ from a real one: a script stands in for systemctl (test/machines/service.test.ts has the real one), Debian
-// packages are there already, and the image is the one that all tests share.
+// Follows docs/getting-started/classroom.md verbatim, as root on a server with two powered-off PCs. The server is a
+// lab's namespaces, with ifupdown and an unconfigured eth1. Unlike on a real server, systemctl is a stub
+// (test/machines/service.test.ts uses the real one), Debian packages are preinstalled, and the image is the shared test
+// image.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ export interface Room {
   readonly shown: string;
 }
 
-/** The password that is typed when the page asks for one. */
+/** The password typed at the guide's password prompts. */
 export const typedPassword = 'chalk';
 export const pcs = ['n1', 'n2'] as const;
 
@@ -52,8 +52,8 @@ ip link set eth1 down
 `;
 
 /**
- * Follows the page with `image` in place of `classroom`. Throws at the first command that fails, or prints something
- * else than the page shows.
+ * Follows the guide with `image` instead of `classroom`. Throws at the first command that fails or whose output
+ * differs.
  */
 export async function followStartPage(
   image: string,
@@ -79,7 +79,7 @@ export async function followStartPage(
       firmware: 'bios',
       ...hardware,
     })),
-    // The page starts the server.
+    // The guide itself starts the server.
     serve: { command: 'sh', args: ['-c', `echo '{"event":"serve.ready"}'; exec sleep infinity`] },
   });
   try {
@@ -88,7 +88,7 @@ export async function followStartPage(
     for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8')))
       await reader.follow(step);
     const directory = join(scratch, 'srv', 'room');
-    symlinkSync(lab.directory, join(directory, '.lab')); // from here on, farm ssh finds its way into the lab
+    symlinkSync(lab.directory, join(directory, '.lab')); // lets farm ssh find the lab
     return { lab, directory, shown: reader.shown };
   } catch (error) {
     await lab.down();
@@ -127,7 +127,7 @@ class Reader {
     }
   }
 
-  /** Types a command at a terminal, and does what the page says while it runs. */
+  /** Types a command at a terminal, and follows the guide's instructions while it runs. */
   private async type(command: string): Promise<{ readonly screen: string; readonly status: number | null }> {
     const child = this.atTerminal(command);
     const limit = setTimeout(() => child.stdin?.write('\x03'), stepSeconds * 1000);

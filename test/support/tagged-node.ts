@@ -12,10 +12,7 @@ import type { Kind } from '../../src/tree/tree.ts';
 import { client as n7, temporaryDirectory, testDisk, testImage } from '../tree/fixtures.ts';
 import { nfsFixture } from './nfs-fixture.ts';
 
-/**
- * A node's view of `layout`, and an NFS client that looks at it. A file's content is the version's name unless it says
- * otherwise.
- */
+/** Returns a node's view of `layout` and an NFS client for it. By default, a file contains its version's name. */
 export function serveTaggedTree(
   layout: Readonly<Record<string, string>> | Base,
   client: TagClient = n7,

@@ -1,5 +1,4 @@
-// Gives one run of tests a temporary directory of its own, and removes it at the end with all that the tests have left
-// there.
+// Gives each test run its own temporary directory, and removes it afterwards.
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// Gives tests three small machines, n1, n2 and n3, between which jobs move, with a shared /home.
+// Provides three small migration-ready machines, n1, n2 and n3, with a shared /home.
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Lab } from '../../src/lab/lab.ts';
@@ -12,14 +12,14 @@ export interface ThreeNodes {
   readonly lab: Lab;
   /** Directory of the farm. */
   readonly directory: string;
-  /** /home of all nodes, as the server has it. */
+  /** Server path of the shared /home. */
   readonly home: string;
   on(name: Name, line: string, seconds?: number): Promise<string>;
   /** Runs a line on all three nodes at once, and returns the outputs in order. */
   onAll(line: string, seconds?: number): Promise<readonly string[]>;
   /**
-   * Returns the output of a line, byte for byte. The bytes come through /home, because a console may lose or double
-   * some of a long output.
+   * Returns a command's exact output. It goes through /home, because a console may lose or duplicate parts of long
+   * output.
    */
   printed(name: Name, line: string, seconds?: number): Promise<string>;
   /** Stops the lab. Agent journals stay in /home for debugging. */
@@ -27,13 +27,13 @@ export interface ThreeNodes {
 }
 
 export interface ThreeNodesOptions {
-  /** Returns contents of further files of every node, by path from the root. Called once the image is built. */
+  /** Returns extra files for every node, by root-relative path. Called once the image is built. */
   readonly files?: () => Readonly<Record<string, string | Buffer>>;
-  /** Programs in TypeScript; each is bundled, and is /root/NAME.mjs on every node. */
+  /** TypeScript programs, bundled to /root/NAME.mjs on every node. */
   readonly programs?: readonly URL[];
   /** Default: 512. */
   readonly memoryMiB?: number;
-  /** Further settings of the default profile in farm.yaml. */
+  /** Extra settings for the default profile in farm.yaml. */
   readonly profile?: Readonly<Record<string, unknown>>;
 }
 

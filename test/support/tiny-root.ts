@@ -1,4 +1,4 @@
-// Makes the smallest root that can be imported and entered: a static busybox, the header of a kernel, and one module.
+// Creates the smallest root that can be imported and entered: a static busybox, a kernel header and one module.
 import { chmodSync, copyFileSync, linkSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { moduleClasses } from '../../src/image/formats/modules.ts';
@@ -6,7 +6,7 @@ import { bootableKernel } from './bootable-root.ts';
 
 const release = '6.1.0-1';
 
-/** Makes it in `root`, which does not exist yet. */
+/** `root` must not exist yet. */
 export function makeTinyRoot(root: string): void {
   const modules = join(root, 'usr/lib/modules', release);
   for (const path of [

@@ -2,14 +2,14 @@
 
 export interface TortureProgram {
   readonly name: string;
-  /** Below /root/torture on every node. */
+  /** File name under /root/torture on every node. */
   readonly file: string;
   readonly text: string;
   /** Command that mosrun starts, on n1 in /home/torture. */
   readonly command: string;
   /** Command that stays at home, and whose output is piped into the job. */
   readonly input?: string;
-  /** The line of each round, from 1. */
+  /** Expected output line for each round, starting at 1. */
   readonly lines: () => (round: number) => string;
 }
 

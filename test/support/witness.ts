@@ -1,6 +1,5 @@
-// Starts `farm serve` again and again and kills it while two nodes write. Logs each acknowledged change, and looks for
-// all of them afterwards. Runs in the namespace of killed-server.ts. Arguments: the command farm, the farm's directory,
-// the path of its image, the number of kills, a seed.
+// Repeatedly starts and kills `farm serve` while two nodes write, then verifies every acknowledged change. Runs in the
+// namespace of killed-server.ts. Arguments: farm command, farm directory, image path, number of kills, seed.
 import { deepStrictEqual, ok, strictEqual } from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,12 +17,12 @@ const counts = { kills: 0, acknowledged: 0, unanswered: 0, whileRewriting: 0, fo
 /** Maximum replies before a kill. */
 const repliesMax = 800;
 
-/** The connection has ended before a reply. */
+/** The connection closed before the reply. */
 class Unanswered extends Error {}
 
 /**
- * A program on a node. It changes a few files again and again, and adds files that stay. It keeps its handles through
- * all restarts, as Linux does.
+ * Simulates a program that keeps modifying a few files and adding permanent ones. Like Linux, it retains its handles
+ * across server restarts.
  */
 class Writer {
   readonly address: string;
@@ -52,7 +51,7 @@ class Writer {
     appendFileSync(this.log, '');
   }
 
-  /** Repeats the unanswered change, and compares the changing files with the model. */
+  /** Retries the unacknowledged change, and compares the modified files with the model. */
   async resume(client: Nfs3Client): Promise<void> {
     if (this.unanswered !== undefined) await this.change(client, this.unanswered, true);
     deepStrictEqual(described(await found(client, this.directory)), described(this.state));
@@ -83,7 +82,7 @@ class Writer {
     counts.acknowledged += 1;
   }
 
-  /** Finds each added file of the log by its name, and reads it by its old handle. */
+  /** Looks up each added file by name, and reads it through its old handle. */
   async verify(client: Nfs3Client): Promise<void> {
     await this.resume(client);
     for (const [, name = '', handle = ''] of readFileSync(this.log, 'utf8').matchAll(/^added (\S+) (\S+)$/gm)) {
@@ -154,7 +153,7 @@ async function serve(act: 'begin' | 'work' | 'verify', replies = Number.POSITIVE
 }
 
 await serve('begin');
-// Each tenth kill comes with the first reply, while other trees are still being opened.
+// Every tenth kill follows the first reply, while other trees are still being opened.
 for (let kill = 1; kill <= Number(kills); kill++)
   await serve('work', kill % 10 === 2 ? 1 : Math.ceil(random() * repliesMax));
 await serve('verify');

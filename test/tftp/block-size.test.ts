@@ -4,11 +4,11 @@ import { ipv4 } from '../../src/base/addresses.ts';
 import { maxUnfragmentedBlock } from '../../src/tftp/block-size.ts';
 
 describe('the largest block', () => {
-  it('of loopback is as large as blocks may be', () => {
+  it('on loopback is the protocol maximum', () => {
     expect(maxUnfragmentedBlock(ipv4('127.0.0.1'))).toBe(65_464);
   });
 
-  it('of an address that no interface has fits into an Ethernet frame', () => {
+  it('for a non-local address fits in an Ethernet frame', () => {
     expect(maxUnfragmentedBlock(ipv4('192.0.2.1'))).toBe(1468);
   });
 });

@@ -1,4 +1,4 @@
-// A TFTP client on a real socket, for the tests of the server: RFC 1350, 2347 and 7440 by the book.
+// A conforming TFTP client (RFC 1350, 2347, 7440) on a real socket, for the server tests.
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { decode, encode, type TftpPacket } from '../../src/tftp/packet.ts';
@@ -78,7 +78,7 @@ export class Client {
       const isLast = packet.bytes.length < Number(agreed['blksize'] ?? 512);
       if (isLast) {
         const ack = encode({ op: 'ack', block: packet.block });
-        // The socket may be closed next.
+        // Wait for the send, since the caller may close the socket next.
         await new Promise<void>((resolve) => this.socket.send(ack, port, '127.0.0.1', () => resolve()));
         return { bytes: Buffer.concat(pieces), agreed };
       }

@@ -1,7 +1,7 @@
-// Sends millions of mutated datagrams through the TFTP codec and both state machines, as fast as one core goes.
-// Run: npx esbuild test/tftp/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/tftp-fuzz.mjs && node dist/test/tftp-fuzz.mjs 10000000
-// [seed]
-// The program ends with status 1 at the first fault, and prints the datagram.
+// Fuzzes the TFTP codec and both state machines with millions of mutated datagrams on one core. On the first failure,
+// prints the datagram and exits with 1.
+//
+// Run: npx esbuild test/tftp/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/tftp-fuzz.mjs && node dist/test/tftp-fuzz.mjs 10000000 [seed]
 import { WireError } from '../../src/base/errors.ts';
 import { negotiateDownload, negotiateUpload } from '../../src/tftp/negotiation.ts';
 import { decode, encode, type TftpPacket } from '../../src/tftp/packet.ts';

@@ -12,14 +12,14 @@ import {
 
 export interface NetworkConditions {
   readonly seed: number;
-  /** Share of packets that are lost in each direction, 0 to 1. */
+  /** Fraction of packets lost in each direction. */
   readonly loss: number;
   readonly duplicates: number;
   /** One-way latency in ms. */
   readonly delay: number;
-  /** Share of `delay` that differs from packet to packet, 0 to 1: packets overtake each other. */
+  /** Fraction of `delay` that varies per packet, which causes reordering. */
   readonly jitter: number;
-  /** Block that is lost when it is sent first. */
+  /** A block to drop on its first transmission. */
   readonly loses?: number;
 }
 
@@ -32,21 +32,21 @@ export interface ClientBehavior {
 
 export interface Result {
   readonly outcome: TransferOutcome;
-  /** Block numbers in the order in which the client took them. */
+  /** Block numbers in the order the client accepted them. */
   readonly taken: readonly number[];
   readonly sent: number;
   readonly transfer: Transfer;
   readonly now: number;
 }
 
-/** Takes the earliest item out of `queue`; of two at the same time the one that was put in first. */
+/** Removes the earliest item from `queue`. Ties go to the first inserted. */
 export function takeEarliest<Event extends { readonly at: number }>(queue: Event[]): Event | undefined {
   let first = 0;
   for (const [index, { at }] of queue.entries()) if (at < (queue[first]?.at ?? 0)) first = index;
   return queue.splice(first, 1)[0];
 }
 
-/** Random numbers by mulberry32. */
+/** The mulberry32 PRNG. */
 export function random(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -4,7 +4,7 @@ import { type Pump, pacer } from '../../src/tftp/pacer.ts';
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-/** Returns a pump of so many packets, with a counter of those that it has sent. */
+/** Returns a pump with `packets` packets, and a count of those sent. */
 function source(packets: number, bytes = 1472): { readonly pump: Pump; sent: number } {
   const self = {
     sent: 0,
@@ -36,7 +36,7 @@ describe('the pacer', () => {
     expect(sent).toEqual([100, 200, 250, 250]);
   });
 
-  it('shares a turn among those that wait', async () => {
+  it('divides a turn among the waiting transfers', async () => {
     const pace = pacer();
     const many = [source(1000), source(1000), source(1000)];
     for (const each of many) pace.run(each.pump);

@@ -1,4 +1,4 @@
-// Tests that TFTP packets are read and written.
+// Tests the TFTP packet codec.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
@@ -56,7 +56,7 @@ describe('the TFTP codec', () => {
       { op: 'read', file: 'a', mode: 'm', options: [{ name: 'x', value: '' }] },
     ],
     ['bytes that are no text', '0001 61ff00 6d00', { op: 'read', file: 'a\xff', mode: 'm', options: [] }],
-  ])('takes %s', (_, bytes, packet) => {
+  ])('accepts %s', (_, bytes, packet) => {
     expect(decode(hex(bytes))).toEqual(packet);
   });
 
@@ -75,7 +75,7 @@ describe('the TFTP codec', () => {
     expect(() => decode(hex(bytes))).toThrow(expect.objectContaining({ name: 'WireError', code }));
   });
 
-  it('makes an error message fit for a boot screen', () => {
+  it('formats error messages for a boot screen', () => {
     const sent = encode({ op: 'error', code: 0, message: `Größe\n${'x'.repeat(200)}` });
     expect(sent.toString('latin1', 4)).toMatch(/^Gr\?\?e\?x+\0$/);
     expect(sent.length).toBeLessThan(90);
@@ -105,7 +105,7 @@ describe('the TFTP codec', () => {
     );
   });
 
-  it('answers any bytes with a packet or a WireError', () => {
+  it('decodes arbitrary bytes to a packet or throws a WireError', () => {
     const until = Date.now() + fuzzMilliseconds;
     let rounds = 0;
     while (Date.now() < until) {

@@ -1,4 +1,4 @@
-// Tests a client that reboots in the middle of a download and asks again from the same port, over a bad network.
+// Tests a client that reboots mid-download and retries from the same port, over a lossy network.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wireBlock } from '../../src/tftp/block-numbers.ts';
@@ -14,7 +14,7 @@ import {
 } from '../../src/tftp/transfer.ts';
 import { type NetworkConditions, random, takeEarliest } from './network.ts';
 
-/** Shortest time in which a ROM is back after a reboot, in milliseconds. */
+/** Minimum time for a ROM to reboot. */
 const minRebootMs = 2000;
 const timeout = 1000;
 
@@ -90,8 +90,7 @@ function simulate(
 
   function ack(to: number, block: number): void {
     carry(() => {
-      // With a single port the server hands the packet to the transfer of this client that it knows; otherwise each
-      // transfer has its own port.
+      // In single-port mode the packet goes to this client's latest transfer. Otherwise each transfer has its own port.
       const one = isSinglePort ? served.at(-1) : served[to];
       if (one === undefined || one.outcome !== undefined) return;
       one.heardAt = now;
@@ -152,7 +151,7 @@ function simulate(
 describe.each([
   ['a socket for each transfer', false],
   ['a single port', true],
-])('a client that reboots and asks from the same port, with %s,', (_, isSinglePort) => {
+])('a client that reboots and retries from the same port, with %s,', (_, isSinglePort) => {
   const conditions = fc.record({
     seed: fc.integer(),
     loss: fc.double({ min: 0, max: 0.2, noNaN: true }),
@@ -162,7 +161,7 @@ describe.each([
   });
   const name = fc.integer({ min: 1, max: 40 }).map((length) => 'x'.repeat(length));
 
-  it('gets the whole file, all of it from one transfer, and the old transfer is over', () => {
+  it('gets the whole file from a single transfer, and the old transfer ends', () => {
     fc.assert(
       fc.property(fc.tuple(name, name), fc.integer({ min: 0, max: 3000 }), conditions, (names, rebootAt, sky) => {
         const { isDone, taken, last, outcomes } = simulate(isSinglePort, names, rebootAt, sky);

@@ -124,7 +124,7 @@ describe('the TFTP server', () => {
     expect(events.length).toBe(1);
   });
 
-  it('converts text for a client that asks for netascii, and tells the converted size', async () => {
+  it('converts text in netascii mode, and reports the converted size', async () => {
     await serve(async () => tftpBytes(Buffer.from('a\nb\n')));
     const { bytes, agreed } = await (await client()).fetch('text', { tsize: 0 }, 'NetASCII');
     expect([bytes.toString(), agreed]).toEqual(['a\r\nb\r\n', { tsize: '6' }]);
@@ -226,7 +226,7 @@ describe('the TFTP server', () => {
       'error 0: The server cannot read this file; see its log',
       'tftp.failed',
     ],
-  ])('answers a request for %s with a plain error', async (_, file, mode, message, event) => {
+  ])('replies to a request for %s with a plain error', async (_, file, mode, message, event) => {
     await serve(async (path) => {
       if (path === 'broken') throw new FarmError('file.unreadable', 'secret details', 'chmod it');
       return path === 'file' ? virtual(1) : undefined;
@@ -235,14 +235,14 @@ describe('the TFTP server', () => {
     expect(await logged(event)).toMatchObject({ client: '127.0.0.1', file });
   });
 
-  it('refuses to be written to', async () => {
+  it('refuses writes', async () => {
     await serve(async () => virtual(1));
     const writer = await client();
     writer.send({ op: 'write', file: 'x', mode: 'octet', options: [] });
     expect((await writer.next()).packet).toEqual({ op: 'error', code: 2, message: 'This server is read-only' });
   });
 
-  it('tells the client when reading fails in the middle', async () => {
+  it('sends an error if a read fails mid-transfer', async () => {
     const file: TftpFile = {
       size: 200_000,
       open: async () => ({
@@ -272,7 +272,7 @@ describe('the TFTP server', () => {
   it.each([
     ['one client', { transfersPerClient: 2 }],
     ['all clients', { transfers: 2 }],
-  ])('lets requests over the limit of %s wait for their turn', async (_, limits) => {
+  ])('queues requests over the limit of %s', async (_, limits) => {
     await serve(async () => virtual(10), limits);
     const held = [await client(), await client()];
     for (const each of held) each.read('file');

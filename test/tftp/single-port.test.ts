@@ -39,7 +39,7 @@ async function client(port: number): Promise<Client> {
 }
 
 describe('with a single port', () => {
-  it('all that the server sends comes from it', async () => {
+  it('the server sends everything from that port', async () => {
     const port = await serve();
     const one = await client(port);
     one.read('a', { tsize: 0 });
@@ -60,7 +60,7 @@ describe('with a single port', () => {
     expect(all).toEqual(Array.from({ length: 12 }, () => true));
   });
 
-  it('a client that reboots and asks from the same port gets the new file', async () => {
+  it('a client that reboots and reuses its port gets the new file', async () => {
     const port = await serve();
     const rebooted = await client(port);
     rebooted.read('old name');
@@ -93,7 +93,7 @@ describe('with a single port', () => {
     expect(events.filter((event) => event === 'tftp.stray').length).toBe(2);
   });
 
-  it('a transfer under way may end when the server closes', async () => {
+  it('a running transfer may finish when the server closes', async () => {
     const port = await serve({ closing: 10_000 });
     const early = await client(port);
     early.read('file', { blksize: 2000 });

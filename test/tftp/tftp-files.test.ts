@@ -77,7 +77,7 @@ describe('a name in a different case', () => {
   });
 
   it.each(['TWIN', 'BOOT', 'BOOT/FONTS', 'BOOT/BCD/X', '../SECRET', 'UP/SECRET', 'OUTSIDE', 'Boot/none'])(
-    '%s is not',
+    '%s is not found',
     async (path) => {
       expect(await tftpFileBelow(root, path)).toBeUndefined();
     },
@@ -89,7 +89,7 @@ describe('netascii', () => {
     expect(toNetascii(Buffer.from('a\nb\rc\r\n')).toString()).toBe('a\r\nb\r\0c\r\0\r\n');
   });
 
-  it('has the right size and the same bytes wherever it is read from', async () => {
+  it('has the right size and consistent bytes at any offset', async () => {
     const source = Buffer.from(Array.from({ length: 100_000 }, (_, at) => [10, 13, 65, 66][((at * 7919) % 11) % 4]!));
     const whole = toNetascii(source);
     const file = await netasciiFile(tftpBytes(source));
@@ -112,7 +112,7 @@ describe('netascii', () => {
     ['\r\r\n', '\r\n'],
     ['\rx', '\rx'],
     ['', ''],
-  ])('of %j is %j, however it is cut', (text, octets) => {
+  ])('of %j is %j, however it is chunked', (text, octets) => {
     for (let cut = 0; cut <= text.length; cut += 1) {
       const read = netasciiReader();
       const pieces = [read(Buffer.from(text.slice(0, cut)), false), read(Buffer.from(text.slice(cut)), true)];
@@ -134,7 +134,7 @@ describe('netascii', () => {
 });
 
 describe('reading ahead', () => {
-  it('gives each block as it is in the file, in any order within a window', async () => {
+  it('returns the correct blocks in any order within a window', async () => {
     const bytes = Buffer.from(Array.from({ length: 200_001 }, (_, at) => (at * 31) & 255));
     await fc.assert(
       fc.asyncProperty(
@@ -167,7 +167,7 @@ describe('reading ahead', () => {
     );
   });
 
-  it('says so when the file has become shorter', async () => {
+  it('reports a file that has been truncated', async () => {
     writeFileSync(join(root, 'shrinking'), Buffer.alloc(100_000));
     const file = await tftpFileBelow(root, 'shrinking');
     const open = await file!.open();

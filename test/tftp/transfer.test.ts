@@ -26,7 +26,7 @@ const clientError = (code: number, message = ''): TransferEvent => ({
 });
 const timer: TransferEvent = { kind: 'timer' };
 
-/** Runs the events one millisecond apart, and returns the effects of each in words. */
+/** Runs the events 1 ms apart, and returns each one's effects as text. */
 function play(
   agreed: DownloadOptions,
   ...events: TransferEvent[]
@@ -59,7 +59,7 @@ function words(effect: TransferEffect): string {
 }
 
 describe('a transfer in lock step', () => {
-  it('sends one block for each ACK and is done with the ACK of the short one', () => {
+  it('sends one block per ACK, and finishes when the short block is acknowledged', () => {
     expect(play(terms(1000), ack(1), ack(2)).steps).toEqual(['1', '2', 'done']);
   });
 
@@ -71,11 +71,11 @@ describe('a transfer in lock step', () => {
     expect(play(terms(1024), ack(1), ack(2), ack(3)).steps).toEqual(['1', '2', '3', 'done']);
   });
 
-  it('never answers a repeated ACK with DATA (RFC 1123 4.2.3.1)', () => {
+  it('never sends DATA for a duplicate ACK (RFC 1123 4.2.3.1)', () => {
     expect(play(terms(2000), ack(1), ack(1), ack(1), ack(0), ack(2)).steps).toEqual(['1', '2', '', '', '', '3']);
   });
 
-  it('sends again when the timer runs out, and counts it', () => {
+  it('retransmits on timeout, and counts it', () => {
     const { steps, state } = play(terms(2000), timer, timer, ack(1));
     expect(steps).toEqual(['1', '1', '1', '2']);
     expect(state.retransmits).toBe(2);
@@ -101,15 +101,15 @@ describe('a transfer in lock step', () => {
 });
 
 describe('a transfer with options', () => {
-  it('offers them, and begins with the ACK of block 0', () => {
+  it('sends an OACK, and starts on ACK 0', () => {
     expect(play(terms(10, { blksize: 1468 }), ack(0), ack(1)).steps).toEqual(['oack', '1', 'done']);
   });
 
-  it('offers them again when the timer runs out', () => {
+  it('retransmits the OACK on timeout', () => {
     expect(play(terms(10, { tsize: 0 }), timer, ack(0)).steps).toEqual(['oack', 'oack', '1']);
   });
 
-  it('ends as a size probe when the client answers with an error (EDK2: error 8)', () => {
+  it('ends as a size probe when the client replies with an error (EDK2: error 8)', () => {
     expect(
       play(terms(10, { tsize: 0, blksize: 1468, windowsize: 4 }), clientError(8, 'User aborted the transfer')).steps,
     ).toEqual(['oack', 'probe']);
@@ -119,7 +119,7 @@ describe('a transfer with options', () => {
     expect(play(terms(10, { tsize: 0 }), { kind: 'gone', reason: 'port closed' }).steps).toEqual(['oack', 'probe']);
   });
 
-  it('has failed when the client refuses options and had not asked for the size', () => {
+  it('fails if the client refuses the options without having requested the size', () => {
     expect(play(terms(10, { blksize: 1468 }), clientError(8)).steps).toEqual(['oack', 'failed']);
   });
 });
@@ -146,7 +146,7 @@ describe('a transfer with a window of 4', () => {
     expect(state.retransmits).toBe(2);
   });
 
-  it('goes back once, not for each of several equal ACKs', () => {
+  it('rewinds only once for several duplicate ACKs', () => {
     expect(play(agreed, ack(0), ack(2), ack(2), ack(2)).steps).toEqual(['oack', '1-4', '3-6', '', '']);
   });
 
@@ -198,12 +198,12 @@ describe('a transfer with a window of 4', () => {
   );
 
   it('does not mistake duplicate ACKs after a retransmission for a new loss', () => {
-    // Blocks 1 to 4 went out twice, so the client says ACK 4 once for each packet that it gets twice.
+    // Blocks 1 to 4 were sent twice, so the client repeats ACK 4 for each duplicate.
     const steps = ['oack', '1-4', 'last', '1-4', '5-8', '', '', '9-12', '9-12'];
     expect(play(agreed, ack(0), timer, timer, ack(4), ack(4), ack(4), ack(8), ack(8)).steps).toEqual(steps);
   });
 
-  it('does not take a second ACK 0 for a loss when it offered twice', () => {
+  it('does not treat a second ACK 0 as a loss after two OACKs', () => {
     expect(play(agreed, timer, ack(0), ack(0)).steps).toEqual(['oack', 'oack', '1-4', '']);
   });
 });
@@ -213,7 +213,7 @@ describe('the end of a transfer', () => {
     ['an error of the client', clientError(3, 'Disk full'), ['1', 'failed']],
     ['a closed port', { kind: 'gone', reason: 'closed' } as const, ['1', 'failed']],
     ['a stop, of which the client is told', { kind: 'stop', message: 'unreadable' } as const, ['1', 'error, failed']],
-  ])('comes with %s', (_, event, steps) => {
+  ])('is triggered by %s', (_, event, steps) => {
     expect(play(terms(2000), event).steps).toEqual(steps);
   });
 
@@ -234,7 +234,7 @@ describe('the end of a transfer', () => {
     expect(play(terms(600), ack(1), { kind: 'gone', reason: 'closed' }).steps).toEqual(['1', '2', 'done unconfirmed']);
   });
 
-  it('comes after 90 s of silence, in bounded packets with growing gaps', () => {
+  it('comes after 90 s of silence, with limited retransmissions and backoff', () => {
     let step = stepTransfer(newTransfer(terms(100_000)), { kind: 'start' }, 0);
     const gaps: number[] = [];
     for (let guard = 0; guard < 1000 && step.state.phase !== 'ended'; guard += 1) {
@@ -246,7 +246,7 @@ describe('the end of a transfer', () => {
     expect(gaps.length).toBeLessThan(30);
   });
 
-  it('is not put off by repeated ACKs', () => {
+  it('is not delayed by duplicate ACKs', () => {
     let step = stepTransfer(newTransfer(terms(100_000)), { kind: 'start' }, 0);
     for (let rounds = 0; rounds < 30; rounds += 1) {
       step = stepTransfer(step.state, ack(0), 0);
@@ -266,14 +266,14 @@ describe('the ACK timeout', () => {
     expect(waits[0]).toBeGreaterThan(400);
   });
 
-  it('learns nothing from a packet that was sent twice (Karn)', () => {
+  it('ignores samples from retransmitted packets (Karn)', () => {
     let step = stepTransfer(newTransfer(terms(5000)), { kind: 'start' }, 0);
     step = stepTransfer(step.state, timer, 500);
     step = stepTransfer(step.state, ack(1), 501);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 1000 });
   });
 
-  it('stays short before the first measurement, once the client has answered', () => {
+  it('stays short before the first sample, once the client has replied', () => {
     let step = stepTransfer(newTransfer(terms(5000, { tsize: 0 })), { kind: 'start' }, 0);
     for (let round = 0; round < 4; round += 1) step = stepTransfer(step.state, timer, 0);
     expect(stepTransfer(step.state, ack(0), 7500).effects).toContainEqual({ kind: 'timer', after: 1000 });
@@ -298,7 +298,7 @@ describe('the ACK timeout', () => {
     [1, 1200],
     [5, 6000],
     [255, 12_000],
-  ])('grows, with a client whose timeout is %i s, until it is longer than that', (timeout, longest) => {
+  ])('backs off until it exceeds a client timeout of %i s', (timeout, longest) => {
     let step = stepTransfer(newTransfer(terms(5000, { timeout })), { kind: 'start' }, 0);
     for (let round = 0; round < 6; round += 1) step = stepTransfer(step.state, timer, 0);
     expect(step.effects).toContainEqual({ kind: 'timer', after: longest });
@@ -328,7 +328,7 @@ describe('block numbers', () => {
     expect(step.effects).toEqual([{ kind: 'end', outcome: { kind: 'done', confirmed: true } }]);
   });
 
-  it('stay with 0 for a client that has lost block 65536 three times', () => {
+  it('still wrap to 0 for a client that has lost block 65536 three times', () => {
     let step = stepTransfer(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
     step = stepTransfer(step.state, ack(0), 0);
     for (let block = 1; block <= 65_535; block += 1) step = stepTransfer(step.state, ack(block), block);
@@ -355,7 +355,7 @@ describe('block numbers', () => {
   );
 });
 
-describe('on a bad network', () => {
+describe('on a lossy network', () => {
   const weather = fc.record({
     seed: fc.integer(),
     loss: fc.double({ min: 0, max: 0.3, noNaN: true }),

@@ -1,4 +1,4 @@
-// A virtual clock, a bad network and a client by the book (RFC 1350, 7440), for the tests of uploads.
+// A virtual clock, a lossy network and a conforming client (RFC 1350, 7440) for upload tests.
 
 import type { NegotiatedUploadOptions } from '../../src/tftp/negotiation.ts';
 import type { TftpPacket } from '../../src/tftp/packet.ts';
@@ -10,7 +10,7 @@ const syncDelayMs = 20;
 
 export interface UploadResult {
   readonly outcome: UploadOutcome;
-  /** Numbers of the blocks that were kept, in order. */
+  /** Numbers of the stored blocks, in order. */
   readonly kept: readonly number[];
   /** Number of ACKs and OACKs that the server sent, and of packets that reached it. */
   readonly acks: number;
@@ -18,7 +18,7 @@ export interface UploadResult {
   readonly now: number;
 }
 
-/** Returns `blocks` full blocks and a short one; each begins with its own number. */
+/** Simulates uploading `blocks` full blocks and a short one. Each starts with its own number. */
 export function simulateUpload(
   terms: NegotiatedUploadOptions,
   blocks: number,
@@ -83,7 +83,7 @@ export function simulateUpload(
     if (isDone) return;
     const block = packet.op === 'oack' ? 0 : packet.op === 'ack' ? packet.block : -1;
     const isGap = block === acked && terms.windowsize > 1 && packet.op === 'ack';
-    // A client must not answer a repeated ACK (RFC 1123 4.2.3.1).
+    // A client must ignore duplicate ACKs (RFC 1123 4.2.3.1).
     if (block < acked || (block === acked && !isGap)) return;
     acked = block;
     if (acked === blocks + 1) isDone = true;

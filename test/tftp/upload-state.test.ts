@@ -25,7 +25,7 @@ const clientError: UploadEvent = { kind: 'packet', packet: { op: 'error', code: 
 const timer: UploadEvent = { kind: 'timer' };
 const stored: UploadEvent = { kind: 'stored' };
 
-/** Runs the events, and returns the effects of each in words. */
+/** Runs the events, and returns each one's effects as text. */
 function play(
   agreed: NegotiatedUploadOptions,
   ...events: UploadEvent[]
@@ -70,11 +70,11 @@ describe('an upload', () => {
     ]);
   });
 
-  it('of no bytes is one empty block', () => {
+  it('of zero bytes is one empty block', () => {
     expect(play(terms(), data(1, 0), stored).steps).toEqual(['ack 0', 'keep 0', 'ack 1, done']);
   });
 
-  it('with options begins with an OACK', () => {
+  it('with options starts with an OACK', () => {
     expect(play(terms({ blksize: 600 }), data(1, 600), data(2, 0)).steps).toEqual([
       'oack',
       'keep 600, ack 1',
@@ -82,7 +82,7 @@ describe('an upload', () => {
     ]);
   });
 
-  it('takes a block once, and repeats the ACK that the client has not got', () => {
+  it('stores a duplicate block once, and resends the lost ACK', () => {
     const { steps, state } = play(terms(), data(1), data(1), data(1), data(2, 1), data(2, 1), stored, data(2, 1));
     expect(steps).toEqual(['ack 0', 'keep 512, ack 1', 'ack 1', 'ack 1', 'keep 1', '', 'ack 2, done', 'ack 2']);
     expect(state.repeats).toBe(3);
@@ -161,7 +161,7 @@ describe('an upload', () => {
   });
 });
 
-describe('an upload over a bad network', () => {
+describe('an upload over a lossy network', () => {
   it('delivers each block once and in order, with bounded traffic', () => {
     const weather = fc.record({
       seed: fc.integer(),

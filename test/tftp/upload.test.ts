@@ -1,4 +1,4 @@
-// Tests uploads by TFTP, over a bad network and to the real server.
+// Tests TFTP uploads, over a lossy network and to the real server.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -59,7 +59,7 @@ describe.each([false, true])('writing to the server, single port %s', (singlePor
     rmSync(area, { recursive: true, force: true });
   });
 
-  it.each([0, 1, 511, 512, 1024, 100_000])('%i bytes arrive as they are', async (size) => {
+  it.each([0, 1, 511, 512, 1024, 100_000])('%i bytes arrive intact', async (size) => {
     const client = await serve();
     for (const options of [{}, { blksize: 1468, tsize: size }, { blksize: 600, windowsize: 8 }]) {
       const bytes = noise(size);
@@ -69,7 +69,7 @@ describe.each([false, true])('writing to the server, single port %s', (singlePor
     expect(await logged('tftp.stored')).toMatchObject({ client: '127.0.0.1', file: 'log', bytes: size, into: area });
   });
 
-  it('netascii is stored as text of this system', async () => {
+  it('netascii is stored with native line endings', async () => {
     const client = await serve();
     await client.store('text', Buffer.from('a\r\nb\r\0c'), {}, 'netascii');
     expect(readFileSync(join(area, 'text'), 'utf8')).toBe('a\nb\rc');
@@ -103,7 +103,7 @@ describe.each([false, true])('writing to the server, single port %s', (singlePor
     expect(existsSync(area) ? readdirSync(area) : []).toEqual([]);
   });
 
-  it('an upload that the client breaks off leaves nothing behind', async () => {
+  it('an aborted upload leaves nothing behind', async () => {
     const client = await serve();
     client.send({ op: 'write', file: 'log', mode: 'octet', options: [] });
     const { port: transfer } = await client.next();

@@ -67,7 +67,7 @@ test.each<readonly [string, (entry: unknown) => unknown, unknown]>([
   ['object numbers', readEntry, { gone: 16 }],
   ['lock holders', readMonitoredEntry, { client: '10.11.0.7', server: '10.11.0.1', holds: true }],
   ['lock holders', readMonitoredEntry, { forget: '10.11.0.7' }],
-])('an entry of %s is read as it was written: %#', (_, read, entry) => {
+])('an entry of %s round-trips: %#', (_, read, entry) => {
   writeFileSync(path, `${JSON.stringify(entry)}\n`);
   expect([...readCheckedJournal(path, read)]).toEqual([entry]);
 });
@@ -83,7 +83,7 @@ test.each<readonly [string, (entry: unknown) => unknown, unknown]>([
   ['object numbers', readEntry, { gone: -1 }],
   ['lock holders', readMonitoredEntry, { client: '10.11.0.700', server: '10.11.0.1', holds: true }],
   ['lock holders', readMonitoredEntry, { state: 'up' }],
-])('a damaged entry of %s is refused with its line, and the journal stays as it is: %#', (_, read, entry) => {
+])('a corrupt entry of %s is rejected with its line number, and the journal is left unchanged: %#', (_, read, entry) => {
   const text = `${JSON.stringify(entry)}\n`;
   writeFileSync(path, text);
   const refused = expect.objectContaining({

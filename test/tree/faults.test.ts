@@ -1,5 +1,5 @@
-// Private and shared trees on a disk that fails or loses its power: a client that repeats its refused or unanswered
-// call finds everything.
+// Tests private and shared trees under disk errors and power loss. A client that retries failed or unanswered calls
+// loses nothing.
 
 import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
@@ -44,7 +44,7 @@ function describeTree(name: string, user: UnixUser, initial: State, open: Open):
         let server = await serve(directory, false);
         for (const [index, { action }] of course.entries()) {
           if (index === actionsInCourse / 2) {
-            await Promise.allSettled([server.close()]); // the server starts again, however it has ended
+            await Promise.allSettled([server.close()]); // the server restarts even if closing fails
             server = await serve(directory, true);
           }
           await perform(server.client, server.root, action, false);

@@ -14,7 +14,7 @@ function file(name: string, bytes: number): { readonly key: string; readonly pat
   return { key: path, path: Buffer.from(path), size: bytes };
 }
 
-describe('small files of an image in memory', () => {
+describe('the cache of small image files', () => {
   test('the cache returns the whole file, followed by three zeros', () => {
     const { key, path, size } = file('a', 5);
     expect(new FileCache().get(key, path, size)).toEqual(Buffer.from('aaaaa\0\0\0'));
@@ -38,11 +38,11 @@ describe('small files of an image in memory', () => {
     expect(() => new FileCache().get(key, path, size + 1)).toThrow('5 bytes where the image has 6');
   });
 
-  test('above 24 MiB, the cache drops the file that was read least recently', () => {
+  test('above 24 MiB, the cache evicts the least recently used file', () => {
     const held = new FileCache();
     const files = Array.from({ length: 97 }, (_, index) => file(`e${index}`, 256 * 1024 - 3));
     const [first, second] = files.map(({ key, path, size }) => {
-      held.get(files[0]?.key ?? key, files[0]?.path ?? path, size); // the first is always in use
+      held.get(files[0]?.key ?? key, files[0]?.path ?? path, size); // keep the first file recently used
       return held.get(key, path, size);
     });
     for (const { path } of files) rmSync(path.toString());

@@ -1,5 +1,5 @@
-// Random operations by NFS version 3 on a node's root and on a plain directory, with equal results.
-// MODEL_RUNS and MODEL_SEED set the number of runs and the seed, for long runs by hand.
+// Applies random operations to a node's root over NFSv3 and to a plain directory, and compares the results. Set
+// MODEL_RUNS and MODEL_SEED for long manual runs.
 
 import { execFileSync } from 'node:child_process';
 import {
@@ -42,7 +42,7 @@ const name = fc.constantFrom(...names);
 const path = fc.array(fc.constantFrom('a', 'b', 'etc', 'lib', 'd'), { maxLength: 3 });
 const place = fc.tuple(path, name).map(([above, last]): Path => [...above, last]);
 const mode = fc.constantFrom(0o644, 0o755, 0o4755, 0o2755, 0o2644, 0o1777, 0o600, 0);
-/** Seconds that a double has exactly, for node:fs: 1970, before and after 2038, the end of nfstime3. */
+/** Times exactly representable as doubles, for node:fs: 1970, either side of 2038, and the nfstime3 maximum. */
 const second = fc.constantFrom(0, 0.5, 1_000_000_000.25, 2_147_483_647, 2_147_483_648.75, 4_294_967_295.5);
 const offset = fc.constantFrom(0, 1, 100, 4095, 4096, 70_000, 2 ** 32 + 5, 5 * 2 ** 30);
 const bytes = fc.string({ minLength: 1, maxLength: 6, unit: 'binary-ascii' });
@@ -276,7 +276,7 @@ class Environment {
       case 'chown':
         return changed(await nfs.setattr(await this.handle(act.at), { uid: act.uid, gid: act.gid }));
       case 'chmod':
-        // Of a symlink it changes nothing.
+        // This has no effect on a symlink.
         return (await nfs.setattr(await this.handle(act.at), { mode: act.mode })).status;
       case 'utimes':
         return changed(
@@ -378,8 +378,7 @@ class Environment {
       case 'listOn':
         return this.listOn();
       default: {
-        // The base of names is looked at first by NFS clients and servers alike, so a missing source goes before a bad
-        // target and the other way round.
+        // NFS resolves parent directories first, which can change whether a missing source or a bad target is reported.
         const [mine, theirs] = [await this.ours(act), this.plainly(act)];
         expect({ act, status: mine }).toEqual({ act, status: theirs });
         await this.noteNames();
@@ -522,7 +521,7 @@ class Refused extends Error {
   }
 }
 
-/** Every change shows in the ctime of what was changed (RFC 1813 2.6: wcc_data is how clients see it). */
+/** Every change must show in the object's ctime, which clients see through wcc_data (RFC 1813 2.6). */
 function changed({
   status,
   wcc,
@@ -548,7 +547,7 @@ const runs = process.env['MODEL_RUNS'];
 const bounds = runs === undefined ? { numRuns: 25, interruptAfterTimeLimit: 2500 } : { numRuns: Number(runs) };
 
 describe("a node's root behaves as a plain directory", () => {
-  it('a root does the same as a plain directory through random operations, restarts, crashes and new images', {
+  it('a root matches a plain directory across random operations, restarts, crashes and new images', {
     timeout: 86_400_000,
   }, async () => {
     await fc.assert(

@@ -47,7 +47,7 @@ describe.each([
     return made;
   }
 
-  it('refuses the handle of a file that was made after the copy that is served', async () => {
+  it('refuses the handle of a file created after the served copy was taken', async () => {
     const top = temporaryDirectory();
     const before = [await makeInOneRun(top, 'first'), await makeInOneRun(top, 'second')];
     cpSync(join(top, 'state'), join(top, 'copy'), { recursive: true });

@@ -1,4 +1,4 @@
-// Tagged names by NFS, with the rules and known traps of ClusterNFS and unfs3: tags(7), cluster.c.
+// Tests tagged names over NFS against the rules and known pitfalls of ClusterNFS and unfs3 (tags(7), cluster.c).
 import { describe, expect, it, test } from 'vitest';
 import { graft } from '../../src/tree/graft.ts';
 import { type ImageEntry, imageBase } from '../../src/tree/image-base.ts';
@@ -18,7 +18,7 @@ describe('ClusterNFS:', () => {
     }
   });
 
-  it('a version that fits wins, even if the user may not read it', async () => {
+  it('a matching version wins, even if the user cannot read it', async () => {
     const mode = (path: string, bits: number): ImageEntry => ({ ...imageEntry(path, 'file'), mode: bits });
     const base = imageBase('test/modes', temporaryDirectory(), [
       imageEntry('.', 'directory'),
@@ -35,7 +35,7 @@ describe('ClusterNFS:', () => {
     expect(await get('f$$$$')).toBe('the plain one');
   });
 
-  it('tagged names also work in paths that are mounted', async () => {
+  it('tagged names also work in mount paths', async () => {
     const { nfs, get } = serveTaggedTree({
       'srv$$HOST=n7$$/': '',
       'srv$$HOST=n7$$/data': 'mine',
@@ -46,7 +46,7 @@ describe('ClusterNFS:', () => {
     expect(await get('data', mounted.handle)).toBe('mine');
   });
 
-  it('files that a client creates are its own and hide no versions of others', async () => {
+  it("files that a client creates are private and do not hide other clients' versions", async () => {
     const { nfs, root, get } = serveTaggedTree(files('f$$HOST=n8$$'));
     expect(await get('f')).toBe(noEntry);
     expect((await nfs.create(root, 'f', {}, 'guarded')).status).toBe(0);
@@ -54,7 +54,7 @@ describe('ClusterNFS:', () => {
     expect((await nfs.create(root, 'f', {}, 'guarded')).status).toBe(17);
   });
 
-  it('CLIENT fits every client', async () => {
+  it('CLIENT matches every client', async () => {
     const { get } = serveTaggedTree(files('f$$CLIENT$$', 'f'));
     expect(await get('f')).toBe('f$$CLIENT$$');
   });
@@ -73,7 +73,7 @@ describe('unfs3:', () => {
   });
 
   test.each(Array.from({ length: 33 }, (_, prefix) => prefix))(
-    'a network of /%i is known, not only /8, /16 and /24',
+    'a /%i network is supported, not only /8, /16 and /24',
     async (prefix) => {
       const mask = prefix === 0 ? 0 : (0xffff_ffff << (32 - prefix)) >>> 0;
       const dotted = [24, 16, 8, 0].map((shift) => (((0x0a0b_0007 & mask) >>> 0) >>> shift) & 255).join('.');
@@ -82,7 +82,7 @@ describe('unfs3:', () => {
     },
   );
 
-  it('host bits of a network are ignored; of two spellings of one network the first in byte order wins', async () => {
+  it("a network's host bits are ignored, and ties between spellings are broken by byte order", async () => {
     expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f')).get('f')).toBe('f$$IP=10.11.0.200_24$$');
     expect(await serveTaggedTree(files('f$$IP=10.11.0.200_24$$', 'f$$IP=10.11.0.0_24$$')).get('f')).toBe(
       'f$$IP=10.11.0.0_24$$',
@@ -95,7 +95,7 @@ describe('unfs3:', () => {
     expect(await names()).toContain('f$$IP=10.11.0.0_33$$');
   });
 
-  it('foobar$$HOST=n7$$ is no version of foo', async () => {
+  it('foobar$$HOST=n7$$ is not a version of foo', async () => {
     const { get } = serveTaggedTree(files('foobar$$HOST=n7$$', 'foo'));
     expect(await get('foo')).toBe('foo');
     expect(await get('foobar')).toBe('foobar$$HOST=n7$$');
@@ -113,13 +113,13 @@ describe('unfs3:', () => {
       expect(await serveTaggedTree(files(...all.slice(index), 'f')).get('f')).toBe(best);
   });
 
-  it('a client needs no reverse name, because no name service is asked', async () => {
+  it('a client needs no reverse DNS entry, since no lookup is done', async () => {
     const nameless: TagClient = { ...n7, host: '', fqdn: '' };
     const { get } = serveTaggedTree(files('f$$HOST=n7$$', 'f$$HOST=n*$$', 'f'), nameless);
     expect(await get('f')).toBe('f');
   });
 
-  it('a rule of a directory does not count for another one whose name begins alike', async () => {
+  it("a directory's rule does not apply to another with the same name prefix", async () => {
     const { get, at } = serveTaggedTree({
       'root/': '',
       'root/$$ALWAYS=IP$$': '',
@@ -131,13 +131,13 @@ describe('unfs3:', () => {
     expect(await get('f', await at('root2'))).toBe('f');
   });
 
-  it('the short name, the full name and any case of them match', async () => {
+  it('short and full host names match, case-insensitively', async () => {
     for (const name of ['n7', 'N7', 'n7.farm.lan', 'N7.Farm.LAN', 'n7.*', '*.FARM.lan']) {
       expect(await serveTaggedTree(files(`f$$HOST=${name}$$`, 'f')).get('f')).toBe(`f$$HOST=${name}$$`);
     }
   });
 
-  it('ALWAYS hides the plain file, also in listings', async () => {
+  it('ALWAYS hides the plain file, even in listings', async () => {
     const { get, names } = serveTaggedTree(files('f$$ALWAYS=IP$$', 'f', 'g$$ALWAYS=CLIENT$$', 'g$$CLIENT$$', 'g', 'h'));
     expect([await get('f'), await get('g'), await get('h')]).toEqual([noEntry, 'g$$CLIENT$$', 'h']);
     expect(await get('f$$$$')).toBe('f');
@@ -150,7 +150,7 @@ describe('unfs3:', () => {
     expect(await names()).toEqual(['g', 'h']);
   });
 
-  it('CREATE opens the version that fits', async () => {
+  it('CREATE opens the matching version', async () => {
     const { nfs, root, get } = serveTaggedTree(files('f$$HOST=n7$$', 'f'));
     expect((await nfs.create(root, 'f', {}, 'unchecked')).status).toBe(0);
     expect(await get('f')).toBe('f$$HOST=n7$$');
@@ -191,7 +191,7 @@ describe('unfs3:', () => {
       'd$$HOST=n8$$/': '',
     });
     expect((await nfs.remove(root, 'f')).status).toBe(0);
-    expect(await get('f')).toBe(noEntry); // not the plain one: to the node, f is gone
+    expect(await get('f')).toBe(noEntry); // no fallback to the plain file: for this node, f is gone
     expect((await nfs.rmdir(root, 'd')).status).toBe(0);
     expect((await nfs.rename(root, 'g', root, 'moved')).status).toBe(0);
     expect([await get('g'), await get('moved')]).toEqual([noEntry, 'g$$HOST=n7$$']);
@@ -210,7 +210,7 @@ describe('unfs3:', () => {
     expect((await names()).toSorted()).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
 
-  it('a new version changes the time of the directory, so that clients look the name up again', () => {
+  it("a new version updates the directory's mtime, so that clients repeat the lookup", () => {
     const image = testImage('test/1', files('f'));
     const file = (path: string) =>
       ({ path, mode: 0o644, uid: 0, gid: 0, size: 1, body: { kind: 'bytes', bytes: Buffer.from('x') } }) as const;
@@ -226,14 +226,14 @@ describe('unfs3:', () => {
   });
 });
 
-describe('the limits of both:', () => {
+describe('limitations of both:', () => {
   it('a version needs no plain file', async () => {
     const { get, names } = serveTaggedTree(files('f$$IP=10.11.0.7$$', 'g$$IP=10.11.0.8$$'));
     expect([await get('f'), await get('g')]).toEqual(['f$$IP=10.11.0.7$$', noEntry]);
     expect(await names()).toEqual(['f']);
   });
 
-  it('tagged names work in a directory that may not be read', async () => {
+  it('tagged names work in an unreadable directory', async () => {
     const closed: ImageEntry = { ...imageEntry('d', 'directory'), mode: 0o311 };
     const entries = [
       imageEntry('.', 'directory'),
@@ -253,7 +253,7 @@ describe('the limits of both:', () => {
   });
 });
 
-describe('CREATE and ALWAYS make', () => {
+describe('CREATE and ALWAYS create', () => {
   const made = (names: readonly string[], wanted: string): string | undefined => {
     const index = new TagIndex<string>();
     for (const name of names) index.add(name, name);

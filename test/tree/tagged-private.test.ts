@@ -8,7 +8,7 @@ import type { TagClient } from '../../src/tree/tags/tags.ts';
 import { files, noEntry, serveTaggedTree } from '../support/tagged-node.ts';
 import { client as n7, temporaryDirectory, testImage } from './fixtures.ts';
 
-describe('what a node does to tagged names', () => {
+describe("a node's changes to tagged names", () => {
   it('writing to a version gives a private copy to this node only', async () => {
     const base = testImage('test/1', files('f$$IP=10.11.0.0_24$$'));
     const mine = serveTaggedTree(base);
@@ -54,7 +54,7 @@ describe('what a node does to tagged names', () => {
     expect(await names()).toEqual(['g']);
   });
 
-  it('a directory with versions of other nodes only is empty', async () => {
+  it("a directory containing only other nodes' versions is empty", async () => {
     const { nfs, root, names } = serveTaggedTree({ 'd/': '', ...files('d/f$$HOST=n8$$', 'd/$$CREATE=IP$$') });
     expect((await nfs.rmdir(root, 'd')).status).toBe(0);
     expect(await names()).toEqual([]);
@@ -82,7 +82,7 @@ describe('versions for users and groups', () => {
   const layout = files('f$$UID=5$$', 'f$$GID=6$$', 'f');
   const user = (uid: number, gid: number, gids: readonly number[] = []) => ({ uid, gid, gids });
 
-  it('each user sees the version for him or his group', async () => {
+  it("each user sees their own or their group's version", async () => {
     const { get, root, nfs } = serveTaggedTree(layout);
     expect(await get('f', root, nfs.as(user(5, 6)))).toBe('f$$UID=5$$');
     expect(await get('f', root, nfs.as(user(4, 6)))).toBe('f$$GID=6$$');
@@ -103,11 +103,11 @@ describe('versions for users and groups', () => {
     expect([await get('f', root, as5), await get('f')]).toEqual([noEntry, noEntry]);
   });
 
-  it('a tree without versions for users has one view for all users', () => {
+  it('a tree without per-user versions has one view for all users', () => {
     expect(serveTaggedTree(files('f$$HOST=n7$$', 'f')).tree.forUser).toBeUndefined();
   });
 
-  it('versions for users appear with a new overlay without a new mount', () => {
+  it('per-user versions in a new overlay appear without remounting', () => {
     const { tree, store } = serveTaggedTree(files('f'));
     expect(tree.forUser).toBeUndefined();
     const bytes = Buffer.from('x');
@@ -123,7 +123,7 @@ describe('versions for users and groups', () => {
     expect(as5?.generation).toBe(tree.generation);
   });
 
-  it('many users do not use up the memory of the server', () => {
+  it("many users cannot exhaust the server's memory", () => {
     const { tree } = serveTaggedTree(layout);
     const first = tree.forUser?.({ uid: 0, gids: [] });
     for (let uid = 1; uid < 2000; uid++) tree.forUser?.({ uid, gids: [] });
@@ -132,7 +132,7 @@ describe('versions for users and groups', () => {
 });
 
 describe('MAC and GROUP', () => {
-  it('MAC and GROUP are those of the node in farm.yaml', async () => {
+  it("MAC and GROUP match the node's values in farm.yaml", async () => {
     const node: TagClient = { ...n7, mac: '52:54:00:aa:bb:cc' as Mac, groups: ['render', 'gpu'] };
     expect(await serveTaggedTree(files('f$$MAC=5254.00AA.BBCC$$', 'f$$IP=10.11.0.0_24$$', 'f'), node).get('f')).toBe(
       'f$$MAC=5254.00AA.BBCC$$',

@@ -56,6 +56,6 @@ test.each([
 test.each([
   ['PEOPLEFIRST', '8-16', /PEOPLEFIRST is "8-16"/],
   ['ADOPT', 'yes', /ADOPT is "yes"/],
-])('a wrong %s is refused', (name, value, message) => {
+])('an invalid %s is refused', (name, value, message) => {
   expect(() => readNodeConfig(new Map([[name, value]]))).toThrow(message);
 });

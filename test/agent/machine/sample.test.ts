@@ -1,4 +1,4 @@
-// Tests the reading of /proc, with samples of real machines and on this machine.
+// Tests /proc parsing, with samples from real machines and on the local host.
 import { cpus, totalmem } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import {
@@ -196,7 +196,7 @@ describe('the speed', () => {
     return seen;
   }
 
-  test('is the best of several measurements, because a disturbed one is too low', async () => {
+  test('is the best of several measurements, since interference only lowers it', async () => {
     expect(await speeds([302, 6600, 6700, 6500, 7700], undefined)).toEqual([302, 6600, 7700]);
   });
 
@@ -209,7 +209,7 @@ describe('the speed', () => {
     ]);
   });
 
-  test('is the one that an administrator has set, if any', async () => {
+  test("is the administrator's value, if set", async () => {
     expect(await speeds([302, 6600, 9000], { value: 5, hardware: 'any', set: true })).toEqual([5, 5, 5]);
   });
 });

@@ -55,7 +55,7 @@ test.each([
   ['default', ['rc.starting'], { word: 'starting', failedUnits: [] }],
   ['default', ['failed'], { word: 'running', failedUnits: [] }],
   ['default', ['failed/sshd'], { word: 'degraded', failedUnits: ['sshd'] }],
-])('OpenRC in runlevel %s with the marks %j is %j', (level, marks, state) => {
+])('OpenRC in runlevel %s with markers %j is %j', (level, marks, state) => {
   const directory = mkdtempSync(join(tmpdir(), 'farm-openrc-'));
   writeFileSync(join(directory, 'softlevel'), level);
   for (const mark of marks) mkdirSync(join(directory, mark), { recursive: true });

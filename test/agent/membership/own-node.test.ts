@@ -1,5 +1,5 @@
-// Tests how a machine finds itself in a map: by options, by its boot, or by any of its addresses.
-// The tests use the loopback interface, which every machine has.
+// Tests how a machine finds itself in the map: by options, boot settings or any of its addresses. Uses loopback, which
+// every machine has.
 import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { identifySelf, localNetworks } from '../../../src/agent/membership/own-node.ts';
@@ -18,20 +18,20 @@ function map(text: string) {
 }
 
 describe('this machine', () => {
-  test('is the node of the interface that --interface names', () => {
+  test('is identified by --interface', () => {
     expect(identifySelf(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'lo']), 'map')).toEqual({
       id: 4,
       address: '127.0.0.1',
     });
   });
 
-  test('has no node on an interface without an address', () => {
+  test('matches no node on an interface without an address', () => {
     expect(() => identifySelf(map('4 127.0.0.1 1'), readSettings([...none, '--interface', 'eth77']), 'map')).toThrow(
       expect.objectContaining({ code: 'interface.absent', message: 'the interface eth77 has no IPv4 address' }),
     );
   });
 
-  test('is the node of --address, even if the machine does not have that address', () => {
+  test('is identified by --address, even if that address is not local', () => {
     expect(identifySelf(map('4 192.0.2.4 1'), readSettings([...none, '--address', '192.0.2.4']), 'map')).toEqual({
       id: 4,
       address: '192.0.2.4',
@@ -44,7 +44,7 @@ describe('this machine', () => {
     ).toEqual({ id: 4, address: '127.0.0.1' });
   });
 
-  test('is the node that its boot has named if the map has it, or else that of any of its addresses', () => {
+  test('is the node named at boot if that is in the map, or else is identified by any of its addresses', () => {
     const settings = { ...readSettings(none), booted: { interface: 'eth77', address: ipv4('127.0.0.1') } };
     expect(identifySelf(map('4 127.0.0.1 1'), settings, 'map')).toEqual({ id: 4, address: '127.0.0.1' });
     const renamed = { ...settings, booted: { interface: 'lo', address: parseIpv4('192.0.2.9') } };

@@ -1,5 +1,5 @@
-// How often an agent reports to its server, also while the server is away.
-// test/interop/agents.test.ts has the rest, with real agents.
+// Tests how often an agent reports, including while the server is down. test/interop/agents.test.ts covers the rest
+// with real agents.
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,7 +8,7 @@ import { describe, expect, test } from 'vitest';
 import { backOff, Reporter } from '../../../src/agent/reports/report.ts';
 import type { AgentReport } from '../../../src/cluster/messages/server/report.ts';
 
-describe('the pause after a failure', () => {
+describe('the backoff after failure', () => {
   test.each([
     [1, 1000],
     [2, 2000],

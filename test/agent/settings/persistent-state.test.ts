@@ -12,7 +12,7 @@ const said: string[] = [];
 const log = (_level: string, event: string) => void said.push(event);
 const open = (config: Readonly<Record<string, string>> = {}) =>
   openState(directory, readNodeConfig(new Map(Object.entries(config))).configured, log);
-/** Waits until the file has the state. */
+/** Waits until the state is written to the file. */
 const kept = async (opening: ReturnType<typeof open>) => {
   const state = await opening;
   await state.settled(1000);
@@ -55,7 +55,7 @@ describe('the state of the agent', () => {
     expect(() => readNodeConfig(new Map([['NODESPEED', 'fast']]))).toThrow('NODESPEED is "fast"');
   });
 
-  test('takes over only the values of openmosix.config that have changed since the last start', async () => {
+  test('applies only the openmosix.config values that changed since the last start', async () => {
     const first = await open({ MIGRATE: 'no', NODESPEED: '7000' });
     first.set({ flags: { ...first.get().flags, stay: false, lstay: true }, gateways: 2 });
     await first.settled(1000);
@@ -73,7 +73,7 @@ describe('the state of the agent', () => {
     });
   });
 
-  test('is read if an old agent has written it without the values of openmosix.config, which count then', async () => {
+  test('is read from an old format without openmosix.config values, in which case that file wins', async () => {
     writeFileSync(
       join(directory, 'state.json'),
       JSON.stringify({ incarnation: 5, flags: { lstay: true }, gateways: 2 }),
@@ -105,7 +105,7 @@ describe('the state of the agent', () => {
   });
 });
 
-test('an incarnation is larger than the last even if the clock went back, and no two are equal even if the file is lost', () => {
+test('incarnations increase even if the clock steps back, and are unique even if the file is lost', () => {
   const later = nextIncarnation(0, 2_000_000_000_000);
   expect(nextIncarnation(later, 1_000_000_000_000)).toBe(later + 1);
   const lost = Array.from({ length: 20 }, () => nextIncarnation(0, 1_700_000_000_000));

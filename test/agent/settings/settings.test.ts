@@ -1,4 +1,4 @@
-// Tests the agent's options, and the file that a node's boot leaves for it.
+// Tests the agent's options and boot.env, which is written at boot.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ describe('the settings', () => {
     'FARM_SERVER=10.11.0.1:8080\nFARM_INTERFACE=eth0\nFARM_MAC=52:54:00:00:00:01\nFARM_ADDRESS=10.11.0.7\nFARM_DOMAIN=\n',
   );
 
-  test('come from the boot where no option says otherwise', () => {
+  test('come from boot.env unless an option overrides them', () => {
     expect(readSettings(['--boot-env', path])).toMatchObject({
       server: '10.11.0.1',
       serverPort: 8080,
@@ -56,7 +56,7 @@ describe('the settings', () => {
     expect(readSettings(['--boot-env', path, ...args])).toMatchObject(expected);
   });
 
-  test('need a server from somewhere', () => {
+  test('require a server address', () => {
     expect(() => readSettings(['--boot-env', join(directory, 'none')])).toThrow(
       expect.objectContaining({ code: 'agent.settings' }),
     );

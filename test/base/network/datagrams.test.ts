@@ -1,4 +1,4 @@
-// Tests UDP sockets without privileges; test/interop/dhcp.test.ts ties them to interfaces.
+// Tests unprivileged UDP sockets. test/interop/dhcp.test.ts covers binding to interfaces.
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { ipv4 } from '../../../src/base/addresses.ts';
@@ -39,7 +39,7 @@ test.each(['farm-no-such0', '', 'a name too long for Linux', 'eth0\0', 'a b'])(
   },
 );
 
-test('broadcasts are refused by the kernel unless they were asked for', async () => {
+test('the kernel refuses broadcasts unless they are enabled', async () => {
   const socket = await openUdp({ address: loopback, port: 0 });
   const failed = new Promise((resolve) => socket.send('x', 9, '127.255.255.255', resolve));
   expect(await failed).toMatchObject({ code: 'EACCES' });

@@ -1,4 +1,4 @@
-// Tests the reading of the kernel's table of IPv6 addresses.
+// Tests parsing of the kernel's IPv6 address table.
 import { expect, test } from 'vitest';
 import { linkLocal, linkLocalIn } from '../../../src/base/network/link-local.ts';
 
@@ -26,7 +26,7 @@ test.each([
   expect(linkLocalIn(names.map((name) => `${lines[name]}\n`).join(''), 'eth0')).toEqual(expected);
 });
 
-test('lines that the kernel would not write are ignored', () => {
+test('malformed lines are ignored', () => {
   expect(linkLocalIn('\nfe80 02 40 20 80 eth0\nx\n', 'eth0')).toEqual({ kind: 'none' });
 });
 

@@ -1,4 +1,4 @@
-// Tests how sockets that systemd has passed are recognised and taken.
+// Tests how sockets passed by systemd are identified and claimed.
 import { endianness } from 'node:os';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -31,12 +31,12 @@ describe.runIf(endianness() === 'LE')('the tables of /proc/net', () => {
     ]);
   });
 
-  it('are read without closed connections and without IPv6', () => {
+  it('are parsed, skipping closed connections and IPv6', () => {
     const table = head + row('0100007F:0050', 0) + row('00000000000000000000000001000000:0050', 20);
     expect(boundSockets(() => table).size).toBe(0);
   });
 
-  it('are read whatever they contain', () => {
+  it('never crash the parser', () => {
     fc.assert(
       fc.property(fc.string(), (text) => boundSockets(() => text) instanceof Map),
       { numRuns: 200 },
@@ -81,7 +81,7 @@ describe('a passed socket', () => {
     expect(claimPassedSocket(place)).toBe(descriptor);
   });
 
-  it('can be taken once; the sockets that are left are listed', () => {
+  it('can be claimed once; unclaimed sockets are listed', () => {
     registerPassedSockets([dhcp, http]);
     expect(unclaimedSockets()).toEqual(['udp 0.0.0.0:67 on eth1', 'tcp 10.11.0.1:80']);
     claimPassedSocket(http);

@@ -11,17 +11,17 @@ describe('ARP', () => {
     );
   });
 
-  // Reply of Linux 6.1 to such a probe over veth, with an Ethernet's padding behind it.
+  // Linux 6.1's reply to this probe over veth, followed by Ethernet padding.
   const reply = Buffer.from(
     `02000a0b0001525400fa00010806${'0001080006040002'}525400fa00010a0b000702000a0b000100000000${'00'.repeat(18)}`,
     'hex',
   );
 
-  it('returns the sender of an answer', () => {
+  it('returns the sender of a reply', () => {
     expect(arpSender(reply)).toEqual({ address: '10.11.0.7', mac: '52:54:00:fa:00:01' });
   });
 
-  it('ignores shorter frames, requests and other hardware', () => {
+  it('ignores short frames, requests and other hardware types', () => {
     for (let length = 0; length < 42; length++) expect(arpSender(reply.subarray(0, length))).toBeUndefined();
     for (const at of [14, 15, 16, 17, 18, 19, 20, 21]) {
       const changed = Buffer.from(reply);
@@ -40,7 +40,7 @@ describe('a probe', () => {
   });
   const address = ipv4('10.11.0.7');
 
-  /** Asks for one address; `sent` grows with every datagram. */
+  /** Probes one address, recording each datagram in `sent`. */
   function asked(send: () => boolean = () => true): {
     readonly askings: PendingProbes;
     readonly sent: string[];
@@ -75,7 +75,7 @@ describe('a probe', () => {
     expect([sent.length, verdicts, await second]).toEqual([1, [{ kind: 'answered' }], { kind: 'answered' }]);
   });
 
-  it('has no verdict if it cannot be sent, or sent again, or if the socket closes', async () => {
+  it('is inconclusive if sending or resending fails, or the socket closes', async () => {
     const never = asked(() => false);
     let isFirst = true;
     const once = asked(() => {

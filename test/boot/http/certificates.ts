@@ -1,5 +1,4 @@
-// A key and its certificates for the tests of TLS, worth nothing elsewhere.
-// They were made with openssl ca -selfsign for farm.lan and 127.0.0.1, on the curve P-256.
+// A test-only TLS key (P-256) and certificates for farm.lan and 127.0.0.1, generated with openssl ca -selfsign.
 
 export const serverKey = `-----BEGIN PRIVATE KEY-----
 MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgA2+SQMNiPeMjCu32
@@ -15,7 +14,7 @@ brPF6f3TnbaWrlOqe1Bqj0Qe5WuhRANCAASJoDV/angeO0Ujbp7UiMTPw09Yu6p/
 -----END PRIVATE KEY-----
 `;
 
-/** The same key behind a passphrase. */
+/** The same key, encrypted with a passphrase. */
 export const lockedKey = `-----BEGIN ENCRYPTED PRIVATE KEY-----
 MIHsMFcGCSqGSIb3DQEFDTBKMCkGCSqGSIb3DQEFDDAcBAimCqofecY/7QICCAAw
 DAYIKoZIhvcNAgkFADAdBglghkgBZQMEASoEEIep2+HYf9NpG19LGMiySjcEgZCi

@@ -13,7 +13,7 @@ afterEach(async () => {
 });
 afterAll(() => rmSync(place, { recursive: true }));
 
-/** Time of the tests: a minute after the files below were written. */
+/** Test clock: one minute after the files below were written. */
 const later = { now: () => Date.now() + 60_000 };
 
 async function file(name: string, bytes: Buffer): Promise<OpenedFile & { readonly reads: number[] }> {
@@ -21,7 +21,7 @@ async function file(name: string, bytes: Buffer): Promise<OpenedFile & { readonl
   return opened(name);
 }
 
-/** Opens a file whose reads are noted, with their offsets. */
+/** Opens a file and records the offset of each read. */
 async function opened(name: string): Promise<OpenedFile & { readonly reads: number[] }> {
   const handle = await open(join(place, name));
   handles.push(handle);

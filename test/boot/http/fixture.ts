@@ -1,4 +1,4 @@
-// Starts an HTTP server on loopback for tests, with its log, and a client that sends bytes as they are.
+// An HTTP test server on loopback, with a captured log and a raw client.
 import { connect } from 'node:net';
 import { ipv4 } from '../../../src/base/addresses.ts';
 import { systemClock } from '../../../src/base/clock.ts';
@@ -18,7 +18,7 @@ export interface Environment {
   readonly events: readonly Logged[];
   /** Waits for the `count`th event of this name, and returns its fields. */
   logged(event: string, count?: number): Promise<Fields>;
-  /** Sends these bytes, and returns all bytes that come back until the server closes. */
+  /** Sends raw bytes and returns everything received until the server closes. */
   raw(text: string): Promise<string>;
   close(): Promise<void>;
 }
@@ -56,7 +56,7 @@ export async function startEnvironment(options: Partial<HttpServerOptions>): Pro
       socket.on('data', (piece) => {
         got += piece.toString('latin1');
       });
-      socket.on('error', () => {}); // the server may close the connection by a reset
+      socket.on('error', () => {}); // the server may reset the connection
       await new Promise((resolve) => socket.once('close', resolve));
       return got;
     },
@@ -64,7 +64,7 @@ export async function startEnvironment(options: Partial<HttpServerOptions>): Pro
   };
 }
 
-/** Returns the head of a request with `Connection: close`. */
+/** Returns a request line and headers, with `Connection: close`. */
 export function head(method: string, path: string, headers: Readonly<Record<string, string | number>> = {}): string {
   const lines = Object.entries({ Host: 'x', Connection: 'close', ...headers }).map(
     ([name, value]) => `${name}: ${value}\r\n`,

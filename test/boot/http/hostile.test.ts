@@ -1,4 +1,4 @@
-// Tests that the HTTP server survives requests that no boot ROM sends: slow heads, endless pipelines, garbage.
+// Tests that the HTTP server survives slow headers, endless pipelines and garbage.
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -20,13 +20,13 @@ afterAll(() => rmSync(place, { recursive: true }));
 
 const files = async ({ path }: { readonly path: string }) => ({ kind: 'file', directory: place, path }) as const;
 
-describe('a client that keeps its connection', () => {
-  it('and sends nothing is cut off', async () => {
+describe('a client that holds its connection open', () => {
+  it('and sends nothing is disconnected', async () => {
     environment = await startEnvironment({ limits: { head: 100 } });
     expect(await environment.raw('')).toContain(' 408 ');
   });
 
-  it('and sends an endless head, a byte at a time, is cut off (Slowloris)', async () => {
+  it('and sends endless headers byte by byte is disconnected (Slowloris)', async () => {
     environment = await startEnvironment({ limits: { head: 150 } });
     const socket = connect(environment.port, '127.0.0.1');
     let got = '';
@@ -41,12 +41,12 @@ describe('a client that keeps its connection', () => {
     expect(got).toContain(' 408 ');
   });
 
-  it('after its request is cut off', async () => {
+  it('after its request is disconnected', async () => {
     environment = await startEnvironment({ limits: { keepAlive: 50 } });
     expect(await environment.raw('GET / HTTP/1.1\r\nHost: x\r\n\r\n')).toMatch(/^HTTP\/1.1 404 /);
   });
 
-  it('and does not read its answer is cut off', async () => {
+  it('and does not read the response is disconnected', async () => {
     environment = await startEnvironment({ routes: files });
     const socket = connect({ port: environment.port, host: '127.0.0.1', allowHalfOpen: true });
     socket.on('error', () => {});
@@ -72,7 +72,7 @@ describe('a pipeline', () => {
     expect(environment.events.filter(({ event }) => event === 'http.done').length).toBe(1);
   });
 
-  it('behind a refused upload is not answered, because the connection closes', async () => {
+  it('after a refused upload gets no response, because the connection closes', async () => {
     const asked: string[] = [];
     environment = await startEnvironment({
       routes: async ({ path }) => {
@@ -89,7 +89,7 @@ describe('a pipeline', () => {
     expect(asked).toEqual([]);
   });
 
-  it('without end is cut off', async () => {
+  it('that never ends is disconnected', async () => {
     let asked = 0;
     environment = await startEnvironment({
       routes: async () => {
@@ -103,7 +103,7 @@ describe('a pipeline', () => {
     expect(await environment.raw(head('GET', '/'))).toMatch(/^HTTP\/1.1 200 /);
   });
 
-  it('keeps a body apart from the request behind it', async () => {
+  it('separates a body from the next request', async () => {
     environment = await startEnvironment({
       routes: async ({ method, path, body }) => ({ kind: 'text', text: `${method} ${path} ${body ?? ''}\n` }),
     });
@@ -137,7 +137,7 @@ describe('unknown machines', () => {
   });
 });
 
-it('no request stops the server: each is answered or its connection closed', async () => {
+it('no request crashes the server: each gets a response or a closed connection', async () => {
   environment = await startEnvironment({
     routes: async ({ path, query, body }) =>
       path === '/big' ? files({ path }) : { kind: 'json', value: [path, query.size, body?.length] },

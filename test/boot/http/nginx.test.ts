@@ -12,7 +12,7 @@ const values = {
   directory: '/srv/farm',
 };
 
-it('the configuration listens where nodes ask, and passes on their address with the secret', () => {
+it('the configuration listens where nodes connect, and forwards their address with the secret', () => {
   const text = nginxConfiguration(values);
   expect(text.match(/^ +listen .*$/gm)?.map((line) => line.trim())).toEqual([
     'listen 10.11.0.1:80;',
@@ -35,7 +35,7 @@ it('the configuration has the certificate on the second port', () => {
 });
 
 it.each([['/srv/$HOME'], ['/srv/a\nb']])(
-  'the configuration refuses the path %j, which nginx would read differently',
+  'the configuration refuses the path %j, which nginx would misparse',
   (directory) => {
     expect(() => nginxConfiguration({ ...values, directory })).toThrow(expect.objectContaining({ code: 'nginx.path' }));
   },

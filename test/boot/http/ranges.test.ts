@@ -1,4 +1,4 @@
-// Tests the answers to range requests and conditional requests (RFC 9110 sections 13 and 14).
+// Tests responses to range and conditional requests (RFC 9110 sections 13 and 14).
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { select } from '../../../src/boot/http/ranges.ts';
@@ -35,7 +35,7 @@ describe('a range', () => {
     expect(select('GET', { range }, { ...file, size: 0 })).toEqual({ status: 416 });
   });
 
-  it('lies within the file, whatever is asked', () => {
+  it('stays within the file for any request', () => {
     fc.assert(
       fc.property(fc.nat(2000), fc.option(fc.nat(3000)), fc.option(fc.nat(3000)), (size, from, to) => {
         const selection = select('GET', { range: `bytes=${from ?? ''}-${to ?? ''}` }, { ...file, size });
@@ -68,7 +68,7 @@ describe('a condition', () => {
     expect(select('GET', headers, file).status).toBe(status);
   });
 
-  it('is for GET and HEAD, a range for GET alone', () => {
+  it('applies to GET and HEAD, a range only to GET', () => {
     expect(select('HEAD', { range: 'bytes=0-1' }, file).status).toBe(200);
     expect(select('HEAD', { 'if-none-match': '"abc"' }, file).status).toBe(304);
     expect(select('POST', { 'if-none-match': '"abc"', range: 'bytes=0-1' }, file).status).toBe(200);

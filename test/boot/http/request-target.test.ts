@@ -1,4 +1,4 @@
-// Tests that the path of a request is read as clients mean it, and never leaves the root.
+// Tests that request paths are parsed as clients intend and never escape the root.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { requestTarget } from '../../../src/boot/http/request-target.ts';
@@ -40,7 +40,7 @@ describe('a request target', () => {
     expect(requestTarget('/plan?mac=52%3A54&x=a+b&x=c?d')?.query.getAll('x')).toEqual(['a b', 'c?d']);
   });
 
-  it('never leaves the root, whatever is asked', () => {
+  it('never escapes the root', () => {
     const piece = fc.constantFrom('/', '..', '.', '%2e', '%2F', '%', '%25', 'a', '%c3', '?', '#', '\\', '//');
     fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {

@@ -1,4 +1,4 @@
-// Tests how much downloads may send, and in which order.
+// Tests the send budget and ordering of downloads.
 import { expect, it } from 'vitest';
 import { SendScheduler } from '../../../src/boot/http/send-scheduler.ts';
 
@@ -20,7 +20,7 @@ it.each([
 
 it('senders are served in FIFO order and yield to other work', async () => {
   const turns = new SendScheduler();
-  for (let count = 0; count < 64; count += 1) turns.enter(); // half a MiB each, so two in a turn
+  for (let count = 0; count < 64; count += 1) turns.enter(); // half a MiB each, so two per turn
   const order: string[] = [];
   const sender = async (name: string) => {
     for (let count = 0; count < 3; count += 1) {

@@ -1,4 +1,4 @@
-// Tests the HTTP server on loopback: files, answers, requests, clients that misbehave, and its sockets.
+// Tests the HTTP server on loopback: files, responses, requests, misbehaving clients and sockets.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
@@ -102,7 +102,7 @@ function ask(
   });
 }
 
-/** Sends these bytes, and returns all bytes that come back until the server closes. */
+/** Sends raw bytes and returns everything received until the server closes. */
 async function raw(text: string): Promise<string> {
   const socket = connect(port, '127.0.0.1');
   socket.write(text, 'latin1');
@@ -138,7 +138,7 @@ describe('a file over HTTP', () => {
     });
   });
 
-  it('has the same head for HEAD, and no body', async () => {
+  it('has the same headers for HEAD, and no body', async () => {
     await serve(files);
     const { status, headers, body } = await ask('/big.bin', { method: 'HEAD' });
     expect([status, headers['content-length'], body.length]).toEqual([200, String(big.length), 0]);
@@ -181,7 +181,7 @@ describe('a file over HTTP', () => {
     expect([status, headers['content-length'], body.toString()]).toEqual([200, String(content.length), content]);
   });
 
-  it('tells UEFI firmware that it is a program', async () => {
+  it('is marked as executable for UEFI firmware', async () => {
     await serve(files);
     expect((await ask('/loader.efi')).headers['content-type']).toBe('application/efi');
   });
@@ -192,13 +192,13 @@ describe('a file over HTTP', () => {
     expect([status, body.toString()]).toEqual([404, 'There is no such file\n']);
   });
 
-  it('that becomes shorter while it is sent breaks the connection, and the next request works', async () => {
+  it('that is truncated mid-transfer aborts the connection, and the next request works', async () => {
     const path = join(root, 'shrinking');
     writeFileSync(path, Buffer.alloc(50_000_000));
     await serve(files);
     const socket = connect(port, '127.0.0.1');
     socket.write('GET /shrinking HTTP/1.1\r\nHost: x\r\n\r\n');
-    await once(socket, 'readable'); // the system has not taken the rest of the file yet
+    await once(socket, 'readable'); // the rest of the file is not in the socket buffer yet
     truncateSync(path, 1000);
     socket.resume();
     await once(socket, 'close');
@@ -251,12 +251,12 @@ describe('an HTTP response', () => {
     expect((await ask('/', { headers: { 'If-None-Match': part.headers.etag! } })).status).toBe(304);
   });
 
-  it('is 404 when no route has one', async () => {
+  it('is 404 when no route matches', async () => {
     await serve(async () => undefined);
     expect(await ask('/a%1bb')).toMatchObject({ status: 404, body: Buffer.from('There is nothing at /a?b\n') });
   });
 
-  it('is 500 when a route throws, which is logged and stops nothing', async () => {
+  it('is 500 when a route throws; the error is logged and the server continues', async () => {
     await serve(async ({ path }) => {
       if (path === '/bad') throw new Error('a bug');
       return { kind: 'text', text: 'fine' };
@@ -292,7 +292,7 @@ describe('a request over HTTP', () => {
     ]);
   });
 
-  it('may come one byte at a time', async () => {
+  it('may arrive one byte at a time', async () => {
     await serve(async ({ body }) => ({ kind: 'bytes', bytes: body ?? Buffer.alloc(0), type: 'a/b' }));
     const socket = connect({ port, host: '127.0.0.1', noDelay: true });
     let got = '';
@@ -314,7 +314,7 @@ describe('a request over HTTP', () => {
     expect(ports.size).toBe(1);
   });
 
-  it('may be followed by others before it is answered (pipelining)', async () => {
+  it('may be pipelined', async () => {
     await serve(async ({ path }) => ({ kind: 'text', text: path }));
     const got = await raw(
       'GET /1 HTTP/1.1\r\nHost: x\r\n\r\nGET /2 HTTP/1.1\r\nHost: x\r\n\r\nGET /3 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n',
@@ -322,7 +322,7 @@ describe('a request over HTTP', () => {
     expect(got.match(/^\/\d/gm)).toEqual(['/1', '/2', '/3']);
   });
 
-  it('of HTTP/1.0 gets a length and a closed connection', async () => {
+  it('in HTTP/1.0 gets a Content-Length and a closed connection', async () => {
     await serve(files);
     expect(await raw('GET /loader.efi HTTP/1.0\r\n\r\n')).toMatch(/Content-Length: 2\r\n[\s\S]*\r\n\r\nMZ$/);
   });
@@ -351,7 +351,7 @@ describe('a request over HTTP', () => {
 });
 
 describe('clients that misbehave', () => {
-  it('and go away in the middle are no error', async () => {
+  it('and disconnect mid-transfer cause no error', async () => {
     await serve(files);
     const socket = connect(port, '127.0.0.1');
     socket.write('GET /big.bin HTTP/1.1\r\nHost: x\r\n\r\n');
@@ -361,7 +361,7 @@ describe('clients that misbehave', () => {
     expect(events.map(({ event }) => event)).toEqual(['http.done']);
   });
 
-  it('and go away within their body are no error', async () => {
+  it('and disconnect while sending a body cause no error', async () => {
     await serve(files);
     const socket = connect(port, '127.0.0.1');
     socket.write('POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc');
@@ -372,12 +372,12 @@ describe('clients that misbehave', () => {
     expect(events.map(({ event }) => event)).not.toContain('http.failed');
   });
 
-  it('and send no head are closed', async () => {
+  it('and send no headers are disconnected', async () => {
     await serve(files, { head: 200, request: 200 });
     expect(await raw('GET / HTTP/1.1\r\n')).toContain('408');
   });
 
-  it('and read nothing are closed', async () => {
+  it('and read nothing are disconnected', async () => {
     writeFileSync(join(root, 'huge'), Buffer.alloc(50_000_000));
     await serve(files, { idle: 200 });
     const socket = connect(port, '127.0.0.1');
@@ -389,7 +389,7 @@ describe('clients that misbehave', () => {
     socket.destroy();
   });
 
-  it('and open too many connections are turned away', async () => {
+  it('and open too many connections are refused', async () => {
     await serve(files, { connectionsPerClient: 3 });
     const held: Socket[] = [];
     for (let count = 0; count < 3; count += 1) {
@@ -465,7 +465,7 @@ describe('the HTTP server', () => {
     await expect(startHttpServer(options)).rejects.toMatchObject({ code: 'port.taken' });
   });
 
-  it('replaces a unix socket that a killed server left, but nothing else', async () => {
+  it('replaces a stale unix socket, but nothing else', async () => {
     const socketPath = join(place, 'stale');
     const script = `require('node:net').createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, 'SIGKILL'))`;
     expect(() => execFileSync(process.execPath, ['-e', script], { stdio: 'ignore' })).toThrow();

@@ -1,4 +1,4 @@
-// Tests that downloads and uploads which move too slowly are cut off.
+// Tests that excessively slow downloads and uploads are aborted.
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -23,7 +23,7 @@ it.each([
   expect(isTooSlow({ moved, seen }, 1000)).toBe(slow);
 });
 
-it('a client that takes a few bytes now and then is cut off, though it is never idle', async () => {
+it('a client that reads at a trickle is disconnected, although it is never idle', async () => {
   environment = await startEnvironment({
     routes: async ({ path }) => ({ kind: 'file', directory: place, path }),
     limits: { progressCheckIntervalMs: 150 },
@@ -39,7 +39,7 @@ it('a client that takes a few bytes now and then is cut off, though it is never 
   socket.destroy();
 });
 
-it('an upload that stops coming is cut off and leaves nothing', async () => {
+it('a stalled upload is aborted and cleaned up', async () => {
   environment = await startEnvironment({
     upload: () => ({ directory: join(place, 'up'), limit: 1_000_000 }),
     limits: { progressCheckIntervalMs: 100 },
@@ -54,7 +54,7 @@ it('an upload that stops coming is cut off and leaves nothing', async () => {
   });
 });
 
-it('a report whose body does not come in time is refused', async () => {
+it('a report whose body times out is refused', async () => {
   environment = await startEnvironment({ limits: { request: 50 } });
   expect(await environment.raw(`${head('POST', '/report', { 'Content-Length': 1000 })}abc`)).toMatch(/^HTTP\/1.1 408 /);
 });

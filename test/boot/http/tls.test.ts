@@ -34,7 +34,7 @@ afterAll(() => rmSync(place, { recursive: true }));
 
 const routes = async () => ({ kind: 'text', text: 'hello\n' }) as const;
 
-/** Connects by TLS, and returns the certificate's owner and the answer. */
+/** Connects over TLS and returns the certificate subject and response body. */
 function ask(port: number, ca: string): Promise<{ readonly subject: string; readonly body: string }> {
   return new Promise((resolve, reject) => {
     const outgoing = request({ host: '127.0.0.1', port, ca, servername: 'farm.lan', agent: false }, (response) => {
@@ -134,7 +134,7 @@ describe('a certificate and its key', () => {
 });
 
 describe('HTTPS', () => {
-  it('is a second listener with the same answers', async () => {
+  it('is a second listener with the same responses', async () => {
     environment = await startEnvironment({ routes, tls: { ...good, port: 0 } });
     expect(await ask(environment.tlsPort, serverCertificate)).toEqual({ subject: 'farm.lan', body: 'hello\n' });
     expect(await environment.raw('GET / HTTP/1.0\r\n\r\n')).toContain('hello');
@@ -156,7 +156,7 @@ describe('HTTPS', () => {
     });
   });
 
-  it('takes up a renewed certificate without a restart, and keeps the last good one', async () => {
+  it('reloads a renewed certificate without a restart, and keeps the last good one', async () => {
     const certificate = file('live.pem', serverCertificate);
     const key = file('live.key', serverKey);
     environment = await startEnvironment({ routes, tls: { certificate, key, port: 0, every: 10 } });

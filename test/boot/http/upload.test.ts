@@ -1,4 +1,4 @@
-// Tests the files that nodes send by PUT: which are kept, and which are refused.
+// Tests which PUT uploads from nodes are stored and which are refused.
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -26,7 +26,7 @@ const status = (reply: string) => reply.slice(9, 12);
 const put = (name: string, body: string) =>
   environment.raw(`${head('PUT', `/uploads/${name}`, { 'Content-Length': body.length })}${body}`);
 
-describe('a file that a node sends', () => {
+describe('an uploaded file', () => {
   it('is stored under its name, readable only by the server', async () => {
     expect(await put('dmesg.1', 'x'.repeat(70_000))).toMatch(/^HTTP\/1.1 201 [\s\S]*70000 bytes are kept\n$/);
     expect(readFileSync(join(directory, 'dmesg.1'), 'utf8')).toBe('x'.repeat(70_000));
@@ -43,12 +43,12 @@ describe('a file that a node sends', () => {
     expect([status(reply), readFileSync(join(directory, 'log'), 'utf8')]).toEqual(['201', 'abcde']);
   });
 
-  it('replaces the one before, whose bytes do not count then', async () => {
+  it('replaces the previous version, which no longer counts against the quota', async () => {
     for (const letter of ['a', 'b', 'c']) expect(status(await put('core', letter.repeat(80_000)))).toBe('201');
     expect(readFileSync(join(directory, 'core'), 'utf8')).toBe('c'.repeat(80_000));
   });
 
-  it('leaves the one before if the farm replaces no uploads', async () => {
+  it('leaves the previous version if overwriting is disabled', async () => {
     await environment.close();
     environment = await startEnvironment({ upload: () => ({ directory, limit, replace: false }) });
     expect([status(await put('core', 'a')), status(await put('core', 'b'))]).toEqual(['201', '409']);
@@ -60,7 +60,7 @@ describe('a file that a node sends', () => {
     expect(statSync(join(directory, 'empty')).size).toBe(0);
   });
 
-  it('leaves nothing when the node goes away in the middle', async () => {
+  it('is cleaned up if the node disconnects mid-transfer', async () => {
     const socket = connect(environment.port, '127.0.0.1');
     socket.write(`${head('PUT', '/uploads/half', { 'Content-Length': 1000 })}abc`, () => socket.resetAndDestroy());
     expect(await environment.logged('http.done')).toMatchObject({ aborted: true });
@@ -104,20 +104,20 @@ describe('a file is refused', () => {
   });
 
   it.each([['..'], ['.hidden'], ['a/b'], ['%2e%2e%2fx'], ['a%00b'], ['a%0ab'], [''], ['x'.repeat(201)]])(
-    'when it is called %s',
+    'when it is named %s',
     async (name) => {
       expect(status(await put(name, 'abc'))).toMatch(/40[03]/);
       expect(statSync(directory, { throwIfNoEntry: false })).toBe(undefined);
     },
   );
 
-  it('when it alone is too large, before it is sent', async () => {
+  it('before the transfer if its size alone exceeds the limit', async () => {
     expect(await environment.raw(head('PUT', '/uploads/x', { 'Content-Length': limit + 1 }))).toMatch(
       /^HTTP\/1.1 413 /,
     );
   });
 
-  it('when it becomes too large, or there is too much already', async () => {
+  it('when it grows too large or the quota is used up', async () => {
     expect(status(await put('a', 'x'.repeat(50_000)))).toBe('201');
     expect(status(await put('b', 'x'.repeat(50_000)))).toBe('413');
     const chunk = `${(30_000).toString(16)}\r\n${'x'.repeat(30_000)}\r\n`;
@@ -136,7 +136,7 @@ describe('a file is refused', () => {
     expect(replies.map(status).sort()).toEqual(['201', '201', '413', '413']);
   });
 
-  it('when the directory fills with empty ones', async () => {
+  it('when the directory fills with empty files', async () => {
     const replies: string[] = [];
     for (let number = 0; number < 26; number += 1) replies.push(status(await put(`e${number}`, '')));
     expect(replies.filter((reply) => reply === '201').length).toBe(Math.floor(limit / 4096));

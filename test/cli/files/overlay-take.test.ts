@@ -33,7 +33,7 @@ const farm = (...words: string[]) => runCommand(overlayCommand(), directory, ['o
 const live = () =>
   new LiveFarm({ directory, builtinOverlay: join(top, 'templates/root'), programFiles: [], log: () => {} }).published;
 
-/** Returns what a node has at a path, without what it wrote itself. */
+/** Returns what a node sees at a path, ignoring its private tree. */
 function given(node: string, path: string): readonly unknown[] | undefined {
   const { layers } = nodeRoot(directory, live(), node);
   const file = lookupProvisionedFile(layers, path);
@@ -108,12 +108,12 @@ describe('farm overlay take', () => {
     expect((await farm('take', 'n1', '/etc/app/key', '--yes')).status).toBe(0);
   });
 
-  it('makes no set-uid program for users of the server', async () => {
+  it('does not create set-uid programs that users on the server could run', async () => {
     expect((await farm('take', 'n1', '/usr/su', '--yes')).status).toBe(0);
     expect([given('n2', 'usr/su')?.[1], statSync(join(own, 'usr/su.hbs')).mode & 0o7777]).toEqual(['4755', 0o755]);
   });
 
-  it('finds a path behind a symlink, and takes it for one node or one profile', async () => {
+  it('follows symlinks, and takes the file for one node or profile', async () => {
     expect((await farm('take', 'n1', '/lib/app/c', '--node', 'n2', '--yes')).stdout).toContain(
       `${own}/usr/lib/app/c$$HOST=n2$$\n`,
     );
@@ -138,7 +138,7 @@ describe('farm overlay take', () => {
     });
   });
 
-  it('replaces a built-in template, but none of the farm', async () => {
+  it("replaces a built-in template, but not the farm's own", async () => {
     expect((await farm('take', 'n1', '/etc/resolv.conf', '--yes')).status).toBe(0);
     expect(String(given('n2', 'etc/resolv.conf')?.[0])).toMatch(/^#/);
     rmSync(join(own, 'etc/resolv.conf'));
@@ -150,7 +150,7 @@ describe('farm overlay take', () => {
 });
 
 describe('farm overlay edit', () => {
-  it('makes a file that no overlay has: with the content of the image, or empty', async () => {
+  it('creates a new overlay file, copied from the image or empty', async () => {
     const { stdout, stderr } = await farm('edit', '/etc/app/a.conf');
     expect([stdout, stderr]).toEqual([
       `${own}/etc/app/a.conf\n`,
@@ -163,7 +163,7 @@ describe('farm overlay edit', () => {
     expect((await farm('edit', '../x')).stderr).toContain('no overlay has ../x');
   });
 
-  it('makes a version for one node or one profile, and finds it again', async () => {
+  it('creates a version for one node or profile, and finds it again', async () => {
     mkdirSync(join(own, 'etc/app'), { recursive: true });
     writeFileSync(join(own, 'etc/app/a.conf.hbs'), 'for {{farm.name}}\n');
     const path = `${own}/etc/app/a.conf$$HOST=n2$$`;

@@ -51,7 +51,7 @@ async function refusal(...words: string[]): Promise<string> {
 }
 
 describe('farm overlay list', () => {
-  it('shows for each file who made it and which nodes get it', async () => {
+  it("shows each file's origin and which nodes get it", async () => {
     const rows = (await farm('overlay', 'list')).split('\n').map((line) => line.split(/ {2,}/).join(' | '));
     expect(rows).toEqual(
       expect.arrayContaining([
@@ -78,7 +78,7 @@ describe('farm overlay list', () => {
 });
 
 describe('farm overlay show', () => {
-  it('prints the winning file as it is written', async () => {
+  it('prints the source of the file that takes precedence', async () => {
     expect(await farm('overlay', 'show', '/etc/hosts')).toBe('127.0.0.1 localhost {{farm.name}}\n');
     expect(await farm('overlay', 'show', 'etc/hostname')).toBe('{{node.fqdn}}\n');
     expect(await farm('overlay', 'show', 'etc/systemd/system/systemd-networkd.socket')).toBe(
@@ -86,7 +86,7 @@ describe('farm overlay show', () => {
     );
   });
 
-  it('prints a file as a node gets it', async () => {
+  it('prints a file as rendered for a node', async () => {
     expect(await farm('overlay', 'show', 'etc/hostname', '--node', 'n2')).toBe('n2.farm.lan\n');
     expect(await farm('overlay', 'show', '/etc/systemd/system/systemd-networkd.socket', '--node', 'n2')).toBe(
       '-> /dev/null\n',
@@ -96,7 +96,7 @@ describe('farm overlay show', () => {
     );
   });
 
-  it('refuses a name that fits several files', async () => {
+  it('refuses an ambiguous name', async () => {
     put('overlays/root/etc/motd$$HOST=n1$$', 'mine');
     expect(await refusal('overlay', 'show', 'etc/motd')).toBe(
       "overlay.several: there are several: 'etc/motd$$GROUP=lab$$', 'etc/motd$$HOST=n1$$'",
@@ -108,14 +108,14 @@ describe('farm overlay show', () => {
 });
 
 describe('farm overlay edit', () => {
-  it('copies a built-in file into the farm and says where, without a terminal', async () => {
+  it('copies a built-in file into the farm and prints its path if there is no terminal', async () => {
     const copy = join(directory, 'overlays/root/etc/resolv.conf.hbs');
     expect(await farm('overlay', 'edit', 'etc/resolv.conf')).toBe(`${copy}\n`);
     expect(readFileSync(copy, 'utf8')).toBe(readFileSync(join(top, 'templates/root/etc/resolv.conf.hbs'), 'utf8'));
     expect(await farm('overlay', 'diff', 'all')).not.toContain('resolv.conf');
   });
 
-  it('does not change a file that the farm has already', async () => {
+  it('does not overwrite an existing file', async () => {
     const path = join(directory, 'overlays/root/etc/hosts.hbs');
     chmodSync(path, 0o640);
     expect(await farm('overlay', 'edit', '/etc/hosts')).toBe(`${path}\n`);

@@ -67,7 +67,7 @@ it.each([
   ['leaving', 5, false],
   ['leaving', 600, true],
   ['silent', 600, true],
-])('wipe of a node in the stage %s that was last heard %d s ago: %s', async (stage, seconds, isWiped) => {
+])('wipe of a node in stage %s, last seen %d s ago: %s', async (stage, seconds, isWiped) => {
   const server = await startHttpServer({
     socketPath: join(directory, 'state/control.sock'),
     routes: async ({ path }) =>

@@ -1,4 +1,4 @@
-// Tests the words that the Tab key offers.
+// Tests shell completion.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ const program = new Command('farm')
 const offered = async (line: string, above = program): Promise<string> =>
   (await completions(above, line.split(' '), () => lab)).join(' ');
 
-describe('the Tab key', () => {
+describe('tab completion', () => {
   it.each([
     ['', 'node boot completion'],
     ['b', 'boot'],
@@ -49,7 +49,7 @@ describe('the Tab key', () => {
     ['boot n2 --o', '--once'],
     ['completion z', 'zsh'],
     ['nonsense x', ''],
-  ])('offers for %j: %s', async (line, words) => {
+  ])('completes %j: %s', async (line, words) => {
     expect(await offered(line)).toBe(words);
   });
 
@@ -62,13 +62,13 @@ describe('the Tab key', () => {
     expect(await offered('image diff debian-13/', image)).toBe('debian-13/0123456789ab');
   });
 
-  it('offers files of overlays as nodes see them', async () => {
+  it('offers overlay files by their paths on nodes', async () => {
     const overlay = new Command('farm').addCommand(overlayCommand());
     expect(await offered('overlay show etc/ho', overlay)).toBe('etc/hostname etc/hosts');
     expect(await offered('overlay show ', overlay)).not.toContain('$');
   });
 
-  it('offers no nodes where there is no farm', async () => {
+  it('offers no nodes outside a farm', async () => {
     const nowhere = (): string => {
       throw new FarmError('farm.missing', 'no farm.yaml here');
     };

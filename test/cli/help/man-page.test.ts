@@ -1,4 +1,4 @@
-// Tests the manual pages: the roff of one command, and the escaping of any text.
+// Tests the roff output and escaping of manual pages.
 import { Command, Option } from 'commander';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';

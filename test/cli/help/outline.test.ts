@@ -1,4 +1,4 @@
-// Tests that outlines have all words of the real commands, so that --help and the Tab key show the same from them.
+// Tests that command outlines yield the same --help and completions as the real commands.
 import { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { commandNames, loadCommands } from '../../../src/cli/commands.ts';
@@ -6,12 +6,12 @@ import { outlineOf, stubCommand } from '../../../src/cli/help/outline.ts';
 
 const commands = await loadCommands(commandNames);
 
-it('a command that was made from an outline has the same outline', () => {
+it('a command built from an outline has the same outline', () => {
   const outlines = commands.map(outlineOf);
   expect(JSON.parse(JSON.stringify(outlines)).map(stubCommand).map(outlineOf)).toEqual(outlines);
 });
 
-it('the list of commands in --help is the same from outlines', () => {
+it('outlines produce the same command list in --help', () => {
   const helpOf = (listed: readonly Command[]): string => {
     const program = new Command('farm');
     for (const command of listed) program.addCommand(command);

@@ -1,4 +1,4 @@
-// Runs farm image on a farm of three nodes and made-up images.
+// Runs farm image on a farm with three nodes and fake images.
 import {
   appendFileSync,
   cpSync,
@@ -61,7 +61,7 @@ afterEach(() => {
   process.exitCode = undefined;
 });
 
-/** Writes the first entry of a private tree, as after the node has booted that version. */
+/** Writes the first entry of a private tree, as if the node had booted `version`. */
 function booted(node: string, version: string): void {
   const place = join(directory, 'state/private', node);
   mkdirSync(place, { recursive: true });
@@ -89,7 +89,7 @@ const inSmall = (): readonly string[] => readdirSync(join(images, 'small')).sort
 const current = (name = 'small'): string => readlinkSync(join(images, name, 'current'));
 
 describe('farm image list', () => {
-  it('shows every version, the newest first, and who needs it', async () => {
+  it('shows every version, newest first, and what uses it', async () => {
     booted('n1', `small/${a}`);
     const lines = (await farm('list')).split('\n');
     expect(lines[0]).toMatch(/^IMAGE +VERSION +STATE +SIZE +KERNEL +BUILT +RUN IT +BOOT IT NEXT +WROTE OVER IT$/);
@@ -107,7 +107,7 @@ describe('farm image list', () => {
     });
   });
 
-  it('reports an image that nodes should boot and that is not built', async () => {
+  it('reports an image that nodes need but that is not built', async () => {
     appendFileSync(
       join(directory, 'farm.yaml'),
       `  n3: { id: 3, mac: "52:54:00:00:00:03", ip: 10.11.0.12, profile: default }\n`,
@@ -118,7 +118,7 @@ describe('farm image list', () => {
     expect(await farm('list')).toContain('small: not built, and n[1-3] would boot it: farm image build small\n');
   });
 
-  it('shows a damaged version beside the others', async () => {
+  it('lists a damaged version with the others', async () => {
     writeFileSync(join(images, 'small', b, 'manifest.json'), '{"contents":');
     expect(await farm('list')).toMatch(new RegExp(`small  ${b}  damaged`));
   });
@@ -133,7 +133,7 @@ describe('farm image list', () => {
 });
 
 describe('farm image use and rollback', () => {
-  it('switch the current version, and back, and forth', async () => {
+  it('switch the current version back and forth', async () => {
     expect(await farm('use', `small/${a.slice(0, 5)}`)).toBe(
       `image small: ${a} instead of ${c}; n[1-2] get it at their next boot\n`,
     );
@@ -156,7 +156,7 @@ describe('farm image use and rollback', () => {
     expect(current()).toBe(c);
   });
 
-  it('refuse to go back if there was no version before', async () => {
+  it('refuse to roll back without a previous version', async () => {
     await makeImage(images, { name: 'other', files: {} });
     await expect(farm('rollback', 'other')).rejects.toMatchObject({ code: 'image.previous' });
   });
@@ -183,7 +183,7 @@ describe('farm image use and rollback', () => {
 });
 
 describe.runIf(isRoot)('farm image exec', () => {
-  it('refuses to run a command whose changes could not be kept, except with --discard', async () => {
+  it('refuses to run a command whose changes cannot be saved, except with --discard', async () => {
     mkdirSync(join(directory, 'state'));
     generateImageKey(join(directory, 'state/image-key'));
     await expect(farm('exec', 'small', '--', 'true')).rejects.toMatchObject({ code: 'image.unsigned' });
@@ -210,7 +210,7 @@ describe('farm image gc', () => {
     expect(inSmall()).toEqual([b, c, 'current', 'previous'].sort());
   });
 
-  it('keeps a version over which a private tree was written', async () => {
+  it('keeps a version that a private tree is based on', async () => {
     booted('n2', `small/${a}`);
     expect(await farm('gc', '--keep', '0')).toContain(`small/${a}: kept, what n2 wrote is over it\n`);
     expect(JSON.parse(await farm('gc', '--json'))).toMatchObject([
@@ -274,7 +274,7 @@ describe('farm image diff', () => {
 });
 
 describe('farm image copy', () => {
-  it('makes another image that shares the same files and takes no space', async () => {
+  it('creates an image that shares the files and uses no extra space', async () => {
     expect(await farm('copy', `small/${b}`, 'other')).toBe(`image other: ${b} is current\n`);
     expect(current('other')).toBe(b);
     const inode = (image: string): number => statSync(join(images, image, b, 'root/etc/issue')).ino;
@@ -291,7 +291,7 @@ describe('farm image copy', () => {
     expect(current('other')).not.toBe(c);
   });
 
-  it('leaves a copy that stays when the original is removed', async () => {
+  it('creates a copy that survives removal of the original', async () => {
     await farm('copy', `small/${a}`, 'other');
     await farm('remove', `small/${a}`);
     expect(readFileSync(join(images, 'other/current/root/etc/issue'), 'utf8')).toBe('one');
@@ -314,7 +314,7 @@ describe('farm image remove', () => {
     await expect(farm('rollback', 'small')).rejects.toMatchObject({ code: 'image.previous' });
   });
 
-  it('asks for --force where nodes need it', async () => {
+  it('requires --force if nodes use the image', async () => {
     booted('n1', `small/${a}`);
     await expect(farm('remove', `small/${a}`)).rejects.toMatchObject({
       code: 'image.used',
@@ -334,7 +334,7 @@ describe('farm image remove', () => {
     expect(existsSync(join(images, 'other'))).toBe(false);
   });
 
-  it('leaves foreign files where they are, and says so', async () => {
+  it('leaves unknown files in place and reports them', async () => {
     await farm('copy', 'small', 'other');
     writeFileSync(join(images, 'other/notes'), 'mine');
     await expect(farm('remove', 'other')).rejects.toMatchObject({ code: 'image.rest' });
@@ -353,7 +353,7 @@ describe('farm image rename', () => {
     expect(current('third')).toBe(a);
   });
 
-  it('refuses to rename an image that a profile names or nodes need, and to take a name that exists', async () => {
+  it('refuses if a profile or node uses the image, or the new name is taken', async () => {
     await expect(farm('rename', 'small', 'third')).rejects.toMatchObject({ code: 'image.used' });
     await farm('copy', 'small', 'other');
     await expect(farm('rename', 'other', 'small')).rejects.toMatchObject({ code: 'image.exists' });

@@ -1,4 +1,4 @@
-// Importing a list whose machines are nodes already.
+// Tests importing a list of machines that are already nodes.
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -27,7 +27,7 @@ describe('importing again', () => {
     expect(await lab.take(await lab.node('export', '--format', format))).toBe('unchanged: ada,bob\n');
   });
 
-  it('changes values, adds machines, says both, and keeps comments and other nodes', async () => {
+  it('updates values, adds machines, reports both, and preserves comments and other nodes', async () => {
     lab.write('farm.yaml', lab.text().replace('[left] }', '[left] } # loud'));
     expect(await lab.take(table('eve,020000000003,10.0.0.1,', 'ada,020000000001,10.0.0.7,right 007'))).toBe(
       'ada: ip 10.0.0.1 -> 10.0.0.7, tags [left] -> [right, 007]\neve  id 3  10.0.0.1  02:00:00:00:00:03\n',
@@ -36,11 +36,11 @@ describe('importing again', () => {
     expect(lab.text()).toContain('# loud');
   });
 
-  it('changes further keys of a node', async () => {
+  it("updates a node's additional keys", async () => {
     expect(await lab.take('nodes:\n  ada: { mac: "020000000001", boot: local }\n')).toBe('ada: boot (none) -> local\n');
   });
 
-  it('lets two nodes exchange their addresses', async () => {
+  it('lets two nodes swap addresses', async () => {
     await lab.take(table('ada,020000000001,10.0.0.2,', 'bob,020000000002,10.0.0.1,'));
     expect(lab.nodes()).toEqual(['ada 01 10.0.0.2 left', 'bob 02 10.0.0.1']);
   });
@@ -61,7 +61,7 @@ describe('importing again', () => {
     expect(lab.nodes()).toEqual(['ada 01 10.0.0.1 left', 'bob 02 10.0.0.2', 'eve 03 10.0.9.1']);
   });
 
-  it('moves the files of nodes that exchange their names, but not in a dry run', async () => {
+  it('moves the files of nodes that swap names, except in a dry run', async () => {
     const [path] = ['ada', 'bob'].map((name) => lab.write(`state/private/${name}/journal`, name));
     const list = table('bob,020000000001,,', 'ada,020000000002,,');
     await lab.take(list, '--dry-run');
@@ -70,7 +70,7 @@ describe('importing again', () => {
     expect(readFileSync(path ?? '', 'utf8')).toBe('bob');
   });
 
-  it('renames no node whose files a running server holds', async () => {
+  it('does not rename a node whose files are in use by a running server', async () => {
     lab.write('state/private/ada/journal', '');
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(lab.path('state/control.sock'), resolve));

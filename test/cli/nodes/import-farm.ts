@@ -1,4 +1,4 @@
-// A farm without nodes for each test of a file, into which lists are imported.
+// Provides an empty farm for each import test.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

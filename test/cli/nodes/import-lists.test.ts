@@ -257,7 +257,7 @@ it.each([
     `[${adaReserved},\n{ "client-id": "x", "hostname": "bob" }]`,
     'list:2: bob: x is not an identifier',
   ],
-])('%s is named with its line, and --skip imports the rest, twice', async (_kind, list, errorText) => {
+])('%s is reported with its line number, and --skip imports the rest, twice', async (_kind, list, errorText) => {
   await expect(lab.take(list)).rejects.toThrow(errorText);
   expect(lab.nodes()).toEqual([]);
   expect(await lab.take(list, '--skip')).toContain(errorText);
@@ -277,14 +277,14 @@ it.each([
 });
 
 describe('an included file', () => {
-  it('is read at its path, or else beside the list', async () => {
+  it('is looked up at its path, then next to the list', async () => {
     lab.write('rooms/cellar', host('bob', two, '10.0.0.2'));
     const first = lab.write('etc/first', `${adaHost}include "${lab.path('old-server/rooms/cellar')}";`);
     expect(await lab.take(`include "${first}";`)).toContain(`${first}:2: reading ${lab.path('rooms/cellar')} too`);
     expect(lab.nodes()).toEqual([ada, 'bob 02 10.0.0.2']);
   });
 
-  it('is named if it is missing', async () => {
+  it('is reported if missing', async () => {
     expect(await lab.take(`${adaHost}include "gone";`)).toContain(
       'not imported: list:2: the included gone (it is not there)',
     );

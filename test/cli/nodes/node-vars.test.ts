@@ -1,4 +1,4 @@
-// Single vars of a node, and its files in the overlays when it gets another name.
+// Tests editing individual node vars, and overlay files when a node is renamed.
 import { beforeEach, expect, it } from 'vitest';
 import { importFarm } from './import-farm.ts';
 
@@ -7,13 +7,13 @@ beforeEach(async () => {
   await lab.take('020000000001 ada');
 });
 
-it('one of the vars is set and removed, and the others stay', async () => {
+it('setting or removing one var preserves the others', async () => {
   await lab.node('set', 'ada', 'vars.gone.too=', 'vars.seat=007', 'vars.loud=true');
   await lab.node('set', 'ada', 'vars.cards.ib0=10.20.0.1', 'vars.loud=');
   expect(lab.text()).toContain('vars: { seat: "007", cards: { ib0: 10.20.0.1 } }');
 });
 
-it('no name is set below a plain value', async () => {
+it('a key cannot be set below a scalar', async () => {
   await lab.node('set', 'ada', 'vars.seat=7');
   await expect(lab.node('set', 'ada', 'vars.seat.row=1')).rejects.toThrow('vars.seat of ada has no names of its own');
 });
@@ -21,7 +21,7 @@ it('no name is set below a plain value', async () => {
 it.each([
   ['farm node rename', () => lab.node('rename', 'ada', 'eve')],
   ['farm node import', () => lab.take('020000000001 eve')],
-])('%s names the files of the overlays that have the old name', async (_command, rename) => {
+])('%s lists the overlay files that use the old name', async (_command, rename) => {
   const path = lab.write('overlays/root/etc/note$$HOST=ada$$', '');
   lab.write('overlays/root/etc/note$$HOST=adam$$', '');
   const said = await rename();

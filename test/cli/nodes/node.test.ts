@@ -52,7 +52,7 @@ describe('farm node list', () => {
   });
 });
 
-it('values for templates keep their spelling when they are set, exported and imported', async () => {
+it('template values are preserved verbatim by set, export and import', async () => {
   await farm('node', 'set', 'n1', 'vars={ room: 007, rack: 3, open: true }');
   const list = join(directory, 'list.yaml');
   writeFileSync(list, await farm('node', 'export', 'n1'));
@@ -64,7 +64,7 @@ it('values for templates keep their spelling when they are set, exported and imp
 });
 
 describe('farm node show', () => {
-  it('shows values for templates, each in one line, and where they come from', async () => {
+  it('shows template values, one per line, with their origin', async () => {
     writeFileSync(
       config,
       start.replace(
@@ -151,7 +151,7 @@ describe('farm node set', () => {
     });
   });
 
-  it('gives tags that are set and tags that are added', async () => {
+  it('applies both set and added tags', async () => {
     await farm('node', 'set', 'n1', 'tags=[front, old]', '--tag', 'new', '--untag', 'old');
     expect(loadFarm(directory).nodes[0]?.tags).toEqual(['front', 'new', 'lab']);
     await farm('node', 'set', 'n1', 'tags=', '--tag', 'last');
@@ -188,7 +188,7 @@ describe('a string that YAML parses as another type', () => {
   const words = ['007', '1e3', '0x10', 'true', 'no', '12'];
   const registry = (): readonly string[] => loadFarm(directory).nodes.map(({ name }) => name);
 
-  it.each(words)('%s keeps its spelling as a name', async (word) => {
+  it.each(words)('%s is preserved as a name', async (word) => {
     await farm('add-node', '52:54:00:00:00:07', '--name', word);
     expect(registry()).toContain(word);
     await farm('node', 'set', word, 'boot=local', '--tag', 'x');
@@ -208,7 +208,7 @@ describe('a string that YAML parses as another type', () => {
     expect(registry()).toContain('0e1');
   });
 
-  it.each([...words, '1_000', '1.50', 'null', '2024-01-01'])('%s keeps its spelling as a tag', async (word) => {
+  it.each([...words, '1_000', '1.50', 'null', '2024-01-01'])('%s is preserved as a tag', async (word) => {
     await farm('add-node', '52:54:00:00:00:07', '--tag', word);
     await farm('node', 'set', 'n1', '--tag', word);
     await farm('node', 'set', 'n2', `tags=[${word}]`);
@@ -216,7 +216,7 @@ describe('a string that YAML parses as another type', () => {
     expect(parse(text(), { version: '1.1' }).nodes.n2.tags).toEqual([word]);
   });
 
-  it('keeps its spelling as a value, and a number stays one where a number is expected', async () => {
+  it('is preserved as a value, and stays numeric where a number is expected', async () => {
     await farm('node', 'set', 'n1', 'image=007', 'kernel_args=[1e3, 12:30]', 'id=9');
     expect(loadFarm(directory).nodes.find(({ name }) => name === 'n1')).toMatchObject({
       id: 9,
@@ -277,7 +277,7 @@ describe('farm node rename', () => {
     expect(text()).toBe(start);
   });
 
-  it('works beside the leftovers of a killed server', async () => {
+  it('works despite stale files from a killed server', async () => {
     mkdirSync(join(directory, 'state/private/n1'), { recursive: true });
     writeFileSync(join(directory, 'state/control.sock'), '');
     expect(await farm('node', 'rename', 'n1', 'x')).toBe('n1  ->  x\n');
@@ -319,7 +319,7 @@ describe('farm node export and import', () => {
     expect(after[2]?.profile.boot).toBe(format === 'csv' ? 'default' : 'local');
   });
 
-  it('imports machines from dhcpd.conf with addresses of this farm, and lists those that it leaves out', async () => {
+  it('imports machines from dhcpd.conf, assigns them new addresses, and lists those skipped', async () => {
     const list = join(directory, 'dhcpd.conf');
     writeFileSync(
       list,
@@ -366,18 +366,18 @@ describe('farm node import with machines that do not fit', () => {
     expect(text()).toBe(start);
   });
 
-  it('imports the others with --skip, and gives none the address of a later line', async () => {
+  it('imports the rest with --skip, without allocating an address that a later line uses', async () => {
     const printed = await farm('node', 'import', list, '--skip');
     for (const fault of faults) expect(printed).toContain(`not imported: ${fault}\n`);
     expect(printed).toContain('pc1  id 4  10.11.0.14  52:54:00:00:01:01\npc8  id 5  10.11.0.13  52:54:00:00:01:08\n');
   });
 
-  it('refuses a list of which nothing is left', async () => {
+  it('refuses a list with no usable entries', async () => {
     writeFileSync(list, 'name,mac\nn1,52:54:00:00:01:01\n');
     await expect(farm('node', 'import', list, '--skip')).rejects.toMatchObject({ code: 'node.duplicate' });
   });
 
-  it('checks further keys of a node before they are in farm.yaml', async () => {
+  it('validates additional node keys before writing farm.yaml', async () => {
     writeFileSync(
       list,
       'nodes:\n  a: { mac: "52:54:00:00:01:01", imag: x }\n  b: { mac: "52:54:00:00:01:02", boot: local }\n',
@@ -391,7 +391,7 @@ describe('farm node import with machines that do not fit', () => {
 });
 
 describe('farm add-node', () => {
-  it('takes an address as a ROM prints it, also without quotes', async () => {
+  it('accepts an address as a ROM prints it, even unquoted', async () => {
     expect(await farm('add-node', '52', '54', '00', 'AA', '00', '01')).toContain('52:54:00:aa:00:01');
     expect(await farm('add-node', '52 54 00 AA 00 02', '525400-aa0003')).toMatch(/00:aa:00:02\n.*00:aa:00:03\n/);
   });
@@ -404,7 +404,7 @@ describe('farm add-node', () => {
   });
 });
 
-describe('a change of farm.yaml after which a template cannot be rendered', () => {
+describe('a farm.yaml change that breaks a template', () => {
   afterEach(() => {
     rmSync(join(directory, 'overlays'), { recursive: true });
     process.exitCode = 0;

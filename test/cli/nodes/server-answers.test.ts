@@ -1,4 +1,4 @@
-// Runs farm status and farm job against a server that this test starts, which answers as another version might.
+// Runs farm status and farm job against a mock server that simulates other versions.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -84,7 +84,7 @@ const farm = {
 };
 
 describe('farm status', () => {
-  it('prints with --json what the server answered, with fields that only a later version has', async () => {
+  it("prints the server's response with --json, including fields from later versions", async () => {
     answer = farm;
     expect(await status('--json')).toEqual({
       status: 0,
@@ -94,7 +94,7 @@ describe('farm status', () => {
     expect((await status()).stdout).toMatch(/^n1 .* up +0\.25 +0\/0 +block /m);
   });
 
-  it.each(['off', 'silent', ...bootStages])('knows the stage %s', async (stage) => {
+  it.each(['off', 'silent', ...bootStages])('recognises stage %s', async (stage) => {
     answer = { ...farm, nodes: [{ name: 'n1', id: 1, address: '10.11.0.11', stage }] };
     expect(await status()).toMatchObject({ status: 0, stdout: expect.stringContaining(stage) });
   });
@@ -104,7 +104,7 @@ describe('farm status', () => {
     [{ ...farm, nodes: {} }],
     [{ ...farm, nodes: [{ ...busy, stage: 'flying' }] }],
     [{ ...farm, nodes: [{ ...busy, cluster: {} }] }],
-  ])('says that a server that answers %j may be of another version', async (other) => {
+  ])('suggests a version mismatch if the server responds with %j', async (other) => {
     answer = other;
     expect(await status()).toEqual({ status: 2, stdout: '', stderr: otherVersion });
   });

@@ -1,4 +1,4 @@
-// Runs farm ssh with a program in place of ssh, and tests its arguments and how its output is shown.
+// Runs farm ssh with a fake ssh, and checks its arguments and output.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -73,7 +73,7 @@ describe('farm ssh', () => {
     );
   });
 
-  it("prints each line behind its node's name, on the stream that it came from", async () => {
+  it('prefixes each line with the node name, on its original stream', async () => {
     expect(await farmSsh('n1', '--', 'split')).toEqual({
       stdout: 'n1: one\nn1: two\n',
       stderr: 'n1: three\n',
@@ -81,7 +81,7 @@ describe('farm ssh', () => {
     });
   });
 
-  it('prints equal output of several nodes once', async () => {
+  it('prints identical output from several nodes once', async () => {
     expect(await farmSsh('all', '--fold', '--', 'kernel')).toEqual({
       stdout: 'n[1-2,4]: 6.12\nn3: 6.1\n',
       stderr: '',

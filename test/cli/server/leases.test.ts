@@ -31,7 +31,7 @@ async function output(...args: string[]): Promise<string> {
 }
 
 describe('farm leases', () => {
-  it('says that there are none', async () => {
+  it('reports that there are no leases', async () => {
     expect(await output()).toMatch(/^No dynamic leases\./);
     expect(JSON.parse(await output('--json'))).toEqual([]);
   });

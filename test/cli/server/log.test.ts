@@ -1,4 +1,4 @@
-// Runs farm log with programs in place of systemctl and journalctl.
+// Runs farm log with a fake systemctl and journalctl.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -60,11 +60,11 @@ describe('farm log', () => {
     [['all', '-n', '1'], [lines[1]]],
     [['-x', 'n1'], [lines[1]]],
     [['n1', '--follow'], [lines[0]]],
-  ])('%j: only those that are about these nodes', async (words, expected) => {
+  ])('%j: only lines about these nodes', async (words, expected) => {
     expect((await farmLog(...words)).stdout).toBe(expected.map((line) => `${line}\n`).join(''));
   });
 
-  it('says where the log is if no unit has it', async () => {
+  it('explains where the log is if there is no unit', async () => {
     expect(await farmLog('--unit', 'other')).toEqual({
       stdout: '',
       stderr:

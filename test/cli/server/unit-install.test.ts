@@ -1,4 +1,4 @@
-// Runs farm unit --install with a program in place of systemctl, and a directory in place of /etc/systemd/system.
+// Runs farm unit --install with a fake systemctl and a fake /etc/systemd/system.
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -75,7 +75,7 @@ describe('farm unit --install', () => {
     expect((await whileServed(install)).status).toBe(0);
   });
 
-  it('starts the timer of backups, and no backup', async () => {
+  it('starts the backup timer without running a backup', async () => {
     await install('--backup');
     expect(orders()).toEqual(['daemon-reload', 'enable farm-backup.timer', 'restart farm-backup.timer']);
   });
@@ -121,7 +121,7 @@ describe('farm unit --install changes nothing', () => {
     expect(existsSync(units())).toBe(false);
   });
 
-  it('while the farm is served by hand', async () => {
+  it('while a manually started server is running', async () => {
     expectRefusal(await whileServed(install), 'stop it with Ctrl-C');
   });
 

@@ -17,7 +17,7 @@ writeFileSync(
 afterAll(() => rmSync(top, { recursive: true }));
 
 it.each([[['--user', 'nobody']], [['--sockets', '--user', 'nobody']]])(
-  '%j names the directory that is closed to the user',
+  '%j names the directory that the user cannot access',
   async (options) => {
     chmodSync(top, 0o700);
     const { status, stderr, stdout } = await runCommand(unitCommand(), directory, ['unit', ...options]);

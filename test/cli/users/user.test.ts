@@ -50,7 +50,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 describe('farm user add', () => {
-  it('adds one line with the next number, and changes nothing else', async () => {
+  it('adds one line with the next uid, and changes nothing else', async () => {
     const ran = await user('add', 'no', '--full-name', 'Nö, #1', '--groups', 'staff', '--no-password');
     expect(ran).toEqual({ status: 0, stdout: 'no  uid 1003  Nö, #1\n', stderr: '' });
     expect(config()).toBe(
@@ -59,7 +59,7 @@ describe('farm user add', () => {
   });
 
   it.each(['', 'users:\n', 'users: {} # none yet\n', 'users: { ann: { uid: 1000 } }\n'])(
-    'finds its place in a farm with %j',
+    'inserts the user correctly in a farm with %j',
     async (users) => {
       configure(`${head}${users}nodes:\n  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.10 }\n`);
       expect((await user('add', 'eve', '--no-password')).status).toBe(0);
@@ -74,7 +74,7 @@ describe('farm user add', () => {
     expect(config()).not.toContain(added[0].password);
   });
 
-  it('asks for no password in a dry run, and changes nothing', async () => {
+  it('neither prompts for a password nor changes anything in a dry run', async () => {
     expect((await user('add', 'eve', '--dry-run')).stdout).toContain('\n+  eve: { uid: 1003, password: "$6$');
     expect(config()).toBe(start);
   });
@@ -87,7 +87,7 @@ describe('farm user add', () => {
     [['staff'], 'name or number of group staff'],
     [['games'], 'the login belongs to an account of the image'],
     [['eve', '--groups', 'vidoe'], 'a group vidoe (did you mean video?)'],
-  ])('refuses %j before it asks for a password', async (words, errorText) => {
+  ])('refuses %j before prompting for a password', async (words, errorText) => {
     await makeImage(join(directory, 'images'), {
       name: 'debian-13',
       files: { 'etc/passwd': 'games:x:5:60::/:\n', 'etc/group': 'video:x:44:\n' },
@@ -151,7 +151,7 @@ describe('farm user import', () => {
     expect(logins().slice(2)).toEqual(['ezoe 1003 Eva Zoë']);
   });
 
-  it('takes logins, numbers and passwords of the list, and gives its logins to nobody else', async () => {
+  it('uses the logins, uids and passwords in the list, and reserves those logins', async () => {
     const { stdout } = await user(
       'import',
       file('class.csv', 'name,login,uid,password\nEva Zoe,,,one\nEd Zed,EZoe,1100,two\n'),
@@ -186,7 +186,7 @@ describe('farm user import', () => {
     });
   });
 
-  it('keeps numbers, homes and hashes of passwd and shadow, and leaves locked accounts without a password', async () => {
+  it('preserves uids, homes and hashes from passwd and shadow, and leaves locked accounts without a password', async () => {
     const passwd = [
       'root:x:0:0::/root:/bin/sh',
       'eva:x:1100:2000:Eva Zoe,,,:/home/staff/eva:/bin/zsh',
@@ -236,7 +236,7 @@ describe('farm user import', () => {
     ['accountExpires: 9223372036854775807\nshadowExpire: -1', undefined, undefined],
     ['userPassword: {CRYPT}!', undefined, undefined],
     ['userPassword: !plain', undefined, undefined],
-  ])('reads whether an account is closed, case %#', async (line, locked, expires) => {
+  ])('detects disabled accounts, case %#', async (line, locked, expires) => {
     await user('import', file('people.ldif', `dn: uid=eva\nuid: eva\n${line}\n`));
     expect(account('eva')).toMatchObject({ name: 'eva' });
     expect([account('eva')?.locked, account('eva')?.expires]).toEqual([locked, expires]);
@@ -250,7 +250,7 @@ describe('farm user import', () => {
     ['disabled', '1', ''],
     ['gesperrt', 'ja', 'nein'],
     ['userAccountControl', '514', '512'],
-  ])('locks new and known users by the column %s', async (heading, closed, open) => {
+  ])('locks new and existing users according to column %s', async (heading, closed, open) => {
     const { stderr } = await user(
       'import',
       file('class.csv', `login,${heading}\nann,${closed}\nbob,${open}\neva,${closed}\nida,perhaps\n`),
@@ -268,13 +268,13 @@ describe('farm user import', () => {
     expect(config()).toContain('ann: { uid: 1001, full_name: Ann Example, locked: true } # room 2');
   });
 
-  it('shortens the life of a known account, and never extends it', async () => {
+  it("moves an existing account's expiry earlier, but never later", async () => {
     for (const day of [47_483, 47_482, 47_484])
       await user('import', file('people.ldif', `dn: uid=bob\nuid: bob\nshadowExpire: ${day}\n`));
     expect(account('bob')?.expires).toBe('2100-01-01');
   });
 
-  it('locks a user whom the list has closed since, and names a locked user who gets a password', async () => {
+  it('locks a user now disabled in the list, and reports a locked user who gets a password', async () => {
     const { stderr } = await user(
       'import',
       file('people.ldif', 'dn: uid=bob\nuid: bob\nshadowExpire: 1\n\ndn: uid=eva\nuid: eva\nshadowExpire: 1\n'),
@@ -286,7 +286,7 @@ describe('farm user import', () => {
   });
 
   it.each(['****', '••••••••', 'xxxxxx', '-', 'N/A', '<hidden>', '***REDACTED***', '#REF!', '{SSHA}abcdefgh'])(
-    'makes a password instead of %s',
+    'generates a password instead of %s',
     async (field) => {
       const { added, notes } = JSON.parse(
         (await user('import', file('class.csv', `login,password\neva,${field}\n`), '--json')).stdout,
@@ -301,7 +301,7 @@ describe('farm user import', () => {
     expect(opens('eva', 'kept')).toBe(true);
   });
 
-  it('reads the letters that Windows-1252 has and Latin-1 lacks', async () => {
+  it('decodes Windows-1252 letters that Latin-1 lacks', async () => {
     await user(
       'import',
       file('class.csv', Buffer.from('name\n\x8aimon \x8eabka\nNia O\x92Dell\x80\x9f\n', 'latin1')),
@@ -313,7 +313,7 @@ describe('farm user import', () => {
     ]);
   });
 
-  it('takes a login with a dot, which passwd and remove find again', async () => {
+  it('accepts a login with a dot, as do passwd and remove', async () => {
     await user('import', file('class.csv', 'login\nida.brook\n'));
     const [{ password }] = JSON.parse((await user('passwd', 'ida.brook', '--make-password', '--json')).stdout);
     expect(opens('ida.brook', password)).toBe(true);
@@ -321,7 +321,7 @@ describe('farm user import', () => {
     expect(config()).toBe(start);
   });
 
-  it('reads LDIF with folded lines and base 64', async () => {
+  it('reads LDIF with folded lines and base64', async () => {
     const base64 = (text: string): string => Buffer.from(text).toString('base64');
     const secret = base64(`{CRYPT}${hash}`);
     const ldif = [
@@ -338,14 +338,14 @@ describe('farm user import', () => {
 });
 
 describe('farm user passwd', () => {
-  it('makes a password for each, and keeps the comments', async () => {
+  it('generates a password for each user, and preserves comments', async () => {
     const [ann, bob] = JSON.parse((await user('passwd', 'ann', 'bob', '--make-password', '--json')).stdout);
     expect([opens('ann', ann.password), opens('bob', bob.password)]).toEqual([true, true]);
     const hidden = (text: string): string => text.replace(/"\$6\$[^"]+"/g, 'HASH');
     expect(hidden(config())).toBe(hidden(start).replace('Example }', 'Example, password: HASH }'));
   });
 
-  it('takes a password away', async () => {
+  it('removes a password', async () => {
     expect((await user('passwd', 'bob', '--no-password')).stdout).toBe('bob: no password\n');
     expect(account('bob')?.password).toBeUndefined();
   });
@@ -366,7 +366,7 @@ describe('farm user list and remove', () => {
     expect((await user('list', '--json')).stdout).not.toContain('$6$');
   });
 
-  it('removes the lines of users, and says where their files stay', async () => {
+  it("removes the users' lines and reports where their files remain", async () => {
     expect((await user('remove', 'bob', 'ann')).stdout).toBe(
       'bob: removed; files stay in shared/home/bob\nann: removed; files stay in shared/home/ann\n',
     );

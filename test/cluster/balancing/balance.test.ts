@@ -524,7 +524,7 @@ test.each([
   ['nodecay', decayFactors.none, 1],
   ['slowdecay', decayFactors.slow, 0.975],
   ['fastdecay', decayFactors.fast, 0.926],
-])('%s keeps the expected part of the statistic of a job that has stopped computing', (_name, keep, left) => {
+])('%s retains the expected fraction of the statistic of a job that has gone idle', (_name, keep, left) => {
   expect(decayed(1, 0, keep)).toBe(left);
 });
 
@@ -649,7 +649,7 @@ describe('with arbitrary node data', () => {
     expect([...reasons].sort()).toEqual(['bring', 'cost', 'expel', 'owner', 'slower']);
   });
 
-  test('the cost of a job rises with the load of its node, and a job that leaves frees what it had cost', () => {
+  test("a job's cost rises with its node's load, and is released when the job leaves", () => {
     fc.assert(
       fc.property(
         fc.double({ min: 0, max: 50, noNaN: true }),

@@ -26,7 +26,7 @@ function offered(job: string): JobOffer {
 const yes = () => undefined;
 const no = () => 'load' as const;
 
-/** Writes the effects of a step as words. */
+/** Formats the effects of a step as text. */
 function formatEffects(effects: readonly MoveEffect[]): string {
   return effects
     .map((effect) =>
@@ -39,7 +39,7 @@ function formatEffects(effects: readonly MoveEffect[]): string {
 
 type Side = 'source' | 'target';
 
-/** Makes the event that `side` sees: a message of the other side, or something that happens. */
+/** Builds the event that `side` sees: a peer message or a local event. */
 function eventOf(
   side: Side,
   what: MoveEvent | MoveMessage['kind'] | 'tick',
@@ -57,7 +57,7 @@ function messageOf(kind: MoveMessage['kind']): MoveMessage {
 }
 
 describe('a migration', () => {
-  /** Two nodes and the messages between them in order; returns what was done, source left, target right. */
+  /** Simulates two nodes with in-order delivery. Returns their actions, source on the left and target on the right. */
   function play(
     steps: readonly (readonly [Side, MoveEvent | MoveMessage['kind'] | 'tick', number?])[],
     verdict: () => undefined | 'load' = yes,
@@ -197,8 +197,8 @@ describe('a migration', () => {
 });
 
 /**
- * Three nodes, four jobs, and every copy of them: `1` runs on node 1, `1>2` is frozen there on its way to 2, `2<1` has
- * come from 1 and is frozen.
+ * Models three nodes and every copy of four jobs: `1` runs on node 1, `1>2` is frozen on 1 and bound for 2, `2<1` has
+ * arrived from 1 and is frozen.
  */
 class HandshakeModel {
   readonly nodes = new Map([1, 2, 3].map((id): [number, HandshakeState] => [id, initialHandshakeState(id, 1)]));
@@ -244,7 +244,7 @@ class HandshakeModel {
       this.happen(Number(from), { kind: 'offer', to, offered: offered(job) });
   }
 
-  /** The image arrives, if both sides still want it. */
+  /** Delivers the image unless either side has aborted. */
   transfer(breaks: boolean): void {
     const one = this.transfers.shift();
     if (one === undefined) return;
@@ -298,7 +298,7 @@ function settle(environment: HandshakeModel): void {
   }
 }
 
-test('no job is lost or doubled, and each runs in the end, whatever is lost, doubled, reordered or breaks', () => {
+test('every job eventually runs exactly once, despite message loss, duplication, reordering and failures', () => {
   let moved = 0;
   fc.assert(
     fc.property(fc.integer(), (seed) => {

@@ -36,7 +36,7 @@ describe('a node learns from its migrations', () => {
     expect(learned(6, { bytes: mebibyte, total: 500 }, slow).overhead).toBeLessThan(1000);
   });
 
-  test('and forgets half of that in two minutes, and in the end everything', () => {
+  test('and the correction decays with a half-life of two minutes', () => {
     const slow = learned(6, { bytes: mebibyte, total: 18_000 });
     expect(decayRates(slow, 0)).toEqual(slow);
     expect(decayRates(slow, 120_000).overhead).toBeCloseTo((slow.overhead + initialRates.overhead) / 2);
@@ -51,7 +51,7 @@ describe('a node learns from its migrations', () => {
   });
 
   test.each([0, 1, mebibyte, 64 * mebibyte, 2 ** 40])(
-    'and never expects a negative time: after %d bytes in no time',
+    'and never predicts a negative time after %d bytes in zero time',
     (bytes) => {
       const { bandwidth, overhead } = learned(20, { bytes, total: 0 });
       expect(overhead).toBeGreaterThanOrEqual(0);

@@ -1,4 +1,4 @@
-// Simulates nodes that balance their load, in small versions of bench/balance with the same goals.
+// Simulates load balancing: scaled-down versions of bench/balance with the same goals.
 import { describe, expect, test } from 'vitest';
 import { meanAge } from '../../support/ages.ts';
 import { type Arrival, agesOfFreshest, ideal, randomArrivals, simulate } from '../../support/balance-simulation.ts';
@@ -18,7 +18,7 @@ test.each([1, 2, 3])(
   },
 );
 
-describe('jobs that come at random to 20 nodes', () => {
+describe('jobs arriving randomly at 20 nodes', () => {
   const arrivals = randomArrivals(20, 0.7, 200_000, 60_000, 5);
   const best = mean(ideal(20, arrivals).responses);
   const over = (policy: 'none' | 'migrate' | 'place', loss = 0) => {
@@ -37,14 +37,14 @@ describe('jobs that come at random to 20 nodes', () => {
     expect(placed.over).toBeLessThan(1.05);
     expect(placed.migrations).toBeLessThan(moved.migrations);
   });
-  test('all end exactly once, although a fifth of the messages is lost and as many come twice', () => {
+  test('all finish exactly once with a fifth of the messages lost and a fifth duplicated', () => {
     const lossy = over('migrate', 0.2);
     expect(lossy.responses.filter(Number.isNaN)).toEqual([]);
     expect(lossy.over).toBeLessThan(1.15);
   });
 });
 
-test("the ages of a node's entries are those of the formulas", () => {
+test("the ages of a node's entries match the formulas", () => {
   const ages = agesOfFreshest(100, 99);
   expect(ages.every((age, i) => age >= (ages[i - 1] ?? 0))).toBe(true);
   expect(mean(ages)).toBeGreaterThan(0.8 * (meanAge(100, 16) / 2));

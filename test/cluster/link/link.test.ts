@@ -1,4 +1,4 @@
-// The link between two agents on loopback: who may connect, and how little a hostile peer can do.
+// Tests the link between two agents on loopback: authentication and limits on hostile peers.
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -86,7 +86,7 @@ describe('a stream', () => {
     [1, 1, false],
     [1, 3, false],
   ])(
-    'is encrypted by measured speed: with %d ms for AES and %d ms for ChaCha20, ChaCha20 is faster: %s',
+    'picks its cipher by speed: at %d ms for AES and %d ms for ChaCha20, ChaCha20 is faster: %s',
     (aes, chacha, faster) => {
       let time = 0;
       let calls = 0;
@@ -99,13 +99,13 @@ describe('a stream', () => {
     },
   );
 
-  test('goes to another node, which knows who opened it', async () => {
+  test('connects to another node, which learns who opened it', async () => {
     const one = await start(1);
     echo(await start(2));
     expect(await ask(one, 2)).toBe('1 {"a":1} text');
   });
 
-  test('goes to this node without a socket', async () => {
+  test('connects to the local node without a socket', async () => {
     const one = await start(1);
     echo(one);
     expect(await ask(one, 1)).toBe('1 {"a":1} text');
@@ -131,7 +131,7 @@ describe('a stream', () => {
     await expect(one.open(9, 'echo', {})).rejects.toMatchObject({ code: 'link.down' });
   });
 
-  test('ends at both sides when one side destroys it', async () => {
+  test('closes at both ends when one side destroys it', async () => {
     const one = await start(1);
     for (const node of [1, 2]) {
       const other = node === 1 ? one : await start(2);
@@ -146,14 +146,14 @@ describe('a stream', () => {
 });
 
 describe('a call', () => {
-  test('is answered', async () => {
+  test('gets a reply', async () => {
     const one = await start(1);
     const two = await start(2);
     two.answer('sum', async (from, body) => [from, body]);
     expect(await one.call(2, 'sum', { x: [1, 2] })).toEqual([1, { x: [1, 2] }]);
   });
 
-  test('throws the error of the other side', async () => {
+  test("throws the peer's error", async () => {
     const one = await start(1);
     const two = await start(2);
     two.answer('fail', async () => {
@@ -189,7 +189,7 @@ describe('a call', () => {
     expect(refused).toEqual([]);
   });
 
-  test('goes over a new connection when the last one broke', async () => {
+  test('reconnects if the last connection broke', async () => {
     const one = await start(1);
     const before = await start(2);
     before.answer('who', async () => 'before');
@@ -201,7 +201,7 @@ describe('a call', () => {
     expect(await one.call(2, 'who', 0)).toBe('after');
   });
 
-  test('goes to the address that the map has for the node now', async () => {
+  test("uses the node's current address from the map", async () => {
     const table = { addresses: new Map(addresses), ids: new Map(map.ids) };
     const one = await start(1, { map: () => table });
     const two = await start(2, { map: () => table });
@@ -213,7 +213,7 @@ describe('a call', () => {
     await expect(one.call(2, 'who', 0)).rejects.toMatchObject({ code: 'link.down' });
   });
 
-  test('is answered even if so many are made at once that some have to wait', async () => {
+  test('gets a reply even if concurrent calls have to queue', async () => {
     const one = await start(1);
     const two = await start(2);
     let busy = 0;
@@ -230,7 +230,7 @@ describe('a call', () => {
     expect(most).toBeLessThanOrEqual(512);
   });
 
-  test('to a node that has lost its power since the last call is not made', async () => {
+  test('is not sent to a node that has lost power since the last call', async () => {
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });
     try {
       const [near, far] = duplexPair();
@@ -316,7 +316,7 @@ describe('hostile peers', () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  test('rubbish instead of a handshake ends one connection, and the next is served', async () => {
+  test('a garbage handshake closes only that connection', async () => {
     const one = await start(1);
     echo(await start(2));
     for (const bytes of [randomBytes(100), Buffer.alloc(70_000, 22), Buffer.from('GET / HTTP/1.0\r\n\r\n')]) {

@@ -1,4 +1,4 @@
-// Tests maps of other grammars, and the canonical text of a map.
+// Tests importing other map formats, and the canonical form of a map.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ipv4FromNumber } from '../../../src/base/addresses.ts';
@@ -33,7 +33,7 @@ describe('the canonical text', () => {
     expect(canonical(text)).toBe(expected);
   });
 
-  /** Maps that are right, in any order and any spelling. */
+  /** Valid maps in any order and notation. */
   const maps = fc
     .tuple(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 0, max: 2 }), fc.boolean(), fc.boolean()), {
@@ -58,7 +58,7 @@ describe('the canonical text', () => {
         .join('\n');
     });
 
-  test('says the same as the map, and is its own canonical text', () => {
+  test('is equivalent to the map, and is idempotent', () => {
     fc.assert(
       fc.property(maps, (text) => {
         const once = canonical(text);
@@ -85,7 +85,7 @@ describe('importing', () => {
     ]);
   });
 
-  test("keeps the entries of a map that is in openMosix's grammar already", () => {
+  test('keeps the entries of a map already in openMosix format', () => {
     expect(importMap('1 10.0.0.1 1\n2 10.0.0.2 1\n')).toEqual({
       text: '1 10.0.0.1 2\n',
       grammar: 'openmosix',
@@ -105,7 +105,7 @@ describe('importing', () => {
     expect(() => importMap(text)).toThrow(expect.objectContaining({ code, message }));
   });
 
-  test('reads or refuses every text, and returns canonical text', () => {
+  test('either rejects its input or returns canonical text', () => {
     const word = fc.oneof(
       fc.constantFrom('1', '2', '10.0.0.1', '10.0.0.9', 'n1', 'ALIAS', 'o', 'p', 'op', '#', '\n', '\n', 'part=1'),
       fc.string({ maxLength: 4 }),

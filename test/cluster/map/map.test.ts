@@ -1,4 +1,4 @@
-// Tests the grammar of openmosix.map, with samples of old documents, and that written maps can be read.
+// Tests the openmosix.map grammar with samples from old documentation, and that maps round-trip.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Ipv4, ipv4FromNumber, ipv4Number } from '../../../src/base/addresses.ts';
@@ -68,7 +68,7 @@ describe('a valid map', () => {
   });
 
   test.each(['ALIAS', 'alias', '0'])(
-    'takes the count %s for an alias, which gives its node a further address and makes no node',
+    'treats the count %s as an alias, which adds an address but no node',
     (count) => {
       const map = expandMap(parseMap(`1 10.0.0.1 2\n2 10.1.0.2 ${count}`).entries, new Map());
       expect(map.addresses.size).toBe(2);
@@ -84,7 +84,7 @@ describe('a valid map', () => {
     ]);
   });
 
-  test('causes only warnings for loopback addresses and for more lines than openMosix took', () => {
+  test("only warns about loopback addresses and exceeding openMosix's line limit", () => {
     expect(parseMap('1 127.0.0.1 1').warnings).toEqual([
       { line: 1, message: '127.0.0.1 can be reached from its own machine only' },
     ]);
@@ -132,7 +132,7 @@ describe('an invalid map', () => {
     expect(error.hint).toMatch(/\w/);
   });
 
-  test('names every bad line, in order, and not more than a screenful', () => {
+  test('reports bad lines in order, up to a screenful', () => {
     const error = refusal(Array.from({ length: 20 }, (_, i) => `${i} x`).join('\n'));
     expect(error.message.split('\n  ')).toHaveLength(9);
     expect(error.message).toContain('line 8:');
@@ -153,7 +153,7 @@ describe('an invalid map', () => {
 });
 
 describe("the seed documents' samples", () => {
-  test('three named nodes of section 11.3 are read, and its two lines that lost their host are refused by number', () => {
+  test('section 11.3: three named nodes are parsed, and two lines without a host are rejected with their line numbers', () => {
     expect(parseMap('1 node1 1\n2 node2 1\n3 node3 1\n').entries.map(({ id, host }) => [id, host])).toEqual([
       [1, 'node1'],
       [2, 'node2'],
@@ -169,7 +169,7 @@ describe("the seed documents' samples", () => {
 describe('formatting', () => {
   const address = (number: number) => ipv4FromNumber(number);
 
-  test('writes a header, names as comments, and one line for each run', () => {
+  test('writes a header, names as comments, and one line per range', () => {
     const text = formatMap(
       [
         { id: 4, address: address(0x0a0b0009), name: 'n4' },
@@ -184,7 +184,7 @@ describe('formatting', () => {
     );
   });
 
-  test('of no nodes is the header', () => {
+  test('an empty map writes only the header', () => {
     expect(formatMap([], 'nobody yet')).toBe('# nobody yet\n');
     expect(formatMap([], '')).toBe('');
   });
@@ -226,7 +226,7 @@ describe('formatting', () => {
     .map((list) => {
       const used = new Set<number>();
       return list.flatMap(({ id, last }): MapNode[] => {
-        // Addresses near the id make runs likely; a collision drops the node.
+        // Addresses near the id make ranges likely; a collision drops the node.
         const number = 0x0a000000 + (last < 50 ? id : id + last);
         if (used.has(number)) return [];
         used.add(number);
@@ -245,7 +245,7 @@ describe('formatting', () => {
     );
   });
 
-  test('joins ranges as far as possible: no two neighbouring lines could be one', () => {
+  test('merges all adjacent ranges', () => {
     fc.assert(
       fc.property(distinctNodes, (list) => {
         const { entries } = parseMap(formatMap(list, ''));
@@ -262,7 +262,7 @@ describe('formatting', () => {
   });
 });
 
-test('no text crashes the parser: it is read or refused with a FarmError', () => {
+test('any input is either parsed or rejected with a FarmError', () => {
   const word = fc.oneof(
     fc.constantFrom('1', '2', '65535', '10.0.0.1', '10.0.0.2', 'n1', 'ALIAS', '0', '#', ' ', '\t', '\n', '\r\n'),
     fc.string(),

@@ -35,11 +35,11 @@ describe('/etc/hosts', () => {
 });
 
 describe('host names in the map', () => {
-  test('are looked up without regard to case', () => {
+  test('are case-insensitive', () => {
     expect(expand('1 N1.farm 1').addresses.get(1)).toBe('10.0.0.1');
   });
 
-  test('that have a network address besides 127.x get the network address', () => {
+  test('prefer a network address to 127.x', () => {
     expect(expand('5 n5 1').addresses.get(5)).toBe('10.0.0.5');
   });
 
@@ -59,12 +59,12 @@ describe('host names in the map', () => {
     );
   });
 
-  test('that lead to an address of another line are refused', () => {
+  test("that resolve to another line's address are refused", () => {
     expect(() => expand('2 10.0.0.1 1\n1 n1 1')).toThrow('openmosix.map line 2: n1 is 10.0.0.1, which node 2 has');
   });
 });
 
-describe('the own id', () => {
+describe('the local node id', () => {
   const map = expand('1 10.0.0.1 3\n2 10.1.0.2 ALIAS');
 
   test.each([
@@ -76,7 +76,7 @@ describe('the own id', () => {
     expect(ownId(map, local.map(ipv4))).toBe(id);
   });
 
-  test('is that of 127.0.0.1, which every machine has, only if there is no other address', () => {
+  test('falls back to 127.0.0.1 only if there is no other address', () => {
     const loopback = expand('1 127.0.0.1 1\n2 10.0.0.2 1');
     expect(ownId(loopback, ['127.0.0.1', '10.0.0.2'].map(ipv4))).toBe(2);
     expect(ownId(loopback, [ipv4('127.0.0.1')])).toBe(1);
@@ -93,7 +93,7 @@ describe('the own id', () => {
     expect(() => ownId(map, [])).toThrow('it has no IPv4 address');
   });
 
-  test('is refused if two ids claim this machine', () => {
+  test('is refused if two ids match this machine', () => {
     expect(() => ownId(map, ['10.0.0.1', '10.0.0.3'].map(ipv4))).toThrow(
       expect.objectContaining({
         code: 'map.ambiguous',

@@ -93,7 +93,7 @@ const listed = {
 
 type Codec = readonly [name: string, read: (value: unknown) => unknown, value: unknown];
 
-/** Messages in the form in which released agents send them: fields that are undefined do not arrive. */
+/** Messages as released agents send them, with undefined fields omitted. */
 const codecs: readonly Codec[] = [
   ['the opening of a stream', readOpening, { purpose: 'move', header: { a: 1 } }],
   ['a question', readRequestFrame, { number: 7, name: 'job.holds', body: { job } }],
@@ -156,7 +156,7 @@ function offsets(): object {
   return { input: 1, control: 2, output: 3, errors: 4, events: 5 };
 }
 
-/** Returns a value as it arrives after a transfer in JSON. */
+/** Returns a value after a JSON round trip. */
 function sent(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value));
 }
@@ -166,7 +166,7 @@ describe('a message', () => {
     expect(read(sent(value))).toEqual(value);
   });
 
-  test.each(codecs)('%s with any other value in it is read, or refused with a known error', (_name, read, value) => {
+  test.each(codecs)('%s with an arbitrary value is parsed or rejected with a known error', (_name, read, value) => {
     const paths = [...pathsOf(sent(value))];
     fc.assert(
       fc.property(fc.nat(paths.length - 1), fc.jsonValue(), (which, other) => {
@@ -195,7 +195,7 @@ describe('a message', () => {
   });
 });
 
-describe('the streams that one agent leaves to the next', () => {
+describe('streams handed over to the next agent', () => {
   const endpoint = {
     sends: {
       output: {

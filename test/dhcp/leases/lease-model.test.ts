@@ -50,19 +50,19 @@ type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never;
 
 interface Believed {
   readonly address: Ipv4;
-  /** True time, which no clock shows. */
+  /** In true time, independent of clock error. */
   readonly end: number;
 }
 
 let files = 0;
 
 class Environment {
-  /** The lease that each client believes to have. */
+  /** The lease that each client believes it holds. */
   readonly believed = new Map<number, Believed>();
   private readonly path = join(folder, String(files++));
   private truth = 1_800_000_000_000;
   private error = 0;
-  /** Error of the clock when the server was started: the server has to take that time for right. */
+  /** Clock error at server start, when the server has to trust the clock. */
   private errorAtStart = 0;
   private reserved = 0;
   private pool: Pool = testPool('10.11.0.10-10.11.0.15');
@@ -126,7 +126,7 @@ class Environment {
         this.error -= step.seconds * 1000;
         break;
       case 'correct':
-        // The clock is set forward no further than this: the server counts such a step as time that has passed.
+        // Step the clock no further forward than this, or the server would count the step as elapsed time.
         this.error = this.errorAtStart;
         break;
       case 'restart':
@@ -188,7 +188,7 @@ class Environment {
     this.believed.set(who, { address: given, end: this.truth + seconds * 1000 });
   }
 
-  /** Each client that believes to have an address has it in the journal too, and no address has two clients. */
+  /** Checks that every client's lease is in the journal and that no address is leased twice. */
   check(): void {
     const leased = this.store.list().filter(({ state }) => state === 'leased');
     const keys = leased.map(({ key }) => key);
@@ -205,7 +205,7 @@ it.each([
   ['unprobed', false],
   ['probed', true],
 ])(
-  'no address is leased twice and no client has two, through restarts and clocks that are set back (%s)',
+  'no address is leased twice and no client has two, across restarts and backward clock steps (%s)',
   async (_name, isProbing) => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { minLength: 5, maxLength: 60 }), async (operations) => {

@@ -8,7 +8,7 @@ import { claimFor, claimOf, leaseSeconds, testPool } from '../../support/leases.
 const noon = 1_800_000_000_000;
 const silent: ProbeVerdict = { kind: 'silent' };
 
-/** Answers all probes that are asked for, and returns their addresses. */
+/** Completes all pending probes and returns their addresses. */
 function answerProbes(
   table: LeaseTable,
   now: number,
@@ -85,7 +85,7 @@ describe('probing', () => {
     expect(answerProbes(table, noon + quarantineMs)).toHaveLength(3);
   });
 
-  it('that could not be done leaves the address as it was', () => {
+  it('that is inconclusive leaves the address unchanged', () => {
     const table = probingTable();
     table.prepare(pool, noon);
     answerProbes(table, noon, () => ({ kind: 'unknown' }));
@@ -93,7 +93,7 @@ describe('probing', () => {
     expect(table.takeProbes().map(({ address }) => address)).toContain('10.11.0.10');
   });
 
-  it('does not take an address from the owner that came back meanwhile and answers', () => {
+  it('does not revoke an address whose owner has returned and replies', () => {
     const table = probingTable();
     table.prepare(pool, noon);
     answerProbes(table, noon);

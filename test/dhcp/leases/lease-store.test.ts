@@ -1,4 +1,4 @@
-// Tests the lease journal: cut at any byte, killed at any time, rewritten, damaged.
+// Tests the lease journal under truncation, kills, rewrites and corruption.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -123,7 +123,7 @@ describe('the lease journal', () => {
     expect(after.filter(({ state }) => state === 'leased')).toEqual(before);
   });
 
-  it('is settled by its latest line when a client moves and its old address goes to another', async () => {
+  it('uses the latest line when a client moves and its old address is reassigned', async () => {
     const path = newPath();
     const { store } = open(path);
     const tiny = testPool('10.11.0.10-10.11.0.11');
@@ -164,7 +164,7 @@ describe('the lease journal', () => {
     await again.close();
   });
 
-  it('can be read while it is written, in the time of a clock that was set back', async () => {
+  it('can be read while in use, with times adjusted for a backward clock step', async () => {
     const path = newPath();
     const { store, pass, setClock, logged } = open(path);
     join1(store, 1);
@@ -172,7 +172,7 @@ describe('the lease journal', () => {
     pass(60_000);
     join1(store, 2);
     expect(logged).toEqual([{ event: 'lease.clock-back', seconds: 86_400 }]);
-    await Promise.resolve(); // the turn of the event loop ends, and the pending lines are written
+    await Promise.resolve(); // yield, so that pending lines are written
     const ends = readLeases(path, noon - 86_400_000 + 60_000).map(({ until }) => until);
     expect(ends).toEqual([leaseSeconds * 1000 - 86_400_000 + noon, leaseSeconds * 1000 - 86_400_000 + 60_000 + noon]);
     expect(store.list().map(({ until }) => until)).toEqual(ends);
@@ -215,7 +215,7 @@ describe('a server that is killed', () => {
     });
   });
 
-  /** Starts a writer, kills it without warning after `lines` acknowledged leases, and returns those. */
+  /** Starts a writer, kills it after `lines` acknowledged leases, and returns those leases. */
   async function killAfter(path: string, first: number, lines: number): Promise<readonly string[]> {
     const child: ChildProcess = spawn(process.execPath, [program, path, String(first)], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -231,7 +231,7 @@ describe('a server that is killed', () => {
     return acknowledged;
   }
 
-  it('has every lease that it acknowledged, and gives none of them to another', async () => {
+  it('retains every acknowledged lease and reassigns none', async () => {
     const path = newPath();
     const given = new Map<string, string>();
     for (let round = 0; round < 5; round++) {

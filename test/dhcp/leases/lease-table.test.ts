@@ -24,7 +24,7 @@ function lease(table: LeaseTable, client: number, pool: Pool, now: number): stri
 describe('an address is chosen', () => {
   const pool = testPool('10.11.0.10-10.11.0.19', { reserved: ['10.11.0.10', '10.11.0.12'] });
 
-  it('from the pool in order, never a reserved one, and no second for one client', () => {
+  it('from the pool in order, skipping reserved ones, one per client', () => {
     const table = newTable();
     const given = [1, 2, 1, 3, 2].map((client) => lease(table, client, pool, noon));
     expect(given).toEqual(['10.11.0.11', '10.11.0.13', '10.11.0.11', '10.11.0.14', '10.11.0.13']);
@@ -41,7 +41,7 @@ describe('an address is chosen', () => {
     expect(wished(5, '192.168.1.7')).toMatchObject({ address: '10.11.0.15' });
   });
 
-  it('never one that ends in .0 or .255 in a wide network, unless the client has it already', () => {
+  it('skipping .0 and .255 in a large network, unless the client already has it', () => {
     const wide = testPool('10.11.0.254-10.11.1.1');
     const table = newTable();
     const old = {
@@ -65,7 +65,7 @@ describe('an address is chosen', () => {
     expect(lease(table, 1, narrow, noon)).toBe('10.12.0.255');
   });
 
-  it('again for a client whose lease has ended, as long as nobody has it', () => {
+  it('again for a client whose lease has expired, if it is still free', () => {
     const table = newTable();
     expect(lease(table, 1, pool, noon)).toBe('10.11.0.11');
     expect(lease(table, 2, pool, noon + 2 * leaseEnd)).toBe('10.11.0.13');
@@ -90,7 +90,7 @@ describe('an address is chosen', () => {
     });
   });
 
-  it('for each of its networks, for a client that is in several', () => {
+  it('per network for a client on several networks', () => {
     const table = newTable();
     const other = testPool('10.12.0.10-10.12.0.19', { name: 'lab2', subnet: '10.12.0.0/24' });
     expect([lease(table, 1, pool, noon), lease(table, 1, other, noon), lease(table, 1, pool, noon)]).toEqual([
@@ -104,7 +104,7 @@ describe('an address is chosen', () => {
 describe('an offer', () => {
   const pool = testPool('10.11.0.10-10.11.0.11');
 
-  it('keeps its address for its client, for a while', () => {
+  it('reserves its address for a limited time', () => {
     const table = newTable();
     table.offer(claimOf(1, pool), noon);
     expect(table.offer(claimOf(2, pool), noon)).toMatchObject({ address: '10.11.0.11' });
@@ -135,7 +135,7 @@ describe('an offer', () => {
     expect(new Set(late)).toEqual(new Set(['refused']));
   });
 
-  it('is a lease at once with rapid commit, and the same again for a retransmission', () => {
+  it('becomes a lease immediately with rapid commit, and a retransmission gets the same one', () => {
     const table = newTable();
     const rapid = claimOf(1, pool, { rapid: true });
     expect(table.offer(rapid, noon)).toEqual({ kind: 'address', address: '10.11.0.10', seconds: leaseSeconds });
@@ -157,7 +157,7 @@ describe('an offer', () => {
     expect(table.book.list(noon * 2)).toMatchObject([{ state: 'leased', until: Number.POSITIVE_INFINITY }]);
   });
 
-  it('is not made to an identifier that no option can hold', () => {
+  it('is not made to an identifier that does not fit in an option', () => {
     expect(newTable().offer({ key: 'ab'.repeat(256), pool }, noon).kind).toBe('full');
   });
 });
@@ -193,7 +193,7 @@ describe('a REQUEST', () => {
     [1, '10.11.0.200', 'refused', 'of our network and not of the pool, by a client that we know'],
     [9, '192.168.1.10', 'refused', 'of another network'],
   ];
-  it.each(cases)('of client %i for %s is %s: %s', (client, address, kind) => {
+  it.each(cases)('from client %i for %s is %s: %s', (client, address, kind) => {
     expect(environment().request(claimFor(client, pool, ipv4(address)), noon + 1).kind).toBe(kind);
   });
 
@@ -204,7 +204,7 @@ describe('a REQUEST', () => {
     expect(lease(table, 1, moved, noon)).toBe('10.12.0.10');
   });
 
-  it('is refused when farm.yaml has given its address to a registered machine, and is answered with another', () => {
+  it('is refused when farm.yaml has assigned its address to a node, and the client gets another', () => {
     const table = environment();
     const changed = testPool('10.11.0.10-10.11.0.19', { reserved: ['10.11.0.11'], subnet: '10.11.0.1/24' });
     expect(table.request(claimFor(1, changed, ipv4('10.11.0.11')), noon)).toEqual({
@@ -214,7 +214,7 @@ describe('a REQUEST', () => {
     expect(lease(table, 1, changed, noon)).toBe('10.11.0.12');
   });
 
-  it('of a retransmission gets the same answer and writes nothing', () => {
+  it('that is retransmitted gets the same reply and writes nothing', () => {
     const table = newTable();
     lease(table, 1, pool, noon);
     table.takeChanges();
@@ -230,7 +230,7 @@ describe('a REQUEST', () => {
 });
 
 describe('a range that changes', () => {
-  it('gives addresses back to the pool that a registered machine had, and keeps leases of addresses that go to another network', () => {
+  it("returns a former node's address to the pool, and keeps leases that move to another network", () => {
     const table = newTable();
     const narrow = testPool('10.11.0.10-10.11.0.11', { reserved: ['10.11.0.10'] });
     expect([1, 2].map((client) => lease(table, client, narrow, noon))).toEqual(['10.11.0.11', undefined]);
@@ -239,7 +239,7 @@ describe('a range that changes', () => {
     expect(lease(table, 1, wide, noon)).toBe('10.11.0.11');
   });
 
-  it('keeps two leases of one client apart that come together in one network', () => {
+  it("keeps a client's two leases separate when they end up in one network", () => {
     const table = newTable();
     const one = testPool('10.11.0.10-10.11.0.10', { name: 'one' });
     const two = testPool('10.11.0.11-10.11.0.11', { name: 'two' });
@@ -254,7 +254,7 @@ describe('a range that changes', () => {
   });
 });
 
-describe('an address that is given back', () => {
+describe('a returned address', () => {
   const pool = testPool('10.11.0.10-10.11.0.10');
   const address = ipv4('10.11.0.10');
 
@@ -292,10 +292,10 @@ describe('an address that is given back', () => {
   });
 });
 
-describe('an address that another server gives away', () => {
+describe('an address assigned by another server', () => {
   const pool = testPool('10.11.0.10-10.11.0.11');
 
-  it('is not offered for a while, also beyond those that were used yet', () => {
+  it('is not offered for a while, even in the unused part of the pool', () => {
     const table = newTable();
     table.prepare(pool, noon);
     table.recordForeignLease(ipv4('10.11.0.11'), server2, noon);
@@ -305,7 +305,7 @@ describe('an address that another server gives away', () => {
     expect(lease(table, 2, pool, noon + quarantineMs)).toBe('10.11.0.11');
   });
 
-  it('is not taken from the client that has it from us', () => {
+  it('is not revoked from a client that leased it from us', () => {
     const table = newTable();
     lease(table, 1, pool, noon);
     table.recordForeignLease(ipv4('10.11.0.10'), server2, noon + 1);
@@ -313,7 +313,7 @@ describe('an address that another server gives away', () => {
   });
 });
 
-it('shows no control characters of a host name', () => {
+it('hides control characters in host names', () => {
   const table = newTable();
   const pool = testPool('10.11.0.10-10.11.0.11');
   table.offer(claimOf(1, pool, { hostName: `a\u001b[2J${'b'.repeat(300)}`, rapid: true }), noon);

@@ -1,4 +1,4 @@
-// Tests the time of leases with clocks that are set.
+// Tests lease timekeeping across clock steps.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { advanceLeaseTime, leaseNow, startLeaseTime } from '../../../src/dhcp/leases/lease-time.ts';
@@ -7,7 +7,7 @@ const hour = 3_600_000;
 const year = 8766 * hour;
 const noon = 60 * year;
 
-/** Errors of the clock at each hour of a server's life, and the lease time that has passed at the end. */
+/** The clock error at each hour of uptime, and the total lease time elapsed. */
 const cases: readonly { readonly name: string; readonly errors: readonly number[]; readonly passed: number }[] = [
   { name: 'a clock that nobody sets', errors: [0, 0, 0], passed: 2 * hour },
   { name: 'a clock that is set back: time goes on at its pace', errors: [0, -5 * hour, -5 * hour], passed: 2 * hour },
@@ -36,7 +36,7 @@ describe('lease time', () => {
     expect(leaseNow(time) - noon).toBe(passed);
   });
 
-  it('never goes back, and never loses time that has passed', () => {
+  it('is monotonic and never loses elapsed time', () => {
     const look = fc.record({ passed: fc.nat({ max: 1000 }), error: fc.integer({ min: -5000, max: 5000 }) });
     fc.assert(
       fc.property(fc.array(look), (looks) => {
@@ -52,7 +52,7 @@ describe('lease time', () => {
     );
   });
 
-  it('counts the time that the server did not run', () => {
+  it('includes server downtime', () => {
     expect(leaseNow(startLeaseTime(noon + hour, 0, noon))).toBe(noon + hour);
   });
 
@@ -60,7 +60,7 @@ describe('lease time', () => {
     expect(leaseNow(startLeaseTime(noon - year, 0, noon))).toBe(noon);
   });
 
-  it('catches up without expiring anything when a clock without battery is set after the start', () => {
+  it('catches up without expiring leases when a batteryless clock is set after startup', () => {
     const start = startLeaseTime(0, 0, noon);
     const set = advanceLeaseTime(start, noon + hour, 1000);
     expect(leaseNow(set)).toBe(noon + hour);

@@ -1,4 +1,4 @@
-// Users and groups of farm.yaml: their default values, and the values that are refused.
+// Tests defaults and validation of users and groups in farm.yaml.
 import { describe, expect, it } from 'vitest';
 import type { FarmError } from '../../../src/base/errors.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
@@ -15,8 +15,8 @@ function errorText(text: string): string {
   throw new Error('accepted');
 }
 
-describe('users of farm.yaml', () => {
-  it('have a group of their own, a home and a shell if nothing else is said', () => {
+describe('users in farm.yaml', () => {
+  it('get their own group, a home and a shell by default', () => {
     const { users, groups } = farm(
       'users: { bob: { uid: 1002, group: students, groups: [video, video] }, ann: { uid: 1001 } }\ngroups: { students: { gid: 2000 } }\n',
     );
@@ -82,7 +82,7 @@ describe('users of farm.yaml', () => {
   });
 });
 
-describe('openmosix of farm.yaml', () => {
+describe('openmosix in farm.yaml', () => {
   it('is inherited value by value', () => {
     const { nodes } = farm(`profiles:
   base: { openmosix: { migrate: false, speed: 5000 } }

@@ -1,4 +1,4 @@
-// Boot actions: their rules, and their journal over restarts, crashes and commands that come twice.
+// Tests the boot action rules, and their journal across restarts, crashes and duplicate commands.
 import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -56,7 +56,7 @@ function play(
   return { menus, ordered };
 }
 
-describe('the action of a boot', () => {
+describe('the boot action', () => {
   const table: readonly [string, readonly ActionEvent[], readonly (string | undefined)[]][] = [
     ['is that of the profile if nothing is ordered', [began, menu, running], [undefined]],
     ['is a standing action at every boot', [always('local'), began, menu, began, menu], ['local', 'local']],
@@ -99,7 +99,7 @@ describe('the action of a boot', () => {
     expect(play(events).menus).toEqual(menus);
   });
 
-  it('begins a new attempt if the last menu is long ago, even if no ROM was seen', () => {
+  it('starts a new attempt long after the last menu, even if no ROM was seen', () => {
     const { ordered } = play([once('shell'), menu]);
     const at = ordered.attempt?.seen ?? 0;
     expect(actionNow(ordered, at + bootAttemptTimeoutMs)).toBe('shell');
@@ -125,12 +125,12 @@ const anyEvent = fc.constantFrom<ActionEvent>(
 );
 
 describe('one-shot actions, in any order of events', () => {
-  it('are given to one attempt each at most, and to exactly one if an attempt follows', () => {
+  it('apply to at most one attempt, and to exactly one if an attempt follows', () => {
     fc.assert(
       fc.property(fc.array(anyEvent, { maxLength: 40 }), (events) => {
         let ordered = noRequestedActions;
         let armed = 0; // one-shot actions that replaced nothing
-        let given = 0; // attempts that began with one
+        let given = 0; // attempts that started with a one-shot action
         let dropped = 0;
         events.forEach((event, index) => {
           const before = ordered;
@@ -250,7 +250,7 @@ async function countAttempts(events: readonly string[]): Promise<number> {
 }
 
 describe('the journal of boot actions', () => {
-  it('gives a one-shot action exactly once over any order of menus, restarts, crashes and boots', async () => {
+  it('delivers a one-shot action exactly once in any sequence of menus, restarts, crashes and boots', async () => {
     const steps = fc.array(fc.constantFrom('menu', 'began', 'restart', 'crash', 'running', 'repeat'), {
       maxLength: 12,
     });
@@ -263,7 +263,7 @@ describe('the journal of boot actions', () => {
     );
   });
 
-  it('has a command on disk before it is acknowledged, and a used-up action before it is handed out', async () => {
+  it('persists a command before acknowledging it, and marks an action consumed before delivering it', async () => {
     const actions = opened();
     await actions.take(command('one', 'shell', true, [pc1, pc2]), 5);
     expect(readActions(farm)).toEqual(
@@ -288,7 +288,7 @@ describe('the journal of boot actions', () => {
     await actions.close();
   });
 
-  it('gives the action of every boot if the disk cannot be written, and logs that', async () => {
+  it('falls back to the permanent action if the disk is unwritable, and logs that', async () => {
     const said: string[] = [];
     const log: Log = (_level, event) => said.push(event);
     const actions = opened(log);
@@ -302,7 +302,7 @@ describe('the journal of boot actions', () => {
     await next.close();
   });
 
-  it('still knows the commands that it has taken after a compaction', async () => {
+  it('remembers accepted commands after compaction', async () => {
     const first = opened();
     await first.take(command('one', 'shell', true), 1);
     await first.menu('n1', 2);
@@ -352,7 +352,7 @@ describe('a pending boot action', () => {
     await actions.close();
   });
 
-  it('stays with the machine under another name', async () => {
+  it('follows a renamed machine', async () => {
     const actions = opened();
     await actions.take(command('one', 'local', false), 1);
     await actions.take(command('two', 'memtest', true, [pc2]), 1);
@@ -361,7 +361,7 @@ describe('a pending boot action', () => {
     await actions.close();
   });
 
-  it('stays with the machine if farm.yaml has another identity for it, or the journal its name', async () => {
+  it('follows the machine if its identity in farm.yaml changes, or the journal has only its name', async () => {
     const uuid = '4c4c4544-0042-4410-8051-b4c04f564433';
     await appendCommand(farm, command('one', 'local', false, [`GUID ${uuid}`]), 1);
     await appendCommand(farm, command('two', 'memtest', false, ['n2']), 1);
@@ -373,7 +373,7 @@ describe('a pending boot action', () => {
     await actions.close();
   });
 
-  it('is forgotten when the machine leaves the farm, also after a crash', async () => {
+  it('is forgotten when the machine leaves the farm, even after a crash', async () => {
     const said: string[] = [];
     const actions = opened((_level, event, fields) => said.push(`${event} ${fields?.['machine']}`));
     await actions.take(command('one', 'reinstall', false), 1);

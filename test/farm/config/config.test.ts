@@ -91,12 +91,12 @@ describe('farm.yaml', () => {
     expect(() => parseFarm(good.replace('id: 2,', 'id: 2, tags: [a$$b],'), '/f')).toThrow(/nodes.n2.tags/);
   });
 
-  it('may have no nodes, in any way of writing that', () => {
+  it('may have no nodes, in any notation', () => {
     for (const nodes of ['nodes: {}', 'nodes:', ''])
       expect(parseFarm(good.replace(/nodes:[\s\S]*/, nodes), '/f').nodes).toEqual([]);
   });
 
-  it('takes any number of aliases', () => {
+  it('accepts any number of aliases', () => {
     const names = Array.from({ length: 200 }, (_, index) => `m${index}`);
     const lines = names.map(
       (name, index) =>
@@ -406,7 +406,7 @@ describe('farm.yaml', () => {
   });
 });
 
-describe('a damaged farm.yaml', () => {
+describe('an invalid farm.yaml', () => {
   const rich = `${good}  n3: { id: 3, uuid: &u "4c4c4544-0035-3010-8054-b4c04f4e4431", ip: 10.11.0.13, options: { 252: x } }\nunknown: { policy: register }\n`;
   const piece = fc.constantFrom(
     '&u',
@@ -547,7 +547,7 @@ describe('the identity of a node', () => {
     expect(farm.nodes.slice(2).map(({ mac }) => mac)).toEqual([undefined, undefined, undefined]);
   });
 
-  it('is refused if two nodes have it, also for a GUID in the other byte order', () => {
+  it('is refused if two nodes share it, even as a byte-swapped GUID', () => {
     const uuids = (a: string, b: string) =>
       good.replace('id: 1', `id: 1, uuid: ${a}`).replace('id: 2', `id: 2, uuid: ${b}`);
     const uuid = '4c4c4544-0035-3010-8054-b4c04f4e4431';
@@ -557,8 +557,8 @@ describe('the identity of a node', () => {
   });
 });
 
-describe('the setting unknown', () => {
-  it('is one word or a map with limits, for the farm or for a network', () => {
+describe('the `unknown` setting', () => {
+  it('is a keyword or a map with limits, per farm or per network', () => {
     const text = (unknown: string) => parseFarm(good.replace('domain:', `unknown: ${unknown}\ndomain:`), '/f').unknown;
     expect(text('register')).toMatchObject({
       kind: 'register',

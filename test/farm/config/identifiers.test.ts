@@ -1,4 +1,4 @@
-// Reading GUIDs of machines in the spellings of ROMs, Windows and virtual machines.
+// Tests parsing of the GUID notations used by ROMs, Windows and virtual machines.
 import { describe, expect, it } from 'vitest';
 import { parseUuid } from '../../../src/farm/config/identifiers.ts';
 

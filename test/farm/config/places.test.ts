@@ -1,4 +1,4 @@
-// Recognising nodes by what they send, and the answers to machines that are no nodes.
+// Tests how nodes are identified from their requests, and the replies to unknown machines.
 import { describe, expect, it, test } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import type { DhcpClientIdentity, Placement } from '../../../src/dhcp/callbacks.ts';
@@ -134,7 +134,7 @@ describe('a node', () => {
     expect(verdict(placeClient(client(said), environment()))).toBe(expected);
   });
 
-  it('is recognised by a GUID that many boards have only if it has no other identity', () => {
+  it('is recognised by a non-unique vendor GUID only if it has no other identity', () => {
     const factory = '03000200-0400-0500-0006-000700080009';
     const asked = client({ mac: mac('52:54:00:aa:00:01'), uuid: factory });
     expect(
@@ -232,12 +232,12 @@ describe('unknown machines', () => {
     expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4(link) }), environment()))).toBe(expected);
   });
 
-  it('get no address if the farm leases and their network has no dynamic range', () => {
+  it('get no address in lease mode if their network has no dynamic range', () => {
     const questioned = environment(text.replace('domain: farm.lan', 'domain: farm.lan\nunknown: lease'));
     expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe('no-pool');
   });
 
-  it('are named in the reason of a refusal', () => {
+  it('are named in the reason for a refusal', () => {
     expect(
       placeClient(
         client({ mac: unknownMachine, uuid: swapped.replace('b4', 'b5'), link: ipv4('10.12.0.1') }),
@@ -263,7 +263,7 @@ describe('unknown machines', () => {
   });
 });
 
-describe('the answer to a machine', () => {
+describe('the reply to a machine', () => {
   const told = (placement: Placement): string[] => {
     if (placement.kind === 'nobody') throw new Error(placement.reason);
     const { options } = placement.kind === 'host' ? placement.host : placement.pool.host;

@@ -1,4 +1,4 @@
-// The quick check of a node gives the same as the schema, or leaves the node to the schema.
+// Tests that the fast path for node validation either agrees with the schema or defers to it.
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { plainNode } from '../../../src/farm/config/plain-nodes.ts';
@@ -26,7 +26,7 @@ const value = {
     { unknown: 1 },
   ),
 };
-/** Mostly right, so that both answers are seen. */
+/** Mostly valid, so that both outcomes occur. */
 const fields = fc
   .record({
     id: fc.oneof({ weight: 6, arbitrary: fc.integer({ min: 1, max: 65_535 }) }, value.id),
@@ -40,7 +40,7 @@ const fields = fc
     Object.fromEntries(Object.entries({ ...given, ...more }).filter(([, each]) => each !== undefined)),
   );
 
-it('the quick check gives the same node as the schema', () => {
+it('the fast path returns the same node as the schema', () => {
   let plain = 0;
   fc.assert(
     fc.property(fields, (given) => {
@@ -56,7 +56,7 @@ it('the quick check gives the same node as the schema', () => {
   expect(plain).toBeGreaterThan(40);
 });
 
-it('the quick check leaves names that the schema refuses to the schema', () => {
+it('the fast path defers invalid names to the schema', () => {
   const node = { id: 1, mac: '52:54:00:00:00:01', ip: '10.0.0.7' };
   const refused = (name: string): boolean =>
     !farmSchema.safeParse({

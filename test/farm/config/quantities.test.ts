@@ -1,4 +1,4 @@
-// Durations and sizes of farm.yaml, read and written.
+// Tests parsing and formatting of durations and sizes in farm.yaml.
 import fc from 'fast-check';
 import { expect, it, test } from 'vitest';
 import { durationText, parseDuration, parseSize } from '../../../src/farm/config/quantities.ts';
@@ -23,7 +23,7 @@ test.each([
   ['12 hours', undefined],
   [4_294_967_294, 4_294_967_294],
   [4_294_967_295, undefined],
-])('the time %j is %s seconds', (text, seconds) => {
+])('the duration %j is %s seconds', (text, seconds) => {
   expect(parseDuration(text)).toBe(seconds);
 });
 
@@ -41,7 +41,7 @@ test.each([
   expect(parseSize(text)).toBe(bytes);
 });
 
-it('every duration is read as it was written', () => {
+it('every duration round-trips', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 4_294_967_294 }),

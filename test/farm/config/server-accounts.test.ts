@@ -1,4 +1,4 @@
-// The server's accounts on nodes: the chosen ones of passwd, group and shadow, refusals, and changes of the files.
+// Tests exporting the server's accounts to nodes: selection from passwd, group and shadow, rejections, and reloading.
 import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -61,8 +61,8 @@ const bob = {
   locked: true,
 };
 
-describe('accounts of the server', () => {
-  it("are those of the range, with groups of it, and not the system's", () => {
+describe("the server's accounts", () => {
+  it('include users and groups in the id range, but not system accounts', () => {
     expect(serverAccounts(people, texts)).toEqual({
       users: [ann, bob],
       groups: [
@@ -112,7 +112,7 @@ describe('accounts of the server', () => {
   });
 
   it.each([['ann:abJnggxhB/yWI:19000:0:99999:7:::', 'its hash type is obsolete']])(
-    '%s gives no password, and a warning',
+    '%s yields a warning and no password',
     (line, message) => {
       const found = serverAccounts({ ...people, passwords: true }, { ...texts, shadow: `${line}\n` });
       expect(found.users[0]?.password).toBeUndefined();
@@ -135,7 +135,7 @@ describe('accounts of the server', () => {
     });
   });
 
-  it('have only names, numbers and paths that farm.yaml could have, for any text of the files', () => {
+  it('have only names, ids and paths valid in farm.yaml, whatever the files contain', () => {
     const field = fc.oneof(
       fc.constantFrom('ann', 'x', '1000', '1001', '2000', '/home/a', '/bin/sh', '', '-1', '1e3'),
       fc.string({ maxLength: 8 }),
@@ -163,7 +163,7 @@ describe('accounts of the server', () => {
   });
 });
 
-describe('users_from_server of farm.yaml', () => {
+describe('users_from_server in farm.yaml', () => {
   it('is an id range, with or without options', () => {
     expect(farm('').usersFromServer).toBeUndefined();
     expect(farm('users_from_server: 1000-59999').usersFromServer).toEqual(people);
@@ -199,7 +199,7 @@ describe('users_from_server of farm.yaml', () => {
       'groups: { staff: { gid: 1001 } }',
       'group ann (gid 1001) of this server, and group staff (gid 1001) of farm.yaml',
     ],
-  ])('%s is in conflict with the server', (text, message) => {
+  ])('%s conflicts with the server', (text, message) => {
     let error: unknown;
     try {
       withServerAccounts(farm(`${text}\nusers_from_server: 1000-59999`), serverAccounts(people, texts));
@@ -214,7 +214,7 @@ describe('users_from_server of farm.yaml', () => {
     });
   });
 
-  it('works beside users of farm.yaml, who may be in a group that both have', () => {
+  it('coexists with farm.yaml users, who may be in a group defined by both', () => {
     const merged = withServerAccounts(
       farm('users: { zoe: { uid: 1500, groups: [students] } }\ngroups: { students: { gid: 2000 } }'),
       serverAccounts(people, texts),
@@ -228,7 +228,7 @@ describe('users_from_server of farm.yaml', () => {
   });
 });
 
-describe('the files of the server', () => {
+describe("the server's account files", () => {
   const directory = mkdtempSync(join(tmpdir(), 'farm-server-accounts-'));
   afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
@@ -279,7 +279,7 @@ describe('the files of the server', () => {
     expect(events).toEqual(['config.loaded']);
   });
 
-  it('are locked without `passwords` too, and a warning says if that cannot be known', () => {
+  it('are locked even without `passwords`, with a warning if the lock state is unknown', () => {
     mkdirSync(directory, { recursive: true });
     for (const [name, text] of Object.entries(texts)) writeFileSync(join(directory, name), text);
     const read = () => readServerAccounts(farm('users_from_server: 1000-59999'), directory);

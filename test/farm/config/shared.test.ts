@@ -1,4 +1,4 @@
-// Shared paths: the allowed ones, how they fit together, and the one that a mount is for.
+// Tests shared paths: validation, conflicts, and matching mounts to paths.
 import { describe, expect, test } from 'vitest';
 import {
   findShared,
@@ -55,7 +55,7 @@ describe('the shared paths of all profiles', () => {
       ),
     );
 
-  test('may be the same, and next to each other', () => {
+  test('may be identical or siblings', () => {
     expect(errors({ one: ['/home', '/homes'], two: ['/home', '/srv/a', '/srv/b'] })).toEqual([]);
   });
 
@@ -88,7 +88,7 @@ describe('the shared paths of all profiles', () => {
     expect(found[0]?.message).toContain(message);
   });
 
-  test('may not have the same number, which happens by chance for one pair in two thousand million', () => {
+  test('may not hash to the same number (one pair in two billion does)', () => {
     // sharedOwner keeps 31 bits.
     const [one, other] = ['/srv/54622', '/srv/98261'] as const;
     expect(sharedOwner(one)).toBe(sharedOwner(other));
@@ -111,12 +111,12 @@ describe('a mount', () => {
     expect(findShared(shared, path)).toMatchObject({ shared: { path: found }, within });
   });
 
-  test.each(['/', '', '/homes', '/srv', '/srv/database', '/x/home'])('of %s is no mount of a shared path', (path) =>
+  test.each(['/', '', '/homes', '/srv', '/srv/database', '/x/home'])('of %s matches no shared path', (path) =>
     expect(findShared(shared, path)).toBeUndefined(),
   );
 });
 
-test('owners of shared trees are no node ids', () => {
+test('owner ids of shared trees never collide with node ids', () => {
   for (const path of ['/home', '/opt', '/srv/data']) {
     expect(sharedOwner(path)).toBeGreaterThanOrEqual(firstSharedOwner);
     expect(sharedOwner(path)).toBeLessThan(2 ** 32);

@@ -1,4 +1,4 @@
-// SSH host keys, compared with recorded output of ssh-keygen, and texts that are no public keys.
+// Tests SSH host keys against recorded ssh-keygen output, and rejection of invalid public keys.
 import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ describe('a host key', () => {
   const seed = hostKeySeed(secret, 'n1');
   const key = hostKeyText(seed, publicPoint(seed));
 
-  it('is what ssh-keygen -y makes of the private half', () => {
+  it('matches what ssh-keygen -y derives from the private key', () => {
     expect(key.public).toBe('ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICRGeeQCTodtQQ/nwl56s1w6B8jlTHuuuKtXzEnJaRLL');
     const blob = Buffer.from(key.private.split('\n').slice(1, -1).join(''), 'base64');
     expect([blob.subarray(0, 14).toString(), blob[14], blob.length % 8]).toEqual([
@@ -27,7 +27,7 @@ describe('a host key', () => {
     expect(key.private.split('\n').every((line) => line.length <= 70)).toBe(true);
   });
 
-  it('signs what its public half verifies', () => {
+  it('produces signatures that its public key verifies', () => {
     const raw = Buffer.from(key.public.split(' ')[1] ?? '', 'base64').subarray(-32);
     const publicKey = createPublicKey({
       key: { kty: 'OKP', crv: 'Ed25519', x: raw.toString('base64url') },
@@ -38,7 +38,7 @@ describe('a host key', () => {
     expect(verify(null, Buffer.from('hello'), publicKey, signature)).toBe(true);
   });
 
-  it('is kept on disk for its node alone, and another process finds it', () => {
+  it('is cached on disk per node, where another process finds it', () => {
     const path = join(directory, 'state/ssh-host-keys');
     const first = hostKeys(directory, secret);
     expect(first.of('n1')).toEqual(key);
@@ -53,7 +53,7 @@ describe('a host key', () => {
     expect(readFileSync(path, 'utf8')).toBe(kept);
   });
 
-  it('is the same with a damaged file on disk, or with the file of another secret', () => {
+  it('is unchanged if the cache file is corrupt or from another secret', () => {
     const path = join(directory, 'state/ssh-host-keys');
     const other = hostKeys(directory, Buffer.alloc(32, 8));
     expect(other.of('n1').public).not.toBe(key.public);
@@ -64,7 +64,7 @@ describe('a host key', () => {
   });
 });
 
-describe('a public key of farm.yaml', () => {
+describe('a public key in farm.yaml', () => {
   const good = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAICRGeeQCTodtQQ/nwl56s1w6B8jlTHuuuKtXzEnJaRLL';
   it.each([
     [good, undefined],

@@ -71,7 +71,7 @@ it('precedence is node, tags, profiles, farm', () => {
   expect(n2?.said).toContainEqual({ key: 'vars.site', value: 'tag', from: 'tag big' });
 });
 
-it('a template for a node has the values of that node, and others have those of the farm', () => {
+it("a per-node template sees that node's values, and other templates see the farm's", () => {
   expect(
     rendered(
       layered,
@@ -88,7 +88,7 @@ it('a template for a node has the values of that node, and others have those of 
   });
 });
 
-it('a template that is tagged with the name of one node has the values of that node', () => {
+it("a template tagged with a node name sees that node's values", () => {
   expect(rendered(layered, 'etc/a$$HOST=n2$$.hbs', '{{node.name}} {{vars.site}}')).toEqual({
     'etc/a$$HOST=n2$$': 'n2 tag',
   });

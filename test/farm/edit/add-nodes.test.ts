@@ -1,4 +1,4 @@
-// `farm init` and `farm add-node`: chosen values, refusals, and farm.yaml with all comments kept.
+// Tests `farm init` and `farm add-node`: allocated values, errors, and preservation of comments in farm.yaml.
 import {
   chmodSync,
   chownSync,
@@ -53,7 +53,7 @@ describe('farm init', () => {
   });
 
   it.each(['007', '1e3', '0x10', '1-000', '12e30', 'true', 'null', '2026-01-02', '~', '1_000', '12:30'])(
-    'keeps the spelling of %s, or refuses it',
+    'preserves %s verbatim or refuses it',
     (word) => {
       const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
       const init = (name: string): unknown =>
@@ -109,7 +109,7 @@ describe('farm init', () => {
     expect(proposals([eth1, eth2])).toContain('address 10.3.0.1/16: what eth2 has');
   });
 
-  it('can be repeated, and keeps a key that is whole', () => {
+  it('can be rerun, and keeps an intact key', () => {
     const directory = newFarm();
     const key = join(directory, 'state/key');
     const made = readFileSync(key, 'utf8');
@@ -139,7 +139,7 @@ describe('farm init', () => {
     }
   });
 
-  it('keeps its key from other users', async () => {
+  it('makes its key unreadable to other users', async () => {
     const { statSync } = await import('node:fs');
     expect(statSync(join(newFarm(), 'state', 'key')).mode & 0o777).toBe(0o600);
   });
@@ -170,7 +170,7 @@ describe('farm add-node', () => {
     expect(existsSync(`${path}.lock`)).toBe(false);
   });
 
-  it('adds nodes to `nodes` in any way of writing it', async () => {
+  it('adds nodes to `nodes` in any YAML style', async () => {
     for (const nodes of [
       'nodes: {}',
       'nodes:',
@@ -274,13 +274,13 @@ describe('farm add-node', () => {
     ]);
   });
 
-  it('reports the files of a former node if a machine gets its name on purpose', async () => {
+  it("reports a former node's files if its name is explicitly reused", async () => {
     const directory = newFarm();
     mkdirSync(join(directory, 'state/private/n1'), { recursive: true });
     expect((await addNodes(directory, [{ mac: mac('52:54:00:00:00:01'), name: 'n1' }])).inheriting).toEqual(['n1']);
   });
 
-  it('chooses no name under which files of a former node are kept', async () => {
+  it('skips names that still have files from a former node', async () => {
     const directory = newFarm();
     mkdirSync(join(directory, 'state/private/n1'), { recursive: true });
     const { added, inheriting } = await addNodes(directory, [

@@ -1,4 +1,4 @@
-// The lock of farm.yaml with one process. test/interop/registry.test.ts tests the lock with several processes.
+// Tests the farm.yaml lock within one process. test/interop/registry.test.ts covers multiple processes.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { lstatSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
@@ -38,13 +38,13 @@ async function endSleeper(): Promise<void> {
 }
 
 describe('a stale lock is taken over at once', () => {
-  it('if no process has its id', async () => {
+  it('if no process has its pid', async () => {
     symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} ${bootId}`, lock);
     await endSleeper();
     expect(await waited()).toBeLessThan(200);
   });
 
-  it('if another program has its id now', async () => {
+  it('if another program has reused its pid', async () => {
     symlinkSync(`${hostname()} ${pid} 1 ${bootId}`, lock);
     expect(await waited()).toBeLessThan(200);
   });
@@ -54,12 +54,12 @@ describe('a stale lock is taken over at once', () => {
     expect(await waited()).toBeLessThan(200);
   });
 
-  it('if this process has its id', async () => {
+  it('if this process has its pid', async () => {
     symlinkSync(`${hostname()} ${process.pid} ${processStartTime(process.pid)} ${bootId}`, lock);
     expect(await waited()).toBeLessThan(200);
   });
 
-  it('if version 0.1 wrote the lock, and no process has its id', async () => {
+  it('if version 0.1 wrote the lock and no process has its pid', async () => {
     writeFileSync(lock, String(pid));
     await endSleeper();
     expect(await waited()).toBeLessThan(200);
@@ -72,7 +72,7 @@ describe('a stale lock is taken over at once', () => {
     expect(await waited()).toBeLessThan(200);
   });
 
-  it('if a process ended while it removed a lock', async () => {
+  it('if a process died while removing a lock', async () => {
     symlinkSync(`${hostname()} ${pid} 1 ${bootId}`, lock);
     symlinkSync(`${hostname()} ${pid} 2 ${bootId}`, `${lock}.lock`);
     expect(await waited()).toBeLessThan(200);
@@ -86,7 +86,7 @@ it.each(['', '\0\0\0\0', 'x'])('a lock file with the text %j is taken over after
   expect(time).toBeLessThan(2000);
 });
 
-describe('a lock whose holder runs', () => {
+describe('a lock with a live holder', () => {
   it.each([
     ['this version', () => symlinkSync(`${hostname()} ${pid} ${processStartTime(pid)} ${bootId}`, lock)],
     ['version 0.1', () => writeFileSync(lock, String(pid))],

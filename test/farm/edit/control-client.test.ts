@@ -16,14 +16,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(farm, { recursive: true }));
 
-/** Accepts and says nothing, as a process does that Ctrl-Z has stopped. */
+/** Accepts connections but never responds, like a process stopped by Ctrl-Z. */
 async function stopped(): Promise<Server> {
   const server = createServer((connection) => connection.on('error', () => {}));
   await new Promise<void>((resolve) => server.listen(socket(), resolve));
   return server;
 }
 
-it('a command reports a server that does not answer', async () => {
+it('a command reports an unresponsive server', async () => {
   const server = await stopped();
   expect(await isServed(farm)).toBe(true);
   await expect(callServer(farm, '/status', 20)).rejects.toMatchObject({ code: 'serve.silent' });

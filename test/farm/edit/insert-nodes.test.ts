@@ -1,4 +1,5 @@
-// New nodes in the text of farm.yaml: no other character changes, and the quick reader agrees with the YAML parser.
+// Tests that inserting nodes into farm.yaml changes no other text, and that the fast parser agrees with the YAML
+// parser.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -72,7 +73,7 @@ const entries = fc.integer({ min: 1, max: 3 }).map((count) =>
 );
 
 describe('a new node in the text of farm.yaml', () => {
-  it('leaves every other character where it was', () => {
+  it('leaves all other text unchanged', () => {
     fc.assert(
       fc.property(file, entries, (before, added) => {
         const after = insertNodes(before, added);
@@ -109,7 +110,7 @@ describe('a new node in the text of farm.yaml', () => {
   });
 });
 
-describe('nodes of the quick reader', () => {
+describe('nodes from the fast parser', () => {
   it('match the YAML parser, or fall back to it', () => {
     let quick = 0;
     fc.assert(
@@ -125,7 +126,7 @@ describe('nodes of the quick reader', () => {
     expect(quick).toBeGreaterThan(0);
   });
 
-  it('are those of the YAML parser for any text in a line', () => {
+  it("match the YAML parser's for any line content", () => {
     const word = fc.oneof(
       fc.constantFrom(
         '1',

@@ -34,7 +34,7 @@ const byHand = `nodes:
 name: lab
 `;
 
-describe('a change of a node', () => {
+describe('editing a node', () => {
   it('changes only its line if nodes have one line each', () => {
     const after = changeNodes(quick, new Map([['n1', { profile: 'gpu', tags: ['big', 'new'] }]]));
     expect(after).toBe(quick.replace('ip: 10.11.1.1 }', 'ip: 10.11.1.1, profile: gpu, tags: [ big, new ] }'));
@@ -68,13 +68,13 @@ describe('a change of a node', () => {
     );
   });
 
-  it('leaves an alias whose anchor is at another node', () => {
+  it('preserves an alias whose anchor is on another node', () => {
     const text = 'nodes:\n  n1: { id: 1, tags: &row [a] }\n  n2: { id: 2, tags: *row }\n';
     expect(changeNodes(text, new Map([['n2', { image: 'x' }]]))).toBe(text.replace('*row }', '*row, image: x }'));
     expect(changeNodes(text, new Map([['n2', { tags: ['b'] }]]))).toBe(text.replace('*row', '[ b ]'));
   });
 
-  it('keeps the line breaks of Windows', () => {
+  it('preserves CRLF line endings', () => {
     const crlf = quick.replaceAll('\n', '\r\n');
     expect(changeNodes(crlf, new Map([['n3', { boot: 'local' }]]))).toBe(
       crlf.replace('10.11.1.3 }', '10.11.1.3, boot: local }'),
@@ -97,8 +97,8 @@ describe('a renamed node', () => {
   });
 });
 
-describe('a removed node', () => {
-  it('leaves the comments of the other nodes', () => {
+describe('removing a node', () => {
+  it("preserves the other nodes' comments", () => {
     expect(removeNodes(quick, ['n1', 'n3'])).toBe(quick.replace(/ {2}n[13]: .*\n/g, ''));
     expect(removeNodes(byHand, ['n1'])).toBe(byHand.replace(/ {2}n1:[^#]*#.*\n.*\n.*\n.*\n/, ''));
   });
@@ -117,7 +117,7 @@ describe('a removed node', () => {
 });
 
 describe('the nodes as they are written', () => {
-  it('have the values of all their aliases', () => {
+  it('have all aliases resolved', () => {
     const lines = Array.from({ length: 200 }, (_, index) => `  m${index}: { id: ${index + 1}, tags: *both }\n`);
     const written = nodesAsWritten(`x: &both [a, b]\nnodes:\n${lines.join('')}`);
     expect(Object.values(written)).toEqual(lines.map((_, index) => ({ id: index + 1, tags: ['a', 'b'] })));
@@ -125,7 +125,7 @@ describe('the nodes as they are written', () => {
 });
 
 describe('a value on a command line', () => {
-  it('keeps the spelling of texts that look like numbers', () => {
+  it('preserves strings that look like numbers', () => {
     expect(valueFromText('options', '{ domain-name: 007, interface-mtu: 1400, 0x10: 1e3 }')).toEqual({
       'domain-name': '007',
       'interface-mtu': 1400,

@@ -1,4 +1,4 @@
-// The one line of farm doctor that installs what is missing.
+// Tests the install command that farm doctor suggests for missing programs.
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { programFinding } from '../../../src/farm/explain/doctor-programs.ts';
@@ -11,7 +11,7 @@ it('names only the packages of programs that are missing', () => {
   });
 });
 
-it('is the line of docs/getting-started/classroom.md on a bare server', () => {
+it('matches docs/getting-started/classroom.md on a bare server', () => {
   expect(readFileSync(new URL('../../../docs/getting-started/classroom.md', import.meta.url), 'utf8')).toContain(
     `    ${programFinding(() => false).remedy}\n`,
   );

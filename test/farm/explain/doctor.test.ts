@@ -24,7 +24,7 @@ nodes:
 ${rest}`;
 const farm = parseFarm(text(), '/lab');
 
-/** All free but one. */
+/** All ports are free except that of `service`. */
 const ports = (service?: string, found: TriedPort['found'] = 'taken'): readonly TriedPort[] =>
   wantedPorts(farm).map((port) => ({ ...port, found: port.service === service ? found : 'free' }));
 
@@ -127,7 +127,7 @@ describe('farm doctor', () => {
     ['a key that others read', { keyMode: 0o644 }, /^bad key: others can read state\/key \(mode 644\).* -> chmod 600/],
     ['a clock of its own', { clockSynchronised: false }, /^warn clock: not synchronised.* -> timedatectl set-ntp true/],
     ['too few rights', { isRoot: false, otherServers: new Map() }, /^warn rights: this is not root/],
-  ])('finds %s, and says what to do', (_name, facts, wanted) => {
+  ])('detects %s and gives a hint', (_name, facts, wanted) => {
     const found = troubles(diagnose(farm, { ...well, ...facts }));
     expect(found).toHaveLength(1);
     expect(found[0]).toMatch(wanted);
@@ -152,7 +152,7 @@ describe('farm doctor', () => {
   it.each([
     ['all', 'ALL'],
     ['All', 'All'],
-  ])('warns of a node called %s, and says how to reach it alone', (name, alone) => {
+  ])('warns about a node named %s, and explains how to select it alone', (name, alone) => {
     const named = parseFarm(
       text().replace('n1:', `n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.11 }\n  ${name}:`),
       '/lab',
@@ -163,7 +163,7 @@ describe('farm doctor', () => {
     expect(selectNodes(named, ['all'])).toHaveLength(2);
   });
 
-  it('names the sysctl if there are more nodes than entries in the ARP table, without those behind a relay', () => {
+  it('names the sysctl if directly attached nodes would overflow the ARP table', () => {
     const [node] = farm.nodes;
     if (node === undefined) throw new Error('no node');
     const far: Node = {
@@ -202,7 +202,7 @@ describe('farm doctor', () => {
     ]);
   });
 
-  it('leaves out ports that it could not try', () => {
+  it('omits ports that it could not probe', () => {
     const found = diagnose(farm, { ...well, ports: ports('TFTP', 'unknown') });
     expect(found.filter(({ check }) => check === 'ports')).toEqual([]);
   });
@@ -212,7 +212,7 @@ describe('farm doctor', () => {
     ['::', true, 'free'],
     ['127.0.0.1', false, 'taken'],
     ['127.0.0.2', false, 'free'],
-  ])('finds a web server on %s, with IPv6 alone %s: the port is %s', async (host, ipv6Only, state) => {
+  ])('with a web server on %s (IPv6 only: %s), finds the port %s', async (host, ipv6Only, state) => {
     const server = createServer().listen({ host, ipv6Only, port: 0 });
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;

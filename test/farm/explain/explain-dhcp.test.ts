@@ -159,7 +159,7 @@ nodes:
   );
 });
 
-it('shows the name of a boot file without the NUL that ends it', () => {
+it('shows the boot file name without its terminating NUL', () => {
   const text =
     'name: lab\nunknown: lease\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, dynamic: 10.11.0.9-10.11.0.9, options: { 67: phone.cfg } } }\n';
   expect(
@@ -179,7 +179,7 @@ it('says which options UEFI firmware does not get, because it would drop the rep
   ]);
 });
 
-it('says which options of farm.yaml the answer does not hold', () => {
+it('lists the farm.yaml options omitted from the reply', () => {
   const long = { code: 224, type: 'text', value: 'x'.repeat(900) };
   const text = JSON.stringify({
     name: 'lab',
@@ -217,7 +217,7 @@ describe('the explanation for a node', () => {
     expect(about(answer, 'address')).toEqual(['10.11.0.10, nodes.n1.ip']);
   });
 
-  it('says of each option where it comes from', () => {
+  it('shows the source of each option', () => {
     expect(
       answer.options.map(({ code, value, from, always }) => `${code} ${value}, ${from}${always ? ' always' : ''}`),
     ).toEqual([
@@ -231,7 +231,7 @@ describe('the explanation for a node', () => {
     ]);
   });
 
-  it('says what each kind of firmware loads, and then iPXE', () => {
+  it('shows what each firmware type loads, and what iPXE loads next', () => {
     const files = new Map(answer.boot.map(({ client, file }) => [client, file]));
     expect(files.get('BIOS, its PXE ROM')).toMatch(/loaders\/undionly\.kpxe$/);
     expect(files.get('UEFI x64, HTTP boot')).toMatch(

@@ -1,4 +1,4 @@
-// `farm explain`: the layer and version of a file, the reasons, and the same answers as the running server.
+// Tests that `farm explain` shows a file's layer and version, gives reasons, and agrees with the running server.
 
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -148,7 +148,7 @@ describe('farm explain', () => {
     expect(answer(path, node)).toBe(`absent: ${reason}`);
   });
 
-  it('shows every candidate with its rank, and why it was not taken', () => {
+  it('shows every candidate with its rank and why it was not selected', () => {
     expect(why('/etc/motd').components[1]?.versions).toEqual([
       {
         layer: 'image',
@@ -177,7 +177,7 @@ describe('farm explain', () => {
     ]);
   });
 
-  it('answers for a user', () => {
+  it('resolves a path for a given user', () => {
     expect(why('/etc/who').object?.stored).toBe('etc/who');
     expect(why('/etc/who').notes).toEqual([
       'some names have versions for users or groups: --uid and --gid ask for theirs',
@@ -289,7 +289,7 @@ function* everything(
   }
 }
 
-/** The targets of the test's symlinks, which all lead somewhere. */
+/** Follows the test's symlinks, none of which dangle. */
 function follow(tree: Tree, id: ObjectId): ObjectId {
   if (tree.attributes(id).kind !== 'symlink') return id;
   const places: Readonly<Record<string, string>> = {

@@ -1,4 +1,4 @@
-// Tests that `farm dhcp why` says what the server answers, by asking generated farms with recorded DISCOVERs.
+// Tests that `farm dhcp why` matches the server's replies, using recorded DISCOVERs and generated farms.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Ipv4, ipv4, ipv4Any, type Mac, mac, macBytes } from '../../../src/base/addresses.ts';
@@ -54,15 +54,14 @@ const network = fc.record({
 });
 
 /**
- * Farms of three networks, the last of them behind a relay, and four nodes, each known by something else. Leases fill
- * the short dynamic ranges more or less.
+ * Farms with three networks (the last behind a relay) and four nodes, each with a different kind of identity. The small
+ * dynamic ranges are filled to varying degrees.
  */
 const farms = fc.record({
   networks: fc.tuple(network, network, network),
   homes: fc.tuple(fc.nat(2), fc.nat(2), fc.nat(2), fc.nat(2)),
   unknown: fc.constantFrom('ignore', 'lease', 'lease', 'register'),
-  // `nbi` is left out: some builds of iPXE load net boot images and others do not, and only the machine itself can say
-  // which it has.
+  // `nbi` is omitted: only some iPXE builds load net boot images, and only the real machine can report its build.
   loader: fc.constantFrom('auto', 'ipxe', 'pxelinux', 'grub', 'shim'),
   boot: fc.constantFrom('default', 'local'),
   isBuilt: fc.boolean(),

@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(farm, { recursive: true }));
 
-/** Returns the programs of an agent as files of the overlay. */
+/** Returns the agent's programs as overlay files. */
 function agent(text: string): readonly OverlayFile[] {
   return agentScripts.map((name) => {
     const path = join(farm, name);
@@ -40,7 +40,7 @@ function agent(text: string): readonly OverlayFile[] {
   });
 }
 
-/** Builds the same image again, with a snapshot of the agent with this text. */
+/** Rebuilds the image with a snapshot of an agent whose source is `text`. */
 async function buildAgain(text: string): Promise<void> {
   const building = openBuildDirectory(join(farm, 'images/test'));
   writeFileSync(join(building, snapshotName(agentScripts.map(() => Buffer.from(text)))), `snapshot of ${text}`);

@@ -56,8 +56,8 @@ const collect = (): readonly string[] =>
     .filter(({ why }) => why.length === 0)
     .map(({ version }) => version);
 
-describe('a node that runs', () => {
-  it('keeps the version that it booted while others become current, and gc leaves it', async () => {
+describe('a running node', () => {
+  it('stays on its booted version when another becomes current, and gc keeps that version', async () => {
     useVersion(directory, `test/${a}`);
     expect(await issue(`/${images.current('test')}`)).toBe('one');
     useVersion(directory, `test/${b}`);
@@ -66,7 +66,7 @@ describe('a node that runs', () => {
     expect(await issue('/')).toBe('one');
   });
 
-  it('keeps its version if a program on it that is not root mounts another one', async () => {
+  it('keeps its version if a non-root program mounts another one', async () => {
     await issue(`/test/${a}`);
     expect(views.mount(n1, `/test/${b}`, 40_000)).toBeUndefined();
     expect(views.mount(n1, checkpointsPath, 40_000)).toBeUndefined();

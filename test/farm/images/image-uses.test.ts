@@ -1,4 +1,4 @@
-// The nodes that need a version of an image, and the versions that gc removes.
+// Tests which nodes use an image version, and which versions gc removes.
 import { describe, expect, it } from 'vitest';
 import { imageUses, nodeReasons, planRetention } from '../../../src/farm/images/image-uses.ts';
 
@@ -63,7 +63,7 @@ describe('garbage', () => {
     [1, new Map(), 'cc aa'],
     [4, new Map(), 'aa'],
     [1000, new Map(), ''],
-  ])('with --keep %i is what is neither current, previous, newest nor used: case %#', (keep, of, expected) => {
+  ])('with --keep %i excludes current, previous, newest and used versions: case %#', (keep, of, expected) => {
     expect(removed(keep, of)).toBe(expected);
   });
 

@@ -1,4 +1,4 @@
-// Importing the lists of machines of other programs.
+// Tests importing other programs' machine lists.
 import { describe, expect, it } from 'vitest';
 import { errorMessage } from '../../../src/base/errors.ts';
 import { refusalLines } from '../../../src/farm/edit/refusal.ts';
@@ -46,7 +46,7 @@ include "/etc/dhcp/more.conf";
 class "foo" { match if substring (option vendor-class-identifier, 0, 4) = "SUNW"; }
 `;
 
-  it('gives its hosts at any depth', () => {
+  it('yields hosts at any nesting depth', () => {
     expect(brief(read(text))).toEqual([
       ['passacaglia', '00:00:c0:5d:bd:95'],
       ['ncd1', '00:c0:c3:49:2b:57', '10.5.5.7'],
@@ -76,7 +76,7 @@ class "foo" { match if substring (option vendor-class-identifier, 0, 4) = "SUNW"
 });
 
 describe('dnsmasq', () => {
-  it('gives the machines of dhcp-host', () => {
+  it('yields the dhcp-host entries', () => {
     const text = `interface=eth0
 dhcp-range=192.168.0.50,192.168.0.150,12h
 # dhcp-host=11:22:33:44:55:66,192.168.0.60
@@ -101,7 +101,7 @@ dhcp-hostsfile=/etc/more
     expect(read(text).ignored).toHaveLength(3);
   });
 
-  it('reads a file of --dhcp-hostsfile, too', () => {
+  it('also reads a --dhcp-hostsfile file', () => {
     expect(
       brief(importNodes('# ours\n52:54:00:00:00:01,n1,10.0.0.1\n\n52:54:00:00:00:02,n2\n', 'hosts', 'dnsmasq')),
     ).toEqual([
@@ -154,7 +154,7 @@ describe('a table', () => {
     ).toEqual(wanted);
   });
 
-  it('loses a GUID that many boards have if the row has another identity', () => {
+  it('drops a non-unique vendor GUID if the row has another identity', () => {
     const factory = '03000200-0400-0500-0006-000700080009';
     const { nodes, ignored } = read(
       `mac,uuid,client_id\n52:54:00:00:00:01,${factory},\n,${factory},text:n2\n52:54:00:00:00:03,,\n`,
@@ -184,7 +184,7 @@ describe('a table', () => {
 });
 
 describe('farm’s own list', () => {
-  it('is read with keys that adding a node has no argument for', () => {
+  it('is read including keys that add-node has no option for', () => {
     const { nodes } = read(
       'nodes:\n  n1: { id: 4, mac: "52:54:00:00:00:01", ip: 10.0.0.1, profile: gpu, boot: local, options: { 42: 10.0.0.9 } }\n',
     );
@@ -226,7 +226,7 @@ describe('a list with several errors', () => {
       'host pc1 { hardware ethernet x; }\nhost pc2 { hardware ethernet 52:54:00:00:00:02; }\nhost pc3 { hardware ethernet 01:00:5e:00:00:01; }\n',
       'list:1: pc1: "x" is not a MAC address; write twelve hex digits, e.g. 52:54:00:12:34:56, 52-54-00-12-34-56 or 5254.0012.3456\nlist:3: pc3: 01:00:5e:00:00:01 cannot be a machine\'s MAC address; a NIC cannot have a zero, broadcast or multicast address; check its label or boot screen',
     ],
-  ])('of %s has a line for each, and the other machines', (format, text, faults) => {
+  ])('in %s format reports each error and still yields the valid machines', (format, text, faults) => {
     expect(importErrors(text, format)).toBe(faults);
     expect(importNodes(text, 'list', format).nodes.map(({ name }) => name)).toEqual(['pc2']);
   });
@@ -241,7 +241,7 @@ describe('a list with several errors', () => {
   });
 });
 
-describe('a table of a spreadsheet', () => {
+describe('a spreadsheet table', () => {
   const pc1 = ['pc1', '52:54:00:00:00:01'];
   const bytes = (text: string, encoding: 'utf16le' | 'latin1' = 'latin1'): Buffer => Buffer.from(text, encoding);
   const imported = (file: Buffer): Imported => read(listText(file, 'list'));
@@ -283,13 +283,13 @@ describe('a table of a spreadsheet', () => {
       ['kuche-1', pc1[1]],
       ['list:2: the name k\u00fcche 1, which is not a host name; the machine is called kuche-1'],
     ],
-  ])('with %s gives its machine', (_, file, machine, notes) => {
+  ])('with %s yields its machine', (_, file, machine, notes) => {
     const list = imported(typeof file === 'string' ? bytes(file) : file);
     expect(brief(list)).toEqual([machine]);
     expect([list.ignored, list.refused]).toEqual([notes, []]);
   });
 
-  it('has the line of a row below cells with several lines', () => {
+  it('has correct line numbers after multi-line cells', () => {
     expect(importErrors('\nname,mac,note\n"pc1",525400000001,"a\nb"\npc2,"x\ny",c\n"pc3",z,\n')).toMatch(
       /list:5: pc2: [\s\S]*list:7: pc3: /,
     );
@@ -299,11 +299,11 @@ describe('a table of a spreadsheet', () => {
     ['PK\x03\x04\x14\0\x1b[2J', /^list: it is an Excel workbook or another archive: save it as CSV$/],
     ['\xd0\xcf\x11\xe0\xa1\xb1', /save it as CSV$/],
     ['\x7fELF\x02\0\0', /^list: it is a binary file, not a list$/],
-  ])('is not %j', (file, message) => {
+  ])('is rejected if it is binary: %j', (file, message) => {
     expect(() => listText(bytes(file), 'list')).toThrow(message);
   });
 
-  it('has no characters that control a terminal', () => {
+  it('yields no terminal control characters', () => {
     expect(importErrors(listText(bytes('name,mac\npc1,\x1b[2J\x9b2J\n'), 'list'))).not.toMatch(/[^\P{Cc}\n]/u);
   });
 });

@@ -1,5 +1,5 @@
-// Importing whole configurations of a department, a school and a cluster: all machines, and a message for each other
-// line.
+// Imports complete configurations of a department, a school and a cluster, expecting all machines and a message for
+// each skipped line.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -20,7 +20,7 @@ function imported(text: string, name: string) {
 }
 
 describe('importing', () => {
-  it('the dhcpd.conf of a department gives all machines that may boot', () => {
+  it("a department's dhcpd.conf yields all machines allowed to boot", () => {
     const { machines, ignored, format } = read('dhcpd.conf');
     expect(format).toBe('dhcpd');
     expect(machines).toEqual([
@@ -36,7 +36,7 @@ describe('importing', () => {
     );
   });
 
-  it('the dnsmasq.conf of a school gives all its machines', () => {
+  it("a school's dnsmasq.conf yields all machines", () => {
     const { machines, ignored, format } = read('dnsmasq.conf');
     expect(format).toBe('dnsmasq');
     expect(machines).toEqual([
@@ -53,7 +53,7 @@ describe('importing', () => {
     expect(ignored.join('\n')).toMatch(/\*:\*[\s\S]*pc09[\s\S]*10:00:0a,ignore[\s\S]*dnsmasq\.d/);
   });
 
-  it('the nodes.conf of a cluster gives all its machines', () => {
+  it("a cluster's nodes.conf yields all machines", () => {
     const { machines, ignored, format } = read('nodes.conf');
     expect(format).toBe('warewulf');
     expect(machines).toEqual([
@@ -211,7 +211,7 @@ dhcp-host=tag:known,00:08:00:00:5b:0b,pi,infinite
     else expect(found.ignored.join('\n')).toMatch(ignored);
   });
 
-  it.each(['dhcpd.conf', 'dnsmasq.conf', 'nodes.conf'])('%s gives names that farm.yaml can have', (name) => {
+  it.each(['dhcpd.conf', 'dnsmasq.conf', 'nodes.conf'])('%s yields names valid in farm.yaml', (name) => {
     const { machines } = read(name);
     const nodes = machines.map(
       (line, index) =>

@@ -1,4 +1,4 @@
-// Values of xCAT that are computed from a node's name.
+// Tests xCAT values derived from a node's name.
 import { expect, it } from 'vitest';
 import { valueFor } from '../../../src/farm/import/xcat-pattern.ts';
 
@@ -8,7 +8,7 @@ it.each([
   ['pc7', '|pc(\\d+)|10.0.0.$1|', '10.0.0.7'],
   ['pc045', '|\\D+(\\d+)|10.0.(1+($1-1)/20).(($1-1)%20+1)|', '10.0.3.5'],
   ['r02c10', '|10.0.($1).(100 - $2 * 2 - (1-3))|', '10.0.2.82'],
-])('%s with %s has %s', (node, value, computed) => {
+])('%s with %s yields %s', (node, value, computed) => {
   expect(valueFor(node, value)).toBe(computed);
 });
 

@@ -1,4 +1,4 @@
-// What an agent reports of its system, on its way to `farm status` and to its JSON.
+// Tests how an agent's reported system state appears in `farm status` and its JSON.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -19,8 +19,8 @@ const write = (name: string, ...lines: readonly unknown[]): void =>
 
 const mac = '52:54:00:00:00:01' as Mac;
 
-describe('the journal of seen machines', () => {
-  it('is read as version 0.1.0 writes it', () => {
+describe('the boot state journal', () => {
+  it('is read in the 0.1.0 format', () => {
     const machine = {
       mac,
       stage: 'dhcp',
@@ -71,7 +71,7 @@ describe('the journal of seen machines', () => {
 });
 
 describe('the journal of boot actions', () => {
-  it('is read as version 0.1.0 writes it', () => {
+  it('is read in the 0.1.0 format', () => {
     write(
       'actions',
       { taken: ['a'] },

@@ -20,13 +20,13 @@ function seen(...steps: readonly (readonly [stage: BootStage, second: number])[]
 }
 
 describe('a machine', () => {
-  it('passes its stages in order, each with its time', () => {
+  it('goes through its stages in order, each with a timestamp', () => {
     const machine = seen(['dhcp', 2], ['loader', 3], ['kernel', 4], ['root', 9], ['agent', 20], ['up', 21]);
     expect(machine).toMatchObject({ stage: 'up', since: 21_000, bootedAt: 2000 });
     expect(machine?.reached).toEqual({ dhcp: 2000, loader: 3000, kernel: 4000, root: 9000, agent: 20_000, up: 21_000 });
   });
 
-  it('does not go back because a late request arrives', () => {
+  it('does not regress on a late request', () => {
     expect(seen(['dhcp', 2], ['loader', 3], ['kernel', 4], ['loader', 5])).toMatchObject({
       stage: 'kernel',
       lastSeen: 5000,
@@ -49,11 +49,11 @@ describe('a machine', () => {
     });
   });
 
-  it('moves on if it failed and tries again', () => {
+  it('advances when it retries after a failure', () => {
     expect(seen(['dhcp', 2], ['kernel', 4], ['failed', 30], ['root', 40])?.stage).toBe('root');
   });
 
-  it('is up by the report of its agent, even if this server did not see it boot', () => {
+  it('is up once its agent reports, even if this server did not see it boot', () => {
     expect(seen(['up', 50])).toMatchObject({ stage: 'up', bootedAt: undefined });
   });
 

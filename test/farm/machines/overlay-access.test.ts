@@ -18,7 +18,7 @@ describe.each([
 ] as const)('with dhcp: %s, boot key: %s', (dhcp, registersKey) => {
   const n1 = { name: 'n1', mac: mac('52:54:00:00:00:01'), network: { dhcp, link: { kind: 'direct' } } } as const;
 
-  it('each proof of a boot is good for one request', () => {
+  it('each proof of boot is valid for one request', () => {
     for (let attempt = 0; attempt < 2; attempt++) {
       access.noteBooting('n1');
       expect(access.grant({ ...n1, name: 'n2' }, registersKey)).toBe(false);
@@ -38,7 +38,7 @@ describe.each([
 describe('without DHCP and without a boot key', () => {
   const n1 = { name: 'n1', network: { dhcp: 'off', link: { kind: 'direct' } } } as const;
 
-  it('a node gets the secrets only after 20 s without a report, counted from the start of the server at the earliest', () => {
+  it('a node gets the secrets only after 20 s of server uptime without a report', () => {
     expect(access.grant(n1, false)).toBe(false);
     now += 15_000;
     access.noteRunning('n1');

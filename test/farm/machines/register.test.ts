@@ -46,7 +46,7 @@ const published = (...policies: readonly RegisterPolicy[]): RegisterEvent => ({
   isNode: () => false,
 });
 
-/** Every outcome of events that happen at given milliseconds. */
+/** Returns the outcomes of timed events (in ms). */
 function run(...events: readonly (readonly [number, RegisterEvent])[]): readonly RegisterOutcome[] {
   let registration = noRegistration(0);
   return events.map(([at, event]) => {
@@ -62,7 +62,7 @@ function verdicts(...events: readonly (readonly [number, RegisterEvent])[]): rea
   );
 }
 
-describe('registering', () => {
+describe('registration', () => {
   test.each<[string, readonly (readonly [number, RegisterEvent])[], readonly string[]]>([
     ['a boot ROM', [[1, seen(1)]], ['new']],
     ['iPXE', [[1, seen(1, { ...rom, loader: 'ipxe' })]], ['new']],
@@ -141,7 +141,7 @@ describe('registering', () => {
     ).toEqual(['new', 'adding a machine', 'new', 'new']);
   });
 
-  it('reports its end and the reason once', () => {
+  it('reports once that it has ended, and why', () => {
     const ends = (...events: readonly (readonly [number, RegisterEvent])[]): readonly string[] =>
       run([0, published(policy)], ...events).flatMap(({ closed }) => closed.map(({ why, count }) => `${why} ${count}`));
     expect(ends([1, seen(1)], [60_000, { kind: 'tick' }], [60_001, { kind: 'tick' }])).toEqual(['time 1']);
@@ -232,7 +232,7 @@ describe('the registrar', () => {
     ]);
   });
 
-  it('adds a machine that boots with the address of another DHCP server, because farm gives none before it is a node', async () => {
+  it("adds a machine that boots with another DHCP server's lease, since farm offers none until it is a node", async () => {
     const environment = farm('10.11.0.10-10.11.0.99');
     const questions = createDhcpCallbacks(environment.live, () => undefined, environment.registrar.seen);
     const taken = message('request', [...pxeRom, serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.150')]);
@@ -241,7 +241,7 @@ describe('the registrar', () => {
     expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nodeMac]);
   });
 
-  it('adds machines as long as there is an address, and logs the reason for the next one', async () => {
+  it('adds machines until addresses run out, then logs the reason', async () => {
     const environment = farm('10.11.0.10-10.11.0.11');
     for (const number of [1, 2, 3, 4]) ask(environment, number);
     await vi.advanceTimersByTimeAsync(500);
@@ -252,7 +252,7 @@ describe('the registrar', () => {
     await environment.registrar.close();
   });
 
-  it('answers machines while another command changes farm.yaml, and adds all after that', async () => {
+  it('keeps replying while another command edits farm.yaml, and adds the machines afterwards', async () => {
     const environment = farm('10.11.0.10-10.11.0.99');
     const other = spawn('sleep', ['60']);
     writeFileSync(join(environment.directory, 'farm.yaml.lock'), String(other.pid));
@@ -265,7 +265,7 @@ describe('the registrar', () => {
     expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nic(1), nic(2)]);
   });
 
-  it('logs the end of the window without a request', async () => {
+  it('logs the end of the registration window even if no request arrives', async () => {
     const environment = farm('10.11.0.10-10.11.0.99');
     vi.advanceTimersByTime(1_805_000);
     expect(environment.log).toEqual(['register.closed time']);

@@ -1,4 +1,4 @@
-// `farm status --watch`: lines for changes, and the screen of a terminal.
+// Tests `farm status --watch`, both line by line and full screen.
 import { describe, expect, it } from 'vitest';
 import { screenLines } from '../../../src/cli/nodes/status-watch.ts';
 import type { FarmStatus, NodeStatus } from '../../../src/farm/machines/status.ts';
@@ -42,7 +42,7 @@ describe('farm status --watch without a terminal', () => {
 });
 
 describe('the screen of farm status --watch', () => {
-  it('has as many lines as the terminal, no longer than it is wide', () => {
+  it("fits the terminal's height and width", () => {
     expect(screenLines('abcdef\nb\n', 4, 3)).toEqual(['abcd', 'b', '']);
     expect(screenLines('a\nb\nc\nd\n', 40, 3)).toEqual(['a', 'b', '... 2 more lines; q quits']);
   });

@@ -1,4 +1,4 @@
-// `farm status` of nodes that farm.yaml does not know by a MAC address.
+// Tests `farm status` for nodes without a MAC address in farm.yaml.
 import { describe, expect, it } from 'vitest';
 import { ipv4, mac } from '../../../src/base/addresses.ts';
 import { parseFarm } from '../../../src/farm/config/config.ts';
@@ -30,7 +30,7 @@ function shown(...machines: readonly SeenMachine[]): unknown {
 const n1 = ['n1', '52:54:00:00:00:01', 'off'];
 
 describe('a node without a MAC address', () => {
-  it('is off until it asks', () => expect(shown()).toEqual({ nodes: [n1, ['n2', undefined, 'off']], unknown: [] }));
+  it('is off until it sends a request', () => expect(shown()).toEqual({ nodes: [n1, ['n2', undefined, 'off']], unknown: [] }));
 
   it('has the stage of its NIC, which is not listed as unknown', () => {
     expect(shown(seen(2, 'kernel', '10.11.0.12', 5))).toEqual({

@@ -50,7 +50,7 @@ beforeEach(async () => {
 afterEach(() => rmSync(top, { recursive: true }));
 
 describe('a farm whose overlays have a bad file', () => {
-  it('leaves a template out for the node that lacks a value, and names both', () => {
+  it('skips a template for a node that lacks a value, and names both', () => {
     const file = overlay('etc/card$$HOST={{node.name}}$$.hbs', '{{node.mac}}');
     const live = open();
     expect(contents(live)).toEqual({ 'etc/good': 'good', 'etc/card$$HOST=n1$$': '52:54:00:00:00:01' });

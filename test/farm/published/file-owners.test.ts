@@ -1,4 +1,4 @@
-// Files of the overlays that belong to a user of the image: each image has its own number for the name.
+// Tests overlay files owned by a named user, whose uid differs between images.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ function image(name: string, passwd: string, group = ''): Promise<string> {
   });
 }
 
-/** Returns user and group of a file on the nodes of an image; undefined if they do not get it. */
+/** Returns a file's uid and gid on an image's nodes, or undefined if they do not get the file. */
 function owner(live: LiveFarm, version: string, path: string): readonly [number, number] | undefined {
   const base = new Images(directory, live.published.overlay).base(version);
   const object = base === undefined ? undefined : resolveBasePath(base, path);
@@ -87,7 +87,7 @@ it('an unknown owner affects only that file, is reported, and resolves once an i
   expect(owner(live, `debian-13/${next}`, 'etc/key')).toEqual([105, 111]);
 });
 
-it('files for another server have the number that all chosen nodes have', async () => {
+it('files exported for another server use the id common to all selected nodes', async () => {
   overlay('etc/key.hbs', key);
   const { farm, overlay: files } = open().published;
   expect(() => withCommonOwners(files, farm)).toThrow(/no common number for munge:munge/);

@@ -1,4 +1,4 @@
-// The served farm changes with farm.yaml and the overlays, also if symlinks are among them.
+// Tests that the server reloads when farm.yaml or the overlays change, including through symlinks.
 import { appendFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { addNodes } from '../../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../../src/farm/edit/init-farm.ts';
 import { LiveFarm, type Published } from '../../../src/farm/published/live.ts';
 
-it('the served farm changes when the file behind a symlink farm.yaml changes', async () => {
+it('the farm reloads when the target of a symlinked farm.yaml changes', async () => {
   const top = mkdtempSync(join(tmpdir(), 'farm-live-'));
   const directory = join(top, 'lab');
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);

@@ -30,7 +30,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 describe('openmosix.map', () => {
   beforeEach(() => rmSync(ownMapPath(directory), { force: true }));
 
-  test('is made from farm.yaml, with the same bytes each time', () => {
+  test('is generated deterministically from farm.yaml', () => {
     const { text, file, warnings } = effectiveMap(farm, directory);
     expect([text, file, warnings]).toEqual([farmMap(farm), undefined, []]);
     expect(text).toBe(
@@ -60,7 +60,7 @@ describe('openmosix.map', () => {
     expect(() => effectiveMap(farm, directory)).toThrow(expect.objectContaining({ code: 'map.host' }));
   });
 
-  test('has no warnings if it was made from farm.yaml', () => {
+  test('has no warnings if generated from farm.yaml', () => {
     expect(checkMap(farmMap(farm), farm, 'x')).toEqual([]);
   });
 });
@@ -75,12 +75,12 @@ describe('the cluster as the server sees it', () => {
     measures: undefined,
   });
 
-  test('has the latest news about each node, from any other node', () => {
+  test('has the latest information on each node, whichever peer reported it', () => {
     const view = new ClusterView();
     view.take([{ id: 2, state: 'alive', age: 1, facts: facts(100) }], 10_000);
     view.take([{ id: 2, state: 'alive', age: 5, facts: facts(50) }], 10_000);
     expect(view.of(2)).toEqual({ state: 'alive', saidAt: 9000, facts: facts(100) });
-    // The same word, and news of its state.
+    // The same facts, but a new state.
     view.take([{ id: 2, state: 'dead', age: 8, facts: facts(100) }], 17_000);
     expect(view.of(2)?.state).toBe('dead');
     expect(view.of(3)).toBeUndefined();

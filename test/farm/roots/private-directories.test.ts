@@ -147,7 +147,7 @@ describe('a file that was removed while a program had it open', () => {
 });
 
 describe('a tree that is being opened', () => {
-  /** Returns a farm after a restart of its server, and a client that has the handle of its root from before. */
+  /** Returns a restarted farm, and a client with a root handle from before the restart. */
   async function restarted() {
     const first = openFarm();
     const tree = await first.mounted();
@@ -163,7 +163,7 @@ describe('a tree that is being opened', () => {
     };
   }
 
-  it('lets its calls wait and then runs each once, while other calls are answered', async () => {
+  it('queues its calls and then runs each once, without blocking other calls', async () => {
     const { client, root, faults } = await restarted();
     const calls = [
       client.getattr(root),
@@ -209,7 +209,7 @@ describe('a tree that is being opened', () => {
 });
 
 describe('wiping', () => {
-  it('makes the handles of an open tree stale, and begins an empty tree of another generation', async () => {
+  it("makes an open tree's handles stale, and starts an empty tree with a new generation", async () => {
     const { directory, views, mounted } = openFarm();
     const before = await mounted();
     before.create(before.root, 'f', { kind: 'file' }, {});
@@ -220,7 +220,7 @@ describe('wiping', () => {
     expect(names(await mounted())).toEqual(['etc']);
   });
 
-  it('works without a server, also for nodes that have left the farm, and is completed after a crash', async () => {
+  it('works without a server and for removed nodes, and completes after a crash', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-private-'));
     for (const name of ['n9', '.wiped-n8-00'])
       mkdirSync(join(directory, 'state', 'private', name, 'content'), { recursive: true });

@@ -24,7 +24,7 @@ describe('the socket units', () => {
     ]);
   });
 
-  it('have every port on the address of every network', () => {
+  it('listen on every port in every network', () => {
     expect(units().get('farm.socket')).toEqual([
       '# Made by: farm unit --sockets',
       '[Unit]',
@@ -61,7 +61,7 @@ describe('the socket units', () => {
     );
   });
 
-  it('have the port of HTTPS if farm.yaml has `tls`', () => {
+  it('include the HTTPS port if farm.yaml has `tls`', () => {
     const farm = `${text}http_port: 8080\ntls: { certificate: c.pem, key: k.pem, port: 8443 }\n`;
     expect(units(farm).get('farm.socket')).toEqual(
       expect.arrayContaining(['ListenStream=10.11.0.1:8080', 'ListenStream=10.12.0.1:8443']),
@@ -69,7 +69,7 @@ describe('the socket units', () => {
   });
 });
 
-describe('the service with sockets', () => {
+describe('the socket-activated service', () => {
   const sockets = ['farm.socket', 'farm-dhcp-main.socket'];
   const service = (farm: string): readonly string[] =>
     unitText(parseFarm(farm, '/srv/lab'), { program: ['/usr/bin/farm'], user: 'farm', sockets }).split('\n');

@@ -14,7 +14,7 @@ const network = 'CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_NET_ADMIN';
 const files = 'CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_MKNOD';
 
 describe('the service', () => {
-  it('runs the server for this farm, and may write there only', () => {
+  it('runs the server with write access to this farm only', () => {
     expect(unit()).toEqual(
       expect.arrayContaining([
         'ExecStart=/usr/bin/node /usr/bin/farm -C /srv/lab serve',
@@ -42,7 +42,7 @@ describe('the service', () => {
     expect(lines.includes(`User=${user}`)).toBe(user !== undefined);
   });
 
-  it("lets a user read the server's password hashes only for passwords and closed accounts on nodes", () => {
+  it("grants access to the server's password hashes only if nodes need passwords or account locks", () => {
     const lines = (wanted: string, user?: string, hasShadowGroup = false): readonly string[] => {
       const text = `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nusers_from_server: ${wanted}\n`;
       return unitText(parseFarm(text, '/srv/lab'), { program: ['/usr/bin/farm'], user, hasShadowGroup }).split('\n');
@@ -53,7 +53,7 @@ describe('the service', () => {
     expect(lines('1000-59999', 'farm')).not.toContain('SupplementaryGroups=shadow');
   });
 
-  it('allows to make device files only if nodes may make them', () => {
+  it('allows creating device files only if nodes may create them', () => {
     expect(unit()).toContain('PrivateDevices=yes');
     expect(unit(undefined, 'shared: [/home]')).not.toContain('PrivateDevices=yes');
   });
@@ -63,13 +63,13 @@ describe('the service', () => {
     ['/srv/50%', '/srv/50%%', '/srv/50%%'],
     ['/srv/$HOME', '/srv/$$HOME', '/srv/$HOME'],
     ['/srv/a"b\\c', '"/srv/a\\"b\\\\c"', '"/srv/a\\"b\\\\c"'],
-  ])('writes the directory %s as systemd reads it', (directory, asWord, asPath) => {
+  ])('escapes the directory %s for systemd', (directory, asWord, asPath) => {
     expect(unit(undefined, '', directory)).toEqual(
       expect.arrayContaining([`ExecStart=/usr/bin/node /usr/bin/farm -C ${asWord} serve`, `ReadWritePaths=${asPath}`]),
     );
   });
 
-  it('has no private /tmp if the farm is there', () => {
+  it('has no private /tmp if the farm is in /tmp', () => {
     expect(unit(undefined, '', '/tmp/lab')).not.toContain('PrivateTmp=yes');
   });
 });

@@ -6,14 +6,14 @@ import { crypt } from '../../support/crypt.ts';
 
 describe('a hash', () => {
   const lengths = [1, 2, 63, 64, 65, 128, 256].map((length) => 'abcdefg'.repeat(40).slice(0, length));
-  it.each([...lengths, 'Grüße, 世界 $6$ "x"'])('of password %# is the one that crypt(3) makes', (password) => {
+  it.each([...lengths, 'Grüße, 世界 $6$ "x"'])('of password %# matches crypt(3)', (password) => {
     const hash = hashPassword(password);
     expect(hash).toMatch(/^\$6\$[./\w]{16}\$[./\w]{86}$/);
     expect(crypt(password, hash)).toBe(hash);
     expect(isUsableHash(hash)).toBe(true);
   });
 
-  it('has a salt of its own, and fits no other password', () => {
+  it('has a unique salt and matches no other password', () => {
     const hash = hashPassword('secret');
     expect(hashPassword('secret')).not.toBe(hash);
     expect(crypt('Secret', hash)).not.toBe(hash);
@@ -21,7 +21,7 @@ describe('a hash', () => {
 });
 
 describe('a password', () => {
-  it('is made of characters that cannot be mistaken', () => {
+  it('uses only unambiguous characters', () => {
     expect(makePassword()).toMatch(/^[a-hjkmnp-x2-9]{12}$/);
   });
 
@@ -44,11 +44,11 @@ describe('a login', () => {
     ['Cher', 'cher'],
     [`A ${'b'.repeat(40)}`, `a${'b'.repeat(19)}`],
     ['王 芳', undefined],
-  ])('of %s is %s', (name, login) => {
+  ])('for %s is %s', (name, login) => {
     expect(loginStem(splitName(name))).toBe(login);
   });
 
-  it('gets a number if it is taken', () => {
+  it('gets a numeric suffix if it is taken', () => {
     expect(freeLogin('ann', new Set(['ann', 'ann2']))).toBe('ann3');
   });
 });

@@ -1,4 +1,4 @@
-// Tests which files of mmdebstrap a root of busybox leaves out.
+// Tests which mmdebstrap files a busybox root omits.
 import { expect, test } from 'vitest';
 import { isExcludedFromBusyboxRoot } from '../../../src/image/boot/busybox.ts';
 
@@ -17,6 +17,6 @@ test.each([
   ['etc/aptitude', false],
   ['var/lib/misc', false],
   ['usr/lib/x86_64-linux-gnu/libc.so.6', false],
-])('a root of busybox leaves %s out: %s', (path, leftOut) => {
+])('a busybox root omits %s: %s', (path, leftOut) => {
   expect(isExcludedFromBusyboxRoot(path)).toBe(leftOut);
 });

@@ -1,4 +1,4 @@
-// Tests that an initramfs gets the firmware that its modules name, from the root.
+// Tests that the firmware required by initramfs modules is copied from the root.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ function write(path: string, content: string | Buffer): void {
   writeFileSync(join(top, path), content);
 }
 
-/** Builds a module with these entries: strings that end with a zero, among other strings. */
+/** Builds a fake module with these NUL-terminated firmware entries among other strings. */
 function module(...firmware: string[]): Buffer {
   return Buffer.from(
     `\x7fELF\x01${firmware.map((name) => `firmware=${name}\0`).join('')}license=GPL\0 firmware=%s\0`,
@@ -27,7 +27,7 @@ function module(...firmware: string[]): Buffer {
   );
 }
 
-describe('the firmware of modules', () => {
+describe('module firmware', () => {
   test.each<[string, string[], string[]]>([
     ['as it is named', ['bnx2/a.fw', 'bnx2/other.fw'], ['bnx2/a.fw']],
     ['packed, as the kernel reads it', ['packed-1.bin', 'packed-2.bin'], ['packed-1.bin.xz', 'packed-2.bin.zst']],
@@ -35,7 +35,7 @@ describe('the firmware of modules', () => {
     ['by a pattern in its own directory only', ['b*.fw'], []],
     ['through a link within it', ['link.fw'], ['link.fw']],
     ['never from outside of the root', ['out.fw', 'gone.fw', '../secret'], []],
-  ])('is taken %s', (_what, names, paths) => {
+  ])('is included %s', (_what, names, paths) => {
     for (const path of ['bnx2/a.fw', 'bnx2/b.fw', 'packed-1.bin.xz', 'packed-2.bin.zst'])
       write(`lib/firmware/${path}`, path);
     write('lib/secret', "the server's own");
@@ -50,7 +50,7 @@ describe('the firmware of modules', () => {
     if (paths.includes('link.fw')) expect(files.get('link.fw')?.toString()).toBe('bnx2/a.fw');
   });
 
-  test('is ignored in a directory that is a link out of the root', () => {
+  test('is ignored in a directory symlinked outside the root', () => {
     write('server/a.fw', 'x');
     mkdirSync(join(top, 'lib'));
     symlinkSync('../server', join(top, 'lib/firmware'));
@@ -88,7 +88,7 @@ function initramfsOptions(): InitramfsOptions {
 }
 
 test.skipIf(busybox === undefined)(
-  'an initramfs has the firmware of its modules in /lib/firmware, and the names of modules without firmware',
+  'an initramfs has module firmware in /lib/firmware, and lists modules whose firmware is missing',
   async () => {
     write('modules/kernel/bnx2.ko', module('bnx2/a.fw'));
     write('modules/kernel/bna.ko', module('ctfw.bin'));

@@ -76,7 +76,7 @@ describe('the initramfs', () => {
   it.each([
     ['the farm signs nothing, and it is not signed', undefined, undefined],
     ["it is signed with the farm's key", own, own],
-  ])('is taken if %s', async (_what, by, signedBy) =>
+  ])('is reused if %s', async (_what, by, signedBy) =>
     expect(await taken(by, signedBy)).toEqual(['initramfs', 'kernel']),
   );
 

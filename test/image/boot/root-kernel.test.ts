@@ -1,4 +1,4 @@
-// Finds kernel and modules in roots that are laid out as those of the distributions.
+// Tests finding the kernel and modules in each distribution's layout.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -66,7 +66,7 @@ describe('the kernel of a root', () => {
     expect(isKernelPath(path)).toBe(true);
   });
 
-  it('is the newest that has modules, by the numbers in its release', () => {
+  it('is the highest release that has modules', () => {
     const kernels = ['6.1.0-9', '6.1.0-10', '6.1.0-11'].map((release) => `boot/vmlinuz-${release}`);
     const root = files(...kernels, 'usr/lib/modules/6.1.0-9/modules.dep', 'lib/modules/6.1.0-10/modules.dep');
     expect(chooseKernel(root, undefined, silent)).toMatchObject({
@@ -91,7 +91,7 @@ describe('a root on the disk', () => {
     writeFileSync(join(top, path), content);
   };
 
-  it('has a kernel that says its release', () => {
+  it('has a kernel with an embedded release string', () => {
     const kernel = bootableKernel('6.6.58-0-lts (builder@host) #1-Alpine SMP');
     write('silent', kernel);
     kernel.writeUInt16LE(4096 - 0x200, 0x20e);
@@ -106,7 +106,7 @@ describe('a root on the disk', () => {
 
   const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(path));
   it.skipIf(busybox === undefined)(
-    'gives the initramfs its modules, also by links to those of another kernel',
+    "supplies the initramfs modules, including symlinks to another kernel's",
     { timeout: 60_000 },
     async () => {
       const modules = 'usr/lib/modules/2';

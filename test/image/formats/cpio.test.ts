@@ -1,4 +1,4 @@
-// Tests the archive of an initramfs, also with GNU cpio.
+// Tests the initramfs archive writer, including against GNU cpio.
 import { execFileSync, spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -14,7 +14,7 @@ const sample: readonly CpioEntry[] = [
 ];
 const hasCpio = spawnSync('cpio', ['--version']).error === undefined;
 
-/** Reads newc by the table in the kernel's buffer-format.rst, independently of the writer. */
+/** An independent newc parser, based on the kernel's buffer-format.rst. */
 function readNewc(archive: Buffer) {
   const records: { path: string; fields: number[]; data: Buffer }[] = [];
   for (let at = 0; ; ) {
@@ -84,7 +84,7 @@ describe('an initramfs archive', () => {
   });
 
   test.skipIf(!hasCpio && process.env['CI'] === undefined)(
-    'is listed by GNU cpio, device nodes and all (cpio is needed)',
+    'is listed by GNU cpio, including device nodes (requires cpio)',
     () => {
       const listing = execFileSync('cpio', ['-tv', '--numeric-uid-gid', '--quiet'], {
         input: encodeCpio(sample),

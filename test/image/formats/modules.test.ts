@@ -45,7 +45,7 @@ describe('the modules of an initramfs', () => {
     ['kernel/a/b.ko.zst', 'b'],
   ])('%s is called %s', (path, name) => expect(moduleName(path)).toBe(name));
 
-  test('are those of the class with everything they need', () => {
+  test('are those of the class plus their dependencies', () => {
     expect(selectModules(index, ['nfs'])).toEqual([
       'kernel/fs/lockd/lockd.ko.xz',
       'kernel/fs/nfs/nfs.ko.xz',
@@ -54,7 +54,7 @@ describe('the modules of an initramfs', () => {
     ]);
   });
 
-  test('for disks include the PATA drivers, and every module that has the alias of a soft dependency', () => {
+  test('for disks include the PATA drivers and every module matching a soft dependency alias', () => {
     const wanted = [
       'kernel/arch/x86/crypto/crc32c-intel.ko',
       'kernel/crypto/crc32c_generic.ko',
@@ -80,7 +80,7 @@ describe('the modules of an initramfs', () => {
     ]);
   });
 
-  test('leave out modules that the kernel has built in or was built without', () => {
+  test('exclude modules that are built in or not built', () => {
     expect(selectModules(index, ['virtual', 'keyboard'])).toEqual([
       'kernel/drivers/net/virtio_net.ko.xz',
       'kernel/net/core/failover.ko.xz',
@@ -91,7 +91,7 @@ describe('the modules of an initramfs', () => {
     expect(selectModules(index, ['nfs', 'ethernet'])).toEqual(selectModules(index, ['ethernet', 'nfs']));
   });
 
-  test('are all modules of the kernel if the recipe says so, whatever the kernel lacks', () => {
+  test('are all available modules if the recipe says so, even if some are missing', () => {
     expect(selectModules(index, 'all')).toEqual([...index.needs.keys()].sort());
   });
 
@@ -101,7 +101,7 @@ describe('the modules of an initramfs', () => {
     expect(select).toThrow('no module overlay, which "modules: overlay" needs');
   });
 
-  test('come with tables that name only these modules, as unpacked files', () => {
+  test('come with index files that list only these modules, uncompressed', () => {
     const chosen = selectModules(index, ['nfs', 'ethernet']);
     expect(formatModulesDep(index, chosen)).toBe(`kernel/drivers/dca/dca.ko:
 ${net}/ethernet/intel/e1000.ko:

@@ -1,4 +1,4 @@
-// Tests the list of an image's files, also with bsdtar.
+// Tests the image manifest (mtree), including against bsdtar.
 import { execFileSync, spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -52,11 +52,11 @@ describe('the image manifest', () => {
     ]);
   });
 
-  test('reads back as it was written', () => {
+  test('round-trips', () => {
     expect(parseMtree(formatMtree(sample))).toEqual(sample);
   });
 
-  test('holds names and targets of any bytes', () => {
+  test('supports arbitrary bytes in names and link targets', () => {
     const byteString = fc
       .uint8Array({ minLength: 1, maxLength: 30 })
       .map((bytes) => Buffer.from(bytes).toString('latin1'));
@@ -80,7 +80,7 @@ describe('the image manifest', () => {
     );
   });
 
-  test('is the same text whatever the order of the entries, and has each directory before what is in it', () => {
+  test('is independent of entry order, and lists directories before their contents', () => {
     const tree = ['a', 'a b', 'a-b', 'a.b', 'a/b', 'a/b/c', 'a/b.c', 'aa'].map(
       (path): ManifestEntry => ({ ...plain, path, kind: 'directory', sha256: undefined }),
     );
@@ -92,7 +92,7 @@ describe('the image manifest', () => {
     );
   });
 
-  test('takes the defaults that bsdtar and mtree write as /set', () => {
+  test('accepts the /set defaults that bsdtar and mtree write', () => {
     const text =
       '#mtree\n/set type=file uid=0 gid=0 mode=644\n./a time=1.0 size=5\n/unset mode\n./b mode=0600 time=2.5 size=0\n';
     expect(
@@ -119,7 +119,7 @@ describe('the image manifest', () => {
     ['a mode that is not octal', './a type=dir mode=0799 uid=0 gid=0 time=0.0', 'mtree.value'],
     ['a size that is missing', './a type=file mode=0644 uid=0 gid=0 time=0.0', 'mtree.value'],
     ['a device of another system', './a type=char mode=0644 uid=0 gid=0 time=0.0 device=native,1,3', 'mtree.value'],
-  ])('refuses %s, and says in which line', (_what, line, code) => {
+  ])('rejects %s with a line number', (_what, line, code) => {
     const read = () => parseMtree(Buffer.from(`#mtree\n${line}\n`));
     expect(read).toThrow(WireError);
     expect(read).toThrow(expect.objectContaining({ code, offset: 7 }));

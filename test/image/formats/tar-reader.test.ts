@@ -1,4 +1,4 @@
-// Tests the tar reader with archives of GNU tar, of tar-stream and of farm, and with damaged ones.
+// Tests the tar reader with archives from GNU tar, tar-stream and farm, and with corrupt ones.
 import { execFileSync } from 'node:child_process';
 import {
   closeSync,
@@ -61,7 +61,7 @@ const tar = (...args: readonly string[]): Buffer =>
 const capability = Buffer.from('0100000200200080000000000000000000000000', 'hex');
 const long = `${'d'.repeat(150)}/${'é'.repeat(60)}`;
 
-/** A header whose checksum is right again after a change. */
+/** Modifies a header and recomputes its checksum. */
 function changed(bytes: Buffer, change: (header: Buffer) => void): Buffer {
   const copy = Buffer.from(bytes);
   change(copy);
@@ -112,7 +112,7 @@ describe('a tar that GNU tar wrote', () => {
     ['--format=pax', '--sparse-version=0.0'],
     ['--format=pax', '--sparse-version=0.1'],
     ['--format=pax', '--sparse-version=1.0'],
-  ])('has sparse files whole (%s %s)', async (...options) => {
+  ])('has its sparse files expanded (%s %s)', async (...options) => {
     const wanted = Buffer.alloc(3_000_000);
     const fd = openSync(join(top, 'sparse'), 'w');
     for (let piece = 0; piece < 30; piece += 1) {
@@ -133,7 +133,7 @@ describe('a tar that GNU tar wrote', () => {
     expect(members[1]?.data.equals(wanted)).toBe(true);
   });
 
-  it('has times before 1970 and sizes beyond octal digits', async () => {
+  it('may have times before 1970 and sizes too large for octal', async () => {
     const [old] = await read(tar('--format=gnu', '--mtime=1965-01-01T00:00:00Z', 'a'));
     expect(old?.mtime).toEqual({ seconds: -157_766_400, nanoseconds: 0 });
     const [older] = await read(tar('--format=pax', '--mtime=1965-01-01T00:00:00.25Z', 'a'));
@@ -159,7 +159,7 @@ describe('the reader', () => {
     { ...plain, path: `${'d'.repeat(90)}/${'e'.repeat(90)}`, kind: 'symlink', target: 't'.repeat(180) },
   ];
 
-  it('returns the same members however the stream is cut, and whether contents are read or not', async () => {
+  it('returns the same members however the stream is chunked, and whether or not contents are read', async () => {
     const bytes = archive(entries);
     const whole = await read(bytes);
     expect(whole.map(({ path, kind, target }) => ({ path, kind, target }))).toEqual(
@@ -232,12 +232,12 @@ describe('the reader', () => {
     await expect(read(bytes)).rejects.toMatchObject({ name: 'WireError', code });
   });
 
-  it("takes a member's name from pax records, then from GNU's, then from the header, and applies global records to all members", async () => {
+  it('prefers pax names to GNU names to header names, and applies global records to all members', async () => {
     expect((await read(record('12 path=one\n')))[0]?.path).toBe('one');
     expect((await read(record('12 path=all\n', 'g')))[0]?.path).toBe('all');
   });
 
-  it('reads any bytes as members or refuses them with a WireError, in short time', async () => {
+  it('quickly parses arbitrary bytes or rejects them with a WireError', async () => {
     const seed = archive(entries);
     const end = performance.now() + 500;
     let runs = 0;

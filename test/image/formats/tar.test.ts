@@ -37,7 +37,7 @@ const entries: readonly (TarEntry & { readonly data?: Buffer })[] = [
   { ...plain, path: 'fifo', kind: 'fifo' },
 ];
 
-describe('a tar written here', () => {
+describe('a tar written by farm', () => {
   test('is read by GNU tar with types, owners, modes, devices and long names', () => {
     const listed = execFileSync('tar', ['--list', '--verbose', '--numeric-owner', '--utc', '--full-time'], {
       input: archive(entries),
@@ -75,9 +75,9 @@ describe('a tar written here', () => {
     ['the largest that octal digits hold', 0o7777777, 0o7777777, 8 * 2 ** 30 - 1],
     ['one more', 0o10000000, 0o10000000, 8 * 2 ** 30],
     ['the largest that there are', 2 ** 32 - 2, 2 ** 32 - 2, 2 ** 53 - 1],
-  ])('can have large numbers for owners and sizes: %s', async (_what, uid, gid, size) => {
+  ])('supports large owner ids and sizes: %s', async (_what, uid, gid, size) => {
     const head = tarHead({ ...plain, path: 'x', kind: 'file', uid, gid, size });
-    // The archive ends before the file's bytes, so each reader complains after it has read the header.
+    // The archive is truncated before the file data, so each reader fails after the header.
     for (const [program, ...args] of [
       ['tar', '--list', '--verbose', '--numeric-owner'],
       ['busybox', 'tar', '-tvf', '-'],

@@ -1,5 +1,4 @@
-// Runs mmdebstrap's hook on the package of a made-up kernel, and tests what it puts into the root.
-// Programs in place of apt need no network.
+// Tests what the mmdebstrap hook installs from a fake kernel package. apt is stubbed, so no network is needed.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -36,15 +35,15 @@ function modules(): readonly string[] {
   return readdirSync(join(top, 'root/usr/lib/modules', release)).sort();
 }
 
-describe('the modules of the kernel', () => {
+describe('kernel modules', () => {
   const packed = (path: string): string => join(top, 'kernel/lib/modules', release, path);
 
-  it('go into the root', () => {
+  it('are installed in the root', () => {
     mkdirSync(packed('kernel'));
     expect(modules()).toEqual(['kernel', 'modules.dep']);
   });
 
-  it('go beside the links of the kernel’s headers', () => {
+  it('are installed next to the kernel header symlinks', () => {
     for (const name of ['kernel', '.config']) mkdirSync(packed(name));
     mkdirSync(join(top, 'root/usr/lib/modules', release), { recursive: true });
     for (const name of ['build', 'source'])

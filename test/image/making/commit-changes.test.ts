@@ -1,4 +1,4 @@
-// Tests how the changes of commands in an image become a new version.
+// Tests how changes made by commands in an image become a new version.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +27,7 @@ const file: ManifestEntry = {
 };
 const directory: ManifestEntry = { ...file, path: 'etc', kind: 'directory', mode: 0o755, size: 0, sha256: undefined };
 
-describe('a path that a command in an image has not changed keeps its time:', () => {
+describe('a path untouched by the command keeps its mtime:', () => {
   test.each<[string, ManifestEntry, ManifestEntry, number]>([
     ['a file that was only touched', file, { ...file, mtime: at(9) }, 1],
     ['a directory in which a name is new', directory, { ...directory, mtime: at(9) }, 1],
@@ -39,7 +39,7 @@ describe('a path that a command in an image has not changed keeps its time:', ()
     expect(preserveTimes([before], [after])).toEqual([{ ...after, mtime: at(seconds) }]);
   });
 
-  test('a new path has its own time', () => {
+  test('a new path has its own mtime', () => {
     expect(preserveTimes([directory], [directory, { ...file, mtime: at(5) }])).toEqual([
       directory,
       { ...file, mtime: at(5) },
@@ -47,7 +47,7 @@ describe('a path that a command in an image has not changed keeps its time:', ()
   });
 });
 
-describe('a version that is changed', () => {
+describe('a modified version', () => {
   const keys = mkdtempSync(join(tmpdir(), 'farm-keys-'));
   let top: string;
   let from: Parameters<typeof prepareCommit>[1];

@@ -14,7 +14,7 @@ import { makeBootableRoot } from '../../support/bootable-root.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { isRoot } from '../../tree/disk/fixture.ts';
 
-describe('a program of a root', () => {
+describe('a program in a root', () => {
   const entry = (kind: Kind, target?: string) => ({ kind, target });
   const root = new Map([
     ['sbin', entry('symlink', 'usr/sbin')],
@@ -41,7 +41,7 @@ describe('a program of a root', () => {
   });
 });
 
-describe('a root of a container', () => {
+describe('a container root', () => {
   const system = {
     'usr/bin/apt-get': 'apt',
     'sbin/init': 'systemd-sysv',
@@ -81,8 +81,8 @@ describe('a root of a container', () => {
   });
 });
 
-// Each makes a whole image: a second, or many on a busy machine.
-describe('a root that is imported', { timeout: 60_000 }, () => {
+// Each test builds a full image, which takes a second, or much longer under load.
+describe('an imported root', { timeout: 60_000 }, () => {
   let top: string;
   let images: string;
   beforeEach(async () => {
@@ -112,7 +112,7 @@ describe('a root that is imported', { timeout: 60_000 }, () => {
 
   const paths = (directory: string) => parseMtree(readFileSync(join(directory, 'root.mtree'))).map(({ path }) => path);
 
-  it('may be that of this server: the farm in it is left out, with its keys and images', async () => {
+  it("may be this server's own, in which case the farm, its keys and its images are excluded", async () => {
     const found = paths(await imported(top));
     expect(found).toContain('srv');
     expect(found.filter((path) => path.startsWith('srv/'))).toEqual([]);

@@ -1,4 +1,4 @@
-// What `root: nfs` cannot keep of an imported root, and what to do about it.
+// Tests the warnings and hints for what `root: nfs` cannot preserve of an imported root.
 import { expect, it } from 'vitest';
 import { findNfsLimitations, withoutLabelled } from '../../../src/image/making/nfs-limitations.ts';
 
@@ -27,10 +27,10 @@ it.each([
   ['# comment\nSELINUX=enforcing\nSELINUXTYPE=targeted\n', 1],
   ['#SELINUX=enforcing\nSELINUX=disabled\n', 0],
   ['SELINUX=permissive\n', 0],
-])('SELinux of %j is reported: %i', (config, count) => {
+])('SELinux with %j is reported: %i', (config, count) => {
   expect(findNfsLimitations('rocky', new Map(), config)).toHaveLength(count);
 });
 
-it('files that have a label alone are not counted as damaged', () => {
+it('files with only an SELinux label do not count as damaged', () => {
   expect(withoutLabelled(['acl', 'etc/hosts', 'usr/bin/ping'], attributes)).toEqual(['acl', 'usr/bin/ping']);
 });

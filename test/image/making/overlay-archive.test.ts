@@ -1,4 +1,4 @@
-// Tests the archive that a node with its root in memory gets besides the image.
+// Tests the overlay archive that a node with an in-memory root gets in addition to the image.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -71,7 +71,7 @@ describe('the overlay archive of a node', () => {
     ]);
   });
 
-  test('has the same bytes each time, and other bytes for another node', () => {
+  test('is reproducible, and differs between nodes', () => {
     expect(overlayArchive(base, n1)).toEqual(overlayArchive(base, n1));
     expect(overlayArchive(base, { ...n1, host: 'n2', fqdn: 'n2.farm.lan' })).not.toEqual(overlayArchive(base, n1));
   });
@@ -84,7 +84,7 @@ describe('the overlay archive of a node', () => {
   });
 });
 
-test('the world-readable archive lacks what some user of the node cannot read', () => {
+test('the public archive omits files that are not world-readable on the node', () => {
   const closed = imageBase(
     'debian-13/000000000000',
     imageRoot,

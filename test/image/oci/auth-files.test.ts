@@ -1,4 +1,4 @@
-// Finds logins in the places where docker and podman keep them, with a made-up credential helper.
+// Tests credential lookup in the docker and podman locations, with a fake credential helper.
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -38,7 +38,7 @@ describe('a login', () => {
     expect(await find()).toEqual(found);
   });
 
-  it('in a later file is found if the store of an earlier one has none', async () => {
+  it("in a later file is used if an earlier file's credential store has none", async () => {
     write(
       'bin/docker-credential-made',
       '#!/bin/sh\nread server\n[ "$server" = has.lan ] && echo \'{"Username":"u","Secret":"s"}\' && exit\necho credentials not found in native keychain\nexit 1\n',

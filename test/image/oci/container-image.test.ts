@@ -1,4 +1,4 @@
-// Tests container images on the disk: which image is chosen, what becomes of it, and what is refused.
+// Tests selection, unpacking and validation of on-disk container images.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -53,7 +53,7 @@ const laid = (parts: LayoutParts): string => {
 };
 const file = (path: string, data = path): LayerEntry => ({ path, kind: 'file', data });
 
-describe('a layout', () => {
+describe('an OCI layout', () => {
   it('is unpacked with attributes and links, and recorded by its digest', async () => {
     const capability = Buffer.from('0100000200200080000000000000000000000000', 'hex');
     const lower = layerTar([
@@ -188,7 +188,7 @@ function hole(size: number): Buffer {
   return Buffer.concat([head.subarray(0, 1024), layerTar([file('hole', '')])]);
 }
 
-describe('a docker save', () => {
+describe('a `docker save` archive', () => {
   const tar = layerTar([file('a')]);
   const diff = createHash('sha256').update(tar).digest('hex');
   const config = JSON.stringify({
@@ -211,13 +211,13 @@ describe('a docker save', () => {
     return join(top, 'save.tar');
   };
 
-  it('of an old docker may have symlinks for repeated layers', async () => {
+  it('from an old docker may have symlinks for repeated layers', async () => {
     const { entries, origin } = await unpacked(save(`${hex(config)}.json`));
     expect(entries.map(({ path }) => path)).toEqual(['.', 'a']);
     expect(origin).toBe(`sha256:${hex(config)}`);
   });
 
-  it('is refused with a wrong configuration, or with half of one', async () => {
+  it('is refused with a wrong or incomplete configuration', async () => {
     await expect(unpacked(save(`${hex('x')}.json`))).rejects.toMatchObject({ code: 'image.digest' });
     truncateSync(join(top, 'save.tar'), 2000);
     await expect(unpacked(join(top, 'save.tar'))).rejects.toMatchObject({ code: 'image.source' });
@@ -259,7 +259,7 @@ describe('the source argument', () => {
   );
 
   it.each(['debian', 'lab/render', './nothing/here', '/nothing', 'oci:/nothing', 'root.tar'])(
-    '%s is refused, and no registry is asked',
+    '%s is refused without contacting a registry',
     async (text) => {
       await expect(kindOf(text)).rejects.toMatchObject({ code: 'image.source' });
     },
@@ -278,7 +278,7 @@ describe('the chosen image', () => {
   const arm = { os: 'linux', architecture: 'arm', variant: 'v7' };
   const unknown = { os: 'unknown', architecture: 'unknown' };
 
-  it('is that for the platform', () => {
+  it('matches the platform', () => {
     const many = index(entry(unknown), entry(arm), entry(amd64));
     expect(manifestFor(many, amd64, 'x')).toEqual(entry(amd64));
     expect(manifestFor(many, { os: 'linux', architecture: 'arm' }, 'x')).toEqual(entry(arm));
@@ -291,7 +291,7 @@ describe('the chosen image', () => {
     expect(() => manifestFor(index(), amd64, 'x')).toThrow('no image');
   });
 
-  it('is the only one, or the one with the name', () => {
+  it('is the only one, or the named one', () => {
     const two = index(entry(undefined, 'v1'), entry(undefined, 'v2'));
     expect(selectByName(two, 'v2', 'x').manifests).toEqual([entry(undefined, 'v2')]);
     expect(() => selectByName(two, undefined, 'x')).toThrow(
@@ -335,7 +335,7 @@ describe('a document', () => {
     expect(() => readManifest(bytes, 'x')).toThrow(message);
   });
 
-  it('of any JSON is read or refused', () => {
+  it('with arbitrary JSON is parsed or rejected', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         for (const read of [readManifest, readConfig])

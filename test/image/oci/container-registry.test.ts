@@ -1,4 +1,4 @@
-// Pulls from a made-up registry with tokens, redirects, broken connections and wrong bytes.
+// Pulls from a mock registry with tokens, redirects, broken connections and corrupt data.
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -68,7 +68,7 @@ const path = `/v2/lab/x/blobs/${blob.digest}`;
 const manifest = Buffer.from('{"schemaVersion":2}');
 
 describe('a registry', () => {
-  it('gives manifests by tag and by digest', async () => {
+  it('serves manifests by tag and by digest', async () => {
     const host = await serve((_request, response) => response.end(manifest));
     const { manifest: get } = open(host);
     expect(await get()).toEqual({ bytes: manifest, digest: digestOf(manifest) });
@@ -77,7 +77,7 @@ describe('a registry', () => {
     expect(asked[1]).toBe(`/v2/lab/x/manifests/${digestOf(manifest)}`);
   });
 
-  it('may want a token, which is fetched once, and again when it has expired', async () => {
+  it('may require a token, which is cached until it expires', async () => {
     let valid = 'one';
     const host = await serve((request, response) => {
       if (request.url?.startsWith('/token') === true) response.end(JSON.stringify({ token: valid }));
@@ -156,7 +156,7 @@ describe('a registry', () => {
     expect(waits).toEqual([]);
   });
 
-  it('is reported if it does not answer, or does not speak TLS', async () => {
+  it('is reported if it does not respond or does not speak TLS', async () => {
     const host = await serve((_request, response) => response.end());
     await expect(open(host, undefined, false).manifest()).rejects.toMatchObject({
       code: 'registry.unreachable',
@@ -190,7 +190,7 @@ describe('a blob', () => {
     response.write(bytes.subarray(start, end), () => (end < bytes.length ? response.destroy() : response.end()));
   };
 
-  it('is complete after a connection broke several times, and continues each time where it broke', async () => {
+  it('resumes after each broken connection until complete', async () => {
     const host = await serve((request, response) => partly(request, response, from(request) + 50_000));
     const span = await open(host).blob(blob);
     expect(span).toEqual({ path: join(top, blob.digest.replace(':', '-')), offset: 0, size: bytes.length });
@@ -200,7 +200,7 @@ describe('a blob', () => {
     expect(new Set(waits)).toEqual(new Set([1000]));
   });
 
-  describe('kept in a store', () => {
+  describe('cached in a store', () => {
     const whole: Answer = (request, response) => partly(request, response, bytes.length);
     const pull = async (answer: Answer, work: string): Promise<Buffer> => {
       const host = await serve(answer);
@@ -222,7 +222,7 @@ describe('a blob', () => {
       expect(readFileSync(join(top, 'two', blob.digest.replace(':', '-'))).equals(bytes)).toBe(true);
     });
 
-    it('continues where the last import gave up', async () => {
+    it('resumes where the last import stopped', async () => {
       const once: Answer = (request, response, count) =>
         count === 1 ? partly(request, response, 100_000) : response.destroy();
       await expect(pull(once, 'one')).rejects.toMatchObject({ code: 'registry.unreachable' });
@@ -235,7 +235,7 @@ describe('a blob', () => {
     it.each([
       ['a whole one', ''],
       ['a beginning', '.part'],
-    ])('is pulled again, at the latest at the next attempt, if it was damaged there: %s', async (_, ending) => {
+    ])('is pulled again by the next attempt if the cached copy is corrupt: %s', async (_, ending) => {
       mkdirSync(join(top, 'store'));
       writeFileSync(
         join(top, 'store', blob.digest.replace(':', '-') + ending),
@@ -247,7 +247,7 @@ describe('a blob', () => {
     });
   });
 
-  it('is complete from a server without ranges', async () => {
+  it('is fetched in full from a server without range support', async () => {
     const host = await serve((_request, response, count) => {
       response.writeHead(200, { 'content-length': bytes.length });
       response.write(bytes.subarray(0, count === 1 ? 50_000 : undefined), () =>
@@ -258,7 +258,7 @@ describe('a blob', () => {
     expect(asked).toEqual([path, `${path} bytes=50000-`]);
   });
 
-  it('comes from the storage that the registry names, and the storage gets no password', async () => {
+  it('is fetched from a redirect target without sending it the password', async () => {
     const storage = await serve((_request, response) => response.end(bytes));
     const host = await serve((request, response) => {
       if (request.headers.authorization === undefined)
@@ -278,7 +278,7 @@ describe('a blob', () => {
     await expect(open(await serve(answer)).blob(blob)).rejects.toMatchObject({ name: 'FarmError', code });
   });
 
-  it('may have a digest by SHA-512', async () => {
+  it('may have a SHA-512 digest', async () => {
     const host = await serve((_request, response) => response.end(bytes));
     const digest = `sha512:${createHash('sha512').update(bytes).digest('hex')}`;
     expect((await open(host).blob({ digest, size: bytes.length })).size).toBe(bytes.length);

@@ -119,7 +119,7 @@ describe('layers', () => {
     expect(() => layered(...layers)).toThrow(message);
   });
 
-  it('cannot fill the memory with directories or attributes', () => {
+  it('cannot exhaust memory with directories or attributes', () => {
     const deep = (index: number): string => `${index}/${'a/'.repeat(1500)}x`;
     const root = emptyRoot({ names: 10_000, bytes: 1 << 22, hops: 0 });
     const members = Array.from({ length: 8 }, (_, index) => member(deep(index)));
@@ -139,7 +139,7 @@ describe('layers', () => {
   const paths = fc.array(fc.constantFrom('a', 'b', 'c'), { minLength: 1, maxLength: 3 });
   const kinds = fc.constantFrom('file', 'directory', 'remove', 'empty');
 
-  it('give the same files as the same changes in a file system', () => {
+  it('yield the same files as applying the changes to a file system', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(kinds, paths), { maxLength: 30 }), (changes) => {
         const root = emptyRoot();

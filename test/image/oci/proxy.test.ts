@@ -1,4 +1,4 @@
-// Proxies for a registry: which address goes through one, and a pull through a real one on this machine.
+// Tests proxy selection for registries, and a pull through a real local proxy.
 import { once } from 'node:events';
 import { createServer, request, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -36,7 +36,7 @@ describe('the proxy for an address', () => {
     expect(proxyFor(new URL(url), { ...env, ...more })?.host).toBe(host);
   });
 
-  it('is none without a value, and refused if it speaks no HTTP', () => {
+  it('is none if unset, and refused if it is not HTTP', () => {
     expect(proxyFor(new URL('https://r.org'), { HTTPS_PROXY: '', ALL_PROXY: 'http://x' })).toBeUndefined();
     const secret = { HTTPS_PROXY: 'socks5://ann:secret@p.lan' };
     expect(() => proxyFor(new URL('https://r.org'), secret)).toThrow(/^HTTPS_PROXY names no proxy that speaks HTTP$/);
@@ -79,7 +79,7 @@ describe('a request through a proxy', () => {
     sendRegistryRequest({ url: new URL(url), method: 'GET', headers: {}, env, signal: AbortSignal.timeout(10_000) });
   const login = `Basic ${Buffer.from('ann:se:cret').toString('base64')}`;
 
-  it('without TLS names the whole address', async () => {
+  it('without TLS uses the absolute URL', async () => {
     const asked: string[] = [];
     const registry = await listening(createServer(({ url }, response) => response.end(`at ${url}`)));
     const answer = await ask('http://registry.invalid:5000/v2/', { HTTP_PROXY: await proxyTo(registry, asked) });
@@ -127,7 +127,7 @@ describe('a request through a proxy', () => {
     ['http', 407, 'registry.proxy', 'requires a valid user and password'],
     ['https', 407, 'registry.proxy', 'requires a valid user and password'],
     ['https', 403, 'registry.proxy', 'cannot connect to registry.invalid:443: status 403'],
-  ])('by %s that the proxy refuses with %i names the proxy', async (scheme, status, code, says) => {
+  ])('over %s that the proxy refuses with %i fails with an error naming the proxy', async (scheme, status, code, says) => {
     const proxy = await proxyTo(0, [], status);
     const message = expect.stringMatching(new RegExp(`^the proxy 127.0.0.1:\\d+ ${says}`));
     await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject(

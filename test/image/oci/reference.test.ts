@@ -1,4 +1,4 @@
-// Tests how names of images, platforms, challenges and logins are read.
+// Tests parsing of image references, platforms, auth challenges and credentials.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FarmError } from '../../../src/base/errors.ts';
@@ -48,7 +48,7 @@ describe('a reference', () => {
     expect(() => parseReference(text)).toThrow(FarmError);
   });
 
-  it('of any text makes a URL path below its repository, or is refused', () => {
+  it('either yields a URL path within its repository or is refused', () => {
     fc.assert(
       fc.property(fc.stringMatching(/^[a-zA-Z0-9./:@_\-%?#]{0,60}$/), (text) => {
         try {
@@ -102,7 +102,7 @@ describe('a challenge', () => {
     expect(tokenUrl({ scheme: 'bearer', realm: 'nowhere', service: undefined, scope: undefined }, 'x')).toBeUndefined();
   });
 
-  it('is read from any text, in short time', () => {
+  it('is parsed quickly for any input', () => {
     fc.assert(fc.property(fc.string({ maxLength: 300 }), (text) => void readChallenge(text)));
     expect(readChallenge(`Bearer realm="${'\\'.repeat(100_000)}`)).toMatchObject({ realm: '' });
   });
@@ -170,7 +170,7 @@ describe('a login', () => {
     expect(credentialFor(JSON.stringify(config), 'f', domain, repository)).toEqual(wanted);
   });
 
-  it('that is damaged causes an error that does not quote it', () => {
+  it('that is malformed causes an error that does not leak it', () => {
     const sentenceOf = (text: string): string => {
       try {
         return `no error: ${JSON.stringify(credentialFor(text, 'config.json', 'r.lan', 'a'))}`;
@@ -185,7 +185,7 @@ describe('a login', () => {
     expect(sentenceOf(JSON.stringify({ credHelpers: { 'r.lan': '../sh' } }))).toMatch(/not a valid program name/);
   });
 
-  it('of a helper is a password, or a token', () => {
+  it('from a helper is a password or a token', () => {
     expect(parseHelperOutput('{"Username":"u","Secret":"s"}', 'x')).toEqual({
       kind: 'password',
       user: 'u',

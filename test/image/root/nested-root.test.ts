@@ -1,4 +1,4 @@
-// The top of an unpacked root, and the size that it may have.
+// Tests detection of an unpacked root's top directory, and its size limit.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +39,7 @@ describe('an unpacked root', () => {
   });
 
   it.each([[['usr/bin']], [['etc', 'home']], [['a/etc', 'b']], [['a/b', 'a/c']]])(
-    'of %j is taken as it is',
+    'containing %j is used as is',
     (paths) => {
       expect(() => assertRootAtTop(rootOf(...paths), 'old.tar', 'tar')).not.toThrow();
     },
@@ -68,7 +68,7 @@ describe('a root that grows', () => {
     expect(many).toThrow('the archive unpacks to more than 4 paths');
   });
 
-  it('ends before the disk is full', () => {
+  it('is aborted before the disk is full', () => {
     expect(() => createSizeCheck(top, undefined)(1, 10_000_000)).not.toThrow();
     expect(() => createSizeCheck(top, undefined)(1e18, 1)).toThrow(
       /^not enough space for the image: \d+ MB were free on the disk of /,

@@ -1,4 +1,4 @@
-// Tests the tar of a root: packed in any way and damaged, or made of a directory that is in use.
+// Tests root tarballs that are compressed, corrupt, or created from a live directory.
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, createReadStream, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,9 +26,9 @@ async function names(tar: Readable): Promise<readonly string[]> {
   return found;
 }
 
-describe('a packed tar', () => {
+describe('a compressed tar', () => {
   const packers = ['gzip', 'xz', 'zstd', 'bzip2'];
-  /** An archive that does not fit into a pipe, packed. */
+  /** Compresses an archive that is larger than a pipe buffer. */
   function packed(packer: string): string {
     mkdirSync(join(top, 'root/etc'), { recursive: true });
     writeFileSync(join(top, 'root/etc/noise'), randomBytes(1 << 20));
@@ -38,7 +38,7 @@ describe('a packed tar', () => {
     return `${path}.packed`;
   }
 
-  it('names the Debian package of a missing xz', async ({ onTestFinished }) => {
+  it('names the Debian package if xz is missing', async ({ onTestFinished }) => {
     const path = packed('xz');
     vi.stubEnv('PATH', top);
     onTestFinished(() => void vi.unstubAllEnvs());
@@ -91,7 +91,7 @@ describe('the tar of a directory', () => {
     ]);
   });
 
-  it('has the parts of a system that are on file systems of their own', () => {
+  it('includes system directories on separate file systems', () => {
     const devices: Readonly<Record<string, number>> = {
       '/r': 1,
       '/r/boot': 2,
@@ -106,7 +106,7 @@ describe('the tar of a directory', () => {
   });
 
   it('contains a growing log at its original length', async () => {
-    const size = 2_000_000; // more than fits into the pipe
+    const size = 2_000_000; // larger than the pipe buffer
     writeFileSync(join(top, 'log'), Buffer.alloc(size, 'a'));
     const bytes = await read([], async (tar) => {
       const chunks: Buffer[] = [];

@@ -1,4 +1,4 @@
-// Tests the packed root: it has everything that the manifest says, and always the same bytes.
+// Tests that the packed root matches the manifest and is reproducible.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,7 +65,7 @@ async function pack(name: string, order = entries): Promise<string> {
 }
 
 describe('a packed root', () => {
-  test('has the same bytes each time, in whatever order the entries come', async () => {
+  test('is reproducible regardless of entry order', async () => {
     const one = readFileSync(await pack('one'));
     const two = readFileSync(await pack('two', [...entries].reverse()));
     expect(one.equals(two)).toBe(true);
@@ -92,12 +92,12 @@ describe('a packed root', () => {
     ]);
   });
 
-  test('has file capabilities, which a root by NFSv3 does not have', async () => {
+  test('has file capabilities, unlike an NFSv3 root', async () => {
     const described = execFileSync('unsquashfs', ['-s', await pack('four')]).toString();
     expect(described).toMatch(/Number of xattr ids 1\b/);
   });
 
-  test("is refused for files that cannot be packed, with that reason and not the packer's", async () => {
+  test("fails on files that cannot be packed, reporting that rather than the packer's error", async () => {
     await expect(pack('socket', [...entries, { ...common, path: 'log', kind: 'socket', mode: 0o666 }])).rejects.toThrow(
       'log is a socket',
     );

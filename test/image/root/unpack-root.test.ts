@@ -129,7 +129,7 @@ describe('the tar of a root file system', () => {
     expect(lstatSync(join(directory, 'root/a')).mode & 0o777).toBe(0o750);
   });
 
-  test('that ends in the middle of a file is refused', async () => {
+  test('truncated in the middle of a file is refused', async () => {
     const tar = pack();
     tar.entry({ name: 'file', mtime }, 'x'.repeat(5000));
     tar.finalize();

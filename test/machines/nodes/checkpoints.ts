@@ -9,7 +9,7 @@ import type { JobOverview } from '../../../src/farm/jobs/jobs.ts';
 import { command, farm } from '../../support/farm-under-test.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
-/** A node that is dead is given up after 60 s; then nodes that were only cut off get some seconds to see it. */
+/** A dead node is declared lost after 60 s, plus a few seconds for merely partitioned nodes to notice. */
 const lostSeconds = 240;
 
 const counting = (to: number) => `sh -c "i=0; while [ \\$i -lt ${to} ]; do i=\\$((i+1)); echo \\$i; sleep 0.2; done"`;
@@ -17,7 +17,7 @@ const whereFile = 'until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done';
 
 export function checkpointsWork(nodes: () => ThreeNodes): void {
   const n1 = (line: string, seconds?: number) => nodes().on('n1', line, seconds);
-  /** Its status is 2 while a machine that was switched off is not yet known to be silent. */
+  /** The command exits with 2 until a powered-off machine is detected as silent. */
   const jobs = (): JobOverview =>
     JSON.parse(
       spawnSync(process.execPath, [command, '-C', nodes().directory, 'job', 'list', '--json'], {
@@ -88,7 +88,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       expect(await n1('head -2 /etc/services | cmp - /run/read && echo same')).toBe('same');
     }, 600_000);
 
-    it('gets another home when its own is lost, where farm.yaml says so', async () => {
+    it('gets a new home when its own is lost, if enabled in farm.yaml', async () => {
       // The new home lacks this user mount.
       await n1(
         `mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`,

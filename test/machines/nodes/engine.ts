@@ -1,10 +1,10 @@
-// Jobs that move with criu in real kernels: from one engine to another on the same node, and from n1 to n2. What the
-// programs are: test/support/job-fixtures.ts.
+// Tests CRIU migration on real kernels, between two engines on one node and from n1 to n2. The programs are in
+// test/support/job-fixtures.ts.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PreCopyRound } from '../../../src/agent/jobs/job/types.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
-/** Emulated machines start a program in seconds. */
+/** Emulated machines take seconds to start a program. */
 const fixtureSeconds = 400;
 
 const other = '10.11.0.12:4670';
@@ -83,7 +83,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
       expect(checkpoint).toMatchObject({ statuses: [0, 0, 0], text: '1 one\n2 two\n2 three\n2 four\n' });
     });
 
-    it('survives the agent, and the next finds it', async () => {
+    it('survives its agent and is found by the next one', async () => {
       const said = await on(
         'n1',
         'node /root/job-node.mjs leave 2> /dev/null; node /root/job-node.mjs find 2> /dev/null',
@@ -99,7 +99,7 @@ export function jobsMoveByEngine(nodes: () => ThreeNodes): void {
       for (const name of ['tree', 'threads', 'shared', 'files']) expect(seen[name], name).toMatchObject(undisturbed);
     });
 
-    it('takes its terminal along, with the stopped job in it', async () => {
+    it('migrates with its terminal, including a stopped job', async () => {
       const { terminal, input } = await trials(other, 'terminal', 'input');
       expect(terminal).toMatchObject({ status: 9 });
       // More than a pipe holds.

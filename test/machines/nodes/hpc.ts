@@ -1,10 +1,10 @@
-// /hpc in a real kernel: a node mounts what its own process serves, and shells read and write it.
+// Tests /hpc on a real kernel: a node mounts it from a local process, and shells read and write it.
 import { beforeAll, describe, expect, it } from 'vitest';
 import { farm, waitForNodes } from '../../support/farm-under-test.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /**
- * At another place and port than the node's own agent has. An emulated machine that shares its host takes seconds to
+ * Uses a different mount point and port from the node's agent. On a shared host, an emulated machine takes seconds to
  * start a program.
  */
 const start =
@@ -63,7 +63,7 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       ).toBe('1\n1');
     });
 
-    it('shows values that change while nobody writes', async () => {
+    it('shows values that change without being written', async () => {
       const loads = (await n1('for i in 1 2 3 4; do cat /test-hpc/nodes/2/load; sleep 1.2; done'))
         .split('\n')
         .map(Number);
@@ -71,7 +71,7 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       for (const [index, load] of loads.entries()) if (index > 0) expect(load).toBeGreaterThan(loads[index - 1]!);
     });
 
-    it('takes what echo writes, at once and for all files', async () => {
+    it('applies writes from echo immediately, in all files', async () => {
       expect(
         await n1('echo 1 > /test-hpc/admin/stay; echo $?; cat /test-hpc/admin/stay /test-hpc/nodes/1/status'),
       ).toBe('0\n1\n7');
@@ -102,7 +102,7 @@ export function hpcWorks(nodes: () => ThreeNodes): void {
       expect(await n1('cat /test-hpc/nodes/3/load; grep -c " /test-hpc " /proc/self/mountinfo')).toBe('104\n1');
     });
 
-    it('is unmounted when its server ends', async () => {
+    it('is unmounted when its server exits', async () => {
       await n1(
         'kill $(cat /run/hpc-node.pid); while kill -0 $(cat /run/hpc-node.pid) 2> /dev/null; do sleep 0.5; done',
       );

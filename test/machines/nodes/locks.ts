@@ -1,5 +1,5 @@
-// File locks of jobs that are away or on the move, in real kernels: programs at home and on other nodes must never get
-// a lock that a job holds.
+// Tests file locks of remote and migrating jobs on real kernels. No program on any node may acquire a lock that a job
+// holds.
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
@@ -16,8 +16,8 @@ while (<STDIN>) { my $result = eval; print /TEST/ ? $result : $result ? "yes" : 
 `;
 
 /**
- * `begin` starts a locker in a new directory below $1, and `ask` gives it a line. `whole` and `part` say whether a
- * program at home would get a lock.
+ * `begin` starts a locker in a new directory under $1, and `ask` sends it a line. `whole` and `part` report whether a
+ * program at home could acquire a lock.
  */
 const functions = /* sh */ `begin() {
   cd "$(mktemp -d -p "$1")" || return; shift; : > lock; mkfifo /run/orders /run/answers
@@ -36,7 +36,7 @@ won() { [ -s lock ] && echo won || echo waits; }
 end() { exec 7>&- 8<&-; wait "$LOCKER"; }
 `;
 
-/** By path below the root of a node. */
+/** Keyed by path relative to a node's root. */
 export const lockScripts = { 'root/locker': locker, 'root/locks.sh': functions };
 
 export function locksHold(nodes: () => ThreeNodes): void {
@@ -52,8 +52,8 @@ export function locksHold(nodes: () => ThreeNodes): void {
     );
   });
 
-  describe.each(['/tmp', '/home'])('a job that is away, on a file in %s,', (place) => {
-    it('keeps programs of its home out, and waits for theirs', async () => {
+  describe.each(['/tmp', '/home'])('a remote job, on a file in %s,', (place) => {
+    it('blocks programs on its home node, and waits for their locks', async () => {
       expect(
         await n1(
           `begin ${place} mosrun -L -j2; ask 'flock L, 2'; whole; ask 'flock L, 1'; flock -sn lock echo both; whole; ask 'flock L, 8'; whole`,
@@ -65,7 +65,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
       );
     });
 
-    it('locks ranges, sees those of a third node, and gives up a wait when a signal comes', async () => {
+    it("locks ranges, sees a third node's locks, and stops waiting on a signal", async () => {
       expect(
         await n1(
           `begin ${place} mosrun -L -j2; ask 'range(TRY, WRITE, 10, 10)'; ask 'range(TRY, FREE, 12, 2)'; part 9; part 10; part 12; part 19`,
@@ -82,7 +82,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
       );
     });
 
-    it('moves with the flock that it has taken at home, and a rival that waits all the time gets it only when the job lets go', async () => {
+    it('migrates with an flock acquired at home, and a waiter gets it only after release', async () => {
       expect(
         await n1(
           `begin ${place} mosrun -L -h; ask 'flock L, 2'; rival; go 2; go 3; go 1; won; ask 'flock L, 8'; rival_ends; won`,
@@ -91,7 +91,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
     });
   });
 
-  it('a job moves with exclusive and shared ranges, and while it waits for a lock', async () => {
+  it('a job migrates with exclusive and shared range locks, and while waiting for a lock', async () => {
     expect(
       await n1(
         `begin /tmp mosrun -L -j2; ask 'range(TRY, WRITE, 0, 1)'; ask 'range(TRY, READ, 5, 1)'; go 3; part 0; part 1; part 5`,
@@ -109,7 +109,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
     );
   });
 
-  it('programs on three nodes count in one file, and no step is lost', async () => {
+  it('programs on three nodes increment a counter in one file without lost updates', async () => {
     const count = `echo 'for (1 .. 10) { flock L, 2; sysseek L, 0, 0; sysread L, $n, 9; sysseek L, 0, 0; syswrite L, $n + 1; flock L, 8 } 1'`;
     const all = `ALL=; for at in 'mosrun -j2' 'mosrun -j3' 'mosrun -j2' nomig; do ${count} | $at /root/locker > /dev/null & ALL="$ALL $!"; done; wait $ALL`;
     expect(await n1(`begin /tmp; ${all}; cat lock; echo`)).toBe('40');

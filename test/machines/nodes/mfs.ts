@@ -27,7 +27,7 @@ function starting(self: number, other: number): string {
 const order = (line: string) =>
   `: > /run/test-mfs/out; echo ${line} > /run/test-mfs/in; until grep -q . /run/test-mfs/out; do sleep 0.2; done`;
 
-/** By path below the root of a node. */
+/** Keyed by path relative to a node's root. */
 export const mfsScripts = { 'root/mfs-1.sh': starting(1, 2), 'root/mfs-2.sh': starting(2, 1) };
 
 export function mfsWorks(nodes: () => ThreeNodes): void {
@@ -71,7 +71,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       expect(await n2('ls -1 /tmp/d; cat /tmp/d/j; rm -r /tmp/d')).toBe('h\ni\nj\nthird, longer than that');
     });
 
-    it('carries large files both ways, and mv from node to node copies', async () => {
+    it('transfers large files both ways, and mv between nodes falls back to copying', async () => {
       const sum = await n1(
         'dd if=/dev/urandom of=/tmp/large bs=64k count=64 2> /dev/null; cp /tmp/large /test-mfs/2/tmp/large; sha256sum < /tmp/large',
       );
@@ -127,10 +127,10 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
   });
 
   describe("another node's tree as a root", () => {
-    it('has programs that run, and shows their home', async () => {
+    it('can run programs, which see their home node', async () => {
       await n1(order('root 2'));
       expect(await n1('cat /run/test-mfs/out')).toMatch(/"at":"\/run\/test-mfs\/roots\/2"/);
-      // As a job has one, on the empty directory that is there for it.
+      // Mount /dev on its empty mount point, as for a job.
       await n1('mount --bind /dev /run/test-mfs/roots/2/dev');
       const inRoot = (line: string) => `chroot /run/test-mfs/roots/2 /bin/sh -c '${line}'`;
       expect(
@@ -172,7 +172,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
     });
   });
 
-  it('is unmounted when it ends', async () => {
+  it('is unmounted on exit', async () => {
     const end =
       'echo end > /run/test-mfs/in; exec 9<&-; while kill -0 $(cat /run/test-mfs/pid) 2> /dev/null; do sleep 0.5; done; grep -c " /test-mfs " /proc/self/mountinfo; true';
     expect(await Promise.all([n1(end), n2(end)])).toEqual(['0', '0']);

@@ -14,7 +14,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
       ).toBe('got word\nstatus 7\nbad');
     });
 
-    it('runs a program on another node with the files, the name and the directory of its home', async () => {
+    it("runs a program on another node with its home's files, host name and working directory", async () => {
       expect(
         await n1(
           'cd /tmp; echo mine > here.txt; mosrun -j n2 sh -c "hostname; pwd; cat here.txt; echo more >> here.txt"; cat here.txt',
@@ -45,7 +45,7 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
       await movedAsItCounts('sleep 0.1');
     });
 
-    it('moves a shell that does nothing but start programs: it is in vfork for most of its time', async () => {
+    it('migrates a shell that constantly spawns programs, and so is mostly in vfork', async () => {
       await movedAsItCounts('/bin/true');
     });
 
@@ -66,9 +66,9 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
     });
   });
 
-  describe('ten loops of awk, as in the HOWTO', () => {
-    it('spread by themselves over three nodes and end with the right output', async () => {
-      // The loops go on until they have spread, however fast the machines are, and print the mean of their rounds.
+  describe('ten awk loops, as in the HOWTO', () => {
+    it('spread automatically over three nodes and finish with the correct output', async () => {
+      // The loops run until they have spread, regardless of machine speed, then print the mean over their rounds.
       const rounds =
         'do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((getline < "/run/enough") < 0); print s / n';
       const loop = `mosrun awk 'BEGIN { ${rounds} }' > /run/awk.$n & LOOPS="$LOOPS $!"`;

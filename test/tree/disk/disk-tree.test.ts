@@ -53,7 +53,7 @@ describe('an object number identifies one object', () => {
   test.each([
     ['in order', true],
     ['by a crash', false],
-  ] as const)('after the server ended %s', async (_, inOrder) => {
+  ] as const)('after the server exited %s', async (_, inOrder) => {
     const { generation } = environment.tree;
     const directory = environment.tree.create(environment.tree.root, 'd', folder, {});
     const id = environment.tree.create(directory, 'f', file, {});
@@ -66,7 +66,7 @@ describe('an object number identifies one object', () => {
     expect(next).toBeGreaterThan(id);
   });
 
-  it('a number means the same object after it was renamed while the server was down', async () => {
+  it('an object keeps its number if renamed while the server was down', async () => {
     make('a/b/f');
     const id = at(environment.tree, 'a/b/f');
     const directory = at(environment.tree, 'a/b');
@@ -85,7 +85,7 @@ describe('an object number identifies one object', () => {
     expect(at(environment.tree, 'g')).toBe(id);
   });
 
-  it('a number never means a later object with the same inode number', () => {
+  it('an object number never refers to a later object that reuses the inode', () => {
     for (let round = 0; round < 50; round += 1) {
       make('f', 'one');
       const id = at(environment.tree, 'f');
@@ -117,7 +117,7 @@ describe('an object number identifies one object', () => {
     await tree.close();
   });
 
-  it('the number of a replaced object does not mean the object that replaced it', () => {
+  it("a replaced object's number does not refer to its replacement", () => {
     make('f', 'one');
     const id = at(environment.tree, 'f');
     expect(text(environment.tree, id)).toBe('one');
@@ -127,7 +127,7 @@ describe('an object number identifies one object', () => {
     expect(text(environment.tree, at(environment.tree, 'f'))).toBe('two');
   });
 
-  it('a number means an object with several names as long as one is left', () => {
+  it('a hard-linked object keeps its number while any link remains', () => {
     make('d/a');
     make('e/x');
     const id = at(environment.tree, 'd/a');
@@ -155,7 +155,7 @@ describe('an object number identifies one object', () => {
   });
 });
 
-describe('nothing outside is reached', () => {
+describe('nothing outside the tree is reachable', () => {
   it.each(['', '.', '..', 'a/b', '/', 'a\0b', '../outside'])('by the name %j', (name) => {
     const { tree } = environment;
     writeFileSync(join(environment.outside, 'b'), 'secret');
@@ -235,7 +235,7 @@ describe('nothing outside is reached', () => {
     expect(text(tree, id)).toBe('d/f');
   });
 
-  it('nothing outside is reached while another process swaps a directory and a symlink', async () => {
+  it('nothing outside the tree is reachable while another process swaps a directory and a symlink', async () => {
     const { tree } = environment;
     make('d/f', 'inside');
     make('d/sub/f', 'inside');
@@ -317,7 +317,7 @@ describe('times', () => {
     expect(tree.attributes(id).mtime).toEqual({ seconds: 200, nanoseconds: 0 });
   });
 
-  it('the time now comes from the clock of the file system', () => {
+  it("the current time comes from the file system's clock", () => {
     const { tree } = environment;
     const [one, other] = [tree.create(tree.root, 'a', file, {}), tree.create(tree.root, 'b', file, {})];
     for (let round = 0; round < 20; round += 1) {
@@ -359,7 +359,7 @@ describe('a listing', () => {
     expect(seen.filter((name) => name.startsWith('file-')).toSorted()).toEqual(names.toSorted());
   });
 
-  it('a new listing shows changes of other programs at once', () => {
+  it("a new listing shows other programs' changes immediately", () => {
     const { tree } = environment;
     const list = () => [...tree.entries(tree.root, 0)].map(({ name }) => name).toSorted();
     for (let round = 0; round < 30; round += 1) {
@@ -391,7 +391,7 @@ describe('a listing', () => {
     },
   );
 
-  it('names with the same hash get different cookies, also after one is removed', () => {
+  it('names with the same hash get different cookies, even after one is removed', () => {
     const [one, other] = sameHash();
     const all = withCookies([one, other, 'z'].toSorted(), new Map());
     expect(new Set(all.cookies).size).toBe(3);
@@ -403,7 +403,7 @@ describe('a listing', () => {
     expect([...again.cookies]).toEqual([...all.cookies]);
   });
 
-  it('a listing has a name whose file is removed before it gets a number', () => {
+  it('a listing includes a name whose file is removed before it is numbered', () => {
     make('f');
     const young = vi.spyOn(RecentInodes.prototype, 'isRecent').mockImplementationOnce(() => {
       unlinkSync(join(environment.directory, 'f'));
@@ -425,7 +425,7 @@ describe('a listing', () => {
   });
 });
 
-/** Finds two names with the same hash of 32 bits, of which there are some among 200,000 names. */
+/** Finds two names whose 32-bit hashes collide. 200,000 candidates are enough. */
 function sameHash(): [string, string] {
   const seen = new Map<number, string>();
   for (let index = 0; ; index += 1) {
@@ -437,7 +437,7 @@ function sameHash(): [string, string] {
 }
 
 describe('objects', () => {
-  it('names can have 255 bytes, all but `/` and NUL', () => {
+  it('names can be 255 bytes long and contain anything but `/` and NUL', () => {
     const { tree } = environment;
     const odd = Array.from({ length: 255 }, (_, index) => String.fromCharCode(index + 1)).filter(
       (character) => character !== '/',
@@ -470,7 +470,7 @@ describe('objects', () => {
     expect(treeErrorCode(() => tree.change(id, { size: 2 ** 60 }))).toBe('FBIG');
   });
 
-  it('a file with holes shows its bytes on disk', () => {
+  it('a sparse file reports its actual disk usage', () => {
     make('sparse', '');
     truncateSync(join(environment.directory, 'sparse'), 2 ** 30);
     make('small');
@@ -514,8 +514,8 @@ describe('objects', () => {
     expect(readdirSync(environment.directory)).toHaveLength(2);
   });
 
-  it('changed symlinks are brought to disk without syncing the whole file system', async () => {
-    const logged = openDiskFixture('/dev/shm'); // tmpfs has what this needs, wherever the tests run
+  it('changed symlinks are made durable without syncing the whole file system', async () => {
+    const logged = openDiskFixture('/dev/shm'); // tmpfs supports this on every test host
     const { tree } = logged;
     const programs = mkdtempSync(join(tmpdir(), 'farm-sync-'));
     writeFileSync(join(programs, 'sync'), '#!/bin/sh\nexit 7\n', { mode: 0o755 });
@@ -577,7 +577,7 @@ describe('when the disk is full', () => {
     expect(text(environment.tree, id)).toBe('a');
   });
 
-  it('on a full disk, no more new numbers are given than are skipped after a crash', async () => {
+  it('on a full disk, no more object numbers are allocated than crash recovery skips', async () => {
     const open = () =>
       runToCompletion(
         ObjectNumbers.opening(join(environment.outside, 'state'), '1.1', { replaced: () => {}, failed: () => {} }),

@@ -6,7 +6,7 @@ import type { DiskTree } from '../../../src/tree/disk/disk-tree.ts';
 import { openDiskTree } from '../../../src/tree/disk/open-disk-tree.ts';
 import { type ObjectId, type Tree, TreeError } from '../../../src/tree/tree.ts';
 
-/** True if the test runs as root, which tests that change owners need. */
+/** Tests that change ownership require root. */
 export const isRoot = process.geteuid?.() === 0;
 
 export interface Environment {
@@ -63,9 +63,7 @@ export function text(tree: Tree, id: ObjectId): string {
   return bytes.toString('latin1', 0, tree.read(id, 0, bytes));
 }
 
-/**
- * Returns the code of the `TreeError` that a call throws; undefined if it throws none. Other exceptions are thrown on.
- */
+/** Returns the code of the `TreeError` that `act` throws, or undefined. Other exceptions propagate. */
 export function treeErrorCode(act: () => unknown): string | undefined {
   try {
     act();

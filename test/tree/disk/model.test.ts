@@ -1,4 +1,4 @@
-// Random operations through a disk tree and by node:fs on a second directory, with equal results.
+// Applies random operations to a disk tree and, with node:fs, to a second directory, and compares the results.
 
 import {
   chmodSync,
@@ -89,7 +89,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 
 const bytes = (path: string) => Buffer.from(path, 'latin1');
 
-/** The kernel follows symlinks on the way; clients do that themselves, and a tree never does. */
+/** The kernel follows intermediate symlinks, but a tree never does: NFS clients resolve them. */
 function throughNoSymlink(base: string, path: string): void {
   const parts = path.split('/');
   for (let length = 1; length < parts.length; length += 1) {
@@ -98,7 +98,7 @@ function throughNoSymlink(base: string, path: string): void {
   }
 }
 
-/** Runs an operation by node:fs below `base`. `mark` makes contents differ. */
+/** Applies an operation under `base` with node:fs. `mark` makes the contents unique. */
 function applyWithFs(base: string, operation: Exclude<Operation, { do: 'restart' }>, mark: string): void {
   for (const path of 'to' in operation ? [operation.path, operation.to] : [operation.path])
     throughNoSymlink(base, path);
@@ -224,7 +224,7 @@ function outcome(act: () => void): string {
   }
 }
 
-/** Reads everything below a directory by node:fs, and notes the inode of each path. */
+/** Reads a directory recursively with node:fs, recording each path's inode. */
 function dumpDirectory(base: string, inodes: Map<string, bigint>, below = ''): string[] {
   return readdirSync(bytes(`${base}${below}`), { encoding: 'latin1' }).flatMap((name) => {
     const here = `${below}/${name}`;
@@ -239,7 +239,7 @@ function dumpDirectory(base: string, inodes: Map<string, bigint>, below = ''): s
   });
 }
 
-/** Times that were set are compared, those of the clock are not. */
+/** Only explicitly set times are compared. */
 function setTime(seconds: number): string {
   return [-1000, 0, 1_700_000_000, 4_000_000_000].includes(seconds) ? String(seconds) : 'lately';
 }
@@ -261,7 +261,7 @@ function dumpTree(tree: Tree, ids: Map<string, ObjectId>, id: ObjectId = tree.ro
 }
 
 class Check {
-  /** Inode in the second directory by object number, for all numbers that were ever seen. */
+  /** Maps every object number seen to its inode in the reference directory. */
   private readonly meanings = new Map<ObjectId, bigint>();
   private ids = new Map<string, ObjectId>();
   private inodes = new Map<string, bigint>();
@@ -312,7 +312,7 @@ class Check {
   }
 }
 
-it('a disk tree does the same as node:fs, also after restarts and changes by others, and no number ever means another object', async () => {
+it('a disk tree matches node:fs across restarts and external changes, and never reuses an object number', async () => {
   await assertInTime(
     fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }), async (operations) => {
       const environment = openDiskFixture();
@@ -329,7 +329,8 @@ it('a disk tree does the same as node:fs, also after restarts and changes by oth
                 ? applyWithFs(environment.directory, operation, mark)
                 : applyWithTree(environment.tree, operation, mark),
             );
-            // link(2) says PERM of a directory, a tree ISDIR; and the kernel looks at the two paths in another order.
+            // For a directory, link(2) returns PERM and a tree ISDIR. The kernel also checks the two paths in a
+            // different order.
             const isLink = operation.do === 'link' || operation.do === 'rename';
             if (isLink && done !== 'done') expect(expected).not.toBe('done');
             else expect({ ...operation, outcome: done }).toEqual({ ...operation, outcome: expected });

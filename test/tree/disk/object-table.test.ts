@@ -1,4 +1,4 @@
-// The table of numbered objects, compared with two maps.
+// Checks the object table against a model made of two Maps.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type KnownObject, ObjectTable } from '../../../src/tree/disk/object-table.ts';
@@ -57,7 +57,7 @@ const made = (id: number): KnownObject => ({
   times: undefined,
 });
 
-test('no object is missed by a search or a listing while the records move to larger memory', () => {
+test('searches and listings miss no object while the table is being resized', () => {
   const records = new ObjectTable();
   let count = 0;
   while (count < 3000) records.put(made(++count));

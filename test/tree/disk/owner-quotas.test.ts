@@ -77,7 +77,7 @@ test('an owner at quota can overwrite, truncate and remove, then write again, an
   expect(events).toEqual(['quota.reached']);
 });
 
-test('files that were there before count, and so do empty ones', async () => {
+test('pre-existing and empty files count', async () => {
   writeFileSync(join(directory, 'old'), Buffer.alloc(88 * KiB, 1));
   await open(100 * KiB);
   expect(['a', 'b', 'c'].map((name) => outcome(() => create(name)))).toEqual(['done', 'done', 'DQUOT']);
@@ -104,7 +104,7 @@ test('a file removed during a rescan is credited once', async () => {
   expect(outcome(() => fill('b', 40 * KiB, 80 * KiB))).toBe('DQUOT');
 });
 
-test('a quota that is set while the tree is open counts what was written without one', async () => {
+test('a quota set while the tree is open counts earlier writes', async () => {
   await open(undefined);
   create('a');
   fill('a', 200 * KiB);
@@ -114,7 +114,7 @@ test('a quota that is set while the tree is open counts what was written without
   expect(outcome(() => create('c'))).toBe('DQUOT');
 });
 
-test.runIf(isRoot)('a file that is given away counts for its new owner, and others are not limited', async () => {
+test.runIf(isRoot)('a chowned file counts against its new owner, and other users are not limited', async () => {
   limits.set(1001, 100 * KiB);
   await open(undefined);
   create('a');

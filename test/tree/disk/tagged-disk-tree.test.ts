@@ -1,4 +1,4 @@
-// Clients of a disk tree with tagged names, compared with a model that looks at all names each time.
+// Checks clients' views of a disk tree with tagged names against a brute-force model.
 
 import { mkdirSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -102,7 +102,7 @@ function compare(view: Tree, client: TagClient, stored: ReadonlySet<string>): vo
 }
 
 describe('a client of a tagged tree', () => {
-  it('a client sees the version that the rules give it, after changes by anybody', async () => {
+  it('a client sees the version selected by the rules, whoever changed the tree', async () => {
     const rawName = fc.tuple(fc.constantFrom('a', 'b'), fc.constantFrom(...tags)).map((parts) => parts.join(''));
     const step = fc.record({
       raw: rawName,
@@ -201,7 +201,7 @@ describe('a client of a tagged tree', () => {
     expect(treeErrorCode(() => view.create(view.root, 'x'.repeat(245), { kind: 'file' }, {}))).toBe('NAMETOOLONG');
   });
 
-  it('a user sees a version for him as soon as it exists', () => {
+  it('a per-user version is visible to its user immediately', () => {
     write('f', 'for all');
     const view = taggedDiskTree(environment.tree, one);
     const user = view.forUser?.({ uid: 5, gids: [100, 200] }) ?? view;

@@ -6,7 +6,7 @@ import { OpenFiles } from '../../../src/tree/open-files.ts';
 import { Contents } from '../../../src/tree/private/contents.ts';
 import { temporaryDirectory } from '../fixtures.ts';
 
-test('trees that share their open files keep no more of them open than one tree, and each closes only its own', () => {
+test('trees that share an open-file cache share its limit, and each closes only its own files', () => {
   const top = temporaryDirectory();
   const files = new OpenFiles(10);
   const trees = ['n1', 'n2', 'n3'].map((node) => new Contents(join(top, node), 'owner', files));

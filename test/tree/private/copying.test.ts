@@ -73,7 +73,7 @@ test('a large file is copied once, without blocking other calls, and appears onl
   await store.close();
 });
 
-test('a large file that is removed while it is copied leaves nothing', async () => {
+test('a large file removed during copy-up leaves nothing behind', async () => {
   const { store, client, root, file, contents } = await environment();
   const [written, removed] = await Promise.all([client.write(file, 0, Buffer.from('x')), client.remove(root, 'disk')]);
   expect([written.status, removed.status]).toEqual([nfs.STALE, nfs.OK]);
@@ -81,7 +81,7 @@ test('a large file that is removed while it is copied leaves nothing', async () 
   await store.close();
 });
 
-test('a file that is emptied is not copied before', async () => {
+test('truncating a file to zero skips the copy-up', async () => {
   const { store, client, file, contents } = await environment();
   const emptied = client.setattr(file, { size: 0 });
   expect(contents()).toEqual([expect.stringMatching(/^[0-9a-f]+$/)]);

@@ -1,4 +1,4 @@
-// Private trees that a backup reads while the node writes: the copy has everything as it was at one moment.
+// Tests that a backup gets a point-in-time copy of a private tree while the node writes.
 
 import { copyFileSync, cpSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +48,7 @@ function texts(tree: Tree): Readonly<Record<string, string>> {
   );
 }
 
-/** Changes every file in another way, and makes one more. */
+/** Modifies each file in a different way, and creates one more. */
 async function changeAll(tree: Tree): Promise<void> {
   write(tree, 'written', 'XX', 1);
   write(tree, 'appended', ' and more', 5);
@@ -69,7 +69,7 @@ const before = {
   empty: '',
 };
 
-/** Copies a tree as a slow backup does: the journal up to the moment `size`, the contents much later. */
+/** Copies a tree like a slow backup: the first `size` bytes of the journal, and the contents much later. */
 function slowCopy(from: string, size: number): string {
   const to = temporaryDirectory();
   cpSync(join(from, 'content'), join(to, 'content'), { recursive: true, preserveTimestamps: true });
@@ -78,7 +78,7 @@ function slowCopy(from: string, size: number): string {
   return to;
 }
 
-it.each(['goes on', 'is opened again'])('a held tree is copied as of one moment, while its server %s', async (what) => {
+it.each(['goes on', 'is opened again'])('a held tree yields a point-in-time copy while its server %s', async (what) => {
   const directory = temporaryDirectory();
   let { store, tree } = open(directory);
   for (const [name, text] of Object.entries(before)) write(tree, name, text);

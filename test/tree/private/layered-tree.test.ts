@@ -116,7 +116,7 @@ describe('a node writes to its root', () => {
     expect(at(open(directory, base).tree, 'later')).toBe(at(second.tree, 'later'));
   });
 
-  it('a wiped private tree has another generation, so that old handles are stale', () => {
+  it('a wiped private tree gets a new generation, making old handles stale', () => {
     const base = testImage('test/000000000001', layout);
     const directory = temporaryDirectory();
     const { generation } = open(directory, base).tree;
@@ -145,7 +145,7 @@ describe('a new version of the image', () => {
     ...extra,
   });
 
-  it('a new version of the image keeps the changes of the node, although all ids differ', () => {
+  it("a node's changes survive a new image version, although all ids differ", () => {
     const directory = temporaryDirectory();
     const old = open(directory, testImage('test/000000000001', layout)).tree;
     old.write(at(old, 'etc/hosts'), 0, Buffer.from('mine'));
@@ -160,7 +160,7 @@ describe('a new version of the image', () => {
     expect(text(renewed, 'aaa/first')).toBe('1');
   });
 
-  it('a new version of the image keeps files that the node wrote into directories which are missing there', () => {
+  it("a node's files survive a new image version that lacks their directories", () => {
     const directory = temporaryDirectory();
     const old = open(directory, testImage('test/000000000001', layout)).tree;
     old.write(at(old, 'var/lib/a'), 0, Buffer.from('edited'));
@@ -234,7 +234,7 @@ describe('a large file of an overlay', () => {
   });
 });
 
-describe('the layered tree behaves as the memory tree', () => {
+describe('the layered tree behaves like the memory tree', () => {
   const names = ['etc', 'usr', 'var', 'lib', 'bin', 'a', 'b', 'hosts', 'new', 'sh'];
   const name = fc.constantFrom(...names);
   const path = fc.array(name, { maxLength: 3 }).map((parts) => parts.join('/'));
@@ -318,7 +318,7 @@ describe('the layered tree behaves as the memory tree', () => {
     }
   }
 
-  it('the layered tree does the same as the memory tree through random calls and restarts', {
+  it('the layered tree matches the memory tree across random calls and restarts', {
     timeout: 600_000,
   }, async () => {
     const base = testImage('test/000000000001', layout);

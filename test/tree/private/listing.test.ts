@@ -28,7 +28,7 @@ function openTree(): LayeredTree {
   return tree;
 }
 
-test('a large directory is listed in many calls without looking at all names in each', () => {
+test('a large directory is listed over many calls without a full scan in each', () => {
   const count = 1500;
   const many = Array.from({ length: count }, (_, index) => `image/f${index}`);
   const image = testImage('test/000000000001', {
@@ -99,7 +99,7 @@ const changes: Readonly<Record<string, (tree: LayeredTree, directory: number, na
 };
 
 test.each(['own', 'image'].flatMap((place) => Object.keys(changes).map((how) => [place, how] as const)))(
-  'a listing of the directory `%s` ends although each listed file is %s at once',
+  'a listing of `%s` terminates even if each listed file is immediately %s',
   (place, how) => {
     const tree = openTree();
     const directory = tree.lookup(tree.root, place);

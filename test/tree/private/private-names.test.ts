@@ -1,4 +1,4 @@
-// The names of one directory, when there are more than one run and one Map hold.
+// Tests a directory with more names than fit in a single run or Map.
 import { expect, test } from 'vitest';
 import { firstPrivateId } from '../../../src/tree/base.ts';
 import { PrivateNames } from '../../../src/tree/private/private-names.ts';

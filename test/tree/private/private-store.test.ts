@@ -126,7 +126,7 @@ describe('times', () => {
     expect(ctime.seconds).toBeGreaterThanOrEqual(mtime.seconds);
   });
 
-  it('two changes never have the same time, even if the clock stands still', () => {
+  it('two changes never share a timestamp, even if the clock does not advance', () => {
     const { tree } = open(temporaryDirectory(), testImage('test/000000000001', layout));
     const seen = ['a', 'b', 'c'].map((name) => {
       tree.create(tree.root, name, { kind: 'file' }, {});
@@ -137,8 +137,8 @@ describe('times', () => {
   });
 });
 
-describe('a file with holes', () => {
-  it('a file with holes keeps them when it is copied from the image', () => {
+describe('a sparse file', () => {
+  it('copy-up preserves holes', () => {
     const top = temporaryDirectory();
     mkdirSync(join(top, 'root'));
     writeFileSync(join(top, 'root', 'disk'), 'begin');
@@ -213,7 +213,7 @@ describe('a quota', () => {
     expect(tree.attributes(file).size).toBe(8192);
     tree.write(file, 100, block); // overwrites existing data
     expect(refusal(() => tree.write(at(tree, 'etc/hosts'), 0, Buffer.from('x')))).toBe('DQUOT');
-    tree.change(file, { size: 2 ** 40 }); // a hole is free
+    tree.change(file, { size: 2 ** 40 }); // holes do not count against the quota
     expect(refusal(() => tree.write(file, 2 ** 39, Buffer.from('x')))).toBe('DQUOT');
     quota = { bytes: 4096, objects: 1 };
     expect(tree.space()).toMatchObject({ totalBytes: 4096, freeBytes: 0, freeObjects: 0 });
@@ -248,8 +248,8 @@ describe('a quota', () => {
   });
 });
 
-describe('another base', () => {
-  it('on another base, a removed name of a file with two names leaves the other', () => {
+describe('rebasing', () => {
+  it('a removed name stays removed if a new base adds a hard link to its file, and that link exists', () => {
     const directory = temporaryDirectory();
     const { 'bin/dash': _, ...single } = layout;
     const old = open(directory, testImage('test/000000000001', single)).tree;
@@ -259,7 +259,7 @@ describe('another base', () => {
     expect(tree.attributes(at(tree, 'bin/dash')).links).toBe(1);
   });
 
-  it('on another base, a changed file with a further name keeps one when the other is removed', () => {
+  it('after a rebase, a modified file with two links keeps one when the other is removed', () => {
     const directory = temporaryDirectory();
     const { 'bin/dash': _, ...single } = layout;
     const old = open(directory, testImage('test/000000000001', single)).tree;
@@ -291,7 +291,7 @@ describe('another base', () => {
     expect(text(tree, at(tree, 'etc/hosts'))).toBe('Localhost');
   });
 
-  it('another base does not bring back files of a directory that was removed and created again', () => {
+  it('a rebase does not resurrect files in a directory that was removed and recreated', () => {
     const directory = temporaryDirectory();
     const old = open(directory, testImage('test/000000000001', layout)).tree;
     old.remove(at(old, 'etc'), 'hosts');
@@ -315,7 +315,7 @@ describe('another base', () => {
     expect([...tree.entries(at(tree, 'etc'), 0)]).toEqual([]);
   });
 
-  it('new overlays are visible also in files and directories that the node has changed', () => {
+  it('new overlays are visible even in files and directories that the node has changed', () => {
     const image = testImage('test/000000000001', layout);
     const { tree, store } = open(temporaryDirectory(), graft(image, [overlay('etc/motd', 'old')]));
     tree.change(at(tree, 'etc/motd'), { mode: 0o600 });
@@ -346,7 +346,7 @@ describe('another base', () => {
 });
 
 describe('without space for the journal', () => {
-  /** Makes writes fail as on a full disk. The returned function ends that. */
+  /** Simulates a full disk. Returns a function that undoes this. */
   function fillDisk(): () => void {
     const refuse = () => {
       throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });
@@ -401,7 +401,7 @@ describe('without space for the journal', () => {
 });
 
 describe('a power cut', () => {
-  it('a replaced file comes back after a power failure before the journal is on disk, and is removed after that', async () => {
+  it('a replaced file is deleted only after the journal is synced, so an earlier power failure restores it', async () => {
     const [directory, base] = [temporaryDirectory(), testImage('test/000000000001', layout)];
     const { tree } = open(directory, base);
     for (const name of ['status', 'status-new'])
@@ -429,7 +429,7 @@ describe('a power cut', () => {
     expect(readdirSync(join(directory, 'content'))).toEqual([]);
   });
 
-  it('a file whose last bytes did not reach the disk has the size of those that did, whatever the journal says', async () => {
+  it('a partially written file has its on-disk size, whatever the journal says', async () => {
     const [directory, base] = [temporaryDirectory(), testImage('test/000000000001', layout)];
     const before = open(directory, base);
     const file = before.tree.create(before.tree.root, 'f', { kind: 'file' }, {});

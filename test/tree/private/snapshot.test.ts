@@ -1,4 +1,4 @@
-// Rewritten journals: their lines for many files, and the journals of the released version, which have none.
+// Tests the multi-file lines of compacted journals, and the released version's journals, which lack them.
 import { execFileSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ function described({ objects, names, written, dropped, paths, usage, ids }: Priv
   };
 }
 
-test('the trees of the released version are the same after their journals were rewritten', () => {
+test('trees from the released version are unchanged by journal compaction', () => {
   const top = temporaryDirectory();
   const fixture = fileURLToPath(new URL('../../released/farm-7853964.tar.xz', import.meta.url));
   const journals =
@@ -48,7 +48,7 @@ test('the trees of the released version are the same after their journals were r
 const id = 2 ** 31;
 const row = [id, 77, 16, 0o644, 2, 1000, 100, Number.MAX_SAFE_INTEGER, 4097, 1, 2, 3, -4, 5, 6];
 
-test('stored lines for many files keep their meaning', () => {
+test('stored multi-file lines keep their meaning', () => {
   const lines = [
     [{ files: [...row, 1, 1, 0, 0, -1, 0, 0, -Number.MAX_SAFE_INTEGER, -4097, 0, 0, 0, 0, 0, 0] }],
     [{ names: [16, ['a', 'b'], [id + 1, -1], [id, 5]] }],

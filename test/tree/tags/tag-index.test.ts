@@ -1,4 +1,4 @@
-// The index of tagged names, against a simple search.
+// Checks the index of tagged names against a linear search.
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
@@ -125,7 +125,7 @@ describe('the index of a directory', () => {
     );
   });
 
-  /** Returns true for a stored name that hides itself: `f$$$$` beside `f`, because that name means `f`. */
+  /** Detects an unreachable stored name: `f$$$$` next to `f`, since that name resolves to `f`. */
   function plainTwin(names: readonly string[], text: string): string | undefined {
     return text.endsWith('$$$$') && names.includes(text.slice(0, -4)) && !isHiddenName(text.slice(0, -4))
       ? text.slice(0, -4)
@@ -156,7 +156,7 @@ describe('the index of a directory', () => {
     expect(performance.now() - started).toBeLessThan(2000); // a scan would take minutes
   });
 
-  it('the order has each row once', () => {
+  it('the ranking has no duplicate rows', () => {
     expect(new Set(tagPrecedence.map(({ row }) => row)).size).toBe(tagPrecedence.length);
   });
 });

@@ -1,4 +1,4 @@
-// Reading tagged names, and the order in which versions are chosen.
+// Tests parsing of tagged names and the ranking of versions.
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import type { Ipv4, Mac } from '../../../src/base/addresses.ts';
@@ -48,7 +48,7 @@ test('a machine with several NICs gets the version for any of them', () => {
   expect([both, client].map((each) => tag !== undefined && rankTag(tag, each) !== undefined)).toEqual([true, false]);
 });
 
-describe('of several versions a client gets', () => {
+describe('among several versions, a client gets', () => {
   /** Names from best to worst: each must win over all below it. */
   const ranking = [
     'f$$UID=1000$$',
@@ -82,7 +82,7 @@ describe('of several versions a client gets', () => {
   }
 
   for (const [index, best] of ranking.entries()) {
-    it(`${best}, whatever else of lower rank there is`, () => {
+    it(`${best}, regardless of lower-ranked versions`, () => {
       expect(chosen(ranking.slice(index))).toBe(best);
       expect(chosen([...ranking.slice(index)].reverse())).toBe(best);
     });
@@ -93,7 +93,7 @@ describe('of several versions a client gets', () => {
     expect(chosen(['f$$HOST=n8$$', 'f'])).toBe('f');
   });
 
-  it('a client does not get a file whose longer name begins with the wanted one (a trap of unfs3)', () => {
+  it('a client does not get a file whose name merely starts with the requested one (an unfs3 pitfall)', () => {
     expect(chosen(['foobar$$HOST=n7$$', 'f'])).toBe('f');
   });
 
@@ -119,7 +119,7 @@ describe('of several versions a client gets', () => {
   });
 });
 
-it('a tagged name is split as a regular expression would do', () => {
+it('splitting a tagged name agrees with a regular expression', () => {
   const shape = /^(.+)\$\$(UID|GID|IP|MAC|HOST|GROUP|CLIENT)(?:=([^$]+))?\$\$$/s;
   const piece = fc.constantFrom(
     '$',

@@ -39,7 +39,7 @@ test.each([
   expect(originOf({ pid: 800, cgroup, parent, hasLogin })).toBe(origin);
 });
 
-describe('a process computes steadily', () => {
+describe('detection of sustained CPU use', () => {
   const first: Counters = { start: 5, used: 0, wanted: 0, bytes: 0, calls: 0 };
   const after = (change: Partial<Counters>) =>
     computed(computed(undefined, first, 2000), { ...first, ...change }, 2000);

@@ -11,7 +11,7 @@ import {
 import { defaultJobOptions, type JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';
 import { FakeEngine, FakeJobCluster, fakeAttach, jobSpec } from '../../../support/fake-engine.ts';
 
-/** Two mounts of a node of Debian 13. */
+/** Two mounts from a Debian 13 node. */
 const mountstats = `device proc mounted on /proc with fstype proc
 device 127.0.0.1:/mfs mounted on /mfs with fstype nfs statvers=1.1
 	per-op statistics
@@ -53,7 +53,7 @@ async function hosted(jobOptions: Partial<JobOptions> = {}): Promise<HostedJob> 
   return createHostedJob(job, fakeAttach(job, undefined), jobMetadata, 0);
 }
 
-describe('a job that waits for its home’s files half of its time', () => {
+describe('a job that spends half its time waiting for files on its home node', () => {
   const usage = { cpuTime: 0, waited: 0, memory: 0, processes: 1 };
   const ratio = (one: HostedJob): number => toBalancerJob(one, 0).traffic.ratio;
   async function afterMinutes(jobOptions: Partial<JobOptions> = {}): Promise<HostedJob> {

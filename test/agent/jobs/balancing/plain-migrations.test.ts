@@ -11,8 +11,8 @@ import { noFlags } from '../../../../src/cluster/entry.ts';
 const memory = { total: 2 ** 30, usable: 2 ** 29 };
 
 /**
- * Returns the pids that are adopted in five rounds, while no adoption ends, on a node with `count` loops and two idle
- * neighbours.
+ * Returns the pids adopted in five rounds on a node with `count` busy loops and two idle neighbours. No adoption
+ * completes.
  */
 function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0): readonly number[] {
   const asked: number[] = [];
@@ -66,7 +66,7 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0)
   return asked;
 }
 
-test('of six loops one is adopted for each idle node at a time', () => {
+test('with six busy loops, only one per idle node is adopted at a time', () => {
   expect(new Set(adoptedOf(6)).size).toBe(2);
 });
 
@@ -80,6 +80,6 @@ test.each([
   ['locked loops', 6, { locked: true }, {}],
   ['loops of a node with lstay', 6, {}, { flags: { ...noFlags, lstay: true } }],
   ['loops of a node that is short of memory', 6, {}, { memory: { ...memory, usable: -1 } }],
-])('nothing is adopted of %s', (_, count, more, own) => {
+])('nothing is adopted: %s', (_, count, more, own) => {
   expect(adoptedOf(count, more, own)).toEqual([]);
 });

@@ -132,7 +132,7 @@ describe('a job with -A 1', () => {
   });
 });
 
-test('a copy of a job that another node has claimed is ended', async () => {
+test('the local copy of a job is terminated once another node has claimed it', async () => {
   const { make, round } = await maker();
   await make(hosted());
   await store.claim(spec.id, { ...spec, id: '3-7-8', home: 3, deputy: 7, life: 1, origin: spec.id });

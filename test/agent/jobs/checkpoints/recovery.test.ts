@@ -76,7 +76,7 @@ function nodeAt(self: number): ThisNode {
   });
 }
 
-/** Returns a function that does what mosrun -R does at that node, and returns the job's new specification. */
+/** Returns a function that simulates mosrun -R on node `self` and returns the new job spec. */
 function restorerAt(self: number): (old: string, caller?: Partial<Caller>) => Promise<JobSpec | undefined> {
   const node = nodeAt(self);
   serveCall(
@@ -149,7 +149,7 @@ describe('when the node of a job is lost', () => {
     expect(events).toContain('job.unrestored');
   });
 
-  test('a lost job that no node can restore ends and says why, and another home may try then', async () => {
+  test('a lost job that no node can restore fails with a reason, and another home may retry', async () => {
     await checkpointed();
     for (const node of [1, 3, 4]) bad.set(node, { criu: '9' });
     await lose(homeReturner(3));
@@ -165,7 +165,7 @@ describe('when the node of a job is lost', () => {
   test('a further generation starts on another node if the reply to the restore is lost', async () => {
     await checkpointed();
     links.fate = (_from, to, what) => (to === 3 && what === 'job.restore' ? 'cut' : 'arrives');
-    environment.begin = (id, node) => void environment.running.set(`${id} ${node}`, node); // for a moment both run
+    environment.begin = (id, node) => void environment.running.set(`${id} ${node}`, node); // both copies run briefly
     await lose(homeReturner(3));
     await expect.poll(() => [...environment.running.values()]).toEqual([3, 4]);
     expect(job(first.id)).toMatchObject({ node: 4, spec: { life: 2 } });
@@ -196,7 +196,7 @@ describe('when the node of a job is lost', () => {
 });
 
 describe('farm job restart', () => {
-  /** Lets the job run on node 2, which ends it when the job's home says so. */
+  /** Runs the job on node 2, which terminates it at the home's request. */
   function running(): void {
     environment.running.set(first.id, 2);
     links.of(2).answer('job.discard', (_from, body) => {
@@ -280,7 +280,7 @@ describe('farm job restart', () => {
       throw new FarmError('link.down', 'node 2 cannot be reached');
     });
     await expect(returning.back(first.id, undefined)).rejects.toMatchObject({ code: 'link.down' });
-    expect(returning.returns(job(first.id))).toBe(true); // as the next round says again
+    expect(returning.returns(job(first.id))).toBe(true); // the next round reports this again
     expect(waits).toHaveLength(1);
     waits[0]?.();
     await expect.poll(() => [...environment.running.values()]).toEqual([3]);

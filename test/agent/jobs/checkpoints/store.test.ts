@@ -51,7 +51,7 @@ describe('a checkpoint', () => {
     expect(await store.keys()).toEqual([key]);
   });
 
-  test('a new checkpoint replaces the last but one', async () => {
+  test('a new checkpoint replaces the older of the two', async () => {
     for (let count = 0; count < 4; count += 1) await make();
     expect((await store.checkpoints(key)).map(({ number }) => number)).toEqual([4, 3]);
     expect(readdirSync(join(directory, key)).sort()).toEqual(['3', '4']);
@@ -119,7 +119,7 @@ describe('the next generation of a job', () => {
 });
 
 describe('a job that has ended', () => {
-  test('nothing is left of a job that has ended', async () => {
+  test('a finished job leaves no files', async () => {
     await make();
     await store.ended(key, 0);
     expect(existsSync(join(directory, key))).toBe(false);
@@ -157,7 +157,7 @@ describe('a job that has ended', () => {
   });
 });
 
-describe('a node that is to restore a job', () => {
+describe('the node restoring a job', () => {
   test.each([
     ['a node restores a job that was saved on a node like it', versions, 1, undefined],
     [

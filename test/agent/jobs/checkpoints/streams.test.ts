@@ -16,7 +16,7 @@ import { memoryNotes } from '../../../support/memory-notes.ts';
 
 const home = 1;
 
-/** A program that doubles each byte that it reads, so that its output tells all that it has read. */
+/** A program that doubles each input byte, so its output shows exactly what it read. */
 function doubler(life: number): RunningJob & { readonly exit: () => void; readonly signals: string[] } {
   const output = new PassThrough();
   const signals: string[] = [];
@@ -183,7 +183,7 @@ describe('a job that is rolled back', () => {
   });
 });
 
-describe('a job whose agent was started again', () => {
+describe('a job whose agent was restarted', () => {
   for (const life of [0, 1]) {
     test(`resumes at the stream positions of its home, in generation ${life}`, async () => {
       const { pipes, ends, faults, streams, attach, text } = environment();

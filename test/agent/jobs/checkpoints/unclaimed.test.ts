@@ -85,7 +85,7 @@ describe('checkpoints', () => {
     expect(events.includes('checkpoint.swept')).toBe(!stays);
   });
 
-  test('checkpoints of a living job stay, though another node does not see its home', async () => {
+  test('checkpoints of a live job are kept even if another node cannot see its home', async () => {
     const key = await checkpointed(3, old);
     const call = (): Promise<unknown> => Promise.reject(new FarmError('link.down', 'it does not answer'));
     await sweeper(
@@ -123,7 +123,8 @@ describe('a rebooted home', () => {
   test('restores only its own former jobs, once no other node has them', async () => {
     const mine = await checkpointed(1, 0);
     await checkpointed(3, 0);
-    await checkpointed(1, 0, jobSpec(1, 101, { id: jobIdOf(1, { pid: 101, start: 5 }) })); // a job of this boot
+    // Started during the current boot.
+    await checkpointed(1, 0, jobSpec(1, 101, { id: jobIdOf(1, { pid: 101, start: 5 }) }));
     const damaged = await checkpointed(1, 0, jobSpec(1, 10));
     mkdirSync(join(directory, damaged, 'life.1'));
     writeFileSync(join(directory, damaged, 'life.1/spec.json'), '{');

@@ -95,7 +95,7 @@ describe('a job cannot migrate', () => {
   });
 });
 
-describe('the readers of /proc', () => {
+describe('the /proc parsers', () => {
   it('find the addresses and the peers of sockets', () => {
     const tcp = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:1267 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 8120 1 0 100 0 0 10 0

@@ -87,7 +87,7 @@ test.each([
   ['0', 1n, undefined],
   ['do_signal_stop', 1n, undefined],
 ])(
-  'a thread that has been stopped and sleeps in %s with the first argument %s is in call %s',
+  'a stopped thread sleeping in %s with first argument %s is in system call %s',
   (sleepsIn, first, call) => {
     expect(restartedCall(sleepsIn, first)).toBe(call);
   },

@@ -47,7 +47,7 @@ afterEach(async () => {
   done.length = 0;
 });
 
-test('a job at home has the root of the node', async () => {
+test("a job at home uses the node's own root", async () => {
   expect(await roots.rootOf(1)).toBe('/');
   expect(done).toEqual([]);
 });

@@ -53,10 +53,10 @@ async function check(make: (mine: string, other: string) => void): Promise<void>
   await checkSameFiles(directory, [pid]);
 }
 
-test('a process with the files of its images passes', async () => {
+test('a process whose open files match its images passes', async () => {
   await expect(check((mine) => writeFileSync(mine, ''))).resolves.toBeUndefined();
 });
 
-test('a process whose path has led through a link is refused', async () => {
+test('a process that opened its file through a link is refused', async () => {
   await expect(check((mine, other) => symlinkSync(other, mine))).rejects.toThrow('leads to another file now');
 });

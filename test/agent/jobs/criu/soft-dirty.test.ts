@@ -1,5 +1,5 @@
-// The memory that a process has written, from texts and bytes of smaps and pagemap.
-// test/machines/nodes/engine.ts checks that the kernel and criu count alike.
+// Tests counting dirty memory from smaps and pagemap samples. test/machines/nodes/engine.ts checks that the kernel and
+// CRIU agree.
 import { describe, expect, test } from 'vitest';
 import { countDirtyPages, dirtyBytesOf, parseRegions } from '../../../../src/agent/jobs/criu/soft-dirty.ts';
 
@@ -18,7 +18,7 @@ SwapPss:               0 kB
 VmFlags: rd wr mr mw me ac
 `;
 
-test('regions without pages of the process’ own are left out', () => {
+test('regions without private pages are skipped', () => {
   expect(parseRegions(smaps)).toEqual([{ from: 0x555500200000, to: 0x555510200000, anonymous: 528 * 1024 }]);
 });
 
@@ -35,6 +35,6 @@ describe('a page', () => {
   });
 });
 
-test('a process that has ended has written nothing', async () => {
+test('an exited process has no dirty pages', async () => {
   expect(await dirtyBytesOf(2 ** 22 + 1)).toBe(0);
 });

@@ -1,4 +1,4 @@
-// An agent leaves a job alone if it cannot read the record of the previous agent: the job may run.
+// An agent leaves a job alone if the previous agent's record is unreadable, since the job may still be running.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ let directory: string;
 let holder: ChildProcess;
 let events: unknown[];
 
-/** A plain directory replaces the cgroups: its files contain what the kernel would say. */
+/** A plain directory simulates the cgroup file system. */
 beforeEach(async () => {
   events = [];
   top = mkdtempSync(join(tmpdir(), 'farm-adoption-'));
@@ -30,7 +30,7 @@ beforeEach(async () => {
   for (const path of [directory, join(places.cgroups, id), join(places.cgroups, 'holders')])
     mkdirSync(path, { recursive: true });
   holder = spawn('sh', ['-c', 'echo; read -r line'], { env: { ...process.env, FARM_JOB: directory } });
-  // The event `spawn` comes amid execve(2), when /proc shows no environment yet.
+  // The `spawn` event fires during execve(2), before /proc shows the environment.
   await new Promise((resolve) => holder.stdout?.once('data', resolve));
   writeFileSync(join(places.cgroups, 'holders/cgroup.procs'), `${holder.pid}\n`);
 });
@@ -51,7 +51,7 @@ describe('a job whose record', () => {
     ['cannot be read', () => mkdirSync(join(directory, 'job.json'))],
     ['is cut off', () => writeFileSync(join(directory, 'job.json'), '{"stage":"runn')],
     ['has another shape', () => writeFileSync(join(directory, 'job.json'), '{"stage":"running","pid":"1"}')],
-  ])('%s is left alone, and can be tried again', async (_what, damage) => {
+  ])('%s is left alone and can be retried', async (_what, damage) => {
     damage();
     const [found] = await adopt();
     expect(found).toMatchObject({ kind: 'unreadable', id });

@@ -13,7 +13,7 @@ import {
 } from '../../../../src/agent/jobs/criu/processes.ts';
 import { WireError } from '../../../../src/base/errors.ts';
 
-/** A log of criu 4.1.1, unchanged. */
+/** A verbatim CRIU 4.1.1 log. */
 const logOfSocket = `(00.046966) Error (criu/util.c:1533): rlimit: Can't setup RLIMIT_NOFILE for self: Operation not permitted
 (00.070208) Error (criu/sk-inet.c:191): inet: Connected TCP socket, consider using --tcp-established option.
 (00.070298) Error (criu/cr-dump.c:1570): Dump files (pid: 33) failed with -1
@@ -59,7 +59,7 @@ describe("criu's report", () => {
 describe('images in one buffer', () => {
   const names = fc.stringMatching(/^[a-z0-9_][a-z0-9._-]{0,20}$/);
 
-  it('are the same after they are unpacked', () => {
+  it('survive packing and unpacking', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -150,7 +150,7 @@ describe('the processes of a job', () => {
     ['SIGINT if they are in the foreground of a terminal', 'SIGINT', inTerminal, true, [-130]],
     ['SIGTERM if they are in the group of the program in a terminal', 'SIGTERM', inTerminal, true, [-120]],
     ['no signal if there is only the first process', 'SIGTERM', [stat(100, 1, 100, 100)], false, []],
-  ] as const)('get %s', (_words, signal, processes, terminal, expected) => {
+  ] as const)('receive %s', (_words, signal, processes, terminal, expected) => {
     expect(signalTargets(signal, processes, 100, terminal)).toEqual(expected);
   });
 });
@@ -165,7 +165,7 @@ describe('the foreground of a terminal', () => {
     ['is not stopped if there are no processes', [], false],
   ])('%s', (_name, stats, stopped) => expect(isForegroundStopped(stats)).toBe(stopped));
 
-  it('is the process group that has the terminal', () => {
+  it('is the process group that owns the terminal', () => {
     expect(isInForeground(stat('S', 3, 3))).toBe(true);
     expect(isInForeground(stat('S', 3, 4))).toBe(false);
   });

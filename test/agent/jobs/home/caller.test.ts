@@ -1,4 +1,4 @@
-// Tests what is read of mosrun's caller from the kernel's files, and which callers are refused.
+// Tests how mosrun's caller is read from /proc, and which callers are refused.
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { jobMounts, type ProcessTexts, readCaller, readLimits } from '../../../../src/agent/jobs/home/caller.ts';
@@ -65,7 +65,7 @@ describe('a caller', () => {
     ['may not gain rights', { status: status({ NoNewPrivs: '1' }) }],
     ['is root with less than root’s rights', { status: status({ Uid: '0 0 0 0', Gid: '0 0 0 0' }) }],
     ['is gone', { stat: '' }],
-  ])('a caller that %s starts no job', (_name, more) => {
+  ])('a caller that %s cannot start a job', (_name, more) => {
     expect(() => readCaller(77, texts(more), own)).toThrow(expect.objectContaining({ code: 'job.caller' }));
   });
 
@@ -81,7 +81,7 @@ describe('a caller', () => {
       'the working directory /home/caf? is not UTF-8, which jobs require',
     ],
     ['a variable', { environ: 'A=1\0PLACE=caf\xe9\0' }, 'the variable PLACE is not UTF-8, which jobs require'],
-  ])('a caller is told that %s is not UTF-8', (_name, more, message) => {
+  ])('a caller gets an error if %s is not UTF-8', (_name, more, message) => {
     expect(readCaller(77, texts(more), own).fault).toMatchObject({ code: 'job.caller', message });
   });
 
@@ -100,7 +100,7 @@ describe('a caller', () => {
     });
   });
 
-  test('the limits of this very process are read', () => {
+  test('the limits of the test process are read', () => {
     const found = readLimits(readFileSync('/proc/self/limits', 'utf8'));
     expect(found.map(({ resource }) => resource)).toEqual(
       expect.arrayContaining(['nofile', 'stack', 'core', 'as', 'rttime']),

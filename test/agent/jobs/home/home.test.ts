@@ -1,5 +1,4 @@
-// Tests that a home forgets no job whose mosrun may still ask for it: that mosrun would start its program a second
-// time.
+// Tests that a home remembers a job as long as its mosrun may query it. Otherwise mosrun would run the program twice.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,7 +31,7 @@ test('the exit of an abandoned job is retained until its deputy reconnects', () 
   expect(nextTable().last(spec.id)).toEqual({ status: 137, why: 'the job is lost: no node is left' });
 });
 
-test('nothing is kept of a job whose deputy is gone', () => {
+test('a job is forgotten once its deputy is gone', () => {
   home.deputies.set(spec.id, { isGone: true } as Deputy);
   home.drop(spec.id, { status: 137 });
   expect(nextTable().known().size).toBe(0);

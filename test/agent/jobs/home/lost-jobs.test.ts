@@ -66,7 +66,7 @@ function becomes(id: number, state: MemberState): void {
   Object.assign(members.members.get(id) ?? expect.unreachable(), { state, since: timers.now() });
 }
 
-/** Enters a job of this home, whose deputy waits for it. */
+/** Registers a job on this home node, with a waiting deputy. */
 function ownJobAt(node: number, isComplete = false): HomeJob {
   const spec = jobSpec(1, 100);
   table.enter(spec, defaultJobOptions, node);
@@ -76,7 +76,7 @@ function ownJobAt(node: number, isComplete = false): HomeJob {
 
 const isDown = (node: number) => [`node ${node}`, `node ${node}, where it ran, is down`];
 
-describe('a job of this home', () => {
+describe('a job whose home is this node', () => {
   test('a job is lost when its node has been dead for a minute', async () => {
     becomes(2, 'alive');
     ownJobAt(2);
@@ -92,7 +92,7 @@ describe('a job of this home', () => {
     ['the map lacks', 9],
     ['gossip does not mention', 2],
   ])(
-    'a job on a node that %s is lost after a minute of silence, and no other silent node is given up',
+    'a job on a node that %s is lost after a minute of silence, and other silent nodes are unaffected',
     async (_name, node) => {
       await seconds(300);
       ownJobAt(node);
@@ -145,7 +145,7 @@ describe('a job of this home', () => {
   test.each([
     ['has ended, and whose output is still being read', true, false],
     ['goes on from a checkpoint', false, true],
-  ])('a job that %s is not given up with its node', async (_name, isComplete, returns) => {
+  ])('a job that %s is not declared lost with its node', async (_name, isComplete, returns) => {
     ownJobAt(9, isComplete);
     hasCheckpoint = returns;
     await seconds(200);

@@ -1,4 +1,4 @@
-// Tests how the arguments of mosrun and its wrappers are read.
+// Tests argument parsing for mosrun and its wrappers.
 import { describe, expect, test } from 'vitest';
 import { type Placement, parseMosrun as parse } from '../../../../src/agent/jobs/home/mosrun-options.ts';
 import type { JobOptions } from '../../../../src/cluster/messages/job-metadata.ts';

@@ -1,4 +1,4 @@
-// Tests what becomes of the jobs that the previous agent of a node left behind, and which nodes are asked about them.
+// Tests recovery of jobs left by a node's previous agent, and which peers are queried.
 
 import { describe, expect, test } from 'vitest';
 import type { RecoveredJob } from '../../../../src/agent/jobs/criu/takeover.ts';
@@ -20,7 +20,7 @@ const { id } = spec;
 /** Scripted replies of the peer and the home, by request. */
 type Answers = Readonly<Record<string, readonly object[]>>;
 
-/** Lets a node take over what `found` makes of a job. */
+/** Creates a node that takes over the recovered job returned by `found`. */
 async function nodeWith(
   found: (job: RunningJob, frozen: FrozenJob) => RecoveredJob,
   answers: Answers = {},
@@ -95,7 +95,7 @@ describe('a job handed over before its agent was killed', () => {
     expect([happened, hosting.holds(id)]).toEqual([expected, holds]);
   });
 
-  test('the other node is asked again until it knows', async () => {
+  test('the peer is queried until it gives a definite reply', async () => {
     const { happened, timers } = await nodeWith(given, { 'job.holds': [{ holds: 'stands' }, { holds: 'runs' }] });
     expect(happened).toEqual([]);
     await timers.pass(10_000);

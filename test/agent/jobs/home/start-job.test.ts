@@ -9,7 +9,7 @@ import { ipv4 } from '../../../../src/base/addresses.ts';
 import { FakeJobCluster, jobSpec } from '../../../support/fake-engine.ts';
 import { fakeHosting, fakeNode } from '../../../support/fake-node.ts';
 
-/** Calls mosrun on node 1, for which node 2 is the best place. Returns the node on which the job runs. */
+/** Runs mosrun on node 1, with node 2 as the best target. Returns the node the job runs on. */
 async function mosrun(...options: readonly string[]): Promise<number | undefined> {
   const node = fakeNode(1, { whyJobsStay: 'its image is old' });
   const environment = new FakeJobCluster();

@@ -11,7 +11,7 @@ import {
 const fresh: CheckpointState = { lastAt: 0, isBusy: false };
 const minute = 60_000;
 
-describe('the time of a checkpoint', () => {
+describe('checkpoint timing', () => {
   test.each([
     ['a job without -A gets no checkpoint by itself', undefined, fresh, undefined],
     ['the first checkpoint is due so many minutes after the job began', 5, fresh, 5 * minute],
@@ -38,7 +38,7 @@ describe('the time of a checkpoint', () => {
   });
 });
 
-describe('several jobs that want checkpoints', () => {
+describe('several jobs due for a checkpoint', () => {
   const job = (id: string, lastAt: number, more: { isMoving?: boolean; isBusy?: boolean } = {}) => ({
     ...{ id, wishes: { checkpoint: 1 }, goingTo: more.isMoving ? 2 : undefined },
     checkpoint: { ...fresh, lastAt, isBusy: more.isBusy ?? false },

@@ -1,10 +1,10 @@
-// Tests on which nodes a job can be thawed that another node has frozen.
+// Tests which nodes can restore a job dumped on another node.
 
 import { describe, expect, test } from 'vitest';
 import { ownVersions, parseFeatures, versionMismatch } from '../../../../src/agent/jobs/job/versions.ts';
 import { versions } from '../../../support/fake-node.ts';
 
-describe('a job that another node has frozen', () => {
+describe('a job dumped on another node', () => {
   test.each([
     ['a job from an equal node can be thawed', {}, undefined],
     ['a job from a node with another criu cannot be thawed', { criu: '3.17.1' }, 'criu 4.1.1 here, 3.17.1 there'],
@@ -30,7 +30,7 @@ describe('a job that another node has frozen', () => {
     expect(versionMismatch(versions, { ...versions, ...there })).toBe(expected);
   });
 
-  test('jobs and checkpoints pass between this version and 0.1.0 or 0.2.0, in both directions', async () => {
+  test('jobs and checkpoints are compatible with 0.1.0 and 0.2.0 in both directions', async () => {
     const own = await ownVersions('4.1.1', 'mos');
     // Both released agents send and store this text, and refuse any other.
     const released = { ...own, agent: '0.1.0' };
@@ -42,7 +42,7 @@ describe('a job that another node has frozen', () => {
     expect(versionMismatch(versions, { ...versions, agent: '0.2.0' }, true)).toBeUndefined();
   });
 
-  test('a job comes home from an agent of the same image that names another kernel, and from no other image', () => {
+  test('a job can return home from an agent reporting a different kernel only if the image is the same', () => {
     const here = { ...versions, image: '/debian-13/1' };
     expect(versionMismatch(here, { ...here, kernel: '7.3' }, true)).toBeUndefined();
     expect(versionMismatch(here, { ...here, kernel: '7.3', image: '/debian-13/2' }, true)).toMatch(
@@ -50,7 +50,7 @@ describe('a job that another node has frozen', () => {
     );
   });
 
-  test('the flags of the first processor are read', () => {
+  test('the flags of the first CPU are read', () => {
     expect(parseFeatures('processor\t: 0\nflags\t\t: fpu sse sse2\nbugs\t\t:\n')).toEqual(['fpu', 'sse', 'sse2']);
     expect(parseFeatures('')).toEqual([]);
   });

@@ -21,7 +21,7 @@ const asked = (changes: Partial<NodeLockRequest>): NodeLockRequest => ({
   ...changes,
 });
 
-test('a lock is refused exactly if a byte of it conflicts, and the keeper holds the strongest lock on each byte', () => {
+test('a lock is refused if and only if a byte conflicts, and the helper holds the strongest lock on each byte', () => {
   const byte = fc.integer({ min: 0, max: bytes - 1 });
   const step = fc.record({ svid: fc.nat(2), one: byte, other: byte, strength: fc.nat(2) });
   fc.assert(
@@ -68,7 +68,7 @@ test.each([{ node: 3 }, { boot: 'second' }, { root: '127.128.0.2' }, { svid: 1 }
   },
 );
 
-test('only locks of the whole file count for flock', () => {
+test('only whole-file locks count for flock', () => {
   const part = applyLockRequest([], asked({ end: 9n }));
   expect([
     wholeFileLockKind(part),

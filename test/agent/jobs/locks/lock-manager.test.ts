@@ -1,4 +1,4 @@
-// The kernel's calls about locks, answered by a home that grants, refuses or is silent.
+// Tests the kernel's lock requests against a home that grants, denies or ignores them.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const root = ipv4('127.128.0.1');
 const handle = new FileHandles(Buffer.from('key')).encode({ owner: 3, generation: 1, object: 7 });
 const lock = { caller: 'n2', handle, ownerHandle: Buffer.alloc(0), svid: 5, offset: 0n, length: 0n };
 
-/** The home's next answers; it is silent if this is undefined. */
+/** The home's reply to subsequent requests, or undefined for no reply. */
 let outcome: LockOutcome['outcome'] | Promise<LockOutcome['outcome']> | undefined;
 let directory: string;
 let isLost: boolean;
@@ -91,7 +91,7 @@ test('a blocked process is notified of the grant once, even after the home was u
   expect(heard).toEqual(['lock at 3', 'the kernel is told']);
 });
 
-test('a wait that is cancelled ends, and the kernel has to unlock only if the home may have granted the lock', async () => {
+test('a cancelled wait returns, and the kernel must unlock only if the home may have granted the lock', async () => {
   for (const [answer, status] of [['denied', 'GRANTED'] as const, [undefined, 'DENIED'] as const]) {
     outcome = answer;
     await kernel('LOCK');

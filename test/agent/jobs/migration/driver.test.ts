@@ -60,7 +60,7 @@ describe('a job', () => {
     expect(environment.environment.faults).toEqual([]);
   });
 
-  test('a job with much memory is copied while it runs, before it is frozen', async () => {
+  test('a large job is pre-copied before it is frozen', async () => {
     const environment = environmentOf(2);
     environment.environment.memory = 9 * 2 ** 20;
     const copies: string[] = [];
@@ -98,7 +98,7 @@ describe('a job', () => {
     expect(environment.environment.running.get(job)).toBe(1);
   });
 
-  test('a job whose home has no deputy for it any more is ended', async () => {
+  test('a job whose deputy is gone is terminated', async () => {
     const environment = environmentOf(2);
     const job = await environment.job(1, 100);
     environment.node(1).following.request(job, 2);
@@ -119,7 +119,7 @@ describe('a job', () => {
 });
 
 describe('the balancer', () => {
-  test('the balancer spreads the jobs of one node over all, and then leaves them', async () => {
+  test("the balancer spreads one node's jobs over all nodes, then settles", async () => {
     const environment = environmentOf(3);
     for (let deputy = 100; deputy < 106; deputy += 1) await environment.job(1, deputy);
     await environment.seconds(60);
@@ -133,7 +133,7 @@ describe('the balancer', () => {
     expect(environment.events.filter((event) => event === 'move.done').length).toBe(moved);
   });
 
-  test('the balancer sends guests away from a node that expels them', async () => {
+  test('the balancer migrates guests off a node in expel mode', async () => {
     const environment = environmentOf(2);
     const job = await environment.job(1, 100, 2);
     await environment.seconds(1);
@@ -146,7 +146,7 @@ describe('the balancer', () => {
     expect(environment.events.findLast((event) => event.startsWith('node 2 has'))).toBe('node 2 has 0 guests');
   });
 
-  test('the balancer does not move a job that its user has locked', async () => {
+  test('the balancer does not migrate a job locked by its user', async () => {
     const environment = environmentOf(2);
     for (const deputy of [100, 101, 102]) await environment.job(1, deputy, 1, { locked: true });
     await environment.seconds(30);
@@ -164,7 +164,7 @@ describe('the balancer', () => {
     expect(environment.environment.running.get(job)).toBe(2);
   });
 
-  test('the balancer does not confuse a job on request with another one that is called home', async () => {
+  test('the balancer does not confuse a requested migration with the recall of another job', async () => {
     const environment = environmentOf(3);
     environment.flags = new Map([1, 2, 3].map((node) => [node, { stay: true }]));
     const called = await environment.job(3, 100, 1, { locked: true });
@@ -236,7 +236,7 @@ describe('a failed migration', () => {
   });
 
   test.each(['receive', 'restore'] as const)(
-    'a job stays where it was if the target is switched off at the step "%s", though no connection ends',
+    'a job stays put if the target loses power at step "%s" without closing its connections',
     async (when) => {
       const environment = environmentOf(2, {
         fault(step) {
@@ -269,7 +269,7 @@ describe('a failed migration', () => {
     await environment.seconds(1);
     environment.node(1).following.request(job, 2);
     await environment.seconds(30);
-    expect(environment.environment.running.has(job)).toBe(false); // the job may run on node 2
+    expect(environment.environment.running.has(job)).toBe(false); // the job may be running on node 2
     await environment.seconds(75);
     expect(environment.environment.running.get(job)).toBe(3);
     expect(environment.environment.faults).toEqual([]);

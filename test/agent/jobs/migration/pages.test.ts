@@ -129,11 +129,11 @@ describe('pages on the wire', () => {
     server.close();
   });
 
-  test.each([3, 6])('pages that end after %i bytes of a frame are an error', async (length) => {
+  test.each([3, 6])('a frame truncated after %i bytes is an error', async (length) => {
     await expect(read(frame(0, Buffer.from('abc')).subarray(0, length), 64)).rejects.toMatchObject({ code: 'frame' });
   });
 
-  test('pages that the network does not take are an error', async () => {
+  test('a failure to send pages is an error', async () => {
     const broken = new Writable({ write: (_chunk, _encoding, done) => done(new Error('gone')) });
     broken.on('error', () => {});
     await expect(
@@ -157,9 +157,9 @@ describe('pages on the wire', () => {
   });
 });
 
-describe('deflating', () => {
+describe('compression', () => {
   const trial = initialCompression.length;
-  /** Returns the part of `total` bytes that is deflated, if they shrink to `part`. Rates are in bytes a millisecond. */
+  /** Returns the fraction of `total` bytes that gets compressed, at compression ratio `part`. Rates are in bytes/ms. */
   const went = (
     total: number,
     { part, deflate, network, buffers = 0 }: { part: number; deflate: number; network: number; buffers?: number },
@@ -213,19 +213,19 @@ describe('deflating', () => {
     expect(nextCompression(again, text).mode).toBe('deflated');
   });
 
-  test('deflating ends as soon as nothing shrinks', () => {
+  test('compression stops as soon as the data is incompressible', () => {
     const trying = { mode: 'deflated', length: 4 * 2 ** 20, rates: {} } as const;
     expect(isRunComplete(trying, { plain: 1000, sent: 999 })).toBe(true);
     expect(isRunComplete(trying, { plain: 1000, sent: 500 })).toBe(false);
     expect(isRunComplete(initialCompression, { plain: 1000, sent: 1000 })).toBe(false);
   });
 
-  test('the first bytes are not deflated, so a small job never is', () => {
+  test('the first bytes are sent uncompressed, so small jobs are never compressed', () => {
     expect(initialCompression.mode).toBe('plain');
   });
 });
 
-describe('rounds of pre-copy', () => {
+describe('pre-copy rounds', () => {
   const mebibyte = 2 ** 20;
   const round = (sent: number, written: number) => ({ sent: sent * mebibyte, written: written * mebibyte });
   test.each([

@@ -45,7 +45,7 @@ test('a request stays completed when the job migrates again', async () => {
   expect([environment.believedAt(job), environment.asked(job)]).toEqual([3, 'done']);
 });
 
-test('a job waits for a target that is busy for a moment, and the balancer does not take the job elsewhere', async () => {
+test('a job waits for a briefly busy target, and the balancer does not redirect it', async () => {
   const { goOn } = pausingCluster(3, 'open');
   const first = await environment.job(1, 100, 1, { locked: true });
   const job = await environment.job(1, 101);
@@ -65,7 +65,7 @@ test('a job waits for a target that is busy for a moment, and the balancer does 
   ]).toEqual([2, 2, 'done']);
 });
 
-test.each([true, false])('a lock that is set to %s while the job is copied arrives with the job', async (locked) => {
+test.each([true, false])('a lock set to %s during the copy migrates with the job', async (locked) => {
   const { goOn } = pausingCluster(2, 'ready');
   const job = await environment.job(1, 100, 1, { locked: !locked });
   await environment.seconds(1);

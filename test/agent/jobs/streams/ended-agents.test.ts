@@ -61,7 +61,7 @@ function pipe(room: number) {
   return { writer, read };
 }
 
-/** The same for readers: bytes that a reader has not taken stay for the next one. */
+/** Likewise for readers: unread bytes remain for the next reader. */
 function source() {
   let rest = Buffer.alloc(0);
   let isOver = false;
@@ -108,7 +108,7 @@ function taken(from: Readable, most?: number): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Returns a function that reads on, and returns everything that was read so far. */
+/** Returns a function that reads more and returns all text read so far. */
 function gathered(read: () => string): () => string {
   let text = '';
   return () => {
@@ -122,7 +122,7 @@ const turns = async (count: number) => {
   for (let i = 0; i < count; i += 1) await turn();
 };
 
-/** A program away from home, with an agent at each end that can be replaced. */
+/** A remote job with a replaceable agent at each end. */
 function environment(name: string) {
   const directory = mkdtempSync(join(place, name));
   const network = fakeNetwork();
@@ -193,7 +193,7 @@ function environment(name: string) {
       await attached?.leave();
       attached = undefined;
     },
-    /** Cuts the network of the home; the job's node does not know it yet. */
+    /** Disconnects the home without the job's node noticing. */
     hush: () => network.fail(home),
     /** Kills the agent and returns the bytes lost in its buffers. */
     killJobsAgent() {
@@ -379,7 +379,7 @@ describe('after an agent was killed', () => {
     network.heal(home);
     agents.startJobsAgent();
     await expect.poll(() => seen().length).toBe(5900);
-    // The bytes that the agent had read and its home had not got are lost.
+    // Bytes that the agent had read but not yet delivered to the home are lost.
     expect(seen()).toBe(`${'a'.repeat(5000)}${'c'.repeat(900)}`);
     await expect.poll(came).toBe('input more');
     writes.end();
@@ -398,7 +398,7 @@ describe('after an agent was killed', () => {
     agents.killHome();
     agents.startHome();
     typed.write('second;'.repeat(100));
-    await turns(5); // the connection ends with the home's agent
+    await turns(5); // the connection closes when the home's agent dies
     await agents.move();
     await expect.poll(() => came().length, { interval: 1 }).toBe(48_700);
     expect(came()).toBe(`${'first;'.repeat(8000)}${'second;'.repeat(100)}`);

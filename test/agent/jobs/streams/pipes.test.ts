@@ -1,4 +1,4 @@
-// Pipes that criu can move, and the scripts around a job, run by a real sh.
+// Tests pipes that CRIU can migrate, and the job wrapper scripts, with a real sh.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -75,7 +75,7 @@ describe('pipes', () => {
     return Buffer.concat(parts).toString('latin1');
   };
 
-  it('give everything that a frozen job has written, each byte once, however much was read before', async () => {
+  it("deliver a frozen job's output exactly once, however much was already read", async () => {
     const { reader, writer } = await onePipe();
     const output = new OutputPipe(reopen('self', reader, 'read'), () => {});
     const side = reopen('self', writer, 'write');
@@ -86,7 +86,7 @@ describe('pipes', () => {
     for (const fd of [reader, writer, side]) closeSync(fd);
   });
 
-  it('keep everything that an ending agent has not read for the next reader, each byte once', async () => {
+  it('pass bytes left unread by an exiting agent to the next reader exactly once', async () => {
     const { reader, writer } = await onePipe();
     let told = 0;
     const output = new OutputPipe(reopen('self', reader, 'read'), () => {
@@ -105,7 +105,7 @@ describe('pipes', () => {
     expect(taken + Buffer.concat(parts).toString('latin1') === written).toBe(true);
   });
 
-  it('give back the input that was not read, even more than they hold, and take it again', async () => {
+  it('return unread input, even beyond their capacity, and accept it again', async () => {
     const { reader, writer } = await onePipe();
     const input = new InputPipe(reopen('self', writer, 'write'), () => {});
     closeSync(writer);
@@ -123,7 +123,7 @@ describe('pipes', () => {
     expect(Buffer.concat(parts).equals(Buffer.concat([sent, Buffer.from('laterlast')]))).toBe(true);
   });
 
-  it('show the bytes that a process has not read of an ended input, and keep them', async () => {
+  it('expose unread input after EOF without consuming it', async () => {
     const { reader, writer } = await onePipe();
     const job = spawn('/bin/sh', ['-c', 'kill -STOP $$; cat'], { stdio: [reader, 'pipe', 'inherit'] });
     closeSync(reader);
@@ -179,7 +179,7 @@ describe('pipes', () => {
     closeSync(reader);
   });
 
-  it('are read to the last byte, even if nobody takes the bytes yet', async () => {
+  it('are drained even if there is no consumer yet', async () => {
     const { reader, writer } = await onePipe();
     const output = new OutputPipe(reopen('self', reader, 'read'), () => {});
     closeSync(reader);
@@ -195,7 +195,7 @@ describe('pipes', () => {
     expect(length).toBe(120_000);
   });
 
-  it('are closed by their holder, too, when nobody reads any more, so that the writer gets SIGPIPE', async () => {
+  it('are also closed by their holder when the reader is gone, so the writer gets SIGPIPE', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-pipes-'));
     const { holder, ends, sides } = await startHolder(directory, directory, true);
     const { input, output, errors = expect.unreachable(), status } = ends;
@@ -222,14 +222,14 @@ describe('pipes', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('end even if nobody listens, when no bytes are left', async () => {
+  it('reach EOF when empty, even without a listener', async () => {
     const { reader, writer } = await onePipe();
     const output = new OutputPipe(reopen('self', reader, 'read'), () => {});
     for (const fd of [reader, writer]) closeSync(fd);
     await finished(output);
   });
 
-  it('drop input that nobody reads any more', async () => {
+  it('drop input once the reader is gone', async () => {
     const { reader, writer } = await onePipe();
     let ended = false;
     const input = new InputPipe(reopen('self', writer, 'write'), () => {
@@ -322,7 +322,7 @@ describe('a program', () => {
     expect(shown({ groups: [] }, 'id -G')).toBe('100\n');
   });
 
-  it('gets a terminal of its size, and no limit that Linux does not have', () => {
+  it('gets a terminal of the right size, and no limits unknown to Linux', () => {
     expect(wrapperArgs({ ...spec, streams: 'terminal', window: { columns: 80, rows: 24 } }).slice(-2)).toEqual([
       '24',
       '80',

@@ -40,9 +40,7 @@ const spec: JobSpec = {
   ...{ groups: [], niceness: 0, limits: [], streams: 'separate', window: undefined, mounts: [], image: '' },
 };
 
-/**
- * A program with small pipes. A test reads and writes as the program would, and can move the program to another node.
- */
+/** A fake job with small pipes. Tests read and write on its behalf, and can migrate it. */
 class FakeJob implements RunningJob {
   readonly spec = spec;
   readonly pid = 1;
@@ -78,7 +76,7 @@ class FakeJob implements RunningJob {
     });
   }
 
-  /** Lets the program read the input that waits for it. */
+  /** Consumes the pending input. */
   read(): void {
     if (this.frozen) return;
     const { pending } = this;
@@ -147,7 +145,7 @@ function environment() {
   return { network, pipes, faults, ends, streams, attachAt, stopped, stops: () => stops };
 }
 
-/** Collects output in the way of a user who stops reading now and then. */
+/** Collects output like a user who occasionally stops reading. */
 function collect(stream: Readable): { readonly text: () => string; readonly read: () => void } {
   let text = '';
   return {
@@ -265,7 +263,7 @@ describe('a migrating job', () => {
     );
   });
 
-  test('gets all of its input, the end of the input, and each signal once', async () => {
+  test('receives all input, EOF and each signal exactly once', async () => {
     const { network, pipes, streams, attachAt } = environment();
     const stdin: Buffer[] = [];
     const first = new FakeJob(stdin);
@@ -287,7 +285,7 @@ describe('a migrating job', () => {
     await expect.poll(() => second.signals).toEqual(['SIGUSR2']);
   });
 
-  test('sees the end of its input at the next node, too', async () => {
+  test('still sees EOF on stdin after migrating', async () => {
     const { pipes, attachAt } = environment();
     const first = new FakeJob([]);
     const attached = attachAt(2, first);
@@ -339,7 +337,7 @@ describe('back pressure', () => {
 });
 
 describe('the end of a stream', () => {
-  test('a job cannot write any more when the reader at home is gone', async () => {
+  test("a job's writes fail once the reader at home is gone", async () => {
     const { pipes, attachAt } = environment();
     const job = new FakeJob([]);
     attachAt(2, job);
@@ -368,7 +366,7 @@ describe('the end of a stream', () => {
     expect(faults).toEqual([]);
   });
 
-  test('whoever writes to a job notices when the job closes its input', async () => {
+  test('the writer notices when the job closes its input', async () => {
     const { pipes, attachAt } = environment();
     const job = new FakeJob([]);
     attachAt(2, job);
@@ -408,7 +406,7 @@ describe('the end of a stream', () => {
     expect(String(output.read())).toBe('x');
   });
 
-  test('the node of a job kills it if the home does not know the job', async () => {
+  test('a job is killed if its home does not know it', async () => {
     const network = fakeNetwork();
     const { rejectUnknownJob } = await import('../../../../src/agent/jobs/streams/home-streams.ts');
     network.link(home).serve(streamsPurpose, (_from, _header, stream) => rejectUnknownJob(stream));

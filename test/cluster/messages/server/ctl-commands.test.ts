@@ -93,7 +93,7 @@ describe('an agent receiving commands', () => {
     ).toEqual({ fresh: [], taken });
   });
 
-  test('an agent takes no number twice, whatever is replayed in whatever order', () => {
+  test('an agent never accepts a sequence number twice, however commands are replayed', () => {
     fc.assert(
       fc.property(
         fc.array(fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 6 }), { maxLength: 20 }),
@@ -125,7 +125,7 @@ describe('results', () => {
     expect([shown!.out.length, shown!.out.slice(0, 5)]).toEqual([8192, '?[2Jx']);
   });
 
-  test('results of another node or another start are refused', () => {
+  test('results from another node or agent run are refused', () => {
     const text = encodeResults({ node: 3, incarnation: 77, results: [result] }, key);
     for (const [node, incarnation] of [[4, 77] as const, [3, 78] as const]) {
       expect(() => decodeResults(text, node, incarnation, [key])).toThrow(

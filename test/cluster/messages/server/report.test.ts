@@ -49,11 +49,11 @@ function refusedFor(json: unknown): string {
   return 'taken';
 }
 
-test('a report comes back as it was sent, without fields that no report has', () => {
+test('a report round-trips, dropping unknown fields', () => {
   expect(readReport(JSON.parse(JSON.stringify({ ...report, colour: 'red', constructor: 1 })))).toEqual(report);
 });
 
-test('a report of an older agent, which names no failed units, is taken', () => {
+test("an older agent's report without failed units is accepted", () => {
   const { failedUnits: _, ...older } = report;
   expect(readReport(older)).toEqual(older);
 });
@@ -103,7 +103,7 @@ describe('refused reports', () => {
     expect(refusedFor(json)).toBe(field);
   });
 
-  test('a report is refused with a WireError, whatever JSON it is', () => {
+  test('arbitrary JSON is rejected with a WireError', () => {
     const field = fc.constantFrom(...Object.keys(report));
     const mangled = fc.tuple(field, fc.jsonValue()).map(([name, value]) => ({ ...report, [name]: value }));
     untilFuzzed(fc.oneof(fc.jsonValue(), mangled), (json) => {
