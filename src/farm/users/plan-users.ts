@@ -61,23 +61,34 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts, edita
       },
     };
   });
-  const { closed, notes } = planClosing(known, taken.users, editable);
-  return { added, closed, known: [...known.values()], notes: [...statusNotes(added), ...notes, ...groupNotes(added)] };
+  const { closed, notes } = planClosing(people, known, taken.users, editable);
+  return {
+    added,
+    closed,
+    known: [...known.values()],
+    notes: [...statusNotes(added), ...notes, ...namesakeNotes(fresh, known), ...groupNotes(added)],
+  };
 }
 
-/** Matches by login, unless uid or name disagree; without a login, by full name. */
+/** Matches by login, unless uid or name disagree; without a login, by full name, preferring the same status. */
 function matchExistingUsers(people: readonly Person[], users: readonly UserAccount[]): ReadonlyMap<Person, string> {
   const known = new Map<Person, string>();
   const unclaimed = new Set(users);
   const listed = people.filter(({ place, faults = [] }) => place !== undefined && faults.length === 0);
-  for (const person of [
-    ...listed.filter(({ login }) => login !== undefined),
-    ...listed.filter(({ login }) => login === undefined),
-  ]) {
-    const user = [...unclaimed].find((each) => isSame(person, each));
-    if (user === undefined) continue;
-    known.set(person, user.name);
-    unclaimed.delete(user);
+  const passes: readonly ((person: Person, user: UserAccount) => boolean)[] = [
+    ({ login }) => login !== undefined,
+    ({ uid }) => uid !== undefined,
+    ({ status }, user) => Boolean(status?.locked) === Boolean(user.locked) && status?.expires === user.expires,
+    ({ status }, user) => Boolean(status?.locked) === Boolean(user.locked),
+    () => true,
+  ];
+  for (const isPreferred of passes) {
+    for (const person of listed.filter((each) => !known.has(each))) {
+      const user = [...unclaimed].find((each) => isSame(person, each) && isPreferred(person, each));
+      if (user === undefined) continue;
+      known.set(person, user.name);
+      unclaimed.delete(user);
+    }
   }
   return known;
 }
@@ -156,8 +167,27 @@ function statusNotes(added: UsersPlan['added']): readonly string[] {
   });
 }
 
+/** Warns if a new closed account may really be an existing user, who was matched to a namesake in the list. */
+function namesakeNotes(fresh: readonly Person[], known: ReadonlyMap<Person, string>): readonly string[] {
+  return fresh
+    .filter((person) => hasOnlyName(person) && (person.status?.locked || person.status?.expires !== undefined))
+    .flatMap(({ place, fullName }) =>
+      [...known]
+        .filter(([other]) => hasOnlyName(other) && other.fullName === fullName)
+        .map(
+          ([, name]) =>
+            `${place}: added as a namesake of ${name}: if ${name} is meant, correct both users in farm.yaml`,
+        ),
+    );
+}
+
+function hasOnlyName({ login, uid }: Person): boolean {
+  return login === undefined && uid === undefined;
+}
+
 /** Finds existing users that the list now locks or expires. An import never unlocks or extends an account. */
 function planClosing(
+  people: readonly Person[],
   known: ReadonlyMap<Person, string>,
   users: readonly UserAccount[],
   editable: ReadonlySet<string>,
@@ -165,6 +195,8 @@ function planClosing(
   const byName = new Map(users.map((user) => [user.name, user]));
   const closed = new Map<string, AccountStatus>();
   const notes: string[] = [];
+  const hasNamesake = (fullName: string | undefined): boolean =>
+    [users, people.filter(hasOnlyName)].some((list) => list.filter((each) => each.fullName === fullName).length > 1);
   for (const [{ place, login, status = {} }, name] of known) {
     const { locked, expires, fullName } = byName.get(name) ?? {};
     if (locked || !(status.locked || (status.expires !== undefined && status.expires !== expires))) continue;
@@ -174,7 +206,7 @@ function planClosing(
     const fact = `${place}: ${name} ${state}`;
     if (!status.locked && expires !== undefined && expires < (status.expires ?? '')) {
       notes.push(`${fact}, but earlier on nodes: write ${setting} in farm.yaml`);
-    } else if (login === undefined && users.filter((user) => user.fullName === fullName).length > 1) {
+    } else if (login === undefined && hasNamesake(fullName)) {
       notes.push(`${fact}, or a namesake is meant: write ${setting} for the right user in farm.yaml`);
     } else if (editable.has(name)) {
       closed.set(name, status);
