@@ -8,7 +8,7 @@ import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts'
 import { lockBlockerCode, retainInputCall } from '../../../cluster/messages/jobs.ts';
 import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts';
 import { nextDue } from '../job/checkpoint-schedule.ts';
-import { type HostedJob, immovableError, outgoingMetadata, refreshBlockers } from '../job/hosted.ts';
+import { type HostedJob, immovableError, neededFeatures, outgoingMetadata, refreshBlockers } from '../job/hosted.ts';
 import type { Hosting } from '../job/hosting.ts';
 import type { ThisNode } from '../job/this-node.ts';
 
@@ -96,14 +96,21 @@ export function createCheckpointer(
     await callNode(link, home, retainInputCall, { job: id, life });
     const draft = await store.begin(checkpointKeyOf(spec), hosted.memory);
     try {
-      const { positions, stood } = await saveImages(hosted, draft);
+      const { positions, features, stood } = await saveImages(hosted, draft);
       // The home needs all output up to the checkpoint: a restored job does not write it again.
       await hosted.attached.delivered(positions);
       if (await store.isSuperseded(spec)) throw new FarmError('job.superseded', 'another node has restored this job');
       if (jobs.get(id) !== hosted) throw new FarmError('job.ended', 'it has ended meanwhile');
       // The CPU features of the last offer are stale: the job may have loaded other code.
       const jobMetadata = { ...outgoingMetadata(hosted, self, now()), checkpointed: 0, features: undefined };
-      const made = await draft.publish({ spec, positions, luggage: jobMetadata, node: self, versions, at: Date.now() });
+      const made = await draft.publish({
+        spec,
+        positions,
+        luggage: jobMetadata,
+        node: self,
+        versions: { ...versions, features },
+        at: Date.now(),
+      });
       await notifyHome(made);
       log('info', 'checkpoint.made', {
         job: id,
@@ -124,23 +131,26 @@ export function createCheckpointer(
     }
   }
 
-  /** Freezes the job and writes its images. Returns the stream offsets and the freeze time in milliseconds. */
+  /** Freezes the job and writes its images. Returns its stream offsets, CPU features and freeze time in milliseconds. */
   async function saveImages(
-    { job, attached }: HostedJob,
+    hosted: HostedJob,
     draft: CheckpointDraft,
-  ): Promise<{ readonly positions: StreamPositions; readonly stood: number }> {
+  ): Promise<{ readonly positions: StreamPositions; readonly features: readonly string[]; readonly stood: number }> {
+    const { job, attached } = hosted;
+    let { features } = versions;
     let positions: StreamPositions | undefined;
     const startedAt = now();
     attached.pause();
     try {
-      await job.checkpoint(draft.directory, () => {
+      await job.checkpoint(draft.directory, async () => {
         positions = attached.pausedPositions();
+        features = (await neededFeatures(hosted)) ?? features;
       });
     } finally {
       attached.unpause();
     }
     if (positions === undefined) throw new FarmError('job.immovable', 'the job could not be frozen');
-    return { positions, stood: now() - startedAt };
+    return { positions, features, stood: now() - startedAt };
   }
 
   /**

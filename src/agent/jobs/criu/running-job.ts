@@ -254,7 +254,7 @@ export class Job implements RunningJob {
     return { output: this.output.letBe(), errors: this.errors?.letBe() ?? Buffer.alloc(0) };
   }
 
-  async checkpoint(directory: string, onFrozen: () => void = () => {}): Promise<void> {
+  async checkpoint(directory: string, onFrozen: () => void | Promise<void> = () => {}): Promise<void> {
     // Replayed output is deduplicated by byte offset, but an adopted program's relay frames it differently each time.
     if (this.spec.adopted)
       throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
@@ -262,7 +262,7 @@ export class Job implements RunningJob {
       this.freezeToSave(() => dump(this.sleepers).then(() => noImages)),
     );
     try {
-      onFrozen();
+      await onFrozen();
       await writeFile(join(directory, unreadName), frozenJob.unread, { mode: 0o600 });
     } finally {
       await frozenJob.thaw();

@@ -158,10 +158,15 @@ async function instructionsNow({ job }: HostedJob): Promise<readonly string[] | 
   return await job.instructions?.().catch(() => undefined);
 }
 
+/** Returns the CPU features that a frozen job depends on; undefined for exactly those of this node. */
+export async function neededFeatures(hosted: HostedJob): Promise<readonly string[] | undefined> {
+  return featuresOfArrival(hosted) ?? (await instructionsNow(hosted));
+}
+
 /** Returns true if a frozen job may now need more CPU features than its offer stated. */
 export async function hasOutgrownOffer(hosted: HostedJob): Promise<boolean> {
   if (!hosted.isOfferNarrow) return false;
-  const needed = featuresOfArrival(hosted) ?? (await instructionsNow(hosted));
+  const needed = await neededFeatures(hosted);
   const offered = hosted.offeredFeatures ?? [];
   if (needed === undefined || (usesXsave(needed) && !usesXsave(offered))) return true;
   return needed.some((feature) => !offered.includes(feature));

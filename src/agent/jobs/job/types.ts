@@ -65,10 +65,10 @@ export interface RunningJob {
   /** Metadata and stream offsets for the next agent. */
   readonly notes: JobNotes;
   /**
-   * Writes a checkpoint for `restart` into `directory` and resumes the job. Calls `standing` while the job is frozen
+   * Writes a checkpoint for `restart` into `directory` and resumes the job. Awaits `standing` while the job is frozen
    * and its output drained.
    */
-  checkpoint(directory: string, standing?: () => void): Promise<void>;
+  checkpoint(directory: string, standing?: () => void | Promise<void>): Promise<void>;
 }
 
 /** Sizes are in bytes. */

@@ -59,6 +59,23 @@ const hosted = (): HostedJob => jobs.get(spec.id) ?? expect.unreachable();
 const state = () => jobs.get(spec.id)?.checkpoint;
 
 describe('a job with -A 1', () => {
+  test.each([[['sse2', 'xsave', 'glibc_fxsave']], [undefined]])(
+    'records its CPU features while frozen: %j',
+    async (features) => {
+      let isFrozen = false;
+      const { make } = await maker({
+        instructions: () => Promise.resolve(isFrozen ? features : []),
+        checkpoint: async (_directory, onFrozen) => {
+          isFrozen = true;
+          await onFrozen?.();
+          isFrozen = false;
+        },
+      });
+      await make(hosted());
+      expect((await store.checkpoints(spec.id))[0]?.versions.features).toEqual(features ?? ['sse', 'sse2']);
+    },
+  );
+
   test('is checkpointed every minute, and its home retains input since the older checkpoint', async () => {
     const { round } = await maker();
     for (time = 0; time <= 3 * minute; time += 1000) await round();
