@@ -78,14 +78,15 @@ export class ServeProcess {
       return why;
     });
     const ready = new Promise<void>((resolve, reject) => {
-      const receive = lineSplitter((line) => {
+      const onLine = (line: string): void => {
         if (recent.push(line) > quotedLines) recent.shift();
         if (this.state.state !== 'starting' || !isReady(line)) return;
         this.state = { state: 'ready', since: Date.now() };
         this.log('info', 'serve.ready', { pid: child.pid });
         resolve();
-      });
+      };
       for (const stream of [child.stdout, child.stderr]) {
+        const receive = lineSplitter(onLine);
         stream.on('data', (chunk: Buffer) => {
           writeSync(out, chunk);
           receive(chunk);
