@@ -151,7 +151,7 @@ export class LiveTree implements Tree {
   }
 
   read(id: ObjectId, offset: number, target: Buffer): number {
-    return this.currentSnapshot(id, this.file(id)).bytes.copy(target, 0, offset);
+    return this.currentSnapshot(id, this.file(id)).bytes.subarray(offset).copy(target);
   }
 
   write(id: ObjectId, offset: number, bytes: Buffer): void {
