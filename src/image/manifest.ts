@@ -35,6 +35,8 @@ export interface ImageManifest {
     readonly choice?: ModuleChoice;
     /** NIC drivers whose required firmware is missing. */
     readonly lacksFirmware?: readonly string[];
+    /** True if it registers a boot key with the server. Absent before 0.3.0. */
+    readonly registersKey?: boolean;
   };
   /** Version of each package in the root. */
   readonly packages: Readonly<Record<string, string>>;

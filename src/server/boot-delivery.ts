@@ -6,7 +6,6 @@ import type { DhcpExchange } from '../dhcp/exchange.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
-import { seesDhcpOf } from '../farm/machines/overlay-access.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { BootFileBody, BootFiles } from './boot-files.ts';
 
@@ -41,9 +40,10 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
       bootTracker.fetched(client, found.stage, found.detail);
       return found.body;
     }
+    bootTracker.overlayAccess.noteBootAbandoned(menuOf.name);
     // The node is running and sent no DHCP request, so this is probably not a boot. In case it is, withhold any
     // one-shot action, which would run without being consumed.
-    if (seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf))
+    if (bootTracker.sessions.seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf))
       return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
     // Persist consumption before sending the menu: a crash may lose the action but never repeats it.
     const action = await actions.menu(menuOf.name, clock.now());

@@ -127,7 +127,10 @@ class FarmServer implements Service {
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));
     this.imageWatch = new ImageWatch(live, this.images, log);
     this.homeWatch = new HomeWatch(live, this.images, log);
-    this.bootTracker = new BootTracker(live, clock, log, ({ profile }) => this.images.current(profile.image));
+    this.bootTracker = new BootTracker(live, clock, log, {
+      images: this.images,
+      servesDhcp: options.only.includes('dhcp'),
+    });
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
     this.leases = openLeases({

@@ -52,7 +52,10 @@ beforeEach(() => {
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
   writeFileSync(join(directory, 'farm.yaml'), text);
   const live = new LiveFarm({ directory, builtinOverlay: top, programFiles: [], log: silentLog });
-  const bootTracker = new BootTracker(live, clock, silentLog, () => undefined);
+  const bootTracker = new BootTracker(live, clock, silentLog, {
+    images: { current: () => undefined, registersKey: () => false },
+    servesDhcp: true,
+  });
   actions = new BootActions(live, silentLog);
   const plan = (node: Node, action?: BootAction) =>
     bootPlan(live.published.farm, node, {

@@ -39,10 +39,10 @@ let bootTracker: BootTracker;
 let actions: BootActions;
 let routes: HttpRoutes;
 
-function start(): void {
+function start(servesDhcp = true): void {
   const clock = { now: () => now };
-  const images = { current: () => image };
-  bootTracker = new BootTracker(live, clock, silentLog, images.current);
+  const images = { current: () => image, registersKey: (version: string) => !version.startsWith('old/') };
+  bootTracker = new BootTracker(live, clock, silentLog, { images, servesDhcp });
   actions = new BootActions(live, silentLog);
   const plan = (of: Node, action?: BootAction) =>
     bootPlan(live.published.farm, of, { images, kernelArgs: [], ordered: () => action });
@@ -56,7 +56,7 @@ function start(): void {
 }
 
 const stop = () => Promise.all([bootTracker.close(), actions.close()]);
-const restart = () => stop().then(start);
+const restart = () => stop().then(() => start());
 const stage = () => bootTracker.status().nodes[0]?.stage;
 
 function call(target: string, body?: Buffer, headers = {}) {
@@ -175,12 +175,54 @@ describe.each(['full', 'proxy', 'off'])('with dhcp: %s', (mode) => {
     await outcome;
   });
 
-  it("a key from the administrator's overlay is also valid for signing", async () => {
+  it.each([
+    ['key', 'up'],
+    ['key.hbs', 'up'],
+    ['key$$HOST=n1$$', 'up'],
+    ['key$$HOST=n2$$', 'agent'],
+  ])('an overlay key signs only for nodes that receive it: %s', async (name, expected) => {
     await sendSigned(report('agent'));
-    mkdirSync(join(live.directory, 'overlays/root/etc/farm'), { recursive: true });
-    writeFileSync(join(live.directory, 'overlays/root/etc/farm/key'), `${bootKey}\n`);
     await sendSigned(report('up'), Buffer.from(bootKey));
-    expect(stage()).toBe('up');
+    mkdirSync(join(live.directory, 'overlays/root/etc/farm'), { recursive: true });
+    writeFileSync(join(live.directory, 'overlays/root/etc/farm', name), `${bootKey}\n`);
+    await live.reload();
+    await sendSigned(report('up'), Buffer.from(bootKey));
+    expect(stage()).toBe(expected);
+  });
+
+  it.each<[string, () => unknown]>([
+    ['a ROM', () => bootTracker.admitDhcp({ mac, client: { loader: 'rom' } } as DhcpExchange, 68)],
+    ['another OS', () => dhcp(68, 'MSFT 5.0')],
+    ['a menu request', () => call('/boot/n1.ipxe')],
+  ])('%s ends an abandoned boot, and a forged request does not', async (_, abandon) => {
+    bootTracker.registeredKey(node, bootKey);
+    dhcp(1024, 'dhcpcd');
+    dhcp(67, 'dhcpcd', '10.12.0.1');
+    expect(await getsReinstall()).toBe(true);
+    await abandon();
+    expect(await getsReinstall()).toBe(false);
+    bootTracker.registeredKey(node, bootKey);
+    expect(await getsReinstall()).toBe(true);
+  });
+
+  it('proof of a boot expires after an hour', async () => {
+    bootTracker.registeredKey(node, bootKey);
+    now += 3_600_000;
+    expect(await getsReinstall()).toBe(true);
+    now += 1;
+    expect(await getsReinstall()).toBe(false);
+  });
+
+  it("an old image boots without farm's DHCP, even if it was current when a new initramfs registered", async () => {
+    await stop();
+    start(false);
+    image = 'old/0123456789ab';
+    bootTracker.registeredKey(node, bootKey);
+    await call(signedStage('up', '10.00'));
+    expect(await getsReinstall()).toBe(false);
+    now += 21_000;
+    await call('/stage?stage=failed');
+    expect([stage(), await getsReinstall()]).toEqual(['failed', true]);
   });
 
   it('a signed stage is accepted once, and silence does not unlock the reinstall program', async () => {

@@ -5,7 +5,7 @@ import { FarmError, systemCode } from '../../base/errors.ts';
 import { runCooperatively, runToCompletion, type Steps } from '../../base/steps.ts';
 import { agentScripts, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
-import { squashfsFile } from '../../image/manifest.ts';
+import { readManifest, squashfsFile } from '../../image/manifest.ts';
 import { fileBody } from '../../overlay/sources.ts';
 import type { Base } from '../../tree/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../../tree/graft.ts';
@@ -61,6 +61,13 @@ export class Images {
       content === undefined ? undefined : { file: squashfsFile, sha256: content.sha256, bytes: content.size };
     this.packed.set(version, { root });
     return root;
+  }
+
+  /** Returns true if the manifest says that this version's initramfs registers a boot key. */
+  registersKey(version: ImageVersion): boolean {
+    return (
+      versionPattern.test(version) && readManifest(join(this.directory, version))?.initramfs?.registersKey === true
+    );
   }
 
   /** Replaces the overlays for subsequent lookups. */

@@ -1,6 +1,5 @@
 // Verifies nodes' signed reports, and tracks which nodes have sent one since booting. Persisted in state/boot-sessions.
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
@@ -14,20 +13,18 @@ import type { LiveFarm } from '../published/live.ts';
 import { nodesKey } from '../published/values.ts';
 import { checkedEntry } from './journal-entry.ts';
 import { seesDhcpOf, stoppedAfterMs } from './overlay-access.ts';
+import { OverlayKeys } from './overlay-keys.ts';
 
 const sessionSchema = z.object({
   node: z.string(),
   /** True once the booted system has sent a signed report. */
   signed: z.boolean(),
-  /** The key registered by the initramfs, the image version at that time, and the uptime in the last /stage call. */
-  boot: z.object({ key: z.string(), image: z.string().optional(), uptime: z.number() }).optional(),
+  /** The key registered by the initramfs, and the uptime in the last /stage call. */
+  boot: z.object({ key: z.string(), uptime: z.number() }).optional(),
 });
 type Session = z.infer<typeof sessionSchema>;
 
 const compactBytes = 1 << 20;
-
-/** The file with which an administrator replaces the cluster's key. */
-const ownKeyFile = 'overlays/root/etc/farm/key';
 
 /**
  * Initramfs stages. Signing these does not make signatures mandatory, because a reinstall program may call /stage
@@ -38,9 +35,15 @@ const earlyStages = ['initramfs', 'failed'];
 /** `stale`: the signature is correct, but was used before or is out of date. */
 export type Verdict = 'valid' | 'stale' | 'invalid';
 
+/** Determines which proofs of a boot the server can expect. */
+export interface BootEnvironment {
+  readonly images: { current(name: string): string | undefined; registersKey(version: string): boolean };
+  readonly servesDhcp: boolean;
+}
+
 export class BootSessions {
-  private readonly live: LiveFarm;
-  private readonly currentImage: (node: Node) => string | undefined;
+  private readonly environment: BootEnvironment;
+  private readonly overlayKeys: OverlayKeys;
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly journal: Journal<Session>;
@@ -50,9 +53,9 @@ export class BootSessions {
   private readonly nonces = new Map<string, string>();
   private readonly signedAt = new Map<string, number>();
 
-  constructor(live: LiveFarm, currentImage: (node: Node) => string | undefined, clock: Clock, log: Log) {
-    this.live = live;
-    this.currentImage = currentImage;
+  constructor(live: LiveFarm, environment: BootEnvironment, clock: Clock, log: Log) {
+    this.overlayKeys = new OverlayKeys(live);
+    this.environment = environment;
     this.clock = clock;
     this.log = log;
     this.clusterKey = nodesKey(live.key);
@@ -69,14 +72,18 @@ export class BootSessions {
   begin(node: Node, key?: string): void {
     const before = this.sessions.get(node.name);
     this.nonces.delete(node.name);
-    if (key !== undefined)
-      this.store({ node: node.name, signed: false, boot: { key, image: this.currentImage(node), uptime: 0 } });
+    if (key !== undefined) this.store({ node: node.name, signed: false, boot: { key, uptime: 0 } });
     else if (before?.signed === true || before?.boot !== undefined) this.store({ node: node.name, signed: false });
   }
 
-  /** Returns true if the initramfs of this image version is known to register a key when the node boots. */
-  registersKey(node: Node, image = this.currentImage(node)): boolean {
-    return image !== undefined && this.sessions.get(node.name)?.boot?.image === image;
+  /** Returns true if this image version's initramfs registers a key, and registration has worked for this node. */
+  registersKey(node: Node, image = this.environment.images.current(node.profile.image)): boolean {
+    if (image === undefined || this.sessions.get(node.name)?.boot === undefined) return false;
+    return this.environment.images.registersKey(image);
+  }
+
+  seesDhcpOf(node: Node): boolean {
+    return seesDhcpOf(node, this.environment.servesDhcp);
   }
 
   /**
@@ -84,7 +91,7 @@ export class BootSessions {
    * while the node keeps reporting.
    */
   requiresSignature(node: Node): boolean {
-    return this.hasSigned(node) && (seesDhcpOf(node) || this.isRunning(node) || this.registersKey(node));
+    return this.hasSigned(node) && (this.seesDhcpOf(node) || this.isRunning(node) || this.registersKey(node));
   }
 
   /** Returns true if the node has sent a signed report within the last few intervals. */
@@ -104,7 +111,7 @@ export class BootSessions {
   /** Verifies an agent's report and consumes its nonce. */
   verifyReport(node: Node, nonce: string, signature: string, body: Buffer): Verdict {
     const matches = (key: Buffer): boolean => isEqual(signReport(key, nonce, body), signature);
-    if (!matches(this.clusterKey) && !this.ownKeys().some(matches)) return 'invalid';
+    if (!matches(this.clusterKey) && !this.overlayKeys.of(node).some(matches)) return 'invalid';
     if (nonce !== this.nonce(node)) return 'stale';
     this.nonces.delete(node.name);
     this.signedAt.set(node.name, this.clock.now());
@@ -137,12 +144,6 @@ export class BootSessions {
 
   private hasSigned({ name }: Node): boolean {
     return this.sessions.get(name)?.signed === true;
-  }
-
-  private ownKeys(): readonly Buffer[] {
-    const path = join(this.live.directory, ownKeyFile);
-    const words = existsSync(path) ? readFileSync(path, 'latin1').match(/\S{32,}/g) : null;
-    return (words ?? []).map((word) => Buffer.from(word, 'latin1'));
   }
 
   /** A full disk must not block booting; the session is then held only in memory. */

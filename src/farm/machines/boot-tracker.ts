@@ -18,14 +18,14 @@ import { lastPrivilegedPort } from '../../rpc/program.ts';
 import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
 import { nodesKey } from '../published/values.ts';
-import { BootSessions } from './boot-sessions.ts';
+import { type BootEnvironment, BootSessions } from './boot-sessions.ts';
 import { BootStateStore } from './boot-state-store.ts';
 import { ClusterView } from './cluster-view.ts';
 import { CommonInstructions } from './common-instructions.ts';
 import { CtlQueue } from './ctl-queue.ts';
 import { LastNics } from './last-nics.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
-import { OverlayAccess, seesDhcpOf } from './overlay-access.ts';
+import { OverlayAccess } from './overlay-access.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
 
 /** After this much silence a machine has left its loader, even without fetching a kernel. */
@@ -70,13 +70,13 @@ export class BootTracker {
   private readonly orderKey: Buffer;
   private readonly lastNics: LastNics;
 
-  constructor(live: LiveFarm, clock: Clock, log: Log, currentImage: (node: Node) => string | undefined) {
+  constructor(live: LiveFarm, clock: Clock, log: Log, environment: BootEnvironment) {
     this.live = live;
     this.clock = clock;
     this.log = log;
     this.bootStateStore = new BootStateStore(live.directory, log);
-    this.overlayAccess = new OverlayAccess(clock);
-    this.sessions = new BootSessions(live, currentImage, clock, log);
+    this.overlayAccess = new OverlayAccess(clock, environment.servesDhcp);
+    this.sessions = new BootSessions(live, environment, clock, log);
     this.orderKey = commandKey(nodesKey(live.key));
     this.orders = new CtlQueue(this.orderKey, clock.now());
     this.lastNics = new LastNics(this.bootStateStore.all());
@@ -92,6 +92,8 @@ export class BootTracker {
     if (node === undefined) return true;
     // UEFI asks the boot server from port 4011, after a DISCOVER from port 68.
     if (sourcePort > lastPrivilegedPort) return event === 'dhcp.boot-server' && !this.sessions.requiresSignature(node);
+    const isExpectedRoute = relay === undefined || node.network.link.kind !== 'direct';
+    if (isExpectedRoute && !isInitramfs(client)) this.overlayAccess.noteBootAbandoned(node.name);
     if (relay !== undefined) {
       // Relays send everything from port 67, including unprivileged requests.
       const expectsProof = node.network.link.kind === 'direct' || this.sessions.registersKey(node);
@@ -115,7 +117,9 @@ export class BootTracker {
   fetched(client: Ipv4, stage: BootStage, detail: string): void {
     const node = this.live.published.byAddress.get(client);
     if (node === undefined) return;
-    const isUser = seesDhcpOf(node) ? this.sessions.requiresSignature(node) : this.sessions.isRunning(node);
+    const isUser = this.sessions.seesDhcpOf(node)
+      ? this.sessions.requiresSignature(node)
+      : this.sessions.isRunning(node);
     if (!isUser) this.reached(client, stage, detail);
   }
 

@@ -7,36 +7,47 @@ import type { Node } from '../config/farm.ts';
 /** A node counts as stopped after this long without a report. Raising it delays quick reboots of RAM roots. */
 export const stoppedAfterMs = 4 * reportIntervalMs;
 
+/** How long proof of a boot lasts. The root is downloaded before overlay.tar; this allows for 1 GB at 2.5 Mbit/s. */
+const bootTimeoutMs = 3_600_000;
+
 type NodeOnNetwork = Pick<Node, 'name' | 'mac'> & {
   readonly network: Pick<Node['network'], 'dhcp'> & { readonly link: Pick<Node['network']['link'], 'kind'> };
 };
 
 /**
  * Returns true if the server receives the node's DHCP requests directly, with the original source port, and can
- * attribute them to it.
+ * attribute them to it. `servesDhcp` is false if `farm serve --only` omits DHCP.
  */
-export function seesDhcpOf({ mac, network }: NodeOnNetwork): boolean {
+export function seesDhcpOf({ mac, network }: NodeOnNetwork, servesDhcp: boolean): boolean {
+  if (!servesDhcp) return false;
   return network.link.kind === 'direct' && (network.dhcp === 'full' || (network.dhcp === 'proxy' && mac !== undefined));
 }
 
 export class OverlayAccess {
   private readonly clock: Clock;
   private readonly startedAt: number;
-  /** Nodes whose initramfs has asked for an address, and has neither fetched the secrets nor started a root since. */
-  private readonly booting = new Set<string>();
+  private readonly servesDhcp: boolean;
+  /** When each node proved that it is in its initramfs, until it fetches the secrets or leaves the initramfs. */
+  private readonly booting = new Map<string, number>();
   /** Nodes whose latest overlay.tar had the secrets. */
   private readonly granted = new Set<string>();
   /** When each node was last seen running or was granted its secrets. */
   private readonly runningAt = new Map<string, number>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, servesDhcp: boolean) {
+    this.servesDhcp = servesDhcp;
     this.clock = clock;
     this.startedAt = clock.now();
   }
 
   /** Records proof that a node is in its initramfs. The initramfs sends it before each attempt to get its root. */
   noteBooting(node: string): void {
-    this.booting.add(node);
+    this.booting.set(node, this.clock.now());
+  }
+
+  /** Withdraws that proof, because a ROM, a loader or another OS is running on the node. */
+  noteBootAbandoned(node: string): void {
+    this.booting.delete(node);
   }
 
   /** Records that a node has left its initramfs. */
@@ -63,8 +74,9 @@ export class OverlayAccess {
 
   /** Returns true if the node is in its initramfs. `registersKey`: that initramfs is known to register a boot key. */
   isBooting(node: NodeOnNetwork, registersKey: boolean): boolean {
-    if (this.booting.has(node.name)) return true;
-    if (registersKey || seesDhcpOf(node)) return false;
+    const provedAt = this.booting.get(node.name);
+    if (provedAt !== undefined && this.clock.now() - provedAt <= bootTimeoutMs) return true;
+    if (registersKey || seesDhcpOf(node, this.servesDhcp)) return false;
     // This node may be unable to prove a boot, so infer it from silence: running nodes report every few seconds.
     return this.clock.now() - (this.runningAt.get(node.name) ?? this.startedAt) > stoppedAfterMs;
   }

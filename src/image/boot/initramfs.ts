@@ -129,6 +129,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     unpackedBytes: archive.length,
     choice: options.modules,
     lacksFirmware: firmware.lacking,
+    registersKey: true,
   };
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
 }

@@ -23,7 +23,10 @@ beforeAll(() => {
     `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24 } }\nnodes:\n  ${node}\n`,
   );
   live = new LiveFarm({ directory, builtinOverlay: top, programFiles: [], log: silentLog });
-  bootTracker = new BootTracker(live, { now: () => 1000 }, silentLog, () => undefined);
+  bootTracker = new BootTracker(live, { now: () => 1000 }, silentLog, {
+    images: { current: () => undefined, registersKey: () => false },
+    servesDhcp: true,
+  });
 });
 afterAll(async () => {
   await bootTracker.close();

@@ -8,7 +8,7 @@ let access: OverlayAccess;
 
 beforeEach(() => {
   now = 1_000_000;
-  access = new OverlayAccess({ now: () => now });
+  access = new OverlayAccess({ now: () => now }, true);
 });
 
 describe.each([
