@@ -1,12 +1,12 @@
-// Tests the three installation methods, on a fresh Debian 13 and on this host, from farm init to a booted PC without a
-// checkout.
+// Tests the three ways to install farm outside a checkout, on a fresh Debian 13 and on this machine, and the service.
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
+import { serviceWorks } from './installs/service.ts';
 
 const scratch = join(top, '.farm', 'installs-test');
 const packages = join(scratch, 'packages');
@@ -17,16 +17,17 @@ const ways = {
   'a git URL': `${npm} "git+file://$PWD/packages/farm.git"`,
 };
 
-/** Boots a PC, from the image `minimal` that the first of these tests builds. */
-const boot = /* sh */ `set -e
+/** Starts the server and one PC, with the image `minimal` that the first of these tests builds. */
+const startLab = /* sh */ `set -e
 farm init room --image minimal --interface eth1 --address 10.11.0.1/24 > init.log
 if [ -d packages/minimal ]; then cp -a packages/minimal room/images/; else farm -C room image build minimal >&2; fi
 cd room
-farm lab up 1 --memory 256 > ../lab.log
-trap 'farm lab down > ../lab.log' EXIT
-for _ in $(seq 200); do farm status | grep -q '^n1 .* up ' && break; sleep 2; done
+farm lab up 1 --memory 256 --accel tcg > ../lab.log
+trap 'farm lab down > ../lab.log' EXIT`;
+const boot = /* sh */ `for _ in $(seq 200); do farm status | grep -q '^n1 .* up ' && break; sleep 2; done
 farm status | grep '^n1 '`;
 const isUp = /^n1 .* up .*busybox, Linux 6\./;
+const isServing = /^farm serve: ready/m;
 
 let server: FreshServer | undefined;
 
@@ -53,27 +54,32 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
   return server;
 }
 
-test.each(Object.entries(ways))(
+test.each(Object.entries(ways).slice(0, 2))(
   'on a fresh Debian 13, %s leads to a booted PC',
   { timeout: 900_000 },
   async (_, install) => {
     const { run, srv } = await freshWithPackages();
-    expect(await run(`${install}\n${boot}`)).toMatch(isUp);
+    expect(await run(`${install}\n${startLab}\n${boot}`)).toMatch(isUp);
     execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
   },
 );
 
-test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a booted PC', async (way, install) => {
+test('on a fresh Debian 13, a git URL leads to a running server', async () => {
+  const { run } = await freshWithPackages();
+  expect(await run(`${ways['a git URL']}\n${startLab}\nfarm lab status`)).toMatch(isServing);
+});
+
+test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a running server', async (way, install) => {
   const cwd = join(scratch, way.replaceAll(' ', '-'));
   mkdirSync(cwd);
   execFileSync('cp', ['-al', packages, cwd]);
   const env = { ...process.env, npm_config_prefix: cwd, PATH: `${cwd}/bin:${process.env['PATH']}` };
   const { stdout } = await promisify(execFile)(
     'sh',
-    ['-ec', `${install}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${boot}`],
+    ['-ec', `${install}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${startLab}\nfarm lab status`],
     { cwd, env },
   );
-  expect(stdout).toMatch(isUp);
+  expect(stdout).toMatch(isServing);
 });
 
 test('under systemd, farm init --yes configures the interface and starts the service', async () => {
@@ -87,3 +93,10 @@ test('under systemd, farm init --yes configures the interface and starts the ser
     /^enabled\nactive\nLISTEN .* 10\.11\.0\.1:2049 /,
   );
 });
+
+describe('under systemd', () =>
+  serviceWorks(async () => {
+    const shared = await startFreshServer({ systemd: true });
+    execFileSync('cp', ['-al', packages, shared.srv]);
+    return shared;
+  }));

@@ -20,8 +20,8 @@ export interface FreshServer {
 }
 
 /**
- * The packages that docs/getting-started/classroom.md installs or assumes, plus those for a lab, the `minimal` image
- * and the batch queue.
+ * The packages that docs/getting-started/classroom.md installs or assumes, plus those for a lab, the `minimal` image,
+ * the batch queue and the service tests.
  */
 function packages(): readonly string[] {
   const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
@@ -38,6 +38,8 @@ function packages(): readonly string[] {
     'ipxe-qemu',
     'kmod',
     'libnss-systemd',
+    'procps',
+    'rpcbind',
   ];
 }
 
@@ -58,6 +60,7 @@ function freshRoot(): string {
     '--quiet',
     '--variant=apt',
     ...quick,
+    '--customize-hook=chroot "$1" systemctl disable rpcbind.service rpcbind.socket',
     `--include=${packages().join()}`,
     'trixie',
     `${root}.new`,

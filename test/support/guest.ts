@@ -25,8 +25,6 @@ export interface GuestOptions {
   readonly mac: string;
   readonly address: string;
   readonly memoryMiB?: number;
-  /** If true, systemd runs as init; otherwise only a shell runs. */
-  readonly systemd?: boolean;
   /** Directory for the initramfs and `console.log`. */
   readonly scratch: string;
 }
@@ -36,9 +34,6 @@ const init = fileURLToPath(new URL('guest-init.sh', import.meta.url));
 const archiveAlignment = 4;
 /** Allows for emulation on a busy host. */
 const bootSeconds = 120;
-/** Leave the serial line to `guest-init.sh`, and do not wait for the unconfigured network. */
-const systemdArgs =
-  ' guest.systemd systemd.show_status=no systemd.mask=serial-getty@ttyS0.service systemd.mask=systemd-networkd-wait-online.service';
 
 export class Guest {
   private readonly child: ChildProcess;
@@ -92,7 +87,7 @@ export class Guest {
         ...['-kernel', join(image, 'kernel'), '-initrd', initrd],
         ...[
           '-append',
-          `${labKernelArgs} quiet panic=-1 guest.address=${options.address}${options.systemd === true ? systemdArgs : ''}`,
+          `${labKernelArgs} quiet panic=-1 guest.address=${options.address}`,
         ],
         ...[
           '-netdev',

@@ -1,6 +1,6 @@
 // Follows docs/getting-started/classroom.md verbatim, as root on a server with two powered-off PCs. The server is a
 // lab's namespaces, with ifupdown and an unconfigured eth1. Unlike on a real server, systemctl is a stub
-// (test/machines/service.test.ts uses the real one), Debian packages are preinstalled, and the image is the shared test
+// (test/machines/installs.test.ts uses the real one), Debian packages are preinstalled, and the image is the shared test
 // image.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

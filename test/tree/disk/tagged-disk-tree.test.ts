@@ -129,7 +129,7 @@ describe('a client of a tagged tree', () => {
     for (let index = 0; index < 1000; index += 1) write(`f${index}`);
     const view = taggedDiskTree(environment.tree, one);
     expect(seen(view, 'f7')).toBe('f7');
-    environment.tree.tags(environment.tree.root, 'anew');
+    environment.tree.tags(environment.tree.root, 'rescan');
     write('f7$$HOST=n1$$');
     // Rescans of a recently changed directory are limited to a fifth of the time.
     const until = Date.now() + 2000;
