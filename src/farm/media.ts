@@ -173,11 +173,7 @@ async function wholeDisc(
   const version = images.current(image);
   const root = version === undefined ? undefined : images.packedRoot(version);
   if (version === undefined || root === undefined)
-    throw new FarmError(
-      'media.image',
-      `image ${image} is not built, or has no squashfs`,
-      `farm image build ${image}`,
-    );
+    throw new FarmError('media.image', `image ${image} is not built, or has no squashfs`, `farm image build ${image}`);
   const part = (name: string) => ({ from: join(imagesDirectory(directory), version, name) });
   const initramfs = await unpackInitramfs(part('initramfs').from);
   if (!['ram:medium', '/isofs.ko'].every((text) => initramfs.includes(text)))

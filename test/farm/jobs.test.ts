@@ -165,13 +165,10 @@ describe('farm job', () => {
       ['back', running.id, 2],
       { error: { code: 'checkpoint.none', message: 'there is none' } },
     ],
-  ])(
-    "farm job %s is sent to the job's home, and returns its reply",
-    async (_name, question, did, said) => {
-      expect(await order(question)).toEqual(said);
-      expect(asked).toEqual([did]);
-    },
-  );
+  ])("farm job %s is sent to the job's home, and returns its reply", async (_name, question, did, said) => {
+    expect(await order(question)).toEqual(said);
+    expect(asked).toEqual([did]);
+  });
 
   test('farm job kill reaches a home that is up but not reporting, and leaves the checkpoints to it', async () => {
     await checkpointed({ ...jobSpec(1, 100), id: running.id });

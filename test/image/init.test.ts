@@ -136,15 +136,18 @@ describe.skipIf(busybox === undefined)('a node', () => {
   test.each([
     ['by its command line', 'farm.root=10.11.0.2:/own farm.server=10.11.0.2:8080', '10.11.0.2:8080', '10.11.0.2:/own'],
     ['by DHCP alone', '', '10.11.0.1', '10.11.0.1:/debian-13/1'],
-  ])('retries DHCP if mounting the root fails with the first lease, and boots %s', (_how, commandLine, server, root) => {
-    const { environment, addresses } = boot({
-      commandLine,
-      leases: [`${office} rootpath=192.168.7.1:/pc`, office, farm],
-    });
-    expect(addresses).toBe(`${right}\n`);
-    expect(environment).toContain(`FARM_SERVER=${server}\nFARM_ROOT=${root}\nFARM_INTERFACE=eth0\n`);
-    expect(environment).toContain('FARM_ADDRESS=10.11.0.10\nFARM_PREFIX=24\nFARM_ROUTER=\n');
-  });
+  ])(
+    'retries DHCP if mounting the root fails with the first lease, and boots %s',
+    (_how, commandLine, server, root) => {
+      const { environment, addresses } = boot({
+        commandLine,
+        leases: [`${office} rootpath=192.168.7.1:/pc`, office, farm],
+      });
+      expect(addresses).toBe(`${right}\n`);
+      expect(environment).toContain(`FARM_SERVER=${server}\nFARM_ROOT=${root}\nFARM_INTERFACE=eth0\n`);
+      expect(environment).toContain('FARM_ADDRESS=10.11.0.10\nFARM_PREFIX=24\nFARM_ROUTER=\n');
+    },
+  );
 
   const kernelLog = 'bnx2 0000:01:00.0: Direct firmware load for bnx2/bnx2-mips-09-6.2.1b.fw failed with error -2\n';
   const lacking = 'the image lacks the firmware bnx2/bnx2-mips-09-6.2.1b.fw';

@@ -72,15 +72,12 @@ function processOf(job: RunningJob, name: string) {
   return stats.filter((text) => text.includes(`(${name})`)).map(parseProcessStat)[0];
 }
 
-test.each(['merged', 'separate'] as const)(
-  'a job gets SIGPIPE once its output has no reader (%s)',
-  async (streams) => {
-    const { job, shows } = await start({ args: ['yes'], streams });
-    await shows('y\n');
-    job.output.destroy();
-    expect(await job.ended).toMatchObject({ status: 141 });
-  },
-);
+test.each(['merged', 'separate'] as const)('a job gets SIGPIPE once its output has no reader (%s)', async (streams) => {
+  const { job, shows } = await start({ args: ['yes'], streams });
+  await shows('y\n');
+  job.output.destroy();
+  expect(await job.ended).toMatchObject({ status: 141 });
+});
 
 test('a signal goes only to the program’s process group', async () => {
   const script =
@@ -200,14 +197,17 @@ const mapping = `open F, "<", "/dev/shm/big"; $at = syscall 9, 0, 20 << 20, 1, 0
 test.each([
   ['that nobody has mapped', ''],
   ['that a process has mapped', mapping],
-])("a file in /dev/shm %s counts once towards a job's memory, since it migrates with the job", async (_name, before) => {
-  const program = `perl -e '${before} $| = 1; print "made\\n"; sleep 1000'`;
-  const { job, shows } = await start({ args: ['sh', '-c', `head -c 20M /dev/zero > /dev/shm/big; exec ${program}`] });
-  await shows('made\n');
-  expect(Math.floor((await job.usage()).memory / 2 ** 20)).toBe(20);
-  await job.signal('SIGKILL');
-  await job.ended;
-});
+])(
+  "a file in /dev/shm %s counts once towards a job's memory, since it migrates with the job",
+  async (_name, before) => {
+    const program = `perl -e '${before} $| = 1; print "made\\n"; sleep 1000'`;
+    const { job, shows } = await start({ args: ['sh', '-c', `head -c 20M /dev/zero > /dev/shm/big; exec ${program}`] });
+    await shows('made\n');
+    expect(Math.floor((await job.usage()).memory / 2 ** 20)).toBe(20);
+    await job.signal('SIGKILL');
+    await job.ended;
+  },
+);
 
 test("the target mounts a job's root before accepting it, so the source does not freeze it needlessly", async () => {
   const spec = plainSpec(++number, 'n1');

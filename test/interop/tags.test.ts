@@ -166,107 +166,110 @@ async function startOurs(): Promise<ChildProcess> {
   return child;
 }
 
-describe.skipIf(lacking !== undefined)(`tags compared with unfs3${lacking === undefined ? '' : ` (${lacking})`}`, () => {
-  beforeAll(async () => {
-    top = mkdtempSync(join(tmpdir(), 'farm-tags-'));
-    fill(join(top, 'unfs3', 'tree'));
-    cpSync(join(top, 'unfs3'), join(top, 'ours'), { recursive: true, verbatimSymlinks: true });
-    makeSpaces([server, ...names.map((name) => nodes[name].space)]);
-    // unfs3 resolves the client's name. `ip netns exec` mounts this file over /etc/hosts.
-    mkdirSync(hostsOfServer, { recursive: true });
-    writeFileSync(
-      join(hostsOfServer, 'hosts'),
-      names.map((name) => `${nodes[name].address} ${name}.farm.lan ${name}\n`).join(''),
-    );
-    ip('-n', server, 'link', 'add', 'tags0', 'type', 'bridge');
-    ip('-n', server, 'addr', 'add', '10.77.0.1/8', 'dev', 'tags0');
-    ip('-n', server, 'link', 'set', 'tags0', 'up');
-    for (const name of names) {
-      const { space, address } = nodes[name];
-      ip('-n', server, 'link', 'add', `v-${name}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', space);
-      ip('-n', server, 'link', 'set', `v-${name}`, 'master', 'tags0', 'up');
-      ip('-n', space, 'addr', 'add', `${address}/8`, 'dev', 'eth0');
-      ip('-n', space, 'link', 'set', 'eth0', 'up');
-    }
-    served = [...(isThere ? [await startUnfs3()] : []), await startOurs()];
-  });
-
-  afterAll(() => {
-    if (isThere && process.env['UPDATE_GOLDEN'] !== undefined)
-      writeFileSync(golden, `${JSON.stringify(recorded, undefined, 2)}\n`);
-    for (const child of served) child.kill();
-    removeNamespaces([server, ...names.map((name) => nodes[name].space)]);
-    rmSync(hostsOfServer, { recursive: true, force: true });
-    if (top !== undefined) rmSync(top, { recursive: true, force: true });
-  });
-
-  test.each(names)('%s gets the same contents from both', async (client) => {
-    const got: Record<string, Record<Server, string>> = {};
-    for (const path of [...Object.keys(tree), 'link'])
-      got[path] = { unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) };
-    for (const [path, { unfs3, ours: we }] of Object.entries(got))
-      expect({ path, content: we }).toEqual({ path, content: unfs3 });
-    expect(Object.values(got).filter(({ unfs3 }) => !unfs3.startsWith('failed')).length).toBeGreaterThan(8);
-  });
-
-  it('results follow the documented precedence', async () => {
-    expect(await cat('unfs3', 'n1', 'ip_host')).toBe('ip_host$$IP=10.77.1.11$$');
-    expect(await cat('unfs3', 'n12', 'ip_host')).toBe('ip_host$$HOST=n12$$');
-    expect(await cat('unfs3', 'n1', 'always')).toBe('failed: NFS3ERR_NOENT');
-    expect(await cat('unfs3', 'n12', 'always')).toBe('always$$IP=10.77.1.12$$');
-  });
-
-  test.each([
-    ['n1', 'foo', 'failed: NFS3ERR_NOENT', 'foo'],
-    ['n1', 'exact', 'exact$$HOST=n1*$$', 'exact$$HOST=n1$$'],
-    ['away', 'ranks', 'ranks$$IP=10.0.0.0_8$$', 'ranks$$IP=10.0.0.0_24$$'],
-    ['n1', 'fqdn', 'fqdn', 'fqdn$$HOST=n1.farm.lan$$'],
-    ['n1', 'odd', 'odd', 'odd$$IP=10.77.1.8_29$$'],
-    ['other', 'sub/inside', 'sub/inside', 'sub$$IP=10.77.2.13$$/inside'],
-  ] as const)('%s requests %s and the servers differ as documented', async (client, path, theirs, we) => {
-    expect({ unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) }).toEqual({
-      unfs3: theirs,
-      ours: we,
+describe.skipIf(lacking !== undefined)(
+  `tags compared with unfs3${lacking === undefined ? '' : ` (${lacking})`}`,
+  () => {
+    beforeAll(async () => {
+      top = mkdtempSync(join(tmpdir(), 'farm-tags-'));
+      fill(join(top, 'unfs3', 'tree'));
+      cpSync(join(top, 'unfs3'), join(top, 'ours'), { recursive: true, verbatimSymlinks: true });
+      makeSpaces([server, ...names.map((name) => nodes[name].space)]);
+      // unfs3 resolves the client's name. `ip netns exec` mounts this file over /etc/hosts.
+      mkdirSync(hostsOfServer, { recursive: true });
+      writeFileSync(
+        join(hostsOfServer, 'hosts'),
+        names.map((name) => `${nodes[name].address} ${name}.farm.lan ${name}\n`).join(''),
+      );
+      ip('-n', server, 'link', 'add', 'tags0', 'type', 'bridge');
+      ip('-n', server, 'addr', 'add', '10.77.0.1/8', 'dev', 'tags0');
+      ip('-n', server, 'link', 'set', 'tags0', 'up');
+      for (const name of names) {
+        const { space, address } = nodes[name];
+        ip('-n', server, 'link', 'add', `v-${name}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', space);
+        ip('-n', server, 'link', 'set', `v-${name}`, 'master', 'tags0', 'up');
+        ip('-n', space, 'addr', 'add', `${address}/8`, 'dev', 'eth0');
+        ip('-n', space, 'link', 'set', 'eth0', 'up');
+      }
+      served = [...(isThere ? [await startUnfs3()] : []), await startOurs()];
     });
-  });
 
-  it('creating by CREATE and ALWAYS leaves the same files in the directory', async () => {
-    const local = join(top, 'local');
-    writeFileSync(local, 'new');
-    for (const which of isThere ? (['unfs3', 'ours'] as const) : (['ours'] as const)) {
-      for (const client of ['n1', 'away'] as const) {
-        for (const name of ['made/own', 'made/all', 'made/there', 'made/forced', 'made/ruleless', 'made_here/x']) {
-          await inside(nodes[client].space, 'nfs-cp', local, url(which, name));
+    afterAll(() => {
+      if (isThere && process.env['UPDATE_GOLDEN'] !== undefined)
+        writeFileSync(golden, `${JSON.stringify(recorded, undefined, 2)}\n`);
+      for (const child of served) child.kill();
+      removeNamespaces([server, ...names.map((name) => nodes[name].space)]);
+      rmSync(hostsOfServer, { recursive: true, force: true });
+      if (top !== undefined) rmSync(top, { recursive: true, force: true });
+    });
+
+    test.each(names)('%s gets the same contents from both', async (client) => {
+      const got: Record<string, Record<Server, string>> = {};
+      for (const path of [...Object.keys(tree), 'link'])
+        got[path] = { unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) };
+      for (const [path, { unfs3, ours: we }] of Object.entries(got))
+        expect({ path, content: we }).toEqual({ path, content: unfs3 });
+      expect(Object.values(got).filter(({ unfs3 }) => !unfs3.startsWith('failed')).length).toBeGreaterThan(8);
+    });
+
+    it('results follow the documented precedence', async () => {
+      expect(await cat('unfs3', 'n1', 'ip_host')).toBe('ip_host$$IP=10.77.1.11$$');
+      expect(await cat('unfs3', 'n12', 'ip_host')).toBe('ip_host$$HOST=n12$$');
+      expect(await cat('unfs3', 'n1', 'always')).toBe('failed: NFS3ERR_NOENT');
+      expect(await cat('unfs3', 'n12', 'always')).toBe('always$$IP=10.77.1.12$$');
+    });
+
+    test.each([
+      ['n1', 'foo', 'failed: NFS3ERR_NOENT', 'foo'],
+      ['n1', 'exact', 'exact$$HOST=n1*$$', 'exact$$HOST=n1$$'],
+      ['away', 'ranks', 'ranks$$IP=10.0.0.0_8$$', 'ranks$$IP=10.0.0.0_24$$'],
+      ['n1', 'fqdn', 'fqdn', 'fqdn$$HOST=n1.farm.lan$$'],
+      ['n1', 'odd', 'odd', 'odd$$IP=10.77.1.8_29$$'],
+      ['other', 'sub/inside', 'sub/inside', 'sub$$IP=10.77.2.13$$/inside'],
+    ] as const)('%s requests %s and the servers differ as documented', async (client, path, theirs, we) => {
+      expect({ unfs3: await cat('unfs3', client, path), ours: await cat('ours', client, path) }).toEqual({
+        unfs3: theirs,
+        ours: we,
+      });
+    });
+
+    it('creating by CREATE and ALWAYS leaves the same files in the directory', async () => {
+      const local = join(top, 'local');
+      writeFileSync(local, 'new');
+      for (const which of isThere ? (['unfs3', 'ours'] as const) : (['ours'] as const)) {
+        for (const client of ['n1', 'away'] as const) {
+          for (const name of ['made/own', 'made/all', 'made/there', 'made/forced', 'made/ruleless', 'made_here/x']) {
+            await inside(nodes[client].space, 'nfs-cp', local, url(which, name));
+          }
         }
       }
-    }
-    const content = (which: Server, directory: string) =>
-      readdirSync(join(top, which, 'tree', directory))
-        .sort()
-        .map((name) => [name, readFileSync(join(top, which, 'tree', directory, name), 'utf8')]);
-    for (const directory of ['made', 'made_here']) {
-      const theirs = await ofUnfs3(`${directory} holds`, () => content('unfs3', directory));
-      expect(content('ours', directory)).toEqual(theirs);
-    }
-    const made = content('ours', 'made').map(([name]) => name);
-    expect(made).toContain('own$$IP=10.77.1.11$$');
-    expect(made).toContain('all$$CLIENT$$');
-    expect(made).toContain('forced$$IP=10.0.0.14$$');
-    // nfs-cp uses GUARDED creation, and a name counts as existing if a tagged version matches.
-    expect(content('ours', 'made')).toContainEqual(['there$$HOST=n1$$', 'there$$HOST=n1$$']);
-    expect(made).not.toContain('there$$IP=10.77.1.11$$');
-  });
+      const content = (which: Server, directory: string) =>
+        readdirSync(join(top, which, 'tree', directory))
+          .sort()
+          .map((name) => [name, readFileSync(join(top, which, 'tree', directory, name), 'utf8')]);
+      for (const directory of ['made', 'made_here']) {
+        const theirs = await ofUnfs3(`${directory} holds`, () => content('unfs3', directory));
+        expect(content('ours', directory)).toEqual(theirs);
+      }
+      const made = content('ours', 'made').map(([name]) => name);
+      expect(made).toContain('own$$IP=10.77.1.11$$');
+      expect(made).toContain('all$$CLIENT$$');
+      expect(made).toContain('forced$$IP=10.0.0.14$$');
+      // nfs-cp uses GUARDED creation, and a name counts as existing if a tagged version matches.
+      expect(content('ours', 'made')).toContainEqual(['there$$HOST=n1$$', 'there$$HOST=n1$$']);
+      expect(made).not.toContain('there$$IP=10.77.1.11$$');
+    });
 
-  it('unfs3 lists stored names, and farm plain names', async () => {
-    const list = async (which: Server) =>
-      (await inside(nodes.n1.space, 'nfs-ls', url(which, '')))
-        .trim()
-        .split('\n')
-        .map((line) => line.split(/ +/).at(-1) ?? '');
-    expect(await ofUnfs3('n1 lists', () => list('unfs3'))).toContain('host$$HOST=n1$$');
-    const plain = await list('ours');
-    expect(plain.filter((name) => name.includes('$$'))).toEqual([]);
-    expect(plain).toEqual(expect.arrayContaining(['host', 'bare', 'sub', 'link', 'made']));
-    expect(plain).not.toContain('always');
-  });
-});
+    it('unfs3 lists stored names, and farm plain names', async () => {
+      const list = async (which: Server) =>
+        (await inside(nodes.n1.space, 'nfs-ls', url(which, '')))
+          .trim()
+          .split('\n')
+          .map((line) => line.split(/ +/).at(-1) ?? '');
+      expect(await ofUnfs3('n1 lists', () => list('unfs3'))).toContain('host$$HOST=n1$$');
+      const plain = await list('ours');
+      expect(plain.filter((name) => name.includes('$$'))).toEqual([]);
+      expect(plain).toEqual(expect.arrayContaining(['host', 'bare', 'sub', 'link', 'made']));
+      expect(plain).not.toContain('always');
+    });
+  },
+);

@@ -414,40 +414,37 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
     expect(processesWith(directory)).toEqual([]);
   });
 
-  test.skipIf(process.geteuid?.() !== 0)(
-    'a non-root user with access to /dev/net/tun can run a lab',
-    async () => {
-      freshDirectory();
-      mkdirSync(directory);
-      chmodSync(directory, 0o777);
-      const device = join(top, 'tun');
-      // Bind-mount a world-accessible tun device in a private mount namespace, leaving the host's untouched.
-      const script =
-        'mknod "$0" c 10 200 && chmod 666 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
-      const args = [
-        '--mount',
-        'sh',
-        '-c',
-        script,
-        device,
-        process.execPath,
-        join(top, 'start.mjs'),
-        JSON.stringify(options()),
-      ];
-      const { child, line } = await starter('unshare', args);
-      const told: { pid: number; id: string; links: string } = JSON.parse(line);
-      expect(told.id).toBe('0'); // root in its own user namespace
-      expect(told.links).toMatch(/eth1/);
-      expect(readFileSync(`/proc/${told.pid}/status`, 'utf8')).toMatch(/^Uid:\s+65534/m);
-      const lab = findLab(directory)!;
-      running.push(lab);
-      expect(await waitForText(lab.serveLog, /"op":1,"mac":"525400110001"/, seconds(60))).toBeDefined();
-      // Root can enter the lab from outside.
-      expect(String(await lab.exec('ip', ['-brief', 'link', 'show', 'dev', 'eth1']))).toContain('eth1');
-      child.kill('SIGKILL');
-      await lab.ended();
-    },
-  );
+  test.skipIf(process.geteuid?.() !== 0)('a non-root user with access to /dev/net/tun can run a lab', async () => {
+    freshDirectory();
+    mkdirSync(directory);
+    chmodSync(directory, 0o777);
+    const device = join(top, 'tun');
+    // Bind-mount a world-accessible tun device in a private mount namespace, leaving the host's untouched.
+    const script =
+      'mknod "$0" c 10 200 && chmod 666 "$0" && mount --bind "$0" /dev/net/tun && exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"';
+    const args = [
+      '--mount',
+      'sh',
+      '-c',
+      script,
+      device,
+      process.execPath,
+      join(top, 'start.mjs'),
+      JSON.stringify(options()),
+    ];
+    const { child, line } = await starter('unshare', args);
+    const told: { pid: number; id: string; links: string } = JSON.parse(line);
+    expect(told.id).toBe('0'); // root in its own user namespace
+    expect(told.links).toMatch(/eth1/);
+    expect(readFileSync(`/proc/${told.pid}/status`, 'utf8')).toMatch(/^Uid:\s+65534/m);
+    const lab = findLab(directory)!;
+    running.push(lab);
+    expect(await waitForText(lab.serveLog, /"op":1,"mac":"525400110001"/, seconds(60))).toBeDefined();
+    // Root can enter the lab from outside.
+    expect(String(await lab.exec('ip', ['-brief', 'link', 'show', 'dev', 'eth1']))).toContain('eth1');
+    child.kill('SIGKILL');
+    await lab.ended();
+  });
 
   test.skipIf(process.geteuid?.() !== 0)('a user without access to /dev/net/tun gets a hint', async () => {
     freshDirectory();

@@ -127,28 +127,25 @@ describe('a job on the other node', () => {
   it.each([
     ['mounted', 'n1', 'n2'],
     ['in memory', 'n2', 'n1'],
-  ])(
-    'sees the files of a home whose root is %s, and keeps its identity in shared paths',
-    async (_, home, other) => {
-      const box = join(directory, 'shared', 'srv', 'data', home);
-      mkdirSync(box);
-      chmodSync(box, 0o1777);
-      await onConsole(
-        lab,
-        home,
-        `until [ -e /run/farm-agent/deputies/agent ] && mosctl isup ${other} > /dev/null; do sleep 1; done`,
-        120,
-      );
-      const socket = 'perl -e "socket(S, 1, 1, 0); bind(S, pack(q(S Z*), 1, q(socket))) or die \\$!"';
-      const work = `cd /srv/data/${home}; echo a > file; echo b >> file; ${socket}; stat -c %u:%F file socket; cat file /etc/hostname; touch ../x`;
-      expect(
-        (await onConsole(lab, home, `runon ${other} sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split('\n'),
-      ).toEqual([
-        ...['65534:regular file', '65534:socket', 'a', 'b', home],
-        "touch: cannot touch '../x': Permission denied",
-      ]);
-    },
-  );
+  ])('sees the files of a home whose root is %s, and keeps its identity in shared paths', async (_, home, other) => {
+    const box = join(directory, 'shared', 'srv', 'data', home);
+    mkdirSync(box);
+    chmodSync(box, 0o1777);
+    await onConsole(
+      lab,
+      home,
+      `until [ -e /run/farm-agent/deputies/agent ] && mosctl isup ${other} > /dev/null; do sleep 1; done`,
+      120,
+    );
+    const socket = 'perl -e "socket(S, 1, 1, 0); bind(S, pack(q(S Z*), 1, q(socket))) or die \\$!"';
+    const work = `cd /srv/data/${home}; echo a > file; echo b >> file; ${socket}; stat -c %u:%F file socket; cat file /etc/hostname; touch ../x`;
+    expect(
+      (await onConsole(lab, home, `runon ${other} sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split('\n'),
+    ).toEqual([
+      ...['65534:regular file', '65534:socket', 'a', 'b', home],
+      "touch: cannot touch '../x': Permission denied",
+    ]);
+  });
 
   it("is subject to a shared path's ACLs, like programs at home or using /mfs", async () => {
     const cwd = join(directory, 'shared', 'srv', 'data', 'team');

@@ -58,14 +58,11 @@ test.each<[string, (environment: Environment) => Promise<{ status: number }>, nu
   ['REMOVE', ({ client, root }) => client.remove(root, 'f'), nfs.NOENT],
   ['RMDIR', ({ client, root }) => client.rmdir(root, 'd'), nfs.NOENT],
   ['RENAME', ({ client, root }) => client.rename(root, 'f', root, 'x'), nfs.NOENT],
-])(
-  '%s succeeds when retransmitted, and a new call of the same kind fails both times',
-  async (_, call, refusal) => {
-    const environment = await killedAtEachCall();
-    expect((await call(environment)).status).toBe(nfs.OK);
-    expect((await call(environment)).status).toBe(refusal);
-  },
-);
+])('%s succeeds when retransmitted, and a new call of the same kind fails both times', async (_, call, refusal) => {
+  const environment = await killedAtEachCall();
+  expect((await call(environment)).status).toBe(nfs.OK);
+  expect((await call(environment)).status).toBe(refusal);
+});
 
 test('the file stays small, and each server continues after the newest line', () => {
   const call = (xid: number) => ({ client: loopback, callKey: `${xid}/120/4294967295` });

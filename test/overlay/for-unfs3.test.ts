@@ -129,15 +129,18 @@ describe('a rendered set', () => {
   const folded = overlayForUnfs3(traps, clients);
   const names = folded.map(({ path }) => path);
 
-  it.each(clients.map((client) => [client.host, client] as const))("shows %s the same files as farm's tree", (_host, client) => {
-    writeRendered(join(work, 'out'), folded);
-    const expected = ours(traps, client);
-    expect(Object.keys(expected).length).toBeGreaterThan(25);
-    expect(naive(join(work, 'out'), client)).toEqual(expected);
-    expect(Object.fromEntries([...filesOfClient(traps, client).keys()].map((path) => [path, true]))).toEqual(
-      Object.fromEntries(Object.keys(expected).map((path) => [path, true])),
-    );
-  });
+  it.each(clients.map((client) => [client.host, client] as const))(
+    "shows %s the same files as farm's tree",
+    (_host, client) => {
+      writeRendered(join(work, 'out'), folded);
+      const expected = ours(traps, client);
+      expect(Object.keys(expected).length).toBeGreaterThan(25);
+      expect(naive(join(work, 'out'), client)).toEqual(expected);
+      expect(Object.fromEntries([...filesOfClient(traps, client).keys()].map((path) => [path, true]))).toEqual(
+        Object.fromEntries(Object.keys(expected).map((path) => [path, true])),
+      );
+    },
+  );
 
   it('a file common to all nodes has one name, and a node-specific version has its own', () => {
     const of = (plain: string): readonly string[] =>
@@ -230,7 +233,7 @@ describe('a rendered set', () => {
     expect(readFileSync(out, 'utf8')).toBe('a file');
   });
 
-  it("rendering a single node tags its files with that node", () => {
+  it('rendering a single node tags its files with that node', () => {
     const paths = overlayForUnfs3(traps, clients.slice(0, 1)).map(({ path }) => path);
     expect(paths.filter((path) => /host_ed25519|hostname|hosts/.test(path))).toEqual([
       'etc/hostname$$HOST=n1$$',

@@ -55,13 +55,10 @@ it('a template in Latin-1 keeps its bytes, and values are UTF-8', () => {
   expect(rendered(Buffer.from(text, 'latin1'))).toMatchObject({ mode: 0o600, size: bytes.length, body: { bytes } });
 });
 
-it.each(['\n', '\r\n'])(
-  'a template with `crlf` in its first line and %j line endings produces CRLF',
-  (end) => {
-    const file = rendered(['{{!-- mode=0600 crlf --}}', 'farm={{farm.name}}', 'end', ''].join(end));
-    expect(file).toMatchObject({ mode: 0o600, body: { bytes: Buffer.from('farm=Büro\r\nend\r\n') } });
-  },
-);
+it.each(['\n', '\r\n'])('a template with `crlf` in its first line and %j line endings produces CRLF', (end) => {
+  const file = rendered(['{{!-- mode=0600 crlf --}}', 'farm={{farm.name}}', 'end', ''].join(end));
+  expect(file).toMatchObject({ mode: 0o600, body: { bytes: Buffer.from('farm=Büro\r\nend\r\n') } });
+});
 
 it.each([
   ['half a UTF-16 character', Buffer.from([0xff, 0xfe, 0x41]), '/o/etc/key.hbs: the template is not UTF-16LE'],

@@ -91,14 +91,11 @@ describe('a datagram', () => {
     expect([reply.xid, reply.status, reply.results.rest().toString()]).toEqual([9, 0, 'udp some']);
   });
 
-  test.each([4, 1472, 32_768, 65_507 - 24])(
-    'carries a %i-byte reply, fragmented as needed',
-    async (bytes) => {
-      const { port } = await start();
-      const { exchange } = await dial(port);
-      expect(decodeReply(await exchange(call(1, 2, word(bytes)))).results.left).toBe(bytes);
-    },
-  );
+  test.each([4, 1472, 32_768, 65_507 - 24])('carries a %i-byte reply, fragmented as needed', async (bytes) => {
+    const { port } = await start();
+    const { exchange } = await dial(port);
+    expect(decodeReply(await exchange(call(1, 2, word(bytes)))).results.left).toBe(bytes);
+  });
 
   test('a call whose reply is too long for a datagram gets SYSTEM_ERR', async () => {
     const { port } = await start();

@@ -43,22 +43,19 @@ export function buildTrials(recipe: string, moments: readonly string[]): void {
     expect(progress).toEqual([...progress].sort());
   });
 
-  test.each(moments)(
-    'survives a build interrupted at "%s", which leaves no files or mounts',
-    async (when) => {
-      const abort = new AbortController();
-      const steps = new Set<string>();
-      const interrupted = startBuild(abort.signal, (step, detail) => {
-        steps.add(step);
-        if (detail?.startsWith(when) !== true) return;
-        abort.abort(new Error('interrupted'));
-      });
-      await expect(interrupted).rejects.toThrow('interrupted');
-      expect([...steps].join()).not.toContain('[3/');
-      expect(readdirSync(join(imagesDirectory, recipe)).sort()).toEqual([image.version, 'current'].sort());
-      expect(readFileSync('/proc/mounts', 'latin1')).not.toContain(imagesDirectory);
-    },
-  );
+  test.each(moments)('survives a build interrupted at "%s", which leaves no files or mounts', async (when) => {
+    const abort = new AbortController();
+    const steps = new Set<string>();
+    const interrupted = startBuild(abort.signal, (step, detail) => {
+      steps.add(step);
+      if (detail?.startsWith(when) !== true) return;
+      abort.abort(new Error('interrupted'));
+    });
+    await expect(interrupted).rejects.toThrow('interrupted');
+    expect([...steps].join()).not.toContain('[3/');
+    expect(readdirSync(join(imagesDirectory, recipe)).sort()).toEqual([image.version, 'current'].sort());
+    expect(readFileSync('/proc/mounts', 'latin1')).not.toContain(imagesDirectory);
+  });
 
   test("is not rebuilt over leftovers that contain a mount, which could be the server's /dev", async () => {
     const mounted = join(imagesDirectory, recipe, '.build-4194305-1/a chroot/dev');

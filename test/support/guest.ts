@@ -85,10 +85,7 @@ export class Guest {
         ],
         ...['-nodefaults', '-no-user-config', '-display', 'none', '-no-reboot', '-serial', 'stdio'],
         ...['-kernel', join(image, 'kernel'), '-initrd', initrd],
-        ...[
-          '-append',
-          `${labKernelArgs} quiet panic=-1 guest.address=${options.address}`,
-        ],
+        ...['-append', `${labKernelArgs} quiet panic=-1 guest.address=${options.address}`],
         ...[
           '-netdev',
           `tap,id=n0,ifname=${tap},script=no,downscript=no`,

@@ -83,13 +83,16 @@ test.each<readonly [string, (entry: unknown) => unknown, unknown]>([
   ['object numbers', readEntry, { gone: -1 }],
   ['lock holders', readMonitoredEntry, { client: '10.11.0.700', server: '10.11.0.1', holds: true }],
   ['lock holders', readMonitoredEntry, { state: 'up' }],
-])('a corrupt entry of %s is rejected with its line number, and the journal is left unchanged: %#', (_, read, entry) => {
-  const text = `${JSON.stringify(entry)}\n`;
-  writeFileSync(path, text);
-  const refused = expect.objectContaining({
-    code: 'journal.damaged',
-    message: expect.stringContaining(`${path} line 1 `),
-  });
-  expect(() => openCheckedJournal(path, read, () => {})).toThrow(refused);
-  expect(readFileSync(path, 'utf8')).toBe(text);
-});
+])(
+  'a corrupt entry of %s is rejected with its line number, and the journal is left unchanged: %#',
+  (_, read, entry) => {
+    const text = `${JSON.stringify(entry)}\n`;
+    writeFileSync(path, text);
+    const refused = expect.objectContaining({
+      code: 'journal.damaged',
+      message: expect.stringContaining(`${path} line 1 `),
+    });
+    expect(() => openCheckedJournal(path, read, () => {})).toThrow(refused);
+    expect(readFileSync(path, 'utf8')).toBe(text);
+  },
+);

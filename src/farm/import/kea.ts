@@ -67,6 +67,7 @@ function identifierOf(text: string, parse: (text: string) => Buffer | undefined)
   const bytes = parse(
     `hex:${quoted === undefined ? paddedHex(text.replace(/^0x/i, '').replaceAll(' ', ':')) : Buffer.from(quoted).toString('hex')}`,
   );
-  if (bytes === undefined) throw wrongValue(`${text} is not an identifier`, 'write hex digits, or text in single quotes');
+  if (bytes === undefined)
+    throw wrongValue(`${text} is not an identifier`, 'write hex digits, or text in single quotes');
   return bytes;
 }

@@ -67,15 +67,12 @@ describe('a valid map', () => {
     expect(nodes(text)).toEqual(expected);
   });
 
-  test.each(['ALIAS', 'alias', '0'])(
-    'treats the count %s as an alias, which adds an address but no node',
-    (count) => {
-      const map = expandMap(parseMap(`1 10.0.0.1 2\n2 10.1.0.2 ${count}`).entries, new Map());
-      expect(map.addresses.size).toBe(2);
-      expect(map.ids.get('10.1.0.2' as Ipv4)).toBe(2);
-      expect(map.ids.get('10.0.0.2' as Ipv4)).toBe(2);
-    },
-  );
+  test.each(['ALIAS', 'alias', '0'])('treats the count %s as an alias, which adds an address but no node', (count) => {
+    const map = expandMap(parseMap(`1 10.0.0.1 2\n2 10.1.0.2 ${count}`).entries, new Map());
+    expect(map.addresses.size).toBe(2);
+    expect(map.ids.get('10.1.0.2' as Ipv4)).toBe(2);
+    expect(map.ids.get('10.0.0.2' as Ipv4)).toBe(2);
+  });
 
   test('keeps lines and host names', () => {
     expect(parseMap('# x\n1 node1 1\n1 10.1.0.1 ALIAS').entries).toEqual([

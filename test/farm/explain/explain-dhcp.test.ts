@@ -261,7 +261,7 @@ describe('client identification', () => {
       'its GUID, after its MAC address',
       { mac: unknownMachine, uuid },
       'node n2',
-      ["MAC address 52:54:00:99:99:99 belongs to no node", `GUID ${uuid} is n2's`],
+      ['MAC address 52:54:00:99:99:99 belongs to no node', `GUID ${uuid} is n2's`],
     ],
     [
       "its MAC address, not another node's GUID",
@@ -273,7 +273,7 @@ describe('client identification', () => {
       'nobody',
       { mac: unknownMachine, clientId: Buffer.from('01aa', 'hex') },
       'lease ',
-      ["MAC address 52:54:00:99:99:99 belongs to no node", "client id 01aa belongs to no node"],
+      ['MAC address 52:54:00:99:99:99 belongs to no node', 'client id 01aa belongs to no node'],
     ],
     [
       'a node in a network that is not its own',

@@ -30,7 +30,8 @@ function shown(...machines: readonly SeenMachine[]): unknown {
 const n1 = ['n1', '52:54:00:00:00:01', 'off'];
 
 describe('a node without a MAC address', () => {
-  it('is off until it sends a request', () => expect(shown()).toEqual({ nodes: [n1, ['n2', undefined, 'off']], unknown: [] }));
+  it('is off until it sends a request', () =>
+    expect(shown()).toEqual({ nodes: [n1, ['n2', undefined, 'off']], unknown: [] }));
 
   it('has the stage of its NIC, which is not listed as unknown', () => {
     expect(shown(seen(2, 'kernel', '10.11.0.12', 5))).toEqual({

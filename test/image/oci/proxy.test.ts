@@ -127,13 +127,16 @@ describe('a request through a proxy', () => {
     ['http', 407, 'registry.proxy', 'requires a valid user and password'],
     ['https', 407, 'registry.proxy', 'requires a valid user and password'],
     ['https', 403, 'registry.proxy', 'cannot connect to registry.invalid:443: status 403'],
-  ])('over %s that the proxy refuses with %i fails with an error naming the proxy', async (scheme, status, code, says) => {
-    const proxy = await proxyTo(0, [], status);
-    const message = expect.stringMatching(new RegExp(`^the proxy 127.0.0.1:\\d+ ${says}`));
-    await expect(ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy })).rejects.toMatchObject(
-      { code, message },
-    );
-  });
+  ])(
+    'over %s that the proxy refuses with %i fails with an error naming the proxy',
+    async (scheme, status, code, says) => {
+      const proxy = await proxyTo(0, [], status);
+      const message = expect.stringMatching(new RegExp(`^the proxy 127.0.0.1:\\d+ ${says}`));
+      await expect(
+        ask(`${scheme}://registry.invalid/`, { HTTP_PROXY: proxy, HTTPS_PROXY: proxy }),
+      ).rejects.toMatchObject({ code, message });
+    },
+  );
 
   it.each(['http', 'https'])('by %s reports an unreachable proxy', async (scheme) => {
     const port = await listening(createServer());

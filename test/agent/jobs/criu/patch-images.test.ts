@@ -86,9 +86,6 @@ test.each([
   ['do_syscall_64', 0x7000n, 35n],
   ['0', 1n, undefined],
   ['do_signal_stop', 1n, undefined],
-])(
-  'a stopped thread sleeping in %s with first argument %s is in system call %s',
-  (sleepsIn, first, call) => {
-    expect(restartedCall(sleepsIn, first)).toBe(call);
-  },
-);
+])('a stopped thread sleeping in %s with first argument %s is in system call %s', (sleepsIn, first, call) => {
+  expect(restartedCall(sleepsIn, first)).toBe(call);
+});
