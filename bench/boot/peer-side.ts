@@ -111,6 +111,7 @@ function dnsmasqConf({ farm, network }: BenchFarm, nodes: readonly Node[], direc
     'dhcp-option=option:router',
     'dhcp-option=option:dns-server',
     `dhcp-leasefile=${join(directory, 'leases')}`,
+    'dhcp-option=encap:175,176,1b', // iPXE's no-pxedhcp, which skips its 2 s wait for a proxy
     'enable-tftp',
     `tftp-root=${files}`,
     'dhcp-match=set:ipxe,175',
