@@ -42,7 +42,7 @@ export const agentVersion = manifest.version;
 /** The leave announcements must fit into one second. */
 const shutdownStepTimeoutMs = 700;
 
-/** What the agent reads from disk before it starts any service. */
+/** Files that the agent reads before it starts any service. */
 interface AgentFiles {
   readonly key: Awaited<ReturnType<typeof watchKeyFile>>;
   readonly config: ReturnType<typeof readNodeConfig>;

@@ -1,5 +1,5 @@
 // Evicts guests while a user is at this machine, and before shutdown. See docs/jobs/balancing.md.
-// It advertises `block` and `expel` to all balancers; flags set by an administrator are stored separately.
+// The node advertises `block` and `expel` to all balancers; flags set by an administrator are stored separately.
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';

@@ -14,7 +14,7 @@ import type { PipeEnds } from './pipe-holder.ts';
 
 const maxSetupOutputLength = 2000;
 
-/** What init runs once the mounts are set up. */
+/** The command that init runs once the mounts are set up. */
 export interface InitProgram {
   /** A script for sh(1). It writes `ready` to descriptor 4, reads a line from there, and closes it. */
   readonly main: string;

@@ -28,7 +28,7 @@ export async function queryHandoverOutcome(
     // The job may have exited or migrated again, so ask its home node.
     const homeReply = await callNode(link, homeOf(job), homeCall, { job });
     if (!homeReply.known) return 'runs-there';
-    // It ran there; the home node will declare it lost or restore it.
+    // The job ran there; the home node will declare it lost or restore it.
     if (homeReply.where === undefined || (homeReply.where === node && isOff)) return undefined;
     return homeReply.where === self || homeReply.where === node ? 'gone' : 'runs-there';
   } catch (error) {

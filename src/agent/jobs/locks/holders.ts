@@ -28,7 +28,7 @@ const lockedFileFields = {
   name: text,
   handle: text,
   /**
-   * Which calls lock the file, since NFS does not reveal the job's choice. `both`: flock(2) and fcntl(2) are
+   * The lock calls to use, since NFS does not reveal the job's choice. `both`: flock(2) and fcntl(2) are
    * independent, so a whole-file lock takes both. `either`: they are equivalent, as on a shared path. `flock`: the
    * job's own open file, with only a flock.
    */

@@ -14,7 +14,7 @@ export const maxBacklogBytes = 4 * 1024 * 1024;
 export const maxReplayBytes = 4 * 1024 * 1024;
 
 /**
- * What to do if the receiver is ahead of a sender restored from a checkpoint. `exact`: fail. `repeats`: skip the bytes
+ * Policy if the receiver is ahead of a sender restored from a checkpoint. `exact`: fail. `repeats`: skip the bytes
  * that the job rewrites. `follows`: append everything as new.
  */
 export type ReplayMode = 'exact' | 'repeats' | 'follows';
