@@ -317,7 +317,7 @@ export class DiskReader {
     }
   }
 
-  /** Returns a directory's tag index. `anew` forces a rescan after the index proved stale. */
+  /** Returns a directory's tag index. `rescan` rebuilds an index that proved stale. */
   tags(directory: ObjectId, how?: 'rescan'): TagIndex<true> {
     return this.operation(() => {
       const fd = this.locator.directory(directory);
