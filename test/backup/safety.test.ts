@@ -1,8 +1,9 @@
 // Tests missing disks, a staging directory replaced by a user, and a node's tree after a killed restore.
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { chmodSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { openStage } from '../../src/backup/destination.ts';
 import { noteDisks, surveyDisks } from '../../src/backup/disks.ts';
 import { systemClock } from '../../src/base/clock.ts';
@@ -14,11 +15,6 @@ import {
   replacementDirectory,
   wipePrivate,
 } from '../../src/farm/roots/private-directories.ts';
-
-vi.mock('node:fs', async (original) => {
-  const fs = await original<typeof import('node:fs')>();
-  return { ...fs, mkdtempSync: vi.fn(fs.mkdtempSync) };
-});
 
 let top = '';
 const make = (...parts: string[]): void => void mkdirSync(join(...parts), { recursive: true });
@@ -68,7 +64,13 @@ it('refuses a staging directory writable by others', () => {
   const swapped = join(top, 'swapped');
   make(swapped);
   chmodSync(swapped, 0o777);
-  vi.mocked(mkdtempSync).mockReturnValueOnce(swapped);
+  // vi.mock would miss modules that another test file has already loaded into this process.
+  const spy = vi.spyOn(fs, 'mkdtempSync').mockReturnValueOnce(swapped);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
   expect(() => openStage({ path: top, close: () => {} }, 'stage-')).toThrow(
     expect.objectContaining({ code: 'restore.unsafe' }),
   );
