@@ -4,6 +4,7 @@ import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { compileDeputy, deputyNotice } from './compile-deputy.mjs';
 import { noticesOf } from './production-packages.mjs';
 
 const top = fileURLToPath(new URL('..', import.meta.url));
@@ -78,6 +79,8 @@ await build({
   outfile: join(top, 'dist/agent/farm-snapshot.cjs'),
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
+const missing = compileDeputy(join(top, 'dist/agent/farm-deputy'));
+if (missing !== undefined) console.warn(`farm: without farm-deputy, programs migrate only under mosrun: ${missing}`);
 
 // Web UI assets, targeting browsers a few years old.
 const page = await build({
@@ -120,5 +123,5 @@ const cli = await build({
 const copied = Object.values({ ...cli.metafile.outputs, ...page.metafile.outputs }).flatMap(({ inputs }) =>
   Object.entries(inputs).flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? [file] : [])),
 );
-writeFileSync(join(top, 'dist/licences.txt'), noticesOf(copied));
+writeFileSync(join(top, 'dist/licences.txt'), noticesOf(copied) + deputyNotice);
 if (process.argv.includes('--metafile')) writeFileSync(join(top, 'dist/meta.json'), JSON.stringify(cli.metafile));

@@ -22,7 +22,7 @@ import { dirname, extname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { copyright, productionPackages } from './production-packages.mjs';
-import { bootPackages, build, npmPackages, top } from './ready.mjs';
+import { bootPackages, ready, top } from './ready.mjs';
 
 /** DEBFULLNAME and DEBEMAIL override the maintainer, as in dch(1). The `invalid` domain is reserved (RFC 2606). */
 const maintainer = `${process.env['DEBFULLNAME'] ?? 'The farm authors'} <${process.env['DEBEMAIL'] ?? 'farm@farm.invalid'}>`;
@@ -44,8 +44,7 @@ const seconds = Number(
 if (!Number.isInteger(seconds))
   throw new Error(`SOURCE_DATE_EPOCH is "${process.env['SOURCE_DATE_EPOCH']}", and not a number of seconds`);
 const date = new Date(seconds * 1000);
-npmPackages();
-build();
+ready([]);
 
 process.umask(0o022);
 const work = mkdtempSync(join(tmpdir(), 'farm-deb-'));
@@ -131,11 +130,18 @@ function commands(root, share) {
   for (const [shell, place] of Object.entries(places)) write(join(root, 'usr/share', place), farm('completion', shell));
 }
 
-/** lintian mistakes neo-async for a copy of async. */
+/** lintian mistakes neo-async for a copy of async. farm-deputy is data here: it runs on the nodes. */
 function overrides(root) {
   write(
     join(root, 'usr/share/lintian/overrides/farm'),
-    'farm: embedded-javascript-library please use libjs-async *neo-async*\n',
+    [
+      'embedded-javascript-library please use libjs-async *neo-async*',
+      'arch-independent-package-contains-binary-or-object *farm-deputy*',
+      'arch-dependent-file-in-usr-share *farm-deputy*',
+      'statically-linked-binary *farm-deputy*',
+    ]
+      .map((line) => `farm: ${line}\n`)
+      .join(''),
   );
 }
 

@@ -1,5 +1,5 @@
 // Lints all shell and Perl programs during npm test, with shellcheck(1) and perl -c under strict and warnings. This
-// includes programs in image recipes.
+// includes programs in image recipes. C is checked by clang-format(1) here, and by gcc's warnings in the build.
 //
 // JavaScript and TypeScript strings are linted if prefixed with /* sh */, /* bash */ or /* perl */.
 import { spawnSync } from 'node:child_process';
@@ -41,6 +41,8 @@ try {
   }
   for (const { place } of programs.filter(({ language }) => language === 'perl'))
     run('perl', [`-I${join(top, 'src/helpers')}`, '-Mstrict', '-wc', place]);
+  const sources = filesBelow('src').filter((place) => /\.[ch]$/.test(place));
+  run('clang-format', ['--dry-run', '--Werror', ...sources.map((place) => join(top, place))]);
 } finally {
   rmSync(work, { recursive: true });
 }
@@ -69,11 +71,7 @@ function programsIn(/** @type {string} */ place) {
   if (/\.[cm]?[jt]s$/.test(place)) return /\/\* (?:sh|bash|perl) \*\//.test(text) ? programsInStrings(place, text) : [];
   if (place.endsWith('.yaml')) return programsInRecipe(place, text);
   const language = languageOf(text) ?? /\.(sh|pl)$/.exec(place)?.[1]?.replace('pl', 'perl');
-  // These two share variables with frames.pl, which is prepended at run time.
-  const prelude = /adoption\/(deputy|relay)\.pl$/.test(place)
-    ? `${readFileSync(join(top, dirname(place), 'frames.pl'))}#line 1\n`
-    : '';
-  return language === undefined ? [] : [{ place, language, text: prelude + text }];
+  return language === undefined ? [] : [{ place, language, text }];
 }
 
 /** Reads the language of a program from its first line. */

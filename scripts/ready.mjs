@@ -7,6 +7,9 @@ import { fileURLToPath } from 'node:url';
 
 export const top = fileURLToPath(new URL('..', import.meta.url));
 
+/** Packages that compile farm-deputy. */
+const buildPackages = ['gcc', 'libc6-dev', 'libsodium-dev'];
+
 /** Packages that build images and boot virtual machines. */
 export const bootPackages = [
   'acl',
@@ -61,6 +64,7 @@ export const interopPackages = [
   'openssh-sftp-server',
   'openssl',
   'procps',
+  'python3',
   'rpcbind',
   'strace',
   'groff-base',
@@ -83,7 +87,7 @@ export const interopPackages = [
 export const pagePackages = ['chromium', 'fonts-dejavu-core', 'iproute2', 'openssl', 'pamtester'];
 
 /** Linters used by scripts/programs.mjs. */
-export const checkPackages = ['perl-base', 'shellcheck'];
+export const checkPackages = ['clang-format', 'perl-base', 'shellcheck'];
 
 /** Programs that the checks in test/released/ start. */
 export const releasedPackages = [
@@ -119,7 +123,7 @@ export const benchPackages = [
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */
 export function ready(packages) {
   npmPackages();
-  debianPackages(packages);
+  debianPackages([...buildPackages, ...packages]);
   build();
 }
 
@@ -157,7 +161,8 @@ function isInstalled(name) {
 export function build() {
   // The build writes this file last.
   const built = join(top, 'dist', 'licences.txt');
-  if (existsSync(built) && statSync(built).mtimeMs > newest(join(top, 'src'))) return;
+  const hasDeputy = existsSync(join(top, 'dist', 'agent', 'farm-deputy'));
+  if (hasDeputy && existsSync(built) && statSync(built).mtimeMs > newest(join(top, 'src'))) return;
   step('npm run build');
   run(process.execPath, [join(top, 'scripts', 'build.mjs')]);
 }

@@ -10,6 +10,11 @@ import { agentDirectory } from './package.ts';
 /** Tools in farm-tools.mjs. templates/root/usr/lib/farm/start dispatches on its invocation name. */
 const toolNames: readonly string[] = ['setpe', 'showmap', 'mosctl', 'mosmon', 'mps', 'mtop', 'migrate', 'why'];
 
+const deputyName = 'farm-deputy';
+
+/** Returns false if farm was installed without a C compiler. */
+export const hasDeputyProgram = (): boolean => existsSync(join(agentDirectory, deputyName));
+
 export function programFiles(): readonly OverlayFile[] {
   const common = { mode: 0o755, uid: 0, gid: 0 };
   const links = (program: string, names: readonly string[]) =>
@@ -24,7 +29,8 @@ export function programFiles(): readonly OverlayFile[] {
       };
     });
   const names = [...links('start', toolNames), ...links('mosrun', mosrunNames)];
-  return [...['farm-agent.mjs', 'farm-tools.mjs', 'mosrun'].map((name) => ({ ...common, ...bundled(name) })), ...names];
+  const programs = ['farm-agent.mjs', 'farm-tools.mjs', 'mosrun', ...(hasDeputyProgram() ? [deputyName] : [])];
+  return [...programs.map((name) => ({ ...common, ...bundled(name) })), ...names];
 }
 
 function bundled(name: string): Pick<OverlayFile, 'path' | 'body' | 'size' | 'origin'> {

@@ -1,5 +1,5 @@
-// Runs 200 migrations of self-checking adopted programs on the host kernel, injecting the faults in
-// docs/jobs/migration.md at seeded times. Needs nft(8) from nftables.
+// Runs 200 migrations of self-checking adopted programs on the host kernel, injecting faults at seeded times.
+// Needs nft(8) from nftables.
 import { setTimeout as delay } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -23,21 +23,19 @@ afterEach(({ task }) => {
 });
 
 /**
- * Counts both in memory and in a file, to detect lost or repeated steps independently of its streams. Too small for
- * pre-copy, which not every kernel supports.
+ * Counts in private memory, in shared memory, through a socket and in a file, to detect lost or repeated steps.
  */
 const program = `perl -e '$| = 1; @memory = (0) x 50000; open P, ">pid"; print P $$; close P; open F, ">steps";
-  until (-e "go") { $memory[$n++ * 977 % @memory]++; syswrite F, "$n\\n"; print "$n\\n"; select undef, undef, undef, 0.01 }
+  socketpair A, B, 1, 1, 0; $shared = syscall 9, 0, 4096, 3, 0x21, -1, 0;
+  until (-e "go") { $memory[$n++ * 977 % @memory]++; syswrite A, pack "Q", $n; syscall 0, fileno B, $shared, 8;
+    $n == unpack "Q", unpack "P8", pack "Q", $shared or exit 7; syswrite F, "$n\\n"; print "$n\\n"; select undef, undef, undef, 0.01 }
   $sum += $_ for @memory; exit($sum == $n ? 5 : 6)'`;
 
 /** Holds a fault for `seconds`, then undoes it. */
 const during = (seconds: number, undo: () => unknown): Promise<unknown> => delay(1000 * seconds).then(undo);
-const jobs = '/run/farm-agent/jobs';
 
-/** Each fault hits a node or the migration target. */
-const faultInjectors: Readonly<
-  Record<string, (strike: { node: number; target: number; seconds: number }) => Promise<unknown>>
-> = {
+/** Each fault hits one node or the network. */
+const faultInjectors: Readonly<Record<string, (strike: { node: number; seconds: number }) => Promise<unknown>>> = {
   none: async () => {},
   stopped: ({ node }) => nodes.restart(node, 'SIGTERM'),
   killed: ({ node }) => nodes.restart(node, 'SIGKILL'),
@@ -49,18 +47,6 @@ const faultInjectors: Readonly<
     const rules = 'ip saddr 127.0.0.1 ip daddr 127.0.0.2 drop; ip saddr 127.0.0.2 ip daddr 127.0.0.1 drop';
     nodes.inNetwork('nft', `table ip cut { chain in { type filter hook input priority 0; ${rules}; }; }`);
     return during(seconds, () => nodes.inNetwork('nft', 'delete table ip cut'));
-  },
-  // Spare the source's criu: as documented, killing it may kill the job.
-  criu({ target }) {
-    const ofTarget = 'grep -Fx "$(find /sys/fs/cgroup -name cgroup.procs -exec cat {} +)"';
-    return nodes.run(
-      `for i in $(seq 30); do pgrep -f '^criu (page-server|restore .*--cpu-cap)' | ${ofTarget} | xargs -r kill -KILL; sleep 0.01; done`,
-      target,
-    );
-  },
-  async full({ target, seconds }) {
-    await nodes.run(`mount -o remount,size=32m ${jobs} && head -c 32m /dev/zero > ${jobs}/filler`, target);
-    await during(seconds, () => nodes.run(`rm ${jobs}/filler`, target));
   },
 };
 
@@ -85,7 +71,7 @@ test.each(lives.map((life, index) => [index + 1, life] as const))(
       const to = 2 - (index % 2);
       await run(`ask $(cat pid) ${to}`);
       await delay(after);
-      await faultInjectors[kind]?.({ node, target: to, seconds });
+      await faultInjectors[kind]?.({ node, seconds });
       await expect
         .poll(() => run(`ask $(cat pid) ${to} > /dev/null; show $(cat pid)`), { timeout: 60_000, interval: 300 })
         .toContain(`"node":${to},`);
@@ -93,29 +79,23 @@ test.each(lives.map((life, index) => [index + 1, life] as const))(
     await run('touch go');
     expect(await ended).toBe('5\n');
     expect(await run('seq $(wc -l < steps) | cmp - steps && echo each step once')).toBe('each step once\n');
-    // A killed agent may lose output (docs/jobs/migration.md), but lines are never duplicated or reordered.
-    const isWhole = life.every(({ kind }) => kind !== 'killed');
-    expect(await run(`${isWhole ? 'cmp said steps' : 'sort -ncu said'} && echo in order`)).toBe('in order\n');
+    expect(await run('cmp said steps && echo in order')).toBe('in order\n');
     await expect.poll(nodes.leftovers, { timeout: 60_000 }).toEqual([]);
   },
 );
 
-test('when a node is lost, its guest exits as if killed, and a program migrating to it resumes at home', {
-  timeout: 240_000,
-}, async () => {
-  const [guest = '', staying = ''] = (await nodes.run('mktemp -d; mktemp -d')).split('\n');
-  const ended = [guest, staying].map((directory) =>
-    nodes.run(`cd ${directory}; { ${program} > said; } 2> /dev/null; echo $?`),
-  );
+test('when a node is lost, its guest and a program migrating to it go on at home', { timeout: 240_000 }, async () => {
+  const directories = (await nodes.run('mktemp -d; mktemp -d')).trim().split('\n');
+  const [guest = '', staying = ''] = directories;
+  const loop = `perl -e '$| = 1; open P, ">pid"; print P $$; close P; until (-e "go") { $x++ for 1 .. 1e6; print ++$n, "\\n" } exit 5'`;
+  const ended = directories.map((directory) => nodes.run(`cd ${directory}; ${loop} > said; echo $?`));
   await nodes.run(`until [ -s ${guest}/pid -a -s ${staying}/pid ]; do sleep 0.02; done`);
   expect(await nodes.run(`move $(cat ${guest}/pid) 2`)).toBe('done\n');
   nodes.signalAgent(2, 'SIGSTOP');
   await nodes.run(`ask $(cat ${staying}/pid) 2; sleep 1`);
   await nodes.killNode(2);
-  expect(await ended[0]).toBe('137\n');
-  await nodes.run(`touch ${staying}/go`);
-  expect(await ended[1]).toBe('5\n');
-  expect(
-    await nodes.run(`cd ${staying}; seq $(wc -l < steps) | cmp - steps && cmp said steps && echo each step once`),
-  ).toBe('each step once\n');
+  await nodes.run(`touch ${guest}/go ${staying}/go`);
+  expect(await Promise.all(ended)).toEqual(['5\n', '5\n']);
+  for (const directory of directories)
+    expect(await nodes.run(`cd ${directory}; seq $(wc -l < said) | cmp - said && echo once`)).toBe('once\n');
 });

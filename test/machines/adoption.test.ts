@@ -1,4 +1,5 @@
-// Adopts and migrates unmodified programs with real CRIU on the host kernel, transparently to their parents.
+// Migrates unmodified programs between agents on the host kernel, transparently to their parents. The deputy's own
+// tests are in test/interop/deputy.test.ts.
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
 
@@ -26,15 +27,6 @@ const pause =
   'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go";';
 /** Perl code that locks the file `lock` with fcntl(2), or exits with 1. */
 const fcntlLock = 'open L, ">>lock"; fcntl L, 6, $lock = pack "s x30", 1 or exit 1;';
-const readLock = 'open L, "+>lock"; syswrite L, "x"; fcntl L, 6, $lock = pack "x32" or exit 1;';
-const mappedLock = `${readLock} syscall 9, 0, 4096, 1, 1, fileno L, 0;`;
-/**
- * Perl whose child stalls in read(2) between the marker files `stands` and `on`, like a woken process not yet
- * scheduled.
- */
-const slowReader = (bytes: number): string =>
-  `${pause} if (!($c = fork)) { sysread STDIN, $b, ${bytes}; print "program $b"; exit } select undef, undef, undef, 0.02 until qx(cat /proc/$c/syscall) =~ /^0 0x0 /; kill STOP, $c; open S, ">stands"; sleep 1 until -e "on"; kill CONT, $c; wait`;
-const standing = 'until [ -e stands ]; do sleep 0.02; done';
 const prelude = `cd "$(mktemp -d)"; waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
 moved() { P=$(waiting); for node in "$@"; do move $P $node; done; }\n`;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);
@@ -52,17 +44,6 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said).toBe('done\ndone\ndone\nps is the same\n"node":2,"atHome":false,"moves":3\npid same\nstatus 7\n');
   });
 
-  test('keeps its nice value in both the copy and the deputy, even if adoption fails', async () => {
-    const program = (line: string) => `nice -n 5 perl -e '${line} print getpriority(0, 0), "\\n"' $PWD/go`;
-    const unfit =
-      'open P, ">pid"; print P $$; chdir "/sys/fs/cgroup"; close P; select undef, undef, undef, 0.02 until -e $ARGV[0];';
-    const look = 'ps -o ni= -p $P | tr -d " "; touch go; wait $P';
-    expect(await run(`${program(pause)} & moved 2; ${look}`)).toBe('done\n5\n5\n');
-    expect(await run(`${program(unfit)} & until [ -s pid ]; do sleep 0.02; done; moved 2; ${look}`)).toMatch(
-      /^failed: the job cannot be made.*\n5\n5\n$/,
-    );
-  });
-
   test('receives signals, and its parent sees a death by signal', async () => {
     const said =
       await run(`perl -e '$| = 1; $SIG{USR1} = $SIG{NUM40} = sub { print "got $_[0]\\n"; open G, ">$_[0]" }; ${pause}' & moved 2
@@ -70,7 +51,7 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said).toBe('done\ngot USR1\ngot NUM40\nstatus 139\n');
   });
 
-  test('exits when its deputy is killed', async () => {
+  test('can be killed', async () => {
     expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe(
       'done\nstatus 137\n',
     );
@@ -94,11 +75,6 @@ describe('an adopted program', { timeout: limit }, () => {
   ])('consumes only what it reads from %s, leaving the rest to the loop that started it', async (_, line) => {
     const loop = `read a; perl -e '${pause} sysread STDIN, $b, 2; print "program $b"'; while read a; do echo loop $a; done`;
     expect(await runMoved(line.replace('LOOP', () => loop))).toBe('program 2\nloop 3\nloop 4\ndone\n');
-  });
-
-  test('consumes nothing more from a pipe while it has unread input', async () => {
-    const line = `{ ${standing}; seq 3; sleep 2; touch on; } | { perl -e '${slowReader(2)}'; cat; }`;
-    expect(await runMoved(line)).toBe('program 1\n2\n3\ndone\n');
   });
 
   test('may seek in a file shared only with its waiting parent, which continues at the new offset', async () => {
@@ -126,38 +102,18 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said.replace('out\n', '')).toBe('one\ntwo\nthree\nfour\ndone\ngo\nmoves\npid\n');
   });
 
-  test('fails with the reason if its deputy cannot write', async () => {
-    // The relay is stopped while the program exits, so it sees the last output and stderr EOF together. Perl handles
-    // them in random order.
-    const round = `(ulimit -f 1; exec perl -e '${pause} print "too much"' >> full) & moved 2
-      copy=$(pgrep -f '^perl .*"too much"$' | grep -vx $P); relay=$(ps -o ppid= -p $copy); kill -STOP $relay; touch go
-      until ps -o stat= -p $copy | grep -q Z; do sleep 0.02; done; kill -CONT $relay; wait $P; echo status $?; rm pid go`;
-    const said = await run(`head -c 2048 /dev/zero > full; for round in 1 2 3 4; do ${round}; done`);
-    expect(said).toBe('done\nperl: write error: File too large\nstatus 1\n'.repeat(4));
+  test('comes home to fork, and `why` says so', async () => {
+    const program = `${pause} system "touch forked"; select undef, undef, undef, 0.02 until -e "end"`;
+    const said = await run(`perl -e '${program}' & moved 2; touch go
+      until show $P | grep '"atHome":true'; do sleep 0.05; done; touch end; wait; ls forked`);
+    expect(said).toMatch(/^done\n.*"moves":2,.*it came home from node 2: it started a process or thread.*\nforked\n$/);
   });
 
-  test('is not misled by an existing directory named after its deputy', async () => {
-    const squat =
-      'D=/run/farm-agent/deputies; mkdir $D/new; mkfifo $D/new/out; exec 8<> $D/new/out; mv $D/new $D/$(waiting)';
-    expect(await run(`perl -e '${pause} print "mine\\n"' & ${squat}; moved 2; touch go; wait $P`)).toBe('done\nmine\n');
-  });
-
-  test('runs once if it and its parent are told to migrate together', async () => {
-    const said = await run(`sh -c 'perl -e "$0"; echo parent' '${pause} print "child\\n"' & S=$!
-      C=$(waiting); move $S 2 > /dev/null & move $C 2 > /dev/null; wait $!; touch go; wait $S`);
-    expect(said).toBe('child\nparent\n');
-  });
-
-  test('migrates with its children and the pipes between them', async () => {
-    const said = await run(`sh -c 'seq 3 | perl -e "$0"; echo parent goes on' '${pause} print <STDIN>' & S=$!
-      C=$(waiting); move $S 2; [ -e /proc/$C ] || echo the child has left; touch go; wait $S; echo status $?`);
-    expect(said).toBe('done\nthe child has left\n1\n2\n3\nparent goes on\nstatus 0\n');
-  });
-
-  test('migrates with its threads', async () => {
-    const reader = `{ read first; P=$(cat pid); ls /proc/$P/task | wc -l; move $P 2; cmp - <(seq 2 400000) && echo sorted; }`;
-    expect(await run(`seq 400000 -1 1 | sh -c 'echo $$ > pid; exec sort -n --parallel=2 -S 60M' | ${reader}`)).toBe(
-      '2\ndone\nsorted\n',
+  test('completes a blocked write in one call', async () => {
+    const program = `${pause} print STDERR syswrite(STDOUT, "x" x 1e6), "\\n"`;
+    const reader = 'moved 2 >&2; touch go; head -c 1 > /dev/null; move $P 1 >&2; move $P 2 >&2; wc -c > count';
+    expect(await run(`perl -e '${program}' | { ${reader}; }; cat count`)).toBe(
+      'done\ndone\nfailed: it is in the middle of a large read or write\n1000000\n999999\n',
     );
   });
 
@@ -217,16 +173,6 @@ describe('at a terminal', { timeout: limit }, () => {
     user.leave();
   });
 
-  test('a second line is left for the shell if the program has not read the first', async () => {
-    const user = await openTerminal();
-    user.type(`perl -e '${slowReader(99)}'\n`);
-    expect(await user.aside(`moved 2; touch go; ${standing}`)).toBe('done\n');
-    user.type('first\necho typed $((6 * 7))\n');
-    await user.aside('sleep 2; touch on');
-    await user.sees(/program first\r\n\$ typed 42/);
-    user.leave();
-  });
-
   test('the program reads lines, a password and Ctrl-D, and sees the window size', async () => {
     const user = await openTerminal();
     const asks = `print "tty ", -t STDIN && -t STDOUT, " ", \`stty size\`, "name? "; $n = <STDIN>; system "stty -echo"; print "word? "; $w = <STDIN>; system "stty echo"`;
@@ -270,21 +216,10 @@ describe('at a terminal', { timeout: limit }, () => {
 
 describe('a program that cannot be adopted continues unaffected', { timeout: limit }, () => {
   test.each([
-    ['a socket', 'socket S, 2, 2, 0;', /has a socket/],
-    ['an exclusive lock of fcntl', fcntlLock, /holds a lock on \/tmp\/.*\/lock, which cannot/],
-    ['a lock on a directory', 'open L, "."; flock L, 1;', /holds a lock on \/tmp\/.*, which is not a regular file/],
-    [
-      'a shared lock of fcntl on a file that it has mapped',
-      mappedLock,
-      /holds a lock on \/tmp\/.*\/lock, which cannot/,
-    ],
-    ['both kinds of lock on one file', `${readLock} flock L, 2;`, /holds a lock on \/tmp\/.*\/lock, which cannot/],
-    ['a lock below /usr', 'open L, "/usr/bin/perl"; flock L, 1;', /holds a lock on \/usr\/bin\/perl, which cannot/],
-    ['shared memory', 'syscall 9, 0, 4096, 3, 0x21, -1, 0;', /may share memory with other programs/],
-    ['a named pipe', 'system "mkfifo fifo"; open F, "+<fifo";', /has the named pipe/],
-    ['a sandbox', 'syscall 157, 38, 1, 0, 0, 0;', /runs in a container or a sandbox/],
-    ['a limit that is too tight for a deputy', '$l = pack "QQ", 8, 8; syscall 160, 7, $l;', /has a limit \(nofile\)/],
-    ['a directory that no job has, which only criu finds out', 'chdir "/sys/fs/cgroup";', /job cannot be made/],
+    ['a device', 'open D, "/dev/userfaultfd";', /it has a device open/],
+    ['a limit on CPU time', '$l = pack "QQ", 999, 999; syscall 160, 0, $l;', /it has a limit on CPU time/],
+    ['no free descriptor', '$l = pack "QQ", 4, 4; syscall 160, 7, $l;', /too many open files/],
+    ['the privileges of two users', '$< = 1000;', /runs with the privileges of another user/],
   ])('with %s', async (_, setup, reason) => {
     const waits = pause
       .replaceAll(/"(pid\.new|pid|go)"/g, '"$ARGV[0]/$1"')
@@ -295,14 +230,6 @@ describe('a program that cannot be adopted continues unaffected', { timeout: lim
     expect(said).toMatch(reason);
     expect(said).toMatch(/^failed: .*\n0::\/user.slice\/session\nends well\nstatus 0\n$/);
   });
-});
-
-test('a program whose adoption fails after its dump is not woken', { timeout: limit }, async () => {
-  const program =
-    'open P, ">pid"; print P $$; close P; chdir "/sys/fs/cgroup"; until (-e $ARGV[0]) { $t = pack "qq", 3, 0; die "woken: $!" if syscall 35, $t, $t } print "slept\\n"';
-  expect(await run(`perl -e '${program}' $PWD/go & sleep 0.3; moved 2; touch go; wait`)).toMatch(
-    /^failed: the job cannot be made.*\nslept\n$/,
-  );
 });
 
 describe('agents that exit', { timeout: 5 * limit }, () => {
@@ -319,11 +246,11 @@ describe('agents that exit', { timeout: 5 * limit }, () => {
     return counted;
   }
 
-  test('lose no output of an adopted program on a clean stop', async () => {
+  test.each(['SIGTERM', 'SIGKILL'] as const)('by %s take no adopted program with them', async (signal) => {
     const said = await whileCounting(async (aside) => {
       expect(await aside('moved 2')).toBe('done\n');
-      await nodes.restart(1, 'SIGTERM');
-      await nodes.restart(2, 'SIGTERM');
+      await nodes.restart(1, signal);
+      await nodes.restart(2, signal);
       expect(await aside('moved 1')).toBe('done\n');
     });
     expect(said).toBe('end\n0 0\n');
@@ -342,24 +269,13 @@ describe('agents that exit', { timeout: 5 * limit }, () => {
     expect(await jobs).toBe('3\n'.repeat(12));
   });
 
-  test.each(['held', 'dumped', 'restored', 'replaced'])(
-    'lose no program when killed during an adoption: %s',
-    async (step) => {
-      const signs: Record<string, string> = {
-        held: 'origin.json',
-        dumped: 'images/pstree.img',
-        restored: 'job.json',
-        replaced: 'adopted',
-      };
-      const said = await whileCounting(async (aside) => {
-        const reached = nodes.whenMade(signs[step] ?? '');
-        await aside('ask $(waiting) 2');
-        await reached;
-        await nodes.restart(1, 'SIGKILL');
-      });
-      expect(said).toBe('end\n0 0\n');
-    },
-  );
+  test('lose no program when killed while it leaves', async () => {
+    const said = await whileCounting(async (aside) => {
+      await aside('ask $(waiting) 2');
+      await nodes.restart(1, 'SIGKILL');
+    });
+    expect(said).toBe('end\n0 0\n');
+  });
 });
 
 describe('a mosrun job', { timeout: limit }, () => {

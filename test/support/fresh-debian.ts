@@ -5,8 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSy
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { cgroupsTop } from '../../src/agent/jobs/adoption/holding.ts';
-import { Cgroup } from '../../src/agent/jobs/criu/cgroup.ts';
+import { Cgroup, cgroupsTop } from '../../src/agent/jobs/criu/cgroup.ts';
 import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
 import { documentedCommands } from './documented.ts';
 import { top } from './farm-under-test.ts';

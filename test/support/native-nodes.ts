@@ -4,6 +4,7 @@ import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:c
 import { once } from 'node:events';
 import {
   chmodSync,
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -16,10 +17,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { cgroupsTop } from '../../src/agent/jobs/adoption/holding.ts';
-import { Cgroup } from '../../src/agent/jobs/criu/cgroup.ts';
+import { Cgroup, cgroupsTop } from '../../src/agent/jobs/criu/cgroup.ts';
 import { bundle, type Line } from '../interop/namespaces.ts';
 import { sharedImages, top } from './farm-under-test.ts';
 
@@ -57,11 +56,7 @@ export interface NativeNodes {
   inNetwork(...words: readonly string[]): void;
   /** Returns a node's total CPU time in ms. */
   cpuTime(node: number): number;
-  /**
-   * Waits for this file in a job directory on node 1, for at most five seconds, since a short-lived file may be missed.
-   */
-  whenMade(name: string): Promise<void>;
-  /** Returns the cgroups left over from jobs and adoptions. */
+  /** Returns the cgroups left over from jobs. */
   leftovers(): readonly string[];
   end(): Promise<void>;
 }
@@ -86,6 +81,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   for (const name of ['move', 'ask', 'show']) writeFileSync(join(shared, 'bin', name), commandScript, { mode: 0o755 });
   writeFileSync(join(shared, 'bin', 'mosrun'), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
+  copyFileSync(join(top, 'dist/agent/farm-deputy'), join(shared, 'farm-deputy'));
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
   const events: Line[] = [];
 
@@ -150,7 +146,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     return agent;
   };
 
-  // Node.js gives its children sockets for stdio, which would prevent adoption, so use pipes.
+  // Node.js gives its children sockets for stdio; a shell's programs have pipes.
   const piped = /* sh */ 'cd /tmp && cat | bash -c "$0" 2>&1 | cat';
   const start = (script: string, node = 1) => within(node, 'user.slice/session', ['sh', '-c', piped, script]);
   const below = (path: string): readonly string[] =>
@@ -183,14 +179,6 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     killNode: (node) => new Cgroup(join(groups, String(node))).kill(),
     inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
     cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
-    async whenMade(name) {
-      const jobs = `/proc/${first}/root/run/farm-agent/jobs`;
-      for (
-        const end = Date.now() + 5000;
-        Date.now() < end && !readdirSync(jobs).some((job) => existsSync(join(jobs, job, name)));
-      )
-        await delay(1);
-    },
     leftovers: () => below(groups).filter((path) => /\d+-\d+-\d+$/.test(path)),
     async end() {
       await new Cgroup(groups).kill();

@@ -41,8 +41,8 @@ export function toListedJob({ spec, node, news, checkpoint, options, state, bega
 }
 
 /** Returns the fields included in every periodic report. */
-export function toReportedJob(job: HomeJob): JobReported {
-  const { id, node, uid, command, state, cpu, memory, used, moves, goingTo } = toListedJob(job);
+export function toReportedJob(job: JobListed): JobReported {
+  const { id, node, uid, command, state, cpu, memory, used, moves, goingTo } = job;
   return { id, node, uid, command, state, cpu, memory, used, moves, goingTo };
 }
 

@@ -2,9 +2,10 @@
 
 import { FarmError } from '../../base/errors.ts';
 import type { JobId } from '../../cluster/job-id.ts';
-import type { HpcGuest } from '../hpc/job-files.ts';
+import type { HpcGuest, HpcJob } from '../hpc/job-files.ts';
 import type { MigrationSource } from '../hpc-source.ts';
 import type { Adoptions } from './adoption/adoptions.ts';
+import type { Guests } from './adoption/guests.ts';
 import type { Balancer } from './balancing/balancing.ts';
 import type { HomeTable } from './home/home-table.ts';
 import type { JobTracker } from './home/job-tracker.ts';
@@ -18,11 +19,12 @@ export interface MigrationParts {
   readonly hosting: Hosting;
   readonly balancer: Balancer;
   readonly adoptions: Adoptions | undefined;
+  readonly plainGuests: Guests;
 }
 
 export function createMigrationSource(
   self: number,
-  { table, following, hosting, balancer, adoptions }: MigrationParts,
+  { table, following, hosting, balancer, adoptions, plainGuests }: MigrationParts,
 ): MigrationSource {
   const idOf = (pid: number): JobId | undefined =>
     [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
@@ -30,12 +32,24 @@ export function createMigrationSource(
     if (adoptions?.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
     return adoptions;
   };
+  // Only the local balancer's decision is known here.
+  const withDecision = (job: Omit<HpcJob, 'thinks'>): HpcJob => ({
+    ...job,
+    thinks: job.atHome ? balancer.thinks() : '',
+  });
   return {
-    bring: following.bring,
-    abroad: () => following.abroad().length,
-    jobs: () => [...table.jobs.values()].map((job) => hpcJob(job, self, following)),
-    guests: () =>
-      hosting.guests().map(({ job, memory, usedBefore, usedHere, moves: moved }): HpcGuest => {
+    bring() {
+      following.bring();
+      adoptions?.bring();
+    },
+    abroad: () => following.abroad().length + (adoptions?.away().length ?? 0),
+    jobs: () => [
+      ...[...table.jobs.values()].map((job) => hpcJob(job, self, following)),
+      ...(adoptions?.adopted() ?? []).map(withDecision),
+    ],
+    guests: () => [
+      ...plainGuests.listed(),
+      ...hosting.guests().map(({ job, memory, usedBefore, usedHere, moves: moved }): HpcGuest => {
         const { home, deputy, uid, gid, args } = job.spec;
         return {
           pid: job.pid,
@@ -49,20 +63,15 @@ export function createMigrationSource(
           moves: moved,
         };
       }),
+    ],
     plain(pid) {
       const process = adoptions?.describe(pid);
-      return process && { ...process, thinks: balancer.thinks() };
+      return process && withDecision(process);
     },
     send(pid, place) {
       const [id, to] = [idOf(pid), parseMigrationTarget(place, self)];
       if (id !== undefined) following.request(id, to);
-      else if (to !== self)
-        adoptionsFor(pid)
-          .adopt(pid)
-          .then(
-            (adoptedId) => table.jobs.has(adoptedId) && following.request(adoptedId, to),
-            () => {}, // reported in the process's `goto` file
-          );
+      else adoptionsFor(pid).request(pid, to);
     },
     lock(pid, locked) {
       const id = idOf(pid);
@@ -70,6 +79,13 @@ export function createMigrationSource(
       else following.lock(id, locked);
     },
     sendGuest(pid, place) {
+      const home = plainGuests.listed().find((each) => each.pid === pid)?.home;
+      if (home !== undefined) {
+        // Its home's balancer chooses a node once it is back.
+        const to = parseMigrationTarget(place, home);
+        plainGuests.send(pid, to === 'balance' ? home : to, 'asked');
+        return;
+      }
       const guest = [...hosting.jobs.values()].find(({ job }) => job.pid === pid);
       if (guest === undefined) throw new FarmError('job.unknown', `guest ${pid} has gone`);
       balancer.send(guest, parseMigrationTarget(place, guest.job.spec.home));

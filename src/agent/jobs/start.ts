@@ -17,6 +17,7 @@ import type { JobSpec } from '../../cluster/messages/job-spec.ts';
 import { lockHandoverCall, stringifyBigInts } from '../../cluster/messages/locks.ts';
 import type { JobReported } from '../../cluster/messages/server/jobs.ts';
 import { maxReportedJobs } from '../../cluster/messages/server/report.ts';
+import type { HpcJob } from '../hpc/job-files.ts';
 import type { MigrationSource } from '../hpc-source.ts';
 import type { Sampler } from '../machine/sample.ts';
 import { mfsMountPoint } from '../mfs/server.ts';
@@ -24,8 +25,9 @@ import { parseMounts, whyRootIsHidden } from '../mfs/shown-mounts.ts';
 import type { AdoptMode } from '../settings/openmosix-config.ts';
 import type { AgentState } from '../settings/persistent-state.ts';
 import { explainJob } from '../tools/why.ts';
-import { settleAdoptions } from './adoption/adopt.ts';
-import { startAdoptions } from './adoption/adoptions.ts';
+import { withAdoptedProcesses } from './adopted-requests.ts';
+import { Adoptions } from './adoption/adoptions.ts';
+import { Guests } from './adoption/guests.ts';
 import { startBalancer } from './balancing/balancing.ts';
 import type { MachineSnapshot } from './balancing/local-node.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
@@ -37,7 +39,7 @@ import { isForegroundStopped, treeStats } from './criu/processes.ts';
 import { rootsDirectory } from './criu/root.ts';
 import type { GuestEviction } from './guest-eviction.ts';
 import { jobMounts } from './home/caller.ts';
-import { adoptedDirectory, Deputies, deputiesDirectory } from './home/deputies.ts';
+import { Deputies, deputiesDirectory } from './home/deputies.ts';
 import { openHome } from './home/home.ts';
 import { trackJobs } from './home/job-tracker.ts';
 import { createLostJobDetector, isGone } from './home/lost-jobs.ts';
@@ -55,7 +57,7 @@ import { createMigrationSource } from './jobs-source.ts';
 import { HomeLocks, type HomeLocksOptions } from './locks/home-locks.ts';
 import { bootId, locksDirectory, serveLocks } from './locks/service.ts';
 import { moveJob } from './server-jobs.ts';
-import { serveJobRequests } from './server-requests.ts';
+import { type ServerRequestsOptions, serveJobRequests } from './server-requests.ts';
 import { createStreamAttacher } from './streams/streams.ts';
 
 /** Allows for a busy old machine loading CRIU over NFS. */
@@ -64,7 +66,7 @@ const criuTimeoutMs = 300_000;
 /** Identical on all nodes of an image, so jobs read it from their current node rather than their home node. */
 const programsDirectory = '/usr';
 
-/** How long a stopping agent waits for adoptions, migrations and checkpoints. The next agent resolves slower ones. */
+/** How long a stopping agent waits for migrations and checkpoints. The next agent resolves slower ones. */
 const [migrationDrainMs, checkpointDrainMs] = [2000, 8000];
 /** Part of the 110 s that the unit allows for shutdown. */
 const lockReleaseTimeoutMs = 5000;
@@ -156,35 +158,39 @@ async function start(options: MigrationOptions): Promise<Migration> {
   });
   serveLocks(node, { locks, boot: bootId(), isGone: (id, heardAt) => id !== self && isGone(node, id, heardAt) });
   shutdown.signal.addEventListener('abort', () => locks.close());
-  const adopting = { engine, deputies: adoptedDirectory(), log };
-  await settleAdoptions(adopting);
   const found = await engine.takeOver();
   const home = openHome(node, join(dirname(deputiesDirectory), 'homes'));
   const tracker = trackJobs(node, home.table);
   const attach = createStreamAttacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
   const hosting = new Hosting(node, engine, attach, () => eviction.flags().block || eviction.flags().expel);
   resumeRecoveredJobs(node, hosting, home.table, found);
-  const guests = (): number => hosting.guests().length;
+  const guests = (): number => hosting.guests().length + plainGuests.count();
 
+  let guestsBefore: number | undefined;
+
+  const runDirectory = dirname(deputiesDirectory);
+  const addressOf = (id: number) => options.map().addresses.get(id);
+  const plainGuests = new Guests(node, { directory: join(runDirectory, 'copies'), addressOf, onChange: countGuests });
   const plain =
     options.adopt === 'off'
       ? undefined
-      : startAdoptions(node, {
-          ...adopting,
+      : new Adoptions(node, {
           which: options.adopt,
-          hosting,
-          table: home.table,
-          facts,
-          free: () => machine().memory.free,
+          directory: join(runDirectory, 'originals'),
+          addressOf,
+          onChange: options.report,
         });
   const balancer = startBalancer(node, hosting, {
     incarnation: options.incarnation,
     machine,
     plain,
+    plainGuests,
     isSeated: eviction.isSeated,
     views: () => viewsOf(table, node.now()),
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
   });
+  plainGuests.accept(balancer.verdict);
+  if (balancer.plain !== undefined) plain?.start(balancer.plain);
   const { place } = balancer;
   const checkpoints = startCheckpoints(node, hosting, home, {
     server: options.server,
@@ -216,10 +222,10 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const round = async (): Promise<void> => {
     findLost();
     tracker.recall();
+    plain?.refresh();
   };
   runPeriodically(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
 
-  let guestsBefore: number | undefined;
   /** Announces guest count changes and clears `expel` at zero, including at startup. */
   function countGuests(): void {
     if (guests() === guestsBefore) return;
@@ -232,7 +238,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
   countGuests();
 
   const homeJobs = () => [...home.table.jobs.values()];
-  serveJobRequests({
+  const explain = (job: HpcJob) => {
+    const flags = job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags;
+    return explainJob(job, flags, (at) => nodes().find((each) => each.id === at)?.name ?? 'unknown');
+  };
+  const requests: ServerRequestsOptions = {
     link,
     log,
     checkpoint: checkpoints.make,
@@ -241,12 +251,9 @@ async function start(options: MigrationOptions): Promise<Migration> {
     signal: (id, signal) => home.streamsOf(id).control({ signal }),
     list: () => homeJobs().map(toListedJob),
     move: (id, to) => moveJob(home.table, tracker, id, to).finally(options.report),
-    why(id) {
-      const job = hpcJob(home.table.get(id), self, tracker);
-      const flags = job.atHome ? state.get().flags : table.members.get(job.node)?.facts?.flags;
-      return explainJob(job, flags, (at) => nodes().find((each) => each.id === at)?.name ?? 'unknown');
-    },
-  });
+    why: (id) => explain(hpcJob(home.table.get(id), self, tracker)),
+  };
+  serveJobRequests(plain === undefined ? requests : withAdoptedProcesses(requests, plain, explain));
   const savable = () =>
     hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
   const withTimeout = (timeoutMs: number, work: Promise<unknown>) =>
@@ -255,10 +262,19 @@ async function start(options: MigrationOptions): Promise<Migration> {
   log('info', 'migration.started', { criu: node.versions.criu, kernel: node.versions.kernel });
   void checkCriu(log);
   return {
-    source: createMigrationSource(self, { table: home.table, following: tracker, hosting, balancer, adoptions: plain }),
+    source: createMigrationSource(self, {
+      table: home.table,
+      following: tracker,
+      hosting,
+      balancer,
+      adoptions: plain,
+      plainGuests,
+    }),
     guests,
     movableGuests: () =>
-      balancer.arriving() + savable().filter(({ obstacles: blockers }) => blockers.length === 0).length,
+      balancer.arriving() +
+      plainGuests.count() +
+      savable().filter(({ obstacles: blockers }) => blockers.length === 0).length,
     reconsiderGuests() {
       // Blockers are rechecked before each offer.
       for (const hosted of savable()) Object.assign(hosted, { obstacles: [], backoffUntil: 0 });
@@ -271,13 +287,14 @@ async function start(options: MigrationOptions): Promise<Migration> {
         Promise.all(hosting.attached().map((hosted) => end(hosted).catch(failed))),
       );
     },
-    hasJobs: () => hosting.attached().length + balancer.arriving() > 0,
-    reportedJobs: () => homeJobs().slice(0, maxReportedJobs).map(toReportedJob),
+    hasJobs: () => hosting.attached().length + balancer.arriving() + plainGuests.count() > 0,
+    reportedJobs: () => [...requests.list(), ...(plain?.listed() ?? [])].slice(0, maxReportedJobs).map(toReportedJob),
     homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {
       shutdown.abort();
+      plain?.close();
       await Promise.all([
-        withTimeout(migrationDrainMs, Promise.all([plain?.close(), balancer.close()])),
+        withTimeout(migrationDrainMs, balancer.close()),
         withTimeout(checkpointDrainMs, checkpoints.idle()),
       ]);
       deputies.stop();

@@ -7,7 +7,7 @@ import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
-import { programFinding } from '../../farm/explain/doctor-programs.ts';
+import { missingDeputyFinding, programFinding } from '../../farm/explain/doctor-programs.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
@@ -17,6 +17,7 @@ import { homeFindings } from '../../farm/users/home-findings.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
+import { hasDeputyProgram } from '../program-files.ts';
 import { table } from '../text.ts';
 
 const marks = { ok: 'ok', warn: 'warn', bad: 'BAD' } as const;
@@ -39,6 +40,7 @@ export function doctorCommand(): Command {
       const queue = [...(await batchFindings(farm, nodes, Date.now())), ...batchFirewallFindings(farm, facts.firewall)];
       const findings = [
         programFinding(),
+        ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
         ...trial.warnings.map((says) => ({
           check: 'templates',

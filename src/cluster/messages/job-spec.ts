@@ -64,7 +64,7 @@ const readFields = objectSchema({
   origin: optional(readJobId),
   /**
    * The job was adopted from an ordinary process, which is now its deputy. Its streams use the framing of
-   * helpers/adoption/frames.pl.
+   * its own. Only agents before version 0.3.0 create such jobs, which survive an upgrade.
    */
   adopted: optional(flag),
   /** mosrun --portable: the job uses only baseline x86-64 instructions. */

@@ -14,7 +14,7 @@ const [maxMessageLength, maxCodeLength] = [1000, 64];
 
 const move = inner({ from: nodeId, incarnation: integer, serial: integerIn(1) });
 
-const offered = inner({
+export const readJobOffer = objectSchema({
   job: inner({
     id: readJobId,
     home: nodeId,
@@ -32,6 +32,8 @@ const offered = inner({
   reason: enumOf(moveReasons),
   nodes: nodeId,
 });
+
+const offered = inner(readJobOffer);
 
 function readMessage(value: unknown): MoveMessage {
   const from = fields(value, 'message');

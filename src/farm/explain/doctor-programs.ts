@@ -12,6 +12,13 @@ const serverPrograms: Readonly<Record<string, string>> = {
   ssh: 'openssh-client',
 };
 
+export const missingDeputyFinding: Finding = {
+  check: 'farm-deputy',
+  state: 'warn',
+  says: 'was not compiled when farm was installed, so programs migrate only under mosrun',
+  remedy: 'apt-get install gcc libc6-dev libsodium-dev, and install farm again',
+};
+
 export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
   const missing = Object.entries(serverPrograms).filter(([program]) => !has(program));
   if (missing.length === 0) return { check: 'programs', state: 'ok', says: 'installed' };

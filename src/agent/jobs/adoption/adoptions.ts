@@ -1,292 +1,283 @@
-// Tracks plain processes: which are CPU-bound, user requests for them, and adoption failures. The balancer and /hpc
-// treat them as jobs; a process is adopted only when it has to migrate. See docs/jobs/adoption.md.
+// Tracks this node's plain processes: which are CPU-bound, which have been adopted, and what users ask of them. The
+// balancer, /hpc and the server treat them as jobs. See docs/jobs/adoption.md.
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Job } from '../../../cluster/balancing/job.ts';
+import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
+import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { defaultJobOptions, initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
+import { serveCall } from '../../../cluster/link/link.ts';
+import { moveOnCall } from '../../../cluster/messages/adoption.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
+import type { JobListed } from '../../../cluster/messages/server/jobs.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../../hpc/job-files.ts';
 import type { AdoptMode } from '../../settings/openmosix-config.ts';
-import { readTextOrEmpty, statOf } from '../criu/processes.ts';
-import { callerOf } from '../home/deputy.ts';
-import type { HomeTable } from '../home/home-table.ts';
-import type { HomeFacts } from '../home/specification.ts';
-import { buildJobSpec, jobIdOf } from '../home/specification.ts';
-import type { Hosting } from '../job/hosting.ts';
+import { statOf } from '../criu/processes.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import { type AdoptOptions, adopt } from './adopt.ts';
-import { type Computing, computed, readCounters } from './computing.ts';
-import { openLocks } from './locks.ts';
-import { agentProcess, type PlainProcess, readTree, uidOf } from './plain-process.ts';
-import { isInJob, memoryOf, originOf, refusalsOf } from './refusals.ts';
-import { checkTree, checkUntouched } from './survey.ts';
+import { AdoptedProcess, type AdoptedProcessOptions, type AdoptionRecord } from './adopted-process.ts';
+import { type Computing, scanProcesses } from './computing.ts';
+import { deputyProgram, findRecords, missingProgramError, signalProcess } from './deputy-program.ts';
+import { type Locks, openLocks } from './locks.ts';
+import type { PlainProcess } from './plain-process.ts';
+import { blockersOf, originOf } from './refusals.ts';
 
-/** Interval between process scans, and minimum CPU-bound time, in milliseconds. */
-const [pollIntervalMs, steadyLeast] = [2000, 3000];
-/** Cache lifetime of a process snapshot, in milliseconds. One `cat` in /hpc causes a dozen queries. */
-const lookAge = { balancer: 30_000, hpc: 2000 };
-/** Minimum and maximum backoff after a failed adoption, in milliseconds. It doubles with each failure. */
-const [retryFirst, retryMax] = [30_000, 3_600_000];
-/** Limit on the arguments in the job description, which are only for display. */
-const maxArgs = 100;
-/** Free memory required for the copy, CRIU's images and CRIU itself. */
-const memoryNeededFor = (bytes: number): number => 1.25 * bytes + 32 * 2 ** 20;
+const scanIntervalMs = 2000;
+/** How long a process must be CPU-bound before the balancer considers it. */
+const minSteadyMs = 3000;
+/** A program that was slow on another node may have entered a different phase by then. */
+const trafficHalfLifeMs = 120_000;
 
-export interface AdoptionsOptions extends AdoptOptions {
+export interface AdoptionsOptions extends AdoptedProcessOptions {
   readonly which: Exclude<AdoptMode, 'off'>;
-  readonly hosting: Pick<Hosting, 'take'>;
-  readonly table: HomeTable;
-  readonly facts: () => HomeFacts;
-  /** Returns free memory in bytes. */
-  readonly free: () => number;
 }
 
-export interface Adoptions {
-  /** Rescans if due and returns the migratable processes as balancer jobs. `isBusy`: plain processes are using CPU. */
-  candidates(isBusy: boolean): readonly Job[];
-  /**
-   * Adopts a process, and resolves with the job id once the balancer controls it. On failure, records the reason and
-   * throws `FarmError`.
-   */
-  adopt(pid: number): Promise<JobId>;
-  /** Describes a plain process in /hpc's job format; undefined for an unknown pid. */
-  describe(pid: number): Omit<HpcJob, 'thinks'> | undefined;
-  lock(pid: number, locked: boolean): void;
-  /** Stops starting adoptions, and waits for those in progress. */
-  close(): Promise<void>;
+/** The balancer's part in a move. */
+export interface Placer {
+  offerOf(job: Job, reason: MoveReason): JobOffer;
+  /** Returns the best node for a job that is at home, or why it should stay. */
+  choose(job: Job): number | string;
 }
 
-/** State tracked per process. */
-interface Known {
-  readonly start: number;
-  adopting: Promise<JobId> | undefined;
-  failure: MigrationBlocker | undefined;
-  failures: number;
-  backoffUntil: number;
-  look: Look | undefined;
-}
+export class Adoptions {
+  private readonly known = new Map<number, AdoptedProcess>();
+  private readonly node: ThisNode;
+  private readonly options: AdoptionsOptions;
+  private readonly locks: Locks;
+  private computing: ReadonlyMap<number, Computing> = new Map();
+  /** The demand of each process when it last left. */
+  private readonly demands = new WeakMap<AdoptedProcess, number>();
+  private scannedAt = Number.NEGATIVE_INFINITY;
+  private placer: Placer | undefined;
 
-/** A snapshot of a process tree, taken at time `at`. */
-interface Look {
-  readonly at: number;
-  readonly first: PlainProcess;
-  readonly memory: number;
-  readonly obstacles: readonly MigrationBlocker[];
-}
-
-export function startAdoptions({ self, now, log }: ThisNode, options: AdoptionsOptions): Adoptions {
-  const known = new Map<number, Known>();
-  let computing: ReadonlyMap<number, Computing> = new Map();
-  let lookedAt = Number.NEGATIVE_INFINITY;
-  let isClosed = false;
-  const locks = openLocks(join(options.deputies, '..', 'locked'));
-  /** The latest adoption. Adoptions are serialized because process trees may overlap. */
-  let last: Promise<unknown> = Promise.resolve();
-
-  function knownOf({ pid, start }: Pick<PlainProcess, 'pid' | 'start'>): Known {
-    const old = known.get(pid);
-    if (old?.start === start) return old;
-    for (const [each, one] of known) if (statOf(each)?.start !== one.start) known.delete(each);
-    const fresh = { start, adopting: undefined, failure: undefined, failures: 0, backoffUntil: 0, look: undefined };
-    known.set(pid, fresh);
-    return fresh;
+  constructor(node: ThisNode, options: AdoptionsOptions) {
+    this.node = node;
+    this.options = options;
+    this.locks = openLocks(join(options.directory, '..', 'locked'));
+    for (const record of findRecords<AdoptionRecord>(options.directory)) {
+      const one = new AdoptedProcess(node, options, record);
+      this.known.set(record.pid, one);
+      if (record.node !== undefined) node.log('info', 'adoption.settled', { job: one.id, adopted: true });
+    }
+    this.refresh();
   }
 
-  function findBlockers(tree: readonly PlainProcess[]): readonly MigrationBlocker[] {
-    if (process.arch !== 'x64')
-      return [
-        { code: 'machine', message: `programs are not adopted on ${process.arch}`, remedy: 'start it with mosrun' },
-      ];
-    const needed = memoryNeededFor(memoryOf(tree));
-    const message = `a copy of it needs ${Math.ceil(needed / 2 ** 20)} MiB for a moment, more than this node has free`;
+  /** Allows moves from now on. */
+  start(placer: Placer): void {
+    this.placer = placer;
+    serveCall(this.node.link, moveOnCall, (from, { job, to, reason }) => {
+      const one = this.find(job);
+      if (one?.record.node !== from) throw new FarmError('job.unknown', `job ${job} does not run on node ${from}`);
+      const locked = this.locks.has(one.record.pid);
+      if (!locked || reason === 'asked') void this.move(job, to, reason);
+      else if (reason !== 'cost') void this.move(job, this.node.self, reason);
+      return { locked };
+    });
+  }
+
+  /** Notices the processes that have returned or ended. Called once a second. */
+  refresh(): void {
+    for (const [pid, one] of this.known) {
+      const hasEnded = one.read() === undefined;
+      one.refresh();
+      if (!hasEnded || one.record.node !== undefined || one.goingTo !== undefined) continue;
+      one.forget();
+      this.known.delete(pid);
+    }
+  }
+
+  /** Rescans if due, and returns the CPU-bound processes at home. `isBusy`: plain processes are using CPU time. */
+  candidates(isBusy: boolean): readonly Job[] {
+    const now = this.node.now();
+    if (!isBusy) this.computing = new Map();
+    else if (now - this.scannedAt >= scanIntervalMs) {
+      this.computing = scanProcesses(this.computing, now - this.scannedAt);
+      this.scannedAt = now;
+    }
+    return [...this.computing].flatMap(([pid, { steady }]) => {
+      const one = steady < minSteadyMs ? undefined : this.track(pid);
+      const process = one?.read();
+      if (one === undefined || process === undefined || one.record.node !== undefined) return [];
+      const isFree = this.blockersOf(one, process).length === 0 && this.holdsOf(one, process).length === 0;
+      return isFree || one.goingTo !== undefined ? [this.jobOf(one, process)] : [];
+    });
+  }
+
+  /** Returns the moves away from here that are in progress. */
+  leaving(): readonly { readonly job: JobId; readonly to: number }[] {
+    return [...this.known.values()].flatMap(({ id, goingTo }) =>
+      goingTo === undefined || goingTo === this.node.self ? [] : [{ job: id, to: goingTo }],
+    );
+  }
+
+  /** Resolves with the error if the move fails, which is then logged and shown by `why`. */
+  async move(id: JobId, to: number, reason: MoveReason): Promise<unknown> {
+    const [one, placer] = [this.find(id), this.placer];
+    try {
+      if (one === undefined) throw new FarmError('job.unknown', `job ${id} has ended`);
+      if (placer === undefined) throw new FarmError('process.immovable', 'the agent is starting or stopping');
+      await one.move(to, (process) => {
+        const job = this.jobOf(one, process);
+        this.demands.set(one, job.cpu);
+        return placer.offerOf(job, reason);
+      });
+      this.computing = new Map([...this.computing].filter(([pid]) => pid !== one.record.pid));
+      return undefined;
+    } catch (error) {
+      return error;
+    }
+  }
+
+  /** Moves a process at its user's request, and records the outcome for /hpc. Throws `FarmError` `job.unknown`. */
+  request(pid: number, target: number | 'balance'): void {
+    const one = this.track(pid);
+    const process = one?.read();
+    if (one === undefined || process === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
+    const away = `it runs on node ${one.record.node}, whose balancer decides`;
+    const chosen = () => (one.record.node === undefined ? this.placer?.choose(this.jobOf(one, process)) : away);
+    const to = target === 'balance' ? chosen() : target;
+    one.asked = typeof to === 'number' ? 'moving' : `done: ${to}`;
+    if (typeof to !== 'number') return;
+    void this.move(one.id, to, 'asked').then((error) => {
+      one.asked = error === undefined ? 'done' : `failed: ${errorMessage(error)}`;
+    });
+  }
+
+  /** Calls all processes home. */
+  bring(): void {
+    for (const { id } of this.away()) void this.move(id, this.node.self, 'bring');
+  }
+
+  away(): readonly AdoptedProcess[] {
+    return [...this.known.values()].filter(({ record }) => record.node !== undefined);
+  }
+
+  find(id: JobId): AdoptedProcess | undefined {
+    return [...this.known.values()].find((one) => one.id === id);
+  }
+
+  lock(pid: number, locked: boolean): void {
+    this.locks.set(pid, locked);
+  }
+
+  signal(id: JobId, signal: NodeJS.Signals): void {
+    signalProcess(this.find(id)?.record, signal);
+  }
+
+  /** Describes a plain process in /hpc's job format; undefined for an unknown pid. */
+  describe(pid: number): Omit<HpcJob, 'thinks'> | undefined {
+    const one = this.track(pid);
+    one?.refresh();
+    const process = one?.read();
+    // mosrun is about to become a job.
+    if (one === undefined || process === undefined || mosrunNames.includes(process.name)) return undefined;
+    const { record, status, goingTo, asked } = one;
+    const node = (status?.hasLeft ? record.node : undefined) ?? this.node.self;
+    const obstacles = this.blockersOf(one, process);
+    return {
+      pid,
+      uid: process.uids[0] ?? 0,
+      command: process.name,
+      node,
+      atHome: node === this.node.self,
+      moves: record.moves,
+      goingTo,
+      locked: this.locks.has(pid),
+      cpu: (status === undefined ? this.computing.get(pid)?.cpu : this.demands.get(one)) ?? 0,
+      memory: status?.memory || process.memory,
+      used: one.usedMs(process),
+      obstacles,
+      holds: obstacles.length > 0 || status !== undefined ? [] : this.holdsOf(one, process),
+      asked,
+      saved: this.notesOf(one),
+      isPlain: record.moves === 0,
+    };
+  }
+
+  /** Describes the processes that have moved at least once. */
+  adopted(): readonly Omit<HpcJob, 'thinks'>[] {
+    return [...this.known].flatMap(([pid, { record }]) => (record.moves === 0 ? [] : (this.describe(pid) ?? [])));
+  }
+
+  /** Describes the same for the server. */
+  listed(): readonly JobListed[] {
+    return this.adopted().flatMap(
+      ({ pid, uid, command, node, cpu, memory, used, moves, goingTo, locked, obstacles }) => {
+        const one = this.known.get(pid);
+        if (one === undefined) return [];
+        return {
+          ...{ id: one.id, home: this.node.self, node, pid, uid, command, cpu, memory, used, moves, goingTo, locked },
+          args: [command],
+          directory: '',
+          state: statOf(pid)?.state === 'T' ? 'stopped' : 'running',
+          began: one.record.began,
+          since: one.record.since,
+          cannotMove: obstacles.map(({ message }) => message),
+        };
+      },
+    );
+  }
+
+  /** Starts no further moves. Those in progress need no agent. */
+  close(): void {
+    this.placer = undefined;
+  }
+
+  private track(pid: number): AdoptedProcess | undefined {
+    const start = statOf(pid)?.start;
+    if (start === undefined) return undefined;
+    if (this.known.get(pid)?.record.start !== start) {
+      this.known.get(pid)?.forget();
+      this.known.set(pid, new AdoptedProcess(this.node, this.options, { pid, start }));
+    }
+    return this.known.get(pid);
+  }
+
+  private blockersOf(one: AdoptedProcess, process: PlainProcess): readonly MigrationBlocker[] {
+    if (existsSync(deputyProgram())) return blockersOf(process, one.record.deputy?.pid);
+    const { message, hint = '' } = missingProgramError();
+    return [{ code: 'deputy', message, remedy: hint }];
+  }
+
+  /** Returns why the balancer skips a process at home that could migrate. */
+  private holdsOf(one: AdoptedProcess, process: PlainProcess): readonly string[] {
+    const restMs = one.backoffUntil - this.node.now();
+    if (this.options.which === 'users' && originOf(process) !== 'session')
+      return ['it was started by a service, and this node adopts only user programs (adopt: users)'];
+    if (restMs > 0) return [`the balancer reconsiders it in ${Math.ceil(restMs / 1000)} s`];
+    if ((this.computing.get(process.pid)?.steady ?? 0) >= minSteadyMs) return [];
+    return [`it has not been computing for ${minSteadyMs / 1000} s; looked at every ${scanIntervalMs / 1000} s`];
+  }
+
+  private notesOf({ status, lastReason }: AdoptedProcess): readonly string[] {
+    if (status === undefined) return lastReason === undefined ? [] : [lastReason];
+    const { cpuMs, trips, overheadMs, isMirrored } = status;
     return [
-      ...refusalsOf(tree, agentProcess()),
-      ...(needed > options.free() ? [{ code: 'memory', message, remedy: 'start it with mosrun' }] : []),
+      `there it has computed for ${cpuMs} ms, and made ${trips} trips home; being away has cost it ${overheadMs} ms`,
+      isMirrored ? 'if that node fails, it goes on at home' : 'if that node fails, it is killed',
     ];
   }
 
-  const isMeant = (process: PlainProcess): boolean => options.which === 'all' || originOf(process) === 'session';
-
-  /** Returns a snapshot at most `age` milliseconds old, or undefined if the process has exited. */
-  function lookAt(pid: number, one: Known, age: number): Look | undefined {
-    if (one.look !== undefined && now() - one.look.at < age) return one.look;
-    const tree = readTree(pid);
-    const [first] = tree;
-    one.look = first && {
-      first,
-      memory: memoryOf(tree),
-      obstacles: one.adopting === undefined ? findBlockers(tree) : [],
-      at: now(),
+  private jobOf(one: AdoptedProcess, process: PlainProcess): Job {
+    const { self, now } = this.node;
+    const { ratio, at } = one.traffic;
+    return {
+      id: one.id,
+      home: self,
+      cpu: this.computing.get(process.pid)?.cpu || (this.demands.get(one) ?? 0),
+      memory: process.memory,
+      dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
+      traffic: { node: self, ratio: ratio * 2 ** ((at - now()) / trafficHalfLifeMs) },
+      used: one.usedMs(process),
+      since: Number.NEGATIVE_INFINITY,
+      moves: one.record.moves,
+      left: [],
+      locked: this.locks.has(process.pid),
+      cantMove: [],
+      allowed: undefined,
+      recalled: false,
     };
-    return one.look;
   }
-
-  const without = (pid: number): ReadonlyMap<number, Computing> =>
-    new Map([...computing].filter(([each]) => each !== pid));
-
-  function candidates(isBusy: boolean): readonly Job[] {
-    if (!isBusy) computing = new Map();
-    else if (now() - lookedAt >= pollIntervalMs) {
-      const before = computing;
-      computing = new Map(
-        [...readCounters(before)].map(([pid, counters]) => [
-          pid,
-          computed(before.get(pid), counters, now() - lookedAt),
-        ]),
-      );
-      lookedAt = now();
-    }
-    const busy = [...computing].flatMap(([pid, counters]) =>
-      counters.steady < steadyLeast ? [] : [{ pid, ...counters, one: knownOf({ pid, ...counters }) }],
-    );
-    // A snapshot reads dozens of files, so refresh only the oldest per round and skip known jobs. Adoption rechecks
-    // anyway.
-    const [due] = busy
-      .filter(({ one }) => one.look === undefined || !isInJob(one.look.first))
-      .sort((first, second) => (first.one.look?.at ?? -1) - (second.one.look?.at ?? -1));
-    if (due !== undefined && lookAt(due.pid, due.one, lookAge.balancer) === undefined) computing = without(due.pid);
-    return busy.flatMap(({ pid, start, cpu, used, one }) => {
-      const { look } = one;
-      if (look === undefined || !isMeant(look.first) || look.obstacles.length > 0) return [];
-      const { memory } = look;
-      if (one.adopting === undefined && now() < one.backoffUntil) return [];
-      // Adoption adds a second freeze to the first migration, so count only half the CPU time as benefit.
-      const past = {
-        used: used / 2,
-        since: Number.NEGATIVE_INFINITY,
-        moves: 0,
-        left: [],
-        dirtyRate: 0,
-        traffic: { node: self, ratio: 0 },
-      };
-      const cantMove = one.adopting === undefined ? [] : ['it is being adopted'];
-      return [
-        {
-          id: jobIdOf(self, { pid, start }),
-          home: self,
-          cpu,
-          memory,
-          ...past,
-          locked: locks.has(pid),
-          cantMove,
-          allowed: undefined,
-          recalled: false,
-        },
-      ];
-    });
-  }
-
-  async function adoptNow(pid: number, one: Known): Promise<JobId> {
-    if (isClosed) throw new FarmError('process.immovable', 'the agent is shutting down', 'try again in a few seconds');
-    const began = now();
-    const [blocker] = findBlockers(readTree(pid));
-    if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
-    const tree = checkTree(pid, one.start);
-    await checkUntouched(tree);
-    const jobOptions = { ...defaultJobOptions, locked: locks.has(pid) };
-    const caller = await callerOf(pid, true);
-    const described = buildJobSpec(
-      { id: jobIdOf(self, caller), caller, streams: 'separate' },
-      { args: caller.args.slice(0, maxArgs) },
-      options.facts(),
-    );
-    const spec = { ...described, environment: [], adopted: true };
-    // Register the job first, or no agent would accept its deputy.
-    const job = await adopt(spec, one.start, () => options.table.enter(spec, jobOptions, self), options).catch(
-      (error: unknown) => {
-        options.table.remove(spec.id);
-        throw error;
-      },
-    );
-    log('info', 'adoption.done', {
-      job: spec.id,
-      user: spec.uid,
-      processes: tree.length,
-      ms: Math.round(now() - began),
-    });
-    options.hosting.take(job, undefined, {
-      ...initialJobMetadata(jobOptions),
-      used: tree[0].ticks * 10,
-      cpu: Math.max(1, computing.get(pid)?.cpu ?? 0),
-    });
-    computing = without(pid);
-    return spec.id;
-  }
-
-  function begin(pid: number): Promise<JobId> {
-    const stat = statOf(pid);
-    if (stat === undefined) return Promise.reject(new FarmError('process.unknown', `there is no process ${pid}`));
-    const one = knownOf(stat);
-    if (one.adopting !== undefined) return one.adopting;
-    one.failure = undefined;
-    one.adopting = last
-      .then(() => adoptNow(pid, one))
-      .catch((error: unknown) => {
-        const remedy = (error instanceof FarmError ? error.hint : undefined) ?? 'see journalctl -u farm-agent';
-        one.failure = { code: 'adoption', message: errorMessage(error), remedy };
-        one.backoffUntil = now() + Math.min(retryMax, retryFirst * 2 ** one.failures++);
-        log('info', 'adoption.failed', { pid, reason: one.failure.message });
-        throw error;
-      })
-      .finally(() => {
-        one.adopting = undefined;
-      });
-    last = one.adopting.catch(() => {}); // the caller gets the error
-    return one.adopting;
-  }
-
-  /** Returns why the balancer skips a process that could migrate. */
-  function holdsOf(first: PlainProcess, one: Known): readonly string[] {
-    const { steady = 0, isBound = false } = computing.get(first.pid) ?? {};
-    const rest = one.backoffUntil - now();
-    if (!isMeant(first)) return ['it was started by a service, and this node adopts only user programs (adopt: users)'];
-    if (one.adopting !== undefined) return ['it is being adopted'];
-    if (rest > 0) return [`its adoption has failed; tried again in ${Math.ceil(rest / 1000)} s`];
-    if (isBound) return ['it reads and writes so much that it would be slower elsewhere'];
-    return steady < steadyLeast
-      ? [`it has not been computing for ${steadyLeast / 1000} s; looked at every ${pollIntervalMs / 1000} s`]
-      : [];
-  }
-
-  return {
-    candidates,
-    adopt: begin,
-    describe(pid) {
-      const stat = statOf(pid);
-      // Skip mosrun, which is about to become a job.
-      if (stat === undefined || mosrunNames.includes(readTextOrEmpty(`/proc/${pid}/comm`).trim())) return undefined;
-      const one = knownOf(stat);
-      const look = lookAt(pid, one, lookAge.hpc);
-      if (look === undefined) return undefined;
-      const { first, memory, obstacles: seen } = look;
-      const blockers = seen.length === 0 && one.failure !== undefined ? [one.failure] : seen;
-      return {
-        pid,
-        uid: uidOf(first),
-        command: first.name.replace(/[^\x20-\x7e]/g, '?'),
-        node: self,
-        atHome: true,
-        moves: 0,
-        goingTo: undefined,
-        saved: [],
-        locked: locks.has(pid),
-        cpu: computing.get(pid)?.cpu ?? 0,
-        memory,
-        used: stat.ticks * 10,
-        obstacles: blockers,
-        isPlain: true,
-        holds: seen.length > 0 ? [] : holdsOf(first, one),
-        asked:
-          one.adopting !== undefined ? 'moving' : one.failure === undefined ? '' : `failed: ${one.failure.message}`,
-      };
-    },
-    lock: locks.set,
-    async close() {
-      isClosed = true;
-      await last;
-    },
-  };
 }

@@ -1,19 +1,14 @@
-// Finds plain processes that have been CPU-bound for some seconds and so may be worth migrating. See proc_pid_stat(5),
-// proc_pid_io(5), sched-stats.rst.
-import { systemCode } from '../../../base/errors.ts';
+// Finds plain processes that have been CPU-bound for some seconds and so may be worth migrating. See proc_pid_stat(5)
+// and sched-stats.rst.
 import { parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
 import { numbersIn } from './plain-process.ts';
 
-/** The counters of a process at one moment. Times are in milliseconds. */
+/** The counters of a process at one moment, for all its threads. Times are in milliseconds. */
 export interface Counters {
   readonly start: number;
-  /** CPU time of all threads. */
   readonly used: number;
-  /** Time the main thread was running or runnable. */
-  readonly wanted: number;
-  /** Bytes read and written, and the number of I/O system calls. */
-  readonly bytes: number;
-  readonly calls: number;
+  /** Time spent waiting for a CPU, by the threads that still exist. */
+  readonly waited: number;
 }
 
 export interface Computing extends Counters {
@@ -21,57 +16,38 @@ export interface Computing extends Counters {
   readonly cpu: number;
   /** How long it has been continuously CPU-bound, in milliseconds. */
   readonly steady: number;
-  /** True if it is I/O-bound and would run slower on another node. */
-  readonly isBound: boolean;
 }
 
 /** Milliseconds per clock tick in /proc (USER_HZ). */
-const tick = 10;
+export const tickMs = 10;
 /** Minimum demand, in CPUs, to count as busy. */
-const busyLeast = 0.5;
-/** Maximum I/O per CPU second. Relaying this much through the deputy costs 0.1 s. */
-const boundFrom = { bytes: 2_000_000, calls: 2000 };
+const minBusyCpus = 0.5;
 
-/** Returns the counters of all processes, rereading only those that used CPU since `before`. */
-export function readCounters(before: ReadonlyMap<number, Counters>): ReadonlyMap<number, Counters> {
-  const all = new Map<number, Counters>();
-  for (const pid of numbersIn('/proc')) {
-    const text = readTextOrEmpty(`/proc/${pid}/stat`);
-    if (text === '') continue;
-    const { start, ticks } = parseProcessStat(text);
-    const old = before.get(pid);
-    all.set(
-      pid,
-      old?.start === start && old.used === ticks * tick ? old : { start, used: ticks * tick, ...moreOf(pid, ticks) },
-    );
-  }
-  return all;
-}
-
-function moreOf(pid: number, ticks: number): Omit<Counters, 'start' | 'used'> {
-  if (ticks === 0) return { wanted: 0, bytes: 0, calls: 0 };
-  const [ran = 0, waited = 0] = readTextOrEmpty(`/proc/${pid}/schedstat`).split(' ').map(Number);
-  const [read = 0, written = 0, reads = 0, writes = 0] = (inputAndOutput(pid).match(/\d+/g) ?? []).map(Number);
-  return { wanted: (ran + waited) / 1e6, bytes: read + written, calls: reads + writes };
-}
-
-/** Returns '' if a security module hides the process even from root, so that the scan can continue. */
-function inputAndOutput(pid: number): string {
-  try {
-    return readTextOrEmpty(`/proc/${pid}/io`);
-  } catch (error) {
-    if (systemCode(error) === 'EACCES') return '';
-    throw error;
-  }
+/** Returns undefined if the process has ended. Reads its threads only if it has used CPU time since `before`. */
+export function countersOf(pid: number, before?: Counters): Counters | undefined {
+  const text = readTextOrEmpty(`/proc/${pid}/stat`);
+  if (text === '') return undefined;
+  const { start, ticks } = parseProcessStat(text);
+  const used = ticks * tickMs;
+  if (before?.start === start && before.used === used) return before;
+  const threads = ticks === 0 ? [] : numbersIn(`/proc/${pid}/task`);
+  const waits = threads.map((tid) => Number(readTextOrEmpty(`/proc/${pid}/task/${tid}/schedstat`).split(' ')[1] ?? 0));
+  return { start, used, waited: waits.reduce((sum, nanoseconds) => sum + nanoseconds / 1e6, 0) };
 }
 
 /** Computes a process's activity over the last `elapsed` milliseconds. Pure. */
 export function computed(before: Computing | undefined, now: Counters, elapsed: number): Computing {
-  if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, steady: 0, isBound: false };
-  const used = now.used - before.used;
-  const cpu = Math.max(used / elapsed, Math.min(1, (now.wanted - before.wanted) / elapsed));
-  const isBound = (['bytes', 'calls'] as const).some(
-    (name) => now[name] - before[name] > (boundFrom[name] * Math.max(used, tick)) / 1000,
-  );
-  return { ...now, cpu, isBound, steady: cpu >= busyLeast && !isBound ? before.steady + elapsed : 0 };
+  if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, steady: 0 };
+  const cpu = (now.used - before.used + Math.max(0, now.waited - before.waited)) / elapsed;
+  return { ...now, cpu, steady: cpu >= minBusyCpus ? before.steady + elapsed : 0 };
+}
+
+/** Returns the activity of all processes since `before`, which is `elapsed` milliseconds old. */
+export function scanProcesses(before: ReadonlyMap<number, Computing>, elapsed: number): ReadonlyMap<number, Computing> {
+  const all = new Map<number, Computing>();
+  for (const pid of numbersIn('/proc')) {
+    const counters = countersOf(pid, before.get(pid));
+    if (counters !== undefined) all.set(pid, computed(before.get(pid), counters, elapsed));
+  }
+  return all;
 }

@@ -3,10 +3,9 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
 import { statOf } from '../criu/processes.ts';
-import { treeOf } from './plain-process.ts';
 
 export interface Locks {
-  /** Returns true if the process, an ancestor (as in openMosix) or a descendant (which would migrate too) is locked. */
+  /** Returns true if the process or, as in openMosix, an ancestor is locked. */
   has(pid: number): boolean;
   /** Throws `FarmError` `process.unknown`. */
   set(pid: number, locked: boolean): void;
@@ -22,7 +21,7 @@ export function openLocks(directory: string): Locks {
   return {
     has(pid) {
       const names = readdirSync(directory);
-      return names.length > 0 && [...ancestorsOf(pid), ...treeOf(pid)].some((each) => names.includes(nameOf(each)));
+      return names.length > 0 && [pid, ...ancestorsOf(pid)].some((each) => names.includes(nameOf(each)));
     },
     set(pid, locked) {
       if (!existsSync(`/proc/${pid}`)) throw new FarmError('process.unknown', `there is no process ${pid}`);

@@ -3,7 +3,7 @@
 
 import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';
-import { admit, projectedMachine } from '../../../cluster/balancing/job-admission.ts';
+import { admit, type JobOffer, projectedMachine } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveRates } from '../../../cluster/balancing/migration-time.ts';
 import { decayRates, initialRates, updateRates } from '../../../cluster/balancing/migration-time.ts';
 import type { NodeView } from '../../../cluster/balancing/node-view.ts';
@@ -19,7 +19,7 @@ import { jobMeter } from './job-meter.ts';
 import type { BalancerInputs, MachineSnapshot } from './local-node.ts';
 import { contention, describeLocalNode, nextBackgroundLoad } from './local-node.ts';
 import { createJobPlacer } from './placement.ts';
-import type { PlainProcesses } from './plain-migrations.ts';
+import type { PlainGuests, PlainProcesses } from './plain-migrations.ts';
 import { createPlainProcessBalancer } from './plain-migrations.ts';
 import { serveMigrationRequests } from './requested-migrations.ts';
 import { createStatusReporter } from './status-reports.ts';
@@ -41,6 +41,8 @@ export interface BalancerOptions extends Pick<DriverOptions, 'incarnation' | 'fa
   readonly isSeated: () => boolean;
   /** Adoption candidates; absent if adoption is off. */
   readonly plain?: PlainProcesses | undefined;
+  /** Other nodes' adopted processes that compute here. */
+  readonly plainGuests?: PlainGuests | undefined;
 }
 
 export type Balancer = ReturnType<typeof startBalancer>;
@@ -57,15 +59,19 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   const rates = (): MoveRates => decayRates(learned.rates, now() - learned.at);
   const inputs: BalancerInputs = {
     own: () => describeLocalNode(self, options.machine(), background.value, rates()),
-    jobs: () => [...jobs.values()].map((hosted) => toBalancerJob(hosted, now())),
+    jobs: () => [
+      ...[...jobs.values()].map((hosted) => toBalancerJob(hosted, now())),
+      ...(options.plainGuests?.jobs() ?? []),
+    ],
     views: options.views,
     underWay: () => driver.underWay(),
   };
+  const verdict = (from: number, offered: JobOffer) =>
+    isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered);
   const driver: MigrationDriver = new MigrationDriver(node, hosting, {
     incarnation: options.incarnation,
     fault: options.fault,
-    verdict: (from, offered) =>
-      isClosed ? 'late' : admit(inputs.own(), inputs.jobs(), inputs.underWay(), from, offered),
+    verdict,
     onMoved({ plain, total }) {
       learned = { rates: updateRates(rates(), { bytes: plain, total }), at: now() };
     },
@@ -73,7 +79,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   const measureJobs = jobMeter(node, jobs, options.callTimes);
   const reportToHomes = createStatusReporter(node, jobs, (id) => driver.holds(id) === 'runs');
   const requested = serveMigrationRequests(node, hosting, inputs, offer);
-  const plain = options.plain && createPlainProcessBalancer(node, options.plain, inputs, adopted);
+  const plain = options.plain && createPlainProcessBalancer(node, options.plain, inputs, plainHasLeft);
   const underWay = (): PendingMigrations => (plain ?? inputs).underWay();
   const isMoving = (): boolean => underWay().leaving.length + underWay().arriving.length > 0;
 
@@ -94,9 +100,11 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   async function sample(): Promise<void> {
     const machine = options.machine();
     const jobUsage = await measureJobs(contention(machine));
+    const { working = 0, waiting = 0 } = options.plainGuests?.measure() ?? {};
     if (isMoving()) background.quietUntil = now() + settleTimeMs;
-    if (jobUsage !== undefined && now() >= background.quietUntil)
-      background.value = nextBackgroundLoad(background.value, machine, jobUsage);
+    if (jobUsage === undefined || now() < background.quietUntil) return;
+    const usage = { working: jobUsage.working + working, waiting: jobUsage.waiting + waiting };
+    background.value = nextBackgroundLoad(background.value, machine, usage);
   }
 
   async function balance(): Promise<void> {
@@ -105,12 +113,12 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
       .map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['a user has requested its migration'] } : job));
     const decision = decideMigration(inputs.own(), free, inputs.views(), underWay(), now());
     lastDecision = decisionText(decision);
-    // Prefer jobs, which need no adoption.
     if (decision.kind === 'move') await offerIfFree(decision.job, decision.to, decision.reason);
     else if (!isClosed) lastDecision = plain?.round() ?? lastDecision;
   }
 
   async function offerIfFree(id: JobId, to: number, reason: MoveReason): Promise<void> {
+    if (options.plainGuests?.send(id, to, reason)) return;
     const hosted = jobs.get(id);
     if (hosted === undefined || hosted.goingTo !== undefined) return;
     if ((await refreshBlockers(hosted, now())).length === 0 && hosted.request === undefined) offer(hosted, to, reason);
@@ -129,9 +137,8 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     });
   }
 
-  function adopted(id: JobId, to: number, cpu: number): Promise<void> {
+  function plainHasLeft(cpu: number): void {
     background.value = Math.max(0, background.value - cpu);
-    return offerIfFree(id, to, 'cost');
   }
 
   /** Gives the local user priority over guests. Departing guests are exempt, or their migration would crawl. */
@@ -152,6 +159,8 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   return {
     place: createJobPlacer(node, inputs),
     send: requested.send,
+    verdict,
+    plain,
     /** Describes the last decision. */
     thinks: (): string => lastDecision,
     /** Counts incoming migrations. */

@@ -1,74 +1,109 @@
-// Applies the balancing rules to plain processes. One chosen for migration is adopted, then offered as a job.
-import { errorMessage } from '../../../base/errors.ts';
+// Applies the balancing rules to the plain processes whose home is this node.
 
 import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';
-import type { Job } from '../../../cluster/balancing/job.ts';
-import { isTransientGuest } from '../../../cluster/balancing/job.ts';
-import type { PendingMigrations } from '../../../cluster/balancing/situation.ts';
+import { isTransientGuest, type Job } from '../../../cluster/balancing/job.ts';
+import { type JobOffer, projectedMachine } from '../../../cluster/balancing/job-admission.ts';
+import type { Decision, LocalNode, MoveReason, PendingMigrations } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { deputyOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { BalancerInputs } from './local-node.ts';
 
 /** Implemented by adoption/adoptions.ts. */
 export interface PlainProcesses {
   candidates(isBusy: boolean): readonly Job[];
-  /** Resolves once the process is a local job. Failures are already logged. */
-  adopt(pid: number): Promise<JobId>;
+  leaving(): PendingMigrations['leaving'];
+  /** Resolves with undefined, or with an error that is already logged. */
+  move(id: JobId, to: number, reason: MoveReason): Promise<unknown>;
+}
+
+/** Implemented by adoption/guests.ts. */
+export interface PlainGuests {
+  jobs(): readonly Job[];
+  measure(): { readonly working: number; readonly waiting: number };
+  send(id: JobId, to: number, reason: MoveReason): boolean;
 }
 
 /** Plain processes are not scanned below this load. */
 const minBackgroundCpus = 0.2;
+/** Fixed cost of a move by the deputy, which needs no CRIU. */
+const moveOverheadMs = 200;
+/** A node that did not take a process is not asked again for this long. */
+const refusalPauseMs = 3000;
 
-/** `adopted` offers a newly adopted job with demand `cpu` to node `to`. */
+/** `hasLeft` is told the demand of each process that has moved away. */
 export function createPlainProcessBalancer(
-  { now, log }: Pick<ThisNode, 'now' | 'log'>,
+  { now }: Pick<ThisNode, 'now'>,
   plain: PlainProcesses,
   inputs: BalancerInputs,
-  adopted: (id: JobId, to: number, cpu: number) => Promise<void>,
+  hasLeft: (cpu: number) => void,
 ) {
-  const adopting = new Map<JobId, number>();
+  const refused = new Map<number, number>();
 
-  /** Returns the migrations in progress, including those awaiting adoption. */
+  /** Returns the migrations of both jobs and plain processes that are in progress. */
   function underWay(): PendingMigrations {
     const moves = inputs.underWay();
-    return { ...moves, leaving: [...moves.leaving, ...[...adopting].map(([job, to]) => ({ job, to }))] };
+    return {
+      ...moves,
+      leaving: [...moves.leaving, ...plain.leaving()],
+      refused: new Map([...refused, ...moves.refused]),
+    };
   }
 
-  /** Adopts at most one process. Describes the decision, or returns undefined if there is no candidate. */
-  function round(): string | undefined {
+  /** Returns this node with the candidates as jobs instead of background load. */
+  function situation(): {
+    readonly own: LocalNode;
+    readonly jobs: readonly Job[];
+    readonly candidates: readonly Job[];
+  } {
     const machine = inputs.own();
-    const jobs = inputs.jobs();
-    const candidates = plain
-      .candidates(machine.background >= minBackgroundCpus)
-      .filter(({ id }) => !jobs.some((job) => job.id === id));
-    if (candidates.length === 0) return undefined;
+    const candidates = plain.candidates(machine.background >= minBackgroundCpus);
     const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
-    const held = jobs
+    const jobs = inputs
+      .jobs()
       .filter((job) => !isTransientGuest(job, machine.id, now()))
       .map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
-    const decision = decideMigration(
-      { ...machine, background },
-      [...held, ...candidates],
-      inputs.views(),
-      underWay(),
-      now(),
-    );
-    // Adoption needs memory, so it cannot relieve a shortage.
+    return { own: { ...machine, background, rates: { ...machine.rates, overhead: moveOverheadMs } }, jobs, candidates };
+  }
+
+  /** Moves at most one process. Describes the decision, or returns undefined if there is no candidate. */
+  function round(): string | undefined {
+    const { own, jobs, candidates } = situation();
+    if (candidates.length === 0) return undefined;
+    const decision = decideMigration(own, [...jobs, ...candidates], inputs.views(), underWay(), now());
+    // The home keeps a process's memory at first, so a move cannot relieve a shortage.
     if (decision.kind !== 'move' || decision.reason !== 'cost')
       return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);
-    const { job: id, to } = decision;
-    adopting.set(id, to);
-    const cpu = candidates.find((each) => each.id === id)?.cpu ?? 0;
-    const offer = () =>
-      adopted(id, to, cpu).catch((error: unknown) => log('error', 'move.round', { reason: errorMessage(error) }));
-    void plain
-      .adopt(Number(deputyOf(id)))
-      .then(offer, () => {}) // already logged, and shown in `why`
-      .then(() => adopting.delete(id));
+    void move(decision, candidates.find(({ id }) => id === decision.job)?.cpu ?? 0);
     return decisionText(decision);
   }
 
-  return { underWay, round };
+  async function move({ job, to, reason }: Decision & { kind: 'move' }, cpu: number): Promise<void> {
+    if ((await plain.move(job, to, reason)) === undefined) hasLeft(cpu);
+    else refused.set(to, now() + refusalPauseMs);
+  }
+
+  function offerOf(job: Job, reason: MoveReason): JobOffer {
+    const { own, jobs, candidates } = situation();
+    const { id, home, cpu, memory, traffic } = job;
+    const others = [...jobs, ...candidates].filter((other) => other.id !== id);
+    const moves = underWay();
+    const pending = { ...moves, leaving: moves.leaving.filter((other) => other.job !== id) };
+    const source = projectedMachine(own, [...others, job], pending);
+    return { job: { id, home, cpu, memory, traffic }, source, reason, nodes: inputs.views().length + 1 };
+  }
+
+  /** Returns the best node for this process, or why it should stay. */
+  function choose(job: Job): number | string {
+    const { own, jobs, candidates } = situation();
+    const others = candidates
+      .filter(({ id }) => id !== job.id)
+      .map((other) => ({ ...other, cantMove: ['nobody asked'] }));
+    const all = [...jobs, ...others, { ...job, locked: false }];
+    const flags = { ...own.flags, stay: false, lstay: false };
+    const decision = decideMigration({ ...own, flags }, all, inputs.views(), underWay(), now());
+    return decision.kind === 'move' ? decision.to : decisionText(decision);
+  }
+
+  return { underWay, round, offerOf, choose };
 }

@@ -1,7 +1,7 @@
 // Freezes, measures and kills a job's cgroup (Documentation/admin-guide/cgroup-v2.rst). It is outside the agent's
 // cgroup so that it outlives the agent. Reads never block, so they are synchronous, at a tenth of the cost.
 
-import { watch } from 'node:fs';
+import { readFileSync, watch } from 'node:fs';
 import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -19,6 +19,14 @@ const execDelayMs = { first: 5, most: 320 } as const;
 
 /** Polling cgroup.events is a cheap fallback for inotify. */
 const eventsPollMs = 1000;
+
+/** Returns the cgroup2 mount point. Throws `FarmError` `job.cgroup`. */
+export function cgroupsTop(): string {
+  const top = /^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/self/mounts', 'utf8'))?.[1];
+  if (top === undefined)
+    throw new FarmError('job.cgroup', 'this node has no cgroup2', 'mount cgroup2 at /sys/fs/cgroup');
+  return top;
+}
 
 export interface CgroupEvents {
   readonly populated: boolean;

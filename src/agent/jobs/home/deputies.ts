@@ -1,4 +1,4 @@
-// Accepts this node's deputies: mosrun processes and those left by adoption. A new deputy's job is started
+// Accepts this node's deputies: mosrun processes and those that an agent before 0.3.0 has adopted. A new deputy's job is started
 // (start-job.ts); a known job reconnects by itself (home.ts).
 
 import { existsSync, mkdirSync } from 'node:fs';
@@ -22,7 +22,7 @@ export const deputiesDirectory = '/run/farm-agent/deputies';
 /**
  * Returns the directory for adopted programs' deputies. Only the agent can write it, so users cannot squat on names.
  */
-export const adoptedDirectory = (deputies = deputiesDirectory): string => join(dirname(deputies), 'adopted');
+const adoptedDirectory = (deputies: string): string => join(dirname(deputies), 'adopted');
 /** Guards against runaway loops: each deputy costs the agent several descriptors. */
 const maxDeputies = 1000;
 /** mosrun's exit status for usage errors and failed starts. */

@@ -1,4 +1,4 @@
-// The registry of jobs running on this node. All enter through `take`, whether started, adopted, migrated, restored or
+// The registry of jobs running on this node. All enter through `take`, whether started, migrated, restored or
 // recovered from the previous agent.
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -66,7 +66,7 @@ export class Hosting {
       hosted.fewerFeatures = metadata.features;
     this.running.set(job.spec.id, hosted);
     saveJobMetadata(hosted, this.node.now());
-    if (this.isDetached) void this.leaveOne(hosted); // an adoption or migration outlasted the shutdown timeout
+    if (this.isDetached) void this.leaveOne(hosted); // a migration outlasted the shutdown timeout
     void job.ended.then(async () => {
       this.ended.add(hosted);
       this.forget(hosted);

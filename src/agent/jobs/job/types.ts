@@ -1,5 +1,5 @@
 // Interfaces for starting jobs, migrating them and connecting their streams. A job is a process tree, started by
-// `mosrun` or adopted, in its own pid, mount, IPC, UTS and time namespaces, with streams to a deputy on its home node.
+// `mosrun`, in its own pid, mount, IPC, UTS and time namespaces, with streams to a deputy on its home node.
 import type { Duplex, Readable, Writable } from 'node:stream';
 import type { StreamPositions } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec, Window } from '../../../cluster/messages/job-spec.ts';

@@ -39,14 +39,21 @@ export function versionMismatch(here: Versions, there: Versions, isHome = false)
     return here.criu === ''
       ? 'no criu here'
       : `criu ${here.criu} here, ${there.criu === '' ? 'none' : there.criu} there`;
-  const missing = missingFeatures(here.features, there.features);
+  const cpu = cpuMismatch(here.features, there.features);
+  if (cpu !== undefined) return cpu;
+  if (here.agent !== there.agent && !isHome) return `job protocol ${here.agent} here, ${there.agent} there`;
+  return undefined;
+}
+
+/** Returns why a CPU with the features `here` cannot run a program that depends on `needed`, or undefined. */
+export function cpuMismatch(here: readonly string[], needed: readonly string[]): string | undefined {
+  const missing = missingFeatures(here, needed);
   if (missing.length > 0)
     return `the CPU here lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
-  const registers = overflowingRegisters(here.features, there.features);
+  const registers = overflowingRegisters(here, needed);
   if (registers.length > 0) {
     return `the CPU here has a larger XSAVE area (${registers.join(', ')}), which would corrupt the job's stack; start the job with mosrun --portable`;
   }
-  if (here.agent !== there.agent && !isHome) return `job protocol ${here.agent} here, ${there.agent} there`;
   return undefined;
 }
 

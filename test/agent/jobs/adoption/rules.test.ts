@@ -1,8 +1,14 @@
-// Tests the adoption rules that need no kernel: process origin, CPU use, and which descriptors stay with the deputy.
+// Tests the adoption rules that need no kernel: process origin, CPU use, blockers and CPU features.
 import { describe, expect, test } from 'vitest';
-import { channelsOf, channelWord, type Surveyed } from '../../../../src/agent/jobs/adoption/channels.ts';
 import { type Counters, computed } from '../../../../src/agent/jobs/adoption/computing.ts';
-import { originOf } from '../../../../src/agent/jobs/adoption/refusals.ts';
+import type { PlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
+import {
+  blockersOf,
+  isGraphical,
+  isWrittenByOthers,
+  originOf,
+  whyCpuIsUnfit,
+} from '../../../../src/agent/jobs/adoption/refusals.ts';
 
 test.each([
   ['a login with logind', '/user.slice/user-1000.slice/session-3.scope', 700, true, 'session'],
@@ -40,79 +46,60 @@ test.each([
 });
 
 describe('detection of sustained CPU use', () => {
-  const first: Counters = { start: 5, used: 0, wanted: 0, bytes: 0, calls: 0 };
+  const first: Counters = { start: 5, used: 0, waited: 0 };
   const after = (change: Partial<Counters>) =>
     computed(computed(undefined, first, 2000), { ...first, ...change }, 2000);
 
   test.each([
-    ['alone on a processor', { used: 2000, wanted: 2000 }, { cpu: 1, steady: 2000 }],
-    ['as one of ten on a processor', { used: 200, wanted: 2000 }, { cpu: 1, steady: 2000 }],
-    ['with four threads', { used: 8000, wanted: 2000 }, { cpu: 4, steady: 2000 }],
-    ['not while it mostly sleeps', { used: 200, wanted: 300 }, { steady: 0 }],
-    ['not while it packs 30 MB a second', { used: 2000, wanted: 2000, bytes: 6e7 }, { steady: 0, isBound: true }],
-    ['not while it makes many small calls', { used: 2000, wanted: 2000, calls: 50_000 }, { steady: 0, isBound: true }],
-    ['not if its pid is that of another process now', { start: 6, used: 2000, wanted: 2000 }, { steady: 0 }],
+    ['alone on a CPU', { used: 2000 }, { cpu: 1, steady: 2000 }],
+    ['as one of ten on a CPU', { used: 200, waited: 1800 }, { cpu: 1, steady: 2000 }],
+    ['with four threads on two CPUs', { used: 4000, waited: 4000 }, { cpu: 4, steady: 2000 }],
+    ['not while it mostly sleeps', { used: 200, waited: 100 }, { steady: 0 }],
+    ['not if its pid is that of another process now', { start: 6, used: 2000 }, { steady: 0 }],
   ])('%s', (_, change, expected) => {
     expect(after(change)).toMatchObject(expected);
   });
 });
 
-describe('the channels of a program', () => {
-  const [program, child, parent, neighbour] = [10, 11, 9, 12];
-  const [reads, writes, both, appends] = [0, 1, 2, 0o2001];
-  const open = (
-    fd: number,
-    link: string,
-    flags: number,
-    others: readonly (readonly [pid: number, flags: number, isShared?: boolean])[] = [],
-    more = {},
-  ): Surveyed => {
-    const type = link.startsWith('pipe:') ? 'pipe' : link.startsWith('/dev/') ? 'other' : 'file';
-    const one = { pid: program, fd, link, flags, mount: 31, inode: '255', locks: [] };
-    const theirs = others.map(([pid, their, isShared = true]) => ({ ...one, pid, flags: their, isShared }));
-    return { ...one, type, device: 'tty[440:6]', description: link, others: theirs, ...more };
-  };
-  const words = (descriptors: readonly Surveyed[]): string =>
-    channelsOf(program, descriptors, new Set([parent]))
-      .map(channelWord)
-      .join(' ');
+const ordinary: PlainProcess = {
+  ...{ pid: 800, name: 'awk', state: 'R', parent: 700, group: 800, session: 700, foreground: 0, nice: 0, ticks: 0 },
+  ...{ start: 5, policy: 0, uids: [1000, 1000], gids: [100, 100], tracer: 0, memory: 0, hasLogin: true },
+  ...{ cgroup: '/user.slice/user-1000.slice/session-3.scope', isSandboxed: false },
+};
 
-  test.each([
-    ['a terminal is read and written', [0, 1, 2].map((fd) => open(fd, '/dev/ttyS0', both)), 'r2t w2t'],
-    ['/dev/null and a file of its own move along', [open(0, '/dev/null', reads), open(3, '/home/a/data', both)], ''],
-    ['a pipe with one reader is read ahead', [open(0, 'pipe:[1]', reads, [[neighbour, writes]])], 'a0'],
-    ['a pipe that the parent reads too is read on demand', [open(0, 'pipe:[1]', reads, [[parent, reads]])], 'r0'],
-    [
-      'a pipe between the program and its child moves along',
-      [open(3, 'pipe:[1]', reads), open(1, 'pipe:[1]', writes, [], { pid: child })],
-      '',
-    ],
-    ['a file of the waiting parent keeps its position', [open(1, '/tmp/out', writes, [[parent, writes]])], 'p1'],
-    ['a file of a neighbour is written at home', [open(1, '/tmp/out', writes, [[neighbour, writes]])], 'w1'],
-    ['a file that a neighbour only reads moves along', [open(1, '/tmp/out', writes, [[neighbour, reads, false]])], ''],
-    ['output that is appended is written at home', [open(1, '/tmp/log', appends)], 'w1'],
-    [
-      'a removed file of GNU parallel is written at home',
-      [open(1, '/tmp/par (deleted)', both, [[parent, both]])],
-      'w1',
-    ],
-  ])('%s', (_, descriptors, expected) => {
-    expect(words(descriptors)).toBe(expected);
-  });
+test.each<[string, Partial<PlainProcess>, readonly string[]]>([
+  ['an ordinary program', {}, []],
+  ['a program that its deputy follows', { tracer: 900 }, []],
+  ['a program in a debugger', { tracer: 901 }, ['traced']],
+  ['a stopped program', { state: 'T' }, ['stopped']],
+  ['a setgid program', { gids: [100, 5] }, ['rights']],
+  ['a sandboxed program', { isSandboxed: true }, ['sandbox']],
+  ['a real-time program', { policy: 1 }, ['realtime']],
+  ['the copy of a guest', { cgroup: '/farm-deputies' }, ['daemon']],
+])('the blockers of %s', (_, change, codes) => {
+  expect(blockersOf({ ...ordinary, ...change }, 900).map(({ code }) => code)).toEqual(codes);
+});
 
-  test.each([
-    [
-      "both ends of make's old jobserver",
-      [open(3, 'pipe:[1]', reads, [[parent, reads]]), open(4, 'pipe:[1]', writes, [[parent, reads]])],
-      /reads and writes pipe/,
-    ],
-    [
-      'a shared pipe of a child alone',
-      [open(1, 'pipe:[1]', writes, [[neighbour, reads]], { pid: child })],
-      /only a child of it has/,
-    ],
-    ['a shared database', [open(5, '/tmp/db', reads, [[neighbour, reads]])], /shares its position in/],
-  ])('there is none for %s', (_, descriptors, message) => {
-    expect(() => words(descriptors)).toThrow(message);
-  });
+test.each([
+  ['libgtk-3.so.0', true, false],
+  ['libQt6Gui.so.6', true, false],
+  ['libX11.so.6', false, false],
+  ['libmpi.so.40', false, true],
+  ['libmpfr.so.6', false, false],
+])('a program that has loaded %s', (library, graphical, mpi) => {
+  const maps = `7f00-7f01 r-xp 00000000 00:1a 77 /usr/lib/${library}\n7f01-7f02 rw-p 00000000 00:00 0 [stack]\n`;
+  expect([isGraphical(maps), isWrittenByOthers(maps)]).toEqual([graphical, mpi]);
+});
+
+const [old, newer] = [['sse2'], ['sse2', 'popcnt']];
+
+test.each([
+  ['equal CPUs', old, old, old, undefined],
+  ['an older CPU', old, newer, newer, 'the CPU here lacks popcnt'],
+  ['an older CPU, for a program restricted to the baseline', old, newer, [], undefined],
+  ['a newer CPU', newer, old, old, 'the program could discover instructions here that its home lacks (popcnt)'],
+  ['a newer CPU that traps CPUID', [...newer, 'cpuid_fault'], old, old, undefined],
+  ['a newer CPU, for a program that never executes CPUID', newer, old, [], undefined],
+])('a move to %s', (_, here, home, needed, reason) => {
+  expect(whyCpuIsUnfit(here, home, needed)).toBe(reason);
 });

@@ -11,11 +11,11 @@ import { noFlags } from '../../../../src/cluster/entry.ts';
 const memory = { total: 2 ** 30, usable: 2 ** 29 };
 
 /**
- * Returns the pids adopted in five rounds on a node with `count` busy loops and two idle neighbours. No adoption
+ * Returns the ids adopted in five rounds on a node with `count` busy loops and two idle neighbours. No adoption
  * completes.
  */
-function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0): readonly number[] {
-  const asked: number[] = [];
+function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0): readonly string[] {
+  const asked: { job: string; to: number }[] = [];
   const loops = Array.from({ length: count }, (_, index): Job => {
     const past = {
       used: 5000,
@@ -57,13 +57,13 @@ function adoptedOf(count: number, more: Partial<Job> = {}, own = {}, guests = 0)
     },
   };
   const moves = createPlainProcessBalancer(
-    { now: () => 0, log() {} },
-    { candidates: () => loops, adopt: (pid) => new Promise(() => asked.push(pid)) },
+    { now: () => 0 },
+    { candidates: () => loops, leaving: () => asked, move: (job, to) => new Promise(() => asked.push({ job, to })) },
     fixture,
-    async () => {},
+    () => {},
   );
   for (let round = 0; round < 5; round += 1) moves.round();
-  return asked;
+  return asked.map(({ job }) => job);
 }
 
 test('with six busy loops, only one per idle node is adopted at a time', () => {
@@ -76,7 +76,7 @@ test('a loop is not adopted to make way for a newly arrived guest', () => {
 
 test.each([
   ['a loop that has the processor to itself', 1, {}, {}],
-  ['loops that are too young for a move to pay', 3, { used: 100 }, {}],
+  ['loops that are too young for a move to pay', 3, { used: 20 }, {}],
   ['locked loops', 6, { locked: true }, {}],
   ['loops of a node with lstay', 6, {}, { flags: { ...noFlags, lstay: true } }],
   ['loops of a node that is short of memory', 6, {}, { memory: { ...memory, usable: -1 } }],

@@ -1,0 +1,38 @@
+// Extends the server's requests for jobs (`farm job`, the web UI) to adopted processes.
+import { FarmError } from '../../base/errors.ts';
+import type { JobId } from '../../cluster/job-id.ts';
+import type { HpcJob } from '../hpc/job-files.ts';
+import type { Adoptions } from './adoption/adoptions.ts';
+import type { ServerRequestsOptions } from './server-requests.ts';
+
+export function withAdoptedProcesses(
+  jobs: ServerRequestsOptions,
+  adoptions: Adoptions,
+  explain: (job: HpcJob) => readonly string[],
+): ServerRequestsOptions {
+  const describe = (id: JobId) => {
+    const one = adoptions.find(id);
+    return one?.record.moves ? adoptions.describe(one.record.pid) : undefined;
+  };
+  const withCheckpoints = (id: JobId): JobId => {
+    if (describe(id) === undefined) return id;
+    throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
+  };
+  return {
+    ...jobs,
+    list: () => [...jobs.list(), ...adoptions.listed()],
+    checkpoint: (id) => jobs.checkpoint(withCheckpoints(id)),
+    back: (id, node) => jobs.back(withCheckpoints(id), node),
+    signal: (id, signal) => (describe(id) === undefined ? jobs : adoptions).signal(id, signal),
+    why(id) {
+      const process = describe(id);
+      return process === undefined ? jobs.why(id) : explain({ ...process, thinks: '' });
+    },
+    async move(id, to) {
+      if (describe(id) === undefined) return await jobs.move(id, to);
+      const error = await adoptions.move(id, to, 'asked');
+      if (error !== undefined) throw error;
+      return to;
+    },
+  };
+}

@@ -1,0 +1,246 @@
+// Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home.c).
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
+import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
+import type { JobId } from '../../../cluster/job-id.ts';
+import { callNode } from '../../../cluster/link/link.ts';
+import { deputyKeyBytes, deputyProtocol, hostCall } from '../../../cluster/messages/adoption.ts';
+import { instructionsOf } from '../criu/instructions.ts';
+import { jobIdOf } from '../home/specification.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { tickMs } from './computing.ts';
+import {
+  isRunning,
+  type ProcessId,
+  readState,
+  replaceFile,
+  signalProcess,
+  startDeputyProgram,
+} from './deputy-program.ts';
+import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import { blockersOf, isGraphical, isWrittenByOthers } from './refusals.ts';
+
+const pollIntervalMs = 25;
+/** A return waits for calls that cannot be interrupted, as on a file server that is down. */
+const stuckAfterMs = 120_000;
+/** The balancer skips a process for this long after a failure or a short stay, doubling each time. */
+const backoffMs = { first: 2000, most: 600_000 };
+/** CPU time from which a stay was worth its two moves. */
+const usefulStayMs = 5000;
+
+/** What the next agent needs to know of the process. */
+export interface AdoptionRecord extends ProcessId {
+  /** The node of the current stay. */
+  readonly node?: number | undefined;
+  readonly deputy?: ProcessId | undefined;
+  /** Numbers the requests to its deputy. */
+  readonly attempt: number;
+  readonly moves: number;
+  /** CPU time of finished stays. */
+  readonly awayMs: number;
+  /** The first and the latest move, in milliseconds since the epoch. */
+  readonly began: number;
+  readonly since: number;
+}
+
+/** The file `status`. `lost`: the deputy had to kill the process. */
+export interface DeputyStatus {
+  readonly attempt: number;
+  readonly phase: 'away' | 'home' | 'ended' | 'lost';
+  readonly hasLeft: boolean;
+  readonly reason: string;
+  readonly isNodeLost: boolean;
+  /** True if the deputy keeps running after the stay, and takes the next request. */
+  readonly isFollowed: boolean;
+  /** True while the process would survive the loss of its node. */
+  readonly isMirrored: boolean;
+  readonly cpuMs: number;
+  /** Time that its trips have taken beyond the calls themselves. */
+  readonly overheadMs: number;
+  readonly trips: number;
+  readonly memory: number;
+}
+
+export interface AdoptedProcessOptions {
+  readonly directory: string;
+  readonly addressOf: (node: number) => string | undefined;
+  /** Called when a process has left or returned. */
+  readonly onChange: () => void;
+}
+
+export class AdoptedProcess {
+  readonly id: JobId;
+  record: AdoptionRecord;
+  /** Of the current stay. */
+  status: DeputyStatus | undefined;
+  /** The target of the move in progress. */
+  goingTo: number | undefined;
+  /** Outcome of the user's last request, for /hpc. */
+  asked = '';
+  /** Why it came home, or did not leave. */
+  lastReason: string | undefined;
+  backoffUntil = 0;
+  /** The overhead of its last stay per CPU time, and when that ended. */
+  traffic = { ratio: 0, at: 0 };
+
+  private setbacks = 0;
+  private readonly node: ThisNode;
+  private readonly options: AdoptedProcessOptions;
+  private readonly directory: string;
+
+  constructor(node: ThisNode, options: AdoptedProcessOptions, found: ProcessId | AdoptionRecord) {
+    this.node = node;
+    this.options = options;
+    this.record = { attempt: 0, moves: 0, awayMs: 0, began: Date.now(), since: Date.now(), ...found };
+    this.id = jobIdOf(node.self, found);
+    this.directory = join(options.directory, this.id);
+  }
+
+  /** Returns undefined if the process has ended. */
+  read(): PlainProcess | undefined {
+    const process = readPlainProcess(this.record.pid);
+    return process?.start === this.record.start && process.state !== 'Z' ? process : undefined;
+  }
+
+  /** Returns its CPU time on all nodes. */
+  usedMs({ ticks }: PlainProcess): number {
+    return ticks * tickMs + this.record.awayMs + (this.status?.cpuMs ?? 0);
+  }
+
+  /** Reads the deputy's status, and notices the end of a stay. */
+  refresh(): void {
+    if (this.record.node === undefined) return;
+    const hasDeputy = isRunning(this.record.deputy);
+    const status = readState<DeputyStatus>(this.directory, 'status');
+    const hadLeft = this.status?.hasLeft ?? false;
+    if (status?.attempt === this.record.attempt) this.status = status;
+    if (!hadLeft && this.status?.hasLeft && this.goingTo !== undefined) this.countMove();
+    // Unless it follows the process, the stay lasts until the deputy has exited, which detaches it.
+    if (!hasDeputy || (this.status?.phase === 'home' && this.status.isFollowed)) this.endStay();
+  }
+
+  /**
+   * Moves the process to a node, by way of its home. `offer` is asked for once it is at home. Throws `FarmError`, and
+   * the process then runs at home.
+   */
+  async move(to: number, offer: (process: PlainProcess) => JobOffer): Promise<void> {
+    if (this.goingTo !== undefined)
+      throw new FarmError('job.moving', `it is on its way to node ${this.goingTo} already`, 'try again in a second');
+    if (to === (this.record.node ?? this.node.self)) return;
+    this.goingTo = to;
+    try {
+      await this.recall();
+      if (to !== this.node.self) await this.depart(to, offer);
+    } catch (error) {
+      this.lastReason = `it did not move: ${errorMessage(error)}`;
+      this.backOff();
+      this.node.log('info', 'adoption.failed', { pid: this.record.pid, reason: errorMessage(error) });
+      throw error;
+    } finally {
+      this.goingTo = undefined;
+    }
+  }
+
+  /** Deletes its files. */
+  forget(): void {
+    rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  private async recall(): Promise<void> {
+    const began = this.node.now();
+    signalProcess(this.record.node === undefined ? undefined : this.record.deputy, 'SIGTERM');
+    for (this.refresh(); this.record.node !== undefined; this.refresh()) {
+      if (this.node.now() - began > stuckAfterMs) {
+        const reason = `it has not returned from node ${this.record.node} in ${stuckAfterMs / 1000} s`;
+        this.node.log('error', 'adoption.stuck', { job: this.id, reason });
+        throw new FarmError('job.moving', reason, 'is it waiting for a file server?');
+      }
+      await delay(pollIntervalMs);
+    }
+  }
+
+  private async depart(to: number, offerOf: (process: PlainProcess) => JobOffer): Promise<void> {
+    const began = this.node.now();
+    const { pid, awayMs, moves } = this.record;
+    const process = this.read();
+    if (process === undefined) throw new FarmError('process.changed', `process ${pid} has ended`);
+    const [blocker] = blockersOf(process, this.record.deputy?.pid);
+    if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
+    const offer = offerOf(process);
+    const maps = await readFile(`/proc/${pid}/maps`, 'latin1');
+    if (offer.reason !== 'asked' && isGraphical(maps))
+      throw new FarmError('process.immovable', 'it has a graphical interface', `migrate ${pid} NODE moves it anyway`);
+    const { features } = this.node.versions;
+    const [[uid = 0], [gid = 0]] = [process.uids, process.gids];
+    const key = randomBytes(deputyKeyBytes).toString('hex');
+    const { port } = await callNode(this.node.link, to, hostCall, {
+      protocol: deputyProtocol,
+      offer,
+      key,
+      homeFeatures: features,
+      neededFeatures: (await instructionsOf([pid])) ?? features,
+      identity: { pid, uid, gid, command: process.name, moves: moves + 1, used: this.usedMs(process) },
+    });
+    const attempt = this.record.attempt + 1;
+    const request = [attempt, this.options.addressOf(to), port, key, awayMs, Number(!isWrittenByOthers(maps))];
+    this.requestStay(request.join(' '), { attempt, node: to });
+    while (this.record.node !== undefined && !this.status?.hasLeft) {
+      await delay(pollIntervalMs);
+      this.refresh();
+    }
+    if (this.record.moves === moves)
+      throw new FarmError('process.immovable', this.lastReason ?? 'its deputy has ended');
+    this.node.log('info', 'adoption.done', { job: this.id, user: uid, processes: 1, to, ms: Math.round(this.node.now() - began) });
+  }
+
+  /** Hands the request to the deputy, which still runs if it follows the process at home. */
+  private requestStay(request: string, stay: Pick<AdoptionRecord, 'attempt' | 'node'>): void {
+    replaceFile(this.directory, 'request', request);
+    const { pid, start } = this.record;
+    const deputy = signalProcess(this.record.deputy, 'SIGURG')
+      ? this.record.deputy
+      : startDeputyProgram(this.directory, ['home', String(pid), String(start)], ['ignore', 'ignore', 'inherit']).id;
+    this.save({ ...stay, deputy });
+  }
+
+  private endStay(): void {
+    const { id: job, status, record } = this;
+    const { hasLeft = false, phase = 'away', cpuMs = 0, overheadMs = 0, trips = 0 } = status ?? {};
+    const reason = phase === 'away' || status === undefined ? 'its deputy was killed' : status.reason;
+    this.status = undefined;
+    this.save({ node: undefined, awayMs: record.awayMs + cpuMs });
+    this.lastReason = reason;
+    if (!hasLeft) return;
+    this.options.onChange();
+    if (phase === 'away' || phase === 'lost')
+      this.node.log('error', 'adoption.lost', { job, node: record.node, reason });
+    else {
+      const level = status?.isNodeLost ? 'warn' : 'info';
+      this.node.log(level, 'adoption.returned', { job, node: record.node, cpuMs, trips, reason });
+    }
+    if (phase !== 'home') return;
+    this.lastReason = `it came home from node ${record.node}: ${reason}`;
+    this.traffic = { ratio: overheadMs / Math.max(cpuMs, overheadMs / 10, 1), at: this.node.now() };
+    if ((this.goingTo ?? this.node.self) === this.node.self) this.countMove();
+    if (cpuMs >= usefulStayMs) this.setbacks = 0;
+    else this.backOff();
+  }
+
+  private countMove(): void {
+    this.save({ moves: this.record.moves + 1, since: Date.now() });
+    this.options.onChange();
+  }
+
+  private backOff(): void {
+    this.backoffUntil = this.node.now() + Math.min(backoffMs.most, backoffMs.first * 2 ** this.setbacks++);
+  }
+
+  private save(changes: Partial<AdoptionRecord>): void {
+    this.record = { ...this.record, ...changes };
+    replaceFile(this.directory, 'record', JSON.stringify(this.record));
+  }
+}

@@ -1,0 +1,74 @@
+// Starts farm-deputy (helpers/deputy/) and reads its files. Both of its sides run outside the agent's cgroup and keep
+// their state in /run, so they outlive the agent, and the next one finds them.
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { FarmError, systemCode } from '../../../base/errors.ts';
+import { cgroupsTop } from '../criu/cgroup.ts';
+import { readTextOrEmpty, statOf } from '../criu/processes.ts';
+
+/** Identifies a process even if its pid is reused. */
+export interface ProcessId {
+  readonly pid: number;
+  readonly start: number;
+}
+
+/** The program lies beside the agent's. */
+export const deputyProgram = (): string => join(dirname(process.argv[1] ?? ''), 'farm-deputy');
+
+export const missingProgramError = (): FarmError =>
+  new FarmError('deputy.missing', `this node lacks ${deputyProgram()}`, 'on the server: farm doctor');
+
+const enterCgroup = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
+
+/** Throws `FarmError` `deputy.missing`. */
+export function startDeputyProgram(
+  directory: string,
+  args: readonly string[],
+  stdio: StdioOptions,
+): { readonly child: ChildProcess; readonly id: ProcessId } {
+  if (!existsSync(deputyProgram())) throw missingProgramError();
+  const cgroup = join(cgroupsTop(), 'farm-deputies');
+  mkdirSync(cgroup, { recursive: true });
+  const child = spawn('sh', ['-c', enterCgroup, cgroup, deputyProgram(), ...args], {
+    cwd: directory,
+    stdio,
+    detached: true,
+  });
+  child.on('error', () => {}).unref(); // reported below
+  if (child.pid === undefined) throw new FarmError('deputy.missing', 'this node cannot start another process');
+  return { child, id: { pid: child.pid, start: statOf(child.pid)?.start ?? 0 } };
+}
+
+export function isRunning(id: ProcessId | undefined): boolean {
+  const stat = id && statOf(id.pid);
+  return stat !== undefined && stat.start === id?.start && stat.state !== 'Z';
+}
+
+/** Returns false if the process has ended. */
+export function signalProcess(id: ProcessId | undefined, signal: NodeJS.Signals): boolean {
+  try {
+    return id !== undefined && isRunning(id) && process.kill(id.pid, signal);
+  } catch (error) {
+    if (systemCode(error) === 'ESRCH') return false;
+    throw error;
+  }
+}
+
+/** Reads a file that only root writes, and always replaces whole. Returns undefined if it is missing. */
+export function readState<State>(directory: string, name: string): State | undefined {
+  const text = readTextOrEmpty(join(directory, name));
+  return text === '' ? undefined : JSON.parse(text);
+}
+
+export function replaceFile(directory: string, name: string, text: string): void {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  writeFileSync(join(directory, `${name}.next`), text, { mode: 0o600 });
+  renameSync(join(directory, `${name}.next`), join(directory, name));
+}
+
+/** Returns the records that an earlier agent has left in the subdirectories of `directory`. */
+export function findRecords<Record>(directory: string): readonly Record[] {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  return readdirSync(directory).flatMap((name) => readState<Record>(join(directory, name), 'record') ?? []);
+}

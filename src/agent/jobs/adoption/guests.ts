@@ -1,0 +1,224 @@
+// Hosts the copies of other nodes' adopted processes. Each has its own farm-deputy, which ends with the stay.
+import { once } from 'node:events';
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
+import type { Job } from '../../../cluster/balancing/job.ts';
+import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
+import type { MoveReason } from '../../../cluster/balancing/situation.ts';
+import { callNode, serveCall } from '../../../cluster/link/link.ts';
+import { deputyProtocol, type HostRequest, hostCall, moveOnCall } from '../../../cluster/messages/adoption.ts';
+import type { HpcGuest } from '../../hpc/job-files.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import { refusalText } from '../migration/refusals.ts';
+import { type Counters, countersOf } from './computing.ts';
+import {
+  findRecords,
+  isRunning,
+  type ProcessId,
+  readState,
+  replaceFile,
+  signalProcess,
+  startDeputyProgram,
+} from './deputy-program.ts';
+import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
+
+/** Weight of the latest second in a guest's demand and traffic. */
+const smoothing = 0.3;
+/** A request to move a guest is repeated after this long. */
+const requestIntervalMs = 10_000;
+
+export interface GuestsOptions {
+  readonly directory: string;
+  readonly addressOf: (node: number) => string | undefined;
+  /** Called when a guest has arrived or left. */
+  readonly onChange: () => void;
+}
+
+/** What the next agent needs to know of a guest. */
+interface GuestRecord {
+  readonly job: JobOffer['job'];
+  readonly identity: HostRequest['identity'];
+  readonly deputy: ProcessId;
+}
+
+/** The file `status`, written by helpers/deputy/guest.c. `pid`: the copy, or 0 while there is none. */
+interface GuestStatus {
+  readonly pid: number;
+  readonly cpuMs: number;
+  readonly overheadMs: number;
+  readonly memory: number;
+}
+
+interface Guest extends GuestRecord {
+  readonly directory: string;
+  readonly since: number;
+  status: GuestStatus;
+  counters: Counters | undefined;
+  cpu: number;
+  /** Fraction of its time that it waits for trips. */
+  waits: number;
+  askedAt: number;
+  isLocked: boolean;
+}
+
+export class Guests {
+  private readonly all = new Set<Guest>();
+  private readonly node: ThisNode;
+  private readonly options: GuestsOptions;
+  private measuredAt: number;
+
+  constructor(node: ThisNode, options: GuestsOptions) {
+    this.node = node;
+    this.options = options;
+    this.measuredAt = node.now();
+    for (const { name, ...record } of findRecords<GuestRecord & { name: string }>(options.directory))
+      this.add(record, join(options.directory, name));
+  }
+
+  /** Starts accepting guests. `verdict` is the balancer's admission control. */
+  accept(verdict: (from: number, offer: JobOffer) => RefusalReason | undefined): void {
+    serveCall(this.node.link, hostCall, async (from, request) => {
+      const { protocol, offer, homeFeatures, neededFeatures } = request;
+      if (offer.job.home !== from) throw new FarmError('job.home', `node ${from} offered another node's process`);
+      const unfit =
+        protocol === deputyProtocol
+          ? whyCpuIsUnfit(this.node.versions.features, homeFeatures, neededFeatures)
+          : `deputy protocol ${deputyProtocol} here, ${protocol} there`;
+      const refusal = verdict(from, offer);
+      if (unfit !== undefined) throw new FarmError('migrate.refused', `node ${this.node.self} cannot run it: ${unfit}`);
+      if (refusal !== undefined) throw new FarmError('migrate.refused', refusalText(this.node.self, refusal));
+      return { port: await this.start(request) };
+    });
+  }
+
+  count(): number {
+    return this.all.size;
+  }
+
+  jobs(): readonly Job[] {
+    const now = this.node.now();
+    return [...this.all].map(({ job, identity, since, status, cpu, waits, askedAt, isLocked }) => ({
+      id: job.id,
+      home: job.home,
+      cpu,
+      memory: status.memory || job.memory,
+      dirtyRate: 0,
+      traffic: { node: job.home, ratio: waits },
+      used: identity.used + status.cpuMs,
+      since,
+      moves: identity.moves,
+      left: [{ node: job.home, at: since }],
+      locked: isLocked,
+      cantMove: now - askedAt < requestIntervalMs ? ['it is leaving'] : [],
+      allowed: undefined,
+      recalled: false,
+    }));
+  }
+
+  /** Describes the guests for /hpc/remote. */
+  listed(): readonly HpcGuest[] {
+    return [...this.all]
+      .filter(({ status }) => status.pid !== 0)
+      .map(({ job, identity: { pid: deputy, used, ...identity }, status }) => ({
+        ...identity,
+        pid: status.pid,
+        home: job.home,
+        deputy,
+        memory: status.memory,
+        used: used + status.cpuMs,
+      }));
+  }
+
+  /** Forgets the guests that have left. Returns the CPUs that the others have used and waited for since the last call. */
+  measure(): { readonly working: number; readonly waiting: number } {
+    const elapsed = Math.max(1, this.node.now() - this.measuredAt);
+    this.measuredAt = this.node.now();
+    const total = { working: 0, waiting: 0 };
+    for (const guest of this.all) {
+      if (!isRunning(guest.deputy)) {
+        this.remove(guest);
+        continue;
+      }
+      const { status: before, counters: old } = guest;
+      guest.status = readState<GuestStatus>(guest.directory, 'status') ?? before;
+      guest.counters = guest.status.pid === 0 ? undefined : countersOf(guest.status.pid);
+      if (old === undefined || guest.counters === undefined) continue;
+      const working = (guest.counters.used - old.used) / elapsed;
+      const waiting = (guest.counters.waited - old.waited) / elapsed;
+      guest.cpu += smoothing * (working + waiting - guest.cpu);
+      guest.waits += smoothing * (Math.min(1, (guest.status.overheadMs - before.overheadMs) / elapsed) - guest.waits);
+      total.working += working;
+      total.waiting += waiting;
+    }
+    return total;
+  }
+
+  /** Moves the guest with this job id or local pid. Returns false if there is none. */
+  send(which: string | number, to: number, reason: MoveReason): boolean {
+    const guest = [...this.all].find(({ job, status }) => job.id === which || status.pid === which);
+    if (guest === undefined) return false;
+    guest.askedAt = this.node.now();
+    callNode(this.node.link, guest.job.home, moveOnCall, { job: guest.job.id, to, reason }).then(
+      ({ locked }) => {
+        guest.isLocked = locked;
+      },
+      (error: unknown) => {
+        // The deputies need no agent to bring it home.
+        this.node.log('warn', 'move.refused', { job: guest.job.id, to, reason: errorMessage(error) });
+        if (reason !== 'cost') signalProcess(guest.deputy, 'SIGTERM');
+      },
+    );
+    return true;
+  }
+
+  private async start({ offer: { job }, identity, key }: HostRequest): Promise<number> {
+    const { directory: top, addressOf } = this.options;
+    const name = `${job.id}.${Date.now()}`;
+    const directory = join(top, name);
+    mkdirSync(directory, { mode: 0o700 });
+    const cpuid = trapsCpuid(this.node.versions.features) ? 'trap-cpuid' : 'keep-cpuid';
+    const args = ['guest', addressOf(this.node.self) ?? '', addressOf(job.home) ?? '', cpuid];
+    let started: ReturnType<typeof startDeputyProgram>;
+    try {
+      started = startDeputyProgram(directory, args, 'pipe');
+    } catch (error) {
+      rmSync(directory, { recursive: true });
+      throw error;
+    }
+    const { child, id: deputy } = started;
+    const guest = this.add({ job, identity, deputy }, directory);
+    replaceFile(directory, 'record', JSON.stringify({ name, job, identity, deputy }));
+    child.once('exit', () => this.remove(guest));
+    this.options.onChange();
+    if (!child.stdin || !child.stdout || !child.stderr) throw new Error('farm-deputy has no pipes');
+    child.stdin.on('error', () => {}).end(key); // if it has failed, it prints why
+    const failed = text(child.stderr).then((message) => new FarmError('migrate.refused', message.trim()));
+    const result = await Promise.race([once(child.stdout, 'data'), failed]);
+    if (result instanceof FarmError) throw result;
+    return Number(String(result[0]));
+  }
+
+  private add(record: GuestRecord, directory: string): Guest {
+    const guest = {
+      ...record,
+      directory,
+      since: this.node.now(),
+      status: { pid: 0, cpuMs: 0, overheadMs: 0, memory: 0 },
+      counters: undefined,
+      cpu: record.job.cpu,
+      waits: 0,
+      askedAt: Number.NEGATIVE_INFINITY,
+      isLocked: false,
+    };
+    this.all.add(guest);
+    return guest;
+  }
+
+  private remove(guest: Guest): void {
+    if (!this.all.delete(guest)) return;
+    rmSync(guest.directory, { recursive: true, force: true });
+    this.options.onChange();
+  }
+}

@@ -1,0 +1,44 @@
+// RPCs between the home of an adopted process and the node where it computes. See docs/decisions/adoption.md.
+
+import { flag, integer, nonNegative } from '../../base/fields.ts';
+import { moveReasons } from '../balancing/situation.ts';
+import { readJobId } from '../job-id.ts';
+import { defineCall } from './envelope.ts';
+import { readJobOffer } from './moves.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, refined, textUpTo } from './schema.ts';
+
+/** Version of the messages between the two sides of farm-deputy. Raise it with every change of deputy.h. */
+export const deputyProtocol = 1;
+/** One key of 32 bytes for each direction. */
+export const deputyKeyBytes = 64;
+
+const features = listOf(1000, textUpTo(64));
+
+const readHostRequest = objectSchema({
+  protocol: integer,
+  offer: inner(readJobOffer),
+  key: refined(textUpTo(2 * deputyKeyBytes), (key) => /^[0-9a-f]{128}$/.test(key), 'not a key'),
+  /** CPU features of the home, and those that the program depends on. */
+  homeFeatures: features,
+  neededFeatures: features,
+  /** For display. `used`: CPU time so far, in milliseconds. */
+  identity: inner({
+    pid: integer,
+    uid: integer,
+    gid: integer,
+    command: textUpTo(64),
+    moves: integer,
+    used: nonNegative,
+  }),
+});
+export type HostRequest = ReturnType<typeof readHostRequest>;
+
+/** Asks a node to host the copy of a process. The reply is the TCP port on which it awaits the deputy. */
+export const hostCall = defineCall('adoption.host', readHostRequest, objectSchema({ port: integerIn(1, 65535) }));
+
+/** The host's balancer asks the home to move a process. `locked`: its user has forbidden that. */
+export const moveOnCall = defineCall(
+  'adoption.move',
+  objectSchema({ job: readJobId, to: integerIn(1), reason: enumOf(moveReasons) }),
+  objectSchema({ locked: flag }),
+);

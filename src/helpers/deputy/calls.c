@@ -1,0 +1,176 @@
+// Classifies system calls. Most need no entry here: the original executes them, and the kernel faults in whatever
+// memory they use.
+#include "deputy.h"
+
+#include <asm/prctl.h>
+#include <linux/futex.h>
+#include <sys/prctl.h>
+#include <sys/time.h>
+
+// Futex operations that neither write the futex word nor involve thread ids.
+static bool is_plain_futex(const Registers *call) {
+  int command = call->rsi & FUTEX_CMD_MASK;
+  return command == FUTEX_WAIT || command == FUTEX_WAKE || command == FUTEX_REQUEUE || command == FUTEX_CMP_REQUEUE ||
+         command == FUTEX_WAIT_BITSET || command == FUTEX_WAKE_BITSET;
+}
+
+static bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind) {
+  for (const Region *region = regions; region < regions + region_count; region++)
+    if (region->kind >= least_kind && region->start < start + MAX(size, 1) && start < region->end) return true;
+  return false;
+}
+
+// Returns true for a futex that only threads of the copy can use.
+bool is_local_futex(const Registers *call) {
+  return call->orig_rax == SYS_futex && (call->rsi & FUTEX_PRIVATE_FLAG) && is_plain_futex(call) &&
+         !overlaps(call->rdi, sizeof(int), REGION_FILE);
+}
+
+bool reads_cpu_clock(const Registers *call) {
+  clockid_t clock = call->rdi;
+  if (call->orig_rax == SYS_clock_gettime)
+    return clock < 0 || clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID;
+  return call->orig_rax == SYS_times || (call->orig_rax == SYS_getrusage && (int)call->rdi != RUSAGE_CHILDREN);
+}
+
+static bool discards_pages(int advice) {
+  return advice == MADV_DONTNEED || advice == MADV_FREE || advice == MADV_DONTNEED_LOCKED;
+}
+
+// Returns true for a call that must be repeated on the copy.
+bool is_memory_call(const Registers *call) {
+  long number = call->orig_rax;
+  return number == SYS_mmap || number == SYS_munmap || number == SYS_mprotect || number == SYS_mremap ||
+         number == SYS_brk || (number == SYS_madvise && discards_pages(call->rdx));
+}
+
+static bool changes_only_anonymous_memory(const Registers *call) {
+  const uint64_t harmless = MAP_FIXED | MAP_FIXED_NOREPLACE | MAP_NORESERVE | MAP_STACK | MAP_POPULATE | MAP_32BIT;
+  switch (call->orig_rax) {
+  case SYS_brk:
+    return true;
+  case SYS_mmap:
+    if ((call->r10 & ~harmless) != (MAP_PRIVATE | MAP_ANONYMOUS)) return false;
+    if (!(call->r10 & MAP_FIXED)) return true;
+    break;
+  case SYS_mremap:
+    if (call->r10 & ~MREMAP_MAYMOVE) return false;
+    break;
+  case SYS_mprotect:
+    if (call->rdx & ~(PROT_READ | PROT_WRITE | PROT_EXEC)) return false;
+    break;
+  }
+  return !overlaps(call->rdi, call->rsi, REGION_DATA);
+}
+
+static bool is_harmless_advice(int advice) {
+  return advice <= MADV_WILLNEED || (advice >= MADV_DONTFORK && advice <= MADV_DOFORK) ||
+         (advice >= MADV_HUGEPAGE && advice <= MADV_KEEPONFORK);
+}
+
+// Terminal and socket requests. Other drivers may keep using the caller's memory after the call.
+static bool is_harmless_ioctl(unsigned request) { return _IOC_TYPE(request) == 'T' || _IOC_TYPE(request) == 0x89; }
+
+// Returns why the program must come home for this call, or NULL.
+const char *why_call_needs_home(const Registers *call) {
+  const char *const memory = "it changed a mapping that is not plain memory";
+  const char *const unusual = "it made a system call that only works at home";
+  if (is_memory_call(call)) return changes_only_anonymous_memory(call) ? NULL : memory;
+  switch (call->orig_rax) {
+  case SYS_clone:
+  case SYS_clone3:
+  case SYS_fork:
+  case SYS_vfork:
+    return "it started a process or thread";
+  case SYS_execve:
+  case SYS_execveat:
+    return "it executed another program";
+  case SYS_exit:
+    return "one of its threads ended";
+  case SYS_exit_group: // the kernel releases robust mutexes by a list in private memory
+    return "it ended";
+  case SYS_madvise:
+    return is_harmless_advice(call->rdx) ? NULL : memory;
+  case SYS_futex:
+    return is_plain_futex(call) ? NULL : unusual;
+  case SYS_ioctl:
+    return is_harmless_ioctl(call->rsi) ? NULL : unusual;
+  case SYS_open:
+    return call->rsi & O_DIRECT ? unusual : NULL;
+  case SYS_openat:
+    return call->rdx & O_DIRECT ? unusual : NULL;
+  case SYS_fcntl:
+    return (int)call->rsi == F_SETFL && (call->rdx & O_DIRECT) ? unusual : NULL;
+  case SYS_getitimer:
+  case SYS_setitimer:
+    return (int)call->rdi == ITIMER_REAL ? NULL : "it used a timer of CPU time";
+  case SYS_timer_create:
+  case SYS_clock_nanosleep:
+    return (int)call->rdi < 0 || (int)call->rdi == CLOCK_PROCESS_CPUTIME_ID || (int)call->rdi == CLOCK_THREAD_CPUTIME_ID
+               ? "it used a timer of CPU time"
+               : NULL;
+  case SYS_prlimit64:
+    return call->rdx == 0 ? NULL : unusual;
+  case SYS_prctl:
+    return (int)call->rdi == PR_SET_NAME || (int)call->rdi == PR_GET_NAME ? NULL : unusual;
+  case SYS_shmat:
+  case SYS_shmdt:
+  case SYS_mlock:
+  case SYS_mlock2:
+  case SYS_munlock:
+  case SYS_mlockall:
+  case SYS_munlockall:
+  case SYS_mincore:
+  case SYS_remap_file_pages:
+  case SYS_mbind:
+  case SYS_move_pages:
+  case SYS_pkey_alloc:
+  case SYS_pkey_mprotect:
+    return memory;
+  case SYS_arch_prctl:
+  case SYS_modify_ldt:
+  case SYS_set_thread_area:
+  case SYS_personality:
+  case SYS_iopl:
+  case SYS_ioperm:
+  case SYS_setrlimit:
+  case SYS_io_setup:
+  case SYS_io_uring_setup:
+  case SYS_io_uring_enter:
+  case SYS_io_uring_register:
+  case SYS_vmsplice:
+  case SYS_userfaultfd:
+  case SYS_membarrier:
+  case SYS_rseq:
+  case SYS_seccomp:
+  case SYS_ptrace:
+  case SYS_perf_event_open:
+  case SYS_bpf:
+  case SYS_unshare:
+  case SYS_setns:
+  case SYS_openat2:
+  case SYS_process_madvise:
+  case SYS_futex_waitv:
+    return unusual;
+  default:
+    // Numbers that had no call when this table was written, and those of x32.
+    return call->orig_rax > NR_FCHMODAT2 || (call->orig_rax > SYS_rseq && call->orig_rax < SYS_pidfd_send_signal)
+               ? unusual
+               : NULL;
+  }
+}
+
+// Returns the data that a call is about to write to a descriptor. This and `input_buffer` only save time.
+Range output_buffer(const Registers *call) {
+  long number = call->orig_rax;
+  bool writes = number == SYS_write || number == SYS_pwrite64 || number == SYS_sendto;
+  return writes && call->rsi < USER_TOP && call->rdx < USER_TOP ? (Range){call->rsi, call->rsi + call->rdx}
+                                                                : (Range){0};
+}
+
+// Returns the data that a finished call has read from a descriptor.
+Range input_buffer(const Registers *call) {
+  long number = call->orig_rax, count = call->rax;
+  bool reads = number == SYS_read || number == SYS_pread64 || (number == SYS_recvfrom && !(call->r10 & MSG_TRUNC));
+  return reads && count > 0 ? (Range){call->rsi, call->rsi + count} : (Range){0};
+}

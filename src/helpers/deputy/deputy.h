@@ -1,0 +1,297 @@
+// farm-deputy lets a process compute on another node while the original executes its system calls.
+// See docs/decisions/deputy.md. This header declares what the home side and the guest side share.
+#pragma once
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/ptrace.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <sys/user.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "linux.h"
+
+#define PAGE 4096UL
+#define MEGABYTE (1UL << 20)
+#define MILLISECOND 1000000LL
+#define SECOND 1000000000LL
+#define USER_TOP 0x7ffffffff000UL
+#define MAX_THREADS 1024
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define MIN(a, b) ((a) < (b) ? (a) : (b))
+#define MAX(a, b) ((a) > (b) ? (a) : (b))
+#define PAGE_DOWN(address) ((address) & ~(PAGE - 1))
+#define PAGE_UP(address) PAGE_DOWN((address) + PAGE - 1)
+#define EACH_THREAD(name) for (Thread *name = threads; name < threads + thread_count; name++)
+
+// Interval of progress reports and clock samples.
+#define TICK (250 * MILLISECOND)
+// The copy's only own page, with a `syscall` instruction. Linux places no mapping near this address.
+#define GADGET_PAGE 0x6ffa00000000UL
+
+// system.c
+
+// `fail` stores its message here and jumps to `on_failure`.
+extern char failure[200];
+extern jmp_buf on_failure;
+_Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+long check(long result, const char *what);
+void *resize(void *memory, size_t size);
+int64_t clock_ns(clockid_t clock);
+void close_if_open(int *descriptor);
+int open_proc(pid_t pid, const char *name, int flags);
+char *read_proc(pid_t pid, const char *name);
+long proc_field(pid_t pid, const char *file, const char *field);
+void write_status(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+typedef struct {
+  bool link, other, child, terminate, request;
+} Events;
+void watch_signals(void);
+Events wait_for_events(int other, int64_t timeout_ns);
+
+// link.c
+
+typedef enum {
+  // From home to guest.
+  MSG_SETUP,   // Setup
+  MSG_REGIONS, // Region[]
+  MSG_THREAD,  // Context of a new thread; `value`: its thread id
+  MSG_START,   // the copy is complete
+  MSG_CLOCKS,  // Clocks
+  MSG_RESUME,  // Context at the end of a trip
+  MSG_MAP,     // system call number and six arguments that repeat a change of the memory map
+  MSG_LOADED,  // contents of a file mapping at `address`; `value`: its protection
+  MSG_FETCH,   // asks for `value` bytes at `address`
+  MSG_FORGET,  // home no longer has `value` bytes at `address`
+  MSG_SIGNAL,  // a signal is pending, so the thread must make a trip
+  MSG_RECALL,  // asks for all threads and memory
+  // From guest to home.
+  MSG_READY,    // `value`: the XSAVE components that both CPUs have
+  MSG_FAILED,   // error message
+  MSG_TRIP,     // Context; `value`: TripKind
+  MSG_LOAD,     // asks for the part of a file mapping around `address`
+  MSG_LEND,     // pages at `address` that both sides have from now on
+  MSG_UNMIRROR, // the original's memory is no longer kept current
+  MSG_PROGRESS, // Progress
+  MSG_EVICT,    // asks to be recalled; `value`: EvictReason
+  MSG_RETURN,   // final Context of a thread
+  MSG_RETURNED, // all memory has been sent
+  // In both directions.
+  MSG_PAGES,   // memory contents at `address`
+  MSG_CHANGES, // changed bytes of lent pages
+} MessageType;
+
+typedef enum {
+  TRIP_CALL,
+  TRIP_VDSO, // the call in orig_rax replaces a vDSO function, from which the registers have returned already
+  TRIP_INSTRUCTION,
+  TRIP_SIGNAL,
+} TripKind;
+typedef enum { EVICT_REQUESTED, EVICT_FOREIGN_CALL } EvictReason;
+
+typedef struct {
+  uint32_t type, thread;
+  uint64_t address, value, size;
+} Header;
+
+typedef struct {
+  Header header;
+  const uint8_t *data; // valid until the next message is received
+} Message;
+
+#define LINK_KEY_DIGITS 128
+extern int link_socket;
+extern uint64_t link_bytes;
+void link_open(int socket, const char *hex_key, bool is_home);
+void link_set_timeout(int seconds);
+void link_close(void);
+void link_send(Header header, const void *data);
+void link_discard_queued(void);
+void link_flush(void);
+void link_read(void);
+bool link_has_input(void);
+bool link_next(Message *message);
+Message link_wait(void);
+void payload(const Message *message, void *to, size_t size);
+
+// tracee.c
+
+typedef struct user_regs_struct Registers;
+
+// What a thread takes along on a trip.
+typedef struct {
+  Registers registers;
+  int64_t thread_cpu_ns, process_cpu_ns; // CPU time of the copy; only set for calls that read a CPU clock
+  int64_t blocked_ns;                    // time that the call took at home
+  uint64_t components;                   // XSAVE components in `vectors`, packed after the FXSAVE area
+  uint32_t vectors_size;
+  uint8_t vectors[3072];
+} Context;
+
+typedef enum {
+  STOP_NONE,
+  STOP_ENTRY,  // before a system call
+  STOP_EXIT,   // after a system call
+  STOP_TRAP,   // PTRACE_INTERRUPT, or the notification of SIGCONT
+  STOP_GROUP,  // job control
+  STOP_SIGNAL, // before the delivery of `signal`
+  STOP_CLONE,
+  STOP_EXEC,
+  STOP_GONE,
+} StopKind;
+
+typedef struct {
+  StopKind kind;
+  int signal;
+  bool is_foreign; // a 32-bit system call
+} Stop;
+
+typedef struct {
+  pid_t tid;
+  int state; // HomeState or GuestState
+  Context context;
+  bool is_signalled; // a trip for a pending signal has been requested
+  int64_t since;     // start of the current state
+  pid_t home_tid;    // guest only
+  // Home only.
+  bool is_saved; // `context` holds the registers, which must be restored
+  struct __ptrace_rseq_configuration rseq;
+  uint64_t signal_mask; // saved while the thread executes a single instruction
+  int64_t away_ns;      // CPU time of earlier stays
+  uint64_t transferred; // bytes of an interrupted transfer that is being completed
+} Thread;
+
+// The process that this side traces: the original or the copy.
+extern pid_t process_id;
+extern Thread threads[MAX_THREADS];
+extern size_t thread_count;
+extern uint64_t gadget;     // address of a `syscall` instruction
+extern uint64_t components; // XSAVE components that are transferred
+extern bool saw_group_stop, has_ended;
+
+Thread *add_thread(pid_t tid);
+Thread *find_thread(pid_t tid);
+Thread *thread_of(const Message *message);
+long trace(const Thread *thread, int request, uint64_t address, uint64_t data);
+Stop classify_stop(pid_t tid, int status);
+Stop wait_for_stop(const Thread *thread);
+pid_t wait_for_thread(pid_t wanted, int *status, int flags);
+Thread *next_stop(Stop *stop, bool asks_kernel);
+void aim_at_call(const Thread *thread, long number, const uint64_t arguments[6]);
+void enter_call(const Thread *thread, long number, const uint64_t arguments[6]);
+long inject_call(const Thread *thread, long number, const uint64_t arguments[6]);
+long check_call(long result, const char *what);
+#define INJECT(thread, name, ...) inject_call(thread, SYS_##name, (uint64_t[6]){__VA_ARGS__})
+#define MUST_INJECT(thread, name, ...) check_call(INJECT(thread, name, __VA_ARGS__), #name)
+int take_descriptor(int number);
+
+// registers.c
+
+Registers get_registers(const Thread *thread);
+void set_registers(const Thread *thread, Registers registers);
+bool is_in_call(const Registers *registers);
+Registers rewound(Registers registers);
+Registers repeatable(Registers registers);
+uint64_t own_components(void);
+bool save_vectors(Thread *thread);
+void restore_vectors(const Thread *thread);
+void send_context(MessageType type, const Thread *thread, uint64_t value);
+void receive_context(Thread *thread, const Message *message);
+
+// memory.c
+
+typedef enum {
+  REGION_ANONYMOUS, // private memory, which the copy owns
+  REGION_DATA,      // writable private file mapping, which the copy owns too
+  REGION_FILE,      // read-only private file mapping, loaded on demand
+  REGION_HOME,      // shared, device or kernel memory, which only the original accesses
+} RegionKind;
+
+typedef struct {
+  uint64_t start, end;
+  uint32_t kind, protection;
+  bool is_stack, is_locked;
+} Region;
+
+typedef struct {
+  uint64_t start, end;
+} Range;
+
+// The memory map at departure. During a stay, only anonymous memory changes.
+extern Region *regions;
+extern size_t region_count;
+extern int userfault;
+
+const Region *region_at(uint64_t address);
+static inline bool is_owned(const Region *region) { return region->kind <= REGION_DATA; }
+void open_memory(void);
+size_t read_memory(uint64_t address, void *to, size_t size);
+void write_memory(uint64_t address, const void *from, size_t size);
+bool copy_to_process(uint64_t address, const void *from, size_t size);
+void enable_userfault(int descriptor, bool tracks_writes);
+void register_range(uint64_t start, uint64_t size, bool reports_missing);
+void protect_range(uint64_t start, uint64_t size);
+typedef enum { PAGES_PRESENT, PAGES_WRITTEN, PAGES_WRITTEN_RESET } PageFilter;
+size_t scan_pages(PageFilter filter, uint64_t start, uint64_t end, const Range **ranges);
+void send_pages(const Range *ranges, size_t count, bool is_atomic);
+void receive_pages(const Message *message, bool is_tracked);
+
+// twins.c
+
+extern size_t twin_count;
+bool has_twin(uint64_t page);
+void add_twins(uint64_t address, const uint8_t *data, size_t size);
+void forget_twins(uint64_t start, uint64_t size);
+bool next_twin_run(uint64_t from, Range *run);
+void send_changes(Range written);
+void apply_changes(const Message *message);
+
+// calls.c
+
+bool is_local_futex(const Registers *call);
+bool reads_cpu_clock(const Registers *call);
+bool is_memory_call(const Registers *call);
+const char *why_call_needs_home(const Registers *call);
+Range output_buffer(const Registers *call);
+Range input_buffer(const Registers *call);
+
+// Payloads
+
+typedef enum { VDSO_CLOCK_GETTIME, VDSO_GETTIMEOFDAY, VDSO_TIME, VDSO_GETCPU, VDSO_GETRANDOM, VDSO_COUNT } VdsoEntry;
+
+typedef struct {
+  uint64_t vdso[VDSO_COUNT]; // entry points, or 0
+  uint64_t components, stack_limit;
+  int64_t nice, pid;
+  bool is_mirrored;
+} Setup;
+
+// The home's clocks at one moment.
+typedef struct {
+  int64_t monotonic, realtime, boottime, coarse_monotonic, coarse_realtime;
+  uint64_t tsc;
+  double tsc_per_ns;
+} Clocks;
+
+typedef struct {
+  int64_t cpu_ns, overhead_ns;
+  uint64_t memory, trips;
+} Progress;
+
+int run_home(pid_t pid, uint64_t start_ticks);
+int run_guest(const char *address, const char *home_address, bool traps_cpuid);

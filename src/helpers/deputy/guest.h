@@ -1,0 +1,31 @@
+// Declarations of the guest side, which traces the copy.
+#pragma once
+#include "deputy.h"
+
+typedef enum {
+  HELD,       // stopped, before the start or for the way home
+  COMPUTING,  // runs, and stops instead of making any system call
+  TRAVELLING, // stopped while the original makes its trip, or sends part of a file
+  WAITING,    // about to make a futex call here
+  IN_FUTEX,
+} GuestState;
+
+extern Setup setup;
+
+// copy.c
+void create_copy(bool traps_cpuid);
+void map_regions(void);
+Thread *create_thread(void);
+
+// local.c
+void receive_clocks(const Message *message);
+bool answer_call(const Thread *thread, Registers *call);
+bool emulate_instruction(Registers *registers);
+
+// lend.c
+void start_tracking(void);
+void repeat_memory_call(const Thread *thread, const Message *message);
+bool is_checkpoint_affordable(void);
+void send_written_memory(const Registers *call);
+void lend(uint64_t start, uint64_t size);
+void return_memory(void);

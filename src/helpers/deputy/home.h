@@ -1,0 +1,66 @@
+// Declarations of the home side, which traces the original process.
+#pragma once
+#include "deputy.h"
+
+typedef enum {
+  RUNNING,    // runs the program's own code at home
+  IDLE,       // in a ptrace stop
+  PARKED,     // in pause(2), so that a pending signal wakes it
+  ENTERING,   // on a trip: about to make its call
+  CALLING,    // on a trip: in its call
+  REPLACING,  // on a trip: in the call that replaces a vDSO function
+  STEPPING,   // on a trip: executes one instruction
+  PROBING,    // on a trip: makes a harmless call, to receive a pending signal
+  DELIVERING, // on a trip: the kernel builds a signal handler's frame
+} HomeState;
+
+typedef enum {
+  ORIGINAL_CURRENT,    // has the memory and registers of the latest trip, and could go on from there
+  ORIGINAL_INCOMPLETE, // must die rather than run without the copy
+} OriginalState;
+
+#define TRACE_OPTIONS (PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE | PTRACE_O_TRACEEXEC)
+
+// home.c
+extern OriginalState original;
+extern bool is_recalling, is_link_lost;
+void recall(const char *reason);
+void send_clocks(void);
+
+// inspect.c
+uint64_t stat_field(int number);
+void check_movable(void);
+void read_regions(void);
+Setup describe_process(void);
+
+// freeze.c
+void freeze(void);
+void release(void);
+bool is_short_transfer(const Registers *registers);
+bool must_stay_attached(void);
+void follow(void);
+
+// pages.c
+extern bool is_mirrored;
+extern int64_t fetch_ns; // time in which trips waited for pages
+void prepare_pages(void);
+void send_memory(void);
+void handle_page_message(const Message *message);
+void serve_faults(void);
+void return_changes(const Thread *thread, const Registers *call);
+void make_memory_call(Thread *thread);
+bool has_writable_shared_memory(void);
+
+// trip.c
+void begin_trip(Thread *thread, TripKind kind);
+void continue_trip(Thread *thread, Stop stop);
+void park(Thread *thread);
+void unpark(Thread *thread);
+
+// cpu-time.c
+extern int64_t away_ns; // CPU time of earlier stays
+extern bool has_seen_away_time;
+void add_away_time(const Thread *thread, const Registers *call, int64_t thread_ns, int64_t process_ns);
+void read_cpu_timers(uint64_t scratch);
+bool is_cpu_timer_due(int64_t stay_ns);
+void advance_cpu_timers(int64_t stay_ns);

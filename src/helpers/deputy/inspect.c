@@ -1,0 +1,157 @@
+// Examines the frozen original: whether it can leave, and what the copy must look like. See proc(5).
+#include "home.h"
+
+#include <dirent.h>
+#include <elf.h>
+#include <linux/futex.h>
+#include <linux/kcmp.h>
+#include <linux/rseq.h>
+#include <stddef.h>
+#include <sys/auxv.h>
+
+#define USER_CODE_SEGMENT 0x33
+
+// Returns a field of proc_pid_stat(5), from the fourth on.
+uint64_t stat_field(int number) {
+  char *at = strrchr(read_proc(process_id, "stat"), ')');
+  for (int field = 2; field < number && at != NULL; field++) at = strchr(at + 1, ' ');
+  if (at == NULL) fail("/proc/%d/stat has too few fields", process_id);
+  return strtoull(at, NULL, 10);
+}
+
+static bool starts_with(const char *text, const char *prefix) { return strncmp(text, prefix, strlen(prefix)) == 0; }
+
+// Judges by name, since stat(2) may block on a file server.
+static const char *why_descriptor_stays(const char *link) {
+  const char *const harmless[] = {"null", "zero",    "full", "random", "urandom", "tty",
+                                  "pts/", "console", "hvc",  "ptmx",   "shm/",    "mqueue/"};
+  if (strstr(link, "anon_inode:[io_uring]") || strstr(link, "anon_inode:[userfaultfd]") ||
+      strstr(link, "anon_inode:[perf_event]"))
+    return "the kernel works for it between system calls (io_uring, userfaultfd or perf events)";
+  if (!starts_with(link, "/dev/")) return NULL;
+  for (size_t index = 0; index < COUNT(harmless); index++)
+    if (starts_with(link + strlen("/dev/"), harmless[index])) return NULL;
+  return "it has a device open";
+}
+
+static void check_descriptors(void) {
+  DIR *directory = fdopendir(open_proc(process_id, "fd", O_RDONLY | O_DIRECTORY));
+  if (directory == NULL) check(-1, "fdopendir");
+  const char *reason = NULL;
+  for (struct dirent *entry; reason == NULL && (entry = readdir(directory)) != NULL;) {
+    char link[64] = {0}, info[300];
+    if (readlinkat(dirfd(directory), entry->d_name, link, sizeof link - 1) < 0) continue;
+    reason = why_descriptor_stays(link);
+    snprintf(info, sizeof info, "fdinfo/%s", entry->d_name);
+    // A device would write into pages that the trip of another thread has dropped.
+    if (thread_count > 1 && proc_field(process_id, info, "flags:") & O_DIRECT) reason = "its threads use O_DIRECT";
+  }
+  closedir(directory);
+  if (reason != NULL) fail("%s", reason);
+}
+
+static void check_thread(const Thread *thread) {
+  const Registers *registers = &thread->context.registers;
+  uint64_t critical_section = 0;
+  if (registers->cs != USER_CODE_SEGMENT) fail("it is a 32-bit program");
+  if (proc_field(thread->tid, "status", "\nSeccomp:") != 0) fail("it has a seccomp filter");
+  if (is_short_transfer(registers)) fail("it is in the middle of a large read or write");
+  if (thread->rseq.rseq_abi_pointer != 0)
+    read_memory(thread->rseq.rseq_abi_pointer + offsetof(struct rseq, rseq_cs), &critical_section, 8);
+  // The rest of the function is executed step by step, which would miss a correction of the CPU clock.
+  if (has_seen_away_time && region_at(registers->rip) == region_at(gadget)) fail("it is just reading a clock");
+  if (critical_section != 0) fail("it uses restartable sequences");
+  // The kernel does not tell which call it is resuming. A private futex would wait at home for a wake-up on the copy.
+  uint64_t operation = registers->rsi & ~FUTEX_CLOCK_REALTIME;
+  if (registers->orig_rax == SYS_restart_syscall && is_in_call(registers) &&
+      (operation == FUTEX_WAIT_PRIVATE || operation == FUTEX_WAIT_BITSET_PRIVATE))
+    fail("one of its threads is resuming a wait");
+}
+
+// Fails with the reason if the process cannot leave now.
+void check_movable(void) {
+  const char *const cpu_limit = "Max cpu time              unlimited";
+  if (saw_group_stop) fail("it is stopped");
+  EACH_THREAD(thread) check_thread(thread);
+  if (proc_field(process_id, "status", "\nVmPin:") != 0) fail("a device uses its memory");
+  if (strstr(read_proc(process_id, "limits"), cpu_limit) == NULL) fail("it has a limit on CPU time");
+  if (strstr(read_proc(process_id, "timers"), "ClockID: -") != NULL) fail("it has a timer of CPU time");
+  if (syscall(SYS_kcmp, process_id, stat_field(4), KCMP_VM, 0, 0) == 0) fail("it shares its memory with its parent");
+  check_descriptors();
+}
+
+static RegionKind kind_of(const char *permissions, uint64_t inode, const char *name, const char *flags) {
+  if (strstr(name, "[aio]") || strstr(name, "[io_uring]")) fail("it uses asynchronous I/O");
+  if (strstr(flags, " ss")) fail("it has a shadow stack");
+  // Device memory, huge pages and droppable memory.
+  if (permissions[3] == 's' || starts_with(name, "[v") || strstr(flags, " io") || strstr(flags, " pf") ||
+      strstr(flags, " ht") || strstr(flags, " dp"))
+    return REGION_HOME;
+  if (inode == 0 && name[0] != '/') return REGION_ANONYMOUS;
+  return permissions[1] == 'w' ? REGION_DATA : REGION_FILE;
+}
+
+static void add_region(const char *heading, const char *flags) {
+  Region region = {.is_locked = strstr(flags, " lo") != NULL, .is_stack = strstr(flags, " gd") != NULL};
+  char permissions[5];
+  uint64_t inode;
+  int name;
+  if (sscanf(heading, "%lx-%lx %4s %*x %*s %lu %n", &region.start, &region.end, permissions, &inode, &name) != 4)
+    fail("its memory map cannot be parsed");
+  if (region.start >= USER_TOP) return; // vsyscall
+  if (region.start <= GADGET_PAGE && GADGET_PAGE < region.end) fail("it has mapped address %#lx", GADGET_PAGE);
+  region.kind = kind_of(permissions, inode, heading + name, flags);
+  if (is_owned(&region) && strstr(flags, " sl")) fail("it has sealed memory");
+  region.protection = (permissions[0] == 'r' ? PROT_READ : 0) | (permissions[1] == 'w' ? PROT_WRITE : 0) |
+                      (permissions[2] == 'x' ? PROT_EXEC : 0);
+  if (strcmp(heading + name, "[vdso]") == 0) gadget = region.start;
+  regions = resize(regions, (region_count + 1) * sizeof region);
+  regions[region_count++] = region;
+}
+
+static const uint8_t *own_vdso(void) { return (const uint8_t *)getauxval(AT_SYSINFO_EHDR); }
+static uint64_t vdso_start;
+
+// Reads the memory map, and finds a `syscall` instruction in the vDSO.
+void read_regions(void) {
+  const char *heading = NULL;
+  region_count = gadget = 0;
+  for (char *rest, *line = strtok_r(read_proc(process_id, "smaps"), "\n", &rest); line != NULL;
+       line = strtok_r(NULL, "\n", &rest)) {
+    if (heading == NULL) heading = line;
+    if (starts_with(line, "ProtectionKey:") && atoi(strchr(line, ':') + 1) != 0) fail("it uses protection keys");
+    if (!starts_with(line, "VmFlags:")) continue;
+    add_region(heading, line);
+    heading = NULL;
+  }
+  if (gadget == 0) fail("it has no vDSO");
+  vdso_start = gadget;
+  const uint8_t *instruction = memmem(own_vdso(), region_at(gadget)->end - gadget, "\x0f\x05", 2);
+  if (instruction == NULL) fail("the vDSO has no syscall instruction");
+  gadget += instruction - own_vdso();
+}
+
+// Returns the address of a function in the original's vDSO, which equals ours, or 0. See vdso(7).
+static uint64_t vdso_entry(const char *name) {
+  const Elf64_Ehdr *header = (const void *)own_vdso();
+  const Elf64_Shdr *sections = (const void *)(own_vdso() + header->e_shoff);
+  for (const Elf64_Shdr *section = sections; section < sections + header->e_shnum; section++) {
+    if (section->sh_type != SHT_DYNSYM) continue;
+    const Elf64_Sym *symbols = (const void *)(own_vdso() + section->sh_offset);
+    const char *names = (const char *)own_vdso() + sections[section->sh_link].sh_offset;
+    for (size_t index = 0; index < section->sh_size / sizeof *symbols; index++)
+      if (strcmp(names + symbols[index].st_name, name) == 0) return vdso_start + symbols[index].st_value;
+  }
+  return 0;
+}
+
+Setup describe_process(void) {
+  const char *const names[VDSO_COUNT] = {"__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time", "__vdso_getcpu",
+                                         "__vdso_getrandom"};
+  const char *stack = strstr(read_proc(process_id, "limits"), "Max stack size") + strlen("Max stack size");
+  Setup setup = {.components = components, .stack_limit = strtoull(stack, NULL, 10), .pid = process_id};
+  if (setup.stack_limit == 0) setup.stack_limit = RLIM_INFINITY;
+  setup.nice = getpriority(PRIO_PROCESS, process_id);
+  for (int entry = 0; entry < VDSO_COUNT; entry++) setup.vdso[entry] = vdso_entry(names[entry]);
+  return setup;
+}

@@ -1,0 +1,138 @@
+// Answers on this node what does not depend on it: ids, random bytes, and the time by the home's clocks.
+//
+// The copy has no vDSO and may not read the TSC, so every way of reading a clock stops the thread.
+#include "guest.h"
+
+#include <sys/random.h>
+#include <sys/time.h>
+
+// Between samples, the estimate runs slower than this node's clock by this fraction. It exceeds the error of any
+// crystal, so a program never sees a time that its home has not reached.
+#define DRIFT_DIVISOR 1024
+// The longest scheduler tick, by which the coarse clocks lag.
+#define COARSE_LAG (10 * MILLISECOND)
+// A smaller decrease of an offset is a delay in taking the sample. A larger one means that the clock was set.
+#define MIN_CLOCK_STEP (100 * MILLISECOND)
+#define MAX_RANDOM_BYTES 256
+
+static Clocks sample;
+static int64_t base_home, base_here, realtime_offset, boottime_offset;
+
+static int64_t home_monotonic(void) {
+  int64_t elapsed = clock_ns(CLOCK_MONOTONIC) - base_here;
+  return base_home + elapsed - elapsed / DRIFT_DIVISOR;
+}
+
+static void update_offset(int64_t *offset, int64_t seen) {
+  if (base_here == 0 || seen > *offset || seen < *offset - MIN_CLOCK_STEP) *offset = seen;
+}
+
+// A sample is as old as its journey, so the one that gives the latest time is the best.
+void receive_clocks(const Message *message) {
+  payload(message, &sample, sizeof sample);
+  update_offset(&realtime_offset, sample.realtime - sample.monotonic);
+  update_offset(&boottime_offset, sample.boottime - sample.monotonic);
+  if (base_here != 0 && sample.monotonic <= home_monotonic()) return;
+  base_home = sample.monotonic;
+  base_here = clock_ns(CLOCK_MONOTONIC);
+}
+
+// Returns -1 for a clock that only the original can read.
+static int64_t home_clock(clockid_t clock) {
+  int64_t now = home_monotonic();
+  switch (clock) {
+  case CLOCK_MONOTONIC:
+    return now;
+  case CLOCK_REALTIME:
+    return now + realtime_offset;
+  case CLOCK_BOOTTIME:
+    return now + boottime_offset;
+  case CLOCK_MONOTONIC_COARSE:
+    return MAX(sample.coarse_monotonic, now - COARSE_LAG);
+  case CLOCK_REALTIME_COARSE:
+    return MAX(sample.coarse_realtime, now + realtime_offset - COARSE_LAG);
+  default:
+    return -1;
+  }
+}
+
+static uint64_t home_tsc(void) {
+  static uint64_t last;
+  uint64_t estimate = sample.tsc + (home_monotonic() - sample.monotonic) * sample.tsc_per_ns;
+  return last = MAX(estimate, last + 1);
+}
+
+static bool store_time(uint64_t address, int64_t ns, int64_t unit_ns) {
+  return ns >= 0 && copy_to_process(address, (int64_t[2]){ns / SECOND, ns % SECOND / unit_ns}, 2 * sizeof(int64_t));
+}
+
+static bool store_optional(uint64_t address, const void *value, size_t size) {
+  return address == 0 || copy_to_process(address, value, size);
+}
+
+// Returns the result of a call, or -1 if the original must make it. That includes every error.
+static long result_of(long number, const Registers *call) {
+  uint8_t random[MAX_RANDOM_BYTES];
+  int64_t seconds;
+  unsigned first = 0;
+  switch (number) {
+  case SYS_clock_gettime:
+    return store_time(call->rsi, home_clock(call->rdi), 1) ? 0 : -1;
+  case SYS_gettimeofday:
+    return call->rsi == 0 && store_time(call->rdi, home_clock(CLOCK_REALTIME), 1000) ? 0 : -1;
+  case SYS_time:
+    seconds = home_clock(CLOCK_REALTIME_COARSE) / SECOND;
+    return store_optional(call->rdi, &seconds, sizeof seconds) ? seconds : -1;
+  case SYS_getcpu: // the home has a first CPU, whatever this node has
+    return store_optional(call->rdi, &first, sizeof first) && store_optional(call->rsi, &first, sizeof first) ? 0 : -1;
+  case SYS_getrandom:
+    if (call->rsi > sizeof random || getrandom(random, call->rsi, call->rdx) != (ssize_t)call->rsi) return -1;
+    return copy_to_process(call->rdi, random, call->rsi) ? (long)call->rsi : -1;
+  case SYS_getpid:
+    return setup.pid;
+  case SYS_sched_yield: // the stop has yielded
+    return 0;
+  default:
+    return -1;
+  }
+}
+
+// Returns true if the registers now hold the call's result.
+bool answer_call(const Thread *thread, Registers *call) {
+  long result = call->orig_rax == SYS_gettid ? thread->home_tid : result_of(call->orig_rax, call);
+  if (result < 0) return false;
+  call->rax = result;
+  call->orig_rax = -1;
+  return true;
+}
+
+// Returns from a vDSO function with its result, or else with the system call that gives it in orig_rax.
+static bool emulate_vdso(VdsoEntry entry, Registers *registers) {
+  const long numbers[VDSO_COUNT] = {SYS_clock_gettime, SYS_gettimeofday, SYS_time, SYS_getcpu, SYS_getrandom};
+  uint64_t caller;
+  // With this length, the caller asks for the parameters of the vDSO's generator.
+  if (entry == VDSO_GETRANDOM && registers->r8 == ~0ULL) return false;
+  if (read_memory(registers->rsp, &caller, sizeof caller) != sizeof caller) return false;
+  long result = result_of(numbers[entry], registers);
+  registers->orig_rax = result < 0 ? numbers[entry] : -1;
+  registers->rax = result;
+  registers->rip = caller;
+  registers->rsp += sizeof caller;
+  return true;
+}
+
+// Returns true if the faulting instruction has been executed on the registers.
+bool emulate_instruction(Registers *registers) {
+  for (int entry = 0; entry < VDSO_COUNT; entry++)
+    if (registers->rip == setup.vdso[entry] && registers->rip != 0) return emulate_vdso(entry, registers);
+  uint8_t code[3] = {0};
+  read_memory(registers->rip, code, sizeof code);
+  bool is_rdtscp = memcmp(code, "\x0f\x01\xf9", 3) == 0;
+  if (!is_rdtscp && memcmp(code, "\x0f\x31", 2) != 0) return false;
+  uint64_t tsc = home_tsc();
+  registers->rax = (uint32_t)tsc;
+  registers->rdx = tsc >> 32;
+  if (is_rdtscp) registers->rcx = 0;
+  registers->rip += is_rdtscp ? 3 : 2;
+  return true;
+}

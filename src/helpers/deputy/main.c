@@ -1,0 +1,13 @@
+// The command line. The agent starts both sides in directories of their own, where they keep the file `status`.
+#include "deputy.h"
+
+int main(int count, char **arguments) {
+  if (count == 4 && strcmp(arguments[1], "home") == 0)
+    return run_home(atoi(arguments[2]), strtoull(arguments[3], NULL, 10));
+  if (count == 5 && strcmp(arguments[1], "guest") == 0)
+    return run_guest(arguments[2], arguments[3], strcmp(arguments[4], "trap-cpuid") == 0);
+  fputs("usage: farm-deputy home PID START_TIME\n"
+        "       farm-deputy guest ADDRESS HOME_ADDRESS trap-cpuid|keep-cpuid\n",
+        stderr);
+  return 2;
+}

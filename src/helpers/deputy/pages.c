@@ -1,0 +1,316 @@
+// Provides the original with the memory that its trips need.
+//
+// While the stay is mirrored, the original keeps all pages, and each trip carries the written ones both ways. Once
+// that costs too much, the original drops its pages, and userfaultfd fetches those that a trip touches.
+#include "home.h"
+
+#include <linux/rseq.h>
+
+// Lent pages that the original keeps between trips. Each is compared with its twin on every trip.
+#define MAX_KEPT_PAGES 16
+#define MAX_READ_AHEAD_PAGES 256
+#define LOAD_BYTES (128 * 1024UL)
+
+bool is_mirrored;
+int64_t fetch_ns;
+static int64_t fetching_since;
+static int fault_reporter = -1; // the userfaultfd that replaces the one for tracking writes
+static uint64_t program_break;
+static Range command_line; // stays lent, for ps(1)
+
+// Hands /dev/userfaultfd to the process over `sockets`, and returns its number there, or -1. Only that device gives
+// an unprivileged process a userfaultfd that also reports faults inside system calls.
+static int pass_device(const int sockets[2], uint64_t scratch) {
+  struct {
+    struct cmsghdr header;
+    int descriptor;
+  } rights = {{CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}, open("/dev/userfaultfd", O_RDWR | O_CLOEXEC)};
+  struct msghdr message = {.msg_control = &rights, .msg_controllen = sizeof rights};
+  int socket = take_descriptor(sockets[0]);
+  bool is_sent = sendmsg(socket, &message, 0) == 0;
+  close_if_open(&socket);
+  close_if_open(&rights.descriptor);
+  message.msg_control = (void *)(scratch + sizeof message);
+  write_memory(scratch, &message, sizeof message);
+  if (!is_sent || INJECT(threads, recvmsg, sockets[1], scratch, MSG_DONTWAIT) < 0) return -1;
+  read_memory(scratch + sizeof message, &rights, sizeof rights);
+  return rights.header.cmsg_type == SCM_RIGHTS ? rights.descriptor : -1;
+}
+
+static int create_userfault(int device) {
+  int theirs = INJECT(threads, ioctl, device, USERFAULTFD_IOC_NEW, O_CLOEXEC | O_NONBLOCK);
+  if (theirs < 0) return -1;
+  int ours = take_descriptor(theirs);
+  INJECT(threads, close, theirs);
+  return ours;
+}
+
+// Leaves the process with the descriptors that it had, also on failure.
+static void create_userfaults(uint64_t scratch) {
+  int sockets[2];
+  close_if_open(&fault_reporter);
+  if (INJECT(threads, socketpair, AF_UNIX, SOCK_DGRAM, 0, scratch) < 0) return;
+  read_memory(scratch, sockets, sizeof sockets);
+  int device = pass_device(sockets, scratch);
+  INJECT(threads, close, sockets[0]);
+  INJECT(threads, close, sockets[1]);
+  if (device < 0) return;
+  userfault = create_userfault(device);
+  fault_reporter = create_userfault(device);
+  INJECT(threads, close, device);
+}
+
+// Prepares the frozen original for a stay. A failure leaves it able to go on.
+void prepare_pages(void) {
+  // The kernel would write to this area before every injected call, even if its page is missing.
+  EACH_THREAD(thread) {
+    const struct __ptrace_rseq_configuration *area = &thread->rseq;
+    if (area->rseq_abi_pointer != 0)
+      MUST_INJECT(thread, rseq, area->rseq_abi_pointer, area->rseq_abi_size, RSEQ_FLAG_UNREGISTER, area->signature);
+  }
+  program_break = INJECT(threads, brk, 0);
+  command_line = (Range){PAGE_DOWN(stat_field(48)), PAGE_UP(stat_field(49))};
+  uint64_t scratch = MUST_INJECT(threads, mmap, 0, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
+  create_userfaults(scratch);
+  read_cpu_timers(scratch);
+  MUST_INJECT(threads, munmap, scratch, PAGE);
+  if (userfault < 0 || fault_reporter < 0) fail("it cannot get a userfaultfd: too many open files, or no such device");
+  enable_userfault(userfault, true);
+  enable_userfault(fault_reporter, false);
+  for (const Region *region = regions; region < regions + region_count; region++)
+    if (is_owned(region)) register_range(region->start, region->end - region->start, false);
+  const Range *ranges;
+  scan_pages(PAGES_WRITTEN_RESET, 0, USER_TOP, &ranges);
+  forget_twins(0, USER_TOP);
+  is_mirrored = true;
+}
+
+void send_memory(void) {
+  for (const Region *region = regions; region < regions + region_count; region++) {
+    const Range *ranges = &(Range){region->start, region->end};
+    size_t count = region->kind == REGION_DATA;
+    if (region->kind == REGION_ANONYMOUS) count = scan_pages(PAGES_PRESENT, region->start, region->end, &ranges);
+    send_pages(ranges, count, false);
+    if (count > 0) link_flush();
+  }
+}
+
+bool has_writable_shared_memory(void) {
+  for (const Region *region = regions; region < regions + region_count; region++)
+    if (region->kind == REGION_HOME && (region->protection & PROT_WRITE)) return true;
+  return false;
+}
+
+static void drop(const Thread *thread, uint64_t start, uint64_t size) {
+  MUST_INJECT(thread, madvise, start, size, MADV_DONTNEED_LOCKED);
+}
+
+static void fetch(uint64_t start, uint64_t size) {
+  link_send((Header){.type = MSG_FETCH, .address = start, .value = size}, NULL);
+}
+
+// Ends mirroring. No thread is on a trip.
+static void drop_all_pages(void) {
+  original = ORIGINAL_INCOMPLETE;
+  is_mirrored = false;
+  unpark(threads);
+  close(userfault);
+  userfault = fault_reporter;
+  fault_reporter = -1;
+  // userfaultfd cannot report missing pages of a file mapping.
+  for (const Region *region = regions; region < regions + region_count; region++) {
+    if (region->kind != REGION_DATA) continue;
+    uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED;
+    MUST_INJECT(threads, mmap, region->start, region->end - region->start, region->protection, flags, -1);
+    if (region->is_locked) MUST_INJECT(threads, mlock2, region->start, region->end - region->start, MLOCK_ONFAULT);
+  }
+  for (char *rest, *line = strtok_r(read_proc(process_id, "maps"), "\n", &rest); line != NULL;
+       line = strtok_r(NULL, "\n", &rest)) {
+    uint64_t start = strtoull(line, &line, 16), end = strtoull(line + 1, NULL, 16);
+    const Region *region = region_at(start);
+    if (start >= USER_TOP || (region != NULL && !is_owned(region))) continue;
+    register_range(start, end - start, true);
+    drop(threads, start, end - start);
+  }
+  fetch(command_line.start, command_line.end - command_line.start);
+}
+
+static void wake(uint64_t start, uint64_t size) {
+  check(ioctl(userfault, UFFDIO_WAKE, &(struct uffdio_range){start, size}), "UFFDIO_WAKE");
+}
+
+void serve_faults(void) {
+  struct uffd_msg faults[16];
+  ssize_t size = read(userfault, faults, sizeof faults);
+  for (ssize_t index = 0; index < size / (ssize_t)sizeof faults[0]; index++) {
+    uint64_t page = PAGE_DOWN(faults[index].arg.pagefault.address), count = 1;
+    while (count < MAX_READ_AHEAD_PAGES && has_twin(page - count * PAGE)) count++;
+    if (has_twin(page)) {
+      wake(page, PAGE);
+      continue;
+    }
+    fetch(page, count * PAGE);
+    fetching_since = clock_ns(CLOCK_MONOTONIC);
+  }
+}
+
+// Installs lent pages. Those that lie outside the copy's memory are given back.
+static void install(uint64_t start, const uint8_t *data, size_t size) {
+  struct uffdio_copy request = {.dst = start, .src = (uint64_t)data, .len = size};
+  if (ioctl(userfault, UFFDIO_COPY, &request) == 0) {
+    add_twins(start, data, size);
+  } else if (errno != ENOENT) {
+    check(-1, "UFFDIO_COPY");
+  } else if (size > PAGE) {
+    size_t half = PAGE_DOWN(size / 2);
+    install(start, data, half);
+    install(start + half, data + half, size - half);
+  } else {
+    link_send((Header){.type = MSG_FORGET, .address = start, .value = PAGE}, NULL);
+    wake(start, PAGE);
+  }
+}
+
+// Sends the part of a read-only file mapping around an address, or nothing if the file does not reach that far.
+static void load(const Message *message) {
+  static uint8_t chunk[LOAD_BYTES];
+  uint64_t address = message->header.address;
+  const Region *region = region_at(address);
+  if (region == NULL || region->kind != REGION_FILE) fail("the copy asks for memory that is no file mapping");
+  uint64_t start = address - (address - region->start) % LOAD_BYTES;
+  size_t size = read_memory(start, chunk, MIN(LOAD_BYTES, region->end - start));
+  Header header = {MSG_LOADED, message->header.thread, start, region->protection, start + size > address ? size : 0};
+  link_send(header, chunk);
+}
+
+// Another process may have written to the original, as MPI does by process_vm_writev(2). A whole page from the copy
+// would undo that, and a wrong result is worse than none.
+static void check_no_foreign_write(const Header *pages, bool is_first_of_trip) {
+  static const Range *ranges;
+  static size_t count;
+  if (is_first_of_trip) count = scan_pages(PAGES_WRITTEN, 0, USER_TOP, &ranges);
+  for (size_t index = 0; index < count; index++)
+    if (ranges[index].start < pages->address + pages->size && pages->address < ranges[index].end)
+      fail("another process wrote to its memory at %#lx", ranges[index].start);
+}
+
+static void receive_copy_pages(const Message *message) {
+  bool is_first_of_trip = original == ORIGINAL_CURRENT;
+  // The original is consistent again when the registers that belong to these pages arrive.
+  original = ORIGINAL_INCOMPLETE;
+  if (is_mirrored) check_no_foreign_write(&message->header, is_first_of_trip);
+  else close_if_open(&userfault); // the program is returning, and no thread is on a trip
+  receive_pages(message, is_mirrored);
+}
+
+void handle_page_message(const Message *message) {
+  switch (message->header.type) {
+  case MSG_LOAD:
+    load(message);
+    break;
+  case MSG_PAGES:
+    receive_copy_pages(message);
+    break;
+  case MSG_UNMIRROR:
+    drop_all_pages();
+    break;
+  case MSG_LEND:
+    install(message->header.address, message->data, message->header.size);
+    if (fetching_since != 0) fetch_ns += clock_ns(CLOCK_MONOTONIC) - fetching_since;
+    fetching_since = 0;
+    break;
+  case MSG_CHANGES:
+    apply_changes(message);
+    break;
+  default:
+    fail("message %u is unexpected", message->header.type);
+  }
+}
+
+// Finds the next run of lent pages apart from the command line.
+static bool next_droppable_run(uint64_t from, Range *run) {
+  if (from >= command_line.start && from < command_line.end) from = command_line.end;
+  if (!next_twin_run(from, run)) return false;
+  if (run->start >= command_line.start && run->start < command_line.end) return next_droppable_run(run->start, run);
+  if (run->start < command_line.start) run->end = MIN(run->end, command_line.start);
+  return true;
+}
+
+// Drops the lent pages. They are write-protected first, since the call of another thread might write between the
+// comparison and the drop.
+static void give_back(const Thread *thread, Range written) {
+  for (Range run = {0}; thread_count > 1 && next_droppable_run(run.end, &run);)
+    protect_range(run.start, run.end - run.start);
+  send_changes(written);
+  for (Range run = {0}; next_droppable_run(run.end, &run);) {
+    link_send((Header){.type = MSG_FORGET, .address = run.start, .value = run.end - run.start}, NULL);
+    forget_twins(run.start, run.end - run.start);
+    drop(thread, run.start, run.end - run.start);
+  }
+}
+
+// Sends what a trip has written. `call`: its finished system call.
+void return_changes(const Thread *thread, const Registers *call) {
+  if (is_mirrored) {
+    const Range *ranges;
+    size_t count = scan_pages(PAGES_WRITTEN_RESET, 0, USER_TOP, &ranges);
+    send_pages(ranges, count, is_link_lost);
+    return;
+  }
+  // Bulk transfers keep their buffers, because the next call probably uses the same ones.
+  Range input = input_buffer(call), output = output_buffer(call);
+  size_t bulk_pages = (input.end - input.start + MIN(output.end - output.start, MEGABYTE)) / PAGE;
+  if (twin_count > MAX_KEPT_PAGES + 4 * MIN(bulk_pages, MEGABYTE / PAGE)) give_back(thread, input);
+  else send_changes(input);
+}
+
+static void repeat_on_copy(const Thread *thread, uint64_t number, const uint64_t arguments[6]) {
+  uint64_t call[7] = {number};
+  memcpy(call + 1, arguments, 6 * sizeof(uint64_t));
+  link_send((Header){.type = MSG_MAP, .thread = thread - threads, .size = sizeof call}, call);
+}
+
+static void watch_new_memory(const Thread *thread, uint64_t start, uint64_t size) {
+  const Range *ranges;
+  register_range(start, size, !is_mirrored);
+  if (is_mirrored) scan_pages(PAGES_WRITTEN_RESET, start, start + size, &ranges);
+  else drop(thread, start, size); // a populated page would never be fetched
+}
+
+static void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection) {
+  if (start <= GADGET_PAGE && GADGET_PAGE < start + size) fail("it has mapped address %#lx", GADGET_PAGE);
+  watch_new_memory(thread, start, size);
+  uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
+  repeat_on_copy(thread, SYS_mmap, (uint64_t[6]){start, size, protection, flags, -1});
+}
+
+// Executes a call for which `is_memory_call` holds. The original's kernel chooses addresses and enforces limits.
+void make_memory_call(Thread *thread) {
+  Registers *call = &thread->context.registers;
+  uint64_t number = call->orig_rax, start = call->rdi, size = PAGE_UP(call->rsi);
+  uint64_t arguments[6] = {call->rdi, call->rsi, call->rdx, call->r10, call->r8, call->r9};
+  if (number == SYS_madvise && call->rdx == MADV_FREE) arguments[2] = MADV_DONTNEED; // both sides must agree
+  if (is_mirrored) return_changes(thread, call);
+  else give_back(thread, (Range){0});
+  long result = inject_call(thread, number, arguments);
+  call->rax = result;
+  call->orig_rax = -1;
+  if (number == SYS_brk) {
+    uint64_t before = PAGE_UP(program_break), after = PAGE_UP(result);
+    program_break = result;
+    if (after > before) map_on_copy(thread, before, after - before, PROT_READ | PROT_WRITE);
+    if (after < before) repeat_on_copy(thread, SYS_munmap, (uint64_t[6]){after, before - after});
+  } else if (result < 0) {
+    // These two may have changed the part of the range before a hole.
+    if (result == -ENOMEM && (number == SYS_mprotect || number == SYS_madvise))
+      repeat_on_copy(thread, number, arguments);
+  } else if (number == SYS_mmap) {
+    map_on_copy(thread, result, size, call->rdx);
+  } else if (number == SYS_mremap) {
+    watch_new_memory(thread, result, PAGE_UP(call->rdx));
+    uint64_t flags = (uint64_t)result == start ? 0 : MREMAP_MAYMOVE | MREMAP_FIXED;
+    repeat_on_copy(thread, number, (uint64_t[6]){start, size, call->rdx, flags, result});
+  } else {
+    repeat_on_copy(thread, number, arguments);
+  }
+}

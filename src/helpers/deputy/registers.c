@@ -1,0 +1,126 @@
+// Transfers registers between CPUs whose XSAVE layouts may differ (Intel SDM volume 1, chapter 13).
+#include "deputy.h"
+
+#include <cpuid.h>
+#include <elf.h>
+#include <stddef.h>
+
+#define FXSAVE_BYTES 512
+// The rest of the FXSAVE area describes the local CPU.
+#define FXSAVE_REGISTER_BYTES 416
+#define X87_AND_SSE 3UL
+#define PROTECTION_KEYS (1UL << 9)
+// AVX, MPX and AVX-512.
+#define FIRST_EXTENDED 2
+#define LAST_EXTENDED 7
+#define SYSCALL_INSTRUCTION_BYTES 2
+
+uint64_t components;
+static struct { uint32_t offset, size; } layout[LAST_EXTENDED + 1];
+static bool has_xsave;
+static union {
+  uint8_t bytes[16384];
+  struct {
+    uint8_t fxsave[FXSAVE_BYTES];
+    uint64_t in_use;
+  };
+} area;
+
+Registers get_registers(const Thread *thread) {
+  Registers registers;
+  trace(thread, PTRACE_GETREGS, 0, (uint64_t)&registers);
+  return registers;
+}
+
+void set_registers(const Thread *thread, Registers registers) {
+  trace(thread, PTRACE_SETREGS, 0, (uint64_t)&registers);
+}
+
+// Returns true if a call is yet to be made or was interrupted. It travels in this form, so that a signal handler can
+// still end it with EINTR.
+bool is_in_call(const Registers *registers) {
+  long code = -registers->rax;
+  return (long)registers->orig_rax >= 0 &&
+         (code == ERESTARTSYS || code == ERESTARTNOINTR || code == ERESTARTNOHAND || code == ERESTART_RESTARTBLOCK);
+}
+
+// Returns registers with which the thread repeats its interrupted call, if any.
+Registers rewound(Registers registers) {
+  if (is_in_call(&registers)) {
+    registers.rip -= SYSCALL_INSTRUCTION_BYTES;
+    registers.rax = (long)registers.rax == -ERESTART_RESTARTBLOCK ? SYS_restart_syscall : registers.orig_rax;
+  }
+  registers.orig_rax = -1;
+  return registers;
+}
+
+// Makes a call restart unless a handler runs. Calls such as epoll_wait return EINTR after a mere ptrace stop, and a
+// futex must not resume from the other node's restart block.
+Registers repeatable(Registers registers) {
+  long number = registers.orig_rax, result = registers.rax;
+  if ((result == -EINTR && number >= 0 && number != SYS_close) ||
+      (result == -ERESTART_RESTARTBLOCK && number == SYS_futex))
+    registers.rax = -ERESTARTNOHAND;
+  return registers;
+}
+
+// Returns the XSAVE components that this side can transfer.
+uint64_t own_components(void) {
+  uint32_t eax, ebx, ecx, edx, enabled;
+  __cpuid(1, eax, ebx, ecx, edx);
+  has_xsave = ecx & bit_OSXSAVE;
+  if (!has_xsave) return X87_AND_SSE;
+  __asm__("xgetbv" : "=a"(enabled), "=d"(edx) : "c"(0));
+  for (int index = FIRST_EXTENDED; index <= LAST_EXTENDED; index++)
+    __cpuid_count(0xd, index, layout[index].size, layout[index].offset, ecx, edx);
+  return enabled & ((2UL << LAST_EXTENDED) - 1);
+}
+
+static struct iovec read_area(const Thread *thread) {
+  struct iovec vector = {area.bytes, has_xsave ? sizeof area : FXSAVE_BYTES};
+  area.in_use = 0;
+  trace(thread, PTRACE_GETREGSET, has_xsave ? NT_X86_XSTATE : NT_PRFPREG, (uint64_t)&vector);
+  return vector;
+}
+
+// Returns false if the thread uses registers that are not transferred. Those stay as they are.
+bool save_vectors(Thread *thread) {
+  Context *context = &thread->context;
+  read_area(thread);
+  memcpy(context->vectors, area.bytes, FXSAVE_REGISTER_BYTES);
+  context->vectors_size = FXSAVE_REGISTER_BYTES;
+  context->components = area.in_use & components;
+  for (int index = FIRST_EXTENDED; index <= LAST_EXTENDED; index++) {
+    if (!(context->components >> index & 1)) continue;
+    memcpy(context->vectors + context->vectors_size, area.bytes + layout[index].offset, layout[index].size);
+    context->vectors_size += layout[index].size;
+  }
+  return (area.in_use & ~components & ~PROTECTION_KEYS) == 0;
+}
+
+void restore_vectors(const Thread *thread) {
+  const Context *context = &thread->context;
+  struct iovec vector = read_area(thread);
+  size_t at = FXSAVE_REGISTER_BYTES;
+  memcpy(area.bytes, context->vectors, at);
+  for (int index = FIRST_EXTENDED; index <= LAST_EXTENDED; index++) {
+    if (!(context->components >> index & 1)) continue;
+    if (components >> index & 1) memcpy(area.bytes + layout[index].offset, context->vectors + at, layout[index].size);
+    else fail("it uses vector registers that the other CPU lacks");
+    at += layout[index].size;
+  }
+  area.in_use = (area.in_use & ~components) | context->components | X87_AND_SSE;
+  trace(thread, PTRACE_SETREGSET, has_xsave ? NT_X86_XSTATE : NT_PRFPREG, (uint64_t)&vector);
+}
+
+void send_context(MessageType type, const Thread *thread, uint64_t value) {
+  size_t size = offsetof(Context, vectors) + thread->context.vectors_size;
+  link_send((Header){.type = type, .thread = thread - threads, .value = value, .size = size}, &thread->context);
+}
+
+void receive_context(Thread *thread, const Message *message) {
+  size_t size = message->header.size;
+  if (size < offsetof(Context, vectors) || size > sizeof(Context)) fail("a thread's registers have a wrong size");
+  memcpy(&thread->context, message->data, size);
+  thread->context.vectors_size = size - offsetof(Context, vectors);
+}

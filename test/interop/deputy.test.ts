@@ -1,0 +1,108 @@
+// Moves self-checking programs of an ordinary user with the real deputy, compiled with sanitizers, on the host kernel.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { compileDeputy } from '../../scripts/compile-deputy.mjs';
+import { readState } from '../../src/agent/jobs/adoption/deputy-program.ts';
+import { Mover } from '../support/deputy/moves.ts';
+
+const top = mkdtempSync(join(tmpdir(), 'farm-deputy-'));
+const program = join(top, 'farm-deputy');
+const scenes = readFileSync(new URL('../support/deputy/scenes.py', import.meta.url), 'utf8');
+
+beforeAll(() => {
+  const flags = ['-O1', '-g', '-Werror', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
+  expect(compileDeputy(program, flags)).toBeUndefined();
+});
+afterAll(() => rmSync(top, { recursive: true }));
+
+async function startScene(name: string) {
+  const child = spawn('/usr/bin/python3', ['-c', scenes, name], { uid: 1000, gid: 1000, cwd: '/', env: {} });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
+  const exited = once(child, 'exit');
+  const closed = once(child, 'close');
+  await once(child.stdout, 'data');
+  const mover = new Mover(program, top, child.pid ?? 0);
+  /** Lets the scene end. Returns its output, its status or signal, and what the deputies have printed. */
+  async function finish(): Promise<readonly unknown[]> {
+    child.stdin.end();
+    const [status, signal] = await exited;
+    await closed;
+    return [output, status ?? signal, mover.errors];
+  }
+  return { mover, finish, pid: child.pid ?? 0 };
+}
+
+const right = ['ready\nright\n', 0, ''];
+const scenesThatSpread = ['sockets', 'identity', 'shared_memory', 'signals', 'clocks', 'memory', 'threads', 'database'];
+
+test.each(scenesThatSpread)('%s: a program cannot tell that it moves back and forth', async (name) => {
+  const { mover, finish } = await startScene(name);
+  let stays = 0;
+  for (let attempt = 0; attempt < 100 && stays < 4; attempt++) {
+    await mover.leave({ mayMirror: stays % 2 === 0 });
+    await mover.until(({ phase, trips }) => phase !== 'away' || trips >= 10);
+    const status = await mover.recall();
+    expect(status).toMatchObject({ phase: 'home', isNodeLost: false });
+    if (status.trips >= 10) stays++;
+  }
+  expect([stays, ...(await finish())]).toEqual([4, ...right]);
+});
+
+test('a timer of CPU time fires, at home', async () => {
+  const { mover, finish } = await startScene('cpu_timer');
+  await mover.leave();
+  expect(await mover.ended()).toMatchObject({ hasLeft: true, reason: 'a timer of its CPU time is about to fire' });
+  expect(await finish()).toEqual(right);
+});
+
+test('a program that crashes while it is away dies of the same signal', async () => {
+  const { mover, finish } = await startScene('crash');
+  await mover.leave({ mayMirror: false });
+  expect(await finish()).toEqual(['ready\n', 'SIGSEGV', '']);
+  expect(await mover.ended()).toMatchObject({ hasLeft: true, phase: 'ended' });
+});
+
+test('a mirrored program goes on at home when its node is lost, and repeats no step', async () => {
+  const { mover, finish } = await startScene('steps');
+  for (let loss = 0; loss < 3; loss++) {
+    await mover.leave();
+    await mover.until(({ trips }) => trips > 2);
+    mover.guest?.kill('SIGKILL');
+    expect(await mover.ended()).toMatchObject({ phase: 'home', isNodeLost: true });
+  }
+  expect(await finish()).toEqual(right);
+});
+
+test('a program that is not mirrored is killed when its node is lost', async () => {
+  const { mover, finish } = await startScene('steps');
+  await mover.leave({ mayMirror: false });
+  await mover.until(({ isMirrored }) => !isMirrored);
+  mover.guest?.kill('SIGKILL');
+  expect(await mover.ended()).toMatchObject({ phase: 'lost' });
+  expect(await finish()).toEqual(['ready\n', 'SIGKILL', '']);
+});
+
+test('a program stays untouched if the two sides have different keys', async () => {
+  const { mover, finish } = await startScene('identity');
+  expect(await mover.leave({ key: '0'.repeat(128) })).toMatchObject({ phase: 'home', hasLeft: false });
+  await mover.ended();
+  expect(await finish()).toEqual(right);
+});
+
+test('the copy has no privileges, descriptors or files, and ps shows the original', async () => {
+  const { mover, finish, pid } = await startScene('steps');
+  const commandLine = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+  await mover.leave({ mayMirror: false });
+  await mover.until(({ isMirrored, trips }) => !isMirrored && trips > 2);
+  const copy = `/proc/${readState<{ pid: number }>(`/proc/${mover.guest?.pid}/cwd`, 'status')?.pid}`;
+  expect(readFileSync(`${copy}/status`, 'utf8')).toMatch(/Uid:\t65534\t.*CapEff:\t0+\n.*Seccomp:\t2/s);
+  expect([readdirSync(`${copy}/fd`), readdirSync(`${copy}/map_files`)]).toEqual([[], []]);
+  expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).toBe(commandLine);
+  expect(await finish()).toEqual(right);
+});

@@ -1,0 +1,82 @@
+// Drives both sides of farm-deputy over loopback, as two agents would.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { DeputyStatus } from '../../../src/agent/jobs/adoption/adopted-process.ts';
+import { readState, replaceFile } from '../../../src/agent/jobs/adoption/deputy-program.ts';
+import { statOf } from '../../../src/agent/jobs/criu/processes.ts';
+
+/** LeakSanitizer needs ptrace for itself. */
+const env = { ASAN_OPTIONS: 'detect_leaks=0' };
+
+export class Mover {
+  /** What the deputies have printed, such as a sanitizer's report. */
+  errors = '';
+  guest: ChildProcess | undefined;
+  private home: ChildProcess | undefined;
+  private attempt = 0;
+  private awayMs = 0;
+  private readonly program: string;
+  private readonly directory: string;
+  private readonly pid: number;
+  private readonly start: number;
+
+  constructor(program: string, top: string, pid: number) {
+    this.program = program;
+    this.directory = mkdtempSync(join(top, 'move-'));
+    this.pid = pid;
+    this.start = statOf(pid)?.start ?? 0;
+    mkdirSync(join(this.directory, 'guest'));
+  }
+
+  /** Resolves once the process is away, or has stayed. `key`: what the home believes the key to be. */
+  async leave({ mayMirror = true, key = '' } = {}): Promise<DeputyStatus> {
+    const realKey = randomBytes(64).toString('hex');
+    this.guest = this.spawn(['guest', '127.0.0.1', '127.0.0.1', 'keep-cpuid'], join(this.directory, 'guest'));
+    this.guest.stdin?.end(realKey);
+    const [port] = await once(this.guest.stdout ?? this.guest, 'data');
+    const request = [++this.attempt, '127.0.0.1', Number(String(port)), key || realKey, this.awayMs, Number(mayMirror)];
+    replaceFile(this.directory, 'request', request.join(' '));
+    if (this.home?.kill('SIGURG') !== true)
+      this.home = this.spawn(['home', String(this.pid), String(this.start)], this.directory);
+    return await this.until(() => true);
+  }
+
+  /** Calls the process home, unless its stay is over. */
+  recall(): Promise<DeputyStatus> {
+    if (this.status()?.phase === 'away') this.home?.kill('SIGTERM');
+    return this.ended();
+  }
+
+  async ended(): Promise<DeputyStatus> {
+    const status = await this.until(({ phase }) => phase !== 'away');
+    this.awayMs += status.cpuMs;
+    this.guest?.kill('SIGKILL');
+    if (this.home?.exitCode === null && !status.isFollowed) await once(this.home, 'exit');
+    return status;
+  }
+
+  async until(isReached: (status: DeputyStatus) => boolean): Promise<DeputyStatus> {
+    for (;;) {
+      const hasExited = this.home?.exitCode !== null || this.home.signalCode !== null;
+      const status = this.status();
+      if (status !== undefined && isReached(status)) return status;
+      if (hasExited) throw new Error(`the deputy has exited: ${JSON.stringify(status)} ${this.errors}`);
+      await delay(5);
+    }
+  }
+
+  private status(): DeputyStatus | undefined {
+    const status = readState<DeputyStatus>(this.directory, 'status');
+    return status?.attempt === this.attempt ? status : undefined;
+  }
+
+  private spawn(args: readonly string[], cwd: string): ChildProcess {
+    const child = spawn(this.program, args, { cwd, env });
+    child.stderr.on('data', (chunk) => (this.errors += chunk));
+    return child;
+  }
+}
