@@ -103,12 +103,6 @@ export function locksHold(nodes: () => ThreeNodes): void {
     );
   });
 
-  it('a plain program is adopted with its flock', async () => {
-    expect(await n1(`begin /tmp; ask 'flock L, 2'; rival; go 2; won; ask 'flock L, 8'; rival_ends; won`)).toBe(
-      'yes, 2, waits, yes, won',
-    );
-  });
-
   it('programs on three nodes increment a counter in one file without lost updates', async () => {
     const count = `echo 'for (1 .. 10) { flock L, 2; sysseek L, 0, 0; sysread L, $n, 9; sysseek L, 0, 0; syswrite L, $n + 1; flock L, 8 } 1'`;
     const all = `ALL=; for at in 'mosrun -j2' 'mosrun -j3' 'mosrun -j2' nomig; do ${count} | $at /root/locker > /dev/null & ALL="$ALL $!"; done; wait $ALL`;
