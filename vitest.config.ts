@@ -18,6 +18,8 @@ const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_00
 const clusters = [
   'test/machines/{batch,batch-native,cluster,farm,nodes,page,rival,shared,spreading,start,ways}.test.ts',
 ];
+/** Boot tests that CI runs in a short form (test/support/long-form.ts). */
+const shortened = ['test/machines/{batch,cluster,image,installs,nodes,shared}.test.ts'];
 
 export default defineConfig({
   test: {
@@ -58,7 +60,15 @@ export default defineConfig({
         },
       },
       { test: { ...machines, name: 'boot-alone', include: clusters, maxWorkers: 1, sequence: { groupOrder: 3 } } },
-      { test: { ...machines, name: 'long', include: ['test/long/**/*.test.ts'], fileParallelism: false } },
+      {
+        test: {
+          ...machines,
+          name: 'long',
+          include: ['test/long/**/*.test.ts', ...shortened],
+          env: { FARM_LONG: '1' },
+          fileParallelism: false,
+        },
+      },
     ].map((project) => ({ ...project, plugins })),
   },
 });

@@ -1,9 +1,9 @@
 // Tests batch queue failures with real Slurm and no emulator: drained nodes, invalid files, wrong keys, a killed
 // server.
-import { writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ownHardware } from '../../src/agent/machine/hardware.ts';
-import { documented } from '../support/batch-jobs.ts';
+import { asUser, countedOutput, countingJob, documented } from '../support/batch-jobs.ts';
 import { command } from '../support/farm-under-test.ts';
 import { bothIdle, NativeQueue, timeout } from '../support/native-queue.ts';
 
@@ -31,6 +31,33 @@ describe('the queue', () => {
 
   it('gives a user on the server an allocation', async () => {
     expect(await queue.ann('salloc -Q -N2 srun pwd')).toBe('/home/ann\n/home/ann');
+  });
+
+  it('resumes a requeued job from its checkpoint on another node', async () => {
+    writeFileSync(queue.home('count'), countingJob);
+    const job = await queue.ann('sbatch --parsable --exclude=n2 --output=counted count');
+    const output = queue.home('counted');
+    const counted = (): string => (existsSync(output) ? readFileSync(output, 'utf8') : '');
+    await expect.poll(counted, timeout).toMatch(/^2$|resumable/m);
+    await queue.ann(`scontrol requeue ${job}`);
+    await expect.poll(() => queue.ann(`squeue -h -j ${job} -o %T`), timeout).toBe('PENDING');
+    // Skip Slurm's two-minute requeue delay.
+    await queue.ann(`scontrol update JobId=${job} ExcNodeList=n1 StartTime=now`);
+    await expect.poll(counted, timeout).toMatch(/goes on|anew|no checkpoint|keeper/);
+    writeFileSync(queue.home('enough'), '');
+    await expect
+      .poll(() => queue.ann(`scontrol show job ${job}`), timeout)
+      .toMatch(/JobState=FAILED.*Restarts=1 .*ExitCode=7:0/s);
+    expect(countedOutput(counted())).toEqual({
+      said: [
+        'begun on n1',
+        'resumable: a checkpoint is written',
+        'resumable: the program goes on from its checkpoint',
+        'from n1 to n2',
+        ...asUser,
+      ],
+      isInOrder: true,
+    });
   });
 
   it('drains a blocked node and one that has lost memory, and later resumes them', async () => {

@@ -1,5 +1,5 @@
 // Tests `batch: slurm` on booted machines with no manual Slurm configuration: two nodes join, a third is added, and a
-// job resumes from a checkpoint.
+// job resumes from a checkpoint. The short form boots one node.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -7,11 +7,13 @@ import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { asUser, countedOutput, countingJob } from '../support/batch-jobs.ts';
 import { command, farm, labOf, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { isLong, itInLongForm } from '../support/long-form.ts';
 import { asAnn, makeBatchFarm } from '../support/native-queue.ts';
 
 const bootSeconds = 300;
 const timeout = { timeout: bootSeconds * 1000, interval: 1000 };
 const third = mac('52:54:00:ba:00:03');
+const booted = isLong ? ['n1', 'n2'] : ['n1'];
 
 let directory: string;
 let home: string;
@@ -19,7 +21,7 @@ let lab: Lab;
 
 const ann = async (line: string): Promise<string> =>
   (await lab.exec('sh', asAnn(directory, line), { signal: AbortSignal.timeout(timeout.timeout) })).toString().trim();
-const states = () => ann("sinfo -h -N -p all -o '%N %T' | xargs");
+const states = () => ann(`sinfo -h -N -p all ${isLong ? '' : '-n n1'} -o '%N %T' | xargs`);
 
 beforeAll(async () => {
   directory = makeBatchFarm('batch-test');
@@ -31,8 +33,8 @@ beforeAll(async () => {
     firmware: 'bios' as const,
   }));
   lab = await labOf(directory, { machines, powerOn: false });
-  for (const name of ['n1', 'n2']) await lab.power(name, 'on');
-  await waitForNodes(directory, ['n1', 'n2'], ({ stage }) => stage === 'up', bootSeconds);
+  for (const name of booted) await lab.power(name, 'on');
+  await waitForNodes(directory, booted, ({ stage }) => stage === 'up', bootSeconds);
 });
 
 afterAll(async () => {
@@ -41,21 +43,21 @@ afterAll(async () => {
 
 describe('a farm with `batch: slurm`', () => {
   it('shows its nodes as idle, with their actual memory', async () => {
-    await expect.poll(states, timeout).toBe('n1 idle n2 idle');
-    for (const name of ['n1', 'n2']) {
+    await expect.poll(states, timeout).toBe(booted.map((name) => `${name} idle`).join(' '));
+    for (const name of booted) {
       const memory = await onConsole(lab, name, "awk '/^MemTotal/ { print int($2 / 1024) }' /proc/meminfo");
       expect(await ann(`sinfo -h -n ${name} -p all -o '%c %m'`)).toBe(`1 ${memory}`);
     }
     expect(farm(directory, 'status')).not.toContain('degraded');
   });
 
-  it("runs a server user's program on both nodes, in the user's home directory", async () => {
-    expect(await ann("srun -N2 sh -c 'echo $(hostname) $(id -un) $PWD' | sort")).toBe(
-      'n1 ann /home/ann\nn2 ann /home/ann',
+  it("runs a server user's program on every node, in the user's home directory", async () => {
+    expect(await ann(`srun -N${booted.length} sh -c 'echo $(hostname) $(id -un) $PWD' | sort`)).toBe(
+      booted.map((name) => `${name} ann /home/ann`).join('\n'),
     );
   });
 
-  it('runs ten sbatch tasks while a third node is added and boots', async () => {
+  itInLongForm('runs ten sbatch tasks while a third node is added and boots', async () => {
     await ann("sbatch --array=1-10 --output=task-%a --wrap 'echo $((SLURM_ARRAY_TASK_ID * 2))'");
     farm(directory, 'add-node', third, '--tag', 'late');
     await expect.poll(() => ann("sinfo -h -p late -o '%N %E'"), timeout).toBe('n3 farm: has never booted');
@@ -67,14 +69,14 @@ describe('a farm with `batch: slurm`', () => {
     );
   });
 
-  it("runs a job submitted from a node on the third node, through its tag's partition", async () => {
+  itInLongForm("runs a job submitted from a node on the third node, through its tag's partition", async () => {
     await expect.poll(states, timeout).toBe('n1 idle n2 idle n3 idle');
     expect(
       await onConsole(lab, 'n1', "runuser -u ann -- sh -c 'cd && srun -Q -p late hostname' </dev/null", bootSeconds),
     ).toBe('n3');
   });
 
-  it('resumes a requeued job from its checkpoint on another node', async () => {
+  itInLongForm('resumes a requeued job from its checkpoint on another node', async () => {
     writeFileSync(join(home, 'count'), countingJob);
     const job = await ann('sbatch --parsable --exclude=n[2-3] --output=counted count');
     const counted = (): string =>
@@ -103,11 +105,11 @@ describe('a farm with `batch: slurm`', () => {
   });
 
   it('reports a node with a wrong clock in farm doctor', async () => {
-    await onConsole(lab, 'n3', "date -s '+1 hour' && ! squeue");
+    await onConsole(lab, 'n1', "date -s '+1 hour' && ! squeue");
     const doctor = async () =>
       (await lab.exec('sh', ['-c', '"$0" -C "$1" doctor | grep batch', command, directory])).toString();
     await expect
       .poll(doctor, timeout)
-      .toMatch(/^warn +batch +n3: its clock and the server's are more than five minutes apart/m);
+      .toMatch(/^warn +batch +n1: its clock and the server's are more than five minutes apart/m);
   });
 });

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { itInLongForm } from '../support/long-form.ts';
 import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
@@ -108,7 +109,7 @@ describe('a departing node', () => {
     expect(await on('n3', 'mosctl isup 1')).toBe('yes');
   });
 
-  it('is a member again when it comes back', async () => {
+  itInLongForm('is a member again when it comes back', async () => {
     await lab.power('n2', 'on');
     await pollUntil('n1', 'mosctl isup 2', /^yes$/, bootSeconds);
   });

@@ -14,6 +14,7 @@ import { labKernelArgs } from '../../src/lab/lab.ts';
 import { labCpuModel } from '../../src/lab/qemu.ts';
 import { imageBase } from '../../src/tree/image-base.ts';
 import { makeFarm } from '../support/farm-under-test.ts';
+import { itInLongForm } from '../support/long-form.ts';
 
 const stored = findVersion(makeFarm('image-test'), 'debian-13');
 const image = { ...stored, manifest: manifestOf(stored) };
@@ -156,14 +157,22 @@ describe('the initramfs', () => {
   let machine: Machine | undefined;
   afterEach(() => machine?.off());
 
-  test.each(['virtio-net-pci', 'e1000', 'e1000e', 'rtl8139', 'pcnet', 'vmxnet3'])(
-    'finds a %s NIC and gets an address',
-    async (nic) => {
-      machine = new Machine('farm.root=10.0.2.2:/none quiet', [nic]);
-      await machine.until(/farm: eth0 has 10\.0\.2\.15\/24 from 10\.0\.2\.2, router 10\.0\.2\.2/);
-      await machine.until(/farm: mounting 10\.0\.2\.2:\/none/);
-    },
-  );
+  const models = ['virtio-net-pci', 'e1000', 'e1000e', 'rtl8139', 'pcnet', 'vmxnet3'];
+
+  test('has a driver for each common NIC', async () => {
+    machine = new Machine('farm.console_login farm.root=10.0.2.2:/none,port=1 quiet', models);
+    await machine.until(/press Enter for a shell/);
+    machine.type('');
+    await machine.until(/a shell on ttyS0/);
+    machine.type('set -- /sys/class/net/eth*; echo "found $# NICs"');
+    expect(await machine.until(/found \d+ NICs/)).toBe(`found ${models.length} NICs`);
+  });
+
+  itInLongForm.each(models)('finds a %s NIC and gets an address', async (nic) => {
+    machine = new Machine('farm.root=10.0.2.2:/none quiet', [nic]);
+    await machine.until(/farm: eth0 has 10\.0\.2\.15\/24 from 10\.0\.2\.2, router 10\.0\.2\.2/);
+    await machine.until(/farm: mounting 10\.0\.2\.2:\/none/);
+  });
 
   test('reports its stage to the server, and says why it cannot mount and what it does next', async () => {
     const urls: string[] = [];

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
+import { itInLongForm } from '../support/long-form.ts';
 import { serviceWorks } from './installs/service.ts';
 
 const scratch = join(top, '.farm', 'installs-test');
@@ -64,7 +65,7 @@ test.each(Object.entries(ways).slice(0, 2))(
   },
 );
 
-test('on a fresh Debian 13, a git URL leads to a running server', async () => {
+itInLongForm('on a fresh Debian 13, a git URL leads to a running server', async () => {
   const { run } = await freshWithPackages();
   expect(await run(`${ways['a git URL']}\n${startLab}\nfarm lab status`)).toMatch(isServing);
 });

@@ -9,6 +9,7 @@ import { parseDocument } from 'yaml';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { itInLongForm } from '../support/long-form.ts';
 
 /** Two emulated machines share two cores with the server. A single boot takes a third of this. */
 const bootSeconds = 300;
@@ -196,7 +197,7 @@ describe("a node's lock", () => {
     expect(await onConsole(lab, 'n2', `${attempt}; ls /run/got 2>&1 | grep -c cannot`)).toBe('held\n1');
   });
 
-  it('passes to a waiter when the node reboots', async () => {
+  itInLongForm('passes to a waiter when the node reboots', async () => {
     await lab.power('n1', 'reset');
     await untilLogged('nlm.freed', bootSeconds);
     expect(logged('nlm.freed').at(-1)).toMatchObject({ client: '10.11.0.11', locks: 1, why: 'it boots' });

@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import type { JobOverview } from '../../../src/farm/jobs/jobs.ts';
 import { command, farm } from '../../support/farm-under-test.ts';
+import { itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** A dead node is declared lost after 60 s, plus a few seconds for merely partitioned nodes to notice. */
@@ -88,39 +89,43 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       expect(await n1('head -2 /etc/services | cmp - /run/read && echo same')).toBe('same');
     }, 600_000);
 
-    it('gets a new home when its own is lost, if enabled in farm.yaml', async () => {
-      // The new home lacks this user mount.
-      await n1(
-        `mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`,
-      );
-      const job = await eventually(
-        () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 3),
-        90,
-        'a job runs on n3',
-      );
-      farm(nodes().directory, 'job', 'checkpoint', job.id);
-      await nodes().lab.power('n1', 'off');
-      const adopted = await eventually(
-        () => jobs().jobs.find(({ home, state }) => home !== 1 && state === 'running'),
-        lostSeconds,
-        'it has another home',
-      );
-      expect(adopted.id).not.toBe(job.id);
-      const output = join(nodes().directory, 'shared', 'var', 'lib', 'farm', 'checkpoints', job.id, 'output');
-      const lines = await eventually(
-        () => {
-          const all = readFileSync(output, 'utf8').split('\n').slice(0, -1).map(Number);
-          return all.length > 10 ? all : undefined;
-        },
-        120,
-        'it writes',
-      );
-      expect(lines.every((line, index) => index === 0 || line === (lines[index - 1] ?? 0) + 1)).toBe(true);
-      farm(nodes().directory, 'job', 'kill', adopted.id);
-      const end = await eventually(() => jobs().left.find(({ state }) => state === 'ended'), 60, 'it has ended');
-      expect(end).toMatchObject({ status: 143, output });
-      farm(nodes().directory, 'job', 'kill', end.id);
-      expect(jobs()).toMatchObject({ jobs: [], left: [] });
-    }, 600_000);
+    itInLongForm(
+      'gets a new home when its own is lost, if enabled in farm.yaml',
+      async () => {
+        // The new home lacks this user mount.
+        await n1(
+          `mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`,
+        );
+        const job = await eventually(
+          () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 3),
+          90,
+          'a job runs on n3',
+        );
+        farm(nodes().directory, 'job', 'checkpoint', job.id);
+        await nodes().lab.power('n1', 'off');
+        const adopted = await eventually(
+          () => jobs().jobs.find(({ home, state }) => home !== 1 && state === 'running'),
+          lostSeconds,
+          'it has another home',
+        );
+        expect(adopted.id).not.toBe(job.id);
+        const output = join(nodes().directory, 'shared', 'var', 'lib', 'farm', 'checkpoints', job.id, 'output');
+        const lines = await eventually(
+          () => {
+            const all = readFileSync(output, 'utf8').split('\n').slice(0, -1).map(Number);
+            return all.length > 10 ? all : undefined;
+          },
+          120,
+          'it writes',
+        );
+        expect(lines.every((line, index) => index === 0 || line === (lines[index - 1] ?? 0) + 1)).toBe(true);
+        farm(nodes().directory, 'job', 'kill', adopted.id);
+        const end = await eventually(() => jobs().left.find(({ state }) => state === 'ended'), 60, 'it has ended');
+        expect(end).toMatchObject({ status: 143, output });
+        farm(nodes().directory, 'job', 'kill', end.id);
+        expect(jobs()).toMatchObject({ jobs: [], left: [] });
+      },
+      600_000,
+    );
   });
 }

@@ -1,6 +1,7 @@
 // Tests file locks of remote and migrating jobs on real kernels. No program on any node may acquire a lock that a job
 // holds.
 import { afterEach, describe, expect, it } from 'vitest';
+import { isLong, itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /**
@@ -52,7 +53,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
     );
   });
 
-  describe.each(['/tmp', '/home'])('a remote job, on a file in %s,', (place) => {
+  describe.each(isLong ? ['/tmp', '/home'] : ['/tmp'])('a remote job, on a file in %s,', (place) => {
     it('blocks programs on its home node, and waits for their locks', async () => {
       expect(
         await n1(
@@ -91,7 +92,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
     });
   });
 
-  it('a job migrates with exclusive and shared range locks, and while waiting for a lock', async () => {
+  itInLongForm('a job migrates with exclusive and shared range locks, and while waiting for a lock', async () => {
     expect(
       await n1(
         `begin /tmp mosrun -L -j2; ask 'range(TRY, WRITE, 0, 1)'; ask 'range(TRY, READ, 5, 1)'; go 3; part 0; part 1; part 5`,
@@ -103,13 +104,13 @@ export function locksHold(nodes: () => ThreeNodes): void {
     );
   });
 
-  it('programs on three nodes increment a counter in one file without lost updates', async () => {
+  itInLongForm('programs on three nodes increment a counter in one file without lost updates', async () => {
     const count = `echo 'for (1 .. 10) { flock L, 2; sysseek L, 0, 0; sysread L, $n, 9; sysseek L, 0, 0; syswrite L, $n + 1; flock L, 8 } 1'`;
     const all = `ALL=; for at in 'mosrun -j2' 'mosrun -j3' 'mosrun -j2' nomig; do ${count} | $at /root/locker > /dev/null & ALL="$ALL $!"; done; wait $ALL`;
     expect(await n1(`begin /tmp; ${all}; cat lock; echo`)).toBe('40');
   });
 
-  it('a lock outlives the agents of both nodes', async () => {
+  itInLongForm('a lock outlives the agents of both nodes', async () => {
     expect(await n1(`begin /tmp mosrun -L -j2; ask 'flock L, 2'; rival; ${restart}`)).toBe('yes');
     await nodes().on('n2', restart);
     expect(await n1(`won; ask 'flock L, 8'; rival_ends; won`)).toBe('waits, yes, won');

@@ -1,5 +1,6 @@
 // Tests transparent automatic and manual migration on three machines, as in openMosix.
 import { describe, expect, it } from 'vitest';
+import { itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 export function migrationWorks(nodes: () => ThreeNodes): void {
@@ -67,22 +68,26 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
   });
 
   describe('ten awk loops, as in the HOWTO', () => {
-    it('spread automatically over three nodes and finish with the correct output', async () => {
-      // The loops run until they have spread, regardless of machine speed, then print the mean over their rounds.
-      const rounds =
-        'do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((getline < "/run/enough") < 0); print s / n';
-      const loop = `mosrun awk 'BEGIN { ${rounds} }' > /run/awk.$n & LOOPS="$LOOPS $!"`;
-      await n1(`rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6 7 8 9 10; do ${loop}; done; echo begun`);
-      const nodes = new Set<string>();
-      for (const end = Date.now() + 480_000; Date.now() < end && nodes.size < 3; ) {
-        const words = (await n1('sleep 3; cat /hpc/jobs/*/where 2>/dev/null; true', 300))
-          .split('\n')
-          .filter((word) => /^\d+$/.test(word));
-        for (const word of words) nodes.add(word);
-      }
-      expect(await n1('touch /run/enough; wait $LOOPS; cat /run/awk.* | sort | uniq -c', 400)).toBe('10 2100000');
-      const moves = await n1('journalctl -u farm-agent --no-pager -o cat | grep "move\\." | tail -n 30');
-      expect([...nodes].sort(), moves).toEqual(['0', '2', '3']);
-    }, 1_200_000);
+    itInLongForm(
+      'spread automatically over three nodes and finish with the correct output',
+      async () => {
+        // The loops run until they have spread, regardless of machine speed, then print the mean over their rounds.
+        const rounds =
+          'do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((getline < "/run/enough") < 0); print s / n';
+        const loop = `mosrun awk 'BEGIN { ${rounds} }' > /run/awk.$n & LOOPS="$LOOPS $!"`;
+        await n1(`rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6 7 8 9 10; do ${loop}; done; echo begun`);
+        const nodes = new Set<string>();
+        for (const end = Date.now() + 480_000; Date.now() < end && nodes.size < 3; ) {
+          const words = (await n1('sleep 3; cat /hpc/jobs/*/where 2>/dev/null; true', 300))
+            .split('\n')
+            .filter((word) => /^\d+$/.test(word));
+          for (const word of words) nodes.add(word);
+        }
+        expect(await n1('touch /run/enough; wait $LOOPS; cat /run/awk.* | sort | uniq -c', 400)).toBe('10 2100000');
+        const moves = await n1('journalctl -u farm-agent --no-pager -o cat | grep "move\\." | tail -n 30');
+        expect([...nodes].sort(), moves).toEqual(['0', '2', '3']);
+      },
+      1_200_000,
+    );
   });
 }

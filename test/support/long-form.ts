@@ -1,0 +1,7 @@
+// Some boot test files have a short form for CI. `npm run test:long` runs the same files in full.
+import { it } from 'vitest';
+
+export const isLong: boolean = process.env['FARM_LONG'] !== undefined;
+
+/** A test of the long form only. CONTRIBUTING.md names its guard in CI. */
+export const itInLongForm: ReturnType<typeof it.runIf> = it.runIf(isLong);
