@@ -14,10 +14,8 @@ const setupFiles = ['test/support/bounded-processes.ts'];
 /** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
-/** Boot tests whose machines keep two processors busy. The others mostly have one machine, and run two at a time. */
-const clusters = [
-  'test/machines/{batch,batch-native,cluster,farm,nodes,page,rival,shared,spreading,start,ways}.test.ts',
-];
+/** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
+const clusters = ['test/machines/{cluster,farm,nodes,page,shared,spreading,start}.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
 const shortened = ['test/machines/{batch,cluster,image,installs,nodes,shared}.test.ts'];
 
@@ -55,7 +53,7 @@ export default defineConfig({
           include: ['test/machines/**/*.test.ts'],
           exclude: clusters,
           globalSetup: ['test/support/shared-image.ts'],
-          maxWorkers: 2,
+          maxWorkers: 1,
           sequence: { groupOrder: 2 },
         },
       },

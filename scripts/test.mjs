@@ -42,6 +42,8 @@ const times = join(folder, 'times');
 writeFileSync(times, '');
 /** @type {Set<import('node:child_process').ChildProcess>} */
 const running = new Set();
+/** The command lines that have failed. @type {string[]} */
+const failed = [];
 process.on('exit', () => {
   process.stdout.write(timesTable(readTimes(times), Date.now()));
   rmSync(folder, { recursive: true });
@@ -64,6 +66,7 @@ await runInParallel('checks', [
   { name: 'knip', words: ['npx', '--no-install', 'knip'] },
   { name: 'scripts/programs.mjs', words: ['node', 'scripts/programs.mjs'] },
 ]);
+exitIfFailed();
 if (wanted.includes('unit')) await vitest('unit', '--maxWorkers', '2');
 for (const major of [22, 24]) {
   if (!wanted.includes(`node${major}`)) continue;
@@ -80,15 +83,38 @@ for (const major of [22, 24]) {
     '2',
   ]);
 }
+exitIfFailed();
 const released = ['interface/check.sh', '50022bf/check.sh', 'check.sh'].map((name) => ({
   name: `test/released/${name}`,
   words: [`test/released/${name}`, '.'],
 }));
 if (wanted.includes('released')) await runInParallel('released', released);
 if (wanted.includes('bench')) await runInParallel('bench', smokes);
-if (wanted.includes('interop')) await vitest('interop');
-if (wanted.includes('boot')) await vitest('boot', '--project', 'boot-alone');
-if (wanted.includes('boot')) await runInParallel('bench', imageSmokes);
+exitIfFailed();
+// The interop tests mostly wait for their clients' timers, which leaves CPU time to build the image.
+await Promise.all([wanted.includes('interop') && vitest('interop'), wanted.includes('boot') && buildImage()]);
+exitIfFailed();
+if (wanted.includes('boot')) {
+  // A cluster leaves a third of two CPUs idle, so the smaller boot tests run beside it.
+  await Promise.all([vitest('boot-alone').then(() => runInParallel('bench', imageSmokes, 1)), vitest('boot')]);
+}
+exitIfFailed();
+
+/** Ends the run after a failure. Call it only while no program is running. */
+function exitIfFailed() {
+  if (failed.length === 0) return;
+  console.error(`\nFailed:\n${failed.join('\n')}`);
+  process.exit(1);
+}
+
+/** Builds the image that the boot tests share, unless it exists. */
+async function buildImage() {
+  // Imported late, since esbuild may only just have been installed.
+  const { bundle } = await import('../bench/bundle.mjs');
+  const program = await bundle('../test/support/shared-image');
+  const words = ['node', '-e', 'import(process.argv[1]).then(({ setup }) => setup())', program];
+  await runInParallel('image', [{ name: 'debian-13', words }]);
+}
 
 /** Runs the tests of one project. @param {string} project @param {string[]} more */
 async function vitest(project, ...more) {
@@ -109,22 +135,22 @@ async function vitest(project, ...more) {
 }
 
 /**
- * Runs a program with live output, and exits with its status if it fails.
+ * Runs a program with live output, and records a failure.
  * @param {string[]} words
  */
 async function runStreaming(words) {
   console.log(`\n> ${words.join(' ')}`);
   const status = await runToExit(words, 'inherit', () => {});
-  if (status !== 0) process.exit(status);
+  if (status !== 0) failed.push(words.join(' '));
 }
 
-/** Runs a part's programs two at a time with buffered output. Exits with 1 afterwards if any failed. */
+/** Runs a part's programs, `workers` at a time, with buffered output, and records failures. */
 async function runInParallel(
   /** @type {string} */ part,
   /** @type {readonly { name: string, words: string[] }[]} */ programs,
+  workers = 2,
 ) {
   const left = [...programs];
-  let isGood = true;
   const worker = async () => {
     for (let next = left.shift(); next !== undefined; next = left.shift()) {
       const { name, words } = next;
@@ -136,11 +162,10 @@ async function runInParallel(
       });
       note(times, { part, name, seconds: (performance.now() - begun) / 1000 });
       console.log(`\n> ${words.join(' ')}\n${said.trimEnd()}${status === 0 ? '' : `\n(ended with ${status})`}`);
-      isGood &&= status === 0;
+      if (status !== 0) failed.push(words.join(' '));
     }
   };
-  await Promise.all([worker(), worker()]);
-  if (!isGood) process.exit(1);
+  await Promise.all(Array.from({ length: workers }, worker));
 }
 
 /**
