@@ -255,7 +255,7 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
       directory = join(top, `lab${count}-${again}`);
       const resumed = await up({ ...readSaved(saved), saved });
       expect((await resumed.status()).machines.map(({ state }) => state)).toEqual(['running', 'stopped']);
-      await typeAt(resumed, '', 'show note\r', /note:string = kept/);
+      await typeAt(resumed, undefined, 'show note\r', /note:string = kept/);
       await resumed.down();
     }
     const memory = join(saved, 'n1.memory.zst');
@@ -486,9 +486,10 @@ async function serverStates(lab: Lab): Promise<readonly string[]> {
     .map((line) => line.slice(0, 1));
 }
 
-/** Waits for `prompt` on n1's console, types `keys`, and waits for `answer`. */
-async function typeAt(lab: Lab, prompt: string, keys: string, answer: RegExp): Promise<void> {
-  expect(await waitForText(lab.consoleLog('n1'), new RegExp(prompt), seconds(60))).toBeDefined();
+/** Waits for `prompt`, if any, on n1's console, types `keys`, and waits for `answer`. */
+async function typeAt(lab: Lab, prompt: string | undefined, keys: string, answer: RegExp): Promise<void> {
+  if (prompt !== undefined)
+    expect(await waitForText(lab.consoleLog('n1'), new RegExp(prompt), seconds(60))).toBeDefined();
   const socket = connect(lab.consoleSocket('n1'));
   socket.resume().write(keys);
   expect(await waitForText(lab.consoleLog('n1'), answer, seconds(60))).toBeDefined();
