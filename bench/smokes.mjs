@@ -7,6 +7,7 @@ const benchmarks = [
   'tftp.mjs',
   'nfs/dhcp.mjs',
   'mfs/run.mjs',
+  'deputy/run.mjs',
   'cluster/agent.mjs',
   'balance/run.mjs',
   'tftp-storm.mjs',

@@ -117,6 +117,7 @@ export const benchPackages = [
   'openssl',
   'kea-dhcp4-server',
   'kea-admin',
+  'python3',
   'restic',
 ];
 

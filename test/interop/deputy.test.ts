@@ -5,7 +5,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { compileDeputy } from '../../scripts/compile-deputy.mjs';
 import { readState } from '../../src/agent/jobs/adoption/deputy-program.ts';
 import { Mover } from '../support/deputy/moves.ts';
 
@@ -13,7 +12,8 @@ const top = mkdtempSync(join(tmpdir(), 'farm-deputy-'));
 const program = join(top, 'farm-deputy');
 const scenes = readFileSync(new URL('../support/deputy/scenes.py', import.meta.url), 'utf8');
 
-beforeAll(() => {
+beforeAll(async () => {
+  const { compileDeputy } = await import(join(import.meta.dirname, '../../scripts/compile-deputy.mjs'));
   const flags = ['-O1', '-g', '-Werror', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
   expect(compileDeputy(program, flags)).toBeUndefined();
 });
@@ -39,7 +39,17 @@ async function startScene(name: string) {
 }
 
 const right = ['ready\nright\n', 0, ''];
-const scenesThatSpread = ['sockets', 'identity', 'shared_memory', 'signals', 'clocks', 'memory', 'threads', 'database'];
+const scenesThatSpread = [
+  'sockets',
+  'identity',
+  'shared_memory',
+  'signals',
+  'clocks',
+  'memory',
+  'threads',
+  'timeouts',
+  'database',
+];
 
 test.each(scenesThatSpread)('%s: a program cannot tell that it moves back and forth', async (name) => {
   const { mover, finish } = await startScene(name);

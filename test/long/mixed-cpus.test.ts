@@ -105,10 +105,10 @@ describe('a program in a session started after the server learned both CPUs', ()
     ).toBe('1\n0\nright');
   });
 
-  test('comes home to the older PC with a program that it has started on the newer one', async () => {
+  test('comes home to the older PC to start a program', async () => {
     await on('n1', `${inSession(work.replace('1000 if', '2000 if'))}; migrate $P n2; touch /run/next`);
-    await on('n2', 'until pgrep -xf "sleep 2000"; do sleep 1; done');
-    expect(await on('n1', 'migrate $P home 2>&1; sleep 1; cat /hpc/jobs/$P/where; kill $P')).toBe('0');
+    const started = 'until pgrep -xf "sleep 2000" > /dev/null; do sleep 1; done';
+    expect(await on('n1', `${started}; sleep 2; cat /hpc/jobs/$P/where; kill $P`)).toBe('0');
   });
 
   test.each([

@@ -19,11 +19,29 @@ exec awk 'BEGIN { do { for (j = 0; j < 700000; j++) s += j % 7; n++ } while ((ge
 my $memory = "x" x 12e6;
 print "begun\\n";
 open(my $pid, ">", "pid") or die; print $pid $$; close $pid;
-until (-e "go") { my $time = pack("qq", 20, 0); syscall(35, $time, 0) == 0 or die "woken: $!" }
+until (-e "go") { my $time = pack("qq", 5, 0); syscall(35, $time, 0) == 0 or die "woken: $!" }
 mkdir "results" or die "mkdir: $!";
 open(my $result, ">", "results/one") or die "open: $!"; print $result "of $<\\n"; close $result or die;
 print "ended\\n";
 exit 3;`,
+  // The machine code stores the result of RDTSC in $cycles.
+  '/usr/local/bin/clocks': /* perl */ `#!/usr/bin/perl
+require DynaLoader;
+my $cycles = "\\0" x 8;
+my $code = "\\x0f\\x31\\x48\\xb9" . pack("p", $cycles) . "\\x89\\x01\\x89\\x51\\x04\\xc3";
+my $page = syscall(9, 0, 4096, 7, 0x22, -1, 0);
+pipe(my $from, my $to); syswrite($to, $code); syscall(0, fileno($from), $page, length $code);
+DynaLoader::dl_install_xsub("main::rdtsc", $page);
+sub clock { my $time = "\\0" x 16; syscall(228, 0 + shift, $time) == 0 or die; my ($s, $ns) = unpack("qq", $time); $s * 1000000000 + $ns }
+my @last = (0) x 5;
+until (-e "/run/enough") {
+  rdtsc();
+  my @now = (unpack("Q", $cycles), time, map { clock($_) } 0, 1, 7);
+  $now[$_] >= $last[$_] && $now[$_] > 0 or die "clock $_ went from $last[$_] to $now[$_]" for 0 .. 4;
+  @last = @now;
+  my $sum = 0; $sum += $_ for 1 .. 20000;
+}
+print "right\\n";`,
   '/usr/local/bin/press-a-key': /* perl */ `#!/usr/bin/perl
 my ($keyboard) = map { "/dev/input/$_" } qx(cat /proc/bus/input/devices) =~ /\\bkbd\\b.*\\b(event\\d+)/;
 open(my $device, ">", $keyboard) or die "no keyboard: $!";
@@ -58,8 +76,8 @@ const patiently = { timeout: 400_000, interval: 1000 };
 test('six loops typed at a console spread over three nodes, yield to a user, and print the right output', async () => {
   await n1('rm -f /run/enough; LOOPS=; for n in 1 2 3 4 5 6; do loop > /run/loop.$n & LOOPS="$LOOPS $!"; done');
   const began = Date.now();
-  await expect.poll(async () => new Set(await places()), patiently).toEqual(new Set(['0', '2', '3']));
-  console.log(`the loops computed on three nodes ${Math.round((Date.now() - began) / 1000)} s after they were typed`);
+  await expect.poll(async () => (await places()).toSorted().join(), patiently).toBe('0,0,2,2,3,3');
+  console.log(`two loops computed on each node ${Math.round((Date.now() - began) / 1000)} s after they were typed`);
   expect(await n1('ps -o comm= -p "$(echo $LOOPS)" | uniq -c')).toBe('6 awk');
 
   // On a real PC udev loads the driver, but labs run without udev.
@@ -96,6 +114,17 @@ test('a program in a mode 700 home directory closed to root migrates, and writes
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
 });
 
+test("a program's clocks and cycle counter never go back, although the nodes' differ", async () => {
+  await three.on('n3', 'date -s "-30 seconds"');
+  const moves = 'for node in n3 home n2 n3; do migrate $P $node; cat /hpc/jobs/$P/where; sleep 1; done';
+  const said = await n1(
+    `rm -f /run/enough; clocks > /run/said 2>&1 & P=$!; sleep 2; ${moves}; touch /run/enough; wait $P; cat /run/said`,
+    300,
+  );
+  await three.on('n3', 'date -s "+30 seconds"');
+  expect(said).toBe('3\n0\n2\n3\nright');
+});
+
 test("an agent reports its node's kernel, not the image build host's", async () => {
   const [told, real] = (
     await n1('journalctl -u farm-agent -o cat | sed -n "s/^migration.started.* kernel=//p" | tail -n 1; uname -r')
@@ -107,7 +136,9 @@ test('a large job is pre-copied while it runs', async () => {
   const job = `mosrun -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
   const measured = `until grep -q '"memory":[0-9]\\{8\\}' /hpc/jobs/$P/info; do sleep 1; done 2> /dev/null`;
   await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; migrate $P n2; touch /run/enough; wait $P`, 300);
-  expect(await n1('journalctl -u farm-agent -o cat | grep "^move.done job=1-$P-"')).toMatch(/ rounds=[1-5] /);
+  // The source logs the migration after it has removed its copy.
+  const logged = 'until journalctl -u farm-agent -o cat | grep "^move.done job=1-$P-"; do sleep 1; done';
+  expect(await n1(logged, 120)).toMatch(/ rounds=[1-5] /);
 });
 
 describe('file locks', () => locksHold(() => three));

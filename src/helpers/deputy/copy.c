@@ -55,7 +55,7 @@ static _Noreturn void become_copy(int errors, bool traps_cpuid) {
   check(setpriority(PRIO_PROCESS, 0, MAX(setup.nice, 0)), "setpriority");
   check(setrlimit(RLIMIT_STACK, &(struct rlimit){setup.stack_limit, setup.stack_limit}), "setrlimit");
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE;
-  check((long)mmap((void *)GADGET_PAGE, PAGE, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
+  check((long)mmap((void *)GADGET_PAGE, GADGET_END - GADGET_PAGE, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
   memcpy((void *)GADGET_PAGE, "\x0f\x05", 2);
   check(mprotect((void *)GADGET_PAGE, PAGE, PROT_READ | PROT_EXEC), "mprotect");
   check(setgroups(0, NULL), "setgroups");
@@ -95,7 +95,7 @@ void create_copy(bool traps_cpuid) {
   if (area.rseq_abi_pointer != 0)
     MUST_INJECT(first, rseq, area.rseq_abi_pointer, area.rseq_abi_size, RSEQ_FLAG_UNREGISTER, area.signature);
   MUST_INJECT(first, munmap, 0, GADGET_PAGE);
-  MUST_INJECT(first, munmap, GADGET_PAGE + PAGE, USER_TOP - GADGET_PAGE - PAGE);
+  MUST_INJECT(first, munmap, GADGET_END, USER_TOP - GADGET_END);
 }
 
 // What the copy does not own is inaccessible at first, so that an access stops the thread.

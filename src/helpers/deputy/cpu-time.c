@@ -49,13 +49,12 @@ static int64_t remaining_ns(size_t index) {
   return timers[index].it_value.tv_sec * SECOND + timers[index].it_value.tv_usec * 1000;
 }
 
-// `scratch`: a page of the original. Fails if a timer would fire at once.
+// `scratch`: a page of the original.
 void read_cpu_timers(uint64_t scratch) {
   for (size_t index = 0; index < COUNT(timers); index++) {
     MUST_INJECT(threads, getitimer, timer_kinds[index], scratch);
     read_memory(scratch, &timers[index], sizeof timers[index]);
   }
-  if (is_cpu_timer_due(TIMER_MARGIN)) fail("a timer of its CPU time is about to fire");
 }
 
 bool is_cpu_timer_due(int64_t stay_ns) {

@@ -40,8 +40,11 @@
 
 // Interval of progress reports and clock samples.
 #define TICK (250 * MILLISECOND)
-// The copy's only own page, with a `syscall` instruction. Linux places no mapping near this address.
+// The copy's only own memory: a page with a `syscall` instruction, and a timespec for each thread. Linux places no
+// mapping near this address.
 #define GADGET_PAGE 0x6ffa00000000UL
+#define DEADLINES (GADGET_PAGE + PAGE)
+#define GADGET_END (DEADLINES + MAX_THREADS * sizeof(struct timespec))
 
 // system.c
 
@@ -102,7 +105,7 @@ typedef enum {
   TRIP_INSTRUCTION,
   TRIP_SIGNAL,
 } TripKind;
-typedef enum { EVICT_REQUESTED, EVICT_FOREIGN_CALL } EvictReason;
+typedef enum { EVICT_REQUESTED, EVICT_CALL } EvictReason;
 
 typedef struct {
   uint32_t type, thread;
@@ -242,6 +245,7 @@ static inline bool is_owned(const Region *region) { return region->kind <= REGIO
 void open_memory(void);
 size_t read_memory(uint64_t address, void *to, size_t size);
 void write_memory(uint64_t address, const void *from, size_t size);
+bool copy_from_process(uint64_t address, void *to, size_t size);
 bool copy_to_process(uint64_t address, const void *from, size_t size);
 void enable_userfault(int descriptor, bool tracks_writes);
 void register_range(uint64_t start, uint64_t size, bool reports_missing);

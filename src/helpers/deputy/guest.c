@@ -61,10 +61,15 @@ static void proceed(Thread *thread) {
     start_trip(thread, TRIP_SIGNAL);
   } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers)) {
     start_trip(thread, TRIP_CALL);
+  } else if (is_in_call(registers)) {
+    Registers call = with_local_deadline(thread, *registers);
+    thread->state = WAITING;
+    aim_at_call(thread, SYS_futex, (uint64_t[6]){call.rdi, call.rsi, call.rdx, call.r10, call.r8, call.r9});
+    trace(thread, PTRACE_SYSCALL, 0, 0);
   } else {
-    thread->state = is_in_call(registers) ? WAITING : COMPUTING;
+    thread->state = COMPUTING;
     set_registers(thread, rewound(*registers));
-    trace(thread, thread->state == WAITING ? PTRACE_SYSCALL : PTRACE_SYSEMU, 0, 0);
+    trace(thread, PTRACE_SYSEMU, 0, 0);
   }
 }
 
@@ -73,9 +78,8 @@ static void evict(EvictReason reason) { link_send((Header){.type = MSG_EVICT, .v
 static bool is_unloaded_file(uint64_t address) {
   const Region *region = region_at(address);
   uint8_t byte;
-  struct iovec local = {&byte, 1}, remote = {(void *)address, 1};
   return region != NULL && region->kind == REGION_FILE && (region->protection & PROT_READ) &&
-         process_vm_readv(process_id, &local, 1, &remote, 1, 0) < 0;
+         !copy_from_process(address, &byte, 1);
 }
 
 // The original tries a faulting instruction: it works there, or faults there too.
@@ -94,30 +98,42 @@ static void handle_signal(Thread *thread, int signal) {
   link_send((Header){.type = MSG_LOAD, .thread = thread - threads, .address = (uint64_t)info.si_addr}, NULL);
 }
 
-static void handle_stop(Thread *thread, Stop stop) {
-  bool is_wanted = is_recalled || thread->is_signalled;
-  if (thread->state == WAITING && (stop.kind == STOP_ENTRY || stop.kind == STOP_EXIT)) {
-    // The exit of the skipped call comes first.
+// Holds the thread until the program has come home, where it executes the same instruction again.
+static void leave_call_to_home(Thread *thread) {
+  Registers *registers = &thread->context.registers;
+  registers->rax = registers->orig_rax;
+  registers->orig_rax = -1;
+  registers->rip -= SYSCALL_INSTRUCTION_BYTES;
+  thread->state = HELD;
+  evict(EVICT_CALL);
+}
+
+// The context keeps the call as the program made it, and only gets the result.
+static void handle_futex_stop(Thread *thread, Stop stop) {
+  Registers *call = &thread->context.registers;
+  if (thread->state == IN_FUTEX) {
+    call->rax = get_registers(thread).rax;
+    *call = repeatable(*call);
+    if ((long)call->rax == -EFAULT) leave_call_to_home(thread); // its timeout may lie in a file that is not loaded
+    else proceed(thread);
+  } else if (stop.kind == STOP_ENTRY || stop.kind == STOP_EXIT) { // the exit of the skipped call comes first
     if (stop.kind == STOP_ENTRY) thread->state = IN_FUTEX;
-    if (is_wanted) trace(thread, PTRACE_INTERRUPT, 0, 0); // every stop consumes a pending interrupt
+    // Every stop consumes a pending interrupt.
+    if (is_recalled || thread->is_signalled) trace(thread, PTRACE_INTERRUPT, 0, 0);
     trace(thread, PTRACE_SYSCALL, 0, 0);
-    return;
+  } else {
+    proceed(thread);
   }
+}
+
+static void handle_stop(Thread *thread, Stop stop) {
+  if (thread->state != COMPUTING) return handle_futex_stop(thread, stop);
   Registers *registers = &thread->context.registers;
   *registers = get_registers(thread);
   if (stop.kind == STOP_ENTRY) registers->rax = -ERESTARTNOINTR;
-  if (stop.kind == STOP_ENTRY && (stop.is_foreign || (long)registers->orig_rax < 0)) {
-    registers->rax = registers->orig_rax;
-    registers->orig_rax = -1;
-    registers->rip -= 2;
-    thread->state = HELD;
-    evict(EVICT_FOREIGN_CALL);
-  } else if (stop.kind == STOP_SIGNAL) {
-    handle_signal(thread, stop.signal);
-  } else {
-    if (thread->state == IN_FUTEX) *registers = repeatable(*registers);
-    proceed(thread);
-  }
+  if (stop.kind == STOP_ENTRY && (stop.is_foreign || (long)registers->orig_rax < 0)) leave_call_to_home(thread);
+  else if (stop.kind == STOP_SIGNAL) handle_signal(thread, stop.signal);
+  else proceed(thread);
 }
 
 static void interrupt(const Thread *thread) {

@@ -20,6 +20,7 @@ Thread *create_thread(void);
 // local.c
 void receive_clocks(const Message *message);
 bool answer_call(const Thread *thread, Registers *call);
+Registers with_local_deadline(const Thread *thread, Registers call);
 bool emulate_instruction(Registers *registers);
 
 // lend.c

@@ -130,7 +130,8 @@ static void handle_message(const Message *message) {
     report("away");
     break;
   case MSG_EVICT:
-    recall(message->header.value == EVICT_FOREIGN_CALL ? "it made a 32-bit system call" : "the other node evicted it");
+    recall(message->header.value == EVICT_CALL ? "it made a system call that only works at home"
+                                               : "the other node evicted it");
     break;
   case MSG_RETURN:
     original = ORIGINAL_INCOMPLETE;
@@ -235,8 +236,11 @@ static void stay(uint64_t start_ticks) {
     is_link_lost = has_left;
   }
   if (setjmp(on_failure) != 0) give_up();
+  if (is_link_lost) {
+    close_if_open(&link_socket);
+    end_trips();
+  }
   link_close();
-  if (is_link_lost) end_trips();
   EACH_THREAD(thread) unpark(thread);
   close_if_open(&userfault);
   advance_cpu_timers(progress.cpu_ns);

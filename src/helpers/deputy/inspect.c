@@ -99,7 +99,7 @@ static void add_region(const char *heading, const char *flags) {
   if (sscanf(heading, "%lx-%lx %4s %*x %*s %lu %n", &region.start, &region.end, permissions, &inode, &name) != 4)
     fail("its memory map cannot be parsed");
   if (region.start >= USER_TOP) return; // vsyscall
-  if (region.start <= GADGET_PAGE && GADGET_PAGE < region.end) fail("it has mapped address %#lx", GADGET_PAGE);
+  if (region.start < GADGET_END && GADGET_PAGE < region.end) fail("it has mapped address %#lx", GADGET_PAGE);
   region.kind = kind_of(permissions, inode, heading + name, flags);
   if (is_owned(&region) && strstr(flags, " sl")) fail("it has sealed memory");
   region.protection = (permissions[0] == 'r' ? PROT_READ : 0) | (permissions[1] == 'w' ? PROT_WRITE : 0) |

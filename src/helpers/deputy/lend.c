@@ -103,10 +103,9 @@ void lend(uint64_t start, uint64_t size) {
 
 static void return_range(uint64_t start, uint64_t end) {
   const Range *ranges;
-  // The gadget page is the copy's own.
   if (start <= GADGET_PAGE && GADGET_PAGE < end) {
     return_range(start, GADGET_PAGE);
-    start = GADGET_PAGE + PAGE;
+    start = GADGET_END;
   }
   size_t count = scan_pages(is_mirrored ? PAGES_WRITTEN : PAGES_PRESENT, start, end, &ranges);
   send_pages(ranges, count, false);

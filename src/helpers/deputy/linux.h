@@ -33,4 +33,5 @@ enum { IS_WP_ALLOWED = 1, IS_WRITTEN = 2, IS_FILE = 4, IS_PRESENT = 8, IS_SWAPPE
 #define PID_OF_CLOCK(clock) (~((clock) >> 3))
 
 enum { NR_FCHMODAT2 = 452 };
+#define SYSCALL_INSTRUCTION_BYTES 2
 #define TRAP_FLAG 0x100ULL

@@ -3,6 +3,7 @@
 // The copy has no vDSO and may not read the TSC, so every way of reading a clock stops the thread.
 #include "guest.h"
 
+#include <linux/futex.h>
 #include <sys/random.h>
 #include <sys/time.h>
 
@@ -14,6 +15,8 @@
 // A smaller decrease of an offset is a delay in taking the sample. A larger one means that the clock was set.
 #define MIN_CLOCK_STEP (100 * MILLISECOND)
 #define MAX_RANDOM_BYTES 256
+// A later deadline means forever on either node, and would overflow in nanoseconds.
+#define MAX_DEADLINE_SECONDS (1LL << 32)
 
 static Clocks sample;
 static int64_t base_home, base_here, realtime_offset, boottime_offset;
@@ -60,6 +63,21 @@ static uint64_t home_tsc(void) {
   static uint64_t last;
   uint64_t estimate = sample.tsc + (home_monotonic() - sample.monotonic) * sample.tsc_per_ns;
   return last = MAX(estimate, last + 1);
+}
+
+// Translates the absolute timeout of a futex call from the home's clock to this node's.
+Registers with_local_deadline(const Thread *thread, Registers call) {
+  struct timespec deadline;
+  if ((call.rsi & FUTEX_CMD_MASK) != FUTEX_WAIT_BITSET || !copy_from_process(call.r10, &deadline, sizeof deadline) ||
+      (uint64_t)deadline.tv_sec > MAX_DEADLINE_SECONDS || (uint64_t)deadline.tv_nsec >= SECOND)
+    return call;
+  int64_t now = home_clock(call.rsi & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC);
+  int64_t left = MAX(deadline.tv_sec * SECOND + deadline.tv_nsec - now, 0);
+  int64_t local = clock_ns(CLOCK_MONOTONIC) + left + left / (DRIFT_DIVISOR - 1);
+  call.rsi &= ~(uint64_t)FUTEX_CLOCK_REALTIME;
+  call.r10 = DEADLINES + (thread - threads) * sizeof deadline;
+  write_memory(call.r10, &(struct timespec){local / SECOND, local % SECOND}, sizeof deadline);
+  return call;
 }
 
 static bool store_time(uint64_t address, int64_t ns, int64_t unit_ns) {

@@ -28,6 +28,12 @@ void write_memory(uint64_t address, const void *from, size_t size) {
   if (pwrite(memory, from, size, address) != (ssize_t)size) fail("memory at %#lx cannot be written", address);
 }
 
+// Reads as the process itself would. Returns false where it would fault.
+bool copy_from_process(uint64_t address, void *to, size_t size) {
+  struct iovec local = {to, size}, remote = {(void *)address, size};
+  return process_vm_readv(process_id, &local, 1, &remote, 1, 0) == (ssize_t)size;
+}
+
 // Writes as the process itself would. Returns false where it would fault.
 bool copy_to_process(uint64_t address, const void *from, size_t size) {
   struct iovec local = {(void *)from, size}, remote = {(void *)address, size};

@@ -74,6 +74,7 @@ void prepare_pages(void) {
   create_userfaults(scratch);
   read_cpu_timers(scratch);
   MUST_INJECT(threads, munmap, scratch, PAGE);
+  if (is_cpu_timer_due(2 * TICK)) fail("a timer of its CPU time is about to fire");
   if (userfault < 0 || fault_reporter < 0) fail("it cannot get a userfaultfd: too many open files, or no such device");
   enable_userfault(userfault, true);
   enable_userfault(fault_reporter, false);
@@ -278,7 +279,7 @@ static void watch_new_memory(const Thread *thread, uint64_t start, uint64_t size
 }
 
 static void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection) {
-  if (start <= GADGET_PAGE && GADGET_PAGE < start + size) fail("it has mapped address %#lx", GADGET_PAGE);
+  if (start < GADGET_END && GADGET_PAGE < start + size) fail("it has mapped address %#lx", GADGET_PAGE);
   watch_new_memory(thread, start, size);
   uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
   repeat_on_copy(thread, SYS_mmap, (uint64_t[6]){start, size, protection, flags, -1});

@@ -13,7 +13,6 @@
 // AVX, MPX and AVX-512.
 #define FIRST_EXTENDED 2
 #define LAST_EXTENDED 7
-#define SYSCALL_INSTRUCTION_BYTES 2
 
 uint64_t components;
 static struct { uint32_t offset, size; } layout[LAST_EXTENDED + 1];

@@ -88,7 +88,8 @@ void begin_trip(Thread *thread, TripKind kind) {
   }
   if (kind == TRIP_CALL && is_memory_call(&context->registers)) {
     make_memory_call(thread);
-    return send_resume(thread);
+    if (!has_pending_signal(thread)) return send_resume(thread);
+    kind = TRIP_SIGNAL;
   }
   restore_vectors(thread);
   if (kind == TRIP_SIGNAL) return probe(thread);

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { DeputyStatus } from '../../../src/agent/jobs/adoption/adopted-process.ts';
@@ -11,6 +11,9 @@ import { statOf } from '../../../src/agent/jobs/criu/processes.ts';
 
 /** LeakSanitizer needs ptrace for itself. */
 const env = { ASAN_OPTIONS: 'detect_leaks=0' };
+
+/** The guest's node has been up for longer than the home. */
+const otherClock = ['/usr/bin/unshare', '--time', '--monotonic', '100000', '--boottime', '100000'];
 
 export class Mover {
   /** What the deputies have printed, such as a sanitizer's report. */
@@ -35,13 +38,18 @@ export class Mover {
   /** Resolves once the process is away, or has stayed. `key`: what the home believes the key to be. */
   async leave({ mayMirror = true, key = '' } = {}): Promise<DeputyStatus> {
     const realKey = randomBytes(64).toString('hex');
-    this.guest = this.spawn(['guest', '127.0.0.1', '127.0.0.1', 'keep-cpuid'], join(this.directory, 'guest'));
+    this.guest = this.spawn(
+      [...otherClock, this.program, 'guest', '127.0.0.1', '127.0.0.1', 'keep-cpuid'],
+      join(this.directory, 'guest'),
+    );
     this.guest.stdin?.end(realKey);
     const [port] = await once(this.guest.stdout ?? this.guest, 'data');
     const request = [++this.attempt, '127.0.0.1', Number(String(port)), key || realKey, this.awayMs, Number(mayMirror)];
     replaceFile(this.directory, 'request', request.join(' '));
-    if (this.home?.kill('SIGURG') !== true)
-      this.home = this.spawn(['home', String(this.pid), String(this.start)], this.directory);
+    const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
+    while (isWaiting() && this.home?.kill('SIGURG')) await delay(5);
+    if (isWaiting())
+      this.home = this.spawn([this.program, 'home', String(this.pid), String(this.start)], this.directory);
     return await this.until(() => true);
   }
 
@@ -74,8 +82,8 @@ export class Mover {
     return status?.attempt === this.attempt ? status : undefined;
   }
 
-  private spawn(args: readonly string[], cwd: string): ChildProcess {
-    const child = spawn(this.program, args, { cwd, env });
+  private spawn([program = '', ...args]: readonly string[], cwd: string): ChildProcess {
+    const child = spawn(program, args, { cwd, env });
     child.stderr.on('data', (chunk) => (this.errors += chunk));
     return child;
   }

@@ -141,6 +141,16 @@ def threads():
     assert not failures
 
 
+def timeouts():
+    """The C library waits for a lock until a time of the monotonic clock."""
+    lock = threading.Lock()
+    lock.acquire()
+    for _ in rounds():
+        began = time.monotonic()
+        assert not lock.acquire(timeout=0.01)
+        assert time.monotonic() >= began + 0.0099
+
+
 def database():
     with tempfile.TemporaryDirectory() as directory:
         db = sqlite3.connect(f"{directory}/db", isolation_level=None)

@@ -1,6 +1,6 @@
 // Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home.c).
 import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -187,24 +187,35 @@ export class AdoptedProcess {
     });
     const attempt = this.record.attempt + 1;
     const request = [attempt, this.options.addressOf(to), port, key, awayMs, Number(!isWrittenByOthers(maps))];
-    this.requestStay(request.join(' '), { attempt, node: to });
+    await this.requestStay(request.join(' '), { attempt, node: to });
+    if (this.record.moves === moves)
+      throw new FarmError('process.immovable', this.lastReason ?? 'its deputy has ended');
+    this.node.log('info', 'adoption.done', {
+      job: this.id,
+      user: uid,
+      processes: 1,
+      to,
+      ms: Math.round(this.node.now() - began),
+    });
+  }
+
+  /** Hands the request to the deputy, and waits until the process has left or the attempt has failed. */
+  private async requestStay(request: string, stay: Pick<AdoptionRecord, 'attempt' | 'node'>): Promise<void> {
+    replaceFile(this.directory, 'request', request);
+    const { pid, start, deputy: follower } = this.record;
+    // A deputy that follows the process at home takes the request, unless it is just exiting.
+    const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
+    signalProcess(follower, 'SIGURG');
+    while (isWaiting() && isRunning(follower)) await delay(pollIntervalMs);
+    const args = ['home', String(pid), String(start)];
+    const deputy = isWaiting()
+      ? startDeputyProgram(this.directory, args, ['ignore', 'ignore', 'inherit']).id
+      : follower;
+    this.save({ ...stay, deputy });
     while (this.record.node !== undefined && !this.status?.hasLeft) {
       await delay(pollIntervalMs);
       this.refresh();
     }
-    if (this.record.moves === moves)
-      throw new FarmError('process.immovable', this.lastReason ?? 'its deputy has ended');
-    this.node.log('info', 'adoption.done', { job: this.id, user: uid, processes: 1, to, ms: Math.round(this.node.now() - began) });
-  }
-
-  /** Hands the request to the deputy, which still runs if it follows the process at home. */
-  private requestStay(request: string, stay: Pick<AdoptionRecord, 'attempt' | 'node'>): void {
-    replaceFile(this.directory, 'request', request);
-    const { pid, start } = this.record;
-    const deputy = signalProcess(this.record.deputy, 'SIGURG')
-      ? this.record.deputy
-      : startDeputyProgram(this.directory, ['home', String(pid), String(start)], ['ignore', 'ignore', 'inherit']).id;
-    this.save({ ...stay, deputy });
   }
 
   private endStay(): void {
