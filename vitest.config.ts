@@ -1,5 +1,5 @@
-// Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot and
-// boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
+// Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot,
+// boot-clusters and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 
 /** Vite does not implement `import ... with { type: 'text' }`, by which the programs of src/helpers/ are embedded. */
@@ -15,7 +15,9 @@ const setupFiles = ['test/support/bounded-processes.ts'];
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{cluster,farm,nodes,page,shared,spreading,start}.test.ts'];
+const clusters = ['test/machines/{cluster,farm,nodes,page,shared,start}.test.ts'];
+/** Boot tests that measure time, and need an otherwise idle host. */
+const alone = ['test/machines/{mfs,spreading}.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
 const shortened = ['test/machines/{batch,cluster,image,installs,nodes,shared}.test.ts'];
 
@@ -51,13 +53,14 @@ export default defineConfig({
           ...machines,
           name: 'boot',
           include: ['test/machines/**/*.test.ts'],
-          exclude: clusters,
+          exclude: [...clusters, ...alone],
           globalSetup: ['test/support/shared-image.ts'],
           maxWorkers: 1,
           sequence: { groupOrder: 2 },
         },
       },
-      { test: { ...machines, name: 'boot-alone', include: clusters, maxWorkers: 1, sequence: { groupOrder: 3 } } },
+      { test: { ...machines, name: 'boot-clusters', include: clusters, maxWorkers: 1, sequence: { groupOrder: 3 } } },
+      { test: { ...machines, name: 'boot-alone', include: alone, maxWorkers: 1, sequence: { groupOrder: 4 } } },
       {
         test: {
           ...machines,

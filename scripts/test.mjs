@@ -95,8 +95,9 @@ exitIfFailed();
 await Promise.all([wanted.includes('interop') && vitest('interop'), wanted.includes('boot') && buildImage()]);
 exitIfFailed();
 if (wanted.includes('boot')) {
+  await vitest('boot-alone');
   // A cluster leaves a third of two CPUs idle, so the smaller boot tests run beside it.
-  await Promise.all([vitest('boot-alone').then(() => runInParallel('bench', imageSmokes, 1)), vitest('boot')]);
+  await Promise.all([vitest('boot-clusters').then(() => runInParallel('bench', imageSmokes, 1)), vitest('boot')]);
 }
 exitIfFailed();
 

@@ -1,11 +1,10 @@
-// Tests cluster features on real kernels in one shared lab: /hpc, /mfs, migration, balancing, locks and checkpoints.
+// Tests cluster features on real kernels in one shared lab: /hpc, migration, balancing, locks and checkpoints.
 import { afterAll, beforeAll, describe } from 'vitest';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { checkpointsWork } from './nodes/checkpoints.ts';
 import { hpcWorks } from './nodes/hpc.ts';
 import { lockScripts, locksHold } from './nodes/locks.ts';
-import { mfsScripts, mfsWorks } from './nodes/mfs.ts';
 import { migrationWorks } from './nodes/migration.ts';
 
 let three: ThreeNodes;
@@ -13,8 +12,8 @@ const nodes = (): ThreeNodes => three;
 
 beforeAll(async () => {
   three = await startThreeNodes('nodes-test', {
-    files: () => ({ ...mfsScripts, ...lockScripts }),
-    programs: [new URL('../support/hpc-node.ts', import.meta.url), new URL('../support/mfs-node.ts', import.meta.url)],
+    files: () => lockScripts,
+    programs: [new URL('../support/hpc-node.ts', import.meta.url)],
     ...ciNodeOptions,
   });
 }, 1_500_000);
@@ -24,7 +23,6 @@ afterAll(async () => {
 });
 
 describe('/hpc', () => hpcWorks(nodes));
-describe('/mfs', () => mfsWorks(nodes));
 describe('migration', () => migrationWorks(nodes));
 describe('file locks', () => locksHold(nodes));
 // Must run last, since it powers machines off.

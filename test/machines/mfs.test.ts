@@ -1,0 +1,19 @@
+// Tests /mfs on real kernels. It runs alone, because a busy host would use up the time limit for a dead node's EIO.
+import { afterAll, beforeAll, describe } from 'vitest';
+import { ciNodeOptions } from '../support/saved-nodes.ts';
+import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
+import { mfsScripts, mfsWorks } from './nodes/mfs.ts';
+
+let three: ThreeNodes;
+
+beforeAll(async () => {
+  three = await startThreeNodes('mfs-test', {
+    files: () => mfsScripts,
+    programs: [new URL('../support/mfs-node.ts', import.meta.url)],
+    ...ciNodeOptions,
+  });
+}, 1_500_000);
+
+afterAll(() => three?.end());
+
+describe('/mfs', () => mfsWorks(() => three));
