@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { readState } from '../../src/agent/jobs/adoption/deputy-program.ts';
+import { readGuestStatus, readState } from '../../src/agent/jobs/adoption/state-files.ts';
 import { Mover } from '../support/deputy/moves.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-deputy-'));
@@ -110,7 +110,7 @@ test('the copy has no privileges, descriptors or files, and ps shows the origina
   const commandLine = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
   await mover.leave({ mayMirror: false });
   await mover.until(({ isMirrored, trips }) => !isMirrored && trips > 2);
-  const copy = `/proc/${readState<{ pid: number }>(`/proc/${mover.guest?.pid}/cwd`, 'status')?.pid}`;
+  const copy = `/proc/${readState(`/proc/${mover.guest?.pid}/cwd`, 'status', readGuestStatus)?.pid}`;
   expect(readFileSync(`${copy}/status`, 'utf8')).toMatch(/Uid:\t65534\t.*CapEff:\t0+\n.*Seccomp:\t2/s);
   expect([readdirSync(`${copy}/fd`), readdirSync(`${copy}/map_files`)]).toEqual([[], []]);
   expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).toBe(commandLine);

@@ -14,6 +14,16 @@ export const deputyKeyBytes = 64;
 
 const features = listOf(1000, textUpTo(64));
 
+/** Describes a process on its host. `used`: CPU time so far, in milliseconds. */
+export const readGuestIdentity = objectSchema({
+  pid: integer,
+  uid: integer,
+  gid: integer,
+  command: textUpTo(64),
+  moves: integer,
+  used: nonNegative,
+});
+
 const readHostRequest = objectSchema({
   protocol: integer,
   offer: inner(readJobOffer),
@@ -21,15 +31,7 @@ const readHostRequest = objectSchema({
   /** CPU features of the home, and those that the program depends on. */
   homeFeatures: features,
   neededFeatures: features,
-  /** For display. `used`: CPU time so far, in milliseconds. */
-  identity: inner({
-    pid: integer,
-    uid: integer,
-    gid: integer,
-    command: textUpTo(64),
-    moves: integer,
-    used: nonNegative,
-  }),
+  identity: inner(readGuestIdentity),
 });
 export type HostRequest = ReturnType<typeof readHostRequest>;
 

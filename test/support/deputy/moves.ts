@@ -5,8 +5,12 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { DeputyStatus } from '../../../src/agent/jobs/adoption/adopted-process.ts';
-import { readState, replaceFile } from '../../../src/agent/jobs/adoption/deputy-program.ts';
+import {
+  type DeputyStatus,
+  readDeputyStatus,
+  readState,
+  replaceFile,
+} from '../../../src/agent/jobs/adoption/state-files.ts';
 import { statOf } from '../../../src/agent/jobs/criu/processes.ts';
 
 /** LeakSanitizer needs ptrace for itself. */
@@ -78,7 +82,7 @@ export class Mover {
   }
 
   private status(): DeputyStatus | undefined {
-    const status = readState<DeputyStatus>(this.directory, 'status');
+    const status = readState(this.directory, 'status', readDeputyStatus);
     return status?.attempt === this.attempt ? status : undefined;
   }
 

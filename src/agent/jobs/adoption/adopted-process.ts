@@ -13,16 +13,10 @@ import { instructionsOf } from '../criu/instructions.ts';
 import { jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { tickMs } from './computing.ts';
-import {
-  isRunning,
-  type ProcessId,
-  readState,
-  replaceFile,
-  signalProcess,
-  startDeputyProgram,
-} from './deputy-program.ts';
+import { isRunning, type ProcessId, signalProcess, startDeputyProgram } from './deputy-program.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import { blockersOf, isGraphical, isWrittenByOthers } from './refusals.ts';
+import { type AdoptionRecord, type DeputyStatus, readDeputyStatus, readState, replaceFile } from './state-files.ts';
 
 const pollIntervalMs = 25;
 /** A return waits for calls that cannot be interrupted, as on a file server that is down. */
@@ -31,39 +25,6 @@ const stuckAfterMs = 120_000;
 const backoffMs = { first: 2000, most: 600_000 };
 /** CPU time from which a stay was worth its two moves. */
 const usefulStayMs = 5000;
-
-/** What the next agent needs to know of the process. */
-export interface AdoptionRecord extends ProcessId {
-  /** The node of the current stay. */
-  readonly node?: number | undefined;
-  readonly deputy?: ProcessId | undefined;
-  /** Numbers the requests to its deputy. */
-  readonly attempt: number;
-  readonly moves: number;
-  /** CPU time of finished stays. */
-  readonly awayMs: number;
-  /** The first and the latest move, in milliseconds since the epoch. */
-  readonly began: number;
-  readonly since: number;
-}
-
-/** The file `status`. `lost`: the deputy had to kill the process. */
-export interface DeputyStatus {
-  readonly attempt: number;
-  readonly phase: 'away' | 'home' | 'ended' | 'lost';
-  readonly hasLeft: boolean;
-  readonly reason: string;
-  readonly isNodeLost: boolean;
-  /** True if the deputy keeps running after the stay, and takes the next request. */
-  readonly isFollowed: boolean;
-  /** True while the process would survive the loss of its node. */
-  readonly isMirrored: boolean;
-  readonly cpuMs: number;
-  /** Time that its trips have taken beyond the calls themselves. */
-  readonly overheadMs: number;
-  readonly trips: number;
-  readonly memory: number;
-}
 
 export interface AdoptedProcessOptions {
   readonly directory: string;
@@ -115,7 +76,7 @@ export class AdoptedProcess {
   refresh(): void {
     if (this.record.node === undefined) return;
     const hasDeputy = isRunning(this.record.deputy);
-    const status = readState<DeputyStatus>(this.directory, 'status');
+    const status = readState(this.directory, 'status', readDeputyStatus);
     const hadLeft = this.status?.hasLeft ?? false;
     if (status?.attempt === this.record.attempt) this.status = status;
     if (!hadLeft && this.status?.hasLeft && this.goingTo !== undefined) this.countMove();

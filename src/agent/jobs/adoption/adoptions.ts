@@ -17,12 +17,13 @@ import type { HpcJob } from '../../hpc/job-files.ts';
 import type { AdoptMode } from '../../settings/openmosix-config.ts';
 import { statOf } from '../criu/processes.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import { AdoptedProcess, type AdoptedProcessOptions, type AdoptionRecord } from './adopted-process.ts';
+import { AdoptedProcess, type AdoptedProcessOptions } from './adopted-process.ts';
 import { type Computing, scanProcesses } from './computing.ts';
-import { deputyProgram, findRecords, missingProgramError, signalProcess } from './deputy-program.ts';
+import { deputyProgram, missingProgramError, signalProcess } from './deputy-program.ts';
 import { type Locks, openLocks } from './locks.ts';
 import type { PlainProcess } from './plain-process.ts';
 import { blockersOf, originOf } from './refusals.ts';
+import { findRecords, readAdoptionRecord } from './state-files.ts';
 
 const scanIntervalMs = 2000;
 /** How long a process must be CPU-bound before the balancer considers it. */
@@ -56,7 +57,7 @@ export class Adoptions {
     this.node = node;
     this.options = options;
     this.locks = openLocks(join(options.directory, '..', 'locked'));
-    for (const record of findRecords<AdoptionRecord>(options.directory)) {
+    for (const record of findRecords(options.directory, readAdoptionRecord)) {
       const one = new AdoptedProcess(node, options, record);
       this.known.set(record.pid, one);
       if (record.node !== undefined) node.log('info', 'adoption.settled', { job: one.id, adopted: true });

@@ -1,11 +1,11 @@
-// Starts farm-deputy (helpers/deputy/) and reads its files. Both of its sides run outside the agent's cgroup and keep
+// Starts farm-deputy (helpers/deputy/). Both of its sides run outside the agent's cgroup and keep
 // their state in /run, so they outlive the agent, and the next one finds them.
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode } from '../../../base/errors.ts';
 import { cgroupsTop } from '../criu/cgroup.ts';
-import { readTextOrEmpty, statOf } from '../criu/processes.ts';
+import { statOf } from '../criu/processes.ts';
 
 /** Identifies a process even if its pid is reused. */
 export interface ProcessId {
@@ -53,22 +53,4 @@ export function signalProcess(id: ProcessId | undefined, signal: NodeJS.Signals)
     if (systemCode(error) === 'ESRCH') return false;
     throw error;
   }
-}
-
-/** Reads a file that only root writes, and always replaces whole. Returns undefined if it is missing. */
-export function readState<State>(directory: string, name: string): State | undefined {
-  const text = readTextOrEmpty(join(directory, name));
-  return text === '' ? undefined : JSON.parse(text);
-}
-
-export function replaceFile(directory: string, name: string, text: string): void {
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  writeFileSync(join(directory, `${name}.next`), text, { mode: 0o600 });
-  renameSync(join(directory, `${name}.next`), join(directory, name));
-}
-
-/** Returns the records that an earlier agent has left in the subdirectories of `directory`. */
-export function findRecords<Record>(directory: string): readonly Record[] {
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  return readdirSync(directory).flatMap((name) => readState<Record>(join(directory, name), 'record') ?? []);
 }

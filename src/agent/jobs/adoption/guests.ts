@@ -13,16 +13,17 @@ import type { HpcGuest } from '../../hpc/job-files.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { refusalText } from '../migration/refusals.ts';
 import { type Counters, countersOf } from './computing.ts';
+import { isRunning, signalProcess, startDeputyProgram } from './deputy-program.ts';
+import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
 import {
   findRecords,
-  isRunning,
-  type ProcessId,
+  type GuestRecord,
+  type GuestStatus,
+  readGuestRecord,
+  readGuestStatus,
   readState,
   replaceFile,
-  signalProcess,
-  startDeputyProgram,
-} from './deputy-program.ts';
-import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
+} from './state-files.ts';
 
 /** Weight of the latest second in a guest's demand and traffic. */
 const smoothing = 0.3;
@@ -36,22 +37,8 @@ export interface GuestsOptions {
   readonly onChange: () => void;
 }
 
-/** What the next agent needs to know of a guest. */
-interface GuestRecord {
-  readonly job: JobOffer['job'];
-  readonly identity: HostRequest['identity'];
-  readonly deputy: ProcessId;
-}
-
-/** The file `status`, written by helpers/deputy/guest.c. `pid`: the copy, or 0 while there is none. */
-interface GuestStatus {
-  readonly pid: number;
-  readonly cpuMs: number;
-  readonly overheadMs: number;
-  readonly memory: number;
-}
-
 interface Guest extends GuestRecord {
+  readonly job: JobOffer['job'];
   readonly directory: string;
   readonly since: number;
   status: GuestStatus;
@@ -73,8 +60,7 @@ export class Guests {
     this.node = node;
     this.options = options;
     this.measuredAt = node.now();
-    for (const { name, ...record } of findRecords<GuestRecord & { name: string }>(options.directory))
-      this.add(record, join(options.directory, name));
+    for (const record of findRecords(options.directory, readGuestRecord)) this.add(record);
   }
 
   /** Starts accepting guests. `verdict` is the balancer's admission control. */
@@ -142,7 +128,7 @@ export class Guests {
         continue;
       }
       const { status: before, counters: old } = guest;
-      guest.status = readState<GuestStatus>(guest.directory, 'status') ?? before;
+      guest.status = readState(guest.directory, 'status', readGuestStatus) ?? before;
       guest.counters = guest.status.pid === 0 ? undefined : countersOf(guest.status.pid);
       if (old === undefined || guest.counters === undefined) continue;
       const working = (guest.counters.used - old.used) / elapsed;
@@ -173,7 +159,8 @@ export class Guests {
     return true;
   }
 
-  private async start({ offer: { job }, identity, key }: HostRequest): Promise<number> {
+  private async start({ offer, identity, key }: HostRequest): Promise<number> {
+    const { job } = offer;
     const { directory: top, addressOf } = this.options;
     const name = `${job.id}.${Date.now()}`;
     const directory = join(top, name);
@@ -188,8 +175,8 @@ export class Guests {
       throw error;
     }
     const { child, id: deputy } = started;
-    const guest = this.add({ job, identity, deputy }, directory);
-    replaceFile(directory, 'record', JSON.stringify({ name, job, identity, deputy }));
+    const guest = this.add({ name, offer, identity, deputy });
+    replaceFile(directory, 'record', JSON.stringify({ name, offer, identity, deputy }));
     child.once('exit', () => this.remove(guest));
     this.options.onChange();
     if (!child.stdin || !child.stdout || !child.stderr) throw new Error('farm-deputy has no pipes');
@@ -200,14 +187,15 @@ export class Guests {
     return Number(String(result[0]));
   }
 
-  private add(record: GuestRecord, directory: string): Guest {
+  private add(record: GuestRecord): Guest {
     const guest = {
       ...record,
-      directory,
+      job: record.offer.job,
+      directory: join(this.options.directory, record.name),
       since: this.node.now(),
       status: { pid: 0, cpuMs: 0, overheadMs: 0, memory: 0 },
       counters: undefined,
-      cpu: record.job.cpu,
+      cpu: record.offer.job.cpu,
       waits: 0,
       askedAt: Number.NEGATIVE_INFINITY,
       isLocked: false,

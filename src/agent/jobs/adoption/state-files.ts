@@ -1,0 +1,82 @@
+// The files in /run that describe a stay. The agent writes `record`, for the next agent, and farm-deputy `status`.
+import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { flag, integer, nonNegative, readJson, text } from '../../../base/fields.ts';
+import { readGuestIdentity } from '../../../cluster/messages/adoption.ts';
+import { readJobOffer } from '../../../cluster/messages/moves.ts';
+import { enumOf, inner, objectSchema, optional } from '../../../cluster/messages/schema.ts';
+import { readTextOrEmpty } from '../criu/processes.ts';
+
+const processId = { pid: integer, start: integer };
+
+export const readAdoptionRecord = objectSchema({
+  ...processId,
+  /** The node of the current stay. */
+  node: optional(integer),
+  deputy: optional(inner(processId)),
+  /** Numbers the requests to its deputy. */
+  attempt: integer,
+  moves: integer,
+  /** CPU time of finished stays. */
+  awayMs: nonNegative,
+  /** The first and the latest move, in milliseconds since the epoch. */
+  began: integer,
+  since: integer,
+});
+export type AdoptionRecord = ReturnType<typeof readAdoptionRecord>;
+
+/** Written by helpers/deputy/home.c. */
+export const readDeputyStatus = objectSchema({
+  attempt: integer,
+  /** `lost`: the deputy had to kill the process. */
+  phase: enumOf(['away', 'home', 'ended', 'lost']),
+  hasLeft: flag,
+  reason: text,
+  isNodeLost: flag,
+  /** True if the deputy keeps running after the stay, and takes the next request. */
+  isFollowed: flag,
+  /** True while the process would survive the loss of its node. */
+  isMirrored: flag,
+  cpuMs: nonNegative,
+  /** Time that its trips have taken beyond the calls themselves. */
+  overheadMs: nonNegative,
+  trips: nonNegative,
+  memory: nonNegative,
+});
+export type DeputyStatus = ReturnType<typeof readDeputyStatus>;
+
+export const readGuestRecord = objectSchema({
+  /** The name of its directory. */
+  name: text,
+  offer: inner(readJobOffer),
+  identity: inner(readGuestIdentity),
+  deputy: inner(processId),
+});
+export type GuestRecord = ReturnType<typeof readGuestRecord>;
+
+/** Written by helpers/deputy/guest.c. `pid`: the copy, or 0 while there is none. */
+export const readGuestStatus = objectSchema({
+  pid: integer,
+  cpuMs: nonNegative,
+  overheadMs: nonNegative,
+  memory: nonNegative,
+});
+export type GuestStatus = ReturnType<typeof readGuestStatus>;
+
+/** Returns undefined if the file is missing. */
+export function readState<State>(directory: string, name: string, read: (value: unknown) => State): State | undefined {
+  const json = readTextOrEmpty(join(directory, name));
+  return json === '' ? undefined : readJson(json, read);
+}
+
+export function replaceFile(directory: string, name: string, contents: string): void {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  writeFileSync(join(directory, `${name}.next`), contents, { mode: 0o600 });
+  renameSync(join(directory, `${name}.next`), join(directory, name));
+}
+
+/** Returns the records that an earlier agent has left in the subdirectories of `directory`. */
+export function findRecords<State>(directory: string, read: (value: unknown) => State): readonly State[] {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  return readdirSync(directory).flatMap((name) => readState(join(directory, name), 'record', read) ?? []);
+}
