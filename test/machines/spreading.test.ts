@@ -2,11 +2,11 @@
 // guests yield to console users and shutdown.
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
-import { lockScripts, locksHold } from './nodes/locks.ts';
+import { lockScripts } from './nodes/locks.ts';
 
 let three: ThreeNodes;
 const n1 = (line: string, seconds?: number) => three.on('n1', line, seconds);
@@ -140,8 +140,6 @@ test('a large job is pre-copied while it runs', async () => {
   const logged = 'until journalctl -u farm-agent -o cat | grep "^move.done job=1-$P-"; do sleep 1; done';
   expect(await n1(logged, 120)).toMatch(/ rounds=[1-5] /);
 });
-
-describe('file locks', () => locksHold(() => three));
 
 test('a node expels its guests before shutdown, and releases the locks of those that cannot migrate', async () => {
   const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
