@@ -25,7 +25,7 @@ const ghostLimit = '1G';
  * Options of every dump and restore. The agent freezes the cgroup itself. No job has a TCP connection when it moves, so
  * no firewall is needed.
  */
-export const commonCriuOptions: readonly string[] = [
+const commonCriuOptions: readonly string[] = [
   '-v1',
   '--manage-cgroups=ignore',
   '--file-locks',

@@ -25,7 +25,7 @@ export interface HeldLock extends FileLock {
   readonly isBound: boolean;
 }
 
-export function parseLocks(fdinfo: string): readonly FileLock[] {
+function parseLocks(fdinfo: string): readonly FileLock[] {
   const lines = [...fdinfo.matchAll(/^lock:\s+\d+: (\w+) +\w+ +(\w+) +\S+ \w+:\w+:(\d+) (\d+) /gm)];
   return lines.map(([, call = '', kind, file = '0', start = '0']) => ({
     call,
@@ -36,7 +36,7 @@ export function parseLocks(fdinfo: string): readonly FileLock[] {
 }
 
 /** Returns true if a lock taken on the home node cannot be transferred. A remote job uses its host's /usr and /mfs. */
-export function isBoundAtHome({ call, exclusive }: FileLock, path: string): boolean {
+function isBoundAtHome({ call, exclusive }: FileLock, path: string): boolean {
   return call === 'LEASE' || (exclusive && call !== 'FLOCK') || /^\/(?:usr|mfs)\//.test(path);
 }
 

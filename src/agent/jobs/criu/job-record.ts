@@ -1,6 +1,5 @@
 // The job record, from which a restarted agent recovers a job, and the metadata stored with a dump.
 
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { flag, integer, nonNegative, text } from '../../../base/fields.ts';
 import { readSpec } from '../../../cluster/messages/job-spec.ts';
@@ -56,11 +55,6 @@ export function writeRecord(
     join(directory, recordName),
     JSON.stringify({ stage, spec, pid, holder, pipes, cpuTime, to } satisfies JobRecord),
   );
-}
-
-/** Removes the record of a copy that must never run. */
-export async function removeJobRecord(directory: string): Promise<void> {
-  await rm(join(directory, recordName), { force: true });
 }
 
 /**

@@ -1,13 +1,11 @@
-// Patches CRIU images: sizes of writable files, interrupted timed waits and the terminal's session. Field numbers are
-// from CRIU's images/regfile.proto, fdinfo.proto, tty.proto, core.proto and core-x86.proto.
+// Patches CRIU images: sizes of writable files and interrupted timed waits. Field numbers are
+// from CRIU's images/regfile.proto, fdinfo.proto, core.proto and core-x86.proto.
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Message, mapImageEntries, numberAt, updateNested } from './protobuf.ts';
 import { callSiteOf, type Sleeper, sleepSyscalls } from './sleepers.ts';
 
 const file = { path: [3], flags: 2, size: 8 } as const;
-/** The fields `sid` and `pgrp`. */
-const terminalOwners: readonly number[] = [6, 7];
 const registers = { path: [2, 2], r10: 8, ax: 11, dx: 13, si: 14, di: 15, ip: 17, sp: 20, isCompatible: 28 } as const;
 
 const interrupted = -4n;
@@ -31,16 +29,6 @@ export async function patchImages(directory: string, sleepers: readonly Sleeper[
     ),
   );
   await patchImage(join(directory, 'files.img'), file.path, withoutSize);
-}
-
-/**
- * Detaches the terminal from its session. Otherwise CRIU would look for the session leader, a shell that does not
- * migrate.
- */
-export function clearTerminalSession(directory: string): Promise<void> {
-  return patchImage(join(directory, 'tty-info.img'), [], (entry) =>
-    entry.map(([field, value]) => [field, terminalOwners.includes(field) ? 0n : value]),
-  );
 }
 
 /** CRIU refuses to restore if a file's size changed, but writable files grow after a checkpoint. */
