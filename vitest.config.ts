@@ -19,7 +19,7 @@ const clusters = ['test/machines/{cluster,farm,nodes,page,shared,start}.test.ts'
 /** Boot tests that measure time, and need an otherwise idle host. */
 const alone = ['test/machines/{mfs,spreading}.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
-const shortened = ['test/machines/{batch,cluster,image,installs,nodes,shared}.test.ts'];
+const shortened = ['test/machines/{batch,cluster,image,installs,nodes,shared,spreading}.test.ts'];
 
 export default defineConfig({
   test: {

@@ -4,6 +4,7 @@ import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseDocument } from 'yaml';
+import { itInLongForm } from '../support/long-form.ts';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 import { lockScripts } from './nodes/locks.ts';
@@ -132,7 +133,7 @@ test("an agent reports its node's kernel, not the image build host's", async () 
   expect(told).toBe(real);
 });
 
-test('a large job is pre-copied while it runs', async () => {
+itInLongForm('a large job is pre-copied while it runs', async () => {
   const job = `mosrun -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
   const measured = `until grep -q '"memory":[0-9]\\{8\\}' /hpc/jobs/$P/info; do sleep 1; done 2> /dev/null`;
   await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; migrate $P n2; touch /run/enough; wait $P`, 300);

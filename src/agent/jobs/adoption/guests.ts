@@ -1,8 +1,7 @@
 // Hosts the copies of other nodes' adopted processes. Each has its own farm-deputy, which ends with the stay.
-import { once } from 'node:events';
+import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Job } from '../../../cluster/balancing/job.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
@@ -179,12 +178,7 @@ export class Guests {
     replaceFile(directory, 'record', JSON.stringify({ name, offer, identity, deputy }));
     child.once('exit', () => this.remove(guest));
     this.options.onChange();
-    if (!child.stdin || !child.stdout || !child.stderr) throw new Error('farm-deputy has no pipes');
-    child.stdin.on('error', () => {}).end(key); // if it has failed, it prints why
-    const failed = text(child.stderr).then((message) => new FarmError('migrate.refused', message.trim()));
-    const result = await Promise.race([once(child.stdout, 'data'), failed]);
-    if (result instanceof FarmError) throw result;
-    return Number(String(result[0]));
+    return await exchangeKeyForPort(child, key);
   }
 
   private add(record: GuestRecord): Guest {
@@ -209,4 +203,17 @@ export class Guests {
     rmSync(guest.directory, { recursive: true, force: true });
     this.options.onChange();
   }
+}
+
+/** Closes the pipes afterwards, since the deputy may outlive the agent. Rejects with its message if it exits. */
+function exchangeKeyForPort(deputy: ChildProcess, key: string): Promise<number> {
+  return new Promise<number>((resolve, reject) => {
+    let message = '';
+    deputy.stdin?.on('error', () => {}).end(key); // if it has failed, it prints why
+    deputy.stderr?.on('data', (chunk) => (message += chunk));
+    deputy.stdout?.once('data', (port) => resolve(Number(String(port))));
+    deputy.once('close', () => reject(new FarmError('migrate.refused', message.trim() || 'farm-deputy has exited')));
+  }).finally(() => {
+    for (const stream of deputy.stdio) stream?.destroy();
+  });
 }
