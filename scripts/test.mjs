@@ -97,7 +97,8 @@ exitIfFailed();
 if (wanted.includes('boot')) {
   await vitest('boot-alone');
   // A cluster leaves a third of two CPUs idle, so the smaller boot tests run beside it.
-  await Promise.all([vitest('boot-clusters').then(() => runInParallel('bench', imageSmokes, 1)), vitest('boot')]);
+  await Promise.all([vitest('boot-clusters'), vitest('boot')]);
+  await runInParallel('bench', imageSmokes);
 }
 exitIfFailed();
 
@@ -145,11 +146,10 @@ async function runStreaming(words) {
   if (status !== 0) failed.push(words.join(' '));
 }
 
-/** Runs a part's programs, `workers` at a time, with buffered output, and records failures. */
+/** Runs a part's programs two at a time, with buffered output, and records failures. */
 async function runInParallel(
   /** @type {string} */ part,
   /** @type {readonly { name: string, words: string[] }[]} */ programs,
-  workers = 2,
 ) {
   const left = [...programs];
   const worker = async () => {
@@ -166,7 +166,7 @@ async function runInParallel(
       if (status !== 0) failed.push(words.join(' '));
     }
   };
-  await Promise.all(Array.from({ length: workers }, worker));
+  await Promise.all([worker(), worker()]);
 }
 
 /**
