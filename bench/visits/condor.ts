@@ -1,9 +1,9 @@
 // Debian's HTCondor: three nodes that evict jobs when a user arrives, and a server whose CPU time is not counted.
-import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { farm, makeFarm, top } from '../../test/support/farm-under-test.ts';
 import { startNativeNodes } from '../../test/support/native-nodes.ts';
+import { rootWith } from '../image.ts';
 import type { Side } from './side.ts';
 
 const server = 4;
@@ -44,22 +44,8 @@ PREEMPT = ${isSeated}
 WANT_SUSPEND = false
 `;
 
-/** Returns the root of an image with HTCondor, which is built once. */
-function condorRoot(): string {
-  const images = join(top, '.farm', 'condor-images');
-  const root = join(images, 'condor', 'current', 'root');
-  if (existsSync(root)) return root;
-  const directory = makeFarm('visits-condor');
-  rmSync(join(directory, 'images'));
-  mkdirSync(images, { recursive: true });
-  symlinkSync(images, join(directory, 'images'));
-  farm(directory, 'image', 'recipe', 'condor', '--from', 'debian-13', '--add', 'condor');
-  farm(directory, 'image', 'build', 'condor');
-  return root;
-}
-
 export async function condorSide(): Promise<Side> {
-  const nodes = await startNativeNodes({ root: condorRoot(), count: server, agents: 'none' });
+  const nodes = await startNativeNodes({ root: rootWith('condor'), count: server, agents: 'none' });
   const on = (node: number, line: string): Promise<string> =>
     nodes.run(`export CONDOR_CONFIG=/tmp/condor.${node}; ${line}`, node);
   const asUser = (line: string): Promise<string> =>

@@ -38,7 +38,7 @@ const pids = new Map<Job, string>();
 const pidOf = (job: Job): string => pids.get(job) ?? '';
 
 async function begin(job: Job): Promise<void> {
-  const line = `mosrun -L perl /root/count.pl ${megabytes[job]} /home/stop.${job} > /run/count.${job} 2> /run/errors.${job} & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; echo $P`;
+  const line = `mosrun --self-contained -L perl /root/count.pl ${megabytes[job]} /home/stop.${job} > /run/count.${job} 2> /run/errors.${job} & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; echo $P`;
   pids.set(job, (await three.on('n1', line)).split('\n').at(-1) ?? '');
 }
 
@@ -255,11 +255,12 @@ describe('a job whose agents are killed', () => {
 if (isAll) {
   describe('losing a machine', () => {
     it('terminates the mosruns of its guests, and the jobs whose home it was', async () => {
-      const far = 'mosrun -L -3 perl /root/count.pl 0 /home/stop.far > /run/far 2>&1; echo "status $?" >> /run/far';
+      const far =
+        'mosrun --self-contained -L -3 perl /root/count.pl 0 /home/stop.far > /run/far 2>&1; echo "status $?" >> /run/far';
       await three.on('n1', `(${far}) & until grep -q 3 /run/far; do sleep 1; done`);
       await three.on(
         'n3',
-        '(mosrun -L -2 perl /root/count.pl 0 /home/stop.near > /run/near 2>&1) & until grep -q 3 /run/near; do sleep 1; done',
+        '(mosrun --self-contained -L -2 perl /root/count.pl 0 /home/stop.near > /run/near 2>&1) & until grep -q 3 /run/near; do sleep 1; done',
       );
       expect(await three.on('n2', 'ls -d /sys/fs/cgroup/farm-jobs/3-* | wc -l')).toBe('1');
       await three.lab.power('n3', 'off');

@@ -42,7 +42,7 @@ echo kinds $(ls -l /proc/$p/fd | sed -n 's/.*-> //p' | sed -E 's/:\\[[0-9]+\\]//
 echo memory $(awk '/^VmRSS/ { print $2 }' /proc/$p/status)`;
 
 /** Warm-up migrations, which open long-lived resources: links, /mfs trees and a worker. */
-const firstMoves = `cd /home; mosrun -L sh -c 'while sleep 1; do date > /tmp/warm; cat /tmp/warm /etc/hostname; done' > /dev/null 2>&1 & \
+const firstMoves = `cd /home; mosrun --self-contained -L sh -c 'while sleep 1; do date > /tmp/warm; cat /tmp/warm /etc/hostname; done' > /dev/null 2>&1 & \
 P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done
 for to in 2 3 home; do migrate $P $to; for t in $(seq 60); do [ "$(cat /hpc/jobs/$P/where)" = $(echo $to | sed s/home/0/) ] && break; sleep 1; done; sleep 3; done; kill -KILL $P; wait $P; true`;
 
@@ -157,7 +157,7 @@ describe('an interactive shell', () => {
     await three.on('n1', '(setsid sh /root/torture/hands.sh > /dev/null 2>&1 < /dev/null &)');
     const user = sitAt(three.lab, 'n1');
     try {
-      user.type("mosrun -L bash --norc --noprofile; echo 'ended'-$?");
+      user.type("mosrun --self-contained -L bash --norc --noprofile; echo 'ended'-$?");
       user.type("echo 'here'-$((6 * 7))-$(hostname)");
       await user.sees(/here-42-n1/);
       user.type('echo 2 > /run/order');

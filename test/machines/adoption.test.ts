@@ -258,7 +258,7 @@ describe('agents that exit', { timeout: 5 * limit }, () => {
 
   test('report jobs that exited while no agent ran', async () => {
     const jobs =
-      run(`ln -sfn "$PWD" /tmp/ending; for n in $(seq 12); do mosrun sh -c "touch $n; until [ -e go ]; do sleep 0.1; done; exit 3" & P="$P $!"; done
+      run(`ln -sfn "$PWD" /tmp/ending; for n in $(seq 12); do mosrun --self-contained sh -c "touch $n; until [ -e go ]; do sleep 0.1; done; exit 3" & P="$P $!"; done
       for pid in $P; do wait $pid; echo $?; done`);
     await nodes.run('until [ "$(ls /tmp/ending/ 2> /dev/null | wc -l)" = 12 ]; do sleep 0.1; done; sleep 0.5');
     nodes.signalAgent(1, 'SIGSTOP');
@@ -278,26 +278,82 @@ describe('agents that exit', { timeout: 5 * limit }, () => {
   });
 });
 
-describe('a mosrun job', { timeout: limit }, () => {
+describe('an ordinary mosrun job', { timeout: limit }, () => {
+  /** Waits until the process with this pid computes on a node. */
+  const isOn = (pid: string, node: number) => `until show ${pid} | grep -q '"node":${node},'; do sleep 0.05; done`;
+  const busy = `perl -e 'open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; 1 until -e "go"'`;
+
+  test('is the process that its caller started, with the same descriptors and variables', async () => {
+    const program = 'echo $$ $PPID >&7; greet; cat /proc/$$/environ > theirs; printf %s "$1" | od -An -tx1';
+    const said = await run(`greet() { echo hello; }; export -f greet; export line=1 answer=2 IFS=x
+      mosrun bash -c '${program}' - $'\\xff' 7> ids & wait $!; [ "$(cat ids)" = "$! $$" ] && echo same pids
+      sort -z theirs | grep -zE '^(line|answer|IFS|FARM_JOB)=' | tr '\\0' ' '`);
+    expect(said).toMatch(/^hello\n ff\nsame pids\nFARM_JOB=1-\d+-\d+ IFS=x answer=2 line=1 $/);
+  });
+
+  test.each([
+    ['mosrun nonesuch', 'mosrun: nonesuch: not found\n127\n'],
+    ['mosrun /etc', 'mosrun: /etc: Permission denied\n126\n'],
+    ['mosrun -z bash other -c "echo \\$0"', 'other\n0\n'],
+    ['seq 2 | { mosrun true; cat; }', '1\n2\n0\n'],
+    ['mosrun -2 mosrun -h sh -c "exit 9"', '9\n'],
+    ['setpriv --reuid=1000 --regid=1000 --clear-groups mosrun -b id -u', '1000\n0\n'],
+    ['mosrun -F -7 echo here', 'here\n0\n'],
+    ['mosrun -7 echo here', expect.stringMatching(/^mosrun: .*node 7.*\n {2}mosrun -F falls back.*\n2\n$/)],
+    ['mosrun -q true', expect.stringMatching(/^mosrun: -q is not an option\n {2}usage: .*\n2\n$/)],
+  ])('%s', async (line, expected) => {
+    expect(await run(`${line}; echo $?`)).toEqual(expected);
+  });
+
+  test('is listed as a job before it has moved, and nomig locks its children too', async () => {
+    const said = await run(`mosrun -L sh -c '"$@"; :' - ${busy} & P=$(waiting); show $!; show $P; touch go; wait`);
+    expect(said).toMatch(/^.*"command":"sh".*"locked":true.*"isPlain":false.*\n.*"locked":true.*"isPlain":true.*\n$/);
+  });
+
+  test('returns to its node after it has come home to fork, even if the agent has restarted', async () => {
+    const program = `${pause} system "touch forked"; select undef, undef, undef, 0.02 until -e "end"`;
+    const directory = (await run('pwd')).trim();
+    const ended = run(`cd ${directory}; mosrun -2 perl -e '${program}'; echo $?`);
+    await run(`cd ${directory}; P=$(waiting); ${isOn('$P', 2)}`);
+    await nodes.restart(1, 'SIGKILL');
+    const said = await run(`cd ${directory}; P=$(waiting); touch go; until [ -e forked ]; do sleep 0.02; done
+      until show $P | grep '"node":2,"atHome":false,"moves":[3-9]'; do sleep 0.05; done; touch end`);
+    expect(said).toContain('"locked":true');
+    expect(await ended).toBe('0\n');
+  });
+
+  test('takes the processes that compute along, to its node and home', async () => {
+    const said = await run(`mosrun -2 sh -c '"$@"; echo status $?' - ${busy} & J=$!; P=$(waiting); ${isOn('$P', 2)}
+      move $J 1; sleep 1; show $P | grep -o '"atHome":true'; move $J 2; show $P | grep -o '"node":2'; touch go; wait`);
+    expect(said).toBe('done\n"atHome":true\ndone\n"node":2\nstatus 0\n');
+  });
+});
+
+describe('a self-contained job', { timeout: limit }, () => {
   const begun = 'J=$!; waiting > /dev/null';
 
   test('migrates with a large /dev/shm', async () => {
     const job = `head -c 70M /dev/urandom | tee /dev/shm/big > copy; perl -e '${pause}'; cmp /dev/shm/big copy && echo equal`;
     expect(
-      await run(`cat > job <<'END'\n${job}\nEND\nmosrun sh job & ${begun}; move $J 2; touch go; wait; rm copy`),
+      await run(
+        `cat > job <<'END'\n${job}\nEND\nmosrun --self-contained sh job & ${begun}; move $J 2; touch go; wait; rm copy`,
+      ),
     ).toBe('done\nequal\n');
   });
 
   test('migrates with much memory, with or without pre-copy support', async () => {
     const measured = `until show $J | grep -q '"memory":[0-9]\\{8\\}'; do sleep 0.2; done`;
     expect(
-      await run(`mosrun perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`),
+      await run(
+        `mosrun --self-contained perl -e '$big = "x" x 2e7; ${pause}' & ${begun}; ${measured}; move $J 2; touch go; wait`,
+      ),
     ).toBe('done\n');
   });
 
   test('stays at home while it holds an exclusive fcntl lock, which remains in force', async () => {
     const job = `${fcntlLock} ${pause} close L; open F, ">free"; select undef, undef, undef, 0.02 until -e "end"`;
-    const said = await run(`mosrun perl -e '${job}' & ${begun}; move $J 2; perl -e '${fcntlLock}' || echo held
+    const said =
+      await run(`mosrun --self-contained perl -e '${job}' & ${begun}; move $J 2; perl -e '${fcntlLock}' || echo held
       touch go; until [ -e free ]; do sleep 0.02; done; ask $J 2 > /dev/null; until show $J | grep -q '"node":2'; do sleep 0.1; done; touch end; wait $J; echo $?`);
     expect(said).toMatch(/^failed: .*perl \(\d+\) holds a lock on \/tmp\/.*\/lock, .*\nheld\n0\n$/);
   });

@@ -1,6 +1,6 @@
 // Tests shared paths and locks with the Linux NFS client and rpc.statd on two diskless machines, one with an NFS root
 // and one with an in-memory root.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { command, farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { itInLongForm } from '../support/long-form.ts';
 
 /** Two emulated machines share two cores with the server. A single boot takes a third of this. */
@@ -124,7 +124,7 @@ describe('two nodes with the same shared paths', () => {
   });
 });
 
-describe('a job on the other node', () => {
+describe('a self-contained job on the other node', () => {
   it.each([
     ['mounted', 'n1', 'n2'],
     ['in memory', 'n2', 'n1'],
@@ -141,7 +141,9 @@ describe('a job on the other node', () => {
     const socket = 'perl -e "socket(S, 1, 1, 0); bind(S, pack(q(S Z*), 1, q(socket))) or die \\$!"';
     const work = `cd /srv/data/${home}; echo a > file; echo b >> file; ${socket}; stat -c %u:%F file socket; cat file /etc/hostname; touch ../x`;
     expect(
-      (await onConsole(lab, home, `runon ${other} sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split('\n'),
+      (await onConsole(lab, home, `runon ${other} --self-contained sh -c '${work}' 2>&1 < /dev/null; true`, 120)).split(
+        '\n',
+      ),
     ).toEqual([
       ...['65534:regular file', '65534:socket', 'a', 'b', home],
       "touch: cannot touch '../x': Permission denied",
@@ -160,7 +162,7 @@ describe('a job on the other node', () => {
     );
     for (const [name, start, root] of [
       ['home', '', ''],
-      ['job', 'runon n2', ''],
+      ['job', 'runon n2 --self-contained', ''],
       ['mfs', '', '/mfs/2'],
     ]) {
       const make = `umask 022; mkdir ${name}; cd ${name}; : > plain; set -C; : > exclusive; stat -c %a . plain exclusive`;
@@ -170,6 +172,18 @@ describe('a job on the other node', () => {
       );
     }
   });
+});
+
+it('an ordinary job computes on the node that runon names, and the server lists and kills it', async () => {
+  const there = 'until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done 2> /dev/null';
+  const pid = await onConsole(lab, 'n1', `runon n2 awk 'BEGIN { while (1) i++ }' & P=$!; ${there}; echo $P`, 120);
+  const [job] = JSON.parse(farm(directory, 'job', 'list', '--json')).jobs;
+  expect(job).toMatchObject({ pid: Number(pid), node: 2, locked: true, args: ['awk', 'BEGIN { while (1) i++ }'] });
+  const checkpoint = spawnSync(process.execPath, [command, '-C', directory, 'job', 'checkpoint', job.id]);
+  expect(String(checkpoint.stderr)).toContain('only a self-contained job has checkpoints');
+  expect(await onConsole(lab, 'n1', 'migrate $P home; cat /hpc/jobs/$P/where /proc/$P/comm')).toBe('0\nawk');
+  farm(directory, 'job', 'kill', job.id);
+  expect(await onConsole(lab, 'n1', 'wait $P 2> /dev/null; echo $?')).toBe('143');
 });
 
 /** A non-blocking lock attempt. */

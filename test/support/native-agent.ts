@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startGuestEviction } from '../../src/agent/jobs/guest-eviction.ts';
+import { notReadyError, writeNoJobsReason } from '../../src/agent/jobs/home/no-jobs.ts';
 import { startMigration } from '../../src/agent/jobs/start.ts';
 import { startMembership } from '../../src/agent/membership/member.ts';
 import { ownFacts } from '../../src/agent/own-facts.ts';
@@ -25,6 +26,7 @@ const log: Log = (_level, event, fields) => void process.stdout.write(`${JSON.st
 const self = { id, address: ipv4(`127.0.0.${id}`) };
 const keys = () => [Buffer.from('k'.repeat(64))] as const;
 const flags = { ...noFlags, stay: !isBalancing };
+writeNoJobsReason(notReadyError);
 const state = await openState('/run/state', { flags, gateways: 0, speed: undefined }, log);
 const now = () => performance.now();
 const sampler = groupSampler();

@@ -20,6 +20,7 @@ import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
 import { Cgroup, cgroupsTop } from '../../src/agent/jobs/criu/cgroup.ts';
 import { bundle, type Line } from '../interop/namespaces.ts';
+import { limitCpu } from './cpu-quota.ts';
 import { sharedImages, top } from './farm-under-test.ts';
 
 export interface NativeOptions {
@@ -33,6 +34,8 @@ export interface NativeOptions {
    */
   readonly agents?: 'asked' | 'balancing' | 'none';
   readonly visitSeconds?: number;
+  /** The share of a host CPU that each node may use. Default: no limit. */
+  readonly cpu?: number;
 }
 
 export interface NativeNodes {
@@ -42,7 +45,7 @@ export interface NativeNodes {
   readonly events: readonly Line[];
   /**
    * Starts a bash script in a root session, by default on node 1. It can use `move PID NODE`, `ask PID NODE`, `show
-   * PID` and `mosrun`.
+   * PID`, `mosrun` and `nomig`.
    */
   start(script: string, node?: number): ChildProcessWithoutNullStreams;
   /** Like `start`, but returns the script's output. */
@@ -74,12 +77,14 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     count = 2,
     agents: kind = 'asked',
     visitSeconds = 10,
+    cpu,
   } = options;
   const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
   chmodSync(shared, 0o1777);
   mkdirSync(join(shared, 'bin'));
   for (const name of ['move', 'ask', 'show']) writeFileSync(join(shared, 'bin', name), commandScript, { mode: 0o755 });
-  writeFileSync(join(shared, 'bin', 'mosrun'), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
+  for (const name of ['mosrun', 'nomig'])
+    writeFileSync(join(shared, 'bin', name), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
   copyFileSync(join(top, 'dist/agent/farm-deputy'), join(shared, 'farm-deputy'));
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
@@ -113,10 +118,13 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
   const keepers = new Map([[1, first]]);
   for (let node = 2; node <= count; node++)
     keepers.set(node, await boot(node, ['nsenter', '--net', '--target', String(first)]));
+  const quotas = cpu === undefined ? [] : [...keepers.keys()].map((node) => limitCpu(join(groups, String(node)), cpu));
   const within = (node: number, group: string, words: readonly string[]): ChildProcessWithoutNullStreams => {
     const script = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
+    const quota = quotas[node - 1]?.cgroup;
+    const limiting = quota === undefined ? [] : ['sh', '-c', script, quota];
     const entering = ['nsenter', '--mount', '--net', '--cgroup', '--target', String(keepers.get(node))];
-    return spawn('sh', ['-c', script, join(groups, String(node), group), ...entering, ...words], {
+    return spawn('sh', ['-c', script, join(groups, String(node), group), ...limiting, ...entering, ...words], {
       env,
       detached: true,
     });
@@ -183,6 +191,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     async end() {
       await new Cgroup(groups).kill();
       for (const path of [...below(groups), groups]) await new Cgroup(path).remove();
+      for (const quota of quotas) quota.remove();
       rmSync(shared, { recursive: true, force: true });
     },
   };

@@ -203,7 +203,7 @@ export const beginScript: string = `rm -rf /home/torture; mkdir -p /home/torture
 ${torturePrograms
   .map(({ name, command, input }) => {
     const feed = input === undefined ? '' : `${input} | `;
-    return `(${feed}sh -c 'echo $$ > ${name}.pid; exec mosrun -L ${command}' > ${name}.out 2> ${name}.err; echo $? > ${name}.status) < /dev/null > /dev/null 2>&1 & sleep 1`;
+    return `(${feed}sh -c 'echo $$ > ${name}.pid; exec mosrun --self-contained -L ${command}' > ${name}.out 2> ${name}.err; echo $? > ${name}.status) < /dev/null > /dev/null 2>&1 & sleep 1`;
   })
   .join('\n')}
 for name in ${torturePrograms.map(({ name }) => name).join(' ')}; do

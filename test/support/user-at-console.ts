@@ -37,7 +37,7 @@ export function sitAt(lab: Pick<Lab, 'consoleLog' | 'consoleSocket'>, machine: s
 export const consoleHelperScript: string = /* sh */ `while sleep 0.5; do
   [ -s /run/order ] || continue
   order=$(cat /run/order); rm /run/order
-  pid=$(pgrep -fo 'mosrun -L bash')
+  pid=$(pgrep -fo 'mosrun --self-contained -L bash')
   if [ "$order" = size ]; then said=$(stty -F /dev/ttyS0 rows 33 columns 99 2>&1)
   else said="$(migrate "$pid" "$order" 2>&1)$(cat "/hpc/jobs/$pid/where")"
   fi

@@ -1,4 +1,4 @@
-// Extends the server's requests for jobs (`farm job`, the web UI) to adopted processes.
+// Extends the server's requests for jobs (`farm job`, the web UI) to adopted processes and ordinary mosrun jobs.
 import { FarmError } from '../../base/errors.ts';
 import type { JobId } from '../../cluster/job-id.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -12,11 +12,16 @@ export function withAdoptedProcesses(
 ): ServerRequestsOptions {
   const describe = (id: JobId) => {
     const one = adoptions.find(id);
-    return one?.record.moves ? adoptions.describe(one.record.pid) : undefined;
+    const process = one && adoptions.describe(one.record.pid);
+    return process?.isPlain ? undefined : process;
   };
   const withCheckpoints = (id: JobId): JobId => {
     if (describe(id) === undefined) return id;
-    throw new FarmError('job.immovable', 'an adopted program has no checkpoints', 'start it with mosrun -A MINUTES');
+    throw new FarmError(
+      'job.immovable',
+      'only a self-contained job has checkpoints',
+      'start it with mosrun -A MINUTES, or mosrun --self-contained',
+    );
   };
   return {
     ...jobs,
@@ -30,7 +35,7 @@ export function withAdoptedProcesses(
     },
     async move(id, to) {
       if (describe(id) === undefined) return await jobs.move(id, to);
-      const error = await adoptions.move(id, to, 'asked');
+      const error = await adoptions.moveAsAsked(id, to);
       if (error !== undefined) throw error;
       return to;
     },

@@ -1,6 +1,5 @@
 // Describes this home node's jobs for `farm job` and why(1).
 
-import { basename } from 'node:path';
 import {
   type JobListed,
   type JobReported,
@@ -10,6 +9,7 @@ import {
 import type { HpcJob } from '../hpc/job-files.ts';
 import type { HomeJob } from './home/home-table.ts';
 import type { JobTracker } from './home/job-tracker.ts';
+import { commandOf } from './home/specification.ts';
 
 /** Describes a job for the server. */
 export function toListedJob({ spec, node, news, checkpoint, options, state, began, since, moves }: HomeJob): JobListed {
@@ -75,13 +75,6 @@ export function hpcJob(job: HomeJob, self: number, tracker: Pick<JobTracker, 'as
     asked: tracker.asked(job),
     saved: describeCheckpoints(jobOptions.checkpoint, checkpoint, unsaved),
   };
-}
-
-/** Returns the program's name for display. */
-export function commandOf([program = '']: readonly string[]): string {
-  return basename(program)
-    .replace(/[^\x20-\x7e]/g, '?')
-    .slice(0, 64);
 }
 
 /** `every`: checkpoint interval in minutes (mosrun -A). */

@@ -10,15 +10,16 @@ import type { Balancer } from './balancing/balancing.ts';
 import type { HomeTable } from './home/home-table.ts';
 import type { JobTracker } from './home/job-tracker.ts';
 import { parseMigrationTarget } from './home/requests.ts';
+import { commandOf } from './home/specification.ts';
 import type { Hosting } from './job/hosting.ts';
-import { commandOf, hpcJob } from './job-listing.ts';
+import { hpcJob } from './job-listing.ts';
 
 export interface MigrationParts {
   readonly table: HomeTable;
   readonly following: JobTracker;
   readonly hosting: Hosting;
   readonly balancer: Balancer;
-  readonly adoptions: Adoptions | undefined;
+  readonly adoptions: Adoptions;
   readonly plainGuests: Guests;
 }
 
@@ -29,7 +30,7 @@ export function createMigrationSource(
   const idOf = (pid: number): JobId | undefined =>
     [...table.jobs.values()].find(({ spec }) => spec.deputy === pid)?.spec.id;
   const adoptionsFor = (pid: number): Adoptions => {
-    if (adoptions?.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
+    if (adoptions.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
     return adoptions;
   };
   // Only the local balancer's decision is known here.
@@ -40,12 +41,12 @@ export function createMigrationSource(
   return {
     bring() {
       following.bring();
-      adoptions?.bring();
+      adoptions.bring();
     },
-    abroad: () => following.abroad().length + (adoptions?.away().length ?? 0),
+    abroad: () => following.abroad().length + adoptions.away().length,
     jobs: () => [
       ...[...table.jobs.values()].map((job) => hpcJob(job, self, following)),
-      ...(adoptions?.adopted() ?? []).map(withDecision),
+      ...adoptions.jobs().map(withDecision),
     ],
     guests: () => [
       ...plainGuests.listed(),
@@ -65,7 +66,7 @@ export function createMigrationSource(
       }),
     ],
     plain(pid) {
-      const process = adoptions?.describe(pid);
+      const process = adoptions.describe(pid);
       return process && withDecision(process);
     },
     send(pid, place) {

@@ -28,6 +28,9 @@ import { explainJob } from '../tools/why.ts';
 import { withAdoptedProcesses } from './adopted-requests.ts';
 import { Adoptions } from './adoption/adoptions.ts';
 import { Guests } from './adoption/guests.ts';
+import { launch } from './adoption/launch.ts';
+import { serveLaunchRequests } from './adoption/launch-requests.ts';
+import { MosrunJobs } from './adoption/mosrun-jobs.ts';
 import { startBalancer } from './balancing/balancing.ts';
 import type { MachineSnapshot } from './balancing/local-node.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
@@ -162,7 +165,8 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const home = openHome(node, join(dirname(deputiesDirectory), 'homes'));
   const tracker = trackJobs(node, home.table);
   const attach = createStreamAttacher({ link, log, isStopped: async (job) => isForegroundStopped(treeStats(job.pid)) });
-  const hosting = new Hosting(node, engine, attach, () => eviction.flags().block || eviction.flags().expel);
+  const isBlocked = (): boolean => eviction.flags().block || eviction.flags().expel;
+  const hosting = new Hosting(node, engine, attach, isBlocked);
   resumeRecoveredJobs(node, hosting, home.table, found);
   const guests = (): number => hosting.guests().length + plainGuests.count();
 
@@ -170,16 +174,20 @@ async function start(options: MigrationOptions): Promise<Migration> {
 
   const runDirectory = dirname(deputiesDirectory);
   const addressOf = (id: number) => options.map().addresses.get(id);
-  const plainGuests = new Guests(node, { directory: join(runDirectory, 'copies'), addressOf, onChange: countGuests });
-  const plain =
-    options.adopt === 'off'
-      ? undefined
-      : new Adoptions(node, {
-          which: options.adopt,
-          directory: join(runDirectory, 'originals'),
-          addressOf,
-          onChange: options.report,
-        });
+  const plainGuests = new Guests(node, {
+    directory: join(runDirectory, 'copies'),
+    addressOf,
+    isBlocked,
+    onChange: countGuests,
+  });
+  const jobs = new MosrunJobs(join(runDirectory, 'ordinary'));
+  const plain = new Adoptions(node, {
+    which: options.adopt,
+    jobs,
+    directory: join(runDirectory, 'originals'),
+    addressOf,
+    onChange: options.report,
+  });
   const balancer = startBalancer(node, hosting, {
     incarnation: options.incarnation,
     machine,
@@ -190,7 +198,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     callTimes: () => parseCallTimes(readFileSync('/proc/self/mountstats', 'latin1'), rootsDirectory),
   });
   plainGuests.accept(balancer.verdict);
-  if (balancer.plain !== undefined) plain?.start(balancer.plain);
+  if (balancer.plain !== undefined) plain.start(balancer.plain);
   const { place } = balancer;
   const checkpoints = startCheckpoints(node, hosting, home, {
     server: options.server,
@@ -199,6 +207,12 @@ async function start(options: MigrationOptions): Promise<Migration> {
   });
   let deputies: Deputies;
   try {
+    const mustOutliveHome = options.homeLost === 'restart';
+    const launching = { jobs, adoptions: plain, mustOutliveHome, nodes, place, onStart: options.report };
+    const stopLaunches = serveLaunchRequests(join(runDirectory, 'launches'), log, (process) =>
+      launch(node, launching, process),
+    );
+    shutdown.signal.addEventListener('abort', stopLaunches);
     deputies = new Deputies(node, home, {
       ...checkpoints,
       directory: deputiesDirectory,
@@ -222,7 +236,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const round = async (): Promise<void> => {
     findLost();
     tracker.recall();
-    plain?.refresh();
+    plain.refresh();
   };
   runPeriodically(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
 
@@ -253,7 +267,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
     move: (id, to) => moveJob(home.table, tracker, id, to).finally(options.report),
     why: (id) => explain(hpcJob(home.table.get(id), self, tracker)),
   };
-  serveJobRequests(plain === undefined ? requests : withAdoptedProcesses(requests, plain, explain));
+  serveJobRequests(withAdoptedProcesses(requests, plain, explain));
   const savable = () =>
     hosting.guests().filter(({ job }) => ['alive', 'suspect'].includes(table.members.get(job.spec.home)?.state ?? ''));
   const withTimeout = (timeoutMs: number, work: Promise<unknown>) =>
@@ -288,11 +302,11 @@ async function start(options: MigrationOptions): Promise<Migration> {
       );
     },
     hasJobs: () => hosting.attached().length + balancer.arriving() + plainGuests.count() > 0,
-    reportedJobs: () => [...requests.list(), ...(plain?.listed() ?? [])].slice(0, maxReportedJobs).map(toReportedJob),
+    reportedJobs: () => [...requests.list(), ...plain.listed()].slice(0, maxReportedJobs).map(toReportedJob),
     homes: () => new Set(hosting.guests().map(({ job }) => job.spec.home)),
     async close() {
       shutdown.abort();
-      plain?.close();
+      plain.close();
       await Promise.all([
         withTimeout(migrationDrainMs, balancer.close()),
         withTimeout(checkpointDrainMs, checkpoints.idle()),

@@ -10,7 +10,7 @@ import type { Log } from '../../base/log.ts';
 import { O_PATH } from '../../tree/disk/descriptors.ts';
 import type { Tree } from '../../tree/tree.ts';
 import { readTextOrEmpty, statOf } from '../jobs/criu/processes.ts';
-import { createDeputiesDirectory, removeEntry, watchDeputies } from '../jobs/home/deputies-directory.ts';
+import { announceAgent, createDeputiesDirectory, removeEntry, watchDeputies } from '../jobs/home/deputies-directory.ts';
 import { isResourceError } from '../jobs/home/deputy-files.ts';
 import { reopen } from '../jobs/streams/pipes.ts';
 import { hpcMountPoint, openHpc } from './hpc.ts';
@@ -86,10 +86,12 @@ export function startToolServer(tree: Tree, log: Log, directory = '/run/farm-age
       log('warn', 'tool.refused', { file: directory, reason: errorMessage(error) }),
     );
   createDeputiesDirectory(directory);
+  const withdraw = announceAgent(directory);
   const unwatch = watchDeputies(directory, log, found);
   return () => {
     isClosed = true;
     unwatch();
+    withdraw();
     // Answer the remaining requests. Later scripts see that the agent is gone.
     for (const name of readdirSync(directory)) if (/^\d+$/.test(name)) found(name);
     for (const lines of running.keys()) lines.destroy();

@@ -40,6 +40,14 @@ export interface Job {
   readonly recalled: boolean;
 }
 
+/** The ratio of a job with mosrun -i is at least this. */
+const ioBoundRatio = 0.5;
+
+/** Returns a measured traffic ratio as corrected by mosrun -c or -i. */
+export function hintedRatio(measured: number, hint: 'cpu' | 'io' | undefined): number {
+  return hint === 'cpu' ? 0 : Math.max(measured, hint === 'io' ? ioBoundRatio : 0);
+}
+
 /** Returns true for a guest held on `node` only by its minimum residency. */
 export function isTransientGuest({ home, locked, cantMove, since, moves }: Job, node: number, now: number): boolean {
   return home !== node && !locked && cantMove.length === 0 && now - since < residencyOf(moves);

@@ -5,7 +5,7 @@ import { moveReasons } from '../balancing/situation.ts';
 import { readJobId } from '../job-id.ts';
 import { defineCall } from './envelope.ts';
 import { readJobOffer } from './moves.ts';
-import { enumOf, inner, integerIn, listOf, objectSchema, refined, textUpTo } from './schema.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from './schema.ts';
 
 /** Version of the messages between the two sides of farm-deputy. Raise it with every change of deputy.h. */
 export const deputyProtocol = 1;
@@ -24,13 +24,26 @@ export const readGuestIdentity = objectSchema({
   used: nonNegative,
 });
 
-const readHostRequest = objectSchema({
+const requirements = {
   protocol: integer,
-  offer: inner(readJobOffer),
-  key: refined(textUpTo(2 * deputyKeyBytes), (key) => /^[0-9a-f]{128}$/.test(key), 'not a key'),
   /** CPU features of the home, and those that the program depends on. */
   homeFeatures: features,
   neededFeatures: features,
+};
+const readRequirements = objectSchema(requirements);
+export type HostRequirements = ReturnType<typeof readRequirements>;
+
+/** Asks whether a node could host a process. `unfit`: why not. Fails if the node takes no guests. */
+export const probeCall = defineCall(
+  'adoption.probe',
+  readRequirements,
+  objectSchema({ unfit: optional(textUpTo(500)) }),
+);
+
+const readHostRequest = objectSchema({
+  ...requirements,
+  offer: inner(readJobOffer),
+  key: refined(textUpTo(2 * deputyKeyBytes), (key) => /^[0-9a-f]{128}$/.test(key), 'not a key'),
   identity: inner(readGuestIdentity),
 });
 export type HostRequest = ReturnType<typeof readHostRequest>;

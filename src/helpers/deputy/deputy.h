@@ -297,5 +297,6 @@ typedef struct {
   uint64_t memory, trips;
 } Progress;
 
+int run_exec(const char *path);
 int run_home(pid_t pid, uint64_t start_ticks);
 int run_guest(const char *address, const char *home_address, bool traps_cpuid);

@@ -6,8 +6,10 @@ int main(int count, char **arguments) {
     return run_home(atoi(arguments[2]), strtoull(arguments[3], NULL, 10));
   if (count == 5 && strcmp(arguments[1], "guest") == 0)
     return run_guest(arguments[2], arguments[3], strcmp(arguments[4], "trap-cpuid") == 0);
+  if (count == 3 && strcmp(arguments[1], "exec") == 0) return run_exec(arguments[2]);
   fputs("usage: farm-deputy home PID START_TIME\n"
-        "       farm-deputy guest ADDRESS HOME_ADDRESS trap-cpuid|keep-cpuid\n",
+        "       farm-deputy guest ADDRESS HOME_ADDRESS trap-cpuid|keep-cpuid\n"
+        "       farm-deputy exec FILE\n",
         stderr);
   return 2;
 }

@@ -14,6 +14,7 @@ import { jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { tickMs } from './computing.ts';
 import { isRunning, type ProcessId, signalProcess, startDeputyProgram } from './deputy-program.ts';
+import type { MosrunJobs } from './mosrun-jobs.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import { blockersOf, isGraphical, isWrittenByOthers } from './refusals.ts';
 import { type AdoptionRecord, type DeputyStatus, readDeputyStatus, readState, replaceFile } from './state-files.ts';
@@ -29,6 +30,7 @@ const usefulStayMs = 5000;
 export interface AdoptedProcessOptions {
   readonly directory: string;
   readonly addressOf: (node: number) => string | undefined;
+  readonly jobs: MosrunJobs;
   /** Called when a process has left or returned. */
   readonly onChange: () => void;
 }
@@ -129,7 +131,8 @@ export class AdoptedProcess {
     const { pid, awayMs, moves } = this.record;
     const process = this.read();
     if (process === undefined) throw new FarmError('process.changed', `process ${pid} has ended`);
-    const [blocker] = blockersOf(process, this.record.deputy?.pid);
+    const job = this.options.jobs.of(pid);
+    const [blocker] = blockersOf(process, this.record.deputy?.pid, job !== undefined);
     if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
     const offer = offerOf(process);
     const maps = await readFile(`/proc/${pid}/maps`, 'latin1');
@@ -143,11 +146,13 @@ export class AdoptedProcess {
       offer,
       key,
       homeFeatures: features,
-      neededFeatures: (await instructionsOf([pid])) ?? features,
+      neededFeatures: job?.portable ? [] : ((await instructionsOf([pid])) ?? features),
       identity: { pid, uid, gid, command: process.name, moves: moves + 1, used: this.usedMs(process) },
     });
     const attempt = this.record.attempt + 1;
-    const request = [attempt, this.options.addressOf(to), port, key, awayMs, Number(!isWrittenByOthers(maps))];
+    // The home frees a process's memory only if it is not mirrored.
+    const mayMirror = offer.reason !== 'memory' && !isWrittenByOthers(maps);
+    const request = [attempt, this.options.addressOf(to), port, key, awayMs, Number(mayMirror)];
     await this.requestStay(request.join(' '), { attempt, node: to });
     if (this.record.moves === moves)
       throw new FarmError('process.immovable', this.lastReason ?? 'its deputy has ended');

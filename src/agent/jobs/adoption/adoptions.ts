@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
-import type { Job } from '../../../cluster/balancing/job.ts';
+import { hintedRatio, type Job } from '../../../cluster/balancing/job.ts';
 import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -16,10 +16,12 @@ import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../../hpc/job-files.ts';
 import type { AdoptMode } from '../../settings/openmosix-config.ts';
 import { statOf } from '../criu/processes.ts';
+import { commandOf, jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { AdoptedProcess, type AdoptedProcessOptions } from './adopted-process.ts';
 import { type Computing, scanProcesses } from './computing.ts';
 import { deputyProgram, missingProgramError, signalProcess } from './deputy-program.ts';
+import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
 import type { PlainProcess } from './plain-process.ts';
 import { blockersOf, originOf } from './refusals.ts';
@@ -32,7 +34,7 @@ const minSteadyMs = 3000;
 const trafficHalfLifeMs = 120_000;
 
 export interface AdoptionsOptions extends AdoptedProcessOptions {
-  readonly which: Exclude<AdoptMode, 'off'>;
+  readonly which: AdoptMode;
 }
 
 /** The balancer's part in a move. */
@@ -50,6 +52,7 @@ export class Adoptions {
   private computing: ReadonlyMap<number, Computing> = new Map();
   /** The demand of each process when it last left. */
   private readonly demands = new WeakMap<AdoptedProcess, number>();
+  private readonly placement: JobPlacement;
   private scannedAt = Number.NEGATIVE_INFINITY;
   private placer: Placer | undefined;
 
@@ -57,6 +60,12 @@ export class Adoptions {
     this.node = node;
     this.options = options;
     this.locks = openLocks(join(options.directory, '..', 'locked'));
+    this.placement = new JobPlacement(node, options.jobs, {
+      track: (pid) => this.track(pid),
+      isAway: (pid) => this.isAway(pid),
+      isLocked: this.locks.has,
+      move: (id, to, reason) => this.move(id, to, reason),
+    });
     for (const record of findRecords(options.directory, readAdoptionRecord)) {
       const one = new AdoptedProcess(node, options, record);
       this.known.set(record.pid, one);
@@ -72,14 +81,22 @@ export class Adoptions {
       const one = this.find(job);
       if (one?.record.node !== from) throw new FarmError('job.unknown', `job ${job} does not run on node ${from}`);
       const locked = this.locks.has(one.record.pid);
-      if (!locked || reason === 'asked') void this.move(job, to, reason);
-      else if (reason !== 'cost') void this.move(job, this.node.self, reason);
+      const started = this.options.jobs.of(one.record.pid);
+      const mayGo = reason === 'asked' || (!locked && (started?.allowed?.includes(to) ?? true));
+      if (!mayGo && reason === 'cost') return { locked };
+      this.options.jobs.assign(started, undefined);
+      void this.move(job, mayGo ? to : this.node.self, reason);
       return { locked };
     });
+    this.placement.start();
   }
 
   /** Notices the processes that have returned or ended. Called once a second. */
   refresh(): void {
+    for (const job of this.options.jobs.prune()) {
+      this.node.log('info', 'job.ended', { job: jobIdOf(this.node.self, job) });
+      this.options.onChange();
+    }
     for (const [pid, one] of this.known) {
       const hasEnded = one.read() === undefined;
       one.refresh();
@@ -92,7 +109,7 @@ export class Adoptions {
   /** Rescans if due, and returns the CPU-bound processes at home. `isBusy`: plain processes are using CPU time. */
   candidates(isBusy: boolean): readonly Job[] {
     const now = this.node.now();
-    if (!isBusy) this.computing = new Map();
+    if (!isBusy || (this.options.which === 'off' && this.options.jobs.all().length === 0)) this.computing = new Map();
     else if (now - this.scannedAt >= scanIntervalMs) {
       this.computing = scanProcesses(this.computing, now - this.scannedAt);
       this.scannedAt = now;
@@ -131,6 +148,12 @@ export class Adoptions {
     }
   }
 
+  /** Like `move`. The first process of a mosrun job takes the others along. */
+  moveAsAsked(id: JobId, to: number): Promise<unknown> {
+    const one = this.find(id);
+    return one === undefined ? this.move(id, to, 'asked') : this.placement.moveAsAsked(one, to);
+  }
+
   /** Moves a process at its user's request, and records the outcome for /hpc. Throws `FarmError` `job.unknown`. */
   request(pid: number, target: number | 'balance'): void {
     const one = this.track(pid);
@@ -141,13 +164,14 @@ export class Adoptions {
     const to = target === 'balance' ? chosen() : target;
     one.asked = typeof to === 'number' ? 'moving' : `done: ${to}`;
     if (typeof to !== 'number') return;
-    void this.move(one.id, to, 'asked').then((error) => {
+    void this.moveAsAsked(one.id, to).then((error) => {
       one.asked = error === undefined ? 'done' : `failed: ${errorMessage(error)}`;
     });
   }
 
   /** Calls all processes home. */
   bring(): void {
+    for (const job of this.options.jobs.all()) this.options.jobs.assign(job, undefined);
     for (const { id } of this.away()) void this.move(id, this.node.self, 'bring');
   }
 
@@ -163,8 +187,12 @@ export class Adoptions {
     this.locks.set(pid, locked);
   }
 
+  /** A signal to a mosrun job reaches all its processes. */
   signal(id: JobId, signal: NodeJS.Signals): void {
-    signalProcess(this.find(id)?.record, signal);
+    const { jobs } = this.options;
+    const record = this.find(id)?.record;
+    const others = record && jobs.startedAs(record.pid) ? jobs.processesFrom(record.pid).slice(1).map(statOf) : [];
+    for (const process of [record, ...others]) signalProcess(process, signal);
   }
 
   /** Describes a plain process in /hpc's job format; undefined for an unknown pid. */
@@ -172,15 +200,17 @@ export class Adoptions {
     const one = this.track(pid);
     one?.refresh();
     const process = one?.read();
-    // mosrun is about to become a job.
-    if (one === undefined || process === undefined || mosrunNames.includes(process.name)) return undefined;
+    if (one === undefined || process === undefined) return undefined;
+    const job = this.options.jobs.startedAs(pid);
+    // mosrun is about to become a job, or is the deputy of a self-contained one.
+    if (job === undefined && mosrunNames.includes(process.name)) return undefined;
     const { record, status, goingTo, asked } = one;
     const node = (status?.hasLeft ? record.node : undefined) ?? this.node.self;
     const obstacles = this.blockersOf(one, process);
     return {
       pid,
       uid: process.uids[0] ?? 0,
-      command: process.name,
+      command: job === undefined ? process.name : commandOf(job.args),
       node,
       atHome: node === this.node.self,
       moves: record.moves,
@@ -193,32 +223,33 @@ export class Adoptions {
       holds: obstacles.length > 0 || status !== undefined ? [] : this.holdsOf(one, process),
       asked,
       saved: this.notesOf(one),
-      isPlain: record.moves === 0,
+      isPlain: job === undefined && record.moves === 0,
     };
   }
 
-  /** Describes the processes that have moved at least once. */
-  adopted(): readonly Omit<HpcJob, 'thinks'>[] {
-    return [...this.known].flatMap(([pid, { record }]) => (record.moves === 0 ? [] : (this.describe(pid) ?? [])));
+  /** Describes the mosrun jobs, and the processes that have moved at least once. */
+  jobs(): readonly Omit<HpcJob, 'thinks'>[] {
+    const moved = [...this.known.values()].map(({ record }) => record).filter(({ moves }) => moves > 0);
+    const pids = new Set([...this.options.jobs.all(), ...moved].map(({ pid }) => pid));
+    return [...pids].flatMap((pid) => this.describe(pid) ?? []).filter(({ isPlain }) => !isPlain);
   }
 
   /** Describes the same for the server. */
   listed(): readonly JobListed[] {
-    return this.adopted().flatMap(
-      ({ pid, uid, command, node, cpu, memory, used, moves, goingTo, locked, obstacles }) => {
-        const one = this.known.get(pid);
-        if (one === undefined) return [];
-        return {
-          ...{ id: one.id, home: this.node.self, node, pid, uid, command, cpu, memory, used, moves, goingTo, locked },
-          args: [command],
-          directory: '',
-          state: statOf(pid)?.state === 'T' ? 'stopped' : 'running',
-          began: one.record.began,
-          since: one.record.since,
-          cannotMove: obstacles.map(({ message }) => message),
-        };
-      },
-    );
+    return this.jobs().flatMap(({ pid, uid, command, node, cpu, memory, used, moves, goingTo, locked, obstacles }) => {
+      const one = this.known.get(pid);
+      if (one === undefined) return [];
+      const { args = [command], directory = '', began = one.record.began } = this.options.jobs.startedAs(pid) ?? {};
+      return {
+        ...{ id: one.id, home: this.node.self, node, pid, uid, command, cpu, memory, used, moves, goingTo, locked },
+        args,
+        directory,
+        state: statOf(pid)?.state === 'T' ? 'stopped' : 'running',
+        began,
+        since: one.record.since,
+        cannotMove: obstacles.map(({ message }) => message),
+      };
+    });
   }
 
   /** Starts no further moves. Those in progress need no agent. */
@@ -226,9 +257,15 @@ export class Adoptions {
     this.placer = undefined;
   }
 
+  private isAway(pid: number): boolean {
+    return this.known.get(pid)?.record.node !== undefined;
+  }
+
+  /** Returns undefined if the process has ended, or adoption is off and no mosrun has started it. */
   private track(pid: number): AdoptedProcess | undefined {
     const start = statOf(pid)?.start;
     if (start === undefined) return undefined;
+    if (this.options.which === 'off' && !this.isAway(pid) && this.options.jobs.of(pid) === undefined) return undefined;
     if (this.known.get(pid)?.record.start !== start) {
       this.known.get(pid)?.forget();
       this.known.set(pid, new AdoptedProcess(this.node, this.options, { pid, start }));
@@ -237,7 +274,8 @@ export class Adoptions {
   }
 
   private blockersOf(one: AdoptedProcess, process: PlainProcess): readonly MigrationBlocker[] {
-    if (existsSync(deputyProgram())) return blockersOf(process, one.record.deputy?.pid);
+    const isInJob = this.options.jobs.of(process.pid) !== undefined;
+    if (existsSync(deputyProgram())) return blockersOf(process, one.record.deputy?.pid, isInJob);
     const { message, hint = '' } = missingProgramError();
     return [{ code: 'deputy', message, remedy: hint }];
   }
@@ -245,7 +283,7 @@ export class Adoptions {
   /** Returns why the balancer skips a process at home that could migrate. */
   private holdsOf(one: AdoptedProcess, process: PlainProcess): readonly string[] {
     const restMs = one.backoffUntil - this.node.now();
-    if (this.options.which === 'users' && originOf(process) !== 'session')
+    if (this.options.which === 'users' && originOf(process) !== 'session' && !this.options.jobs.of(process.pid))
       return ['it was started by a service, and this node adopts only user programs (adopt: users)'];
     if (restMs > 0) return [`the balancer reconsiders it in ${Math.ceil(restMs / 1000)} s`];
     if ((this.computing.get(process.pid)?.steady ?? 0) >= minSteadyMs) return [];
@@ -264,20 +302,21 @@ export class Adoptions {
   private jobOf(one: AdoptedProcess, process: PlainProcess): Job {
     const { self, now } = this.node;
     const { ratio, at } = one.traffic;
+    const { hint, allowed } = this.options.jobs.of(process.pid) ?? {};
     return {
       id: one.id,
       home: self,
       cpu: this.computing.get(process.pid)?.cpu || (this.demands.get(one) ?? 0),
       memory: process.memory,
       dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
-      traffic: { node: self, ratio: ratio * 2 ** ((at - now()) / trafficHalfLifeMs) },
+      traffic: { node: self, ratio: hintedRatio(ratio * 2 ** ((at - now()) / trafficHalfLifeMs), hint) },
       used: one.usedMs(process),
       since: Number.NEGATIVE_INFINITY,
       moves: one.record.moves,
       left: [],
       locked: this.locks.has(process.pid),
       cantMove: [],
-      allowed: undefined,
+      allowed: allowed && new Set(allowed),
       recalled: false,
     };
   }

@@ -19,6 +19,17 @@ export const deputyProgram = (): string => join(dirname(process.argv[1] ?? ''), 
 export const missingProgramError = (): FarmError =>
   new FarmError('deputy.missing', `this node lacks ${deputyProgram()}`, 'on the server: farm doctor');
 
+/** PAGEMAP_SCAN came with Linux 6.7. */
+const minKernel = [6, 7] as const;
+
+/** Returns why a node with this kernel release cannot run the program, to follow the node's name. */
+export function whyDeputyIsUnavailable(kernel: string): string | undefined {
+  if (!existsSync(deputyProgram())) return `lacks ${deputyProgram()}`;
+  const [major = 0, minor = 0] = kernel.split('.').map((part) => Number.parseInt(part, 10));
+  const isOlder = (major - minKernel[0] || minor - minKernel[1]) < 0;
+  return isOlder ? `has a kernel older than Linux ${minKernel.join('.')}` : undefined;
+}
+
 const enterCgroup = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
 
 /** Throws `FarmError` `deputy.missing`. */

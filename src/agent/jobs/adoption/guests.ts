@@ -7,12 +7,19 @@ import type { Job } from '../../../cluster/balancing/job.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import { callNode, serveCall } from '../../../cluster/link/link.ts';
-import { deputyProtocol, type HostRequest, hostCall, moveOnCall } from '../../../cluster/messages/adoption.ts';
+import {
+  deputyProtocol,
+  type HostRequest,
+  type HostRequirements,
+  hostCall,
+  moveOnCall,
+  probeCall,
+} from '../../../cluster/messages/adoption.ts';
 import type { HpcGuest } from '../../hpc/job-files.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { refusalText } from '../migration/refusals.ts';
 import { type Counters, countersOf } from './computing.ts';
-import { isRunning, signalProcess, startDeputyProgram } from './deputy-program.ts';
+import { isRunning, signalProcess, startDeputyProgram, whyDeputyIsUnavailable } from './deputy-program.ts';
 import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
 import {
   findRecords,
@@ -32,6 +39,8 @@ const requestIntervalMs = 10_000;
 export interface GuestsOptions {
   readonly directory: string;
   readonly addressOf: (node: number) => string | undefined;
+  /** Returns true while this node takes no guests. */
+  readonly isBlocked: () => boolean;
   /** Called when a guest has arrived or left. */
   readonly onChange: () => void;
 }
@@ -64,13 +73,14 @@ export class Guests {
 
   /** Starts accepting guests. `verdict` is the balancer's admission control. */
   accept(verdict: (from: number, offer: JobOffer) => RefusalReason | undefined): void {
+    serveCall(this.node.link, probeCall, (_from, requirements) => {
+      if (this.options.isBlocked()) throw new FarmError('migrate.refused', refusalText(this.node.self, 'blocked'));
+      return { unfit: this.whyUnfit(requirements) };
+    });
     serveCall(this.node.link, hostCall, async (from, request) => {
-      const { protocol, offer, homeFeatures, neededFeatures } = request;
+      const { offer } = request;
       if (offer.job.home !== from) throw new FarmError('job.home', `node ${from} offered another node's process`);
-      const unfit =
-        protocol === deputyProtocol
-          ? whyCpuIsUnfit(this.node.versions.features, homeFeatures, neededFeatures)
-          : `deputy protocol ${deputyProtocol} here, ${protocol} there`;
+      const unfit = this.whyUnfit(request);
       const refusal = verdict(from, offer);
       if (unfit !== undefined) throw new FarmError('migrate.refused', `node ${this.node.self} cannot run it: ${unfit}`);
       if (refusal !== undefined) throw new FarmError('migrate.refused', refusalText(this.node.self, refusal));
@@ -156,6 +166,14 @@ export class Guests {
       },
     );
     return true;
+  }
+
+  private whyUnfit({ protocol, homeFeatures, neededFeatures }: HostRequirements): string | undefined {
+    const { kernel, features } = this.node.versions;
+    const unavailable = whyDeputyIsUnavailable(kernel);
+    if (unavailable !== undefined) return `the node ${unavailable}`;
+    if (protocol !== deputyProtocol) return `deputy protocol ${deputyProtocol} here, ${protocol} there`;
+    return whyCpuIsUnfit(features, homeFeatures, neededFeatures);
   }
 
   private async start({ offer, identity, key }: HostRequest): Promise<number> {

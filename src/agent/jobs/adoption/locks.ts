@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { FarmError } from '../../../base/errors.ts';
 import { statOf } from '../criu/processes.ts';
+import { ancestorsOf } from './plain-process.ts';
 
 export interface Locks {
   /** Returns true if the process or, as in openMosix, an ancestor is locked. */
@@ -14,10 +15,6 @@ export interface Locks {
 export function openLocks(directory: string): Locks {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const nameOf = (pid: number): string => `${pid}-${statOf(pid)?.start}`;
-  const ancestorsOf = (pid: number): readonly number[] => {
-    const parent = statOf(pid)?.parent ?? 0;
-    return parent > 1 ? [parent, ...ancestorsOf(parent)] : [];
-  };
   return {
     has(pid) {
       const names = readdirSync(directory);

@@ -1,9 +1,9 @@
-// Reads /proc for a plain process, which is one outside any mosrun job. Reads are synchronous, since these files never
-// block on a disk or server.
+// Reads /proc for a plain process, which is one outside any self-contained job. Reads are synchronous, since these
+// files never block on a disk or server.
 
 import { readdirSync, readlinkSync } from 'node:fs';
 import { systemCode } from '../../../base/errors.ts';
-import { type ProcessStat, parseMemory, parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
+import { type ProcessStat, parseMemory, parseProcessStat, readTextOrEmpty, statOf } from '../criu/processes.ts';
 
 export interface PlainProcess extends ProcessStat {
   readonly name: string;
@@ -43,6 +43,12 @@ export function readPlainProcess(pid: number): PlainProcess | undefined {
     hasLogin: !['', noLogin].includes(text('loginuid')),
     isSandboxed: numbers('Seccomp')[0] !== 0 || ['pid', 'time', 'user'].some(isForeign),
   };
+}
+
+/** Returns the parent, its parent and so on, without init. */
+export function ancestorsOf(pid: number): readonly number[] {
+  const parent = statOf(pid)?.parent ?? 0;
+  return parent > 1 ? [parent, ...ancestorsOf(parent)] : [];
 }
 
 /** Returns the numeric entries of a /proc directory: processes or threads. */

@@ -34,13 +34,17 @@ export function originOf({
 /** SCHED_FIFO, SCHED_RR and SCHED_DEADLINE: sched(7). */
 const realTimePolicies: readonly number[] = [1, 2, 6];
 
-/** `deputy`: the pid of its deputy, if it has one. */
-export function blockersOf(process: PlainProcess, deputy: number | undefined): readonly MigrationBlocker[] {
+/** `deputy`: the pid of its deputy, if it has one. `isInJob`: mosrun has started it, so it may move even as a daemon. */
+export function blockersOf(
+  process: PlainProcess,
+  deputy: number | undefined,
+  isInJob = false,
+): readonly MigrationBlocker[] {
   const { name, pid, state, uids, gids, tracer, policy, isSandboxed } = process;
   const blocker = (code: string, what: string, remedy: string) => [
     { code, message: `${name} (${pid}) ${what}`, remedy },
   ];
-  if (originOf(process) === 'system')
+  if (isInJob ? placed.test(process.cgroup) : originOf(process) === 'system')
     return blocker(
       'daemon',
       "is a daemon, a part of a desktop, or in a queue's care",

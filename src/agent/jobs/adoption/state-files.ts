@@ -1,10 +1,12 @@
-// The files in /run that describe a stay. The agent writes `record`, for the next agent, and farm-deputy `status`.
+// The files in /run that describe jobs and stays. The agent writes `record`, for the next agent, and farm-deputy `status`.
 import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { flag, integer, nonNegative, readJson, text } from '../../../base/fields.ts';
+import { maxNodeId } from '../../../cluster/map/map.ts';
 import { readGuestIdentity } from '../../../cluster/messages/adoption.ts';
 import { readJobOffer } from '../../../cluster/messages/moves.ts';
-import { enumOf, inner, objectSchema, optional } from '../../../cluster/messages/schema.ts';
+import { enumOf, inner, listOf, objectSchema, optional } from '../../../cluster/messages/schema.ts';
+import { maxListedArgs } from '../../../cluster/messages/server/jobs.ts';
 import { readTextOrEmpty } from '../criu/processes.ts';
 
 const processId = { pid: integer, start: integer };
@@ -24,6 +26,22 @@ export const readAdoptionRecord = objectSchema({
   since: integer,
 });
 export type AdoptionRecord = ReturnType<typeof readAdoptionRecord>;
+
+/** An ordinary mosrun job, by its first process. */
+export const readMosrunJob = objectSchema({
+  ...processId,
+  /** Shortened for display. */
+  args: listOf(maxListedArgs, text),
+  directory: text,
+  began: integer,
+  /** The node where its processes are to compute, if a user has chosen one. */
+  node: optional(integer),
+  /** mosrun -j, -c, -i and --portable. */
+  allowed: optional(listOf(maxNodeId, integer)),
+  hint: optional(enumOf(['cpu', 'io'])),
+  portable: optional(flag),
+});
+export type MosrunJob = ReturnType<typeof readMosrunJob>;
 
 /** Written by helpers/deputy/home.c. */
 export const readDeputyStatus = objectSchema({

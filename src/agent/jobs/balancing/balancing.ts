@@ -39,7 +39,7 @@ export interface BalancerOptions extends Pick<DriverOptions, 'incarnation' | 'fa
   readonly callTimes: () => ReadonlyMap<number, number>;
   /** Returns true while a user sits at this node. */
   readonly isSeated: () => boolean;
-  /** Adoption candidates; absent if adoption is off. */
+  /** Adoption candidates. */
   readonly plain?: PlainProcesses | undefined;
   /** Other nodes' adopted processes that compute here. */
   readonly plainGuests?: PlainGuests | undefined;

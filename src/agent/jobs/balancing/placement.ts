@@ -17,7 +17,7 @@ const loadLagMs = 10_000;
 export function createJobPlacer(
   { self, now }: Pick<ThisNode, 'self' | 'now'>,
   inputs: BalancerInputs,
-): (spec: JobSpec, jobOptions: JobOptions) => number {
+): (spec: Pick<JobSpec, 'id'>, jobOptions: JobOptions) => number {
   /** Recently placed jobs. */
   let placed: readonly { readonly job: Job; readonly node: number }[] = [];
 

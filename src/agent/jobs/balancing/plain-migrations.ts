@@ -71,10 +71,7 @@ export function createPlainProcessBalancer(
     const { own, jobs, candidates } = situation();
     if (candidates.length === 0) return undefined;
     const decision = decideMigration(own, [...jobs, ...candidates], inputs.views(), underWay(), now());
-    // The home keeps a process's memory at first, so a move cannot relieve a shortage.
-    if (decision.kind !== 'move' || decision.reason !== 'cost')
-      return decisionText(decision.kind === 'move' ? { kind: 'stay', why: 'no-job' } : decision);
-    void move(decision, candidates.find(({ id }) => id === decision.job)?.cpu ?? 0);
+    if (decision.kind === 'move') void move(decision, candidates.find(({ id }) => id === decision.job)?.cpu ?? 0);
     return decisionText(decision);
   }
 

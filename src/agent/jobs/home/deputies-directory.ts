@@ -80,14 +80,18 @@ export function watchDeputies(
     }
   };
   const pollTimer = setInterval(scan, pollIntervalMs);
-  const agentFile = join(directory, 'agent');
-  replaceFile(agentFile, `${process.pid} ${statOf('self')?.start}\n`, 0o644);
   scan();
   return () => {
     watcher.close();
     clearInterval(pollTimer);
-    rmSync(agentFile, { force: true });
   };
+}
+
+/** Writes the file `agent`, and returns a function that removes it. */
+export function announceAgent(directory: string): () => void {
+  const file = join(directory, 'agent');
+  replaceFile(file, `${process.pid} ${statOf('self')?.start}\n`, 0o644);
+  return () => rmSync(file, { force: true });
 }
 
 function isPid(name: string): boolean {

@@ -1,5 +1,5 @@
-// Accepts this node's deputies: mosrun processes and those that an agent before 0.3.0 has adopted. A new deputy's job is started
-// (start-job.ts); a known job reconnects by itself (home.ts).
+// Accepts the deputies of this node's self-contained jobs: mosrun processes and those that an agent before 0.3.0 has
+// adopted. A new deputy's job is started (start-job.ts); a known job reconnects by itself (home.ts).
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,7 +8,7 @@ import type { JobId } from '../../../cluster/job-id.ts';
 import { statOf } from '../criu/processes.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { Caller } from './caller.ts';
-import { createDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
+import { announceAgent, createDeputiesDirectory, removeEntry, watchDeputies } from './deputies-directory.ts';
 import { callerOf, Deputy } from './deputy.ts';
 import { isResourceError, waitForDeputyDrain } from './deputy-files.ts';
 import type { Home } from './home.ts';
@@ -69,6 +69,7 @@ export class Deputies {
         () => this.poll(),
       ),
       watchDeputies(this.adoptedPath, node.log, (name) => void this.accept(name)),
+      announceAgent(options.directory),
     ];
   }
 

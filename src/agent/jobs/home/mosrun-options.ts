@@ -23,6 +23,8 @@ export interface MosrunCommand {
   readonly force: boolean;
   /** Set by --portable. */
   readonly portable?: true;
+  /** True for a job that must be able to outlive its home, and so cannot use it for system calls. */
+  readonly isSelfContained?: true;
   readonly options: JobOptions;
 }
 
@@ -36,7 +38,7 @@ const maxDecaySeconds = 3600;
 
 const usages: Readonly<Record<string, string>> = {
   mosrun:
-    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--portable] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
+    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--self-contained] [--portable] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
   nomig: 'nomig [-z] PROGRAM [ARGUMENT...]',
   runhome: 'runhome [-z] PROGRAM [ARGUMENT...]',
   runon: 'runon ID [-F] [-z] PROGRAM [ARGUMENT...]',
@@ -58,6 +60,7 @@ interface ParsedOptions {
   restore?: string;
   named: boolean;
   portable?: true;
+  selfContained?: true;
 }
 
 /**
@@ -79,6 +82,11 @@ const flags: Readonly<Record<string, Partial<ParsedOptions>>> = {
   E: {},
   r: {},
   R: {},
+};
+
+const longFlags: Readonly<Record<string, Partial<ParsedOptions>>> = {
+  '--portable': { portable: true },
+  '--self-contained': { selfContained: true },
 };
 
 const valueOptions: Readonly<Record<string, (parsed: ParsedOptions, value: string) => void>> = {
@@ -128,6 +136,7 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCo
   const argv0 = parsed.named ? rest.shift() : undefined;
   if (parsed.named && argv0 === undefined) throw usageError('-z requires the argv[0] name after the program');
   const { restore, place = { kind: 'here' }, force, portable } = parsed;
+  const isSelfContained = parsed.selfContained || parsed.checkpoint !== undefined || restore !== undefined;
   return {
     args: [program, ...rest],
     restore,
@@ -136,6 +145,7 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCo
     force,
     options: toJobOptions(parsed),
     ...(portable && { portable }),
+    ...(isSelfContained && { isSelfContained }),
   };
 }
 
@@ -146,8 +156,8 @@ function takesValue(letter: string, value: string | undefined): boolean {
 
 /** Parses one option cluster. Its last letter may take a value from `rest`. */
 function readOption(parsed: ParsedOptions, arg: string, rest: string[]): void {
-  if (arg === '--portable') {
-    parsed.portable = true;
+  if (Object.hasOwn(longFlags, arg)) {
+    Object.assign(parsed, longFlags[arg]);
     return;
   }
   const id = /^-(\d*)/.exec(arg)?.[1] ?? '';

@@ -1,5 +1,6 @@
 // Builds a new job's id and spec from its mosrun process (proc(5)) and its home node.
 
+import { basename } from 'node:path';
 import { portableTunables } from '../../../cluster/cpu-features.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
@@ -35,6 +36,13 @@ export function isOfSameProcess(one: JobId, other: JobId): boolean {
   return process(one) === process(other);
 }
 
+/** Returns the program's name for display. */
+export function commandOf([program = '']: readonly string[]): string {
+  return basename(program)
+    .replace(/[^\x20-\x7e]/g, '?')
+    .slice(0, 64);
+}
+
 export type HomeFacts = Pick<JobSpec, 'home' | 'hostname' | 'mounts' | 'image'>;
 
 export function buildJobSpec(
@@ -43,10 +51,7 @@ export function buildJobSpec(
   homeFacts: HomeFacts,
 ): JobSpec {
   const { pid: deputy, uid, gid, groups, umask, niceness, limits, directory } = caller;
-  const environment = [
-    ...(portable ? withPortableTunables(caller.environment) : caller.environment),
-    `FARM_JOB=${base.id}`,
-  ];
+  const environment = jobEnvironment(caller.environment, base.id, portable);
   return {
     ...homeFacts,
     ...base,
@@ -63,6 +68,12 @@ export function buildJobSpec(
     limits,
     portable,
   };
+}
+
+/** Returns the environment of a job's program, given that of its mosrun. */
+export function jobEnvironment(own: readonly string[], id: JobId, portable = false): readonly string[] {
+  const others = own.filter((entry) => !entry.startsWith('FARM_JOB='));
+  return [...(portable ? withPortableTunables(others) : others), `FARM_JOB=${id}`];
 }
 
 /** Appends to the user's tunables; glibc uses the last value of each. */

@@ -1,4 +1,4 @@
-// Starts the job of a new mosrun on a requested or automatically chosen node, or from a checkpoint.
+// Starts the self-contained job of a new mosrun on a requested or automatically chosen node, or from a checkpoint.
 
 import { FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -14,6 +14,8 @@ import type { MapNodes, MosrunCommand } from './mosrun-options.ts';
 import { parseMosrun } from './mosrun-options.ts';
 import type { HomeFacts } from './specification.ts';
 import { buildJobSpec } from './specification.ts';
+
+export const forceHint = 'mosrun -F falls back to another node';
 
 /** A mosrun process whose job has not started yet. */
 export interface NewDeputy extends Pick<JobSpec, 'id' | 'streams' | 'window'> {
@@ -58,7 +60,7 @@ export async function startDeputyJob(
   const spec = buildJobSpec(deputy, run, options.facts());
   const nodes =
     run.place.kind === 'best' ? [...new Set([await options.place(spec, run.options), self])] : namedNodes(run, self);
-  const hint = run.place.kind === 'one' && !run.force ? 'mosrun -F falls back to another node' : undefined;
+  const hint = run.place.kind === 'one' && !run.force ? forceHint : undefined;
   const startAt = (node: number) =>
     whyJobsStay === undefined
       ? callNode(link, node, startCall, { spec, options: run.options })
@@ -78,7 +80,7 @@ export async function startDeputyJob(
 }
 
 /** Returns the nodes to try, in order. */
-function namedNodes({ place, force }: MosrunCommand, self: number): readonly number[] {
+export function namedNodes({ place, force }: MosrunCommand, self: number): readonly number[] {
   if (place.kind !== 'one') return [self];
   const shuffled = place.nodes.map((node) => ({ node, by: Math.random() })).sort((one, other) => one.by - other.by);
   const nodes = shuffled.map(({ node }) => node);

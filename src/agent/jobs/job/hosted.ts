@@ -2,7 +2,7 @@
 // node.
 
 import { errorMessage, FarmError } from '../../../base/errors.ts';
-import { decayed, decayFactors, type Job } from '../../../cluster/balancing/job.ts';
+import { decayed, decayFactors, hintedRatio, type Job } from '../../../cluster/balancing/job.ts';
 import { type JobMetadata, maxNodeHistory } from '../../../cluster/messages/job-metadata.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { usesXsave } from '../../../cluster/xsave.ts';
@@ -177,9 +177,6 @@ export function saveJobMetadata(hosted: HostedJob, now: number): void {
   hosted.job.notes.saveMetadata(currentMetadata(hosted, now));
 }
 
-/** Assumed fraction of time in NFS calls: at least `io` for mosrun -i, exactly `cpu` for mosrun -c. */
-const hintedIoRatio = { io: 0.5, cpu: 0 } as const;
-
 /** Decay of `calls` on the home node, where it cannot be measured. The half-life is six minutes. */
 const callsDecayPerSecond = 0.998;
 
@@ -198,13 +195,7 @@ export function toBalancerJob(hosted: HostedJob, now: number): Job {
     left,
     recalled,
     locked: jobOptions.locked,
-    traffic: {
-      node: home,
-      ratio:
-        jobOptions.hint === 'cpu'
-          ? hintedIoRatio.cpu
-          : Math.max(calls, jobOptions.hint === 'io' ? hintedIoRatio.io : 0),
-    },
+    traffic: { node: home, ratio: hintedRatio(calls, jobOptions.hint) },
     used: hosted.usedBefore + hosted.usedHere,
     cantMove: [...hosted.obstacles.map(({ message }) => message), ...backoffReasons(hosted, now)],
     allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),

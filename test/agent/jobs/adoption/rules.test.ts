@@ -80,6 +80,13 @@ test.each<[string, Partial<PlainProcess>, readonly string[]]>([
   expect(blockersOf({ ...ordinary, ...change }, 900).map(({ code }) => code)).toEqual(codes);
 });
 
+test('a daemon may move if mosrun has started it, but a batch job may not', () => {
+  const codes = (cgroup: string) =>
+    blockersOf({ ...ordinary, parent: 1, cgroup }, undefined, true).map(({ code }) => code);
+  expect(codes('/system.slice/render.service')).toEqual([]);
+  expect(codes('/system.slice/slurmstepd.scope/job_7')).toEqual(['daemon']);
+});
+
 test.each([
   ['libgtk-3.so.0', true, false],
   ['libQt6Gui.so.6', true, false],

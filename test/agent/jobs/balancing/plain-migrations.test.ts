@@ -70,6 +70,11 @@ test('with six busy loops, only one per idle node is adopted at a time', () => {
   expect(new Set(adoptedOf(6)).size).toBe(2);
 });
 
+test('a node that is short of memory sends away a loop that would otherwise stay', () => {
+  expect(adoptedOf(1)).toEqual([]);
+  expect(adoptedOf(1, {}, { memory: { ...memory, usable: -1 } })).toEqual(['1-100-7']);
+});
+
 test('a loop is not adopted to make way for a newly arrived guest', () => {
   expect(adoptedOf(1, {}, {}, 1)).toEqual([]);
 });
@@ -79,7 +84,6 @@ test.each([
   ['loops that are too young for a move to pay', 3, { used: 20 }, {}],
   ['locked loops', 6, { locked: true }, {}],
   ['loops of a node with lstay', 6, {}, { flags: { ...noFlags, lstay: true } }],
-  ['loops of a node that is short of memory', 6, {}, { memory: { ...memory, usable: -1 } }],
 ])('nothing is adopted: %s', (_, count, more, own) => {
   expect(adoptedOf(count, more, own)).toEqual([]);
 });

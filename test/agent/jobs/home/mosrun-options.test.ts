@@ -20,6 +20,16 @@ const named = ['n1.farm.lan', 'pc-2.farm.lan', 'twin.a.lan', 'twin.b.lan', '10.1
 const parseMosrun = (name: string, args: readonly string[]) => parse(name, args, () => named);
 
 describe('mosrun', () => {
+  test.each([
+    ['-L -2 --portable simulate', undefined],
+    ['simulate --self-contained', undefined],
+    ['--self-contained simulate', true],
+    ['-A 10 simulate', true],
+    ['-R 1-42-7', true],
+  ])('%s starts a self-contained job: %s', (line, expected) => {
+    expect(parseMosrun('mosrun', line.split(' ')).isSelfContained).toBe(expected);
+  });
+
   test.each<[string, string, Placement, Partial<JobOptions>]>([
     ['mosrun', '', here, {}],
     ['mosrun', '-h', here, { locked: true }],

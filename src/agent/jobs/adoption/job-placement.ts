@@ -1,0 +1,98 @@
+// Keeps the processes of a mosrun job on the node that its user has chosen. They start at home, and come home for some
+// system calls, so they are sent there again and again.
+import { errorMessage, FarmError } from '../../../base/errors.ts';
+import type { JobId } from '../../../cluster/job-id.ts';
+import { mosrunNames } from '../../../cluster/mosrun-names.ts';
+import { statOf } from '../criu/processes.ts';
+import { runPeriodically, type ThisNode } from '../job/this-node.ts';
+import type { AdoptedProcess } from './adopted-process.ts';
+import { tickMs } from './computing.ts';
+import type { MosrunJobs } from './mosrun-jobs.ts';
+
+/** Also the minimum age of a job: loading its libraries would bring it home. */
+const intervalMs = 250;
+/** A job's further processes follow the first once they have used this much CPU time. Most end sooner. */
+const minFollowerCpuMs = 100;
+
+/** Implemented by adoptions.ts. */
+export interface MovableProcesses {
+  track(pid: number): AdoptedProcess | undefined;
+  isAway(pid: number): boolean;
+  isLocked(pid: number): boolean;
+  /** Resolves with the error if the move fails. */
+  move(id: JobId, to: number, reason: 'asked'): Promise<unknown>;
+}
+
+export class JobPlacement {
+  private readonly node: ThisNode;
+  private readonly jobs: MosrunJobs;
+  private readonly processes: MovableProcesses;
+  /** The moves of `placeAll` that are in progress, by pid. */
+  private readonly pending = new Map<number, Promise<void>>();
+
+  constructor(node: ThisNode, jobs: MosrunJobs, processes: MovableProcesses) {
+    this.node = node;
+    this.jobs = jobs;
+    this.processes = processes;
+  }
+
+  start(): void {
+    const failed = (reason: string) => this.node.log('error', 'move.round', { reason });
+    runPeriodically(this.node, intervalMs, async () => this.placeAll(), failed);
+  }
+
+  /** Moves a process at its user's request; a job's first process takes the others along. Resolves with any error. */
+  async moveAsAsked({ id, record: { pid } }: AdoptedProcess, to: number): Promise<unknown> {
+    const { jobs } = this;
+    const before = jobs.of(pid);
+    jobs.assign(before, undefined);
+    await this.pending.get(pid);
+    const error = await this.processes.move(id, to, 'asked');
+    if (jobs.startedAs(pid) === undefined) return error;
+    if (error !== undefined) {
+      jobs.assign(jobs.startedAs(pid), before?.node);
+      return error;
+    }
+    const errors = await Promise.all(this.followersOf(pid).map((other) => this.moveFollower(other, to)));
+    jobs.assign(jobs.startedAs(pid), to === this.node.self ? undefined : to);
+    return errors.find((each) => each !== undefined);
+  }
+
+  private placeAll(): void {
+    for (const { pid: first, node, began } of this.jobs.all()) {
+      if (node === undefined || Date.now() - began < intervalMs) continue;
+      for (const pid of [first, ...this.followersOf(first)]) {
+        const one = this.processes.track(pid);
+        if (one !== undefined && this.isDue(one)) this.pending.set(pid, this.place(one, first, node));
+      }
+    }
+  }
+
+  private isDue(one: AdoptedProcess): boolean {
+    if (one.record.node !== undefined || one.goingTo !== undefined || one.backoffUntil > this.node.now()) return false;
+    const name = one.read()?.name;
+    return name !== undefined && !mosrunNames.includes(name);
+  }
+
+  /** If the node refuses, a job that is not locked is left to the balancer. */
+  private async place({ id, record: { pid } }: AdoptedProcess, first: number, to: number): Promise<void> {
+    const error = await this.processes.move(id, to, 'asked');
+    this.pending.delete(pid);
+    const isRefused = error instanceof FarmError && /^(?:migrate|link)\./.test(error.code);
+    if (isRefused && !this.processes.isLocked(pid)) this.jobs.assign(this.jobs.startedAs(first), undefined);
+  }
+
+  private followersOf(first: number): readonly number[] {
+    const hasComputed = (pid: number): boolean => (statOf(pid)?.ticks ?? 0) * tickMs >= minFollowerCpuMs;
+    const [, ...others] = this.jobs.processesFrom(first);
+    return others.filter((pid) => hasComputed(pid) || this.processes.isAway(pid));
+  }
+
+  private async moveFollower(pid: number, to: number): Promise<FarmError | undefined> {
+    await this.pending.get(pid);
+    const one = this.processes.track(pid);
+    const error = one && (await this.processes.move(one.id, to, 'asked'));
+    if (error === undefined || one?.read() === undefined) return undefined;
+    return new FarmError('process.immovable', `its process ${pid} has not followed: ${errorMessage(error)}`);
+  }
+}

@@ -1,0 +1,97 @@
+// Answers each new mosrun, which waits on a FIFO named by its pid, whether it may become its program or must start a
+// self-contained job. See tools/mosrun for the other side.
+import { closeSync, constants, fstatSync, lstatSync, openSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage, FarmError, systemCode } from '../../../base/errors.ts';
+import type { Log } from '../../../base/log.ts';
+import { mosrunNames } from '../../../cluster/mosrun-names.ts';
+import { announceAgent, createDeputiesDirectory, removeEntry, watchDeputies } from '../home/deputies-directory.ts';
+import { deputyProgram } from './deputy-program.ts';
+import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+
+export type Launch =
+  /** `file`: the argument of `farm-deputy exec`. */
+  | { readonly kind: 'exec'; readonly file: string }
+  /** `notice`: why, if the user has not asked for it. */
+  | { readonly kind: 'self-contained'; readonly notice?: string };
+
+/** mosrun opens its FIFO just after creating it. If it is slower than this, the next scan finds it again. */
+const [openIntervalMs, openAttempts] = [5, 200];
+
+/** `decide` throws what mosrun is to print. Returns a stop function. Throws system errors. */
+export function serveLaunchRequests(
+  directory: string,
+  log: Log,
+  decide: (process: PlainProcess) => Promise<Launch>,
+): () => void {
+  const pending = new Set<string>();
+
+  async function answer(name: string): Promise<void> {
+    const path = join(directory, name);
+    const entry = lstatSync(path, { throwIfNoEntry: false });
+    if (entry === undefined) return; // inotify also reports deletions
+    if (!entry.isFIFO()) return removeEntry(path);
+    const mosrunOf = (uid: number): PlainProcess | undefined => {
+      const process = readPlainProcess(Number(name));
+      return process && mosrunNames.includes(process.name) && process.uids.every((id) => id === uid)
+        ? process
+        : undefined;
+    };
+    const fifo = await openWhenRead(path);
+    if (fifo === undefined) return mosrunOf(entry.uid) === undefined ? removeEntry(path) : undefined;
+    try {
+      removeEntry(path);
+      const opened = fstatSync(fifo);
+      if (!opened.isFIFO()) return;
+      const process = mosrunOf(opened.uid);
+      const launch = process === undefined ? Promise.reject(notMosrunError(name)) : decide(process);
+      const lines = await launch.then(linesOf, failureLines);
+      writeSync(fifo, lines.map((line) => `${line.replaceAll(/\s*\n\s*/g, ' ')}\n`).join(''));
+    } finally {
+      closeSync(fifo);
+    }
+  }
+
+  function failureLines(error: unknown): readonly string[] {
+    if (error instanceof FarmError) return ['fail', error.message, error.hint ?? 'mosrun --help lists the options'];
+    log('warn', 'deputy.refused', { file: directory, reason: errorMessage(error) });
+    return ['fail', errorMessage(error), 'journalctl -u farm-agent says more'];
+  }
+
+  createDeputiesDirectory(directory);
+  // The file stays, so that mosrun cannot miss it between two agents.
+  announceAgent(directory);
+  return watchDeputies(directory, log, (name) => {
+    if (pending.has(name)) return;
+    pending.add(name);
+    answer(name)
+      .catch((error) => log('warn', 'deputy.refused', { file: join(directory, name), reason: errorMessage(error) }))
+      .finally(() => pending.delete(name));
+  });
+}
+
+function linesOf(launch: Launch): readonly string[] {
+  return launch.kind === 'exec' ? [launch.kind, deputyProgram(), launch.file] : [launch.kind, launch.notice ?? ''];
+}
+
+function notMosrunError(pid: string): FarmError {
+  return new FarmError(
+    'job.caller',
+    `process ${pid} is not mosrun, or runs in a container or with the privileges of two users`,
+    'start the program without mosrun, or mosrun from a login of its user',
+  );
+}
+
+/** Returns undefined if the FIFO gets no reader. */
+async function openWhenRead(path: string): Promise<number | undefined> {
+  for (let attempt = 0; attempt < openAttempts; attempt++) {
+    try {
+      return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
+    } catch (error) {
+      if (systemCode(error) !== 'ENXIO') throw error;
+    }
+    await delay(openIntervalMs, undefined, { ref: false });
+  }
+  return undefined;
+}

@@ -1,0 +1,103 @@
+// Decides how a mosrun starts its program: as a plain process, which moves by adoption, or as a self-contained job.
+import { readFile, readlink } from 'node:fs/promises';
+import { FarmError } from '../../../base/errors.ts';
+import type { JobId } from '../../../cluster/job-id.ts';
+import { callNode } from '../../../cluster/link/link.ts';
+import { deputyProtocol, probeCall } from '../../../cluster/messages/adoption.ts';
+import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
+import { maxListedArgLength, maxListedArgs } from '../../../cluster/messages/server/jobs.ts';
+import { type MapNodes, type MosrunCommand, parseMosrun } from '../home/mosrun-options.ts';
+import { jobEnvironment, jobIdOf } from '../home/specification.ts';
+import { forceHint, namedNodes } from '../home/start-job.ts';
+import type { ThisNode } from '../job/this-node.ts';
+import type { Adoptions } from './adoptions.ts';
+import { whyDeputyIsUnavailable } from './deputy-program.ts';
+import type { Launch } from './launch-requests.ts';
+import type { MosrunJobs } from './mosrun-jobs.ts';
+import type { PlainProcess } from './plain-process.ts';
+
+export interface LaunchOptions {
+  readonly jobs: MosrunJobs;
+  readonly adoptions: Pick<Adoptions, 'lock'>;
+  /** True with `home_lost: restart`. */
+  readonly mustOutliveHome: boolean;
+  readonly nodes: MapNodes;
+  /** Returns the best node, for mosrun -b. */
+  readonly place: (job: { readonly id: JobId }, jobOptions: JobOptions) => number;
+  readonly onStart: () => void;
+}
+
+/** Throws `FarmError` if the command is invalid, or its node is down or takes no guests. */
+export async function launch(node: ThisNode, options: LaunchOptions, process: PlainProcess): Promise<Launch> {
+  const { pid, start, name, uids } = process;
+  const [argv, environment, directory] = await Promise.all([
+    readStrings(pid, 'cmdline'),
+    readStrings(pid, 'environ'),
+    readlink(`/proc/${pid}/cwd`),
+  ]);
+  const run = parseMosrun(name, argv.slice(2), options.nodes);
+  options.jobs.remove(pid); // `mosrun mosrun PROGRAM`
+  if (run.isSelfContained || options.mustOutliveHome) return { kind: 'self-contained' };
+  const unavailable = whyDeputyIsUnavailable(node.versions.kernel);
+  if (unavailable !== undefined) return selfContainedBecause(`this node ${unavailable}`);
+  const id = jobIdOf(node.self, process);
+  const { target, unfit } =
+    run.place.kind === 'best' ? { target: options.place({ id }, run.options) } : await findNamedNode(node, run);
+  if (unfit !== undefined) return selfContainedBecause(`node ${target} cannot run a copy of the program: ${unfit}`);
+  const [program, ...rest] = run.args;
+  const args = [run.name ?? program, ...rest];
+  const strings = [program, args.length, ...args, '', ...jobEnvironment(environment, id, run.portable)];
+  const job = {
+    pid,
+    start,
+    args: run.args
+      .slice(0, maxListedArgs)
+      .map((arg) => Buffer.from(arg, 'latin1').toString().slice(0, maxListedArgLength)),
+    directory,
+    began: Date.now(),
+    node: target === node.self ? undefined : target,
+    allowed: run.options.allowed,
+    hint: run.options.hint,
+    portable: run.portable,
+  };
+  const [uid = 0] = uids;
+  const file = options.jobs.add(job, uid, Buffer.from(`${strings.join('\0')}\0`, 'latin1'));
+  if (run.options.locked) options.adoptions.lock(pid, true);
+  node.log('info', 'job.started', { job: id, home: node.self, user: uid });
+  options.onStart();
+  return { kind: 'exec', file };
+}
+
+function selfContainedBecause(reason: string): Launch {
+  return { kind: 'self-contained', notice: `${reason}; the job runs as with --self-contained` };
+}
+
+/** Reads as latin1, which keeps every byte. */
+async function readStrings(pid: number, name: 'cmdline' | 'environ'): Promise<readonly string[]> {
+  return (await readFile(`/proc/${pid}/${name}`, 'latin1')).split('\0').slice(0, -1);
+}
+
+/** Returns the first of the command's nodes that takes guests. `unfit`: why it cannot host an adopted process. */
+async function findNamedNode(
+  { self, link, versions }: ThisNode,
+  run: MosrunCommand,
+): Promise<{ readonly target: number; readonly unfit?: string | undefined }> {
+  const request = {
+    protocol: deputyProtocol,
+    homeFeatures: versions.features,
+    neededFeatures: run.portable ? [] : versions.features,
+  };
+  for (const target of namedNodes(run, self)) {
+    if (target === self) break;
+    try {
+      const { unfit } = await callNode(link, target, probeCall, request);
+      if (unfit === undefined || !run.force) return { target, unfit };
+    } catch (error) {
+      if (!(error instanceof FarmError)) throw error;
+      if (run.force) continue;
+      if (error.code === 'link.refused') return { target, unfit: error.message };
+      throw new FarmError(error.code, error.message, forceHint, error);
+    }
+  }
+  return { target: self };
+}

@@ -1,0 +1,84 @@
+// Records the ordinary mosrun jobs of this node. Such a job is a plain process with its descendants, and the options
+// of its mosrun apply to each of them. The records are in /run, for the next agent.
+import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readTextOrEmpty, statOf } from '../criu/processes.ts';
+import { isRunning } from './deputy-program.ts';
+import { ancestorsOf, numbersIn } from './plain-process.ts';
+import { findRecords, type MosrunJob, readMosrunJob, replaceFile } from './state-files.ts';
+
+/** Users can open the file that is theirs, but list nothing. */
+const directoryMode = 0o711;
+
+export class MosrunJobs {
+  /** Keyed by the pid of the first process. */
+  private readonly jobs = new Map<number, MosrunJob>();
+  private readonly directory: string;
+
+  constructor(directory: string) {
+    this.directory = directory;
+    mkdirSync(directory, { recursive: true, mode: directoryMode });
+    for (const job of findRecords(directory, readMosrunJob)) this.jobs.set(job.pid, job);
+  }
+
+  all(): readonly MosrunJob[] {
+    return [...this.jobs.values()];
+  }
+
+  /** Returns the job whose first process this is. */
+  startedAs(pid: number): MosrunJob | undefined {
+    const job = this.jobs.get(pid);
+    return job !== undefined && job.start === statOf(pid)?.start ? job : undefined;
+  }
+
+  /** Returns the innermost job that a process belongs to. */
+  of(pid: number): MosrunJob | undefined {
+    if (this.jobs.size === 0) return undefined;
+    return [pid, ...ancestorsOf(pid)].map((each) => this.startedAs(each)).find((job) => job !== undefined);
+  }
+
+  /** Returns a process and its descendants, without those of nested jobs. */
+  processesFrom(pid: number): readonly number[] {
+    const children = numbersIn(`/proc/${pid}/task`)
+      .flatMap((tid) => readTextOrEmpty(`/proc/${pid}/task/${tid}/children`).match(/\d+/g) ?? [])
+      .map(Number);
+    return [pid, ...children.flatMap((child) => (this.startedAs(child) ? [] : this.processesFrom(child)))];
+  }
+
+  /** Records a job. Returns the path of a file with `command`, which only the user `uid` can read. */
+  add(job: MosrunJob, uid: number, command: Buffer): string {
+    this.remove(job.pid);
+    const file = join(this.directoryOf(job.pid), 'command');
+    mkdirSync(this.directoryOf(job.pid), { mode: directoryMode });
+    this.save(job);
+    writeFileSync(file, command, { mode: 0o400 });
+    chownSync(file, uid, 0);
+    return file;
+  }
+
+  /** Sets the node where the job's processes are to compute. Undefined leaves them to the balancer. */
+  assign(job: MosrunJob | undefined, node: number | undefined): void {
+    if (job !== undefined && job.node !== node) this.save({ ...job, node });
+  }
+
+  remove(pid: number): void {
+    this.jobs.delete(pid);
+    rmSync(this.directoryOf(pid), { recursive: true, force: true });
+  }
+
+  /** Forgets the jobs whose first process has ended, and returns them. */
+  prune(): readonly MosrunJob[] {
+    const ended = this.all().filter((job) => !isRunning(job));
+    for (const { pid } of ended) this.remove(pid);
+    return ended;
+  }
+
+  private save(job: MosrunJob): void {
+    this.jobs.set(job.pid, job);
+    replaceFile(this.directoryOf(job.pid), 'record', JSON.stringify(job));
+  }
+
+  private directoryOf(pid: number): string {
+    return join(this.directory, String(pid));
+  }
+}
