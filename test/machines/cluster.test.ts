@@ -31,11 +31,9 @@ async function pollUntil(machine: string, line: string, wanted: RegExp, seconds:
 beforeAll(async () => {
   ({ lab, directory } = await resumeNodes('cluster-test', ciNodeOptions));
   const settings = (id: number) => `printf 'AUTODISC=1\\nMYOMID=${id}\\n' > /etc/openmosix/openmosix.config`;
-  await on('n3', `${settings(3)}; sync`);
-  await lab.power('n3', 'off');
-  // Stop both agents before restarting either, so that neither learns of n3 from the other.
-  for (const [index, name] of ['n1', 'n2'].entries())
-    await on(name, `systemctl stop farm-agent; ${settings(index + 1)}`);
+  // Stop all agents before restarting any, so that none learns of n3 from another.
+  for (const [index, name] of ['n1', 'n2', 'n3'].entries())
+    await on(name, `systemctl stop farm-agent; ${settings(index + 1)}; sync`);
   for (const name of ['n1', 'n2']) await on(name, 'systemctl start farm-agent');
 });
 
@@ -53,14 +51,8 @@ describe('nodes without a map', () => {
 
   it('admit a late joiner without restarts', async () => {
     expect(await on('n1', 'mosctl isup 3 2>&1; true')).not.toMatch(/^yes/);
-    const before = Date.now();
-    await lab.power('n3', 'on');
-    await waitForNodes(
-      directory,
-      ['n3'],
-      ({ stage, agent, bootedAt = 0 }) => bootedAt > before && stage === 'up' && (agent?.counts.alive ?? 0) >= 2,
-      bootSeconds,
-    );
+    await on('n3', 'systemctl start farm-agent');
+    await pollUntil('n3', 'mosctl isup 1 2>&1', /^yes$/, 60);
     for (const machine of ['n1', 'n2']) await pollUntil(machine, 'mosctl isup 3', /^yes$/, 30);
     expect(await on('n1', 'systemctl show farm-agent -p NRestarts --value')).toBe('0');
   });

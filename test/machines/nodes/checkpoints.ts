@@ -13,7 +13,8 @@ import type { ThreeNodes } from '../../support/three-nodes.ts';
 /** A dead node is declared lost after 60 s, plus a few seconds for merely partitioned nodes to notice. */
 const lostSeconds = 240;
 
-const counting = (to: number) => `sh -c "i=0; while [ \\$i -lt ${to} ]; do i=\\$((i+1)); echo \\$i; sleep 0.2; done"`;
+/** Counts until the file /run/counted exists on its home node. */
+const counting = 'sh -c "i=0; until [ -e /run/counted ]; do i=\\$((i+1)); echo \\$i; sleep 0.2; done"';
 const whereFile = 'until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done';
 
 export function checkpointsWork(nodes: () => ThreeNodes): void {
@@ -40,7 +41,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
     it('resumes from the last one when its node is powered off, with its lock and no duplicate output', async () => {
       expect(
         await n1(
-          `mosrun -A 30 -2 flock /run/counting ${counting(400)} > /run/count & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; ${whereFile}; echo there`,
+          `mosrun -A 30 -2 flock /run/counting ${counting} > /run/count & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; ${whereFile}; echo there`,
           240,
         ),
       ).toBe('there');
@@ -61,8 +62,9 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       const again = await eventually(runsAgain, lostSeconds, 'it runs on another node');
       expect(again.home).toBe(1);
       expect(await n1('flock -n /run/counting echo free || echo held')).toBe('held');
-      expect(await n1('wait $P; echo over; tail -1 /run/count', 600)).toBe('over\n400');
-      expect(await n1('seq 400 | cmp - /run/count && flock -n /run/counting echo same')).toBe('same');
+      const countsOn = 'N=$(wc -l < /run/count); until [ $(wc -l < /run/count) -gt $((N + 5)) ]; do sleep 1; done';
+      expect(await n1(`${countsOn}; touch /run/counted; wait $P; echo $?; rm /run/counted`, 600)).toBe('0');
+      expect(await n1('seq $(wc -l < /run/count) | cmp - /run/count && flock -n /run/counting echo same')).toBe('same');
       expect(jobs()).toMatchObject({ jobs: [], left: [] });
     }, 1200_000);
 
@@ -94,7 +96,7 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
       async () => {
         // The new home lacks this user mount.
         await n1(
-          `mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting(100_000)} > /run/count & echo begun`,
+          `mkdir -p /mnt/own; mount -t tmpfs own /mnt/own; mosrun -A 30 -3 ${counting} > /run/count & echo begun`,
         );
         const job = await eventually(
           () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 3),
