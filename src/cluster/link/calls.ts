@@ -12,14 +12,9 @@ import { LinkRpcClient, pingCallName } from './rpc-client.ts';
 const maxConcurrentRequests = 512;
 const purpose = 'calls';
 
-type RequestHandler = (from: number, body: unknown) => Promise<unknown>;
+export type RequestHandler = (from: number, body: unknown) => Promise<unknown>;
 
-export interface Calls extends Pick<Link, 'call' | 'answer'> {
-  /** Closes all streams. The outcome of in-flight requests is unknown. */
-  close(): void;
-}
-
-export interface CallsOptions extends Pick<Link, 'open' | 'serve'> {
+interface CallsOptions {
   /** Returns the node's address in the current map. Streams with any other address are stale. */
   readonly addressOf: (node: number) => string | undefined;
   /** How long a live node may take to answer a ping. */
@@ -27,33 +22,46 @@ export interface CallsOptions extends Pick<Link, 'open' | 'serve'> {
   readonly onError: (name: string, error: unknown) => void;
 }
 
-export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: CallsOptions): Calls {
-  const handlers = new Map<string, RequestHandler>([[pingCallName, async () => null]]);
-  const streams = new Map<number, { readonly address: string | undefined; readonly made: Promise<LinkRpcClient> }>();
-  serve(purpose, (from, _header, stream) => serveRequests(from, stream));
+interface PeerConnection {
+  readonly address: string | undefined;
+  readonly client: Promise<LinkRpcClient>;
+}
 
-  function serveRequests(from: number, stream: Duplex): void {
+export class LinkCalls implements Pick<Link, 'call' | 'answer'> {
+  private readonly link: Pick<Link, 'open'>;
+  private readonly options: CallsOptions;
+  private readonly handlers = new Map<string, RequestHandler>([[pingCallName, async () => null]]);
+  private readonly connections = new Map<number, PeerConnection>();
+
+  constructor(link: Pick<Link, 'open' | 'serve'>, options: CallsOptions) {
+    this.link = link;
+    this.options = options;
+    link.serve(purpose, (from, _header, stream) => this.serveRequests(from, stream));
+  }
+
+  answer(name: string, handler: RequestHandler): void {
+    this.handlers.set(name, handler);
+  }
+
+  async call(node: number, name: string, body: unknown): Promise<unknown> {
+    encodeFrame({ number: Number.MAX_SAFE_INTEGER, name, body }); // rejects an oversized request before connecting
+    return (await this.clientFor(node)).ask(name, body);
+  }
+
+  /** Closes all outgoing streams. The outcome of in-flight requests is unknown. */
+  close(): void {
+    for (const { client } of this.connections.values())
+      void client.then(
+        (connected) => connected.close(),
+        () => {},
+      );
+  }
+
+  private serveRequests(from: number, stream: Duplex): void {
+    const { addressOf, onError } = this.options;
     const read = frameReader();
-    const requests: LinkRequest[] = [];
     const address = addressOf(from);
-    let busy = 0;
-    const next = (): LinkRequest | undefined => (busy < maxConcurrentRequests ? requests.shift() : undefined);
-    const work = () => {
-      for (let request = next(); request !== undefined; request = next()) {
-        busy += 1;
-        void respond(from, request).then((bytes) => {
-          // Backpressure: a request counts until its reply is flushed.
-          const onSent = () => {
-            busy -= 1;
-            work();
-          };
-          if (!stream.destroyed) stream.write(bytes, onSent);
-          else onSent();
-        });
-      }
-      if (requests.length > 0) stream.pause();
-      else stream.resume();
-    };
+    const queue = new RequestQueue(stream, (request) => this.respond(from, request));
     stream.on('error', () => stream.destroy()); // the client has disconnected
     stream.on('end', () => stream.destroy());
     stream.on('data', (chunk: Buffer) => {
@@ -62,19 +70,19 @@ export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: 
         return;
       }
       try {
-        requests.push(...read(chunk).map(readRequestFrame));
+        queue.waiting.push(...read(chunk).map(readRequestFrame));
       } catch (error) {
         onError(purpose, error);
         stream.destroy();
         return;
       }
-      work();
+      queue.drain();
     });
   }
 
-  async function respond(from: number, { number, name, body }: LinkRequest): Promise<Buffer> {
+  private async respond(from: number, { number, name, body }: LinkRequest): Promise<Buffer> {
     try {
-      const handle = handlers.get(name);
+      const handle = this.handlers.get(name);
       if (handle === undefined)
         throw new FarmError(
           'link.refused',
@@ -83,55 +91,74 @@ export function createLinkCalls({ open, serve, addressOf, timeoutMs, onError }: 
         );
       return encodeFrame({ number, ok: true, value: await handle(from, body) });
     } catch (error) {
-      if (!(error instanceof FarmError || error instanceof WireError)) onError(name, error);
+      if (!(error instanceof FarmError || error instanceof WireError)) this.options.onError(name, error);
       return encodeFrame({ number, ...failure(error) });
     }
   }
 
   /** Returns a live client for `node`. Throws the errors of `open`. */
-  async function streamTo(node: number): Promise<LinkRpcClient> {
-    for (const attempt of [1, 2]) {
-      const known = streams.get(node);
+  private async clientFor(node: number): Promise<LinkRpcClient> {
+    for (let attempt = 0; attempt < 2; attempt += 1) {
+      const known = this.connections.get(node);
       // A stream to an old address closes itself once idle.
-      if (known === undefined || known.address !== addressOf(node)) return await connect(node);
-      const found = await known.made;
-      if (await found.isAlive()) return found;
-      if (streams.get(node) === known) streams.delete(node);
-      if (attempt === 2) break;
+      if (known === undefined || known.address !== this.options.addressOf(node)) return await this.connect(node);
+      const client = await known.client;
+      if (await client.isAlive()) return client;
+      if (this.connections.get(node) === known) this.connections.delete(node);
     }
-    throw new FarmError(
-      'link.down',
-      `node ${node} cannot be reached: its streams break`,
-      'mosctl status says whether it is up',
-    );
+    throw unreachableError(node, 'its streams break');
   }
 
-  function connect(node: number): Promise<LinkRpcClient> {
+  private connect(node: number): Promise<LinkRpcClient> {
     const forget = () => {
-      if (streams.get(node)?.made === made) streams.delete(node);
+      if (this.connections.get(node)?.client === client) this.connections.delete(node);
     };
-    const made: Promise<LinkRpcClient> = open(node, purpose, {}).then(
-      (stream) => new LinkRpcClient(stream, node, timeoutMs, forget),
-    );
-    made.catch(forget);
-    streams.set(node, { address: addressOf(node), made });
-    return made;
+    const client: Promise<LinkRpcClient> = this.link
+      .open(node, purpose, {})
+      .then((stream) => new LinkRpcClient(stream, node, this.options.timeoutMs, forget));
+    client.catch(forget);
+    this.connections.set(node, { address: this.options.addressOf(node), client });
+    return client;
+  }
+}
+
+/** Runs one peer's requests, and pauses its stream while any have to wait. */
+class RequestQueue {
+  readonly waiting: LinkRequest[] = [];
+  private readonly stream: Duplex;
+  private readonly respond: (request: LinkRequest) => Promise<Buffer>;
+  private running = 0;
+
+  constructor(stream: Duplex, respond: (request: LinkRequest) => Promise<Buffer>) {
+    this.stream = stream;
+    this.respond = respond;
   }
 
-  return {
-    answer: (name, handler) => void handlers.set(name, handler),
-    async call(node, name, body) {
-      encodeFrame({ number: Number.MAX_SAFE_INTEGER, name, body });
-      return (await streamTo(node)).ask(name, body);
-    },
-    close() {
-      for (const { made } of streams.values())
-        void made.then(
-          (stream) => stream.close(),
-          () => {},
-        );
-    },
-  };
+  drain(): void {
+    while (this.running < maxConcurrentRequests) {
+      const request = this.waiting.shift();
+      if (request === undefined) break;
+      this.running += 1;
+      void this.respond(request).then((reply) => this.send(reply));
+    }
+    if (this.waiting.length > 0) this.stream.pause();
+    else this.stream.resume();
+  }
+
+  /** Backpressure: a request counts until its reply is flushed. */
+  private send(reply: Buffer): void {
+    const onSent = () => {
+      this.running -= 1;
+      this.drain();
+    };
+    if (this.stream.destroyed) onSent();
+    else this.stream.write(reply, onSent);
+  }
+}
+
+export function unreachableError(node: number, reason: string, cause?: unknown): FarmError {
+  const hint = 'mosctl status says whether it is up';
+  return new FarmError('link.down', `node ${node} cannot be reached: ${reason}`, hint, cause);
 }
 
 function failure(error: unknown): object {

@@ -24,20 +24,20 @@ export interface Link {
 /**
  * Sends a typed request. Throws the remote error, `FarmError` `link.*`, or `WireError` `shape` for an invalid reply.
  */
-export async function callNode<Question, Reply>(
+export async function callNode<Request, Reply>(
   link: Pick<Link, 'call'>,
   node: number,
-  call: Call<Question, Reply>,
-  request: Question,
+  call: Call<Request, Reply>,
+  request: Request,
 ): Promise<Reply> {
   return call.readReply(await link.call(node, call.name, request));
 }
 
 /** Registers a typed handler. Invalid requests are rejected before it runs. */
-export function serveCall<Question, Reply>(
+export function serveCall<Request, Reply>(
   link: Pick<Link, 'answer'>,
-  call: Call<Question, Reply>,
-  handler: (from: number, request: Question) => Promise<Reply> | Reply,
+  call: Call<Request, Reply>,
+  handler: (from: number, request: Request) => Promise<Reply> | Reply,
 ): void {
   link.answer(call.name, async (from, body) => (await handler(from, call.readRequest(body))) ?? {});
 }

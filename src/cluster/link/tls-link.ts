@@ -17,7 +17,7 @@ import type { Log } from '../../base/log.ts';
 import { linkKey } from '../key.ts';
 import type { ClusterMap } from '../map/nodes.ts';
 import { readOpening } from '../messages/envelope.ts';
-import { createLinkCalls, encodeFailure, waitForAccept } from './calls.ts';
+import { encodeFailure, LinkCalls, type RequestHandler, unreachableError, waitForAccept } from './calls.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame } from './frames.ts';
 import { formatIdentity, keyName, parseIdentity, pskForCaller, serverId } from './identity.ts';
@@ -71,93 +71,156 @@ export const baseTlsOptions = {
 
 /** Listens on this node's address. Throws `FarmError` `link.port`. */
 export async function startLink(options: LinkOptions): Promise<RunningLink> {
-  const {
-    self,
-    keys,
-    refuse,
-    log,
-    timeoutMs = defaultTimeoutMs,
-    maxConnections = defaultMaxConnections,
-    prefersChacha = isChachaFaster(),
-  } = options;
-  const handlers = new Map<string, Handler>();
-  const streams = new Set<Socket>();
-  const counts = new Map<number, number>();
-  let isClosed = false;
+  const link = new TlsLink(options);
+  await link.listen();
+  return link;
+}
 
-  const nodeAt = (address: string | undefined) => {
-    const plain = address === undefined ? undefined : ipv4FromPeer(address);
-    const node = plain === undefined ? undefined : options.map().ids.get(plain);
-    return node ?? (plain !== undefined && plain === options.server?.() ? serverId : undefined);
-  };
-  const identities = new WeakMap<object, number>();
-  const suites = tlsSuites(prefersChacha);
-  const secure = createTlsServer({
-    ...baseTlsOptions,
-    ...suites,
-    handshakeTimeout: timeoutMs,
-    pskCallback(socket: TLSSocket, text: string) {
-      const identity = parseIdentity(text);
-      const key = pskForCaller(identity, self.id, nodeAt(socket.remoteAddress), keys());
-      if (key === undefined || identity === undefined) {
-        refuse(
-          'link.identity',
-          socket.remoteAddress ?? '',
-          `it says that it is "${text.replace(/[^\x20-\x7e]/g, '?').slice(0, 80)}"`,
-        );
-        return null;
-      }
-      identities.set(socket, identity.from);
-      return key;
-    },
-  } as TLSSocketOptions & { handshakeTimeout: number; allowHalfOpen: boolean });
-  secure.on('tlsClientError', (error, socket) => {
-    refuse('link.handshake', socket.remoteAddress ?? '', systemCode(error) ?? error.message);
-    socket.destroy();
-  });
-  secure.on('secureConnection', (socket) => {
-    const from = identities.get(socket);
-    socket.on('error', () => socket.destroy());
-    if (from === undefined) socket.destroy();
-    else void receive(from, socket);
-  });
-  const server = createServer(
-    { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs, noDelay: true },
-    (raw) => {
-      const from = nodeAt(raw.remoteAddress);
-      const count = from === undefined ? 0 : (counts.get(from) ?? 0);
-      raw.on('error', () => raw.destroy());
-      if (from === undefined || isClosed || streams.size >= maxConnections || count >= maxConnectionsPerNode) {
-        refuse(
-          from === undefined ? 'link.stranger' : 'link.many',
-          raw.remoteAddress ?? '',
-          'its connection was closed',
-        );
-        raw.destroy();
-        return;
-      }
-      track(raw);
-      counts.set(from, count + 1);
-      raw.once('close', () => counts.set(from, (counts.get(from) ?? 1) - 1));
-      secure.emit('connection', raw);
-    },
-  );
-  server.on('error', (error) => log('error', 'link.socket', { reason: errorMessage(error) }));
-  await listen(server, self.address, options.port ?? defaultLinkPort);
+/** An incoming connection passes through `admit` (TCP), `authenticate` (TLS) and `dispatch` (its first frame). */
+class TlsLink implements RunningLink {
+  readonly self: number;
+  readonly port: number;
+  private readonly options: LinkOptions;
+  private readonly timeoutMs: number;
+  private readonly suites: ReturnType<typeof tlsSuites>;
+  private readonly tcpServer: Server;
+  private readonly tlsServer: Server;
+  private readonly calls: LinkCalls;
+  private readonly handlers = new Map<string, Handler>();
+  private readonly sockets = new Set<Socket>();
+  private readonly incomingByNode = new Map<number, number>();
+  /** The node whose key each handshake uses. */
+  private readonly identities = new WeakMap<TLSSocket, number>();
+  private phase: 'open' | 'closed' = 'open';
 
-  function track(socket: Socket): void {
-    streams.add(socket);
-    socket.once('close', () => streams.delete(socket));
+  constructor(options: LinkOptions) {
+    this.options = options;
+    this.self = options.self.id;
+    this.port = options.port ?? defaultLinkPort;
+    this.timeoutMs = options.timeoutMs ?? defaultTimeoutMs;
+    this.suites = tlsSuites(options.prefersChacha ?? isChachaFaster());
+    this.tlsServer = this.createTlsServer();
+    this.tcpServer = createServer(
+      { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs, noDelay: true },
+      (socket) => this.admit(socket),
+    );
+    this.tcpServer.on('error', (error) => options.log('error', 'link.socket', { reason: errorMessage(error) }));
+    this.calls = new LinkCalls(this, {
+      timeoutMs: this.timeoutMs,
+      addressOf: (node) => options.map().addresses.get(node),
+      onError: (name, error) => options.log('error', 'link.fault', { call: name, error: errorMessage(error) }),
+    });
   }
 
-  async function receive(from: number, stream: Duplex): Promise<void> {
+  async listen(): Promise<void> {
+    const { address } = this.options.self;
+    const listening = once(this.tcpServer, 'listening');
+    this.tcpServer.listen({ host: address, port: this.port });
+    await listening.catch((error: unknown) => {
+      throw new FarmError(
+        'link.port',
+        `TCP ${address}:${this.port} cannot be listened to: ${errorMessage(error)}`,
+        'is another agent running? ss -ltnp',
+        error,
+      );
+    });
+  }
+
+  async open(node: number, purpose: string, header: unknown): Promise<Duplex> {
+    const openingFrame = encodeFrame({ purpose, header });
+    if (this.phase === 'closed') throw new FarmError('link.down', 'the agent of this node is ending');
+    const stream = node === this.self ? this.connectLoopback() : await this.connect(node);
+    stream.write(openingFrame);
+    await waitForAccept(stream, node, this.timeoutMs);
+    return stream;
+  }
+
+  serve(purpose: string, handler: Handler): void {
+    this.handlers.set(purpose, handler);
+  }
+
+  call(node: number, name: string, body: unknown): Promise<unknown> {
+    return this.calls.call(node, name, body);
+  }
+
+  answer(name: string, handler: RequestHandler): void {
+    this.calls.answer(name, handler);
+  }
+
+  async close(): Promise<void> {
+    if (this.phase === 'closed') return;
+    this.phase = 'closed';
+    this.calls.close();
+    for (const socket of this.sockets) socket.destroy();
+    await new Promise<void>((resolve) => this.tcpServer.close(() => resolve()));
+    this.tlsServer.close();
+  }
+
+  /** The TLS server does not listen: `admit` passes it the connections that are worth a handshake. */
+  private createTlsServer(): Server {
+    const server = createTlsServer({
+      ...baseTlsOptions,
+      ...this.suites,
+      handshakeTimeout: this.timeoutMs,
+      pskCallback: (socket: TLSSocket, identity: string) => this.authenticate(socket, identity),
+    } as TLSSocketOptions & { handshakeTimeout: number; allowHalfOpen: boolean });
+    server.on('tlsClientError', (error, socket) => {
+      this.options.refuse('link.handshake', socket.remoteAddress ?? '', systemCode(error) ?? error.message);
+      socket.destroy();
+    });
+    server.on('secureConnection', (socket) => {
+      const from = this.identities.get(socket);
+      socket.on('error', () => socket.destroy());
+      if (from === undefined) socket.destroy();
+      else void this.dispatch(from, socket);
+    });
+    return server;
+  }
+
+  private admit(socket: Socket): void {
+    const { maxConnections = defaultMaxConnections, refuse } = this.options;
+    const from = this.peerOf(socket);
+    const count = from === undefined ? 0 : (this.incomingByNode.get(from) ?? 0);
+    const isFull = this.sockets.size >= maxConnections || count >= maxConnectionsPerNode;
+    socket.on('error', () => socket.destroy());
+    if (from === undefined || this.phase === 'closed' || isFull) {
+      refuse(
+        from === undefined ? 'link.stranger' : 'link.many',
+        socket.remoteAddress ?? '',
+        'its connection was closed',
+      );
+      socket.destroy();
+      return;
+    }
+    this.track(socket);
+    this.incomingByNode.set(from, count + 1);
+    socket.once('close', () => this.incomingByNode.set(from, (this.incomingByNode.get(from) ?? 1) - 1));
+    this.tlsServer.emit('connection', socket);
+  }
+
+  /** Returns the pre-shared key for the peer's PSK identity, or null to fail the handshake. */
+  private authenticate(socket: TLSSocket, text: string): Buffer | null {
+    const identity = parseIdentity(text);
+    const key = pskForCaller(identity, this.self, this.peerOf(socket), this.options.keys());
+    if (key === undefined || identity === undefined) {
+      const shown = text.replace(/[^\x20-\x7e]/g, '?').slice(0, 80);
+      this.options.refuse('link.identity', socket.remoteAddress ?? '', `it says that it is "${shown}"`);
+      return null;
+    }
+    this.identities.set(socket, identity.from);
+    return key;
+  }
+
+  /** Passes the stream to the handler that its first frame names. */
+  private async dispatch(from: number, stream: Duplex): Promise<void> {
     try {
-      const { purpose, header } = readOpening(await firstFrame(stream, timeoutMs));
-      const handler = handlers.get(purpose);
-      if (handler === undefined || isClosed || (from === serverId) !== purpose.startsWith(serverPurposePrefix)) {
-        const hint = isClosed ? 'its agent is stopping' : 'do both nodes run the same version?';
+      const { purpose, header } = readOpening(await firstFrame(stream, this.timeoutMs));
+      const handler = this.handlers.get(purpose);
+      const isPermitted = (from === serverId) === purpose.startsWith(serverPurposePrefix);
+      if (handler === undefined || this.phase === 'closed' || !isPermitted) {
+        const hint = this.phase === 'closed' ? 'its agent is stopping' : 'do both nodes run the same version?';
         stream.end(
-          encodeFailure(new FarmError('link.refused', `node ${self.id} takes no stream for ${purpose}`, hint)),
+          encodeFailure(new FarmError('link.refused', `node ${this.self} takes no stream for ${purpose}`, hint)),
         );
         return;
       }
@@ -165,61 +228,43 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
       handler(from, header, stream);
     } catch (error) {
       stream.destroy();
-      refuse('link.frame', `node ${from}`, errorMessage(error));
+      this.options.refuse('link.frame', `node ${from}`, errorMessage(error));
     }
   }
 
-  async function open(node: number, purpose: string, header: unknown): Promise<Duplex> {
-    const openingFrame = encodeFrame({ purpose, header });
-    if (isClosed) throw new FarmError('link.down', 'the agent of this node is ending');
-    const stream = node === self.id ? openLoopback() : await connect(node);
-    stream.write(openingFrame);
-    await waitForAccept(stream, node, timeoutMs);
-    return stream;
-  }
-
-  function openLoopback(): Duplex {
+  private connectLoopback(): Duplex {
     const [near, far] = duplexPair();
     far.on('error', () => far.destroy());
     // duplexPair does not propagate destruction.
     near.once('close', () => far.destroy());
     far.once('close', () => near.destroy());
-    void receive(self.id, far);
+    void this.dispatch(this.self, far);
     return near;
   }
 
-  async function connect(node: number): Promise<Duplex> {
-    const address = options.map().addresses.get(node);
-    const down = (why: string, cause?: unknown) =>
-      new FarmError(
-        'link.down',
-        `node ${node} cannot be reached: ${why}`,
-        'mosctl status says whether it is up',
-        cause,
-      );
-    if (address === undefined || isIP(address) === 0) throw down('the map does not have it');
-    const [key] = keys();
+  private async connect(node: number): Promise<Duplex> {
+    const address = this.options.map().addresses.get(node);
+    if (address === undefined || isIP(address) === 0) throw unreachableError(node, 'the map does not have it');
+    const [key] = this.options.keys();
     const credentials: PSKCallbackNegotation = {
       psk: linkKey(key),
-      identity: formatIdentity({ from: self.id, to: node, key: keyName(key) }),
+      identity: formatIdentity({ from: this.self, to: node, key: keyName(key) }),
     };
-    const tcp = { host: address, port: options.port ?? defaultLinkPort, localAddress: self.address };
+    const tcp = { host: address, port: this.port, localAddress: this.options.self.address };
     const socket = connectTls({
       ...baseTlsOptions,
-      ciphers: suites.ciphers,
+      ciphers: this.suites.ciphers,
       ...tcp,
       pskCallback: () => credentials,
       checkServerIdentity: () => undefined, // no certificate: the pre-shared key authenticates the peer
     });
-    track(socket);
+    this.track(socket);
     try {
-      await once(socket, 'secureConnect', { signal: AbortSignal.timeout(timeoutMs) });
+      await once(socket, 'secureConnect', { signal: AbortSignal.timeout(this.timeoutMs) });
     } catch (error) {
       socket.on('error', () => {}).destroy();
-      throw down(
-        error instanceof Error && error.name === 'AbortError' ? `no answer in ${timeoutMs} ms` : errorMessage(error),
-        error,
-      );
+      const isTimeout = error instanceof Error && error.name === 'AbortError';
+      throw unreachableError(node, isTimeout ? `no answer in ${this.timeoutMs} ms` : errorMessage(error), error);
     }
     socket.on('error', () => socket.destroy());
     // tls.connect ignores these options. They avoid 40 ms delayed-ACK stalls and detect dead peers on idle streams.
@@ -228,45 +273,15 @@ export async function startLink(options: LinkOptions): Promise<RunningLink> {
     return socket;
   }
 
-  const serve = (purpose: string, handler: Handler) => void handlers.set(purpose, handler);
-  const {
-    call,
-    answer,
-    close: closeCalls,
-  } = createLinkCalls({
-    open,
-    serve,
-    timeoutMs,
-    addressOf: (node) => options.map().addresses.get(node),
-    onError: (name, error) => log('error', 'link.fault', { call: name, error: errorMessage(error) }),
-  });
-  return {
-    self: self.id,
-    port: options.port ?? defaultLinkPort,
-    open,
-    serve,
-    call,
-    answer,
-    async close() {
-      if (isClosed) return;
-      isClosed = true;
-      closeCalls();
-      for (const stream of streams) stream.destroy();
-      await new Promise<void>((resolve) => server.close(() => resolve()));
-      secure.close();
-    },
-  };
-}
+  /** Returns the id of the node or server at the socket's remote address, if known. */
+  private peerOf({ remoteAddress }: Socket): number | undefined {
+    const address = remoteAddress === undefined ? undefined : ipv4FromPeer(remoteAddress);
+    if (address === undefined) return undefined;
+    return this.options.map().ids.get(address) ?? (address === this.options.server?.() ? serverId : undefined);
+  }
 
-async function listen(server: Server, address: Ipv4, port: number): Promise<void> {
-  const listening = once(server, 'listening');
-  server.listen({ host: address, port });
-  await listening.catch((error: unknown) => {
-    throw new FarmError(
-      'link.port',
-      `TCP ${address}:${port} cannot be listened to: ${errorMessage(error)}`,
-      'is another agent running? ss -ltnp',
-      error,
-    );
-  });
+  private track(socket: Socket): void {
+    this.sockets.add(socket);
+    socket.once('close', () => this.sockets.delete(socket));
+  }
 }
