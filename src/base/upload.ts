@@ -59,10 +59,8 @@ const partialPrefix = '.upload-';
  * Starts an upload, reserving the `announced` bytes. Throws `upload.name`, `upload.exists`, `upload.full` or a system
  * error.
  */
-export async function openUpload(
-  { directory, limit, name, replace }: UploadTarget,
-  announced = 0,
-): Promise<UploadFile> {
+export async function openUpload(target: UploadTarget, announced = 0): Promise<UploadFile> {
+  const { directory, limit, name, replace } = target;
   if (name === '' || name.startsWith('.') || /[/\0]/.test(name) || Buffer.byteLength(name) > maxNameBytes) {
     throw new FarmError(
       'upload.name',
@@ -72,66 +70,85 @@ export async function openUpload(
   }
   const usage = acquireUsage(directory);
   const tempName = `${partialPrefix}${randomBytes(8).toString('hex')}`;
-  const tempPath = `${directory}/${tempName}`;
-  let handle: FileHandle;
-  let maxBytes: number;
   try {
     await usage.scanned;
     if (!replace && usage.whole.has(name)) throw existsError(name);
     const files = usage.whole.size + usage.partialSizes.size;
     if (files >= maxFiles && !usage.whole.has(name))
       throw new FarmError('upload.full', `${basename(directory)} has sent ${files} files`, cleanupHint(directory));
-    maxBytes = maxFileSize(limit - usedBytes(usage, name));
+    const maxBytes = maxFileSize(limit - usedBytes(usage, name));
     if (maxBytes < announced) throw quotaError(directory, limit);
     usage.partialSizes.set(tempName, announced);
-    handle = await open(
-      tempPath,
-      constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW,
-      0o600,
-    );
+    const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
+    const handle = await open(`${directory}/${tempName}`, flags, 0o600);
+    return new Upload(target, { usage, tempName, handle, announced }, maxBytes);
   } catch (error) {
     releaseUsage(directory, usage, tempName);
     throw error;
   }
-  let size = 0;
-  let isFinished = false;
+}
 
-  async function discard(): Promise<void> {
-    if (isFinished) return;
-    isFinished = true;
-    await handle.close().catch(() => {}); // closed already, or the last write failed: the file is removed either way
+interface PartialFile {
+  readonly usage: DirectoryUsage;
+  readonly tempName: string;
+  readonly handle: FileHandle;
+  /** Bytes reserved in `usage` before any were written. */
+  readonly announced: number;
+}
+
+class Upload implements UploadFile {
+  readonly limit: number;
+  private readonly target: UploadTarget;
+  private readonly partial: PartialFile;
+  private readonly tempPath: string;
+  private phase: 'writing' | 'finished' = 'writing';
+  private size = 0;
+
+  constructor(target: UploadTarget, partial: PartialFile, maxBytes: number) {
+    this.limit = maxBytes;
+    this.target = target;
+    this.partial = partial;
+    this.tempPath = `${target.directory}/${partial.tempName}`;
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    const { directory, limit, name } = this.target;
+    const { usage, tempName, handle, announced } = this.partial;
+    this.size += bytes.length;
+    usage.partialSizes.set(tempName, Math.max(this.size, announced));
+    if (usedBytes(usage, name) > limit) throw quotaError(directory, limit);
+    for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
+  }
+
+  async commit(): Promise<void> {
+    const { directory, name, replace } = this.target;
+    const { usage, handle } = this.partial;
+    const path = `${directory}/${name}`;
     try {
-      await rm(tempPath, { force: true });
+      await handle.datasync();
+      await handle.close();
+      if (replace) await rename(this.tempPath, path);
+      else await link(this.tempPath, path); // link(2) refuses to replace a file, unlike rename(2)
+      usage.whole.set(name, this.size);
+      await syncDirectoryAsync(directory);
+    } catch (error) {
+      throw systemCode(error) === 'EEXIST' ? existsError(name) : error;
     } finally {
-      releaseUsage(directory, usage, tempName);
+      await this.discard();
     }
   }
 
-  return {
-    limit: maxBytes,
-    async write(bytes) {
-      size += bytes.length;
-      usage.partialSizes.set(tempName, Math.max(size, announced));
-      if (usedBytes(usage, name) > limit) throw quotaError(directory, limit);
-      for (let at = 0; at < bytes.length; ) at += (await handle.write(bytes, at, bytes.length - at)).bytesWritten;
-    },
-    async commit() {
-      const place = `${directory}/${name}`;
-      try {
-        await handle.datasync();
-        await handle.close();
-        if (replace) await rename(tempPath, place);
-        else await link(tempPath, place); // link(2) refuses to replace a file, unlike rename(2)
-        usage.whole.set(name, size);
-        await syncDirectoryAsync(directory);
-      } catch (error) {
-        throw systemCode(error) === 'EEXIST' ? existsError(name) : error;
-      } finally {
-        await discard();
-      }
-    },
-    discard,
-  };
+  async discard(): Promise<void> {
+    if (this.phase === 'finished') return;
+    this.phase = 'finished';
+    const { usage, tempName, handle } = this.partial;
+    await handle.close().catch(() => {}); // closed already, or the last write failed: the file is removed either way
+    try {
+      await rm(this.tempPath, { force: true });
+    } finally {
+      releaseUsage(this.target.directory, usage, tempName);
+    }
+  }
 }
 
 /** Registers the upload synchronously, so that concurrent uploads share one record. */

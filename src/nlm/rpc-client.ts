@@ -5,7 +5,7 @@ import { portmapPort } from '../rpc/portmap/mappings.ts';
 import type { Transport } from '../rpc/program.ts';
 import { CallLimiter } from './call-limiter.ts';
 import { getPort, readPort, writeGetPort } from './get-port.ts';
-import type { CallOutcome, RemoteCall, RemoteReply } from './remote-call.ts';
+import type { CallOutcome, CallTransport, RemoteCall, RemoteReply } from './remote-call.ts';
 import { openTcpCalls } from './tcp-client.ts';
 import { openUdpCalls } from './udp-client.ts';
 
@@ -13,7 +13,7 @@ interface RpcClientOptions {
   /** Overrides port 111, for tests. */
   readonly portmapPort?: number;
   /** Multiplies all timeouts, for tests. */
-  readonly pace?: number;
+  readonly timeScale?: number;
 }
 
 export interface RpcClient {
@@ -34,34 +34,60 @@ interface CachedPort {
   until: number;
 }
 
-export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 }: RpcClientOptions = {}): RpcClient {
-  const clients = { udp: openUdpCalls(pace), tcp: openTcpCalls(pace) };
-  const ports = new Map<string, CachedPort>();
-  const limiter = new CallLimiter(callLimits);
-  let closed = false;
+export function openRpcClient(options: RpcClientOptions = {}): RpcClient {
+  return new PortmappedClient(options);
+}
 
-  async function queryPort(call: RemoteCall, transport: Transport): Promise<number | undefined> {
+/** Each call is queued, looks up its port, and tries its transports in order. */
+class PortmappedClient implements RpcClient {
+  private readonly portmapPort: number;
+  private readonly timeScale: number;
+  private readonly clients: Readonly<Record<Transport, CallTransport>>;
+  private readonly ports = new Map<string, CachedPort>();
+  private readonly limiter = new CallLimiter(callLimits);
+  private isClosed = false;
+
+  constructor(options: RpcClientOptions) {
+    this.portmapPort = options.portmapPort ?? portmapPort;
+    this.timeScale = options.timeScale ?? 1;
+    this.clients = { udp: openUdpCalls(this.timeScale), tcp: openTcpCalls(this.timeScale) };
+  }
+
+  call(call: RemoteCall): Promise<RemoteReply> {
+    const queued = this.isClosed ? undefined : this.limiter.take(call.to, () => this.attempt(call));
+    if (queued !== undefined) return queued;
+    const reason = this.isClosed ? 'the server is shutting down' : 'too many calls are queued';
+    return Promise.resolve({ kind: 'unanswered', reason, arrived: false });
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.clients.udp.close();
+    this.clients.tcp.close();
+  }
+
+  private async queryPort(call: RemoteCall, transport: Transport): Promise<number | undefined> {
     const query: RemoteCall = { ...call, ...getPort, args: (writer) => writeGetPort(writer, call, transport) };
-    for (const client of [clients.udp, clients.tcp]) {
-      const answered = await client.call(query, mapperPort);
+    for (const client of [this.clients.udp, this.clients.tcp]) {
+      const answered = await client.call(query, this.portmapPort);
       if (answered.kind === 'reply') return portIn(answered.reply.results);
     }
     return undefined;
   }
 
-  function portOf(call: RemoteCall, transport: Transport): Promise<number | undefined> {
+  private portOf(call: RemoteCall, transport: Transport): Promise<number | undefined> {
     const key = portKey(call, transport);
-    const known = ports.get(key);
+    const known = this.ports.get(key);
     if (known !== undefined && known.until > performance.now()) return known.port;
-    const found: CachedPort = { port: queryPort(call, transport), until: Number.POSITIVE_INFINITY };
+    const found: CachedPort = { port: this.queryPort(call, transport), until: Number.POSITIVE_INFINITY };
     void found.port.then((port) => {
-      found.until = performance.now() + (port === undefined ? negativeCacheTtlMs * pace : portCacheTtlMs);
+      found.until = performance.now() + (port === undefined ? negativeCacheTtlMs * this.timeScale : portCacheTtlMs);
     });
-    ports.delete(key);
-    ports.set(key, found);
-    for (const oldest of ports.keys()) {
-      if (ports.size <= maxCachedPorts) break;
-      ports.delete(oldest);
+    this.ports.delete(key);
+    this.ports.set(key, found);
+    for (const oldest of this.ports.keys()) {
+      if (this.ports.size <= maxCachedPorts) break;
+      this.ports.delete(oldest);
     }
     return found.port;
   }
@@ -70,25 +96,26 @@ export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 
    * Returns undefined if the program is not registered for this transport. If a cached port refuses the call, looks it
    * up again, since the client may have restarted.
    */
-  async function tryTransport(call: RemoteCall, transport: Transport): Promise<CallOutcome | undefined> {
+  private async tryTransport(call: RemoteCall, transport: Transport): Promise<CallOutcome | undefined> {
     const key = portKey(call, transport);
-    const cached = ports.get(key)?.port;
-    const port = await portOf(call, transport);
-    if (port === undefined || closed) return undefined;
-    const result = await clients[transport].call(call, port);
+    const cached = this.ports.get(key)?.port;
+    const port = await this.portOf(call, transport);
+    if (port === undefined || this.isClosed) return undefined;
+    const result = await this.clients[transport].call(call, port);
     if (result.kind === 'reply' && result.reply.results !== undefined) return result;
-    const known = ports.get(key)?.port;
-    ports.delete(key);
+    const known = this.ports.get(key)?.port;
+    this.ports.delete(key);
     const arrived = result.kind === 'none' && result.arrived;
-    if (!arrived && !closed && known !== undefined && known === cached) return tryTransport(call, transport);
+    if (!arrived && !this.isClosed && known !== undefined && known === cached)
+      return this.tryTransport(call, transport);
     return result.kind === 'none' ? result : { kind: 'none', reason: `refused by ${transport} port ${port}`, arrived };
   }
 
-  async function attempt(call: RemoteCall): Promise<RemoteReply> {
+  private async attempt(call: RemoteCall): Promise<RemoteReply> {
     let reason = `no program ${call.program} version ${call.version} at ${call.to}, or no port mapper`;
     let arrived = false;
     for (const transport of call.transports) {
-      const result = await tryTransport(call, transport);
+      const result = await this.tryTransport(call, transport);
       if (result?.kind === 'reply' && result.reply.results !== undefined) {
         return { kind: 'answered', results: result.reply.results, repeated: result.repeated || arrived };
       }
@@ -99,21 +126,6 @@ export function openRpcClient({ portmapPort: mapperPort = portmapPort, pace = 1 
     }
     return { kind: 'unanswered', reason, arrived };
   }
-
-  return {
-    call: (call) =>
-      (closed ? undefined : limiter.take(call.to, () => attempt(call))) ??
-      Promise.resolve({
-        kind: 'unanswered',
-        reason: closed ? 'the server is shutting down' : 'too many calls are queued',
-        arrived: false,
-      }),
-    close: () => {
-      closed = true;
-      clients.udp.close();
-      clients.tcp.close();
-    },
-  };
 }
 
 function portKey({ to, program, version }: RemoteCall, transport: Transport): string {

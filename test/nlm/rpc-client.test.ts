@@ -17,7 +17,7 @@ const program = 400_001;
 const from = ipv4('127.0.0.1');
 const to = ipv4('127.0.0.2');
 /** Scales all timeouts: 7 s becomes 70 ms. */
-const pace = 0.01;
+const timeScale = 0.01;
 
 let open: (Service | RpcClient)[] = [];
 afterEach(async () => {
@@ -45,7 +45,7 @@ async function serve(transports: readonly Transport[], port = 0): Promise<Servic
 }
 
 function caller(portmapPort: number): RpcClient {
-  const made = openRpcClient({ portmapPort, pace });
+  const made = openRpcClient({ portmapPort, timeScale });
   open.push(made);
   return made;
 }
