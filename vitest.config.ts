@@ -1,4 +1,4 @@
-// Projects that CI runs: unit (no root, about a minute), interop (other people's clients, needs root), boot,
+// Projects that CI runs: unit (no root, about a minute), interop (third-party clients, needs root), boot,
 // boot-clusters and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
 
@@ -32,7 +32,7 @@ export default defineConfig({
           globalSetup: ['test/support/temporary-directory.ts'],
           expect,
           testTimeout: 20_000,
-          isolate: false, // half the processor time; a file leaves no global of its process changed
+          isolate: false, // half the CPU time; a file leaves no global of its process changed
         },
       },
       {

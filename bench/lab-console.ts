@@ -72,11 +72,11 @@ async function onConsole(path: string, name: string, line: string, seconds: numb
   const mark = `mark${marks}x${process.pid}`;
   const socket = connect(path);
   await once(socket, 'connect');
-  let said = '';
+  let output = '';
   let broken: Error | undefined;
   // Read eagerly: if its client is slow, QEMU duplicates output in the machine's log.
   socket.setEncoding('utf8').on('data', (text) => {
-    said += text;
+    output += text;
   });
   socket.on('error', (error) => {
     broken = error;
@@ -84,10 +84,10 @@ async function onConsole(path: string, name: string, line: string, seconds: numb
   const until = Date.now() + seconds * 1000;
   const heard = async (pattern: RegExp, failed: string, knock?: string): Promise<string> => {
     for (let round = 0; ; round += 1) {
-      const found = pattern.exec(said);
+      const found = pattern.exec(output);
       if (found !== null) return found[1] ?? '';
       if (broken !== undefined) throw new Error(`the console of ${name} is gone: ${broken.message}`);
-      if (Date.now() > until) throw new Error(`${failed}\n${said.slice(-500)}`);
+      if (Date.now() > until) throw new Error(`${failed}\n${output.slice(-500)}`);
       if (knock !== undefined && round % retryAfterPolls === 0) socket.write(knock);
       await delay(100);
     }

@@ -113,10 +113,10 @@ async function run(): Promise<void> {
   const child = fork(fileURLToPath(import.meta.url), ['serve'], {
     execArgv: process.env['SERVER_FLAGS']?.split(' ') ?? [],
   });
-  const ask = <Answer>(question?: string) =>
+  const ask = <Answer>(request?: string) =>
     new Promise<Answer>((resolve) => {
       child.once('message', (message) => resolve(message as Answer));
-      if (question !== undefined) child.send(question);
+      if (request !== undefined) child.send(request);
     });
   const { port } = await ask<{ port: number }>();
   const first = await tcpExchange(port);

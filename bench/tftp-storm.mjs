@@ -31,10 +31,10 @@ async function ask(port) {
     took[number] = performance.now() - sentAt[number];
   });
   for (let number = 0; number < (seconds * 1000) / every; number += 1) {
-    const question = Buffer.alloc(300);
-    question.writeUInt32BE(number, 0);
+    const request = Buffer.alloc(300);
+    request.writeUInt32BE(number, 0);
     sentAt[number] = performance.now();
-    socket.send(question, port, '127.0.0.1');
+    socket.send(request, port, '127.0.0.1');
     await new Promise((resolve) => setTimeout(resolve, every));
   }
   await new Promise((resolve) => setTimeout(resolve, 500));

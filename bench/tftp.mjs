@@ -113,15 +113,15 @@ const atftp = (blksize, window) => (file, into, port) => {
   const options = ['--option', `blksize ${blksize}`, '--option', `windowsize ${window}`];
   return ['atftp', '-g', ...options, '-r', file, '-l', into, '127.0.0.1', `${port}`];
 };
-const shapes = [1, 8, 32].flatMap((window) => [512, 1468, 8192].map((blksize) => ({ blksize, window })));
+const settings = [1, 8, 32].flatMap((window) => [512, 1468, 8192].map((blksize) => ({ blksize, window })));
 /** @type {{ name: string, client: Client, file: string, parallel?: number, loss?: number }[]} */
 const tries = [
-  ...shapes.map(({ blksize, window }) => ({
+  ...settings.map(({ blksize, window }) => ({
     name: `1 x ${window === 1 ? 'curl' : 'atftp'}, ${blksize}, window ${window}`,
     client: window === 1 ? curl(`${blksize}`) : atftp(blksize, window),
     file: 'large',
   })),
-  ...shapes.map(({ blksize, window }) => ({
+  ...settings.map(({ blksize, window }) => ({
     name: `32 x ${window === 1 ? 'curl' : 'atftp'}, ${blksize}, window ${window}`,
     client: window === 1 ? curl(`${blksize}`) : atftp(blksize, window),
     file: 'small',

@@ -8,7 +8,7 @@ import { followFile } from '../../src/lab/follow.ts';
 import { type Lab, startLab } from '../../src/lab/lab.ts';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { type MachineStage, openStages } from '../../src/lab/stages.ts';
-import { type CpuTime, measureCpuTime } from './processor-time.ts';
+import { type CpuTime, measureCpuTime } from './cpu-time.ts';
 import type { BenchFarm, Side } from './sides.ts';
 import { type BootLog, type BootProgress, type NodeBoot, openBoot, stages } from './stages.ts';
 
@@ -21,7 +21,7 @@ export type StageSeconds = Readonly<Record<string, number>>;
 
 export interface Measured {
   readonly nodes: readonly { readonly node: string; readonly seconds: StageSeconds }[];
-  readonly processorTime: CpuTime;
+  readonly cpuTime: CpuTime;
   /** Megabytes that the servers sent to one machine: the payload of NFS, and all Ethernet frames. */
   readonly megabytes: { readonly nfs: number; readonly all: number };
 }
@@ -71,7 +71,7 @@ export async function bootOnce(
         node: node.name,
         seconds: secondsSince(since.get(node.name) ?? 0, boot.at),
       })),
-      processorTime: used,
+      cpuTime: used,
       megabytes,
     };
   } catch (error) {

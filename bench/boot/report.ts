@@ -2,7 +2,7 @@
 // the peer's.
 import { table } from '../../src/cli/text.ts';
 import type { Boot, StageSeconds } from './boot-once.ts';
-import type { CpuTime } from './processor-time.ts';
+import type { CpuTime } from './cpu-time.ts';
 import type { Side } from './sides.ts';
 import { stages } from './stages.ts';
 
@@ -25,7 +25,7 @@ interface Summary {
   readonly ours: string;
   readonly peer: string;
   readonly stages: readonly StageSummary[];
-  readonly processorTime: { readonly ours: CpuTime; readonly peer: CpuTime };
+  readonly cpuTime: { readonly ours: CpuTime; readonly peer: CpuTime };
   readonly megabytes: readonly { readonly title: string; readonly ours: number; readonly peer: number }[];
 }
 
@@ -83,7 +83,7 @@ export function summarise(boots: readonly Boot[], ours: Side, peers: readonly Si
         ours: ours.title,
         peer: peer.title,
         stages: compared,
-        processorTime: cpuTime,
+        cpuTime,
       };
     }),
   );
@@ -98,7 +98,7 @@ function figures(values: readonly number[]): Figures {
 
 function meanTime(boots: readonly Boot[]): CpuTime {
   const mean = (of: (time: CpuTime) => number): number =>
-    boots.reduce((sum, { processorTime: cpuTime }) => sum + of(cpuTime), 0) / boots.length;
+    boots.reduce((sum, { cpuTime }) => sum + of(cpuTime), 0) / boots.length;
   return {
     servers: mean(({ servers }) => servers),
     machines: mean(({ machines }) => machines),
@@ -117,7 +117,7 @@ const users: readonly (readonly [keyof CpuTime, string])[] = [
   ['others', 'all else on this computer'],
 ];
 
-function oneText({ machines, runs, ours, peer, stages: compared, processorTime: cpuTime, megabytes }: Summary): string {
+function oneText({ machines, runs, ours, peer, stages: compared, cpuTime, megabytes }: Summary): string {
   const head = `${machines} at once, ${runs} ${runs === 1 ? 'run' : 'runs'} a side, seconds from power-on (but the last line), median and slowest machine`;
   const cells = compared.map((row) => [
     row.title,

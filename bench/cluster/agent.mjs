@@ -72,11 +72,11 @@ const child = spawn(
   },
 );
 children.push(child);
-let said = '';
+let output = '';
 let startedAt;
 child.stderr.setEncoding('utf8').on('data', (text) => {
-  said += text;
-  if (startedAt === undefined && said.includes('agent.started')) startedAt = performance.now();
+  output += text;
+  if (startedAt === undefined && output.includes('agent.started')) startedAt = performance.now();
 });
 await delay(10_000); // by then the agent knows all nodes
 const before = spent(child.pid);
@@ -88,7 +88,7 @@ const memory = (name) =>
   ) / 1024;
 const figures = {
   nodes: Number(values.nodes),
-  alive: said.match(/^member\.alive /gm)?.length ?? 0,
+  alive: output.match(/^member\.alive /gm)?.length ?? 0,
   startMilliseconds: startedAt === undefined ? undefined : Math.round(startedAt - begun),
   residentMiB: Math.round(memory('VmRSS') * 10) / 10,
   ofThatFileMiB: Math.round(memory('RssFile') * 10) / 10,

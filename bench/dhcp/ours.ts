@@ -33,7 +33,7 @@ const service = await startDhcpServer({
       placeClient(client, {
         farm,
         registry,
-        cards: nics,
+        bootNics: nics,
         nicInUse: () => undefined,
         register: () => ({ reason: 'unknown-machine', detail: 'nobody registered it' }),
       }),

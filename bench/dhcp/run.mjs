@@ -79,7 +79,7 @@ async function offer(running, rate, clients) {
   const before = running.usage();
   const result = await perfdhcp({ space: space.client, address: server.address, rate, seconds, clients });
   const after = running.usage();
-  const cost = result.exchanges === 0 ? Number.NaN : ((after.processor - before.processor) / result.exchanges) * 1e6;
+  const cost = result.exchanges === 0 ? Number.NaN : ((after.cpuSeconds - before.cpuSeconds) / result.exchanges) * 1e6;
   return { ...result, cost, memory: after.memory };
 }
 
@@ -186,7 +186,7 @@ try {
       else say(`${name} is left out: ${program} is not installed`);
     }
   }
-  const about = `${cpus().length} processors (${cpus()[0]?.model}), Node.js ${process.version}, ${seconds} s a run, less than ${tolerableLoss * 100} % lost`;
+  const about = `${cpus().length} CPUs (${cpus()[0]?.model}), Node.js ${process.version}, ${seconds} s a run, less than ${tolerableLoss * 100} % lost`;
   process.stdout.write(values.json ? `${JSON.stringify({ about, results })}\n` : `${about}\n\n${table(results)}\n`);
 } finally {
   for (const name of Object.values(space)) spawnSync('ip', ['netns', 'del', name]);

@@ -148,5 +148,5 @@ function usage(pid) {
     .replace(/^.*\) /s, '')
     .split(' ');
   const [, kilobytes] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? [];
-  return { processor: (Number(fields[11]) + Number(fields[12])) / 100, memory: Number(kilobytes) / 1024 };
+  return { cpuSeconds: (Number(fields[11]) + Number(fields[12])) / 100, memory: Number(kilobytes) / 1024 };
 }

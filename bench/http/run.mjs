@@ -143,7 +143,7 @@ async function bench(place) {
     const delays = await within(timeoutSeconds, 'farm', echoDelay(echo, farm.urls.http, storm));
     if (delays.datagrams === 0) throw new Error('farm has answered no datagram');
     const memory = servers.map(({ name, child }) => ({ name, megabytes: peakMemory(child) }));
-    return { processors: cpus().length, rows, delays, memory };
+    return { cpuCount: cpus().length, rows, delays, memory };
   } finally {
     for (const { child } of servers) {
       child.kill('SIGTERM');
@@ -152,9 +152,9 @@ async function bench(place) {
   }
 }
 
-function table({ processors, rows, delays, memory }) {
+function table({ cpuCount, rows, delays, memory }) {
   const lines = [
-    `${megabytes} MB over loopback, ${processors} processors, median of ${rounds}`,
+    `${megabytes} MB over loopback, ${cpuCount} CPUs, median of ${rounds}`,
     'scheme  clients  server    MB/s  CPU s/GB  per CPU second',
   ];
   for (const { server, scheme, clients, rate, cost } of rows) {

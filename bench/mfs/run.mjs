@@ -118,12 +118,12 @@ async function startNode(program, self, folder) {
   });
   const ready = /** @type {Promise<void>} */ (
     new Promise((settle, reject) => {
-      let said = '';
+      let output = '';
       child.stdout.on('data', (chunk) => {
-        said += chunk;
-        if (said.includes('"ready"')) settle();
+        output += chunk;
+        if (output.includes('"ready"')) settle();
       });
-      child.on('exit', (code) => reject(new Error(`node ${self} ended with ${code}: ${said}`)));
+      child.on('exit', (code) => reject(new Error(`node ${self} ended with ${code}: ${output}`)));
     })
   );
   await within(roundTimeoutSeconds, `node ${self}`, ready);

@@ -36,8 +36,8 @@ export async function labNodes(directory: string, files: Readonly<Record<string,
     until = Date.now() + replyTimeoutMs,
   ): Promise<{ readonly error?: string }> => {
     for (;;) {
-      const said = (await machine.on('cat /run/bench-answers')).split('\n').filter((line) => line.startsWith('{'));
-      if (said.length >= count) return JSON.parse(said[count - 1] ?? '');
+      const output = (await machine.on('cat /run/bench-answers')).split('\n').filter((line) => line.startsWith('{'));
+      if (output.length >= count) return JSON.parse(output[count - 1] ?? '');
       if (Date.now() > until)
         throw new Error(`${machine.name} has not answered in time: ${await machine.on('tail -3 /run/bench-errors')}`);
       await delay(5000);
@@ -62,9 +62,9 @@ export async function labNodes(directory: string, files: Readonly<Record<string,
     async compare(size, kind, rate, until) {
       asked += 1;
       await first.on(`echo '${JSON.stringify({ what: 'compare', words: [size, kind, rate] })}' > ${orders}`);
-      const said = await answers(first, asked, until);
-      if (said.error !== undefined) throw new Error(said.error);
-      return said;
+      const output = await answers(first, asked, until);
+      if (output.error !== undefined) throw new Error(output.error);
+      return output;
     },
     close,
   };

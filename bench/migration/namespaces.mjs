@@ -49,9 +49,9 @@ export async function namespaceNodes(image, rate, files) {
     const answer = async () => {
       const { done, value } = await lines.next();
       if (done) throw new Error(`node ${index + 1} ended`);
-      const said = JSON.parse(value);
-      if (said.error !== undefined) throw new Error(said.error);
-      return said;
+      const reply = JSON.parse(value);
+      if (reply.error !== undefined) throw new Error(reply.error);
+      return reply;
     };
     return { child, answer, ended: new Promise((resolve) => child.once('exit', resolve)) };
   };

@@ -62,7 +62,7 @@ if (found.length > 0) {
   const environment = values.lab === undefined ? `namespaces, ${values.rate}` : 'lab';
   writeFileSync(
     join(results, 'migration.json'),
-    `${JSON.stringify({ environment, processors: cpus().map(({ model }) => model), found }, undefined, 2)}\n`,
+    `${JSON.stringify({ environment, cpus: cpus().map(({ model }) => model), found }, undefined, 2)}\n`,
   );
   process.stdout.write(table(found));
 }

@@ -86,14 +86,14 @@ async function measure() {
       ...how,
     ]);
     const closed = once(reading, 'close');
-    let said = '';
+    let output = '';
     reading.stdout.on('data', (chunk) => {
-      said += chunk;
+      output += chunk;
     });
     await delay(3000); // let the load generator mount and warm up
     const result = await renew(Number(options.seconds) - 2);
     await within(60, "farm's NFS service", closed);
-    const { megabytesPerSecond: megabytes } = JSON.parse(said);
+    const { megabytesPerSecond: megabytes } = JSON.parse(output);
     if (result.latencies.length === 0) throw new Error("farm's DHCP service has not answered");
     if (megabytes === 0) throw new Error("farm's NFS service has not answered");
     print('8 x 4', { ...result, megabytes });

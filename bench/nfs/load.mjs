@@ -144,7 +144,7 @@ function print(result) {
   console.log(
     `  failed: ${result.failed}${result.firstFailure === undefined ? '' : ` (${result.firstFailure})`}; paths of the recording that are not there: ${result.absent}`,
   );
-  console.log(`  this generator used ${rounded(result.generatorShare * 100)} % of a processor`);
+  console.log(`  this generator used ${rounded(result.generatorShare * 100)} % of a CPU`);
   if (result.memory === undefined) return;
   const { resident, proportional } = result.memory;
   console.log(

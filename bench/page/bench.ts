@@ -57,7 +57,7 @@ export async function bench({ nodes, loads, seconds }: Size): Promise<void> {
       console.log(
         `while dragging:     ${perSecond.toFixed(1)} frames a second, the longest ${Math.max(...gaps).toFixed(0)} ms`,
       );
-      console.log(`server, % of a processor:  ${alone.toFixed(1)} without a browser, ${watched.toFixed(1)} with one`);
+      console.log(`server, % of a CPU:  ${alone.toFixed(1)} without a browser, ${watched.toFixed(1)} with one`);
     } finally {
       await browser.close();
     }

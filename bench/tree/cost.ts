@@ -10,24 +10,24 @@ export interface Cost {
   readonly seconds: number;
   readonly megabytes: number;
   /** Longest turn in ms, as thread CPU time and as wall time (which other programs inflate). */
-  readonly turn?: { readonly processor: number; readonly clock: number };
+  readonly turn?: { readonly cpu: number; readonly clock: number };
 }
 
 function times(): NonNullable<Cost['turn']> {
   process.cpuUsage(); // forces the kernel to account CPU time since the last tick
   return {
-    processor: Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6,
+    cpu: Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6,
     clock: performance.now(),
   };
 }
 
 /** Returns the cost of work in this process. */
 export async function costOf(work: () => Promise<unknown>): Promise<Required<Cost>> {
-  const turn = { processor: 0, clock: 0 };
+  const turn = { cpu: 0, clock: 0 };
   let last = times();
   const watch = setInterval(() => {
     const now = times();
-    turn.processor = Math.max(turn.processor, now.processor - last.processor);
+    turn.cpu = Math.max(turn.cpu, now.cpu - last.cpu);
     turn.clock = Math.max(turn.clock, now.clock - last.clock);
     last = now;
   }, 2);

@@ -40,9 +40,7 @@ const phaseTimeoutMs = 600_000;
 
 if (!options.smoke) ready(['restic']); // for smoke runs, `npm test` has already done this
 const program = await bundle('tree/phase');
-console.log(
-  '| files | | processor, s | memory, MB | longest turn, ms | by the clock |\n|---:|---|---:|---:|---:|---:|',
-);
+console.log('| files | | CPU, s | memory, MB | longest turn, ms | by the clock |\n|---:|---|---:|---:|---:|---:|');
 for (const size of sizes) {
   const directory = mkdtempSync(join(options.in, 'farm-tree-'));
   try {
@@ -54,7 +52,7 @@ for (const size of sizes) {
       });
     for (const [phase, title] of phases) {
       const { seconds, megabytes, turn } = JSON.parse(run(phase));
-      const figures = [seconds.toFixed(2), megabytes.toFixed(0), turn?.processor.toFixed(0), turn?.clock.toFixed(0)];
+      const figures = [seconds.toFixed(2), megabytes.toFixed(0), turn?.cpu.toFixed(0), turn?.clock.toFixed(0)];
       console.log(`| ${Number(size).toLocaleString('en')} | ${title} | ${figures.join(' | ')} |`);
     }
   } finally {

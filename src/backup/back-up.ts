@@ -271,7 +271,7 @@ async function store(
     ...['--', ...entries, ...followed.flatMap((link) => targetsBelow(link, isExcluded))],
   ];
   let summary: Fields | undefined;
-  const told = (message: Fields): void => {
+  const onMessage = (message: Fields): void => {
     if (message.get('message_type') === 'summary') summary = message;
     else
       onProgress(
@@ -281,10 +281,10 @@ async function store(
       );
   };
   onProgress(step);
-  const { status, complaints: errors } = await restic(
+  const { status, stderrLines: errors } = await restic(
     repository,
     args,
-    { cwd: directory, frozen, signal, told },
+    { cwd: directory, frozen, signal, onMessage },
     { status: incompleteExitStatus },
   );
   if (summary === undefined)
@@ -352,7 +352,7 @@ interface ReadError {
 function parseReadError(line: string, directory: string): readonly ReadError[] {
   try {
     return readJson(line, (value) => {
-      const from = fields(value, 'a complaint');
+      const from = fields(value, 'an error message');
       const item = text(from, 'item', Number.POSITIVE_INFINITY);
       const path = item.startsWith(`${directory}/`) ? item.slice(directory.length + 1) : item;
       return [{ path, why: JSON.stringify(from.get('error')) }];

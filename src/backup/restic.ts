@@ -24,22 +24,22 @@ interface ResticOptions {
   readonly frozen?: readonly Frozen[];
   readonly signal?: AbortSignal | undefined;
   /** Receives each line not passed to `onMessage`. */
-  readonly said?: (line: string) => void;
+  readonly onLine?: (line: string) => void;
   /** Called for each JSON line that restic prints. */
-  readonly told?: (message: Fields) => void;
+  readonly onMessage?: (message: Fields) => void;
 }
 
 /** Identifies a partial failure by exit status or stderr. */
 interface Tolerated {
   readonly status?: number;
-  readonly complaint?: RegExp;
+  readonly stderr?: RegExp;
 }
 
 interface ResticResult {
   readonly status: number;
   /** Stdout not consumed by a callback. */
   readonly text: string;
-  readonly complaints: readonly string[];
+  readonly stderrLines: readonly string[];
 }
 
 /** A damaged repository can produce an error for every file. */
@@ -70,7 +70,7 @@ export async function restic(
 async function runRestic(
   { location, passwordFile, cache }: Repository,
   args: readonly string[],
-  { cwd, frozen = [], signal, told: onMessage, said: onLine }: ResticOptions,
+  { cwd, frozen = [], signal, onMessage, onLine }: ResticOptions,
   tolerated: Tolerated,
 ): Promise<ResticResult> {
   const { RESTIC_PASSWORD, RESTIC_PASSWORD_COMMAND, RESTIC_PASSWORD_FILE, ...others } = process.env;
@@ -108,10 +108,9 @@ async function runRestic(
     child.on('close', (code) => resolve(code ?? -1));
   }).finally(() => signal?.removeEventListener('abort', stop));
   signal?.throwIfAborted();
-  const isTolerated =
-    status === tolerated.status || stderrLines.some((line) => tolerated.complaint?.test(line) === true);
+  const isTolerated = status === tolerated.status || stderrLines.some((line) => tolerated.stderr?.test(line) === true);
   if (status !== 0 && !isTolerated) throw failure(location, stderrLines, args);
-  return { status, text: text.join('\n'), complaints: stderrLines };
+  return { status, text: text.join('\n'), stderrLines };
 }
 
 /**

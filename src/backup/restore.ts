@@ -206,14 +206,14 @@ async function unpack(
   const { text: help } = await restic(repository, ['restore', '--help'], { signal });
   const keepsHoles = help.includes('--sparse');
   const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included];
-  const { complaints } = await restic(repository, args, { signal }, { complaint: /There were \d+ errors/ }).catch(
+  const { stderrLines } = await restic(repository, args, { signal }, { stderr: /There were \d+ errors/ }).catch(
     (error: unknown) => {
       throw error instanceof FarmError && error.code === 'backup.full' ? full : error;
     },
   );
-  if (complaints.some((line) => noSpacePattern.test(line))) throw full;
+  if (stderrLines.some((line) => noSpacePattern.test(line))) throw full;
   if (!keepsHoles) await digHoles(stage, signal);
-  const errors = new Map(complaints.flatMap((line) => parseFileError(line)));
+  const errors = new Map(stderrLines.flatMap((line) => parseFileError(line)));
   return [...errors].map(([path, why]) => `${path.replace(stage, '')}: ${why}`);
 }
 
@@ -223,7 +223,7 @@ function parseFileError(line: string): readonly (readonly [path: string, why: st
   if (path !== undefined && why !== undefined) return /^UtimesNano|^Lchown|^lchown/.test(why) ? [] : [[path, why]];
   try {
     return readJson(line, (value) => {
-      const from = fields(value, 'a complaint');
+      const from = fields(value, 'an error message');
       return [
         [
           text(from, 'item', Number.POSITIVE_INFINITY),

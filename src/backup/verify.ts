@@ -33,11 +33,11 @@ export async function verify(repository: Repository, onProgress: OnProgress, sig
     const [, percent] = /(\d+\.\d+)%.*packs/.exec(line) ?? [];
     if (percent !== undefined) onProgress('read everything that is stored', undefined, Number(percent) / 100);
   };
-  const { complaints: errors } = await restic(
+  const { stderrLines: errors } = await restic(
     repository,
     ['check', '--read-data'],
-    { signal, said: onLine },
-    { complaint: damaged },
+    { signal, onLine },
+    { stderr: damaged },
   );
   const about = errors.filter((line) => !damaged.test(line) && !/retrying after/.test(line));
   const names = new Set(about.flatMap((line) => [...line.matchAll(packs)].map(([, name = '']) => name)));

@@ -31,7 +31,7 @@ export interface Discovery {
   readonly peers: Map<number, Peer>;
   replies: number;
   /** Where the next datagram's peer list starts. */
-  told: number;
+  peerOffset: number;
 }
 
 export interface OutgoingHello {
@@ -77,7 +77,7 @@ export function newDiscovery(
     sequence: 0,
     peers: new Map(),
     replies: maxRepliesPerInterval,
-    told: 0,
+    peerOffset: 0,
   };
 }
 
@@ -187,9 +187,9 @@ export function composeHello(discovery: Discovery, { kind, echo }: OutgoingHello
   const all = [...discovery.peers.values()];
   const peers = Array.from(
     { length: Math.min(maxHelloPeers, all.length) },
-    (_, i) => all[(discovery.told + i) % all.length],
+    (_, i) => all[(discovery.peerOffset + i) % all.length],
   );
-  discovery.told += peers.length;
+  discovery.peerOffset += peers.length;
   const { cluster, id, incarnation, sequence, addresses } = discovery;
   const advertised = peers.flatMap((peer) =>
     peer?.addresses[0] === undefined ? [] : [{ id: peer.id, address: peer.addresses[0] }],

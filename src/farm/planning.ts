@@ -81,7 +81,7 @@ export function createDhcpCallbacks(
       placeClient(requester, {
         farm: live.published.farm,
         registry: live.published,
-        cards: bootNics,
+        bootNics,
         register,
         nicInUse,
       }),

@@ -79,7 +79,7 @@ export async function openQmp(input: Readable, output: Writable, onEvent: (name:
   };
   const close = () => {
     closed = true;
-    notGreeted(gone('the first question'));
+    notGreeted(gone('the first command'));
     for (const { command, reject } of waiting.values()) reject(gone(command));
     waiting.clear();
   };

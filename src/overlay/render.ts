@@ -330,7 +330,7 @@ function apply<Result>(
 }
 
 /** Splits a Handlebars error ending in ` - line:column` (0-based column) into the message and `:line:column`. */
-function splitErrorPosition(text: string): readonly [complaint: string, position: string] {
+function splitErrorPosition(text: string): readonly [message: string, position: string] {
   const [, message, line, column] = /^(.*) - (\d+):(\d+)$/s.exec(text) ?? [];
   return message === undefined ? [text, ''] : [message, `:${line}:${Number(column) + 1}`];
 }

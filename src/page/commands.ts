@@ -10,7 +10,7 @@ const exitError = 2;
 
 export interface CommandOutput {
   readonly out: string;
-  readonly complaint: string;
+  readonly errorText: string;
 }
 
 export class Commands {
@@ -48,8 +48,8 @@ export class Commands {
       const options = { timeout: commandTimeoutMs, maxBuffer: maxOutputBytes, signal: this.shutdown.signal };
       const child = execFile(process.execPath, [...this.program, ...args], options, (error, out, errorText) => {
         if (error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER')
-          return resolve({ out: `${out}\n... the rest: farm ${args.join(' ')}\n`, complaint: errorText });
-        if (child.exitCode !== null && child.exitCode < exitError) return resolve({ out, complaint: errorText });
+          return resolve({ out: `${out}\n... the rest: farm ${args.join(' ')}\n`, errorText });
+        if (child.exitCode !== null && child.exitCode < exitError) return resolve({ out, errorText });
         const [first = '', ...hints] = errorText.trim().split('\n');
         const message =
           first === ''

@@ -105,7 +105,7 @@ export function findProblems({ nodes, faults = [], damagedImages = [] }: FarmSta
 }
 
 function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {
-  return troubles.map((trouble) => [trouble.says, trouble]);
+  return troubles.map((problem) => [problem.says, problem]);
 }
 
 /** After this much silence, a machine is assumed to have left its boot loader. */

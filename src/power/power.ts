@@ -23,7 +23,7 @@ export interface PowerResult {
 
 /** A node's configured or observed MAC addresses, and whether its agent reports. */
 export interface ObservedNode {
-  readonly cards: readonly Mac[];
+  readonly macs: readonly Mac[];
   readonly reports: boolean;
   /** Throws if the agent does not reply. */
   readonly runOnAgent: (program: AgentPowerRequest['program']) => Promise<unknown>;
@@ -87,7 +87,7 @@ async function outcomeFor(
 async function powerByWake(
   node: PowerTarget,
   command: PowerCommand,
-  { cards: macs, reports }: ObservedNode,
+  { macs, reports }: ObservedNode,
 ): Promise<PowerOutcome> {
   if (command === 'status') {
     return reports

@@ -259,7 +259,7 @@ class FarmServer implements Service {
       farm: () => live.published.farm,
       up,
       memberState,
-      ask: (node, question, timeoutMs) => callAgent(node, key, question, timeoutMs),
+      ask: (node, request, timeoutMs) => callAgent(node, key, request, timeoutMs),
     };
   }
 

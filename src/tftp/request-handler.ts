@@ -89,24 +89,24 @@ async function read(
     return;
   }
   const content = mode === 'netascii' ? await netasciiFile(found) : found;
-  const terms = negotiateDownload(request.options, content.size, context.optionLimits());
+  const settings = negotiateDownload(request.options, content.size, context.optionLimits());
   const file = await content.open();
   const endpoint = await openEndpoint(context, peer, () => file.close());
-  const sender = new Sender({ settings: terms, file, endpoint, pacer, clock });
+  const sender = new Sender({ settings, file, endpoint, pacer, clock });
   onStart(sender);
   const { outcome, transfer } = await sender.ended;
-  const stats = { ...transferFields(context, incoming, terms), retransmits: transfer.retransmits };
+  const stats = { ...transferFields(context, incoming, settings), retransmits: transfer.retransmits };
   switch (outcome.kind) {
     case 'done':
-      log('info', 'tftp.done', { ...stats, bytes: terms.size, confirmed: outcome.confirmed ? undefined : false });
+      log('info', 'tftp.done', { ...stats, bytes: settings.size, confirmed: outcome.confirmed ? undefined : false });
       break;
     case 'probe':
-      log('debug', 'tftp.probe', { client, file: name, bytes: terms.size });
+      log('debug', 'tftp.probe', { client, file: name, bytes: settings.size });
       break;
     case 'failed':
       log('warn', 'tftp.failed', {
         ...stats,
-        bytes: Math.min(terms.size, transfer.acked * terms.blksize),
+        bytes: Math.min(settings.size, transfer.acked * settings.blksize),
         reason: outcome.reason,
       });
       break;
@@ -144,15 +144,19 @@ async function write(
     );
     return;
   }
-  const terms = negotiateUpload(request.options, context.optionLimits());
-  const file = await tryOpenUpload(context, incoming, destination, terms.announced);
+  const settings = negotiateUpload(request.options, context.optionLimits());
+  const file = await tryOpenUpload(context, incoming, destination, settings.announced);
   if (file === undefined) return;
   const convert = mode === 'netascii' ? netasciiReader() : (chunk: Buffer) => chunk;
   const endpoint = await openEndpoint(context, peer, () => file.discard());
-  const receiver = new Receiver({ settings: terms, file, convert, endpoint, clock });
+  const receiver = new Receiver({ settings, file, convert, endpoint, clock });
   onStart(receiver);
   const { outcome, reception } = await receiver.outcome;
-  const stats = { ...transferFields(context, incoming, terms), retransmits: reception.repeats, bytes: reception.bytes };
+  const stats = {
+    ...transferFields(context, incoming, settings),
+    retransmits: reception.repeats,
+    bytes: reception.bytes,
+  };
   if (outcome.kind === 'done') log('info', 'tftp.stored', { ...stats, into: destination.directory });
   else log('warn', 'tftp.failed', { ...stats, reason: outcome.reason });
   await receiver.ended;
@@ -198,10 +202,10 @@ async function openEndpoint(
 function transferFields(
   context: TftpContext,
   { client, request, at }: IncomingRequest,
-  terms: NegotiatedOptions,
+  settings: NegotiatedOptions,
 ): Fields {
   const seconds = (context.clock.now() - at) / 1000;
-  return { client, file: printable(request.file), seconds, blksize: terms.blksize, window: terms.windowsize };
+  return { client, file: printable(request.file), seconds, blksize: settings.blksize, window: settings.windowsize };
 }
 
 /** Sanitizes an untrusted name for a terminal. */

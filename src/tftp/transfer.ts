@@ -79,10 +79,10 @@ const burstGrowth = 1 / 8;
 
 const retriesBeforeRolloverSwitch = 2;
 
-export function newTransfer(terms: DownloadOptions): Transfer {
-  const roundTrip = firstRoundTrip(terms.timeout);
+export function newTransfer(settings: DownloadOptions): Transfer {
+  const roundTrip = firstRoundTrip(settings.timeout);
   const counters = { acked: 0, sent: 0, repairedTo: -1, sentAt: 0, waited: 0, retransmits: 0, turns: 0 } as const;
-  return { settings: terms, phase: 'new', roundTrip, out: 'flight', burst: terms.windowsize, rollover: 0, ...counters };
+  return { settings, phase: 'new', roundTrip, out: 'flight', burst: settings.windowsize, rollover: 0, ...counters };
 }
 
 /** Returns the next state and its effects. `now` is in milliseconds, with any epoch. */
@@ -271,6 +271,6 @@ function timer(state: Transfer): TransferEffect {
   return { kind: 'timer', after: state.roundTrip.wait };
 }
 
-function asked(terms: DownloadOptions, option: string): boolean {
-  return terms.reply.some(({ name }) => name.toLowerCase() === option);
+function asked(settings: DownloadOptions, option: string): boolean {
+  return settings.reply.some(({ name }) => name.toLowerCase() === option);
 }

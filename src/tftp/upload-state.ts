@@ -60,10 +60,10 @@ const idleTimeoutMs = 60_000;
 /** Long enough for most clients to retransmit the last block twice if the final ACK is lost. */
 const dallyMs = 10_000;
 
-export function newUploadState(terms: NegotiatedUploadOptions, limit: number): UploadState {
-  const roundTrip = firstRoundTrip(terms.timeout);
+export function newUploadState(settings: NegotiatedUploadOptions, limit: number): UploadState {
+  const roundTrip = firstRoundTrip(settings.timeout);
   return {
-    settings: terms,
+    settings,
     limit,
     phase: 'new',
     taken: 0,

@@ -61,7 +61,7 @@ export interface Launched {
   readonly child: ChildProcess;
   readonly socket: string;
   /** All of stderr so far. */
-  said(): string;
+  output(): string;
   /** Waits for a matching line after offset `since`, and returns the log length at that point. */
   until(pattern: RegExp, since?: number): Promise<number>;
   /** Resolves to the exit status or the terminating signal. */
@@ -92,7 +92,7 @@ export function launch(place: AgentWorkspace, name: string, args: readonly strin
     child,
     socket,
     ended,
-    said: () => text,
+    output: () => text,
     async until(pattern, since = 0) {
       const limit = AbortSignal.timeout(eventTimeoutMs);
       while (!pattern.test(text.slice(since))) {

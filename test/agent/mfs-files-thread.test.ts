@@ -18,7 +18,7 @@ const getattr = encodeCall({ xid: 7, program: 100_003, version: 3, procedure: 0 
 
 let scratch: string;
 let files: LocalFiles | undefined;
-const said: string[] = [];
+const events: string[] = [];
 beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'farm-mfs-thread-'));
   mkdirSync(join(scratch, 'top'));
@@ -36,13 +36,13 @@ beforeAll(async () => {
 afterEach(async () => {
   await files?.close();
   files = undefined;
-  said.length = 0;
+  events.length = 0;
 });
 afterAll(() => rmSync(scratch, { recursive: true }));
 
 function start(idle?: number): LocalFiles {
   const options = { node: 1, top: join(scratch, 'top'), state: join(scratch, 'numbers') };
-  files = new ThreadedFiles(join(scratch, 'thread.mjs'), options, (_level, event) => said.push(event), idle);
+  files = new ThreadedFiles(join(scratch, 'thread.mjs'), options, (_level, event) => events.push(event), idle);
   return files;
 }
 
@@ -63,7 +63,7 @@ test('the thread starts on demand, exits when idle, and serves the same handles 
   await vi.waitUntil(() => threads() === before, { timeout: 5000 });
   expect((await thread.root(false)).subarray(0, handleBytes)).toEqual(root.subarray(0, handleBytes));
   expect((await thread.answer(nobody, getattr)).readUInt32BE(0)).toBe(7);
-  expect(said).toEqual([]);
+  expect(events).toEqual([]);
 });
 
 test('a call that arrives during thread shutdown is handled by the next thread', async () => {
@@ -78,14 +78,14 @@ test('a call that arrives during thread shutdown is handled by the next thread',
 
 test('a failure to start is returned to the caller and logged once, without looping', async () => {
   files = new ThreadedFiles(join(scratch, 'absent.mjs'), { node: 1, top: scratch, state: scratch }, (_level, event) =>
-    said.push(event),
+    events.push(event),
   );
   await expect(files.root(false)).rejects.toMatchObject({ code: 'mfs.fault' });
   await expect(files.root(false)).rejects.toMatchObject({
     code: 'mfs.fault',
     message: expect.stringContaining('is restarting'),
   });
-  expect(said).toEqual(['mfs.thread']);
+  expect(events).toEqual(['mfs.thread']);
 });
 
 test('calls after `close` are refused', async () => {
@@ -105,5 +105,5 @@ test('the thread can number more objects than fit in its heap, even after a rest
   );
   appendFileSync(join(scratch, 'numbers', '0', 'ids'), lines.join(''));
   expect((await start().root(false)).length).toBe(handleAndAttributes);
-  expect(said).toEqual([]);
+  expect(events).toEqual([]);
 });

@@ -66,10 +66,10 @@ it.each([
 });
 
 it('more or slightly less memory is passed on to Slurm, but not much less', () => {
-  const told = [7700, 7400, 16_000].map(
+  const memories = [7700, 7400, 16_000].map(
     (memoryMiB) => hardwareAfterReport(hardware, { ...hardware, memoryMiB }).memoryMiB,
   );
-  expect(told).toEqual([7700, 8000, 16_000]);
+  expect(memories).toEqual([7700, 8000, 16_000]);
 });
 
 it('a node with a logged-in user is kept awake', () => {

@@ -94,7 +94,7 @@ describe('the path of a menu', () => {
   test.each<[string, string, Ipv4, string | undefined]>([
     ['of the node that the path names, for whoever asks', 'boot/n1.ipxe', unknownMachine, 'n1'],
     [
-      "of the node that the card says, at another server's address",
+      "of the node that the MAC address names, at another server's address",
       'images/debian-13/0123456789ab/loaders/pxelinux.cfg/01-52-54-00-12-34-56',
       unknownMachine,
       'n1',
@@ -106,11 +106,11 @@ describe('the path of a menu', () => {
       unknownMachine,
       'n2',
     ],
-    ['of the asker, by a GUID that nobody registered', 'pxelinux.cfg/00000000-0000-0000-0000-000000000001', n1, 'n1'],
-    ['of the asker, by a card that nobody registered', 'pxelinux.cfg/01-02-02-02-02-02-02', n2, 'n2'],
+    ['of the client, by a GUID that nobody registered', 'pxelinux.cfg/00000000-0000-0000-0000-000000000001', n1, 'n1'],
+    ['of the client, by a MAC address that nobody registered', 'pxelinux.cfg/01-02-02-02-02-02-02', n2, 'n2'],
     ['of the node with the address', 'pxelinux.cfg/0A0B000B', unknownMachine, 'n2'],
-    ['of the asker, by default', 'pxelinux.cfg/default', n2, 'n2'],
-    ['of the asker for GRUB', 'grub/grub.cfg', n2, 'n2'],
+    ['of the client, by default', 'pxelinux.cfg/default', n2, 'n2'],
+    ['of the client for GRUB', 'grub/grub.cfg', n2, 'n2'],
     ['of nobody', 'pxelinux.cfg/default', unknownMachine, undefined],
     ['of nobody by name', 'boot/n3.ipxe', n1, undefined],
   ])('resolves to the menu %s', (_, path, client, expected) => {

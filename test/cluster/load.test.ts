@@ -3,10 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { loadUnits, noLoad, smoothLoad, usableMemory } from '../../src/cluster/load.ts';
 
 test.each([
-  ['one process on the standard processor', 1, 1, 10_000, 100],
+  ['one process on the standard CPU', 1, 1, 10_000, 100],
   ['one process on one of four', 1, 4, 10_000, 25],
-  ['four processes on four processors', 4, 4, 10_000, 100],
-  ['one process on a processor three times as fast', 3, 1, 30_000, 100],
+  ['four processes on four CPUs', 4, 4, 10_000, 100],
+  ['one process on a CPU three times as fast', 3, 1, 30_000, 100],
   ['nothing', 0, 8, 10_000, 0],
 ])('the load of %s', (_what, runnable, cpus, speed, load) => {
   expect(loadUnits(runnable, cpus, speed)).toBe(load);

@@ -108,14 +108,14 @@ describe('a member', () => {
     hear(ours, from(2, 1));
     hear(ours, from(3, 1));
     const { suspect, dead } = failureTimeouts(3, interval);
-    const said: string[] = [];
+    const events: string[] = [];
     for (let now = interval; now <= suspect + dead + 4 * interval; now += interval) {
       hear(ours, from(3, 1 + now), now - 1);
       const { send, changes } = tick(ours, now);
-      for (const { kind, subject } of send) if (kind === 'ask') said.push(`ask about ${subject}`);
-      for (const { id, to } of changes) said.push(`${id} is ${to}`);
+      for (const { kind, subject } of send) if (kind === 'ask') events.push(`ask about ${subject}`);
+      for (const { id, to } of changes) events.push(`${id} is ${to}`);
     }
-    expect(said).toEqual(['ask about 2', '2 is suspect', '2 is dead']);
+    expect(events).toEqual(['ask about 2', '2 is suspect', '2 is dead']);
   });
 
   test('stays alive if an indirect probe succeeds', () => {

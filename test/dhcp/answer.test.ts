@@ -19,9 +19,9 @@ import {
 } from './packets.ts';
 import { verdict } from './verdict.ts';
 
-function replied(said: DhcpDecision): DhcpPacket {
-  if (said.kind !== 'reply') throw new Error(`no reply: ${said.exchange.reason} ${said.exchange.detail}`);
-  return said.packet;
+function replied(decision: DhcpDecision): DhcpPacket {
+  if (decision.kind !== 'reply') throw new Error(`no reply: ${decision.exchange.reason} ${decision.exchange.detail}`);
+  return decision.packet;
 }
 
 const ours = serverIdentifier(server);
@@ -134,11 +134,9 @@ describe('a second DHCP server', () => {
   test("is not confused with this server's address on another network", () => {
     const leases = { ...noLeases, recordForeignLease: () => expect.unreachable('the address is ours to give') };
     const context = { ...farmOf(), leases };
-    const questions: DhcpCallbacks = { ...context.callbacks, isServer: (address) => address === '10.11.0.99' };
-    expect(verdict(message('request', [theirs, other]), { ...context, callbacks: questions })).toBe(
-      'silence other-server',
-    );
-    expect(verdict(message('offer', [theirs], { op: 'reply' }), { ...context, callbacks: questions })).toBe(
+    const callbacks: DhcpCallbacks = { ...context.callbacks, isServer: (address) => address === '10.11.0.99' };
+    expect(verdict(message('request', [theirs, other]), { ...context, callbacks })).toBe('silence other-server');
+    expect(verdict(message('offer', [theirs], { op: 'reply' }), { ...context, callbacks })).toBe(
       'silence not-a-request',
     );
   });
@@ -153,10 +151,10 @@ describe('a second DHCP server', () => {
 describe('rapid commit (RFC 4039)', () => {
   const rapid: readonly [number, Buffer] = [option.rapidCommit, Buffer.alloc(0)];
   test('a DISCOVER with option 80 gets an immediate ACK with option 80', () => {
-    const said = answerDhcp(message('discover', [rapid]), farmOf());
-    expect(said.exchange.event).toBe('dhcp.ack');
-    expect(replied(said).options.get(option.rapidCommit)).toEqual(Buffer.alloc(0));
-    expect(said).toMatchObject({ commits: false });
+    const decision = answerDhcp(message('discover', [rapid]), farmOf());
+    expect(decision.exchange.event).toBe('dhcp.ack');
+    expect(replied(decision).options.get(option.rapidCommit)).toEqual(Buffer.alloc(0));
+    expect(decision).toMatchObject({ commits: false });
   });
   test('a REQUEST with option 80 gets an ACK without that option', () => {
     expect(replied(answerDhcp(message('request', [rapid, own]), farmOf())).options.has(option.rapidCommit)).toBe(false);
@@ -169,8 +167,8 @@ describe('rapid commit (RFC 4039)', () => {
 describe('networks', () => {
   test('that are unknown or have DHCP disabled are ignored', () => {
     const context = farmOf();
-    const questions: DhcpCallbacks = { ...context.callbacks, mode: () => 'off' };
-    expect(verdict(message('discover'), { ...context, callbacks: questions })).toBe('silence off');
+    const callbacks: DhcpCallbacks = { ...context.callbacks, mode: () => 'off' };
+    expect(verdict(message('discover'), { ...context, callbacks })).toBe('silence off');
   });
 
   test('an unrelayed renewal is matched to a farm network by its address', () => {
@@ -180,15 +178,15 @@ describe('networks', () => {
       links.push(client.link);
       return { kind: 'host', host: node };
     };
-    const questions: DhcpCallbacks = {
+    const callbacks: DhcpCallbacks = {
       ...context.callbacks,
       place,
       mode: (link) => (link.startsWith('10.') ? 'full' : 'off'),
     };
     for (const ciaddr of ['10.12.0.5', '192.0.2.7'])
-      answerDhcp(message('request', [], { ciaddr: ipv4(ciaddr) }), { ...context, callbacks: questions });
-    answerDhcp(message('discover', [], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks: questions });
-    answerDhcp(request([], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks: questions });
+      answerDhcp(message('request', [], { ciaddr: ipv4(ciaddr) }), { ...context, callbacks });
+    answerDhcp(message('discover', [], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks });
+    answerDhcp(request([], { ciaddr: ipv4('10.12.0.5') }), { ...context, callbacks });
     expect(links).toEqual(['10.12.0.5', server, server, server]);
   });
 });
@@ -199,7 +197,7 @@ describe('the other messages', () => {
     ['INFORM at another address of its network', message('inform', [], { ciaddr: ipv4('10.11.0.200') }), 'ACK 0.0.0.0'],
     ['INFORM without an address', message('inform'), 'silence no-address'],
     [
-      'INFORM that would send us to a stranger',
+      'INFORM that would send us to a foreign address',
       message('inform', [], { ciaddr: ipv4('192.0.2.1') }),
       'silence no-address',
     ],
@@ -251,9 +249,9 @@ describe('NAK', () => {
   });
 
   test('has the flag that makes a relay broadcast it (RFC 2131 4.3.2)', () => {
-    const said = answerDhcp(message('request', [other], { giaddr: relay }), farmOf());
-    expect(replied(said).flags).toBe(0x8000);
-    expect(said).toMatchObject({ route: { kind: 'relay', address: relay } });
+    const decision = answerDhcp(message('request', [other], { giaddr: relay }), farmOf());
+    expect(replied(decision).flags).toBe(0x8000);
+    expect(decision).toMatchObject({ route: { kind: 'relay', address: relay } });
   });
 });
 
@@ -261,14 +259,14 @@ describe('the farm callback receives', () => {
   test('the MAC address, the relay and the UUID of the machine', () => {
     const clients: unknown[] = [];
     const context = farmOf();
-    const questions = {
+    const callbacks = {
       ...context.callbacks,
-      place: (asker: DhcpClientIdentity): Placement => {
-        clients.push(asker);
+      place: (client: DhcpClientIdentity): Placement => {
+        clients.push(client);
         return { kind: 'host', host: node };
       },
     };
-    answerDhcp(message('discover', pxeRom, { giaddr: relay }), { ...context, callbacks: questions });
+    answerDhcp(message('discover', pxeRom, { giaddr: relay }), { ...context, callbacks });
     const client = expect.objectContaining({ firmware: 'bios', loader: 'rom' });
     expect(clients).toEqual([
       { mac: '52:54:00:12:34:56', link: relay, relay, uuid: '00112233-4455-6677-8899-aabbccddeeff', client },

@@ -121,9 +121,9 @@ describe('the options of farm.yaml in replies', () => {
     return farmOf({ ...node, leaseSeconds: 100, options }, kernelFile);
   };
   const sent = (asked: Parameters<typeof answerDhcp>[0], context: ReturnType<typeof farmOf>): [number, string][] => {
-    const said = answerDhcp(asked, context);
-    if (said.kind !== 'reply') throw new Error('silence');
-    return [...said.packet.options].slice(1).map(([code, value]) => [code, value.toString('hex')]);
+    const decision = answerDhcp(asked, context);
+    if (decision.kind !== 'reply') throw new Error('silence');
+    return [...decision.packet.options].slice(1).map(([code, value]) => [code, value.toString('hex')]);
   };
   const value = (asked: Parameters<typeof answerDhcp>[0], context: ReturnType<typeof farmOf>, code: number) =>
     new Map(sent(asked, context)).get(code);

@@ -51,10 +51,13 @@ test('every correctly typed known option is accepted, except the router solicita
 
 test('an offending option is omitted for UEFI firmware only', () => {
   const written = parseCustomOption('mtu', { type: 'u32', value: 9000, always: true });
-  const told = ([rom, file]: readonly [typeof efiRom, typeof kernelFile]) => {
-    const said = answerDhcp(message('discover', [...rom, wants(1, 3)]), farmOf({ ...node, options: [written] }, file));
-    if (said.kind !== 'reply') throw new Error('no reply');
-    return [decodePacket(encodePacket(said.packet)).options.has(26), said.exchange.omitted];
+  const optionsFor = ([rom, file]: readonly [typeof efiRom, typeof kernelFile]) => {
+    const decision = answerDhcp(
+      message('discover', [...rom, wants(1, 3)]),
+      farmOf({ ...node, options: [written] }, file),
+    );
+    if (decision.kind !== 'reply') throw new Error('no reply');
+    return [decodePacket(encodePacket(decision.packet)).options.has(26), decision.exchange.omitted];
   };
   expect(
     [
@@ -62,7 +65,7 @@ test('an offending option is omitted for UEFI firmware only', () => {
       [httpRom, scriptUrl] as const,
       [pxeRom, kernelFile] as const,
       [[], kernelFile] as const,
-    ].map(told),
+    ].map(optionsFor),
   ).toEqual([
     [false, [26]],
     [false, [26]],

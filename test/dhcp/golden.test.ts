@@ -50,16 +50,16 @@ function story(name: string): string {
       `== frame ${frame}, ${payload.length} bytes${toPort === 4011 ? ', to port 4011' : ''}\n${describePacket(packet)}`,
     );
     if (packet.op === 'reply') continue;
-    const said = answerDhcp(packet, { ...context, port: toPort === 4011 ? 4011 : 67 });
-    const { client, event, reason } = said.exchange;
+    const decision = answerDhcp(packet, { ...context, port: toPort === 4011 ? 4011 : 67 });
+    const { client, event, reason } = decision.exchange;
     blocks.push(
       `-- ${client.firmware} ${client.loader}${client.http ? ' http' : ''}${client.pxe ? ' pxe' : ''}` +
         `${client.ipxeVersion === undefined ? '' : ` iPXE ${client.ipxeVersion}`} [${[...client.features].join(' ')}]`,
     );
-    if (said.kind === 'silence') blocks.push(`-- ${event} ${reason}`);
+    if (decision.kind === 'silence') blocks.push(`-- ${event} ${reason}`);
     else {
-      const bytes = encodePacket(said.packet);
-      blocks.push(`-- ${event}, ${said.route.kind}, ${bytes.length} bytes\n${describePacket(decodePacket(bytes))}`);
+      const bytes = encodePacket(decision.packet);
+      blocks.push(`-- ${event}, ${decision.route.kind}, ${bytes.length} bytes\n${describePacket(decodePacket(bytes))}`);
     }
   }
   return `${blocks.join('\n')}\n`;

@@ -71,8 +71,8 @@ test('an empty message type (npm dhcp ignores the length and reads END as 255)',
 
 test('a client identifier with a zero byte (npm dhcp truncates it)', () => {
   const identifier = Buffer.from('018000ff', 'hex');
-  const said = answerOverWire(message('discover', [[option.clientIdentifier, identifier]]));
-  expect(said.kind === 'reply' && said.packet.options.get(option.clientIdentifier)).toEqual(identifier);
+  const decision = answerOverWire(message('discover', [[option.clientIdentifier, identifier]]));
+  expect(decision.kind === 'reply' && decision.packet.options.get(option.clientIdentifier)).toEqual(identifier);
 });
 
 test('InfiniBand hardware (npm dhcp throws)', () => {
@@ -82,18 +82,18 @@ test('InfiniBand hardware (npm dhcp throws)', () => {
 });
 
 test('the boot file in the header, where ROMs read it (npm dhcp omits it)', () => {
-  const said = answerOverWire(message('discover', pxeRom));
-  expect(said.kind === 'reply' && said.packet).toMatchObject({ file: 'undionly.kpxe', siaddr: '10.11.0.1' });
+  const decision = answerOverWire(message('discover', pxeRom));
+  expect(decision.kind === 'reply' && decision.packet).toMatchObject({ file: 'undionly.kpxe', siaddr: '10.11.0.1' });
 });
 
 test('replies of at least 300 bytes, as kernels require (npm dhcp sends 274)', () => {
-  const said = answerOverWire(message('discover', [wants(1)]));
-  expect(said.kind === 'reply' && encodePacket(said.packet).length).toBe(300);
+  const decision = answerOverWire(message('discover', [wants(1)]));
+  expect(decision.kind === 'reply' && encodePacket(decision.packet).length).toBe(300);
 });
 
 test('a REQUEST to another server (npm dhcp acknowledges it)', () => {
-  const said = answerOverWire(message('request', [serverIdentifier('10.11.0.99'), requestedAddress(node.address)]));
-  expect(said.exchange).toMatchObject({ event: 'dhcp.other-server', reason: 'other-server' });
+  const decision = answerOverWire(message('request', [serverIdentifier('10.11.0.99'), requestedAddress(node.address)]));
+  expect(decision.exchange).toMatchObject({ event: 'dhcp.other-server', reason: 'other-server' });
 });
 
 test('NAK (npm dhcp never sends one)', () => {

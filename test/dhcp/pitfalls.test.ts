@@ -35,14 +35,14 @@ const relay = ipv4('10.11.0.254');
 const url = 'http://10.11.0.1/boot/n1.ipxe';
 
 function bytesTo(asked: DhcpPacket, context: DhcpContext = farmOf(node, kernelFile)): Buffer {
-  const said = answerDhcp(asked, context);
-  if (said.kind !== 'reply') throw new Error(`silence: ${said.exchange.reason}`);
-  return encodePacket(said.packet);
+  const decision = answerDhcp(asked, context);
+  if (decision.kind !== 'reply') throw new Error(`silence: ${decision.exchange.reason}`);
+  return encodePacket(decision.packet);
 }
 const replyTo = (asked: DhcpPacket, context?: DhcpContext) => decodePacket(bytesTo(asked, context));
 const routeTo = (asked: DhcpPacket, context: DhcpContext = farmOf(node, kernelFile)) => {
-  const said = answerDhcp(asked, context);
-  return said.kind === 'reply' ? said.route : undefined;
+  const decision = answerDhcp(asked, context);
+  return decision.kind === 'reply' ? decision.route : undefined;
 };
 /** A farm that selects the boot file by firmware. */
 function farmByClient(file: (client: ReturnType<typeof bootClient>) => BootFile | undefined): DhcpContext {
@@ -191,7 +191,7 @@ test('a machine keeps its leased address although iPXE sends option 61 and the R
 test('an InfiniBand client has no hardware address, so it is matched by identifier and gets a broadcast reply', () => {
   const identifier: Pair = [61, Buffer.from('ff00000000000002000002c9000002c90300001232', 'hex')];
   const context = farmOf();
-  const questions: DhcpContext['callbacks'] = {
+  const callbacks: DhcpContext['callbacks'] = {
     ...context.callbacks,
     place: (client) =>
       client.clientId?.equals(identifier[1])
@@ -200,14 +200,14 @@ test('an InfiniBand client has no hardware address, so it is matched by identifi
   };
   const fields = { htype: 32, chaddr: Buffer.alloc(0) };
   const asked = message('discover', [identifier], fields);
-  expect(verdict(asked, { ...context, callbacks: questions })).toBe('OFFER 10.11.0.7');
-  expect(routeTo(asked, { ...context, callbacks: questions })).toEqual({ kind: 'broadcast' });
+  expect(verdict(asked, { ...context, callbacks })).toBe('OFFER 10.11.0.7');
+  expect(routeTo(asked, { ...context, callbacks })).toEqual({ kind: 'broadcast' });
   expect(
-    bytesTo(asked, { ...context, callbacks: questions })
+    bytesTo(asked, { ...context, callbacks })
       .subarray(0, 3)
       .toString('hex'),
   ).toBe('022000');
-  expect(verdict(message('discover', [[97, Buffer.alloc(17, 1)]], fields), { ...context, callbacks: questions })).toBe(
+  expect(verdict(message('discover', [[97, Buffer.alloc(17, 1)]], fields), { ...context, callbacks })).toBe(
     'silence no-mac',
   );
 });

@@ -176,20 +176,20 @@ test.each([
 });
 
 test('the reply has the lease’s time, its network, no name and no node', () => {
-  const said = answerDhcp(message('discover', [wants(1, 3, 12, 15, 58, 59)], unknownMachine), farm(offered));
-  if (said.kind !== 'reply') throw new Error('silence');
-  expect([...said.packet.options.keys()]).toEqual([53, 54, 51, 1, 3, 15, 58, 59]);
-  expect([51, 58, 59].map((code) => readU32(said.packet.options, code))).toEqual([600, 300, 525]);
-  expect(said.exchange.host?.name).toBeUndefined();
+  const decision = answerDhcp(message('discover', [wants(1, 3, 12, 15, 58, 59)], unknownMachine), farm(offered));
+  if (decision.kind !== 'reply') throw new Error('silence');
+  expect([...decision.packet.options.keys()]).toEqual([53, 54, 51, 1, 3, 15, 58, 59]);
+  expect([51, 58, 59].map((code) => readU32(decision.packet.options, code))).toEqual([600, 300, 525]);
+  expect(decision.exchange.host?.name).toBeUndefined();
 });
 
 test('a client that selects this server without naming an address gets the offered one', () => {
   const context = { ...farm(), leases: new LeaseTable(() => false) };
   const other = { chaddr: Buffer.from('525400888888', 'hex') };
-  const said = [unknownMachine, other, unknownMachine, other].map((who, turn) =>
+  const verdicts = [unknownMachine, other, unknownMachine, other].map((who, turn) =>
     verdict(turn < 2 ? message('discover', [], who) : message('request', [ours], who), context),
   );
-  expect(said).toEqual(['OFFER 10.11.0.100', 'OFFER 10.11.0.101', 'ACK 10.11.0.100', 'ACK 10.11.0.101']);
+  expect(verdicts).toEqual(['OFFER 10.11.0.100', 'OFFER 10.11.0.101', 'ACK 10.11.0.100', 'ACK 10.11.0.101']);
 });
 
 test('a BOOTP client gets its address immediately and permanently', () => {
@@ -214,11 +214,11 @@ test('a BOOTP client gets its address immediately and permanently', () => {
 });
 
 test('an infinite lease has no T1', () => {
-  const said = answerDhcp(
+  const decision = answerDhcp(
     message('discover', [wants(58, 59)], unknownMachine),
     farm(offers({ kind: 'address', address: leased, seconds: Number.POSITIVE_INFINITY })),
   );
-  expect(said.kind === 'reply' && [...said.packet.options.keys()]).toEqual([53, 54, 51, 1]);
+  expect(decision.kind === 'reply' && [...decision.packet.options.keys()]).toEqual([53, 54, 51, 1]);
 });
 
 describe('a client is identified', () => {

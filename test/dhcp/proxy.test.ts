@@ -25,7 +25,7 @@ import { verdict } from './verdict.ts';
 
 const ipxeClass: readonly [number, Buffer] = [option.userClass, Buffer.from('iPXE')];
 const elsewhere: BootFile = { kind: 'tftp', server: ipv4('10.11.0.3'), file: 'ipxe.efi' };
-const told = { ciaddr: ipv4('10.11.0.77') };
+const configured = { ciaddr: ipv4('10.11.0.77') };
 
 function proxy(bootFile: BootFile | undefined = kernelFile, port: 67 | 4011 = 67): DhcpContext {
   const context = farmOf(node, bootFile);
@@ -36,9 +36,13 @@ function reply(
   asked: DhcpPacket,
   context: DhcpContext,
 ): { readonly packet: DhcpPacket; readonly route: string; readonly event: string } {
-  const said = answerDhcp(asked, context);
-  if (said.kind !== 'reply') throw new Error(`no reply: ${said.exchange.reason} ${said.exchange.detail}`);
-  return { packet: decodePacket(encodePacket(said.packet)), route: said.route.kind, event: said.exchange.event };
+  const decision = answerDhcp(asked, context);
+  if (decision.kind !== 'reply') throw new Error(`no reply: ${decision.exchange.reason} ${decision.exchange.detail}`);
+  return {
+    packet: decodePacket(encodePacket(decision.packet)),
+    route: decision.route.kind,
+    event: decision.exchange.event,
+  };
 }
 
 const codes = (packet: DhcpPacket) => [...packet.options.keys()];
@@ -70,8 +74,8 @@ describe('port 67', () => {
       message('request', [...pxeRom, serverIdentifier(server)]),
       'silence proxy',
     ],
-    ['a RELEASE', message('release', pxeRom, told), 'silence proxy'],
-    ['an INFORM', message('inform', pxeRom, told), 'silence proxy'],
+    ['a RELEASE', message('release', pxeRom, configured), 'silence proxy'],
+    ['an INFORM', message('inform', pxeRom, configured), 'silence proxy'],
   ] as const)('%s', (_, asked, expected) => {
     expect(verdict(asked, proxy())).toBe(expected);
   });
@@ -137,7 +141,7 @@ describe('port 67', () => {
     const signed: readonly [number, Buffer] = [82, Buffer.from('0b040a0b00fe', 'hex')];
     const offer = reply(message('discover', [...efiRom, signed], { giaddr: ipv4('10.11.0.254') }), proxy()).packet;
     const ack = reply(
-      message('request', [...efiRom, signed], { ...told, giaddr: ipv4('10.11.0.254') }),
+      message('request', [...efiRom, signed], { ...configured, giaddr: ipv4('10.11.0.254') }),
       proxy(scriptUrl, 4011),
     ).packet;
     expect([offer, ack].map(({ siaddr, options }) => [siaddr, readAddress(options, 54)])).toEqual([
@@ -155,24 +159,27 @@ function farmOfNothing(): DhcpContext {
 describe('port 4011', () => {
   const at4011 = (bootFile: BootFile = kernelFile) => proxy(bootFile, 4011);
   test.each([
-    ['a boot server request', message('request', efiRom, told), 'ACK 0.0.0.0'],
-    ['one that names us', message('request', [...efiRom, serverIdentifier(server)], told), 'ACK 0.0.0.0'],
+    ['a boot server request', message('request', efiRom, configured), 'ACK 0.0.0.0'],
+    ['one that names us', message('request', [...efiRom, serverIdentifier(server)], configured), 'ACK 0.0.0.0'],
     [
       'one that names another',
-      message('request', [...efiRom, serverIdentifier('10.11.0.99')], told),
+      message('request', [...efiRom, serverIdentifier('10.11.0.99')], configured),
       'silence other-server',
     ],
-    ['an INFORM, as some ROMs send', message('inform', pxeRom, told), 'ACK 0.0.0.0'],
+    ['an INFORM, as some ROMs send', message('inform', pxeRom, configured), 'ACK 0.0.0.0'],
     ['one without ciaddr', message('request', efiRom), 'ACK 0.0.0.0'],
-    ['a DISCOVER', message('discover', efiRom, told), 'silence not-a-request'],
-    ['an operating system', message('request', [], told), 'silence proxy'],
+    ['a DISCOVER', message('discover', efiRom, configured), 'silence not-a-request'],
+    ['an operating system', message('request', [], configured), 'silence proxy'],
     ['another server’s reply', message('ack', [], { op: 'reply' }), 'silence not-a-request'],
   ] as const)('%s', (_, asked, expected) => {
     expect(verdict(asked, at4011())).toBe(expected);
   });
 
   test('UEFI gets its boot file name at its source port', () => {
-    const { packet, route, event } = reply(message('request', [...efiRom, wants(66, 67)], told), at4011(elsewhere));
+    const { packet, route, event } = reply(
+      message('request', [...efiRom, wants(66, 67)], configured),
+      at4011(elsewhere),
+    );
     expect([event, route]).toEqual(['dhcp.boot-server', 'source']);
     expect(packet).toMatchObject({ ciaddr: '10.11.0.77', yiaddr: '0.0.0.0', siaddr: '10.11.0.3', file: 'ipxe.efi' });
     expect([60, 66, 67].map((code) => readText(packet.options, code))).toEqual(['PXEClient', '10.11.0.3', 'ipxe.efi']);
@@ -181,11 +188,11 @@ describe('port 4011', () => {
 
   test('only the requested menu item is echoed (43.71)', () => {
     const { packet } = reply(
-      message('request', [...pxeRom, [43, Buffer.from('470400000000ff', 'hex')]], told),
+      message('request', [...pxeRom, [43, Buffer.from('470400000000ff', 'hex')]], configured),
       at4011(),
     );
     expect(packet.options.get(43)?.toString('hex')).toBe('470400000000ff');
-    const damaged = reply(message('request', [...pxeRom, [43, Buffer.from('4702', 'hex')]], told), at4011());
+    const damaged = reply(message('request', [...pxeRom, [43, Buffer.from('4702', 'hex')]], configured), at4011());
     expect(damaged.packet.options.get(43)?.toString('hex')).toBe('060108ff');
   });
 
@@ -207,16 +214,22 @@ describe('port 4011', () => {
       host: network,
     };
     const context = farmOf(node, kernelFile, { kind: 'pool', pool });
-    const said = answerDhcp(message('request', pxeRom, { ...told, chaddr: Buffer.from('525400999999', 'hex') }), {
-      ...context,
-      port: 4011,
-    });
-    expect(said).toMatchObject({ kind: 'reply', commits: false, packet: { file: 'undionly.kpxe' } });
+    const decision = answerDhcp(
+      message('request', pxeRom, { ...configured, chaddr: Buffer.from('525400999999', 'hex') }),
+      {
+        ...context,
+        port: 4011,
+      },
+    );
+    expect(decision).toMatchObject({ kind: 'reply', commits: false, packet: { file: 'undionly.kpxe' } });
   });
 });
 
 test('options that do not fit the offer are reported', () => {
   const url = `http://10.11.0.1/${'u'.repeat(500)}`;
-  const said = answerDhcp(message('discover', [...httpRom, [97, Buffer.alloc(17, 1)]]), proxy({ kind: 'url', url }));
-  expect(said.exchange.omitted).toEqual([67]);
+  const decision = answerDhcp(
+    message('discover', [...httpRom, [97, Buffer.alloc(17, 1)]]),
+    proxy({ kind: 'url', url }),
+  );
+  expect(decision.exchange.omitted).toEqual([67]);
 });

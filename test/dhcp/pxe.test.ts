@@ -58,7 +58,7 @@ test.each([
   ['Etherboot by its magic number', [[option.etherbootMagic, Buffer.from('e44574680000', 'hex')]], 'etherboot'],
   ['udhcpc', [vendor('udhcp 1.35.0')], 'none'],
   [
-    'an Etherboot that says PXEClient, by its card in option 150',
+    'an Etherboot that says PXEClient, by its NIC in option 150',
     [vendor('PXEClient:Arch:00000'), [150, Buffer.from('af05018086100e', 'hex')]],
     'etherboot',
   ],

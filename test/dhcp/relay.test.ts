@@ -72,18 +72,18 @@ describe('replies', () => {
   });
 
   test('echo option 118, and option 82 just before END', () => {
-    const said = inNetwork([option82(link, part(1, Buffer.from('x'))), subnet('10.14.0.0')]);
-    if (said.kind !== 'reply') throw new Error('silence');
-    const bytes = encodePacket(said.packet);
+    const decision = inNetwork([option82(link, part(1, Buffer.from('x'))), subnet('10.14.0.0')]);
+    if (decision.kind !== 'reply') throw new Error('silence');
+    const bytes = encodePacket(decision.packet);
     const tail = Buffer.concat([Buffer.from([82, 9]), link, part(1, Buffer.from('x')), Buffer.from([255])]);
     expect(bytes.indexOf(tail)).toBe(bytes.lastIndexOf(255, bytes.length) - tail.length + 1);
-    expect(readAddress(said.packet.options, option.subnetSelection)).toBe('10.14.0.0');
+    expect(readAddress(decision.packet.options, option.subnetSelection)).toBe('10.14.0.0');
   });
 
   test("use the relay's server identifier override (RFC 5107), which is also accepted in REQUESTs", () => {
     const asked = message('discover', [option82(override)], giaddr);
-    const said = answerDhcp(asked, farmOf(hostAt(ipv4('10.12.0.7'))));
-    expect(said.kind === 'reply' && readAddress(said.packet.options, option.serverIdentifier)).toBe(relay);
+    const decision = answerDhcp(asked, farmOf(hostAt(ipv4('10.12.0.7'))));
+    expect(decision.kind === 'reply' && readAddress(decision.packet.options, option.serverIdentifier)).toBe(relay);
     const request = (...options: (readonly [number, Buffer])[]) =>
       verdict(
         message('request', [requestedAddress('10.12.0.7'), ...options], giaddr),
@@ -95,7 +95,7 @@ describe('replies', () => {
   });
 
   test('to a client without a relay have this server’s own identifier', () => {
-    const said = answerDhcp(message('discover', [option82(override)]), farmOf(node));
-    expect(said.kind === 'reply' && readAddress(said.packet.options, option.serverIdentifier)).toBe(server);
+    const decision = answerDhcp(message('discover', [option82(override)]), farmOf(node));
+    expect(decision.kind === 'reply' && readAddress(decision.packet.options, option.serverIdentifier)).toBe(server);
   });
 });

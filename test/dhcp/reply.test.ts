@@ -20,9 +20,9 @@ import {
 } from './packets.ts';
 
 function reply(asked: DhcpPacket, host: DhcpHost = node, bootFile?: BootFile): DhcpPacket {
-  const said = answerDhcp(asked, farmOf(host, bootFile));
-  if (said.kind !== 'reply') throw new Error(`no reply: ${said.exchange.detail}`);
-  return decodePacket(encodePacket(said.packet));
+  const decision = answerDhcp(asked, farmOf(host, bootFile));
+  if (decision.kind !== 'reply') throw new Error(`no reply: ${decision.exchange.detail}`);
+  return decodePacket(encodePacket(decision.packet));
 }
 
 const codes = (packet: DhcpPacket) => [...packet.options.keys()];
@@ -146,11 +146,11 @@ describe('the boot file', () => {
   });
 
   test('UEFI HTTP boot with only a TFTP file gets just an address, and the reason is logged', () => {
-    const said = answerDhcp(message('discover', [...httpRom, wants(1, 66, 67)]), farmOf(node, kernelFile));
-    if (said.kind !== 'reply') throw new Error('no reply');
-    expect([said.packet.file, codes(said.packet)]).toEqual(['', [53, 54, 51, 1]]);
-    expect(said.exchange).toMatchObject({ event: 'dhcp.offer', detail: expect.stringContaining('TFTP') });
-    expect(said.exchange.file).toBeUndefined();
+    const decision = answerDhcp(message('discover', [...httpRom, wants(1, 66, 67)]), farmOf(node, kernelFile));
+    if (decision.kind !== 'reply') throw new Error('no reply');
+    expect([decision.packet.file, codes(decision.packet)]).toEqual(['', [53, 54, 51, 1]]);
+    expect(decision.exchange).toMatchObject({ event: 'dhcp.offer', detail: expect.stringContaining('TFTP') });
+    expect(decision.exchange.file).toBeUndefined();
   });
 
   test('for iPXE comes with the no-proxy flag (175.176) and without the ROM options', () => {
@@ -175,17 +175,17 @@ describe('the boot file', () => {
 
 describe('BOOTP', () => {
   test('gets RFC 1497’s options, no lease, in exactly 300 bytes', () => {
-    const said = answerDhcp(request([wants(1)]), farmOf(node, kernelFile));
-    if (said.kind !== 'reply') throw new Error('no reply');
-    expect(encodePacket(said.packet).length).toBe(300);
-    expect(codes(said.packet)).toEqual([1]);
-    expect(said.packet).toMatchObject({ yiaddr: '10.11.0.7', siaddr: server, file: 'undionly.kpxe' });
+    const decision = answerDhcp(request([wants(1)]), farmOf(node, kernelFile));
+    if (decision.kind !== 'reply') throw new Error('no reply');
+    expect(encodePacket(decision.packet).length).toBe(300);
+    expect(codes(decision.packet)).toEqual([1]);
+    expect(decision.packet).toMatchObject({ yiaddr: '10.11.0.7', siaddr: server, file: 'undionly.kpxe' });
     expect(codes(reply(request([]), node, kernelFile))).toEqual([1, 3, 12, 6, 15, 17]);
   });
 
   test('omits and reports options that do not fit in 64 bytes', () => {
-    const said = answerDhcp(request([]), farmOf({ ...node, rootPath: `10.11.0.1:/${'r'.repeat(40)}` }));
-    expect(said.exchange.omitted).toEqual([17]);
+    const decision = answerDhcp(request([]), farmOf({ ...node, rootPath: `10.11.0.1:/${'r'.repeat(40)}` }));
+    expect(decision.exchange.omitted).toEqual([17]);
   });
 
   test('without the cookie gets no options at all', () => {
@@ -196,9 +196,9 @@ describe('BOOTP', () => {
 
 describe('option space', () => {
   const length = (asked: DhcpPacket, host: DhcpHost) => {
-    const said = answerDhcp(asked, farmOf(host, scriptUrl));
-    if (said.kind !== 'reply') throw new Error('no reply');
-    return { bytes: encodePacket(said.packet).length, omitted: said.exchange.omitted ?? [] };
+    const decision = answerDhcp(asked, farmOf(host, scriptUrl));
+    if (decision.kind !== 'reply') throw new Error('no reply');
+    return { bytes: encodePacket(decision.packet).length, omitted: decision.exchange.omitted ?? [] };
   };
   const size = (bytes: number): readonly [number, Buffer] => [
     option.maximumMessageSize,
@@ -246,10 +246,10 @@ test.each([
   ['an operating system', message('discover'), undefined],
 ] as const)('the exchange records why there is nothing to boot, where relevant: %s', (_, asked, detail) => {
   const context = farmOf(node);
-  const said = answerDhcp(asked, {
+  const decision = answerDhcp(asked, {
     ...context,
     callbacks: { ...context.callbacks, bootFile: () => ({ kind: 'nothing', reason: 'it is broken' }) },
   });
-  expect(said).toMatchObject({ kind: 'reply', packet: { file: '', siaddr: node.server } });
-  expect(said.exchange.detail).toBe(detail);
+  expect(decision).toMatchObject({ kind: 'reply', packet: { file: '', siaddr: node.server } });
+  expect(decision.exchange.detail).toBe(detail);
 });

@@ -14,7 +14,7 @@ test.each([
   ['to the relay even for a client with an address', 'ack', relay, client, 0, { kind: 'relay', address: relay }],
   ['to the address that the client has', 'ack', none, client, 0, { kind: 'unicast', address: client }],
   ['to that address though it asks for a broadcast', 'ack', none, client, 0x8000, { kind: 'unicast', address: client }],
-  ['to all if the client begins anew and names an old address', 'offer', none, old, 0, { kind: 'broadcast' }],
+  ['to all if the client starts over and names an old address', 'offer', none, old, 0, { kind: 'broadcast' }],
   ['to all if a BOOTP client names an address that is not its own', 'bootp', none, old, 0, { kind: 'broadcast' }],
   ['to all if it asks for that', 'offer', none, none, 0x8000, { kind: 'broadcast' }],
   ['to a client without an address', 'offer', none, none, 0, { kind: 'unconfigured', address: client }],

@@ -9,7 +9,7 @@ const source = { address: ipv4('10.11.0.9'), port: 1024 };
 const reply = message('ack', [], { yiaddr: address });
 const bytes = Buffer.alloc(300, 5);
 
-function outlet(frames: 'taken' | 'refused' | 'no door' | 'closed') {
+function outlet(frames: 'taken' | 'refused' | 'no socket' | 'closed') {
   const sent: Buffer[] = [];
   const datagrams: UdpAddress[] = [];
   const own = frames === 'closed' ? undefined : mac('02:00:0a:0b:00:01');
@@ -22,7 +22,7 @@ function outlet(frames: 'taken' | 'refused' | 'no door' | 'closed') {
     server,
     serverPort: 67,
     clientPort: 68,
-    frames: frames === 'no door' ? undefined : transport,
+    frames: frames === 'no socket' ? undefined : transport,
     sendDatagram: (_, to) => datagrams.push(to),
   };
   return { sent, datagrams, options };
@@ -60,7 +60,7 @@ describe('a client that has no address yet', () => {
     expect(frame?.subarray(42)).toEqual(bytes);
   });
 
-  test.each(['refused', 'no door', 'closed'] as const)('gets a broadcast if that is impossible: %s', (frames) => {
+  test.each(['refused', 'no socket', 'closed'] as const)('gets a broadcast if that is impossible: %s', (frames) => {
     const { datagrams, options } = outlet(frames);
     expect(deliverReply(bytes, reply, route, source, options)).toBe('broadcast');
     expect(datagrams).toEqual([{ address: '255.255.255.255', port: 68 }]);

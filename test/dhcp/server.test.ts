@@ -18,7 +18,7 @@ let service: DhcpService;
 let client: Socket;
 let logged: [level: string, event: string, fields: Record<string, unknown>][];
 let exchanges: DhcpExchange[];
-let questions: DhcpCallbacks;
+let callbacks: DhcpCallbacks;
 let leases: Leases & { stable(): Promise<void> };
 
 const log: Log = (level, event, fields) => logged.push([level, event, { ...fields }]);
@@ -34,10 +34,10 @@ function options(more: Partial<DhcpServerOptions> = {}): DhcpServerOptions {
     port: 0,
     bootServerPort: 0,
     callbacks: {
-      place: (asker) => questions.place(asker),
-      bootFile: (asker, asked) => questions.bootFile(asker, asked),
-      mode: (link) => questions.mode(link),
-      isServer: (address) => questions.isServer(address),
+      place: (client) => callbacks.place(client),
+      bootFile: (client, asked) => callbacks.bootFile(client, asked),
+      mode: (link) => callbacks.mode(link),
+      isServer: (address) => callbacks.isServer(address),
     },
     leases: {
       offer: (claim, now) => leases.offer(claim, now),
@@ -71,7 +71,7 @@ async function ask(asked: DhcpPacket): Promise<DhcpPacket> {
 beforeEach(async () => {
   logged = [];
   exchanges = [];
-  questions = farmOf(host).callbacks;
+  callbacks = farmOf(host).callbacks;
   client = createSocket('udp4');
   client.bind(0, address);
   await once(client, 'listening');
@@ -123,11 +123,11 @@ describe('the service keeps running:', () => {
   });
 
   test('a failing callback affects only one client', async () => {
-    const { place: sound } = questions;
-    questions = {
-      ...questions,
+    const { place: sound } = callbacks;
+    callbacks = {
+      ...callbacks,
       place: () => {
-        questions = { ...questions, place: sound };
+        callbacks = { ...callbacks, place: sound };
         throw new Error('registry unreadable');
       },
     };
@@ -139,7 +139,7 @@ describe('the service keeps running:', () => {
 
   test('an oversized boot file name affects only one client', async () => {
     const impossible: BootFile = { kind: 'tftp', server: address, file: 'a\0b' };
-    questions = { ...questions, bootFile: (asker) => (asker.bootp ? undefined : impossible) };
+    callbacks = { ...callbacks, bootFile: (client) => (client.bootp ? undefined : impossible) };
     send(encodePacket(renewal));
     expect(await ask(request([], { ciaddr: address }))).toMatchObject({ yiaddr: address });
     expect(service.counters().get('fault')).toBe(1);
@@ -179,7 +179,7 @@ describe('a dynamic lease', () => {
       isReserved: () => false,
       host: rest,
     };
-    questions = { ...questions, place: () => ({ kind: 'pool', pool }) };
+    callbacks = { ...callbacks, place: () => ({ kind: 'pool', pool }) };
     leases = {
       ...noLeases,
       request: ({ address: granted }) => ({ kind: 'granted', address: granted, seconds: 600 }),
@@ -240,7 +240,7 @@ test("the boot server replies to a ROM's source port", async () => {
     [93, Buffer.from([0, 7])],
     [97, Buffer.from('0000112233445566778899aabbccddeeff', 'hex')],
   ] as const;
-  questions = { ...questions, bootFile: () => ({ kind: 'tftp', server: ipv4('127.0.0.1'), file: 'ipxe.efi' }) };
+  callbacks = { ...callbacks, bootFile: () => ({ kind: 'tftp', server: ipv4('127.0.0.1'), file: 'ipxe.efi' }) };
   const replied = once(asking, 'message');
   asking.send(
     encodePacket(message('request', rom, { ciaddr: address })),

@@ -8,10 +8,10 @@ import { farmOf } from './packets.ts';
  * Returns `OFFER 10.11.0.7`, `NAK wrong-address`, `silence unknown-machine`, `BOOTP 10.11.0.7` or `heard dhcp.decline`.
  */
 export function verdict(asked: DhcpPacket, context: DhcpContext = farmOf()): string {
-  const said = answerDhcp(asked, context);
-  const { event, reason } = said.exchange;
-  if (said.kind === 'silence') return event === 'dhcp.ignore' ? `silence ${reason}` : `heard ${event}`;
-  const type = readU8(said.packet.options, option.messageType);
+  const decision = answerDhcp(asked, context);
+  const { event, reason } = decision.exchange;
+  if (decision.kind === 'silence') return event === 'dhcp.ignore' ? `silence ${reason}` : `heard ${event}`;
+  const type = readU8(decision.packet.options, option.messageType);
   const name = type === undefined ? 'BOOTP' : dhcpMessageTypes[type];
-  return name === 'NAK' ? `NAK ${reason}` : `${name} ${said.packet.yiaddr}`;
+  return name === 'NAK' ? `NAK ${reason}` : `${name} ${decision.packet.yiaddr}`;
 }

@@ -94,13 +94,13 @@ function options(up: readonly string[] = ['n1'], word: MemberState = 'dead'): Jo
     farm: () => farm,
     up: () => new Set(up),
     memberState: () => word,
-    ask: (to, question, timeout) => callAgent(to, key, question, timeout, port),
+    ask: (to, request, timeout) => callAgent(to, key, request, timeout, port),
   };
 }
 
-async function order(question: object, up?: readonly string[], word?: MemberState): Promise<unknown> {
+async function post(request: object, up?: readonly string[], word?: MemberState): Promise<unknown> {
   const answer = await onJobs(
-    { method: 'POST', body: Buffer.from(JSON.stringify(question)) } as unknown as HttpRequest,
+    { method: 'POST', body: Buffer.from(JSON.stringify(request)) } as unknown as HttpRequest,
     options(up, word),
   );
   return answer.kind === 'json' ? answer.value : answer;
@@ -123,7 +123,7 @@ async function checkpointed(spec: JobSpec): Promise<void> {
 
 describe('farm job', () => {
   test('lists the jobs that homes report, and the homes that do not respond', async () => {
-    expect(await order({ ask: 'list' }, ['n1', 'n2'])).toEqual({
+    expect(await post({ ask: 'list' }, ['n1', 'n2'])).toEqual({
       ok: {
         jobs: [running],
         left: [],
@@ -135,15 +135,15 @@ describe('farm job', () => {
   test('lists an orphaned job with a checkpoint, and restores it on a live node', async () => {
     const spec = jobSpec(2, 300);
     await checkpointed(spec);
-    expect(await order({ ask: 'list' })).toMatchObject({
+    expect(await post({ ask: 'list' })).toMatchObject({
       ok: { left: [{ id: spec.id, home: 2, state: 'lost', checkpoint: { number: 1, node: 1, at: 5 } }] },
     });
-    expect(await order({ ask: 'restart', job: '2-300' })).toEqual({ ok: { job: spec.id, node: 'n1' } });
+    expect(await post({ ask: 'restart', job: '2-300' })).toEqual({ ok: { job: spec.id, node: 'n1' } });
     expect(asked).toEqual([['adopt', spec.id]]);
-    expect(await order({ ask: 'kill', job: '2-300', signal: 'SIGTERM' })).toEqual({
+    expect(await post({ ask: 'kill', job: '2-300', signal: 'SIGTERM' })).toEqual({
       ok: { job: spec.id, done: 'removed' },
     });
-    expect(await order({ ask: 'list' })).toMatchObject({ ok: { left: [] } });
+    expect(await post({ ask: 'list' })).toMatchObject({ ok: { left: [] } });
   });
 
   test.each([
@@ -165,21 +165,21 @@ describe('farm job', () => {
       ['back', running.id, 2],
       { error: { code: 'checkpoint.none', message: 'there is none' } },
     ],
-  ])("farm job %s is sent to the job's home, and returns its reply", async (_name, question, did, said) => {
-    expect(await order(question)).toEqual(said);
+  ])("farm job %s is sent to the job's home, and returns its reply", async (_name, request, did, expected) => {
+    expect(await post(request)).toEqual(expected);
     expect(asked).toEqual([did]);
   });
 
   test('farm job kill reaches a home that is up but not reporting, and leaves the checkpoints to it', async () => {
     await checkpointed({ ...jobSpec(1, 100), id: running.id });
-    expect(await order({ ask: 'list' }, [])).toMatchObject({
+    expect(await post({ ask: 'list' }, [])).toMatchObject({
       ok: { jobs: [], left: [{ id: running.id, state: 'lost' }] },
     });
-    expect(await order({ ask: 'kill', job: '1-100', signal: 'SIGTERM' }, [])).toEqual({
+    expect(await post({ ask: 'kill', job: '1-100', signal: 'SIGTERM' }, [])).toEqual({
       ok: { job: running.id, done: 'told' },
     });
     expect(asked).toEqual([['signal', running.id, 'SIGTERM']]);
-    expect(await order({ ask: 'list' }, [])).toMatchObject({ ok: { left: [{ id: running.id }] } });
+    expect(await post({ ask: 'list' }, [])).toMatchObject({ ok: { left: [{ id: running.id }] } });
   });
 
   test.each<[string, MemberState, string, string]>([
@@ -187,12 +187,12 @@ describe('farm job', () => {
     ['that is lost, for a signal that ends nothing', 'dead', 'SIGUSR1', 'job.lost'],
   ])('farm job kill removes no checkpoints of a job %s', async (_name, word, signal, code) => {
     await checkpointed(jobSpec(2, 300));
-    expect(await order({ ask: 'kill', job: '2-300', signal }, ['n1'], word)).toMatchObject({ error: { code } });
-    expect(await order({ ask: 'list' })).toMatchObject({ ok: { left: [{ home: 2 }] } });
+    expect(await post({ ask: 'kill', job: '2-300', signal }, ['n1'], word)).toMatchObject({ error: { code } });
+    expect(await post({ ask: 'list' })).toMatchObject({ ok: { left: [{ home: 2 }] } });
   });
 
   test('farm job refuses an unknown job', async () => {
-    expect(await order({ ask: 'checkpoint', job: '1-10' })).toMatchObject({ error: { code: 'job.unknown' } });
+    expect(await post({ ask: 'checkpoint', job: '1-10' })).toMatchObject({ error: { code: 'job.unknown' } });
   });
 
   test('requires a full id if a prefix is ambiguous', () => {

@@ -27,9 +27,9 @@ describe('a system error during an image build becomes', () => {
     ["another's directory", system('EACCES'), 'image.owner'],
     ["another's file", system('EPERM'), 'image.owner'],
   ])('%s', (_what, error, code) => {
-    const told = translateImageError(error, tmpdir());
-    expect(told).toBeInstanceOf(FarmError);
-    expect(told).toMatchObject({
+    const translated = translateImageError(error, tmpdir());
+    expect(translated).toBeInstanceOf(FarmError);
+    expect(translated).toMatchObject({
       code,
       cause: error,
       hint: expect.stringMatching(/^\w/),

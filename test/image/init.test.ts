@@ -20,7 +20,7 @@ interface Machine {
   /** Successive DHCP replies, as udhcpc variables. */
   readonly leases?: readonly string[];
   /** NIC state; the link is up by default. */
-  readonly card?: 'none' | 'no link' | 'cannot be switched on';
+  readonly nic?: 'none' | 'no link' | 'cannot be switched on';
   readonly kernelLog?: string;
   /** modules.devname of the root; a root without modules has none. */
   readonly deviceNodes?: string;
@@ -74,7 +74,7 @@ nc() { :; }
 `;
 
 /** Runs init and returns its output, the data left for the agent, and the NIC's final addresses. */
-function boot({ commandLine = '', leases = [], card: nic, kernelLog = '', deviceNodes }: Machine) {
+function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes }: Machine) {
   const device = join(top, 'sys/class/net/eth0');
   for (const path of ['proc', 'dev', 'etc', 'run', 'sys/class/net']) mkdirSync(join(top, path), { recursive: true });
   if (nic !== 'none') {
@@ -115,13 +115,13 @@ function boot({ commandLine = '', leases = [], card: nic, kernelLog = '', device
     .replace(/^trap '.*$/m, '')
     .replace(/^open_consoles$/m, 'say() { echo "$*"; }')
     .replace(/^trap - EXIT$[\s\S]*/m, 'exit\n');
-  const said = execFileSync(busybox ?? '', ['sh', '-c', programs.replaceAll('TOP', top) + init], {
+  const output = execFileSync(busybox ?? '', ['sh', '-c', programs.replaceAll('TOP', top) + init], {
     stdio: ['ignore', 'pipe', 'ignore'],
   }).toString();
   const left = join(top, 'run/farm/boot.env');
   const read = (name: string): string => readFileSync(join(top, name), 'utf8');
   return {
-    said,
+    output,
     environment: existsSync(left) ? readFileSync(left, 'utf8') : '',
     addresses: read('addresses'),
     nodes: read('nodes').replaceAll(top, ''),
@@ -153,16 +153,16 @@ describe.skipIf(busybox === undefined)('a node', () => {
   const lacking = 'the image lacks the firmware bnx2/bnx2-mips-09-6.2.1b.fw';
 
   test('reports a NIC that cannot be brought up, and its missing firmware', () => {
-    const { said } = boot({ card: 'cannot be switched on', kernelLog });
-    expect(said).toContain('cannot bring up eth0: No such file or directory\n');
-    expect(said).toContain(lacking);
-    expect(boot({ card: 'cannot be switched on' }).said).not.toContain('firmware');
+    const { output } = boot({ nic: 'cannot be switched on', kernelLog });
+    expect(output).toContain('cannot bring up eth0: No such file or directory\n');
+    expect(output).toContain(lacking);
+    expect(boot({ nic: 'cannot be switched on' }).output).not.toContain('firmware');
   });
 
   test('reports missing firmware if a driver finds no NIC, but not for an unplugged cable', () => {
-    expect(boot({ card: 'no link', kernelLog }).said).not.toContain(lacking);
+    expect(boot({ nic: 'no link', kernelLog }).output).not.toContain(lacking);
     rmSync(join(top, 'sys'), { recursive: true });
-    expect(boot({ card: 'none', kernelLog }).said).toContain(lacking);
+    expect(boot({ nic: 'none', kernelLog }).output).toContain(lacking);
   });
 
   const root = { leases: [farm], commandLine: 'farm.root=10.11.0.2:/own farm.server=10.11.0.2' };

@@ -157,7 +157,7 @@ describe.sequential('three agents', () => {
       ]);
     };
     const before = await view();
-    const since = agent(1).said().length;
+    const since = agent(1).output().length;
     const incarnation = server.reports.findLast(({ id }) => id === 1)?.incarnation ?? 0;
     const theirs = server.reports.findLast(({ id }) => id === 2)?.incarnation ?? 0;
     const lie: Gossip = {
@@ -209,21 +209,21 @@ describe.sequential('three agents', () => {
     }
     liar.close();
     expect(await view()).toEqual(before);
-    expect(agent(1).said().slice(since)).not.toMatch(/^member\.(dead|left) /m);
+    expect(agent(1).output().slice(since)).not.toMatch(/^member\.(dead|left) /m);
   });
 
   test('keep working during a staggered key rotation', async () => {
     const [old, fresh] = ['c0ffee00'.repeat(8), 'badc0de5'.repeat(8)];
-    const since = [1, 2, 3].map((id) => agent(id).said().length);
+    const since = [1, 2, 3].map((id) => agent(id).output().length);
     for (const keys of [`${old}\n${fresh}\n`, `${fresh}\n${old}\n`, `${fresh}\n`]) {
-      const before = [1, 2, 3].map((id) => agent(id).said().length);
+      const before = [1, 2, 3].map((id) => agent(id).output().length);
       writeFileSync(join(place.path, 'key'), keys);
       for (const id of [1, 2, 3]) await agent(id).until(/^key.read /m, before[id - 1]);
     }
     for (const id of [1, 2, 3])
       expect(
         agent(id)
-          .said()
+          .output()
           .slice(since[id - 1]),
       ).not.toMatch(/^member\.(dead|left) /m);
     const { members } = JSON.parse((await runAgent(place, ['status', '--json', '--socket', agent(1).socket])).stdout);
@@ -232,7 +232,7 @@ describe.sequential('three agents', () => {
 
   test('mark a killed agent suspect, then dead, on both peers and the server', async () => {
     const since = server.reports.length;
-    const [before1, before2] = [agent(1).said().length, agent(2).said().length];
+    const [before1, before2] = [agent(1).output().length, agent(2).output().length];
     agent(3).child.kill('SIGKILL');
     expect(await agent(3).ended).toBe('SIGKILL');
     for (const [id, before] of [
@@ -250,7 +250,7 @@ describe.sequential('three agents', () => {
   });
 
   test('readmit it when it restarts', async () => {
-    const before = agent(1).said().length;
+    const before = agent(1).output().length;
     const old = Math.max(...server.reports.filter(({ id }) => id === 3).map(({ incarnation }) => incarnation));
     start(3);
     await agent(1).until(/^member.alive id=3 /m, before);
@@ -262,11 +262,11 @@ describe.sequential('three agents', () => {
     expect(back.seen[0]?.facts.speed).toBeGreaterThanOrEqual(
       server.reports.find(({ id }) => id === 3)?.seen[0]?.facts.speed ?? 0,
     );
-    expect(agent(3).said()).not.toMatch(/^speed\.measured[\s\S]*^agent\.started/m);
+    expect(agent(3).output()).not.toMatch(/^speed\.measured[\s\S]*^agent\.started/m);
   });
 
   test('keep running without the server and reconnect', async () => {
-    const before = agent(1).said().length;
+    const before = agent(1).output().length;
     await server.close();
     await agent(1).until(/^report.failed .*ECONN(?:REFUSED|RESET)/m, before);
     expect(agent(1).child.exitCode).toBeNull();
@@ -276,7 +276,7 @@ describe.sequential('three agents', () => {
   });
 
   test('reload the map from disk, and keep the old one while the new one is invalid', async () => {
-    const before = agent(1).said().length;
+    const before = agent(1).output().length;
     writeFileSync(map(), `1 ${network}.1\n`);
     const refused = await agent(1).until(
       /^map.refused code=map.invalid reason=".*line 1: .* has 2 fields, not 3/m,
@@ -294,7 +294,7 @@ describe.sequential('three agents', () => {
   });
 
   test('announce their departure to peers and server within a second of SIGTERM', async () => {
-    const before = agent(1).said().length;
+    const before = agent(1).output().length;
     const asked = performance.now();
     agent(2).child.kill('SIGTERM');
     expect(await agent(2).ended).toBe(0);
@@ -316,6 +316,6 @@ describe.sequential('three agents', () => {
   test('exit when the map changes their identity, so that a restart applies it', async () => {
     writeFileSync(map(), `7 ${network}.1 1\n`);
     expect(await agent(1).ended).toBe(2);
-    expect(agent(1).said()).toMatch(/says that this machine is node 7 at \S+, it was node 1 at /);
+    expect(agent(1).output()).toMatch(/says that this machine is node 7 at \S+, it was node 1 at /);
   });
 });

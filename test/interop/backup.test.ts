@@ -179,9 +179,9 @@ describe.skipIf(lacking !== undefined)(
       await sendToNode('write', '/home/thesis', 'chapter 1');
       await sendToNode('write', '/home/later', 'x');
       await sendToNode('count', '/etc/first', '/etc/second');
-      const said = farm(farmIn('old'), 'backup');
-      expect(said).toMatch(/state\/backup-password has the password/);
-      expect(said).toMatch(/backup [0-9a-f]+: \d+ files/);
+      const output = farm(farmIn('old'), 'backup');
+      expect(output).toMatch(/state\/backup-password has the password/);
+      expect(output).toMatch(/backup [0-9a-f]+: \d+ files/);
       expect(Number(await sendToNode('stop'))).toBeGreaterThan(10);
       await sendToNode('write', '/etc/motd', 'PRIVATE');
       await sendToNode('write', '/home/thesis', 'CHAPTER 2');
@@ -324,11 +324,11 @@ describe.skipIf(lacking !== undefined)(
       await restic(repository, ['init']);
       const store = async (time: string, ...tags: readonly string[]): Promise<string> => {
         let id = '';
-        const told = (message: ReadonlyMap<string, unknown>): void => {
+        const onMessage = (message: ReadonlyMap<string, unknown>): void => {
           id = String(message.get('snapshot_id'));
         };
         const about = ['--host', 'lab', '--time', `${time}:00`, ...tags.flatMap((tag) => ['--tag', tag])];
-        await restic(repository, ['backup', '--json', ...about, join(top, 'many-password')], { told });
+        await restic(repository, ['backup', '--json', ...about, join(top, 'many-password')], { onMessage });
         return id;
       };
       const times = [
@@ -526,9 +526,9 @@ describe.skipIf(lacking !== undefined)(
         for (my $n = 1; ; $n++) { for (@files) { sysseek $_, 0, 0; syswrite $_, sprintf "%09d", $n } }`;
           writer = spawn('perl', ['-e', numbers], { cwd: join(home, 'ann'), stdio: 'ignore' });
           const place = join(top, `of-${kind}`);
-          const said = farm(join(disk, 'lab'), 'backup', '--to', place);
-          expect(said.includes('changed while they were read')).toBe(kind === 'ext4');
-          expect(said.includes('  shared/home/ann/first\n')).toBe(kind === 'ext4');
+          const output = farm(join(disk, 'lab'), 'backup', '--to', place);
+          expect(output.includes('changed while they were read')).toBe(kind === 'ext4');
+          expect(output.includes('  shared/home/ann/first\n')).toBe(kind === 'ext4');
           expect(readdirSync(home)).toEqual(['ann']);
           if (kind === 'ext4') return;
           farm(join(disk, 'lab'), 'restore', '/home/ann', '--from', place, '--to', join(disk, 'then'));

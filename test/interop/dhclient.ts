@@ -9,10 +9,10 @@ const timeout = { timeout: 20_000 };
  * Requests a lease and returns the output. Waits for the pid file, which the daemon writes after the command returns.
  */
 export async function startDhclient(where: string, pidFile: string, args: readonly string[]): Promise<string> {
-  const said = await inside(where, 'dhclient', ['-1', '-pf', pidFile, ...args]);
-  if (said.endsWith('\nstatus 0\n'))
+  const output = await inside(where, 'dhclient', ['-1', '-pf', pidFile, ...args]);
+  if (output.endsWith('\nstatus 0\n'))
     await vi.waitUntil(() => existsSync(pidFile) && readFileSync(pidFile, 'utf8').endsWith('\n'), timeout);
-  return said;
+  return output;
 }
 
 /** Kills the daemon, if any, without releasing the lease. */

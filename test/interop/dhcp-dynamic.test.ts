@@ -41,7 +41,7 @@ function optionsOf(who: string, configuration = who): string[] {
 const dhclient = (who: string, configuration = who) =>
   startDhclient(space.a, pidOf(who), optionsOf(who, configuration));
 
-const addressIn = (said: string) => /new_ip_address=(\S+)/.exec(said)?.[1];
+const addressIn = (output: string) => /new_ip_address=(\S+)/.exec(output)?.[1];
 
 beforeAll(async () => {
   if (!isRoot) return;
@@ -104,9 +104,9 @@ describe('a range of several addresses', () => {
     await service.kill();
 
     const again = await servePool(50, 59);
-    const said = await dhclient('one');
-    expect(said).toContain('reason=REBOOT');
-    expect(addressIn(said)).toBe(one);
+    const output = await dhclient('one');
+    expect(output).toContain('reason=REBOOT');
+    expect(addressIn(output)).toBe(one);
     expect(await again.heard('dhcp.ack')).toMatchObject({ address: one });
     expect(addressIn(await dhclient('two'))).not.toBe(one);
   });

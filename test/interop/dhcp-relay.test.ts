@@ -71,13 +71,13 @@ describe('behind dhcrelay', () => {
 
   testRequiring(
     ['dhcrelay', 'udhcpc'],
-    'a stranger gets one of the range of its network, and what goes with it',
+    'an unknown machine gets one of the range of its network, and what goes with it',
     async () => {
       const service = await serve('sr', '10.77.3.1', {}, { pools: [pool('3', 50, 59), pool('4', 60, 69)] });
       await startRelay();
-      const said = await udhcpc(space.c, 'c0', '-t', '6');
-      expect(said).toMatch(/bound ip=10\.77\.4\.6\d\n/);
-      expect(said).toContain('bound router=10.77.4.1');
+      const output = await udhcpc(space.c, 'c0', '-t', '6');
+      expect(output).toMatch(/bound ip=10\.77\.4\.6\d\n/);
+      expect(output).toContain('bound router=10.77.4.1');
       expect(await service.heard('dhcp.ack')).toMatchObject({ relay: '10.77.4.1', route: 'relay' });
     },
   );

@@ -89,7 +89,7 @@ afterAll(() => {
 describe('a client without an address', () => {
   testRequiring(
     ['udhcpc', 'tcpdump'],
-    'that clears the broadcast flag gets frames of its own, without an ARP question',
+    'that clears the broadcast flag gets frames of its own, without an ARP request',
     async () => {
       const service = await serve('sa', '10.77.1.1', { [macs.a]: host('1', 'n1') });
       const stop = await capture();

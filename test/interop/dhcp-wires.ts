@@ -113,10 +113,10 @@ export async function serve(
   more: object = {},
 ): Promise<Server> {
   const farm = JSON.stringify({ hosts, leases: join(folder, 'journal'), ...more });
-  const told = new Server(space.server, service, [name, address, farm]);
-  running.push(told);
-  await told.heard('ready');
-  return told;
+  const started = new Server(space.server, service, [name, address, farm]);
+  running.push(started);
+  await started.heard('ready');
+  return started;
 }
 
 /** Starts the service where it must fail, and returns its output. */
@@ -130,7 +130,7 @@ export function serveExpectingFailure(name: string): Promise<string> {
 }
 
 export async function closeServices(): Promise<void> {
-  for (const told of running.splice(0)) await told.end();
+  for (const started of running.splice(0)) await started.end();
 }
 
 function wire(from: string, name: string, to: string, peer: string): void {

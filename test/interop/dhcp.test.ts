@@ -1,4 +1,4 @@
-// Other people's DHCP and BOOTP clients, and a relay, against our service, in network namespaces joined by veth:
+// Third-party DHCP and BOOTP clients, and a relay, against our service, in network namespaces joined by veth:
 //
 //   client a  a0 ------ sa  10.77.1.1  server  10.77.2.1  sb ------ b0  client b
 //                                      (one service per interface)
@@ -45,8 +45,8 @@ afterAll(() => {
 describe('an operating system’s client', () => {
   testRequiring(['udhcpc'], 'udhcpc gets its address and all that goes with it', async () => {
     const service = await serveA();
-    const said = await udhcpc(space.a, 'a0', '-O', 'rootpath', '-O', 'hostname');
-    expect(said).toContain('bound ip=10.77.1.7');
+    const output = await udhcpc(space.a, 'a0', '-O', 'rootpath', '-O', 'hostname');
+    expect(output).toContain('bound ip=10.77.1.7');
     for (const line of [
       'subnet=255.255.255.0',
       'router=10.77.1.1',
@@ -58,9 +58,9 @@ describe('an operating system’s client', () => {
       'siaddr=10.77.1.1',
       'rootpath=10.77.1.1:/srv/root',
     ]) {
-      expect(said).toContain(`bound ${line}\n`);
+      expect(output).toContain(`bound ${line}\n`);
     }
-    expect(said).not.toContain('boot_file');
+    expect(output).not.toContain('boot_file');
     expect(await service.events(2)).toEqual(['dhcp.offer', 'dhcp.ack']);
   });
 
@@ -94,8 +94,8 @@ describe('an operating system’s client', () => {
       'while read -r line; do echo "$line"; case "$line" in *acquired*) break;; esac; done < /run/said',
       'kill $!; wait',
     ];
-    const said = await inside(space.a, 'unshare', ['-m', 'sh', '-c', script.join('\n')]);
-    expect(said).toContain('DHCPv4 address 10.77.1.7/24, gateway 10.77.1.1 acquired from 10.77.1.1');
+    const output = await inside(space.a, 'unshare', ['-m', 'sh', '-c', script.join('\n')]);
+    expect(output).toContain('DHCPv4 address 10.77.1.7/24, gateway 10.77.1.1 acquired from 10.77.1.1');
     expect(await service.events(2)).toEqual(['dhcp.offer', 'dhcp.ack']);
   });
 
@@ -134,7 +134,7 @@ describe('an operating system’s client', () => {
       const times = ['renew', 'rebind', 'expire'].map((word) => `${word} 5 2035/01/05 00:00:00;`);
       writeFileSync(leases, `lease {\n${[...lease, ...times].join('\n')}\n}\n`);
       const pid = join(folder, 'old.pid');
-      const said = await startDhclient(space.a, pid, [
+      const output = await startDhclient(space.a, pid, [
         '-sf',
         join(folder, 'dhclient-print'),
         '-lf',
@@ -144,7 +144,7 @@ describe('an operating system’s client', () => {
         'a0',
       ]);
       expect(await service.events(3)).toEqual(['dhcp.nak', 'dhcp.offer', 'dhcp.ack']);
-      expect(said).toContain('new_ip_address=10.77.1.7');
+      expect(output).toContain('new_ip_address=10.77.1.7');
       killDhclient(pid);
     },
   );
@@ -178,7 +178,7 @@ describe('a boot ROM', () => {
   testRequiring(['bootpc'], 'bootpc, which speaks BOOTP only, gets its address and boot file', async () => {
     const service = await serveA();
     ip('-n', space.a, 'route', 'replace', '255.255.255.255/32', 'dev', 'a0');
-    const said = await inside(space.a, 'bootpc', [
+    const output = await inside(space.a, 'bootpc', [
       '--dev',
       'a0',
       '--serverbcast',
@@ -193,7 +193,7 @@ describe('a boot ROM', () => {
       "BOOTFILE='undionly.kpxe'",
       "HOSTNAME='n1'",
     ]) {
-      expect(said).toContain(line);
+      expect(output).toContain(line);
     }
     expect(await service.events(1)).toEqual(['bootp.reply']);
   });
@@ -209,7 +209,7 @@ describe('a boot ROM', () => {
 
   testRequiring(['udhcpc'], 'a BIOS PXE ROM, played by udhcpc', async () => {
     const service = await serveA();
-    const said = await udhcpc(
+    const output = await udhcpc(
       space.a,
       'a0',
       ...pxe,
@@ -231,10 +231,10 @@ describe('a boot ROM', () => {
       'tftp=10.77.1.1',
       'opt43=060108ff',
     ]) {
-      expect(said).toContain(`bound ${line}\n`);
+      expect(output).toContain(`bound ${line}\n`);
     }
-    expect(said).toContain(`bound vendor=PXEClient\n`);
-    expect(said).toContain('opt97=0000112233445566778899aabbccddeeff');
+    expect(output).toContain(`bound vendor=PXEClient\n`);
+    expect(output).toContain('opt97=0000112233445566778899aabbccddeeff');
     expect(await service.heard('dhcp.offer')).toMatchObject({ client: 'bios/rom', file: 'undionly.kpxe', node: 'n1' });
   });
 
@@ -247,7 +247,7 @@ describe('a boot ROM', () => {
 
   testRequiring(['udhcpc'], 'UEFI HTTP boot', async () => {
     await serveA();
-    const said = await udhcpc(
+    const output = await udhcpc(
       space.a,
       'a0',
       '-V',
@@ -259,15 +259,15 @@ describe('a boot ROM', () => {
       '-O',
       'bootfile',
     );
-    expect(said).toContain('bound bootfile=http://10.77.1.1/boot/efi-x64.efi\n');
-    expect(said).toContain(`bound vendor=HTTPClient\n`);
+    expect(output).toContain('bound bootfile=http://10.77.1.1/boot/efi-x64.efi\n');
+    expect(output).toContain(`bound vendor=HTTPClient\n`);
   });
 
   testRequiring(['udhcpc'], 'iPXE is given its script and no other loader', async () => {
     const service = await serveA();
-    const said = await udhcpc(space.a, 'a0', ...pxe, '-x', '0x4d:69505845', '-O', '175');
-    expect(said).toContain('bound boot_file=http://10.77.1.1/boot.ipxe\n');
-    expect(said).toContain('opt175=b00101');
+    const output = await udhcpc(space.a, 'a0', ...pxe, '-x', '0x4d:69505845', '-O', '175');
+    expect(output).toContain('bound boot_file=http://10.77.1.1/boot.ipxe\n');
+    expect(output).toContain('opt175=b00101');
     expect(await service.heard('dhcp.ack')).toMatchObject({ client: 'bios/ipxe' });
   });
 });
@@ -299,7 +299,7 @@ describe('interfaces', () => {
     await expect(serveExpectingFailure('sz')).resolves.toContain('interface.absent');
   });
 
-  testRequiring(['udhcpc'], 'a stranger is seen, and not answered', async () => {
+  testRequiring(['udhcpc'], 'an unknown machine is seen, and not answered', async () => {
     const service = await serve('sb', '10.77.2.1', {});
     expect(await udhcpc(space.b, 'b0')).not.toContain('bound');
     expect(await service.heard('dhcp.ignore')).toMatchObject({ reason: 'unknown-machine', mac: macs.b });
@@ -328,7 +328,7 @@ describe('interfaces', () => {
     );
     try {
       // The relay does not signal readiness, so the client retries.
-      const said = await inside(space.c, 'udhcpc', [
+      const output = await inside(space.c, 'udhcpc', [
         '-i',
         'c0',
         '-f',
@@ -341,7 +341,7 @@ describe('interfaces', () => {
         '-s',
         join(folder, 'print'),
       ]);
-      expect(said).toContain('bound ip=10.77.4.7');
+      expect(output).toContain('bound ip=10.77.4.7');
       expect(await service.heard('dhcp.ack')).toMatchObject({ relay: '10.77.4.1', route: 'relay' });
     } finally {
       const exit = new Promise((resolve) => relay.once('exit', resolve));

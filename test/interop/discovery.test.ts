@@ -12,7 +12,7 @@ const wire = `${tag}w`;
 const spaces = [1, 2, 3].map((id) => `${tag}n${id}`);
 const folder = mkdtempSync(join(tmpdir(), 'farm-discovery-'));
 const agents = new Map<number, ChildProcess>();
-const said = new Map<number, string>();
+const output = new Map<number, string>();
 
 function start(id: number): void {
   const files = [
@@ -44,12 +44,12 @@ function start(id: number): void {
     },
   );
   agents.set(id, child);
-  child.stderr?.setEncoding('utf8').on('data', (text: string) => said.set(id, (said.get(id) ?? '') + text));
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => output.set(id, (output.get(id) ?? '') + text));
 }
 
 async function hear(id: number, pattern: RegExp): Promise<void> {
-  for (const end = Date.now() + 30_000; !pattern.test(said.get(id) ?? ''); await delay(50)) {
-    if (Date.now() > end) throw new Error(`agent ${id} never said ${pattern}, but:\n${said.get(id)}`);
+  for (const end = Date.now() + 30_000; !pattern.test(output.get(id) ?? ''); await delay(50)) {
+    if (Date.now() > end) throw new Error(`agent ${id} never said ${pattern}, but:\n${output.get(id)}`);
   }
 }
 
@@ -81,7 +81,7 @@ describe.sequential('agents without a map', () => {
     await hear(2, /^member.alive id=1 address=10.99.0.1$/m);
     start(3);
     for (const id of [1, 2]) await hear(id, /^member.alive id=3 address=10.99.0.3$/m);
-    for (const id of [1, 2]) expect(said.get(id)?.match(/^agent.started /gm)).toHaveLength(1);
+    for (const id of [1, 2]) expect(output.get(id)?.match(/^agent.started /gm)).toHaveLength(1);
   });
 
   test('forget an agent that announces its departure', async () => {

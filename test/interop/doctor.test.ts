@@ -90,8 +90,8 @@ it('reports a web server on ::, but not dnsmasq on another interface', async () 
   });
   try {
     await once(web.stdout, 'data');
-    const said = doctor().findings.flatMap(({ check, says }) => (check === 'ports' ? [says] : []));
-    expect(said).toEqual(['another program has TCP port 80, which HTTP needs']);
+    const output = doctor().findings.flatMap(({ check, says }) => (check === 'ports' ? [says] : []));
+    expect(output).toEqual(['another program has TCP port 80, which HTTP needs']);
   } finally {
     web.kill('SIGKILL');
     other.kill('SIGKILL');

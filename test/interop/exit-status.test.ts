@@ -37,12 +37,12 @@ it.each<[string, number, string]>([
   ['boot n9 memtest --json', 2, '{"error":{"code":"nodes.missing",'],
   ['ctl all status --json', 2, '{"error":{"code":'],
   ['explain n9 /etc/hosts --json', 2, '{"error":{"code":"node.unknown",'],
-])('farm %s exits with %i', (line, status, told) => {
+])('farm %s exits with %i', (line, status, message) => {
   const words = line.split(' ').filter((word) => word !== '');
   const ended = farm('-C', directory, ...(words[0] === 'init' ? [...words, directory] : words));
-  expect({ status: ended.status, stderr: ended.stderr }).toEqual({ status, stderr: expect.stringContaining(told) });
+  expect({ status: ended.status, stderr: ended.stderr }).toEqual({ status, stderr: expect.stringContaining(message) });
   if (status !== 2) expect(ended.stderr).toBe('');
-  if (told.startsWith('{')) {
+  if (message.startsWith('{')) {
     expect(ended.stdout).toBe('');
     expect(JSON.parse(ended.stderr).error.message).not.toBe('');
   }

@@ -20,8 +20,8 @@ mount -t sysfs sysfs /sys
 for place in /run /srv /etc/network; do mount -t tmpfs -o mode=755 none $place; done
 cd /etc/network && mkdir /run/network interfaces.d if-pre-up.d if-up.d
 echo 'source /etc/network/interfaces.d/*' >/etc/network/interfaces
-card() { ip link add "$1" address "$2" type bridge; }
-card eth0 02:00:00:00:00:00; card eth1 02:00:00:00:00:01
+add_nic() { ip link add "$1" address "$2" type bridge; }
+add_nic eth0 02:00:00:00:00:00; add_nic eth1 02:00:00:00:00:01
 ip address add 192.168.1.2/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.1.1
 export RUNNING=networking.service
 eval "$1"
@@ -54,7 +54,7 @@ async function init(
 }
 
 const untouched = 'files: ; addresses: eth0 192.168.1.2/24';
-const third = 'card eth2 02:00:00:00:00:02';
+const third = 'add_nic eth2 02:00:00:00:00:02';
 
 it('asks which interface leads to the PCs, and assigns its address', async () => {
   const { screen, after } = await init(third, '', 'eth2\r', 'y\r', 'n\r');
@@ -70,16 +70,9 @@ it('avoids the network of another interface', async () => {
 
 it.each([
   ['the answer is no', '', '', ['\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
+  ['the NIC leads to the internet', '', '--interface eth0 --yes', [], 0, 'farm doctor   # finds the other DHCP server'],
   [
-    'the card leads to the internet',
-    '',
-    '--interface eth0 --yes',
-    [],
-    0,
-    'farm doctor   # finds the other DHCP server',
-  ],
-  [
-    'the card has another address',
+    'the NIC has another address',
     '',
     '--interface eth0 --address 10.11.0.1/24 --yes',
     [],
@@ -95,7 +88,7 @@ it.each([
     'none of NetworkManager, systemd-networkd, ifupdown runs here',
   ],
   [
-    'ifupdown has settings for the card',
+    'ifupdown has settings for the NIC',
     'echo iface eth1 inet dhcp >>/etc/network/interfaces',
     '--yes',
     [],
@@ -125,11 +118,11 @@ it.each([
 });
 
 it.each([
-  ['a card is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is none of eth1, eth2'],
+  ['a NIC is typed wrongly', third, '', ['eht1\r'], 2, '"eht1" is none of eth1, eth2'],
   ['Ctrl-C is pressed', third, '', ['\x03'], 130, 'Which interface'],
-  ['--yes would have to guess the card', third, '--yes', [], 2, 'any of eth1, eth2 could lead to the PCs'],
+  ['--yes would have to guess the NIC', third, '--yes', [], 2, 'any of eth1, eth2 could lead to the PCs'],
   [
-    '--yes names no card of this machine',
+    '--yes names no NIC of this machine',
     '',
     '--interface eht1 --yes',
     [],

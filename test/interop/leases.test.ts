@@ -120,8 +120,8 @@ describe('probing', () => {
       'this user may not open a packet socket on s0',
     ],
   ])('that is unavailable is logged once, and addresses are offered unprobed: %s', (_what, before, name, reason) => {
-    const said = probing(before, name, 'main:10.11.0.2');
-    expect(said).toMatchObject([
+    const output = probing(before, name, 'main:10.11.0.2');
+    expect(output).toMatchObject([
       { event: 'lease.probing-lost', interface: name, reason },
       { probe: '10.11.0.2', can: false, kind: 'unknown' },
       { lease: { address: '10.11.0.2' } },

@@ -45,14 +45,14 @@ export async function inside(where: string, command: string, args: readonly stri
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: 40_000,
   });
-  let said = '';
+  let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      said += text;
+      output += text;
     });
   }
   const [code, signal] = await once(child, 'close');
-  return `${said}\nstatus ${code ?? signal}\n`;
+  return `${output}\nstatus ${code ?? signal}\n`;
 }
 
 export type Line = { readonly event: string } & Readonly<Record<string, unknown>>;

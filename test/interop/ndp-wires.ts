@@ -32,8 +32,8 @@ export async function exchange(frame: Buffer, seconds: number): Promise<string> 
       recv($s, my $frame, 9216, 0);
       if (length $frame > 54 && ord(substr($frame, 54, 1)) == 134) { print unpack("H*", $frame); last }
     }`;
-  const said = await inside(space.client, 'perl', ['-e', program, 'a0', frame.toString('hex'), String(seconds)]);
-  return said.replace(/\nstatus 0\n$/, '');
+  const output = await inside(space.client, 'perl', ['-e', program, 'a0', frame.toString('hex'), String(seconds)]);
+  return output.replace(/\nstatus 0\n$/, '');
 }
 
 /** Our service in the server's namespace. */

@@ -67,14 +67,14 @@ const answerToIpxe = advertisement(mac(macs.server), serverLinkLocal, client, cl
 describe('a machine in its boot loader', () => {
   testRequiring(['rdisc6'], 'is told by rdisc6 that there is a router which is none', async () => {
     await advertise('sa', macs.client);
-    const said = await inside(space.client, 'rdisc6', ['-1', '-v', 'a0']);
-    expect(said).toMatch(/Hop limit +: +undefined/);
-    expect(said).toMatch(/Stateful address conf\. +: +No/);
-    expect(said).toMatch(/Stateful other conf\. +: +No/);
-    expect(said).toMatch(/Router lifetime +: +0 /);
-    expect(said).not.toMatch(/Prefix|MTU|DNS/);
-    expect(said).toContain('from fe80::aff:fe0b:1');
-    expect(said).toContain('status 0');
+    const output = await inside(space.client, 'rdisc6', ['-1', '-v', 'a0']);
+    expect(output).toMatch(/Hop limit +: +undefined/);
+    expect(output).toMatch(/Stateful address conf\. +: +No/);
+    expect(output).toMatch(/Stateful other conf\. +: +No/);
+    expect(output).toMatch(/Router lifetime +: +0 /);
+    expect(output).not.toMatch(/Prefix|MTU|DNS/);
+    expect(output).toContain('from fe80::aff:fe0b:1');
+    expect(output).toContain('status 0');
   });
 
   testRequiring([], 'is answered to the very frame that iPXE sends, with one that is for it alone', async () => {

@@ -9,13 +9,13 @@ import { startPortmap } from '../../src/rpc/portmap/server.ts';
 const address = ipv4('10.11.0.1');
 const log = (_level: string, event: string, fields = {}) =>
   void writeSync(1, `${JSON.stringify({ event, ...fields })}\n`);
-const questions: LockAccessChecks = {
+const checks: LockAccessChecks = {
   admits: () => true,
   identify: (handle) => handle.toString('hex'),
   permit: () => 'yes',
 };
 
-const locks = openLocks({ path: process.argv[2] ?? '', callbacks: questions, log, graceTime: 3000 });
+const locks = openLocks({ path: process.argv[2] ?? '', callbacks: checks, log, graceTime: 3000 });
 const server = await startLockServer({ locks, address, privileged: false, log });
 const mapper = await startPortmap({ address, mappings: server.mappings, log, clock: systemTimers });
 log('info', 'ready', { state: locks.service.state });

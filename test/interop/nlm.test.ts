@@ -110,11 +110,11 @@ describe.skipIf(missing.length > 0)(title, () => {
   });
 
   test('rpcinfo reaches every version on both transports', async () => {
-    const said = await inside(space.one, 'rpcinfo', ['-p', '10.11.0.1']);
+    const output = await inside(space.one, 'rpcinfo', ['-p', '10.11.0.1']);
     for (const version of [1, 3, 4])
       for (const transport of ['tcp', 'udp'])
-        expect(said).toMatch(new RegExp(`100021 +${version} +${transport} +4045`));
-    expect(said).toMatch(/100024 +1 +udp +4046/);
+        expect(output).toMatch(new RegExp(`100021 +${version} +${transport} +4045`));
+    expect(output).toMatch(/100024 +1 +udp +4046/);
     for (const [flag, program, version] of [
       ['-u', '100021', '4'],
       ['-t', '100021', '1'],

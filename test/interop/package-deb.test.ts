@@ -79,11 +79,11 @@ describe('the Debian package', () => {
     expect(readFileSync(join(root, 'usr/share/doc/farm/reference/errors.md'), 'utf8')).toContain('`port.taken`');
     expect(readFileSync(join(root, 'usr/share/doc/farm/CHANGELOG.md'), 'utf8')).toContain(`\n## ${version}\n`);
     const copyright = readFileSync(join(root, 'usr/share/doc/farm/copyright'), 'utf8');
-    const told = (text: string): readonly string[] =>
+    const packagesIn = (text: string): readonly string[] =>
       [...text.matchAll(/^([\w@/-]+) \d[\w.-]*, [\w.-]+(?:, in .*)?:$/gm)].map(([, name = '']) => name);
-    const copied = told(readFileSync(join(top, 'dist/licences.txt'), 'utf8'));
+    const copied = packagesIn(readFileSync(join(top, 'dist/licences.txt'), 'utf8'));
     expect(copied).toEqual(expect.arrayContaining(['zod', 'yaml', 'pino', 'handlebars', 'commander', 'diff']));
-    expect(told(copyright)).toEqual(expect.arrayContaining([...copied]));
+    expect(packagesIn(copyright)).toEqual(expect.arrayContaining([...copied]));
   });
 
   it('has a service for /srv/farm that is not started automatically', () => {

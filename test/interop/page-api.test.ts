@@ -138,9 +138,9 @@ describe('a login', () => {
     ['/places', { places: { n1: { column: 1e9, row: 0 } } }, '400 page.invalid'],
     ['/jobs/9-9-9/move', {}, '404 job.unknown'],
     ['/wipe', {}, '404 page.unknown'],
-  ])('is refused %s %j', (path, question, refused) => {
+  ])('is refused %s %j', (path, body, refused) => {
     const before = readFileSync(join(room.directory, 'farm.yaml'), 'utf8');
-    expect(refusal(`${https}/api/v1${path}`, ...bearer, ...json(question))).toBe(refused);
+    expect(refusal(`${https}/api/v1${path}`, ...bearer, ...json(body))).toBe(refused);
     expect([bootOfFirst(), readFileSync(join(room.directory, 'farm.yaml'), 'utf8')]).toEqual(['default', before]);
   });
 
@@ -193,10 +193,10 @@ describe('a password', () => {
   /** Restarts the server with test accounts: ann and old (expired) are teachers; bob is not. */
   beforeAll(async () => {
     const hash = execFileSync('openssl', ['passwd', '-6', 'grün 7'], { encoding: 'utf8' }).trim();
-    const people = ['ann', 'bob', 'old'];
+    const users = ['ann', 'bob', 'old'];
     const files = {
-      passwd: ['root:x:0:0::/root:/bin/sh', ...people.map((name, index) => `${name}:x:${2000 + index}:100::/:/bin/sh`)],
-      shadow: people.map((name) => `${name}:${hash}:20000:0:99999:7::${name === 'old' ? 1 : ''}:`),
+      passwd: ['root:x:0:0::/root:/bin/sh', ...users.map((name, index) => `${name}:x:${2000 + index}:100::/:/bin/sh`)],
+      shadow: users.map((name) => `${name}:${hash}:20000:0:99999:7::${name === 'old' ? 1 : ''}:`),
       group: ['root:x:0:', 'users:x:100:', 'teachers:x:500:ann,old'],
     };
     for (const [name, lines] of Object.entries(files))

@@ -82,11 +82,11 @@ class Served {
   }
 
   /** Edits farm.yaml and waits for the server to log the result. */
-  async edit(change: (text: string) => string, said = 'config.loaded'): Promise<Line> {
+  async edit(change: (text: string) => string, expected = 'config.loaded'): Promise<Line> {
     const from = this.lines.length;
     const path = join(this.directory, 'farm.yaml');
     writeFileSync(path, change(readFileSync(path, 'utf8')));
-    return this.heard(said, {}, from);
+    return this.heard(expected, {}, from);
   }
 
   async end(signal: NodeJS.Signals): Promise<void> {
@@ -145,7 +145,7 @@ function inside(space: Space, program: string, ...args: readonly string[]): stri
 
 /** Returns udhcpc's script variables; empty without a lease. */
 function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<string, string>> {
-  const said = inside(
+  const output = inside(
     space,
     'udhcpc',
     '-i',
@@ -162,7 +162,7 @@ function udhcpc(space: Space, ...args: readonly string[]): Readonly<Record<strin
     ...args,
   );
   return Object.fromEntries(
-    [...said.matchAll(/^bound (\w+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]),
+    [...output.matchAll(/^bound (\w+)=(.*)$/gm)].map(([, name = '', value = '']) => [name, value]),
   );
 }
 
@@ -171,7 +171,7 @@ async function dhclient(space: Space, definitions: string, asked: string): Promi
   const path = (name: string): string => join(folder, `dhclient-${space}-${name}`);
   rmSync(path('leases'), { force: true });
   writeFileSync(path('conf'), `${definitions}\nrequest ${asked};\n`);
-  const said = await startDhclient(spaces[space], path('pid'), [
+  const output = await startDhclient(spaces[space], path('pid'), [
     '-4',
     '-v',
     '-cf',
@@ -183,7 +183,7 @@ async function dhclient(space: Space, definitions: string, asked: string): Promi
     'eth0',
   ]);
   killDhclient(path('pid'));
-  expect(said).toContain('bound to');
+  expect(output).toContain('bound to');
   return readFileSync(path('leases'), 'utf8');
 }
 

@@ -282,9 +282,9 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   it('keeps the last good state when farm.yaml is broken, and says so', async () => {
     const path = join(directory, 'farm.yaml');
     const good = readFileSync(path, 'utf8');
-    const said = eventOf(server!, 'config.rejected');
+    const event = eventOf(server!, 'config.rejected');
     writeFileSync(path, good.replace('id: 1', 'id: none'));
-    expect(await said).toMatchObject({
+    expect(await event).toMatchObject({
       level: 'error',
       event: 'config.rejected',
       error: expect.stringMatching(/farm\.yaml:\d+:\d+: nodes\.n1\.id/),

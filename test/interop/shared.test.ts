@@ -358,7 +358,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
     const lock = { caller: '', handle, ownerHandle: Buffer.alloc(0), svid: 1, offset: 0n, length: 0n };
     const credential = { flavor: 'unix', machine: '', uid: 0, gid: 0, gids: [] } as const;
     const tries = (client: Client) => {
-      const asker = {
+      const caller = {
         client: ipv4(addresses[client]),
         port: 700,
         transport: 'tcp',
@@ -367,7 +367,7 @@ describe.skipIf(lacking !== undefined)(`shared paths${lacking === undefined ? ''
         version: 4,
       } as const;
       const args = { cookie: Buffer.alloc(4), block: false, exclusive: true, lock, reclaim: false, state: 1 };
-      return locks.service.lock(asker, args, { monitored: true, asynchronous: false });
+      return locks.service.lock(caller, args, { monitored: true, asynchronous: false });
     };
     expect([await tries('n2'), await tries('n1'), await tries('n3')]).toEqual(['GRANTED', 'DENIED', 'ROFS']);
     const config = join(directory, 'farm.yaml');

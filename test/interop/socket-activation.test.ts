@@ -42,10 +42,10 @@ const asSystemd = /* perl */ `
 use POSIX;
 my (@open, @names);
 while ((my $each = shift) ne "--") {
-  my ($name, $kind, $address, $port, $card) = split /\\|/, $each, -1;
+  my ($name, $kind, $address, $port, $nic) = split /\\|/, $each, -1;
   socket(my $socket, 2, $kind eq "Stream" ? 1 : 2, 0) or die "socket: $!";
   setsockopt($socket, 1, 2, pack("i", 1)) or die "SO_REUSEADDR: $!";
-  $card eq "" or setsockopt($socket, 1, 25, "$card\\0") or die "SO_BINDTODEVICE: $!";
+  $nic eq "" or setsockopt($socket, 1, 25, "$nic\\0") or die "SO_BINDTODEVICE: $!";
   bind($socket, pack("S n C4 x8", 2, $port, split(/\\./, $address))) or die "$each: $!";
   $kind eq "Stream" and (listen($socket, 128) or die "listen: $!");
   push @open, $socket;
@@ -169,8 +169,8 @@ describe('farm unit --sockets', () => {
     expect(paths.length).toBe(5);
     const { stdout, stderr, status } = spawnSync('systemd-analyze', ['verify', ...paths], { encoding: 'utf8' });
     // Ignore errors in this machine's other units.
-    const said = `${stdout}${stderr}`.split('\n').filter((line) => line.includes(units));
-    expect({ said, status }).toEqual({ said: [], status: 0 });
+    const output = `${stdout}${stderr}`.split('\n').filter((line) => line.includes(units));
+    expect({ output, status }).toEqual({ output: [], status: 0 });
     const wrong = join(units, 'farm-portmap.socket');
     const text = readFileSync(wrong, 'utf8');
     writeFileSync(wrong, text.replace('FreeBind=', 'FreeBindd='));
@@ -274,9 +274,9 @@ describe('farm unit --sockets', () => {
   it('reports unused sockets', async () => {
     const served = await serve(listed(), '--only', 'http');
     try {
-      const told = served.lines.find(({ event }) => event === 'serve.sockets-untaken');
-      expect(told?.['sockets']).toEqual(expect.arrayContaining(['udp 0.0.0.0:67 on eth1', 'udp 10.11.0.1:69']));
-      expect(told?.['sockets']).not.toContain('tcp 10.11.0.1:80');
+      const logged = served.lines.find(({ event }) => event === 'serve.sockets-untaken');
+      expect(logged?.['sockets']).toEqual(expect.arrayContaining(['udp 0.0.0.0:67 on eth1', 'udp 10.11.0.1:69']));
+      expect(logged?.['sockets']).not.toContain('tcp 10.11.0.1:80');
     } finally {
       await end(served);
     }

@@ -54,13 +54,13 @@ async function startNode(name: string, address: string, keyOf: string): Promise<
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   servers.push(server);
-  let said = '';
+  let output = '';
   await new Promise<void>((resolve, reject) => {
     server.stderr.on('data', (text) => {
-      said += text;
-      if (said.includes('Server listening')) resolve();
+      output += text;
+      if (output.includes('Server listening')) resolve();
     });
-    server.on('close', () => reject(new Error(`sshd has ended: ${said}`)));
+    server.on('close', () => reject(new Error(`sshd has ended: ${output}`)));
   });
 }
 

@@ -34,10 +34,10 @@ if (lacking !== undefined && process.env['CI'] !== undefined) throw new Error(`t
 const recorded: Record<string, unknown> = existsSync(golden) ? JSON.parse(readFileSync(golden, 'utf8')) : {};
 
 /** Returns unfs3's result for a query, live or recorded. */
-async function ofUnfs3<Value>(question: string, ask: () => Value | Promise<Value>): Promise<Value> {
-  if (isThere) recorded[question] = await ask();
-  if (!(question in recorded)) throw new Error(`it was never written down what unfs3 says to: ${question}`);
-  return recorded[question] as Value;
+async function ofUnfs3<Value>(query: string, ask: () => Value | Promise<Value>): Promise<Value> {
+  if (isThere) recorded[query] = await ask();
+  if (!(query in recorded)) throw new Error(`it was never written down what unfs3 says to: ${query}`);
+  return recorded[query] as Value;
 }
 
 /** Namespace and link names include the pid so that concurrent runs do not collide. */
@@ -94,9 +94,9 @@ async function inside(space: string, program: string, ...args: readonly string[]
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding('latin1').on('data', (text: string) => heard.push(text));
   const [code] = await once(child, 'close');
-  const said = heard.join('');
-  if (code === 0) return said;
-  return `failed: ${/NFS3ERR_\w+/.exec(said)?.[0] ?? said}`;
+  const output = heard.join('');
+  if (code === 0) return output;
+  return `failed: ${/NFS3ERR_\w+/.exec(output)?.[0] ?? output}`;
 }
 
 const ports = { unfs3: 20_491, ours: 2049 } as const;
@@ -132,13 +132,13 @@ function fill(directory: string): void {
   symlinkSync('plain$$$$', join(directory, 'link$$CLIENT$$'));
 }
 
-async function ready(child: ChildProcess, said: RegExp): Promise<void> {
+async function ready(child: ChildProcess, pattern: RegExp): Promise<void> {
   for await (const line of createInterface({ input: child.stdout! })) {
-    if (!said.test(line)) continue;
+    if (!pattern.test(line)) continue;
     child.stdout?.resume();
     return;
   }
-  throw new Error(`a server ended before it said ${said}`);
+  throw new Error(`a server ended before it said ${pattern}`);
 }
 
 async function startUnfs3(): Promise<ChildProcess> {

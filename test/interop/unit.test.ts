@@ -51,22 +51,22 @@ function unit(...options: readonly string[]): string {
   return execFileSync(command, ['-C', directory, 'unit', ...options], { encoding: 'utf8' });
 }
 
-function verify(text: string): { readonly said: string; readonly status: number | null } {
+function verify(text: string): { readonly output: string; readonly status: number | null } {
   const path = join(top, 'farm-lab.service');
   writeFileSync(path, text);
   const { stdout, stderr, status } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
   // Ignore errors in this machine's other units.
   const own = `${stdout}${stderr}`.split('\n').filter((line) => line.includes('farm-lab'));
-  return { said: own.join('\n'), status };
+  return { output: own.join('\n'), status };
 }
 
 describe('farm unit', () => {
   it.each([[[]], [['--user', named]]])('systemd accepts every line: %j', (options) => {
-    expect(verify(unit(...options))).toEqual({ said: '', status: 0 });
+    expect(verify(unit(...options))).toEqual({ output: '', status: 0 });
   });
 
   it('the check detects an invalid unit', () => {
-    expect(verify(unit().replace('ProtectSystem=strict', 'ProtectSystem=stricter')).said).toContain('stricter');
+    expect(verify(unit().replace('ProtectSystem=strict', 'ProtectSystem=stricter')).output).toContain('stricter');
     expect(verify(unit().replace(/^ExecStart=\S+/m, 'ExecStart=/nowhere')).status).not.toBe(0);
   });
 
@@ -91,7 +91,7 @@ describe('farm unit', () => {
     const manager = spawn('perl', ['-MSocket', '-e', asManager, socket], { stdio: ['ignore', 'pipe', 'inherit'] });
     const [bound] = await once(manager.stdout.setEncoding('utf8'), 'data');
     expect(bound).toBe('bound\n');
-    const told = once(manager.stdout, 'data');
+    const notified = once(manager.stdout, 'data');
     const env = { ...process.env, NOTIFY_SOCKET: socket };
     const server = spawn('ip', ['netns', 'exec', space, 'setpriv', ...rights, ...serve], {
       env,
@@ -111,7 +111,7 @@ describe('farm unit', () => {
       expect(lines.at(-1)).toContain('"serve.ready"');
       const status = readFileSync(`/proc/${server.pid}/status`, 'utf8');
       expect(status).toMatch(new RegExp(`^Uid:\\t${user}\\t`, 'm'));
-      expect((await told)[0]).toMatch(/^READY=1\nSTATUS=ready, on \d+ sockets$/m);
+      expect((await notified)[0]).toMatch(/^READY=1\nSTATUS=ready, on \d+ sockets$/m);
     } finally {
       server.kill('SIGTERM');
       await closed;

@@ -43,7 +43,7 @@ describe('a lab machine', () => {
     ['a MAC address used twice', [n1, { ...n1, name: 'n2' }], 'two machines of the lab have 52:54:00:12:34:56'],
     ['too little memory', [{ ...n1, memoryMiB: 8 }], '8 MiB'],
     ['too little memory for UEFI', [{ ...n1, firmware: 'uefi', memoryMiB: 128 } as const], '128 MiB'],
-    ['no processor', [{ ...n1, cpus: 0 }], '0 CPUs'],
+    ['no CPU', [{ ...n1, cpus: 0 }], '0 CPUs'],
   ])('is refused with %s', (_, machines, message) => {
     expect(() => planMachines(machines)).toThrow(message);
   });

@@ -433,10 +433,10 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
       JSON.stringify(options()),
     ];
     const { child, line } = await starter('unshare', args);
-    const told: { pid: number; id: string; links: string } = JSON.parse(line);
-    expect(told.id).toBe('0'); // root in its own user namespace
-    expect(told.links).toMatch(/eth1/);
-    expect(readFileSync(`/proc/${told.pid}/status`, 'utf8')).toMatch(/^Uid:\s+65534/m);
+    const reported: { pid: number; id: string; links: string } = JSON.parse(line);
+    expect(reported.id).toBe('0'); // root in its own user namespace
+    expect(reported.links).toMatch(/eth1/);
+    expect(readFileSync(`/proc/${reported.pid}/status`, 'utf8')).toMatch(/^Uid:\s+65534/m);
     const lab = findLab(directory)!;
     running.push(lab);
     expect(await waitForText(lab.serveLog, /"op":1,"mac":"525400110001"/, seconds(60))).toBeDefined();

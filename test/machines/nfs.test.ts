@@ -75,7 +75,7 @@ const dropCaches = 'sync; echo 3 > /proc/sys/vm/drop_caches';
 const mapped = `perl -e 'open F, "+<", "mapped"; my $at = syscall 9, 0, 8192, 3, 1, fileno F, 0; pipe R, W; syswrite W, "through memory"; syscall 0, fileno R, $at + 5000, 14'`;
 
 /** Shell commands, each run in its own directory, and their expected output. */
-const operations: readonly (readonly [sentence: string, lines: string, says: string])[] = [
+const operations: readonly (readonly [title: string, lines: string, says: string])[] = [
   ['a file is created, renamed over another and read', 'echo new > a; echo old > b; mv a b; ls; cat b', 'b\nnew'],
   [
     'a hard link is the same file, and outlives its first name',
@@ -183,10 +183,7 @@ describe.each([3, 2])('the Linux NFSv%i client', (version) => {
   it('only stalls while the server is killed', async () => {
     const from = '/usr/lib/x86_64-linux-gnu/perl-base';
     // Print cp's errors last, where a failure report shows them.
-    const copied = guest.run(
-      `cp -av ${from} ${root}/root/${version} 2> /complaints; cat /complaints; echo copied`,
-      120,
-    );
+    const copied = guest.run(`cp -av ${from} ${root}/root/${version} 2> /errors; cat /errors; echo copied`, 120);
     await guest.printed(/(.*' -> '.*\r?\n){60}/);
     await kill(server);
     server = await serve();

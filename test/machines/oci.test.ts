@@ -11,7 +11,7 @@ const bootSeconds = 200;
 
 let directory: string;
 let lab: Lab;
-let told: string;
+let importOutput: string;
 
 /** Writes a typical container: no kernel, device files or host names, but runtime leftovers. */
 function writeContainer(layout: string, image: string): void {
@@ -41,7 +41,7 @@ beforeAll(async () => {
   directory = makeFarm('oci-test', 'debian-13');
   const layout = join(directory, 'layout');
   writeContainer(layout, realpathSync(join(directory, 'images/debian-13/current')));
-  told = farm(directory, 'image', 'import', 'container', layout, '--kernel-from', 'debian-13');
+  importOutput = farm(directory, 'image', 'import', 'container', layout, '--kernel-from', 'debian-13');
   farm(directory, 'add-node', '52:54:00:aa:00:01', '--name', 'n1');
   farm(directory, 'node', 'set', 'n1', 'image=container');
   lab = await labOf(directory, { memoryMiB: 512 });
@@ -53,8 +53,8 @@ afterAll(async () => {
 
 describe('a container image', () => {
   it('is imported without warnings', () => {
-    expect(told).not.toContain('note:');
-    expect(told).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
+    expect(importOutput).not.toContain('note:');
+    expect(importOutput).toMatch(/image container [0-9a-f]{12}, kernel 6\.\S+-amd64/);
   });
 
   it('boots and joins the cluster', async () => {

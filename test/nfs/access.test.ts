@@ -21,7 +21,7 @@ import { fullAccess } from '../support/nfs-farm.ts';
 const root: User = { uid: 0, gid: 0, gids: [] };
 const owner: User = { uid: 100, gid: 10, gids: [11] };
 const member: User = { uid: 101, gid: 99, gids: [10] };
-const unknownMachine: User = { uid: 102, gid: 99, gids: [] };
+const otherUser: User = { uid: 102, gid: 99, gids: [] };
 const time = { seconds: 1, nanoseconds: 0 };
 
 function object(mode: number, more: Partial<Attributes> = {}): Attributes {
@@ -50,8 +50,8 @@ describe('permission by mode bits', () => {
     [0o007, owner, '---'],
     [0o070, member, 'rwx'],
     [0o007, member, '---'],
-    [0o007, unknownMachine, 'rwx'],
-    [0o770, unknownMachine, '---'],
+    [0o007, otherUser, 'rwx'],
+    [0o770, otherUser, '---'],
     [0o640, member, 'r--'],
     [0o000, root, 'rw-'],
     [0o001, root, 'rwx'],
@@ -106,9 +106,9 @@ describe('reading and writing', () => {
   test.each<[string, boolean, (file: Attributes, user: User) => boolean, number, User]>([
     ['the owner reads a file that he may not: it was open before', true, mayRead, 0o000, owner],
     ['the owner writes a file that he may not', true, mayWrite, 0o000, owner],
-    ['who may execute may read, for that is how a client executes', true, mayRead, 0o711, unknownMachine],
-    ['who may do nothing reads nothing', false, mayRead, 0o770, unknownMachine],
-    ['who may read does not write', false, mayWrite, 0o744, unknownMachine],
+    ['who may execute may read, for that is how a client executes', true, mayRead, 0o711, otherUser],
+    ['who may do nothing reads nothing', false, mayRead, 0o770, otherUser],
+    ['who may read does not write', false, mayWrite, 0o744, otherUser],
     ['a member of the group writes', true, mayWrite, 0o760, member],
     ['root does both', true, (file, user) => mayRead(file, user) && mayWrite(file, user), 0, root],
   ])('%s', (_, expected, rule, mode, user) => {
@@ -121,10 +121,10 @@ describe('ACCESS grants', () => {
   const all = 0x3f;
   test.each<[string, Attributes, User, number, number]>([
     ['a file to its owner', object(0o700), owner, all, read | modify | extend | execute],
-    ['a file that may be read', object(0o744), unknownMachine, all, read],
-    ['a directory that may be listed and searched', directory(0o755), unknownMachine, all, read | lookup],
+    ['a file that may be read', object(0o744), otherUser, all, read],
+    ['a directory that may be listed and searched', directory(0o755), otherUser, all, read | lookup],
     ['a directory to its owner', directory(0o700), owner, all, read | lookup | modify | extend | remove],
-    ['nothing in a directory that may be written but not searched', directory(0o702), unknownMachine, all, 0],
+    ['nothing in a directory that may be written but not searched', directory(0o702), otherUser, all, 0],
     ['only what was asked for', object(0o700), owner, read | remove, read],
     ['root a file that nobody executes', object(0o600), root, all, read | modify | extend],
   ])('%s', (_, what, user, asked, expected) => {
@@ -134,19 +134,19 @@ describe('ACCESS grants', () => {
 
 describe('directory entries', () => {
   test.each<[string, boolean, Attributes, User, number]>([
-    ['who may write and search removes', true, directory(0o777), unknownMachine, 1],
-    ['who may only write does not', false, directory(0o772), unknownMachine, 1],
-    ['in a sticky one a stranger does not', false, directory(0o1777), unknownMachine, 1],
-    ['in a sticky one the owner of the file does', true, directory(0o1777, { uid: 1 }), unknownMachine, 102],
+    ['who may write and search removes', true, directory(0o777), otherUser, 1],
+    ['who may only write does not', false, directory(0o772), otherUser, 1],
+    ['in a sticky one another user does not', false, directory(0o1777), otherUser, 1],
+    ['in a sticky one the owner of the file does', true, directory(0o1777, { uid: 1 }), otherUser, 102],
     ['in a sticky one its owner does', true, directory(0o1777), owner, 1],
     ['in a sticky one root does', true, directory(0o1777), root, 1],
-    ['the owner of a file does not if the directory is not writable', false, directory(0o755), unknownMachine, 102],
+    ['the owner of a file does not if the directory is not writable', false, directory(0o755), otherUser, 102],
   ])('%s', (_, expected, parent, user, uid) => {
     expect(mayRemove(parent, object(0o644, { uid }), user)).toBe(expected);
   });
 
   test('adding a name needs write and search permission', () => {
-    expect([0o777, 0o772, 0o771, 0o775].map((mode) => mayModifyDirectory(directory(mode), unknownMachine))).toEqual([
+    expect([0o777, 0o772, 0o771, 0o775].map((mode) => mayModifyDirectory(directory(mode), otherUser))).toEqual([
       true,
       false,
       false,
@@ -158,18 +158,18 @@ describe('directory entries', () => {
 describe('SETATTR', () => {
   test.each<[string, Attributes, User, AttributeChange, AttributeChange | 'PERM' | 'ACCES']>([
     ['the owner changes the mode', object(0o644), owner, { mode: 0o600 }, { mode: 0o600 }],
-    ['a stranger does not', object(0o666), unknownMachine, { mode: 0o600 }, 'PERM'],
+    ['another user does not', object(0o666), otherUser, { mode: 0o600 }, 'PERM'],
     ['root gives a file away', object(0o644), root, { uid: 5, gid: 6 }, { uid: 5, gid: 6 }],
     ['the owner does not', object(0o644), owner, { uid: 5 }, 'PERM'],
     ['the owner may name himself', object(0o644), owner, { uid: 100 }, { uid: 100 }],
-    ['a stranger may not even name the owner', object(0o644), unknownMachine, { uid: 100 }, 'PERM'],
+    ['another user may not even name the owner', object(0o644), otherUser, { uid: 100 }, 'PERM'],
     ['the owner gives it to a group of his', object(0o644), owner, { gid: 11 }, { gid: 11 }],
     ['but to no other', object(0o644), owner, { gid: 12 }, 'PERM'],
     ['a change of owner takes set-uid away, even by root', object(0o4755), root, { uid: 5 }, { uid: 5, mode: 0o755 }],
     ['and set-gid of a program', object(0o6755), owner, { gid: 11 }, { gid: 11, mode: 0o755 }],
     ['but not the mark for locking', object(0o2644), root, { gid: 11 }, { gid: 11 }],
     ['nor of a directory', directory(0o2755), root, { gid: 11 }, { gid: 11 }],
-    ['who truncates takes set-uid away', object(0o4777), unknownMachine, { size: 0 }, { size: 0, mode: 0o777 }],
+    ['who truncates takes set-uid away', object(0o4777), otherUser, { size: 0 }, { size: 0, mode: 0o777 }],
     ['but not root', object(0o4777), root, { size: 0 }, { size: 0 }],
     [
       'set-gid is not for a group that the owner is not in',
@@ -179,10 +179,10 @@ describe('SETATTR', () => {
       { mode: 0o755 },
     ],
     ['but root sets it', object(0o755, { gid: 50 }), root, { mode: 0o2755 }, { mode: 0o2755 }],
-    ['only the owner sets a time', object(0o666), unknownMachine, { mtime: time }, 'PERM'],
-    ['who may write sets it to now', object(0o666), unknownMachine, { mtime: 'now' }, { mtime: 'now' }],
-    ['who may not does not', object(0o644), unknownMachine, { atime: 'now' }, 'ACCES'],
-    ['who may not write does not truncate', object(0o644), unknownMachine, { size: 0 }, 'ACCES'],
+    ['only the owner sets a time', object(0o666), otherUser, { mtime: time }, 'PERM'],
+    ['who may write sets it to now', object(0o666), otherUser, { mtime: 'now' }, { mtime: 'now' }],
+    ['who may not does not', object(0o644), otherUser, { atime: 'now' }, 'ACCES'],
+    ['who may not write does not truncate', object(0o644), otherUser, { size: 0 }, 'ACCES'],
     ['the owner truncates a file that he opened before', object(0o444), owner, { size: 0 }, { size: 0 }],
     [
       'a symlink has no mode to change',
@@ -192,7 +192,7 @@ describe('SETATTR', () => {
       { mtime: 'now' },
     ],
     ['a symlink has an owner', object(0o777, { kind: 'symlink' }), root, { uid: 7 }, { uid: 7 }],
-    ['nothing is allowed to anybody', object(0), unknownMachine, {}, {}],
+    ['nothing is allowed to anybody', object(0), otherUser, {}, {}],
   ])('%s', (_, what, user, asked, expected) => {
     expect(checkSetattr(what, user, asked)).toEqual(
       typeof expected === 'string' ? { refused: expected } : { change: expected },
@@ -202,10 +202,10 @@ describe('SETATTR', () => {
 
 describe('WRITE', () => {
   test.each<[string, number, User, number | undefined]>([
-    ['takes set-uid and set-gid from a program', 0o6755, unknownMachine, 0o755],
-    ['leaves the mark for locking', 0o2644, unknownMachine, undefined],
+    ['takes set-uid and set-gid from a program', 0o6755, otherUser, 0o755],
+    ['leaves the mark for locking', 0o2644, otherUser, undefined],
     ['of root takes nothing', 0o6755, root, undefined],
-    ['leaves a plain mode', 0o644, unknownMachine, undefined],
+    ['leaves a plain mode', 0o644, otherUser, undefined],
   ])('%s', (_, mode, user, expected) => {
     expect(modeAfterWrite(object(mode), user)).toBe(expected);
   });
@@ -213,14 +213,7 @@ describe('WRITE', () => {
 
 describe('a new object', () => {
   test.each<[string, Attributes, User, Attributes['kind'], AttributeChange, AttributeChange]>([
-    [
-      'belongs to its maker',
-      directory(0o777),
-      unknownMachine,
-      'file',
-      { mode: 0o640 },
-      { uid: 102, gid: 99, mode: 0o640 },
-    ],
+    ['belongs to its maker', directory(0o777), otherUser, 'file', { mode: 0o640 }, { uid: 102, gid: 99, mode: 0o640 }],
     [
       'belongs to whom root says',
       directory(0o777),
@@ -232,7 +225,7 @@ describe('a new object', () => {
     [
       'belongs to nobody else',
       directory(0o777),
-      unknownMachine,
+      otherUser,
       'file',
       { mode: 0o640, uid: 5, gid: 6 },
       { uid: 102, gid: 99, mode: 0o640 },
@@ -248,7 +241,7 @@ describe('a new object', () => {
     [
       'inherits the group of a set-gid directory',
       directory(0o2777),
-      unknownMachine,
+      otherUser,
       'file',
       { mode: 0o640 },
       { uid: 102, gid: 10, mode: 0o640 },
@@ -256,7 +249,7 @@ describe('a new object', () => {
     [
       'and a directory the bit with it',
       directory(0o2777),
-      unknownMachine,
+      otherUser,
       'directory',
       { mode: 0o750 },
       { uid: 102, gid: 10, mode: 0o2750 },
@@ -264,16 +257,16 @@ describe('a new object', () => {
     [
       'gets no rights of a group that its maker is not in',
       directory(0o2777),
-      unknownMachine,
+      otherUser,
       'file',
       { mode: 0o2755 },
       { uid: 102, gid: 10, mode: 0o755 },
     ],
-    ['is private if nobody says', directory(0o777), unknownMachine, 'file', {}, { uid: 102, gid: 99, mode: 0o600 }],
+    ['is private if nobody says', directory(0o777), otherUser, 'file', {}, { uid: 102, gid: 99, mode: 0o600 }],
     [
       'is private if nobody says, a directory too',
       directory(0o777),
-      unknownMachine,
+      otherUser,
       'directory',
       {},
       { uid: 102, gid: 99, mode: 0o700 },
@@ -281,7 +274,7 @@ describe('a new object', () => {
     [
       'has mode 777 as a symlink',
       directory(0o777),
-      unknownMachine,
+      otherUser,
       'symlink',
       { mode: 0o600 },
       { uid: 102, gid: 99, mode: 0o777 },

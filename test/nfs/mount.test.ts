@@ -152,13 +152,13 @@ describe('the list of mounts', () => {
     }
     const from = await client.call(mountProgram, 2, () => {});
     expect(from.left).toBeLessThanOrEqual(1024 * 1024);
-    const told: string[] = [];
+    const listed: string[] = [];
     while (readBool(from)) {
       readString(from, 255);
-      told.push(readString(from, 1024).slice(-200));
+      listed.push(readString(from, 1024).slice(-200));
     }
-    expect(told.length).toBeGreaterThan(1000);
-    expect(told).toEqual(Array.from({ length: told.length }, (_, index) => name(count - told.length + index)));
+    expect(listed.length).toBeGreaterThan(1000);
+    expect(listed).toEqual(Array.from({ length: listed.length }, (_, index) => name(count - listed.length + index)));
   });
 
   test('EXPORT lists the paths that the client may mount', async () => {

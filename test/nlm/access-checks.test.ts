@@ -12,7 +12,7 @@ const unknownMachine = ipv4('127.0.0.9');
 const tree = new MemoryTree({ totalBytes: 2 ** 20 });
 const file = tree.create(tree.root, 'file', { kind: 'file' }, { mode: 0o640, uid: 5, gid: 6 });
 const handles = new FileHandles(testKey);
-const questions = createLockAccessChecks({
+const checks = createLockAccessChecks({
   handles,
   exports: singleExport(tree, loopback, owner),
   admits: (client) => client === loopback,
@@ -27,9 +27,9 @@ const as = (uid: number, gid = uid, client = loopback): Caller => ({
 
 describe('resolving a handle', () => {
   test('a zero-padded NFSv2 handle resolves to the same file', () => {
-    const identity = questions.identify(handle, loopback);
+    const identity = checks.identify(handle, loopback);
     expect(identity).toBe(`7/${tree.generation}/${file}`);
-    expect(questions.identify(Buffer.concat([handle, Buffer.alloc(8)]), loopback)).toBe(identity);
+    expect(checks.identify(Buffer.concat([handle, Buffer.alloc(8)]), loopback)).toBe(identity);
   });
 
   test.each([
@@ -42,8 +42,8 @@ describe('resolving a handle', () => {
     ],
     ['is of a former tree', handles.encode({ owner, generation: tree.generation + 1, object: file }), loopback],
   ])('a handle does not resolve if it %s', (_, forged, client) => {
-    expect(questions.identify(forged, client)).toBeUndefined();
-    expect(questions.permit(forged, as(0, 0, client), false)).toBe('stale');
+    expect(checks.identify(forged, client)).toBeUndefined();
+    expect(checks.permit(forged, as(0, 0, client), false)).toBe('stale');
   });
 
   test('a file has the same identity for all clients that share its tree', () => {
@@ -74,8 +74,8 @@ describe('resolving a handle', () => {
     const gone = tree.create(tree.root, 'gone', { kind: 'file' }, { mode: 0o666 });
     const old = handles.encode({ owner, generation: tree.generation, object: gone });
     tree.remove(tree.root, 'gone');
-    expect(questions.identify(old, loopback)).toBeDefined();
-    expect(questions.permit(old, as(0), true)).toBe('stale');
+    expect(checks.identify(old, loopback)).toBeDefined();
+    expect(checks.permit(old, as(0), true)).toBe('stale');
   });
 });
 
@@ -85,14 +85,11 @@ test.each([
   ['who may read it', as(9, 6), 'yes', 'yes'],
   ['who may not', as(9), 'denied', 'denied'],
 ] as const)('%s', (_, caller, shared, exclusive) => {
-  expect([questions.permit(handle, caller, false), questions.permit(handle, caller, true)]).toEqual([
-    shared,
-    exclusive,
-  ]);
+  expect([checks.permit(handle, caller, false), checks.permit(handle, caller, true)]).toEqual([shared, exclusive]);
 });
 
 test('directories cannot be locked', () => {
-  expect(
-    questions.permit(handles.encode({ owner, generation: tree.generation, object: tree.root }), as(0), false),
-  ).toBe('stale');
+  expect(checks.permit(handles.encode({ owner, generation: tree.generation, object: tree.root }), as(0), false)).toBe(
+    'stale',
+  );
 });

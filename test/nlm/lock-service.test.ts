@@ -61,9 +61,9 @@ describe('a waiting client', () => {
     const environment = await contended();
     expect(environment.unlock(one, 1)).toBe('GRANTED');
     await settle();
-    const [told] = environment.told;
-    expect(told).toMatchObject({ to: two, from: server, what: 'GRANTED' });
-    expect(told?.lock).toMatchObject({
+    const [sent] = environment.sentCalls;
+    expect(sent).toMatchObject({ to: two, from: server, what: 'GRANTED' });
+    expect(sent?.lock).toMatchObject({
       handle: Buffer.from('file a'),
       ownerHandle: Buffer.from('1@a-node'),
       svid: 1,
@@ -72,7 +72,7 @@ describe('a waiting client', () => {
     });
     expect(environment.test(one, 1)).toBe('DENIED');
     await environment.timers.pass(600_000);
-    expect(environment.told.length).toBe(1);
+    expect(environment.sentCalls.length).toBe(1);
     expect(environment.test(one, 1)).toBe('DENIED');
   });
 
@@ -94,7 +94,7 @@ describe('a waiting client', () => {
     expect(environment.test(one, 1)).toBe('DENIED');
     await environment.timers.pass(60_000);
     expect(environment.test(one, 1)).toBe('GRANTED');
-    expect(environment.toldTo(two).slice(0, 4)).toEqual(['GRANTED', 'GRANTED_MSG', 'GRANTED', 'GRANTED_MSG']);
+    expect(environment.sentTo(two).slice(0, 4)).toEqual(['GRANTED', 'GRANTED_MSG', 'GRANTED', 'GRANTED_MSG']);
     expect(environment.events.at(-1)).toMatchObject({ event: 'nlm.unreachable', fields: { client: two, kept: false } });
     environment.unlock(one, 2, { offset: 50n });
     await settle();
@@ -106,7 +106,7 @@ describe('a waiting client', () => {
     environment.reacts(two, 'silent', 'silent', 'DENIED');
     environment.unlock(one, 1);
     await environment.timers.pass(600_000);
-    expect(environment.toldTo(two).length).toBe(3);
+    expect(environment.sentTo(two).length).toBe(3);
     expect(environment.test(one, 1)).toBe('DENIED');
     expect(environment.unlock(two, 1)).toBe('GRANTED');
     expect(environment.test(one, 1)).toBe('GRANTED');
@@ -119,7 +119,7 @@ describe('a waiting client', () => {
     await settle();
     expect(await environment.lock(two, 1, waits)).toBe('GRANTED');
     await environment.timers.pass(600_000);
-    expect(environment.told.length).toBe(1);
+    expect(environment.sentCalls.length).toBe(1);
     expect(environment.test(one, 1)).toBe('DENIED');
   });
 
@@ -128,9 +128,9 @@ describe('a waiting client', () => {
     environment.reacts(two, 'DENIED_GRACE_PERIOD', 'GRANTED');
     environment.unlock(one, 1);
     await environment.timers.pass(9000);
-    expect(environment.told.length).toBe(1);
+    expect(environment.sentCalls.length).toBe(1);
     await environment.timers.pass(2000);
-    expect(environment.told.length).toBe(2);
+    expect(environment.sentCalls.length).toBe(2);
     expect(environment.test(one, 1)).toBe('DENIED');
   });
 
@@ -140,14 +140,14 @@ describe('a waiting client', () => {
     await environment.lock(two, 1, waits, true);
     environment.unlock(one, 1);
     await settle();
-    const [told] = environment.told;
-    expect(told?.what).toBe('GRANTED_MSG');
-    environment.service.grantedResult(one, told!.cookie!, 'DENIED');
+    const [sent] = environment.sentCalls;
+    expect(sent?.what).toBe('GRANTED_MSG');
+    environment.service.grantedResult(one, sent!.cookie!, 'DENIED');
     expect(environment.test(one, 1)).toBe('DENIED');
-    environment.service.grantedResult(two, told!.cookie!, 'DENIED');
+    environment.service.grantedResult(two, sent!.cookie!, 'DENIED');
     expect(environment.test(one, 1)).toBe('GRANTED');
     await environment.timers.pass(600_000);
-    expect(environment.told.length).toBe(1);
+    expect(environment.sentCalls.length).toBe(1);
   });
 
   test('a cancelled request gets no callback, and a second CANCEL is denied so that the client unlocks', async () => {
@@ -156,7 +156,7 @@ describe('a waiting client', () => {
     expect(environment.cancel(two, 1)).toBe('DENIED');
     environment.unlock(one, 1);
     await settle();
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
   });
 
   test('cancelling during the callback passes the lock to the next waiter', async () => {
@@ -167,7 +167,7 @@ describe('a waiting client', () => {
     await settle();
     expect(environment.cancel(two, 1)).toBe('GRANTED');
     await settle();
-    expect(environment.toldTo(one)).toEqual(['GRANTED']);
+    expect(environment.sentTo(one)).toEqual(['GRANTED']);
   });
 });
 
@@ -179,7 +179,7 @@ describe('a server restart', () => {
     environment.restart();
     await settle();
     expect(environment.service.state).toBe(before + 2);
-    expect(environment.told).toMatchObject([{ to: one, from: server, what: 'NOTIFY', state: before + 2 }]);
+    expect(environment.sentCalls).toMatchObject([{ to: one, from: server, what: 'NOTIFY', state: before + 2 }]);
     expect(await environment.lock(two, 1)).toBe('DENIED_GRACE_PERIOD');
     expect(environment.test(two, 1)).toBe('DENIED_GRACE_PERIOD');
     expect(environment.unlock(one, 1)).toBe('DENIED_GRACE_PERIOD');
@@ -196,7 +196,7 @@ describe('a server restart', () => {
     const environment = new LockFixture();
     environment.restart();
     expect(await environment.lock(one, 1)).toBe('GRANTED');
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
   });
 
   test('a client that held no locks cannot reclaim any', async () => {
@@ -218,7 +218,7 @@ describe('a server restart', () => {
     await environment.lock(two, 2);
     environment.restart();
     await settle();
-    expect(environment.toldTo(one)).toEqual(['NOTIFY']);
+    expect(environment.sentTo(one)).toEqual(['NOTIFY']);
     expect(await environment.lock(one, 1, { reclaim: true })).toBe('DENIED');
     expect(await environment.lock(two, 2, { reclaim: true })).toBe('GRANTED');
   });
@@ -229,12 +229,12 @@ describe('a server restart', () => {
     await environment.lock(one, 1);
     environment.restart();
     await environment.timers.pass(1_000_000);
-    const { length } = environment.told;
+    const { length } = environment.sentCalls;
     expect(length).toBeGreaterThan(10);
     expect(environment.events.at(-1)).toMatchObject({ event: 'nlm.unnotified', fields: { client: one } });
     environment.restart();
     await environment.timers.pass(1_000_000);
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
   });
 
   test('share reservations can be reclaimed', async () => {
@@ -249,18 +249,18 @@ describe('a server restart', () => {
       mode: shareBits.write,
       access: shareBits.read,
     };
-    expect(environment.service.share(environment.asker(one), { ...args, reclaim: false })).toBe('DENIED_GRACE_PERIOD');
-    expect(environment.service.share(environment.asker(one), { ...args, reclaim: true })).toBe('GRANTED');
-    expect(environment.service.unshare(environment.asker(one), { ...args, reclaim: false })).toBe(
+    expect(environment.service.share(environment.caller(one), { ...args, reclaim: false })).toBe('DENIED_GRACE_PERIOD');
+    expect(environment.service.share(environment.caller(one), { ...args, reclaim: true })).toBe('GRANTED');
+    expect(environment.service.unshare(environment.caller(one), { ...args, reclaim: false })).toBe(
       'DENIED_GRACE_PERIOD',
     );
     await environment.timers.pass(gracePeriodMs);
     expect(
-      environment.service.share(environment.asker(two), { ...args, access: shareBits.write, reclaim: false }),
+      environment.service.share(environment.caller(two), { ...args, access: shareBits.write, reclaim: false }),
     ).toBe('DENIED');
-    expect(environment.service.unshare(environment.asker(one), { ...args, reclaim: false })).toBe('GRANTED');
+    expect(environment.service.unshare(environment.caller(one), { ...args, reclaim: false })).toBe('GRANTED');
     expect(
-      environment.service.share(environment.asker(two), { ...args, access: shareBits.write, reclaim: false }),
+      environment.service.share(environment.caller(two), { ...args, access: shareBits.write, reclaim: false }),
     ).toBe('GRANTED');
   });
 });
@@ -273,7 +273,7 @@ describe('a client restart', () => {
     expect(environment.test(two, 2)).toBe('DENIED');
     environment.service.restarted(one, 3);
     await settle();
-    expect(environment.toldTo(two)).toEqual(['GRANTED']);
+    expect(environment.sentTo(two)).toEqual(['GRANTED']);
     expect(environment.events.at(-1)).toMatchObject({ event: 'nlm.freed', fields: { client: one, locks: 1 } });
   });
 
@@ -282,7 +282,7 @@ describe('a client restart', () => {
     environment.service.restarted(two, 3);
     environment.unlock(one, 1);
     await settle();
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
     expect(environment.test(one, 2)).toBe('GRANTED');
   });
 
@@ -292,7 +292,7 @@ describe('a client restart', () => {
     environment.service.restarted(one, 3);
     environment.restart();
     await settle();
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
   });
 
   test('a restarted client loses its share reservations', async () => {
@@ -306,10 +306,10 @@ describe('a client restart', () => {
       access: 3,
       reclaim: false,
     };
-    expect(environment.service.share(environment.asker(one), args)).toBe('GRANTED');
-    expect(environment.service.share(environment.asker(two), args)).toBe('DENIED');
+    expect(environment.service.share(environment.caller(one), args)).toBe('GRANTED');
+    expect(environment.service.share(environment.caller(two), args)).toBe('DENIED');
     environment.service.release(one, 'it boots');
-    expect(environment.service.share(environment.asker(two), args)).toBe('GRANTED');
+    expect(environment.service.share(environment.caller(two), args)).toBe('GRANTED');
   });
 });
 
@@ -330,7 +330,7 @@ describe('persistence', () => {
     expect(await environment.lock(two, 1, waits)).toBe('DENIED_NOLOCKS');
     environment.unlock(one, 1);
     await settle();
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
   });
 
   test('only the first lock of a client waits for the disk', async () => {
@@ -347,7 +347,7 @@ describe('persistence', () => {
     await environment.timers.pass(200_000);
     environment.restart();
     await settle();
-    expect(environment.told.map(({ to }) => to)).toEqual([two]);
+    expect(environment.sentCalls.map(({ to }) => to)).toEqual([two]);
   });
 
   test('a client with NM_LOCK is not recorded', async () => {
@@ -361,10 +361,10 @@ describe('persistence', () => {
       length: 0n,
     };
     const args = { cookie: Buffer.alloc(0), block: false, exclusive: true, lock, reclaim: false, state: 0 };
-    expect(environment.service.lock(environment.asker(one), args, { monitored: false, asynchronous: false })).toBe(
+    expect(environment.service.lock(environment.caller(one), args, { monitored: false, asynchronous: false })).toBe(
       'GRANTED',
     );
     environment.restart();
-    expect(environment.told).toEqual([]);
+    expect(environment.sentCalls).toEqual([]);
   });
 });

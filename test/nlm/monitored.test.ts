@@ -34,7 +34,7 @@ test.each([
   ['the first', 0, 1],
   ['up again', 1, 3],
   ['after a state that says down', 4, 5],
-  ['begins anew before it is negative', 0x7fff_ffff, 1],
+  ['starts over before it is negative', 0x7fff_ffff, 1],
 ])('the next state number is odd: %s', (_, before, after) => {
   expect(nextState(before)).toBe(after);
 });

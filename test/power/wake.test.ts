@@ -16,7 +16,7 @@ it('a node without a known MAC address gets a hint on how to set it', async () =
     '/f',
   );
   const [result] = await runPowerCommand(nodes, 'on', '/f', () => ({
-    cards: [],
+    macs: [],
     reports: false,
     runOnAgent: () => Promise.resolve(),
   }));

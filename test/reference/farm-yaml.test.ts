@@ -88,8 +88,8 @@ describe('docs/reference/farm.yaml.md', () => {
   it.each(['', 'users.*', 'networks.*', 'profiles.*', 'profiles.*.shared.*', 'nodes.*'])(
     'documents choices and defaults of %j',
     (path) => {
-      const shape = schemasByPath[path] ?? z.object({});
-      const { properties = {} } = z.toJSONSchema(shape, { io: 'input', unrepresentable: 'any' });
+      const schema = schemasByPath[path] ?? z.object({});
+      const { properties = {} } = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
       const rows = rowsOf(places[path]?.[0] ?? '');
       const untold = Object.entries(properties).flatMap(([key, property]) => {
         const row = rows.get(key) ?? '';

@@ -74,8 +74,8 @@ export async function dragTo(from: Locator, to: Locator | { readonly x: number; 
 
 /** Waits for the result of the last command, and throws unless it contains `text`. */
 export async function expectNotice(page: Page, text: string): Promise<void> {
-  const said = (await page.locator('.notice:not(.doing)').textContent()) ?? '';
-  if (!said.includes(text)) throw new Error(`the page says "${said}", and not "${text}"`);
+  const output = (await page.locator('.notice:not(.doing)').textContent()) ?? '';
+  if (!output.includes(text)) throw new Error(`the page says "${output}", and not "${text}"`);
 }
 
 /** Selects a machine, and presses one of its buttons. */

@@ -101,9 +101,9 @@ export function fuzzOnce(datagram: Buffer, context: DhcpContext): FuzzVerdict {
   }
   // The server that the client chose is replaced by the simulated one, because captures come from several servers.
   const chosen = request.options.get(option.serverIdentifier);
-  const said = answerDhcp(request, chosen?.length === 4 ? { ...context, server: ipv4FromBytes(chosen) } : context);
-  if (said.kind === 'silence') return 'silence';
-  const bytes = encodePacket(said.packet);
+  const decision = answerDhcp(request, chosen?.length === 4 ? { ...context, server: ipv4FromBytes(chosen) } : context);
+  if (decision.kind === 'silence') return 'silence';
+  const bytes = encodePacket(decision.packet);
   const relayed = request.options.get(option.relayAgentInformation);
   // RFC 3046 2.2: option 82 is echoed regardless of the size limit.
   const most = Math.max(300, maxReplyBytes(request)) + (relayed === undefined ? 0 : optionLength(relayed));
@@ -111,16 +111,16 @@ export function fuzzOnce(datagram: Buffer, context: DhcpContext): FuzzVerdict {
     throw new Error(`a reply of ${bytes.length} bytes to a client that takes ${most}: ${datagram.toString('hex')}`);
   if (bytes.readUInt32BE(4) !== request.xid || bytes[0] !== 2)
     throw new Error(`a reply to nobody: ${datagram.toString('hex')}`);
-  const name = said.packet.options.get(option.bootFileName);
+  const name = decision.packet.options.get(option.bootFileName);
   if (name !== undefined && name.at(-1) !== 0)
     throw new Error(`a boot file's name without its NUL: ${datagram.toString('hex')}`);
-  const refused = isUefiRom(said.exchange.client)
-    ? [...said.packet.options].find(([code, value]) => uefiRejectionReason(code, value) !== undefined)
+  const refused = isUefiRom(decision.exchange.client)
+    ? [...decision.packet.options].find(([code, value]) => uefiRejectionReason(code, value) !== undefined)
     : undefined;
   if (refused !== undefined)
     throw new Error(`a reply that UEFI firmware drops for option ${refused[0]}: ${datagram.toString('hex')}`);
-  const { kind } = said.route;
-  if (kind === 'unconfigured' && said.packet.yiaddr === ipv4Any)
+  const { kind } = decision.route;
+  if (kind === 'unconfigured' && decision.packet.yiaddr === ipv4Any)
     throw new Error(`a reply to no address: ${datagram.toString('hex')}`);
   return 'reply';
 }

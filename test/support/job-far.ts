@@ -57,7 +57,7 @@ export function near(engine: JobEngine): Place {
   };
 }
 
-type Told = {
+type FarMessage = {
   readonly answer?: unknown;
   readonly error?: string;
   readonly output?: string;
@@ -76,23 +76,23 @@ export function far(address: string, port: number): Place {
       const ended = new Promise<number>((resolve) => {
         end = resolve;
       });
-      const waiting: ((told: Told) => void)[] = [];
+      const waiting: ((message: FarMessage) => void)[] = [];
       createInterface({ input: socket }).on('line', (line) => {
-        const told: Told = JSON.parse(line);
-        if (told.output !== undefined) output.write(Buffer.from(told.output, 'base64'));
-        else if (told.errors !== undefined) errors.write(Buffer.from(told.errors, 'base64'));
-        else if (told.ended !== undefined) {
+        const message: FarMessage = JSON.parse(line);
+        if (message.output !== undefined) output.write(Buffer.from(message.output, 'base64'));
+        else if (message.errors !== undefined) errors.write(Buffer.from(message.errors, 'base64'));
+        else if (message.ended !== undefined) {
           output.end();
           errors.end();
-          end(told.ended);
+          end(message.ended);
           socket.end();
-        } else waiting.shift()?.(told);
+        } else waiting.shift()?.(message);
       });
       const call = async (name: string, body?: unknown): Promise<unknown> => {
         socket.write(`${JSON.stringify({ name, body })}\n`);
-        const told = await new Promise<Told>((resolve) => waiting.push(resolve));
-        if (told.error !== undefined) throw new Error(told.error);
-        return told.answer;
+        const message = await new Promise<FarMessage>((resolve) => waiting.push(resolve));
+        if (message.error !== undefined) throw new Error(message.error);
+        return message.answer;
       };
       await call('receive', spec);
       return {
@@ -156,7 +156,7 @@ export async function serveEngine(engine: JobEngine, port: number): Promise<void
 }
 
 async function serveJob(engine: JobEngine, socket: Socket, first: string): Promise<void> {
-  const tell = (told: Told): void => void socket.write(`${JSON.stringify(told)}\n`);
+  const tell = (message: FarMessage): void => void socket.write(`${JSON.stringify(message)}\n`);
   socket.on('error', () => {});
   const arriving = await engine.receive(JSON.parse(first).body);
   tell({});

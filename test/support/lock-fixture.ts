@@ -18,7 +18,7 @@ export const two = ipv4('10.0.0.2');
 /** A client's reaction to a call: a status, `unreachable`, or `silent` (received but no reply). */
 export type Reaction = NlmStatus | 'unreachable' | 'silent';
 
-export interface Told {
+export interface SentCall {
   readonly to: Ipv4;
   readonly what: keyof typeof nlmProcedures | 'NOTIFY';
   readonly cookie?: Buffer;
@@ -59,7 +59,7 @@ export class Disk {
 export class LockFixture {
   readonly timers = new VirtualTimers();
   readonly disk = new Disk();
-  readonly told: Told[] = [];
+  readonly sentCalls: SentCall[] = [];
   readonly events: { readonly event: string; readonly fields: Readonly<Record<string, unknown>> }[] = [];
   readonly reactions = new Map<Ipv4, Reaction[]>();
   permit: LockAccessChecks['permit'] = () => 'yes';
@@ -74,7 +74,7 @@ export class LockFixture {
   /** Simulates a server crash and restart. */
   restart(): void {
     this.service.close();
-    this.told.length = 0;
+    this.sentCalls.length = 0;
     this.service = this.start();
   }
 
@@ -83,7 +83,7 @@ export class LockFixture {
     this.reactions.set(client, reactions);
   }
 
-  asker(client: Ipv4): NlmCaller {
+  caller(client: Ipv4): NlmCaller {
     return { client, port: 700, transport: 'tcp', server, version: 4, credential: { flavor: 'none' } };
   }
 
@@ -102,15 +102,15 @@ export class LockFixture {
       ...rest,
       lock: wantedLock(svid, rest),
     };
-    return this.service.lock(this.asker(client), args, { monitored: true, asynchronous });
+    return this.service.lock(this.caller(client), args, { monitored: true, asynchronous });
   }
 
   unlock(client: Ipv4, svid: number, rest: Partial<NlmLock> = {}): NlmStatus {
-    return this.service.unlock(this.asker(client), wantedLock(svid, rest));
+    return this.service.unlock(this.caller(client), wantedLock(svid, rest));
   }
 
   cancel(client: Ipv4, svid: number, rest: Partial<NlmLock> = {}): NlmStatus {
-    return this.service.cancel(this.asker(client), {
+    return this.service.cancel(this.caller(client), {
       cookie: Buffer.from('c'),
       exclusive: true,
       lock: wantedLock(svid, rest),
@@ -118,26 +118,26 @@ export class LockFixture {
   }
 
   test(client: Ipv4, svid: number, rest: Partial<NlmLock> = {}): NlmStatus {
-    return this.service.test(this.asker(client), {
+    return this.service.test(this.caller(client), {
       cookie: Buffer.from('c'),
       exclusive: true,
       lock: wantedLock(svid, rest),
     }).status;
   }
 
-  toldTo(client: Ipv4): readonly Told['what'][] {
-    return this.told.filter(({ to }) => to === client).map(({ what }) => what);
+  sentTo(client: Ipv4): readonly SentCall['what'][] {
+    return this.sentCalls.filter(({ to }) => to === client).map(({ what }) => what);
   }
 
   private start(): LockService {
-    const questions: LockAccessChecks = {
+    const checks: LockAccessChecks = {
       admits: (client) => client === one || client === two,
       identify: (handle) => (handle.toString('latin1').startsWith('file ') ? handle.toString('latin1') : undefined),
       permit: (handle, caller, exclusive) => this.permit(handle, caller, exclusive),
     };
     const log = (_level: string, event: string, fields = {}) => void this.events.push({ event, fields });
     const dependencies = {
-      callbacks: questions,
+      callbacks: checks,
       timers: this.timers,
       log,
       call: (call: RemoteCall) => this.call(call),
@@ -158,13 +158,13 @@ export class LockFixture {
     const reactions = this.reactions.get(to) ?? ['GRANTED'];
     const reaction = (reactions.length > 1 ? reactions.shift() : reactions[0]) ?? 'GRANTED';
     let cookie = Buffer.alloc(0);
-    let what: Told['what'] = 'NOTIFY';
-    if (call.program === nsmProgram) this.told.push({ to, from, what, ...readStateChange(args) });
+    let what: SentCall['what'] = 'NOTIFY';
+    if (call.program === nsmProgram) this.sentCalls.push({ to, from, what, ...readStateChange(args) });
     else if (call.program === nlmProgram) {
       what = call.procedure === nlmProcedures.GRANTED ? 'GRANTED' : 'GRANTED_MSG';
       const { cookie: ours, lock } = readTestArguments(args, 4);
       cookie = Buffer.from(ours);
-      this.told.push({ to, from, what, cookie, lock });
+      this.sentCalls.push({ to, from, what, cookie, lock });
     }
     if (reaction === 'unreachable') return { kind: 'unanswered', reason: 'no route', arrived: false };
     if (reaction === 'silent') return { kind: 'unanswered', reason: 'no answer', arrived: true };

@@ -236,9 +236,9 @@ async function sendAndValidate(bytes: Buffer, exchange: Exchange, transport: Tra
   if (denied || status !== 0) return { kind: 'refused' };
   if (bytes.readUInt32BE(12) !== nfsProgram || results.left === 0) return { kind: 'answered' };
   const version = bytes.readUInt32BE(16);
-  const said = results.u32();
-  if (knownStatuses[version]?.has(said) !== true) throw new Error(`status ${said} in version ${version}`);
-  if (said !== 0) return { kind: 'failed' };
+  const nfsStatus = results.u32();
+  if (knownStatuses[version]?.has(nfsStatus) !== true) throw new Error(`status ${nfsStatus} in version ${version}`);
+  if (nfsStatus !== 0) return { kind: 'failed' };
   return { kind: 'succeeded', handle: handleIn(version, bytes.readUInt32BE(20), reply, reply.length - results.left) };
 }
 

@@ -14,11 +14,11 @@ export async function runCommand(
   directory: string,
   words: readonly string[],
 ): Promise<CommandResult> {
-  const said = { stdout: '', stderr: '' };
+  const output = { stdout: '', stderr: '' };
   const { stdout, stderr } = process;
   const before = { stdout: stdout.write, stderr: stderr.write, log: console.log };
   const keep = (stream: 'stdout' | 'stderr') => (text: string | Uint8Array) => {
-    said[stream] += String(text);
+    output[stream] += String(text);
     return true;
   };
   stdout.write = keep('stdout');
@@ -29,9 +29,9 @@ export async function runCommand(
     const program = new Command('farm').option('-C, --directory <dir>').enablePositionalOptions().exitOverride();
     program.addCommand(command.copyInheritedSettings(program));
     await program.parseAsync(['-C', directory, ...words], { from: 'user' });
-    return { ...said, status: Number(process.exitCode) };
+    return { ...output, status: Number(process.exitCode) };
   } catch (error) {
-    return { stdout: said.stdout, stderr: `${said.stderr}${failureText(error)}`, status: 2 };
+    return { stdout: output.stdout, stderr: `${output.stderr}${failureText(error)}`, status: 2 };
   } finally {
     Object.assign(stdout, { write: before.stdout });
     Object.assign(stderr, { write: before.stderr });

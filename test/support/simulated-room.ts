@@ -62,7 +62,7 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
   ip('-n', wire, 'link', 'set', 'eth0', 'up');
   ip('-n', space, 'route', 'add', 'local', '10.11.0.0/16', 'dev', 'lo');
   const serve = async (program = command, ...more: readonly string[]): Promise<ServiceProcess> => {
-    const told = new ServiceProcess(space, program, [
+    const started = new ServiceProcess(space, program, [
       '-C',
       directory,
       'serve',
@@ -72,8 +72,8 @@ export async function simulateRoom({ nodes, jobsEach, settings = '' }: RoomOptio
       'json',
       ...more,
     ]);
-    await told.heard('serve.ready');
-    return told;
+    await started.heard('serve.ready');
+    return started;
   };
   const server = await serve();
   const outfile = join(directory, 'agents.mjs');

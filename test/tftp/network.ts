@@ -57,15 +57,15 @@ export function random(seed: number): () => number {
   };
 }
 
-export function simulate(terms: DownloadOptions, weather: NetworkConditions, habits: ClientBehavior): Result {
+export function simulate(settings: DownloadOptions, weather: NetworkConditions, habits: ClientBehavior): Result {
   const dice = random(weather.seed);
   const queue: { at: number; run: () => void }[] = [];
   let now = 0;
-  let transfer = newTransfer(terms);
+  let transfer = newTransfer(settings);
   let outcome: TransferOutcome | undefined;
   let timerRound = 0;
   let sent = 0;
-  const blocks = blockCount(terms);
+  const blocks = blockCount(settings);
   const taken: number[] = [];
   // State of the client
   let expected = 1;
@@ -147,7 +147,7 @@ export function simulate(terms: DownloadOptions, weather: NetworkConditions, hab
     if (expected > blocks) {
       ack(blocks);
       open = false;
-    } else if (inWindow === terms.windowsize) {
+    } else if (inWindow === settings.windowsize) {
       inWindow = 0;
       ack(expected - 1);
     }

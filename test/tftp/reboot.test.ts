@@ -78,7 +78,7 @@ function simulate(
     const before = served.at(-1);
     if (before !== undefined && before.outcome === undefined) {
       if (isDuplicateRequest(before, request, now)) return;
-      handle(before, { kind: 'gone', reason: 'the client began anew' });
+      handle(before, { kind: 'gone', reason: 'the client restarted' });
     }
     const transfer = newTransfer(
       negotiateDownload([{ name: 'tsize', value: '0' }], request.length * 512, { blksize: 1468, windowsize: 1 }),

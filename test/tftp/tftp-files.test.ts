@@ -141,7 +141,7 @@ describe('reading ahead', () => {
         fc.integer({ min: 8, max: 70_000 }),
         fc.integer({ min: 1, max: 64 }),
         async (blksize, windowsize) => {
-          const terms = negotiateDownload(
+          const settings = negotiateDownload(
             [
               { name: 'blksize', value: String(blksize) },
               { name: 'windowsize', value: String(windowsize) },
@@ -149,16 +149,16 @@ describe('reading ahead', () => {
             bytes.length,
             { blksize: 65464, windowsize: 64 },
           );
-          const ahead = readAhead(await tftpBytes(bytes).open(), terms);
+          const ahead = readAhead(await tftpBytes(bytes).open(), settings);
           for (const block of [1, 2, 1, 30, 31, 32, 30, 60]) {
-            if ((block - 1) * terms.blksize > bytes.length) continue;
+            if ((block - 1) * settings.blksize > bytes.length) continue;
             if (ahead.ready(block) === undefined) await ahead.load(block);
-            const start = (block - 1) * terms.blksize;
+            const start = (block - 1) * settings.blksize;
             expect(
               ahead
                 .ready(block)
                 ?.subarray(4)
-                .equals(bytes.subarray(start, start + terms.blksize)),
+                .equals(bytes.subarray(start, start + settings.blksize)),
             ).toBe(true);
           }
         },

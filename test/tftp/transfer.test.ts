@@ -14,7 +14,7 @@ import {
 import { fuzzMilliseconds } from '../support/fuzz.ts';
 import { simulate } from './network.ts';
 
-function terms(size: number, options: Readonly<Record<string, number>> = {}): DownloadOptions {
+function negotiated(size: number, options: Readonly<Record<string, number>> = {}): DownloadOptions {
   const asked = Object.entries(options).map(([name, value]) => ({ name, value: String(value) }));
   return negotiateDownload(asked, size, { blksize: 65464, windowsize: 32767 });
 }
@@ -60,29 +60,29 @@ function words(effect: TransferEffect): string {
 
 describe('a transfer in lock step', () => {
   it('sends one block per ACK, and finishes when the short block is acknowledged', () => {
-    expect(play(terms(1000), ack(1), ack(2)).steps).toEqual(['1', '2', 'done']);
+    expect(play(negotiated(1000), ack(1), ack(2)).steps).toEqual(['1', '2', 'done']);
   });
 
   it('of an empty file is one empty block', () => {
-    expect(play(terms(0), ack(1)).steps).toEqual(['1', 'done']);
+    expect(play(negotiated(0), ack(1)).steps).toEqual(['1', 'done']);
   });
 
   it('ends an exact multiple of the block size with an empty block', () => {
-    expect(play(terms(1024), ack(1), ack(2), ack(3)).steps).toEqual(['1', '2', '3', 'done']);
+    expect(play(negotiated(1024), ack(1), ack(2), ack(3)).steps).toEqual(['1', '2', '3', 'done']);
   });
 
   it('never sends DATA for a duplicate ACK (RFC 1123 4.2.3.1)', () => {
-    expect(play(terms(2000), ack(1), ack(1), ack(1), ack(0), ack(2)).steps).toEqual(['1', '2', '', '', '', '3']);
+    expect(play(negotiated(2000), ack(1), ack(1), ack(1), ack(0), ack(2)).steps).toEqual(['1', '2', '', '', '', '3']);
   });
 
   it('retransmits on timeout, and counts it', () => {
-    const { steps, state } = play(terms(2000), timer, timer, ack(1));
+    const { steps, state } = play(negotiated(2000), timer, timer, ack(1));
     expect(steps).toEqual(['1', '1', '1', '2']);
     expect(state.retransmits).toBe(2);
   });
 
   it('ignores ACKs of unsent blocks', () => {
-    expect(play(terms(2000), ack(2), ack(9), ack(65535)).steps).toEqual(['1', '', '', '']);
+    expect(play(negotiated(2000), ack(2), ack(9), ack(65535)).steps).toEqual(['1', '', '', '']);
   });
 
   it('ignores unexpected packets', () => {
@@ -91,7 +91,7 @@ describe('a transfer in lock step', () => {
       { op: 'oack', options: [] },
       { op: 'read', file: 'a', mode: 'octet', options: [] },
     ];
-    expect(play(terms(2000), ...stray.map((packet) => ({ kind: 'packet', packet }) as const)).steps).toEqual([
+    expect(play(negotiated(2000), ...stray.map((packet) => ({ kind: 'packet', packet }) as const)).steps).toEqual([
       '1',
       '',
       '',
@@ -102,37 +102,41 @@ describe('a transfer in lock step', () => {
 
 describe('a transfer with options', () => {
   it('sends an OACK, and starts on ACK 0', () => {
-    expect(play(terms(10, { blksize: 1468 }), ack(0), ack(1)).steps).toEqual(['oack', '1', 'done']);
+    expect(play(negotiated(10, { blksize: 1468 }), ack(0), ack(1)).steps).toEqual(['oack', '1', 'done']);
   });
 
   it('retransmits the OACK on timeout', () => {
-    expect(play(terms(10, { tsize: 0 }), timer, ack(0)).steps).toEqual(['oack', 'oack', '1']);
+    expect(play(negotiated(10, { tsize: 0 }), timer, ack(0)).steps).toEqual(['oack', 'oack', '1']);
   });
 
   it('ends as a size probe when the client replies with an error (EDK2: error 8)', () => {
     expect(
-      play(terms(10, { tsize: 0, blksize: 1468, windowsize: 4 }), clientError(8, 'User aborted the transfer')).steps,
+      play(negotiated(10, { tsize: 0, blksize: 1468, windowsize: 4 }), clientError(8, 'User aborted the transfer'))
+        .steps,
     ).toEqual(['oack', 'probe']);
   });
 
   it('ends as a size probe when the client just closes its port', () => {
-    expect(play(terms(10, { tsize: 0 }), { kind: 'gone', reason: 'port closed' }).steps).toEqual(['oack', 'probe']);
+    expect(play(negotiated(10, { tsize: 0 }), { kind: 'gone', reason: 'port closed' }).steps).toEqual([
+      'oack',
+      'probe',
+    ]);
   });
 
   it('fails if the client refuses the options without having requested the size', () => {
-    expect(play(terms(10, { blksize: 1468 }), clientError(8)).steps).toEqual(['oack', 'failed']);
+    expect(play(negotiated(10, { blksize: 1468 }), clientError(8)).steps).toEqual(['oack', 'failed']);
   });
 });
 
 describe('a transfer with a window of 4', () => {
-  const agreed = terms(512 * 20, { windowsize: 4 });
+  const agreed = negotiated(512 * 20, { windowsize: 4 });
 
   it('sends four blocks for each ACK', () => {
     expect(play(agreed, ack(0), ack(4), ack(8)).steps).toEqual(['oack', '1-4', '5-8', '9-12']);
   });
 
   it('sends only what is left at the end', () => {
-    expect(play(terms(512 * 5, { windowsize: 4 }), ack(0), ack(4), ack(6)).steps).toEqual([
+    expect(play(negotiated(512 * 5, { windowsize: 4 }), ack(0), ack(4), ack(6)).steps).toEqual([
       'oack',
       '1-4',
       '5-6',
@@ -185,7 +189,7 @@ describe('a transfer with a window of 4', () => {
   it.each([false, true])(
     'sends one extra packet for any single loss (client ACKs every out-of-order block: %s)',
     (talkative) => {
-      const long = terms(512 * 400, { windowsize: 4 });
+      const long = negotiated(512 * 400, { windowsize: 4 });
       for (const loses of [97, 98, 99, 100]) {
         const { sent } = simulate(
           long,
@@ -214,16 +218,22 @@ describe('the end of a transfer', () => {
     ['a closed port', { kind: 'gone', reason: 'closed' } as const, ['1', 'failed']],
     ['a stop, of which the client is told', { kind: 'stop', message: 'unreadable' } as const, ['1', 'error, failed']],
   ])('is triggered by %s', (_, event, steps) => {
-    expect(play(terms(2000), event).steps).toEqual(steps);
+    expect(play(negotiated(2000), event).steps).toEqual(steps);
   });
 
   it('is final', () => {
-    expect(play(terms(2000), clientError(0), ack(1), timer, clientError(0)).steps).toEqual(['1', 'failed', '', '', '']);
+    expect(play(negotiated(2000), clientError(0), ack(1), timer, clientError(0)).steps).toEqual([
+      '1',
+      'failed',
+      '',
+      '',
+      '',
+    ]);
   });
 
   it('quotes the client', () => {
     const step = stepTransfer(
-      stepTransfer(newTransfer(terms(2000)), { kind: 'start' }, 0).state,
+      stepTransfer(newTransfer(negotiated(2000)), { kind: 'start' }, 0).state,
       clientError(3, 'Disk\x1b full'),
       1,
     );
@@ -231,11 +241,15 @@ describe('the end of a transfer', () => {
   });
 
   it('is not confirmed when the client closes its port after the last block', () => {
-    expect(play(terms(600), ack(1), { kind: 'gone', reason: 'closed' }).steps).toEqual(['1', '2', 'done unconfirmed']);
+    expect(play(negotiated(600), ack(1), { kind: 'gone', reason: 'closed' }).steps).toEqual([
+      '1',
+      '2',
+      'done unconfirmed',
+    ]);
   });
 
   it('comes after 90 s of silence, with limited retransmissions and backoff', () => {
-    let step = stepTransfer(newTransfer(terms(100_000)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(100_000)), { kind: 'start' }, 0);
     const gaps: number[] = [];
     for (let guard = 0; guard < 1000 && step.state.phase !== 'ended'; guard += 1) {
       for (const effect of step.effects) if (effect.kind === 'timer') gaps.push(effect.after);
@@ -247,7 +261,7 @@ describe('the end of a transfer', () => {
   });
 
   it('is not delayed by duplicate ACKs', () => {
-    let step = stepTransfer(newTransfer(terms(100_000)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(100_000)), { kind: 'start' }, 0);
     for (let rounds = 0; rounds < 30; rounds += 1) {
       step = stepTransfer(step.state, ack(0), 0);
       step = stepTransfer(step.state, timer, 0);
@@ -258,7 +272,7 @@ describe('the end of a transfer', () => {
 
 describe('the ACK timeout', () => {
   it('adapts to the client', () => {
-    let step = stepTransfer(newTransfer(terms(512 * 100)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(512 * 100)), { kind: 'start' }, 0);
     for (let block = 1; block < 50; block += 1) step = stepTransfer(step.state, ack(block), block * 3);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 20 });
     for (let block = 50; block < 90; block += 1) step = stepTransfer(step.state, ack(block), 150 + (block - 49) * 400);
@@ -267,20 +281,20 @@ describe('the ACK timeout', () => {
   });
 
   it('ignores samples from retransmitted packets (Karn)', () => {
-    let step = stepTransfer(newTransfer(terms(5000)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(5000)), { kind: 'start' }, 0);
     step = stepTransfer(step.state, timer, 500);
     step = stepTransfer(step.state, ack(1), 501);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 1000 });
   });
 
   it('stays short before the first sample, once the client has replied', () => {
-    let step = stepTransfer(newTransfer(terms(5000, { tsize: 0 })), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(5000, { tsize: 0 })), { kind: 'start' }, 0);
     for (let round = 0; round < 4; round += 1) step = stepTransfer(step.state, timer, 0);
     expect(stepTransfer(step.state, ack(0), 7500).effects).toContainEqual({ kind: 'timer', after: 1000 });
   });
 
   it('shrinks again only if a retransmission is answered as quickly as usual', () => {
-    let step = stepTransfer(newTransfer(terms(512 * 100)), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(512 * 100)), { kind: 'start' }, 0);
     for (let block = 1; block < 20; block += 1) step = stepTransfer(step.state, ack(block), block * 2);
     const lost = stepTransfer(stepTransfer(step.state, timer, 100).state, timer, 200).state;
     expect(stepTransfer(lost, ack(20), 202).effects).toContainEqual({ kind: 'timer', after: 20 });
@@ -288,7 +302,7 @@ describe('the ACK timeout', () => {
   });
 
   it('survives a clock that steps', () => {
-    let step = stepTransfer(newTransfer(terms(5000)), { kind: 'start' }, 1_000_000);
+    let step = stepTransfer(newTransfer(negotiated(5000)), { kind: 'start' }, 1_000_000);
     step = stepTransfer(step.state, ack(1), 5);
     step = stepTransfer(step.state, ack(2), 1e12);
     expect(step.effects).toContainEqual({ kind: 'timer', after: 500 });
@@ -299,7 +313,7 @@ describe('the ACK timeout', () => {
     [5, 6000],
     [255, 12_000],
   ])('backs off until it exceeds a client timeout of %i s', (timeout, longest) => {
-    let step = stepTransfer(newTransfer(terms(5000, { timeout })), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(5000, { timeout })), { kind: 'start' }, 0);
     for (let round = 0; round < 6; round += 1) step = stepTransfer(step.state, timer, 0);
     expect(step.effects).toContainEqual({ kind: 'timer', after: longest });
   });
@@ -311,7 +325,7 @@ describe('block numbers', () => {
   });
 
   it('wrap to 1 for a client that rejects 0', () => {
-    let step = stepTransfer(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
     step = stepTransfer(step.state, ack(0), 0);
     for (let block = 1; block <= 65_535; block += 1) step = stepTransfer(step.state, ack(block), block);
     const tried: number[] = [];
@@ -329,7 +343,7 @@ describe('block numbers', () => {
   });
 
   it('still wrap to 0 for a client that has lost block 65536 three times', () => {
-    let step = stepTransfer(newTransfer(terms(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
+    let step = stepTransfer(newTransfer(negotiated(8 * 70_000, { blksize: 8 })), { kind: 'start' }, 0);
     step = stepTransfer(step.state, ack(0), 0);
     for (let block = 1; block <= 65_535; block += 1) step = stepTransfer(step.state, ack(block), block);
     for (let round = 0; round < 3; round += 1) step = stepTransfer(step.state, timer, 70_000);
@@ -342,7 +356,7 @@ describe('block numbers', () => {
   it.each([1, 3, 64])(
     'wrap three times with a window of %i, and every block arrives once and in order',
     (windowsize) => {
-      const agreed = terms(8 * 200_000, { blksize: 8, windowsize });
+      const agreed = negotiated(8 * 200_000, { blksize: 8, windowsize });
       const result = simulate(
         agreed,
         { seed: 7, loss: 0, duplicates: 0, delay: 1, jitter: 0 },
@@ -374,7 +388,7 @@ describe('on a lossy network', () => {
         weather,
         habits,
         (blocks, windowsize, withOptions, sky, client) => {
-          const agreed = terms(blocks * 512 + 100, withOptions ? { windowsize, tsize: 0 } : {});
+          const agreed = negotiated(blocks * 512 + 100, withOptions ? { windowsize, tsize: 0 } : {});
           const result = simulate(agreed, sky, client);
           expect(result.outcome.kind).toBe('done');
           expect(result.taken).toEqual(Array.from({ length: blockCount(agreed) }, (_, at) => at + 1));
@@ -388,7 +402,7 @@ describe('on a lossy network', () => {
 
   it('duplicate packets are not amplified', () => {
     for (const windowsize of [1, 8]) {
-      const agreed = terms(512 * 1000, { windowsize });
+      const agreed = negotiated(512 * 1000, { windowsize });
       const result = simulate(
         agreed,
         { seed: 3, loss: 0, duplicates: 1, delay: 2, jitter: 0 },
@@ -414,7 +428,7 @@ describe('on a lossy network', () => {
           fc.integer({ min: 1, max: 8 }),
           fc.nat(5000),
           (list, windowsize, size) => {
-            let state = newTransfer(terms(size, { windowsize }));
+            let state = newTransfer(negotiated(size, { windowsize }));
             for (const [now, event] of [{ kind: 'start' } as const, ...list].entries()) {
               const step = stepTransfer(state, event, now);
               state = step.state;

@@ -20,7 +20,7 @@ export interface UploadResult {
 
 /** Simulates uploading `blocks` full blocks and a short one. Each starts with its own number. */
 export function simulateUpload(
-  terms: NegotiatedUploadOptions,
+  settings: NegotiatedUploadOptions,
   blocks: number,
   conditions: NetworkConditions,
   timeout: number,
@@ -28,7 +28,7 @@ export function simulateUpload(
   const dice = random(conditions.seed);
   const queue: { at: number; run: () => void }[] = [];
   let now = 0;
-  let reception = newUploadState(terms, Number.MAX_SAFE_INTEGER);
+  let reception = newUploadState(settings, Number.MAX_SAFE_INTEGER);
   let outcome: UploadOutcome | undefined;
   let round = 0;
   let acks = 0;
@@ -69,8 +69,8 @@ export function simulateUpload(
   }
 
   function sendWindow(): void {
-    for (let block = acked + 1; block <= Math.min(acked + terms.windowsize, blocks + 1); block += 1) {
-      const bytes = Buffer.alloc(block > blocks ? 4 : terms.blksize);
+    for (let block = acked + 1; block <= Math.min(acked + settings.windowsize, blocks + 1); block += 1) {
+      const bytes = Buffer.alloc(block > blocks ? 4 : settings.blksize);
       bytes.writeUInt32BE(block, 0);
       carry(() => {
         heard += 1;
@@ -82,7 +82,7 @@ export function simulateUpload(
   function client(packet: TftpPacket): void {
     if (isDone) return;
     const block = packet.op === 'oack' ? 0 : packet.op === 'ack' ? packet.block : -1;
-    const isGap = block === acked && terms.windowsize > 1 && packet.op === 'ack';
+    const isGap = block === acked && settings.windowsize > 1 && packet.op === 'ack';
     // A client must ignore duplicate ACKs (RFC 1123 4.2.3.1).
     if (block < acked || (block === acked && !isGap)) return;
     acked = block;

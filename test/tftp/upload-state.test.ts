@@ -12,7 +12,7 @@ import {
 import { fuzzMilliseconds } from '../support/fuzz.ts';
 import { simulateUpload } from './upload-network.ts';
 
-function terms(options: Readonly<Record<string, number>> = {}): NegotiatedUploadOptions {
+function negotiated(options: Readonly<Record<string, number>> = {}): NegotiatedUploadOptions {
   const asked = Object.entries(options).map(([name, value]) => ({ name, value: String(value) }));
   return negotiateUpload(asked, { blksize: 65464, windowsize: 64 });
 }
@@ -61,7 +61,7 @@ function words(effect: UploadEffect): string {
 
 describe('an upload', () => {
   it('is acknowledged block by block, the last one when it is safe on the disk', () => {
-    expect(play(terms(), data(1), data(2, 3), stored, timer).steps).toEqual([
+    expect(play(negotiated(), data(1), data(2, 3), stored, timer).steps).toEqual([
       'ack 0',
       'keep 512, ack 1',
       'keep 3',
@@ -71,11 +71,11 @@ describe('an upload', () => {
   });
 
   it('of zero bytes is one empty block', () => {
-    expect(play(terms(), data(1, 0), stored).steps).toEqual(['ack 0', 'keep 0', 'ack 1, done']);
+    expect(play(negotiated(), data(1, 0), stored).steps).toEqual(['ack 0', 'keep 0', 'ack 1, done']);
   });
 
   it('with options starts with an OACK', () => {
-    expect(play(terms({ blksize: 600 }), data(1, 600), data(2, 0)).steps).toEqual([
+    expect(play(negotiated({ blksize: 600 }), data(1, 600), data(2, 0)).steps).toEqual([
       'oack',
       'keep 600, ack 1',
       'keep 0',
@@ -83,13 +83,13 @@ describe('an upload', () => {
   });
 
   it('stores a duplicate block once, and resends the lost ACK', () => {
-    const { steps, state } = play(terms(), data(1), data(1), data(1), data(2, 1), data(2, 1), stored, data(2, 1));
+    const { steps, state } = play(negotiated(), data(1), data(1), data(1), data(2, 1), data(2, 1), stored, data(2, 1));
     expect(steps).toEqual(['ack 0', 'keep 512, ack 1', 'ack 1', 'ack 1', 'keep 1', '', 'ack 2, done', 'ack 2']);
     expect(state.repeats).toBe(3);
   });
 
   it('in windows is acknowledged window by window', () => {
-    expect(play(terms({ windowsize: 2 }), data(1), data(2), data(3), data(4, 0), stored).steps).toEqual([
+    expect(play(negotiated({ windowsize: 2 }), data(1), data(2), data(3), data(4, 0), stored).steps).toEqual([
       'oack',
       'keep 512',
       'keep 512, ack 2',
@@ -100,7 +100,7 @@ describe('an upload', () => {
   });
 
   it('reports a gap in a window once (RFC 7440 4)', () => {
-    expect(play(terms({ windowsize: 4 }), data(1), data(3), data(4), data(2)).steps).toEqual([
+    expect(play(negotiated({ windowsize: 4 }), data(1), data(3), data(4), data(2)).steps).toEqual([
       'oack',
       'keep 512',
       'ack 1',
@@ -110,7 +110,7 @@ describe('an upload', () => {
   });
 
   it('requests missing blocks, and gives up after a minute', () => {
-    let step = stepUpload(newUploadState(terms(), 100), { kind: 'start' });
+    let step = stepUpload(newUploadState(negotiated(), 100), { kind: 'start' });
     const gaps: number[] = [];
     for (let guard = 0; guard < 100 && step.state.phase !== 'ended'; guard += 1) {
       for (const effect of step.effects) if (effect.kind === 'timer') gaps.push(effect.after);
@@ -133,7 +133,7 @@ describe('an upload', () => {
     ],
     ['a client that is gone', data(1, 512), { kind: 'gone', reason: 'closed' } as const, 'failed, close'],
   ])('ends with %s', (_, first, last, words_) => {
-    let state = stepUpload(newUploadState(terms(), 1000), { kind: 'start' }).state;
+    let state = stepUpload(newUploadState(negotiated(), 1000), { kind: 'start' }).state;
     state = stepUpload(state, first).state;
     const step = stepUpload(state, last);
     expect(step.effects.map(words).join(', ')).toBe(words_);
@@ -141,7 +141,7 @@ describe('an upload', () => {
   });
 
   it('is kept if the client disappears after the last block', () => {
-    expect(play(terms(), data(1, 0), stored, { kind: 'gone', reason: 'closed' }).steps).toEqual([
+    expect(play(negotiated(), data(1, 0), stored, { kind: 'gone', reason: 'closed' }).steps).toEqual([
       'ack 0',
       'keep 0',
       'ack 1, done',
@@ -153,7 +153,7 @@ describe('an upload', () => {
     [0, 0],
     [1, 1],
   ])('wraps from 65535 to %i if the client does', (first, rollover) => {
-    let state = stepUpload(newUploadState(terms({ blksize: 8 }), 1e9), { kind: 'start' }).state;
+    let state = stepUpload(newUploadState(negotiated({ blksize: 8 }), 1e9), { kind: 'start' }).state;
     for (let block = 1; block <= 65_535; block += 1) state = stepUpload(state, data(block, 8)).state;
     const step = stepUpload(state, data(first, 8));
     expect(step.effects.map(words)).toContain(`ack ${first}`);
@@ -177,7 +177,7 @@ describe('an upload over a lossy network', () => {
         weather,
         fc.integer({ min: 300, max: 3000 }),
         (blocks, windowsize, sky, timeout) => {
-          const result = simulateUpload(terms(windowsize === 1 ? {} : { windowsize }), blocks, sky, timeout);
+          const result = simulateUpload(negotiated(windowsize === 1 ? {} : { windowsize }), blocks, sky, timeout);
           expect(result.outcome).toEqual({ kind: 'done' });
           expect(result.kept).toEqual(Array.from({ length: blocks + 1 }, (_, at) => at + 1));
           expect(result.acks).toBeLessThanOrEqual(result.heard + result.now / 500 + 2);
@@ -201,7 +201,7 @@ describe('an upload over a lossy network', () => {
     while (Date.now() < until) {
       fc.assert(
         fc.property(fc.array(events, { maxLength: 60 }), fc.integer({ min: 1, max: 8 }), (list, windowsize) => {
-          let state = newUploadState(terms({ windowsize }), 5000);
+          let state = newUploadState(negotiated({ windowsize }), 5000);
           const effects: UploadEffect[] = [];
           for (const event of [{ kind: 'start' } as const, ...list]) {
             const step = stepUpload(state, event);

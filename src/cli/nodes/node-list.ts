@@ -115,7 +115,7 @@ function valuesOf(node: Node): readonly Value[] {
       from: profile.tags.includes(tag) ? `profile ${profile.name}` : own,
     })),
     ...Object.entries(booted).map(([key, value]) => ({ key, value, from: profile.origins[key] ?? 'default' })),
-    ...mergeVars(node.vars).said,
+    ...mergeVars(node.vars).resolved,
     ...node.options.map((option) => ({ key: `option ${option.name}`, value: option.code, from: own })),
     ...profile.options.map((option) => ({
       key: `option ${option.name}`,

@@ -42,7 +42,7 @@ export function powerCommand(): Command {
       const results = await runPowerCommand(nodes, order, directory, (node) => {
         const { mac: last, stage } = status.get(node.name) ?? {};
         return {
-          cards: node.mac === undefined && last !== undefined ? [mac(last)] : macsOf(node),
+          macs: node.mac === undefined && last !== undefined ? [mac(last)] : macsOf(node),
           reports: stage === 'agent' || stage === 'up',
           runOnAgent: (program) =>
             callAgent(node, nodesKey(readKey(directory)), { ask: 'power', program }, agentTimeoutMs),

@@ -91,13 +91,13 @@ function explain(
   const leases = copyLeases(join(stateDirectory(directory), leasesFile), Date.now());
   const registry = indexFarm(farm);
   // Only the running server knows whether registration is still open, so assume it is.
-  const questions = createDhcpCallbacks(
+  const callbacks = createDhcpCallbacks(
     { published: { ...registry, farm } },
     plan,
     () => ({ reason: 'registering', detail: '' }),
     nicInUse,
   );
-  return explainDhcp({ farm, registry, callbacks: questions, plan, leases }, request);
+  return explainDhcp({ farm, registry, callbacks, plan, leases }, request);
 }
 
 function whyText({ verdict, node, steps, options, boot }: DhcpExplanation): string {

@@ -121,7 +121,7 @@ export class LinkRpcClient {
       return Promise.reject(
         new FarmError(
           'link.refused',
-          `node ${this.node} has ${maxPendingRequests} questions to answer`,
+          `node ${this.node} has ${maxPendingRequests} requests to answer`,
           'try again later',
         ),
       );

@@ -66,7 +66,7 @@ export type NicInUse = (node: Node) => Mac | undefined;
 export interface PlacementContext {
   readonly farm: Farm;
   readonly registry: Registry;
-  readonly cards: BootNics;
+  readonly bootNics: BootNics;
   readonly register: Register;
   readonly nicInUse: NicInUse;
 }
@@ -91,7 +91,7 @@ function nicHoldingAddress(node: Node, { mac, client }: DhcpClientIdentity, nicI
  */
 export function placeClient(
   requester: DhcpClientIdentity,
-  { farm, registry, cards: bootNics, register, nicInUse }: PlacementContext,
+  { farm, registry, bootNics, register, nicInUse }: PlacementContext,
 ): Placement {
   const node = identifyNode(registry, requester)?.node ?? registry.byName.get(bootNics.nodeOf(requester.mac) ?? '');
   const other = node === undefined ? undefined : nicHoldingAddress(node, requester, nicInUse);

@@ -336,7 +336,7 @@ export const schemasByPath: Readonly<Record<string, z.ZodObject>> = {
   'nodes.*.relay_port': relayPortObjectSchema,
   ...Object.fromEntries(
     ['profiles', 'nodes'].flatMap((of) =>
-      Object.entries(powerSchemasByPath).map(([path, shape]) => [`${of}.*.${path}`, shape]),
+      Object.entries(powerSchemasByPath).map(([path, schema]) => [`${of}.*.${path}`, schema]),
     ),
   ),
 };

@@ -54,8 +54,8 @@ export function varsLayers({
   profile: Lineage,
   tagged: readonly string[],
 ) => readonly VarsLayer[] {
-  const layer = (where: string, said: Vars | undefined): readonly VarsLayer[] =>
-    said === undefined ? [] : [{ where, vars: said }];
+  const layer = (where: string, given: Vars | undefined): readonly VarsLayer[] =>
+    given === undefined ? [] : [{ where, vars: given }];
   const known = new Map<string, readonly VarsLayer[]>();
   return (node, own, { name, ancestors }, tagged) => {
     const group = [name, ...tagged].join(' ');
@@ -96,22 +96,22 @@ export interface ResolvedVar {
 /** Merges layers, most specific first. Maps merge recursively; otherwise the first value wins. */
 export function mergeVars(layers: readonly VarsLayer[]): {
   readonly vars: Vars;
-  readonly said: readonly ResolvedVar[];
+  readonly resolved: readonly ResolvedVar[];
 } {
-  const said: ResolvedVar[] = [];
+  const resolved: ResolvedVar[] = [];
   const vars = mergeValues(
     layers.map(({ where, vars: value }) => ({ from: where, value })),
     'vars',
-    said,
+    resolved,
   );
-  return { vars: isVars(vars) ? vars : {}, said };
+  return { vars: isVars(vars) ? vars : {}, resolved };
 }
 
-function mergeValues(values: readonly Omit<ResolvedVar, 'key'>[], key: string, said: ResolvedVar[]): Var {
+function mergeValues(values: readonly Omit<ResolvedVar, 'key'>[], key: string, resolved: ResolvedVar[]): Var {
   const [nearest] = values;
   if (nearest === undefined || nearest.value === null) return null;
   if (!isVars(nearest.value)) {
-    said.push({ key, ...nearest });
+    resolved.push({ key, ...nearest });
     return nearest.value;
   }
   // A non-map value hides all later layers.
@@ -124,7 +124,7 @@ function mergeValues(values: readonly Omit<ResolvedVar, 'key'>[], key: string, s
     const given = maps.flatMap(({ from, value }) =>
       Object.hasOwn(value, name) ? [{ from, value: value[name] ?? null }] : [],
     );
-    return [name, mergeValues(given, `${key}.${name}`, said)];
+    return [name, mergeValues(given, `${key}.${name}`, resolved)];
   });
   return Object.fromEntries(parts.filter(([, part]) => part !== null));
 }

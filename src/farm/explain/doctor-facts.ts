@@ -35,7 +35,7 @@ export async function gatherFacts(
   return {
     isRoot,
     serving,
-    cards: readNics(),
+    nics: readNics(),
     ports: serving ? [] : await tryPorts(farm),
     otherServers,
     firewall,
@@ -88,12 +88,10 @@ function keyMode(directory: string): number {
 async function probes(farm: Farm, isRoot: boolean): Promise<ReadonlyMap<string, DhcpProbe>> {
   if (!isRoot) return new Map();
   const targets = farm.networks.flatMap(({ name, link, dhcp }) =>
-    link.kind === 'direct' && dhcp !== 'off' ? [{ name, card: link.interface }] : [],
+    link.kind === 'direct' && dhcp !== 'off' ? [{ name, nic: link.interface }] : [],
   );
   return new Map(
-    await Promise.all(
-      targets.map(async ({ name, card: nic }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(nic)]),
-    ),
+    await Promise.all(targets.map(async ({ name, nic }): Promise<[string, DhcpProbe]> => [name, await probeDhcp(nic)])),
   );
 }
 

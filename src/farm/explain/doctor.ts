@@ -39,7 +39,7 @@ export type ServerAccountsFact =
 export interface ServerFacts {
   readonly isRoot: boolean;
   readonly serving: boolean;
-  readonly cards: ReadonlyMap<string, ServerNic>;
+  readonly nics: ReadonlyMap<string, ServerNic>;
   /** The ports probed; empty while the server is running. */
   readonly ports: readonly TriedPort[];
   /** DHCP servers, keyed by network name. */
@@ -98,7 +98,7 @@ function checkPrivileges({ isRoot, serving }: ServerFacts): readonly Finding[] {
   ];
 }
 
-function checkNic({ name, link, server, subnet }: Network, { cards: nics }: ServerFacts): readonly Finding[] {
+function checkNic({ name, link, server, subnet }: Network, { nics }: ServerFacts): readonly Finding[] {
   if (link.kind !== 'direct') return [];
   const check = `network ${name}`;
   const wanted = `${server}/${subnet.prefix}`;

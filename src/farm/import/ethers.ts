@@ -5,13 +5,13 @@ import { type Imported, importedAddress, importedMac, looksLikeAddress, MachineL
 
 interface Entry {
   readonly place: string;
-  readonly card: string;
+  readonly macText: string;
   readonly words: string[];
 }
 
 export function importEthers(text: string, source: string): Imported {
   const list = new MachineList();
-  for (const { place, card: macText, words } of entriesOf(text, source)) {
+  for (const { place, macText, words } of entriesOf(text, source)) {
     const address = words.find(looksLikeAddress);
     const name = words.find((word) => !looksLikeAddress(word));
     const others = words.filter((word) => word !== address && word !== name);
@@ -30,7 +30,7 @@ function entriesOf(text: string, source: string): readonly Entry[] {
   const entries: Entry[] = [];
   const seen = new Map<string, Entry>();
   for (const [index, line] of text.split('\n').entries()) {
-    const { cards: macs, words } = partsOf(line);
+    const { macs, words } = partsOf(line);
     for (const macText of macs) {
       const key = parseMac(macText) ?? macText;
       const before = seen.get(key)?.words;
@@ -42,7 +42,7 @@ function entriesOf(text: string, source: string): readonly Entry[] {
         before.push(...words);
         continue;
       }
-      const entry = { place: `${source}:${index + 1}`, card: macText, words: [...words] };
+      const entry = { place: `${source}:${index + 1}`, macText, words: [...words] };
       seen.set(key, entry);
       entries.push(entry);
     }
@@ -52,7 +52,7 @@ function entriesOf(text: string, source: string): readonly Entry[] {
 
 /** Returns true if a line starts with a MAC address, or contains one and at most two other words. */
 export function isEthersLine(line: string): boolean {
-  const { cards: macs, words } = partsOf(line);
+  const { macs, words } = partsOf(line);
   const [macText = ''] = macs;
   return (
     parseMac(macText) !== undefined &&
@@ -67,13 +67,13 @@ export function isEthersHeading(line: string): boolean {
   return columns.includes('mac') && columns.every((column) => column === 'mac' || column === 'name' || column === 'ip');
 }
 
-function partsOf(raw: string): { readonly cards: readonly string[]; readonly words: readonly string[] } {
+function partsOf(raw: string): { readonly macs: readonly string[]; readonly words: readonly string[] } {
   const line = raw.replace(/#.*/, '').trim().replace(/[,;]$/, '');
-  if (line === '+' || isEthersHeading(line)) return { cards: [], words: [] }; // + is a NIS reference
+  if (line === '+' || isEthersHeading(line)) return { macs: [], words: [] }; // + is a NIS reference
   const isMac = (word: string): boolean => parseMac(word) !== undefined;
-  if (isMac(line)) return { cards: [line], words: [] }; // ROMs print spaces between the bytes
+  if (isMac(line)) return { macs: [line], words: [] }; // ROMs print spaces between the bytes
   const cells = line.match(/[^\s,;"]+/g) ?? [];
-  if (cells.every(isMac)) return { cards: cells, words: [] };
+  if (cells.every(isMac)) return { macs: cells, words: [] };
   const words = line.split(/\s+/);
-  return { cards: words.splice(Math.max(0, words.findIndex(isMac)), 1), words };
+  return { macs: words.splice(Math.max(0, words.findIndex(isMac)), 1), words };
 }

@@ -22,7 +22,7 @@ export function importWarewulf(text: string, source: string): Imported {
     // Later profiles override earlier ones, and the node overrides them all.
     const layers = [...profiles.map(profileOf), fields];
     const devices = devicesOf(layers, place);
-    const { cards: nics, bond } = bootDevices(devices, primaryLabel(layers, devices));
+    const { nics, bond } = bootDevices(devices, primaryLabel(layers, devices));
     if (nics.length === 0) {
       list.ignored.push(`${place}: ${name} has no network device with hwaddr`);
       continue;
@@ -78,20 +78,20 @@ function primaryLabel(layers: readonly Fields[], devices: readonly Device[]): st
 function bootDevices(
   devices: readonly Device[],
   label: string,
-): { readonly cards: readonly Device[]; readonly bond: Device | undefined } {
+): { readonly nics: readonly Device[]; readonly bond: Device | undefined } {
   // Skip InfiniBand: farm cannot boot over it, and its addresses have 20 bytes.
   const ethernet = devices.filter(({ fields }) => String(fields['type']).toLowerCase() !== 'infiniband');
   const nics = ethernet.filter(({ fields }) => definedText(fields['hwaddr']) !== undefined);
   const masterOf = ({ tags: { master } }: Device): Device | undefined =>
     ethernet.find((each) => (each.fields['device'] ?? each.label) === master);
   const primary = ethernet.find((device) => device.label === label) ?? nics[0];
-  if (primary === undefined) return { cards: [], bond: undefined };
+  if (primary === undefined) return { nics: [], bond: undefined };
   const bond = masterOf(primary) ?? primary;
   const ports = [
     ...nics.filter((nic) => nic === primary),
     ...nics.filter((nic) => nic !== primary && masterOf(nic) === bond),
   ];
-  return { cards: ports.length > 0 ? ports : nics.slice(0, 1), bond };
+  return { nics: ports.length > 0 ? ports : nics.slice(0, 1), bond };
 }
 
 /** Returns a network device's address. Warewulf 4.4 and older store it in `ipcidr`, with a prefix length. */

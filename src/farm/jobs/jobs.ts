@@ -174,7 +174,7 @@ export interface JobsOptions {
 
 /** Control socket handler. Client errors are returned, not thrown. */
 export async function onJobs({ method, body }: HttpRequest, options: JobsOptions): Promise<HttpResponse> {
-  if (method !== 'POST') return { kind: 'error', status: 405, message: 'questions about jobs are posted' };
+  if (method !== 'POST') return { kind: 'error', status: 405, message: 'job requests must use POST' };
   try {
     return {
       kind: 'json',

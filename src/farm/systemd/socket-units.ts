@@ -24,7 +24,7 @@ export function socketUnits({
   tls,
 }: Pick<Farm, 'networks' | 'httpPort' | 'tls'>): readonly UnitFile[] {
   const direct = networks.flatMap((network) =>
-    network.link.kind === 'direct' ? [{ network, card: network.link.interface }] : [],
+    network.link.kind === 'direct' ? [{ network, nic: network.link.interface }] : [],
   );
   const addresses = direct.map(({ network }) => network.server);
   const streams = (port: number): readonly string[] => addresses.map((address) => `ListenStream=${address}:${port}`);
@@ -47,7 +47,7 @@ export function socketUnits({
     unit('farm-ntp.socket', 'time', [...datagrams(ntpPort), ...bound]),
     ...direct
       .filter(({ network }) => listensForDhcp(network, networks))
-      .map(({ network: { name }, card: nic }) =>
+      .map(({ network: { name }, nic }) =>
         unit(`farm-dhcp-${name}.socket`, `DHCP on ${nic}`, [
           ...dhcpPorts.map((port) => `ListenDatagram=0.0.0.0:${port}`),
           `BindToDevice=${nic}`,

@@ -44,7 +44,7 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
   const without: Installed['without'][number][] = [];
   for (const name of wanted) {
     if (optional.includes(name)) {
-      const { ok, said: output } = systemctl(['restart', name]);
+      const { ok, output } = systemctl(['restart', name]);
       if (!ok) without.push({ name, why: output });
     } else
       runSystemctl(
@@ -56,7 +56,7 @@ export async function installUnits(farm: string, units: readonly UnitFile[], dir
 }
 
 function requireSystemd(): void {
-  const { said: output } = systemctl(['is-system-running']);
+  const { output } = systemctl(['is-system-running']);
   if (/^(?:initializing|starting|running|degraded|maintenance)$/m.test(output)) return;
   throw noSystemd(`systemd does not run this machine (systemctl says: ${output})`);
 }
@@ -101,7 +101,7 @@ function refuseForeign(path: string, farm: string): void {
 }
 
 async function refuseOtherServer(farm: string): Promise<void> {
-  const { said: output } = systemctl(['is-active', service]);
+  const { output } = systemctl(['is-active', service]);
   const served = await isServed(farm);
   if (served && !/^(?:active|activating|reloading)$/.test(output)) {
     throw new FarmError(
@@ -135,11 +135,11 @@ function write(units: readonly UnitFile[], directory: string): readonly string[]
 }
 
 function runSystemctl(args: readonly string[], hint: string): void {
-  const { ok, said: output } = systemctl(args);
+  const { ok, output } = systemctl(args);
   if (!ok) throw new FarmError('unit.failed', `systemctl ${args.join(' ')} failed: ${output}`, hint);
 }
 
-function systemctl(args: readonly string[]): { readonly ok: boolean; readonly said: string } {
+function systemctl(args: readonly string[]): { readonly ok: boolean; readonly output: string } {
   const { status, stdout, stderr, error } = spawnSync('systemctl', args, {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -153,5 +153,5 @@ function systemctl(args: readonly string[]): { readonly ok: boolean; readonly sa
       error,
     );
   // Prefer stdout: stderr may hold only warnings.
-  return { ok: status === 0, said: stdout.trim() === '' ? stderr.trim() : stdout.trim() };
+  return { ok: status === 0, output: stdout.trim() === '' ? stderr.trim() : stdout.trim() };
 }

@@ -24,7 +24,7 @@ export const jobOperations: readonly Operation[] = [
     {
       path: '/jobs/{name}/move',
       summary: 'Migrate a job and wait for completion (`migrate` on its home node)',
-      question: target,
+      requestSchema: target,
       answer: z.object({ node: z.string() }),
     },
     async ({ node }, call) => {

@@ -45,7 +45,7 @@ export const machineOperations: readonly Operation[] = [
     {
       path: '/nodes',
       summary: 'Add a node (`farm add-node`)',
-      question: newNode,
+      requestSchema: newNode,
       answer: textSchema.extend({ name: z.string() }),
     },
     addNode,
@@ -86,7 +86,7 @@ export const machineOperations: readonly Operation[] = [
     {
       path: '/nodes/{name}/console',
       summary: 'Send a line to the console of a lab machine',
-      question: line,
+      requestSchema: line,
       isSecret: true,
       answer: emptySchema,
     },
@@ -99,13 +99,18 @@ export const machineOperations: readonly Operation[] = [
     {
       path: '/power',
       summary: 'Control node power (`farm power`, or `farm lab power` in a lab)',
-      question: powerRequest,
+      requestSchema: powerRequest,
       answer: powerResults,
     },
     power,
   ),
   postOperation(
-    { path: '/boot', summary: 'Set the boot action of nodes (`farm boot`)', question: bootRequest, answer: textSchema },
+    {
+      path: '/boot',
+      summary: 'Set the boot action of nodes (`farm boot`)',
+      requestSchema: bootRequest,
+      answer: textSchema,
+    },
     (wanted, { api }) =>
       api.commands
         .run('boot', ...(wanted.once === true ? ['--once'] : []), ...namesOf(api, wanted.nodes), wanted.action)
@@ -115,7 +120,7 @@ export const machineOperations: readonly Operation[] = [
     {
       path: '/image',
       summary: 'Set the image that nodes use from their next boot (`farm node set`)',
-      question: z.strictObject({ nodes, image: z.string() }),
+      requestSchema: z.strictObject({ nodes, image: z.string() }),
       answer: textSchema,
     },
     (wanted, { api }) =>
@@ -125,7 +130,7 @@ export const machineOperations: readonly Operation[] = [
   ),
 ];
 
-function combinedOutput({ out, complaint: errorText }: CommandOutput): { text: string } {
+function combinedOutput({ out, errorText }: CommandOutput): { text: string } {
   return { text: `${out}${errorText}` };
 }
 

@@ -29,7 +29,7 @@ export function openApi(operations: readonly Operation[]): object {
   };
 }
 
-function describeOperation({ method, path, summary, isOpen, question, answer }: Operation): object {
+function describeOperation({ method, path, summary, isOpen, requestSchema, answer }: Operation): object {
   const words = path.match(/[a-z]+/g) ?? [];
   return {
     operationId: [method.toLowerCase(), ...words.filter((word) => word !== 'name')].join('-'),
@@ -38,7 +38,7 @@ function describeOperation({ method, path, summary, isOpen, question, answer }: 
     ...(path.includes('{name}')
       ? { parameters: [{ name: 'name', in: 'path', required: true, schema: { type: 'string' } }] }
       : {}),
-    ...(question === undefined ? {} : { requestBody: { required: true, content: json(schemaOf(question)) } }),
+    ...(requestSchema === undefined ? {} : { requestBody: { required: true, content: json(schemaOf(requestSchema)) } }),
     responses: {
       200: { description: 'Done', content: answer === 'events' ? { 'text/event-stream': {} } : json(schemaOf(answer)) },
       default: { description: 'Error', content: json({ $ref: '#/components/schemas/failure' }) },

@@ -61,7 +61,7 @@ export interface Operation {
   readonly summary: string;
   /** True if the operation needs no login. */
   readonly isOpen?: true;
-  readonly question?: z.ZodType | undefined;
+  readonly requestSchema?: z.ZodType | undefined;
   /** Response schema, or `events` for an event stream. */
   readonly answer: z.ZodType | 'events';
   readonly run: (call: Call) => Promise<HttpResponse>;
@@ -80,20 +80,20 @@ export function getOperation<Output>(
  * Authenticated commands are logged and push an immediate update to browsers. `isSecret` omits the body from the log.
  */
 export function postOperation<Input extends object, Output>(
-  head: Head<Output> & { readonly question: z.ZodType<Input>; readonly isSecret?: true },
-  handler: (question: Input, call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>,
+  head: Head<Output> & { readonly requestSchema: z.ZodType<Input>; readonly isSecret?: true },
+  handler: (body: Input, call: Call) => NoInfer<Output> | Promise<NoInfer<Output>>,
 ): Operation {
   async function run(call: Call): Promise<HttpResponse> {
     const { api, request, login } = call;
-    const question = parseRequestBody(request, head.question);
-    const working = (async () => handler(question, call))();
+    const body = parseRequestBody(request, head.requestSchema);
+    const working = (async () => handler(body, call))();
     if (!head.isOpen) {
       const refused = await working.then(() => undefined, errorMessage);
       api.log('info', 'page.order', {
         client: request.client,
         user: login?.user,
         path: request.path,
-        question: head.isSecret ? undefined : summarizeForLog(question),
+        question: head.isSecret ? undefined : summarizeForLog(body),
         refused,
       });
       api.signedIn.watchers.pushUpdate();
@@ -104,8 +104,8 @@ export function postOperation<Input extends object, Output>(
 }
 
 /** Folds node names into ranges: n[1-500]. */
-function summarizeForLog(question: object): string {
-  const { nodes, ...rest } = { nodes: undefined, ...question };
+function summarizeForLog(body: object): string {
+  const { nodes, ...rest } = { nodes: undefined, ...body };
   return JSON.stringify(Array.isArray(nodes) ? { ...rest, nodes: foldNames(nodes) } : rest).slice(0, 1000);
 }
 
@@ -118,7 +118,7 @@ function parseRequestBody<Input>({ headers, body }: HttpRequest, schema: z.ZodTy
   const read = readJson(String(body ?? ''), (value) => schema.safeParse(value));
   if (read.success) return read.data;
   const [{ path, message } = { path: [], message: '' }] = read.error.issues;
-  throw new FarmError('page.invalid', `${path.join('.') || 'the question'}: ${message}`.slice(0, 300), hint);
+  throw new FarmError('page.invalid', `${path.join('.') || 'the request'}: ${message}`.slice(0, 300), hint);
 }
 
 /** Throws `FarmError` `node.unknown`. */

@@ -45,7 +45,7 @@ export const roomOperations: readonly Operation[] = [
     {
       path: '/places',
       summary: 'Set node positions in room.txt',
-      question: z.strictObject({ places: z.record(z.string(), placeSchema) }),
+      requestSchema: z.strictObject({ places: z.record(z.string(), placeSchema) }),
       answer: emptySchema,
     },
     async ({ places }, { api }) => {

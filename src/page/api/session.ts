@@ -33,13 +33,13 @@ export const sessionOperations: readonly Operation[] = [
       path: '/session',
       summary: 'Log in and set a session cookie; consumes the token, if one is used',
       isOpen: true,
-      question: credentials,
+      requestSchema: credentials,
       answer: sessionSchema,
     },
     signIn,
   ),
   postOperation(
-    { path: '/logout', summary: 'Log out', question: emptySchema, answer: emptySchema },
+    { path: '/logout', summary: 'Log out', requestSchema: emptySchema, answer: emptySchema },
     (_, { api, request, login, headers }) => {
       if (login !== undefined) api.tokens.remove(login.token);
       headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, '', 0);

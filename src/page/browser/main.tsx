@@ -16,7 +16,7 @@ interface Notice {
 /** For successes. Errors stay until dismissed. */
 const noticeDurationMs = 6000;
 
-function App({ first, complaint: errorText }: { readonly first: Session; readonly complaint: string }) {
+function App({ first, errorText }: { readonly first: Session; readonly errorText: string }) {
   const [session, setSession] = useState(first);
   const [notice, setNotice] = useState<Notice>({ text: errorText, kind: 'refused' });
   // If the server is unreachable, keep the last session; the banner reports the outage.
@@ -78,7 +78,7 @@ async function signInFromUrl(): Promise<string> {
 try {
   const errorText = await signInFromUrl();
   const session = await callApi<Session>('/session');
-  render(<App first={session} complaint={session.user === undefined ? errorText : ''} />, document.body);
+  render(<App first={session} errorText={session.user === undefined ? errorText : ''} />, document.body);
 } catch (error) {
   document.body.textContent = apiErrorText(error);
 }

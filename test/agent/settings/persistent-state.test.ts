@@ -8,8 +8,8 @@ import { nextIncarnation, openState, parseState } from '../../../src/agent/setti
 import { noFlags } from '../../../src/cluster/entry.ts';
 
 let directory: string;
-const said: string[] = [];
-const log = (_level: string, event: string) => void said.push(event);
+const events: string[] = [];
+const log = (_level: string, event: string) => void events.push(event);
 const open = (config: Readonly<Record<string, string>> = {}) =>
   openState(directory, readNodeConfig(new Map(Object.entries(config))).configured, log);
 /** Waits until the state is written to the file. */
@@ -21,7 +21,7 @@ const kept = async (opening: ReturnType<typeof open>) => {
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'farm-state-'));
-  said.length = 0;
+  events.length = 0;
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
@@ -41,7 +41,7 @@ describe('the state of the agent', () => {
     });
     expect(second.get().incarnation).toBeGreaterThan(first.get().incarnation);
     await second.settled(1000);
-    expect(said).toEqual([]);
+    expect(events).toEqual([]);
   });
 
   test('is initialised from openmosix.config', async () => {
@@ -80,7 +80,7 @@ describe('the state of the agent', () => {
     );
     const state = await kept(open({ BLOCK: 'yes' }));
     expect(state.get()).toMatchObject({ flags: { lstay: true, block: true }, gateways: 2 });
-    expect(said).toEqual([]);
+    expect(events).toEqual([]);
   });
 
   test.each(['', '{', '[]', 'null', '{"incarnation":-1}', '{"incarnation":1,"flags":{},"gateways":9}'])(
@@ -89,7 +89,7 @@ describe('the state of the agent', () => {
       writeFileSync(join(directory, 'state.json'), text);
       const state = await open();
       await state.settled(1000);
-      expect(said).toEqual(['state.unreadable']);
+      expect(events).toEqual(['state.unreadable']);
       expect(parseState(JSON.parse(readFileSync(join(directory, 'state.json'), 'utf8')))).toEqual(state.get());
     },
   );
@@ -101,7 +101,7 @@ describe('the state of the agent', () => {
     state.set({ gateways: 1 });
     await state.settled(1000);
     expect(state.get().gateways).toBe(1);
-    expect(said).toContain('state.unkept');
+    expect(events).toContain('state.unkept');
   });
 });
 

@@ -5,12 +5,18 @@ import type { HttpRequest } from '../../../src/boot/http/server.ts';
 import { type Environment, head, startEnvironment } from './fixture.ts';
 
 const secret = proxySecret(Buffer.alloc(32, 7));
-const said = { 'x-farm-proxy': secret, 'x-forwarded-for': '10.11.0.7' };
+const proxyHeaders = { 'x-farm-proxy': secret, 'x-forwarded-for': '10.11.0.7' };
 
 it.each([
-  ['the proxy', '127.0.0.1', said, secret, { kind: 'forwarded', client: '10.11.0.7' }],
-  ['the proxy on a dual-stack socket', '::ffff:127.0.0.1', said, secret, { kind: 'forwarded', client: '10.11.0.7' }],
-  ['a stranger who knows the secret', '10.11.0.66', said, secret, { kind: 'peer', client: '10.11.0.66' }],
+  ['the proxy', '127.0.0.1', proxyHeaders, secret, { kind: 'forwarded', client: '10.11.0.7' }],
+  [
+    'the proxy on a dual-stack socket',
+    '::ffff:127.0.0.1',
+    proxyHeaders,
+    secret,
+    { kind: 'forwarded', client: '10.11.0.7' },
+  ],
+  ['another host who knows the secret', '10.11.0.66', proxyHeaders, secret, { kind: 'peer', client: '10.11.0.66' }],
   [
     'a program of this machine without the secret',
     '127.0.0.1',
@@ -21,34 +27,34 @@ it.each([
   [
     'one that guesses it',
     '127.0.0.1',
-    { ...said, 'x-farm-proxy': `${secret.slice(1)}0` },
+    { ...proxyHeaders, 'x-farm-proxy': `${secret.slice(1)}0` },
     secret,
     { kind: 'peer', client: '127.0.0.1' },
   ],
   [
     'one that guesses it too short',
     '127.0.0.1',
-    { ...said, 'x-farm-proxy': '' },
+    { ...proxyHeaders, 'x-farm-proxy': '' },
     secret,
     { kind: 'peer', client: '127.0.0.1' },
   ],
   [
     'one that knows nothing, where no proxy is believed',
     '127.0.0.1',
-    said,
+    proxyHeaders,
     undefined,
     { kind: 'peer', client: '127.0.0.1' },
   ],
   [
     'a proxy that adds to a list',
     '127.0.0.1',
-    { ...said, 'x-forwarded-for': '10.11.0.7, 10.11.0.8' },
+    { ...proxyHeaders, 'x-forwarded-for': '10.11.0.7, 10.11.0.8' },
     secret,
     { kind: 'unnamed' },
   ],
   ['a proxy that says nothing', '127.0.0.1', { 'x-farm-proxy': secret }, secret, { kind: 'unnamed' }],
   ['a node', '10.11.0.7', {}, secret, { kind: 'peer', client: '10.11.0.7' }],
-  ['a unix socket', undefined, said, secret, { kind: 'peer', client: undefined }],
+  ['a unix socket', undefined, proxyHeaders, secret, { kind: 'peer', client: undefined }],
 ] as const)('the origin of a request is determined for %s', (_, peer, headers, known, client) => {
   expect(originOf(peer, headers, known)).toEqual(client);
 });

@@ -53,11 +53,11 @@ describe('importing again', () => {
   });
 
   it('does not reassign the address of a node whose change is skipped', async () => {
-    const said = await lab.take(
+    const output = await lab.take(
       table('ada,020000000001,192.0.2.1,', 'bob,020000000002,10.0.0.1,', 'eve,020000000003,,'),
       '--skip',
     );
-    expect(said).toMatch(/list:2: ada: 192\.0\.2\.1 is in none.*\n.*list:3: bob: address 10\.0\.0\.1 belongs to ada/);
+    expect(output).toMatch(/list:2: ada: 192\.0\.2\.1 is in none.*\n.*list:3: bob: address 10\.0\.0\.1 belongs to ada/);
     expect(lab.nodes()).toEqual(['ada 01 10.0.0.1 left', 'bob 02 10.0.0.2', 'eve 03 10.0.9.1']);
   });
 

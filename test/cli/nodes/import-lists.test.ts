@@ -47,7 +47,7 @@ const tables: readonly Case[] = [
   ['a Markdown table', `| name | mac | ip |\n|---|---|---|\n| ada | ${one} | 10.0.0.1 |`, [ada]],
   ['blanks before quotes', `"name", "mac", "ip"\n"ada", "${one}", "10.0.0.1"`, [ada]],
   ['cells that are marked as text', `name,mac\n'007,="020000000001"`, ['007 01 10.0.9.1']],
-  ['several cards in a cell', `name,mac\nada,"${one}, ${two}\n${three}"`, ['ada 01+02+03 10.0.9.1']],
+  ['several MAC addresses in a cell', `name,mac\nada,"${one}, ${two}\n${three}"`, ['ada 01+02+03 10.0.9.1']],
   [
     'no heading',
     `cellar;ada;${one};10.0.0.1\ncellar;bob;${two};`,
@@ -61,12 +61,12 @@ const tables: readonly Case[] = [
   ],
   ["FOG's columns without a heading", `"${one}|${two}","12","loud","10.0.0.1","3","0"`, ['12 01+02 10.0.0.1']],
   ['blanks between the columns', `Host  MAC Address  IP\nada   ${one}  10.0.0.1`, [ada]],
-  ['ethers with two lines for a card', `# mac\tname\n${one}\t\tada\n${one} 10.0.0.1\n+\n`, [ada]],
+  ['ethers with two lines for a NIC', `# mac\tname\n${one}\t\tada\n${one} 10.0.0.1\n+\n`, [ada]],
   ['ethers with further words', `${one} 10.0.0.1 ada loud`, [ada], 'further words about ada: loud'],
 ];
 
 const records: readonly Case[] = [
-  ['a list of cards', `[{"name": "ada", "mac": ["${one}", "${two}"]}]`, ['ada 01+02 10.0.9.1']],
+  ['a list of MAC addresses', `[{"name": "ada", "mac": ["${one}", "${two}"]}]`, ['ada 01+02 10.0.9.1']],
   ['a comment line', `// the cellar\n["${one}"]`, ['n1 01 10.0.9.1']],
   ['MAC addresses alone', `["${one}"]`, ['n1 01 10.0.9.1']],
   ['names with MAC addresses', `ada: ${one}`, ['ada 01 10.0.9.1']],
@@ -213,12 +213,12 @@ it.each([
     'list:2: bob: address 10.0.0.1 belongs to ada already (list:1)',
   ],
   [
-    'one card in two rooms',
+    'one NIC in two rooms',
     `dhcp-host=${one},ada,10.0.0.1\ndhcp-host=${one},ada,10.0.1.1`,
     `list:2: ada: MAC ${one} belongs to ada already (list:1)`,
   ],
   [
-    'a row for a second card',
+    'a row for a second NIC',
     `name,mac,ip\nada,${one},10.0.0.1\nada,${two},10.0.1.1`,
     'list:3: ada: name ada belongs to ada already (list:2)',
   ],

@@ -24,7 +24,7 @@ it.each([
 ])('%s lists the overlay files that use the old name', async (_command, rename) => {
   const path = lab.write('overlays/root/etc/note$$HOST=ada$$', '');
   lab.write('overlays/root/etc/note$$HOST=adam$$', '');
-  const said = await rename();
-  expect(said).toContain(`${path} is for the name ada: rename it if eve is to get it`);
-  expect(said).not.toContain('adam');
+  const output = await rename();
+  expect(output).toContain(`${path} is for the name ada: rename it if eve is to get it`);
+  expect(output).not.toContain('adam');
 });

@@ -415,8 +415,8 @@ describe('a farm.yaml change that breaks a template', () => {
     writeFileSync(join(directory, 'overlays/root/etc/card$$HOST={{node.name}}$$.hbs'), '{{node.mac}}');
     expect(await farm('add-node', '52:54:00:00:00:04')).not.toContain('card');
     expect(process.exitCode ?? 0).toBe(0);
-    const said = await farm('add-node', '--uuid', '4c4c4544-0042-3510-8051-b4c04f4d3232');
-    expect(said).toMatch(
+    const output = await farm('add-node', '--uuid', '4c4c4544-0042-3510-8051-b4c04f4d3232');
+    expect(output).toMatch(
       /^n5 .*\nfarm: farm\.yaml was changed, .*\n.*card.*for node n5: "node.mac" is not defined\n.*; give the value in farm.yaml/,
     );
     expect(process.exitCode).toBe(2);

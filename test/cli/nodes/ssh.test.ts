@@ -118,7 +118,7 @@ describe('farm ssh', () => {
 });
 
 describe('folding', () => {
-  const said = (node: string, status: number, ...lines: readonly string[]) => ({
+  const result = (node: string, status: number, ...lines: readonly string[]) => ({
     node,
     status,
     lines: lines.map((line) => ({
@@ -127,9 +127,9 @@ describe('folding', () => {
     })),
   });
   it.each([
-    ['the order of the streams is chance', [said('n1', 0, 'a', '!b'), said('n2', 0, '!b', 'a')], ['n[1-2]']],
-    ['another status is another end', [said('n1', 0, 'a'), said('n2', 1, 'a')], ['n1', 'n2']],
-    ['the same words on another stream differ', [said('n1', 0, '!a'), said('n2', 0, 'a')], ['n1', 'n2']],
+    ['the order of the streams is chance', [result('n1', 0, 'a', '!b'), result('n2', 0, '!b', 'a')], ['n[1-2]']],
+    ['another status is another end', [result('n1', 0, 'a'), result('n2', 1, 'a')], ['n1', 'n2']],
+    ['the same words on another stream differ', [result('n1', 0, '!a'), result('n2', 0, 'a')], ['n1', 'n2']],
   ] as const)('%s', (_name, outputs, names) => {
     expect(foldOutputs(outputs).map(({ name }) => name)).toEqual(names);
   });

@@ -96,11 +96,11 @@ type Codec = readonly [name: string, read: (value: unknown) => unknown, value: u
 /** Messages as released agents send them, with undefined fields omitted. */
 const codecs: readonly Codec[] = [
   ['the opening of a stream', readOpening, { purpose: 'move', header: { a: 1 } }],
-  ['a question', readRequestFrame, { number: 7, name: 'job.holds', body: { job } }],
+  ['a request', readRequestFrame, { number: 7, name: 'job.holds', body: { job } }],
   ['an answer', readReplyFrame, { number: 7, code: 'job.unknown', message: 'this job has ended', hint: undefined }],
   ['the header of a stream to files', readFilesHeader, { away: true }],
   ['a specification', readSpec, spec],
-  ['luggage', readJobMetadata, jobMetadata],
+  ['job metadata', readJobMetadata, jobMetadata],
   ['positions', readPositions, positions],
   ['an offer', moveCall.readRequest, { message: { kind: 'offer', move, offered }, versions, detail: undefined }],
   [
@@ -109,7 +109,7 @@ const codecs: readonly Codec[] = [
     { message: { kind: 'refuse', move, why: 'version' }, versions: undefined, detail: 'other kernel' },
   ],
   ['a return', moveCall.readRequest, { message: { kind: 'returned', move }, versions: undefined, detail: undefined }],
-  ['the header of a move', readMoveHeader, { move, spec, luggage: jobMetadata }],
+  ['the header of a migration', readMoveHeader, { move, spec, luggage: jobMetadata }],
   ['the header of pages', readPagesHeader, { move }],
   [
     'the line before the images',
@@ -147,7 +147,7 @@ const codecs: readonly Codec[] = [
   ['a size', readControl, { window: { columns: 80, rows: 24 } }],
   ['a stop', readJobEvent, { stopped: true }],
   ['an end', readJobEvent, { ended: { status: 137, cpuTime: 12.5 } }],
-  ['a question of the server', readJobRequest, { ask: 'restart', job, node: 2 }],
+  ['a request from the server', readJobRequest, { ask: 'restart', job, node: 2 }],
   ['jobs for the server', readJobList, { jobs: [listed], more: false }],
   ['a checkpoint for the server', readCheckpointSummary, made],
 ];

@@ -289,14 +289,14 @@ describe('the journal of boot actions', () => {
   });
 
   it('falls back to the permanent action if the disk is unwritable, and logs that', async () => {
-    const said: string[] = [];
-    const log: Log = (_level, event) => said.push(event);
+    const events: string[] = [];
+    const log: Log = (_level, event) => events.push(event);
     const actions = opened(log);
     await actions.take(command('one', 'local', false), 1);
     await actions.take(command('two', 'shell', true), 2);
     await actions.close(); // the descriptor is gone: every write fails
     expect(await actions.menu('n1', 3)).toBe('local');
-    expect(said).toEqual(['action.unkept']);
+    expect(events).toEqual(['action.unkept']);
     const next = opened();
     expect(await next.menu('n1', 4)).toBe('shell');
     await next.close();
@@ -374,11 +374,11 @@ describe('a pending boot action', () => {
   });
 
   it('is forgotten when the machine leaves the farm, even after a crash', async () => {
-    const said: string[] = [];
-    const actions = opened((_level, event, fields) => said.push(`${event} ${fields?.['machine']}`));
+    const events: string[] = [];
+    const actions = opened((_level, event, fields) => events.push(`${event} ${fields?.['machine']}`));
     await actions.take(command('one', 'reinstall', false), 1);
     actions.publish({ n2: pc2 });
-    expect(said).toEqual([`action.forgotten ${pc1}`]);
+    expect(events).toEqual([`action.forgotten ${pc1}`]);
     expect(opened().current('n1', 2)).toBeUndefined();
     await actions.close();
   });

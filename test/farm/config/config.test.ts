@@ -220,7 +220,7 @@ describe('farm.yaml', () => {
       /nodes.n2.client_id: expected option 61 in hex, two bytes/,
     ],
     [
-      "a client id that is another's card",
+      "a client id that is another node's MAC address",
       'id: 2',
       'id: 2, client_id: "01:52:54:00:12:34:56"',
       /nodes.n2.client_id: client id 01:52.* belongs to n1 already/,
@@ -261,9 +261,9 @@ describe('farm.yaml', () => {
       '10.11.0.0/24',
       /networks.main.address: expected the server's own address, which 10.11.0.0 cannot be/,
     ],
-    ['neither card nor relay', '    interface: eth1\n', '', /networks.main: expected `interface`, .*, or `via`/],
+    ['neither interface nor relay', '    interface: eth1\n', '', /networks.main: expected `interface`, .*, or `via`/],
     [
-      'both card and relay',
+      'both interface and relay',
       'interface: eth1',
       'interface: eth1\n    via: main',
       /networks.main.via: expected `interface` or `via`, not both/,
@@ -337,7 +337,7 @@ describe('farm.yaml', () => {
       /unknown.limit: this key is for `policy: register` only/,
     ],
     [
-      'a profile for newcomers that is not there',
+      'a profile for new nodes that is not there',
       'domain:',
       'unknown: { policy: register, profile: x }\ndomain:',
       /unknown.profile: there is no profile x/,
@@ -400,9 +400,9 @@ describe('farm.yaml', () => {
       { length: 3000 },
       (_, index) => `  m${index}: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 }\n`,
     ).join('');
-    const said = errorText(good + nodes).split('\n');
-    expect(said).toHaveLength(41);
-    expect(said.at(-1)).toBe(`and ${9000 - 40} more`);
+    const output = errorText(good + nodes).split('\n');
+    expect(output).toHaveLength(41);
+    expect(output.at(-1)).toBe(`and ${9000 - 40} more`);
   });
 });
 

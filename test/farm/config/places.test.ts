@@ -56,7 +56,7 @@ function environment(yaml = text, nicInUse: PlacementContext['nicInUse'] = () =>
   return {
     farm,
     registry: indexFarm(farm),
-    cards: new BootNics(),
+    bootNics: new BootNics(),
     nicInUse,
     register: (_client, network) => ({ reason: 'registering', detail: network.name }),
   };
@@ -76,11 +76,7 @@ describe('a node', () => {
   const remoteId = Buffer.from('switch2');
   test.each<[string, Partial<DhcpClientIdentity>, string]>([
     ['its MAC address', { mac: mac('52:54:00:00:00:01') }, 'bymac 10.11.0.10'],
-    [
-      'its client id, with any card',
-      { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex') },
-      'byid 10.11.0.11',
-    ],
+    ['its client id, with any NIC', { mac: unknownMachine, clientId: Buffer.from('00aabb', 'hex') }, 'byid 10.11.0.11'],
     [
       'its client id over InfiniBand, without a MAC address (RFC 4390)',
       { clientId: Buffer.from('00aabb', 'hex') },
@@ -116,7 +112,7 @@ describe('a node', () => {
       'there 10.12.0.16',
     ],
     [
-      'a second card by the GUID that its node has beside its MAC address',
+      'a second NIC by the GUID that its node has beside its MAC address',
       { mac: unknownMachine, uuid: '99999999-0035-3010-8054-b4c04f4e4431' },
       'booted 10.11.0.17',
     ],
@@ -130,8 +126,8 @@ describe('a node', () => {
       { mac: mac('52:54:00:00:00:01'), link: ipv4('10.99.0.1') },
       'bymac 10.11.0.10',
     ],
-  ])('is recognised by %s', (_, said, expected) => {
-    expect(verdict(placeClient(client(said), environment()))).toBe(expected);
+  ])('is recognised by %s', (_, fields, expected) => {
+    expect(verdict(placeClient(client(fields), environment()))).toBe(expected);
   });
 
   it('is recognised by a non-unique vendor GUID only if it has no other identity', () => {
@@ -144,24 +140,24 @@ describe('a node', () => {
   });
 
   it('is recognised by its NIC once its ROM has sent the GUID, which no OS sends', () => {
-    const questioned = environment();
+    const context = environment();
     const nic = mac('52:54:00:aa:00:01');
-    expect(verdict(placeClient(client({ mac: nic, client: system }), questioned))).toBe('pool 10.11.0.100');
-    expect(verdict(placeClient(client({ mac: nic, uuid }), questioned))).toBe('byuuid 10.11.0.12');
-    expect(verdict(placeClient(client({ mac: nic, client: system }), questioned))).toBe('byuuid 10.11.0.12');
+    expect(verdict(placeClient(client({ mac: nic, client: system }), context))).toBe('pool 10.11.0.100');
+    expect(verdict(placeClient(client({ mac: nic, uuid }), context))).toBe('byuuid 10.11.0.12');
+    expect(verdict(placeClient(client({ mac: nic, client: system }), context))).toBe('byuuid 10.11.0.12');
   });
 
   it('is recognised by its latest NIC only', () => {
-    const questioned = environment();
+    const context = environment();
     const [old, fresh] = [mac('52:54:00:aa:00:01'), mac('52:54:00:aa:00:02')];
-    placeClient(client({ mac: old, uuid }), questioned);
-    placeClient(client({ mac: fresh, uuid }), questioned);
-    expect(verdict(placeClient(client({ mac: old, client: system }), questioned))).toBe('pool 10.11.0.100');
-    expect(verdict(placeClient(client({ mac: fresh, client: system }), questioned))).toBe('byuuid 10.11.0.12');
+    placeClient(client({ mac: old, uuid }), context);
+    placeClient(client({ mac: fresh, uuid }), context);
+    expect(verdict(placeClient(client({ mac: old, client: system }), context))).toBe('pool 10.11.0.100');
+    expect(verdict(placeClient(client({ mac: fresh, client: system }), context))).toBe('byuuid 10.11.0.12');
   });
 
   it('is not recognised by the NIC of a machine plugged into its relay port', () => {
-    const questioned = environment();
+    const context = environment();
     placeClient(
       client({
         mac: unknownMachine,
@@ -169,9 +165,9 @@ describe('a node', () => {
         relay: ipv4('10.12.0.1'),
         link: ipv4('10.12.0.1'),
       }),
-      questioned,
+      context,
     );
-    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe(
+    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), context))).toBe(
       'unknown-machine',
     );
   });
@@ -189,9 +185,9 @@ describe('a node with several NICs', () => {
   test.each<[string, Partial<DhcpClientIdentity>, ReturnType<typeof mac> | undefined, string]>([
     ['boots with any', { mac: second }, first, 'bymac 10.11.0.10'],
     ['goes on in its initramfs with any', { mac: third, client: initramfs }, first, 'bymac 10.11.0.10'],
-    ['goes on with the card that has the address', { mac: second, client: system }, second, 'bymac 10.11.0.10'],
+    ['goes on with the NIC that has the address', { mac: second, client: system }, second, 'bymac 10.11.0.10'],
     [
-      'has its address on the card that asks first, if it boots from its disk',
+      'has its address on the NIC that asks first, if it boots from its disk',
       { mac: third, client: system },
       undefined,
       'bymac 10.11.0.10',
@@ -209,11 +205,11 @@ describe('a node with several NICs', () => {
       'second-card',
     ],
     ['does not become two nodes', { mac: first, client: system, link: inRegistering }, second, 'second-card'],
-  ])('%s', (_, said, inUse, expected) => {
+  ])('%s', (_, fields, inUse, expected) => {
     expect(
       verdict(
         placeClient(
-          client(said),
+          client(fields),
           environment(yaml, () => inUse),
         ),
       ),
@@ -233,8 +229,8 @@ describe('unknown machines', () => {
   });
 
   it('get no address in lease mode if their network has no dynamic range', () => {
-    const questioned = environment(text.replace('domain: farm.lan', 'domain: farm.lan\nunknown: lease'));
-    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), questioned))).toBe('no-pool');
+    const context = environment(text.replace('domain: farm.lan', 'domain: farm.lan\nunknown: lease'));
+    expect(verdict(placeClient(client({ mac: unknownMachine, link: ipv4('10.12.0.1') }), context))).toBe('no-pool');
   });
 
   it('are named in the reason for a refusal', () => {
@@ -264,25 +260,25 @@ describe('unknown machines', () => {
 });
 
 describe('the reply to a machine', () => {
-  const told = (placement: Placement): string[] => {
+  const describePlacement = (placement: Placement): string[] => {
     if (placement.kind === 'nobody') throw new Error(placement.reason);
     const { options } = placement.kind === 'host' ? placement.host : placement.pool.host;
     return options.map(({ code, value }) => `${code} ${code === 252 ? value.toString() : value.join('.')}`);
   };
 
   it('takes each option from the most specific of farm, network, profile and node', () => {
-    const questioned = environment();
-    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:01') }), questioned))).toEqual([
+    const context = environment();
+    expect(describePlacement(placeClient(client({ mac: mac('52:54:00:00:00:01') }), context))).toEqual([
       '4 10.11.0.5',
       '42 10.11.0.1',
       '252 of the node',
     ]);
-    expect(told(placeClient(client({ mac: mac('52:54:00:00:00:07') }), questioned))).toEqual([
+    expect(describePlacement(placeClient(client({ mac: mac('52:54:00:00:00:07') }), context))).toEqual([
       '4 10.11.0.5',
       '42 10.11.0.1',
       '252 of the network',
     ]);
-    expect(told(placeClient(client({ mac: unknownMachine }), questioned))).toEqual([
+    expect(describePlacement(placeClient(client({ mac: unknownMachine }), context))).toEqual([
       '42 10.11.0.1',
       '252 of the network',
     ]);

@@ -66,9 +66,9 @@ it('precedence is node, tags, profiles, farm', () => {
     proxy: 'http://p:3128',
     fan: 'big',
   });
-  expect(n2?.said).toContainEqual({ key: 'vars.ntp.key', value: 4, from: 'node n2' });
-  expect(n2?.said).toContainEqual({ key: 'vars.ntp.server', value: '10.0.0.1', from: 'farm' });
-  expect(n2?.said).toContainEqual({ key: 'vars.site', value: 'tag', from: 'tag big' });
+  expect(n2?.resolved).toContainEqual({ key: 'vars.ntp.key', value: 4, from: 'node n2' });
+  expect(n2?.resolved).toContainEqual({ key: 'vars.ntp.server', value: '10.0.0.1', from: 'farm' });
+  expect(n2?.resolved).toContainEqual({ key: 'vars.site', value: 'tag', from: 'tag big' });
 });
 
 it("a per-node template sees that node's values, and other templates see the farm's", () => {
@@ -133,7 +133,7 @@ it('JavaScript built-in names are ordinary values, or absent', () => {
   const farm = farmText(
     'vars: { constructor: built, toString: said, __proto__: { x: 1 } }\nprofiles:\n  default: { vars: { a: 1 } }',
   );
-  expect(mergeVars(parseFarm(farm, '/f').nodes[0]?.vars ?? []).said.map(({ key }) => key)).toEqual([
+  expect(mergeVars(parseFarm(farm, '/f').nodes[0]?.vars ?? []).resolved.map(({ key }) => key)).toEqual([
     'vars.constructor',
     'vars.toString',
     'vars.__proto__.x',

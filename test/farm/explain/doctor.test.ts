@@ -32,7 +32,7 @@ const eth1: ServerNic = { up: true, carrier: true, addresses: [{ address: ipv4('
 const well: ServerFacts = {
   isRoot: true,
   serving: false,
-  cards: new Map([['eth1', eth1]]),
+  nics: new Map([['eth1', eth1]]),
   ports: ports(),
   otherServers: new Map([['main', { kind: 'heard', servers: [] }]]),
   firewall: [],
@@ -68,8 +68,8 @@ describe('farm doctor', () => {
 
   it.each<[string, Partial<ServerFacts>, RegExp]>([
     [
-      'a card that is not there',
-      { cards: new Map([['eth0', eth1]]) },
+      'a NIC that is not there',
+      { nics: new Map([['eth0', eth1]]) },
       /^bad network main: there is no network interface eth1 -> interfaces are eth0/,
     ],
     [
@@ -78,23 +78,23 @@ describe('farm doctor', () => {
       /^warn overlays: a.hbs: no value: nodes get nothing -> give it/,
     ],
     [
-      'a card that is down',
-      { cards: new Map([['eth1', { ...eth1, up: false }]]) },
+      'a NIC that is down',
+      { nics: new Map([['eth1', { ...eth1, up: false }]]) },
       /^bad network main: eth1 is down -> ip link set eth1 up/,
     ],
     [
-      'a card without the address',
-      { cards: new Map([['eth1', { ...eth1, addresses: [] }]]) },
+      'a NIC without the address',
+      { nics: new Map([['eth1', { ...eth1, addresses: [] }]]) },
       /^bad .* does not have the address 10\.11\.0\.1 -> ip addr add 10\.11\.0\.1\/24 dev eth1/,
     ],
     [
       'another prefix length',
-      { cards: new Map([['eth1', { ...eth1, addresses: [{ address: ipv4('10.11.0.1'), prefix: 16 }] }]]) },
+      { nics: new Map([['eth1', { ...eth1, addresses: [{ address: ipv4('10.11.0.1'), prefix: 16 }] }]]) },
       /^warn .* eth1 has 10\.11\.0\.1\/16, farm\.yaml says 10\.11\.0\.1\/24/,
     ],
     [
       'a cable that is out',
-      { cards: new Map([['eth1', { ...eth1, carrier: false }]]) },
+      { nics: new Map([['eth1', { ...eth1, carrier: false }]]) },
       /^warn .* nothing is plugged into eth1/,
     ],
     [
@@ -192,8 +192,8 @@ describe('farm doctor', () => {
       '/lab',
     );
     expect(
-      troubles(diagnose(odd, well)).map((trouble) =>
-        /(\S+), \S+, is not sent to UEFI.*: (.*) -> /.exec(trouble)?.slice(1),
+      troubles(diagnose(odd, well)).map((problem) =>
+        /(\S+), \S+, is not sent to UEFI.*: (.*) -> /.exec(problem)?.slice(1),
       ),
     ).toEqual([
       ['options.router-solicitation-address', 'some versions want one byte where an address belongs'],

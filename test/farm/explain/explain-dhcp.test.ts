@@ -57,8 +57,8 @@ function asked(plan = built, leases: readonly LeaseEntry[] = [], of = farm): Exp
   };
 }
 
-function why(question: DhcpQuery, plan = built): DhcpExplanation {
-  return explainDhcp(asked(plan), question);
+function why(query: DhcpQuery, plan = built): DhcpExplanation {
+  return explainDhcp(asked(plan), query);
 }
 
 function about(answer: DhcpExplanation, what: string): readonly string[] {
@@ -82,7 +82,7 @@ it.each([
     { ...lease, lease: ipv4('10.12.0.105'), net: 'lab2' },
     { ...lease, lease: ipv4('10.11.0.106'), mac: mac('52:54:00:99:99:98'), key: '0000' },
   ];
-  const address = (question: DhcpQuery) => about(explainDhcp(asked(built, [...others, lease]), question), 'address')[0];
+  const address = (query: DhcpQuery) => about(explainDhcp(asked(built, [...others, lease]), query), 'address')[0];
   expect(address({ mac: unknownMachine })).toMatch(says);
   expect(address({ mac: unknownMachine, clientId: Buffer.from(lease.key, 'hex') })).toMatch(says);
   expect(address({ mac: mac('52:54:00:99:99:97') })).toMatch(/^10\.11\.0\.100, if it is free; else one of 10/);
@@ -137,15 +137,13 @@ nodes:
     const several = parseFarm(text(unknown), '/f');
     const environment = asked(built, [], several);
     const inUse = () => mac('52:54:00:00:00:01');
-    const questions = createDhcpCallbacks(
+    const callbacks = createDhcpCallbacks(
       { published: { ...environment.registry, farm: several } },
       built,
       register,
       inUse,
     );
-    return [1, 2].map((nic) =>
-      explainDhcp({ ...environment, callbacks: questions }, { mac: mac(`52:54:00:00:00:0${nic}`) }),
-    );
+    return [1, 2].map((nic) => explainDhcp({ ...environment, callbacks }, { mac: mac(`52:54:00:00:00:0${nic}`) }));
   };
   const [own, other] = explained('lease');
   expect([own, other].map((answer) => [answer?.verdict, answer?.address])).toEqual([
@@ -293,8 +291,8 @@ describe('client identification', () => {
       'node n3',
       ["MAC address 52:54:00:00:00:03 is n3's"],
     ],
-  ])('%s', (_, question, expected, identity) => {
-    const answer = why(question);
+  ])('%s', (_, query, expected, identity) => {
+    const answer = why(query);
     expect(`${answer.verdict} ${answer.node ?? ''}`).toBe(expected);
     expect(about(answer, 'identity')).toEqual(identity);
   });
@@ -339,8 +337,8 @@ describe('the explanation for an unknown machine', () => {
       'policy',
       /proxy: another server gives/,
     ],
-  ])('%s', (_, question, verdict, what, says) => {
-    const answer = why(question);
+  ])('%s', (_, query, verdict, what, says) => {
+    const answer = why(query);
     expect(answer.verdict).toBe(verdict);
     expect(about(answer, what).join('\n')).toMatch(says);
   });

@@ -66,7 +66,7 @@ const farms = fc.record({
   boot: fc.constantFrom('default', 'local'),
   isBuilt: fc.boolean(),
   leases: fc.array(
-    fc.record({ at: fc.nat(2), card: fc.constantFrom(...nics, mac('52:54:00:00:00:09')), hasEnded: fc.boolean() }),
+    fc.record({ at: fc.nat(2), nic: fc.constantFrom(...nics, mac('52:54:00:00:00:09')), hasEnded: fc.boolean() }),
     { maxLength: 6 },
   ),
 });
@@ -144,7 +144,7 @@ function sent(packet: DhcpPacket, machine: DhcpQuery, from: Network | undefined)
 }
 
 function leaseLines(leases: Generated['leases']): readonly LeaseEntry[] {
-  return leases.map(({ at, card: nic, hasEnded }, index): LeaseEntry => {
+  return leases.map(({ at, nic, hasEnded }, index): LeaseEntry => {
     const key = `01${nic.replaceAll(':', '')}`;
     return {
       lease: ipv4(`10.${11 + at}.0.${100 + (index % 2)}`),
@@ -157,12 +157,12 @@ function leaseLines(leases: Generated['leases']): readonly LeaseEntry[] {
   });
 }
 
-interface Said {
+interface Offer {
   readonly address: Ipv4 | undefined;
   readonly file: string | undefined;
 }
 
-function saidBy(reply: DhcpDecision): Said | undefined {
+function offerOf(reply: DhcpDecision): Offer | undefined {
   if (reply.kind === 'silence') return undefined;
   const { yiaddr } = reply.packet;
   return { address: yiaddr === ipv4Any ? undefined : yiaddr, file: reply.exchange.file };
@@ -177,7 +177,7 @@ test('farm dhcp why predicts the server’s address, boot file or lack of reply'
       const images = { current: (name: string) => (generated.isBuilt ? `${name}/0123456789ab` : undefined) };
       const plan = (node: Node): BootPlan | undefined => bootPlan(farm, node, { images, kernelArgs: [] });
       const register = ({ mac }: { readonly mac?: Mac }) => ({ reason: 'registering', detail: `${mac}` }) as const;
-      const questions = () => createDhcpCallbacks({ published: { ...registry, farm } }, plan, register);
+      const callbacks = () => createDhcpCallbacks({ published: { ...registry, farm } }, plan, register);
       const leases = (): LeaseTable => {
         const table = new LeaseTable(() => false);
         for (const line of leaseLines(generated.leases)) table.book.replay(line);
@@ -186,24 +186,24 @@ test('farm dhcp why predicts the server’s address, boot file or lack of reply'
 
       const time = startLeaseTime(now, 0, undefined);
       const why = explainDhcp(
-        { farm, registry, callbacks: questions(), plan, leases: { table: leases(), time } },
+        { farm, registry, callbacks: callbacks(), plan, leases: { table: leases(), time } },
         machine,
       );
       const from = farm.networks.find(({ name }) => name === why.network);
       const server = from?.server ?? ipv4('10.11.0.1');
       const answers = [...recorded].map(([client, packet]) => {
-        const context = { server, names: [], callbacks: questions(), leases: leases(), now, port: 67 } as const;
+        const context = { server, names: [], callbacks: callbacks(), leases: leases(), now, port: 67 } as const;
         return { client, reply: answerDhcp(decodePacket(sent(packet, machine, from)), context) };
       });
 
-      const said = answers.flatMap(({ reply }) => saidBy(reply) ?? []);
+      const offers = answers.flatMap(({ reply }) => offerOf(reply) ?? []);
       const isRegistered = answers.some(({ reply }) => reply.exchange.reason === 'registering');
-      expect(why.verdict === 'node' || why.verdict === 'lease').toBe(said.length > 0);
+      expect(why.verdict === 'node' || why.verdict === 'lease').toBe(offers.length > 0);
       expect(why.verdict === 'register').toBe(isRegistered);
-      for (const { address } of said) if (address !== undefined) expect(why.address).toBe(address);
+      for (const { address } of offers) if (address !== undefined) expect(why.address).toBe(address);
       for (const { client, reply } of answers) {
         const row = why.boot.find((each) => each.client === client || each.client === 'any');
-        expect(row?.file, client).toBe(saidBy(reply)?.file);
+        expect(row?.file, client).toBe(offerOf(reply)?.file);
       }
       seen.add(why.verdict);
     }),

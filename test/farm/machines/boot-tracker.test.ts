@@ -10,7 +10,7 @@ import { BootTracker } from '../../../src/farm/machines/boot-tracker.ts';
 import { readStatus } from '../../../src/farm/machines/status-response.ts';
 import { LiveFarm } from '../../../src/farm/published/live.ts';
 
-const top = mkdtempSync(join(tmpdir(), 'farm-sightings-'));
+const top = mkdtempSync(join(tmpdir(), 'farm-boot-events-'));
 let live: LiveFarm;
 let bootTracker: BootTracker;
 
@@ -44,9 +44,9 @@ it.each<[string, object, string]>([
     { system: 'degraded', failedUnits: ['a.mount', 'b.mount', 'c.mount', 'd.mount'] },
     'degraded, agent 0.1.0, failed: a.mount, b.mount, c.mount and more',
   ],
-  ['with a gigabit card', { system: 'running', linkSpeed: 1000 }, 'running, agent 0.1.0'],
+  ['with a gigabit NIC', { system: 'running', linkSpeed: 1000 }, 'running, agent 0.1.0'],
   [
-    'with a card that has fallen back',
+    'with a NIC that has fallen back',
     { system: 'running', linkSpeed: 100 },
     'running, agent 0.1.0, network at only 100 Mbit/s',
   ],

@@ -234,9 +234,9 @@ describe('the registrar', () => {
 
   it("adds a machine that boots with another DHCP server's lease, since farm offers none until it is a node", async () => {
     const environment = farm('10.11.0.10-10.11.0.99');
-    const questions = createDhcpCallbacks(environment.live, () => undefined, environment.registrar.seen);
+    const callbacks = createDhcpCallbacks(environment.live, () => undefined, environment.registrar.seen);
     const taken = message('request', [...pxeRom, serverIdentifier('10.11.0.99'), requestedAddress('10.11.0.150')]);
-    expect(verdict(taken, { ...farmOf(), callbacks: questions })).toBe('silence other-server');
+    expect(verdict(taken, { ...farmOf(), callbacks })).toBe('silence other-server');
     await environment.registrar.close();
     expect(loadFarm(environment.directory).nodes.map(({ mac: of }) => of)).toEqual([nodeMac]);
   });

@@ -20,7 +20,7 @@ const status = (
   })),
   unknown: unknown.map((mac) => ({ mac, lastSeen: 0 })),
 });
-const told = (before: FarmStatus | undefined, after: FarmStatus): readonly string[] =>
+const changesBetween = (before: FarmStatus | undefined, after: FarmStatus): readonly string[] =>
   statusChanges(before, after).map(changeText);
 
 describe('farm status --watch without a terminal', () => {
@@ -31,13 +31,13 @@ describe('farm status --watch without a terminal', () => {
     ['another detail', status({ n1: ['up', 'running'] }), status({ n1: ['up', 'degraded'] }), ['n1  up  degraded']],
     ['a new node and a removed one', status({ n1: ['up'] }), status({ n2: ['off'] }), ['n2  off', 'n1  gone']],
     [
-      'a stranger, once',
+      'an unknown machine, once',
       status({}, ['02:00:00:00:00:01']),
       status({}, ['02:00:00:00:00:01', '02:00:00:00:00:02']),
       ['02:00:00:00:00:02  unknown'],
     ],
   ])('prints %s', (_name, before, after, lines) => {
-    expect(told(before, after)).toEqual(lines);
+    expect(changesBetween(before, after)).toEqual(lines);
   });
 });
 

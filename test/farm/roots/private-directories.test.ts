@@ -256,8 +256,8 @@ describe('a missing version of an image', () => {
     const { views, events, mounted, live } = openFarmAgain(directory);
     expect(await whenReady(() => views.view(1, old.generation, n1))).toBeUndefined();
     expect(await whenReady(() => views.view(1, old.generation, n1))).toBeUndefined();
-    const told = events.filter(({ event }) => event === 'private.version-gone');
-    expect(told.map(({ fields }) => [fields?.['node'], fields?.['version']])).toEqual([['n1', 'test/000000000001']]);
+    const logged = events.filter(({ event }) => event === 'private.version-gone');
+    expect(logged.map(({ fields }) => [fields?.['node'], fields?.['version']])).toEqual([['n1', 'test/000000000001']]);
     expect(names(await mounted())).toEqual(['etc', 'f']);
     live.close();
   });

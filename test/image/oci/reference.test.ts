@@ -171,18 +171,18 @@ describe('a login', () => {
   });
 
   it('that is malformed causes an error that does not leak it', () => {
-    const sentenceOf = (text: string): string => {
+    const messageOf = (text: string): string => {
       try {
         return `no error: ${JSON.stringify(credentialFor(text, 'config.json', 'r.lan', 'a'))}`;
       } catch (error) {
         return error instanceof FarmError ? `${error.code} ${error.message}` : String(error);
       }
     };
-    expect(sentenceOf('{"auths": secret')).toBe('registry.credentials config.json is not valid JSON');
-    expect(sentenceOf(JSON.stringify({ auths: { 'r.lan': { auth: 'bm9jb2xvbg==' } } }))).toBe(
+    expect(messageOf('{"auths": secret')).toBe('registry.credentials config.json is not valid JSON');
+    expect(messageOf(JSON.stringify({ auths: { 'r.lan': { auth: 'bm9jb2xvbg==' } } }))).toBe(
       'registry.credentials config.json has no user and password for r.lan',
     );
-    expect(sentenceOf(JSON.stringify({ credHelpers: { 'r.lan': '../sh' } }))).toMatch(/not a valid program name/);
+    expect(messageOf(JSON.stringify({ credHelpers: { 'r.lan': '../sh' } }))).toMatch(/not a valid program name/);
   });
 
   it('from a helper is a password or a token', () => {

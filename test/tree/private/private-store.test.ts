@@ -365,7 +365,7 @@ describe('without space for the journal', () => {
   const published = graft(image, [overlay('etc/hostname$$HOST=n9$$', 'n9'), overlay('etc/motd', 'new')]);
 
   it.each([
-    ['overlays are rendered anew', published],
+    ['overlays are rendered again', published],
     ['it boots another image', testImage('test/000000000002', { 'aaa/': '', ...layout, 'etc/motd': 'new' })],
   ])('a node can read when %s; changes fail until space is freed, and nothing is lost', async (_when, base) => {
     const directory = temporaryDirectory();

@@ -120,7 +120,7 @@ describe('among several versions, a client gets', () => {
 });
 
 it('splitting a tagged name agrees with a regular expression', () => {
-  const shape = /^(.+)\$\$(UID|GID|IP|MAC|HOST|GROUP|CLIENT)(?:=([^$]+))?\$\$$/s;
+  const pattern = /^(.+)\$\$(UID|GID|IP|MAC|HOST|GROUP|CLIENT)(?:=([^$]+))?\$\$$/s;
   const piece = fc.constantFrom(
     '$',
     '$$',
@@ -142,7 +142,7 @@ it('splitting a tagged name agrees with a regular expression', () => {
   fc.assert(
     fc.property(fc.array(piece, { maxLength: 7 }), (pieces) => {
       const name = `${pieces.join('')}$$`;
-      const [, plain, key, value] = shape.exec(name) ?? [];
+      const [, plain, key, value] = pattern.exec(name) ?? [];
       const tagged = parseTaggedName(name);
       if (plain === undefined || (value === undefined) !== (key === 'CLIENT')) expect(tagged).toBeUndefined();
       if (key === 'HOST' && value !== undefined)

@@ -146,18 +146,18 @@ describe('a cluster of 2,000 members', () => {
 
   test('the speaker reports all members in batches below the size limit', () => {
     expect(isSpeaker(table)).toBe(true);
-    const told = new Set<number>();
+    const reported = new Set<number>();
     let after = 0;
     for (let i = 0; i < Math.ceil(1001 / (maxSeenMembers - 1)); i += 1) {
       const seen = reportSeen(table, after, 1234);
       expect(seen[0]?.id).toBe(1);
-      for (const { id } of seen) told.add(id);
+      for (const { id } of seen) reported.add(id);
       after = seen.at(-1)?.id ?? 0;
       const whole = { ...report, ...reportMembers(table, 1234), seen };
       expect(JSON.stringify(whole).length).toBeLessThan(maxReportBytes);
       expect(readReport(JSON.parse(JSON.stringify(whole)))).toEqual(whole);
     }
-    expect(told.size).toBe(1002);
+    expect(reported.size).toBe(1002);
   });
 
   test('other nodes report only themselves', () => {
