@@ -29,7 +29,7 @@ packages:
   - nodejs
   - nfs-common   # for shared paths, with the rpc.statd that their locks need (docs/decisions/shared-paths.md)
   - libnss-systemd   # for `users` of farm.yaml (docs/decisions/accounts.md)
-  - criu         # moves jobs from node to node (docs/decisions/jobs.md)
+  - criu         # migrates jobs (docs/decisions/jobs.md)
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
   - openssh-server   # for farm ssh and farm cp

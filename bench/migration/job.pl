@@ -3,7 +3,7 @@
 use strict;
 use warnings;
 
-# Returns the time of CLOCK_MONOTONIC, which goes on with a moved job. perl-base has no Time::HiRes, so clock_gettime(2) is called by its number on x86-64.
+# Returns the time of CLOCK_MONOTONIC, which continues across a migration. perl-base has no Time::HiRes, so clock_gettime(2) is called by its number on x86-64.
 sub now { my $time = pack 'qq', 0, 0; syscall 228, 1, $time; my ($s, $ns) = unpack 'qq', $time; return $s + $ns / 1e9; }
 
 my ($mebibytes, $kind, $rate, $progress) = @ARGV;

@@ -8,7 +8,7 @@ close $reader;
 open(my $input, ">&", $writer) or die "dup: $!\n";
 close $writer;
 my ($output, $errors, $status) = map { pipe(my $reader, my $writer) or die "pipe: $!\n"; close $writer; $reader } 1 .. 3;
-fileno($input) == 3 && fileno($status) == 6 or die "its descriptors have other numbers\n";
+fileno($input) == 3 && fileno($status) == 6 or die "unexpected descriptor numbers\n";
 @SIG{"USR1", "USR2", "HUP"} = map { my $pipe = $_; sub { close $pipe } } $input, $output, $errors;
 
 # Tell the agent that the pipes exist. It closes our stdin once it has opened them.
