@@ -248,8 +248,8 @@ export function applyEntry(table: MemberTable, entry: Entry, now: number, change
   member.facts = entry.facts;
   member.madeAt = madeAt;
   updateFreshList(table, member);
-  // The facts postdate the node's reported death, so probe it and let it refute. Allow one interval, since relayed ages
-  // are imprecise.
+  // The node produced this entry after it was declared dead, so probe it to let it refute that. The margin of one gossip
+  // interval covers the error in relayed ages.
   if (member.state === 'dead' && madeAt > member.since + table.interval) table.checks.add(entry.id);
 }
 

@@ -145,7 +145,7 @@ export class NfsProcesses {
   }
 }
 
-/** Freezes all private trees for a backup; directly if NFS is not running. Throws `nfs.process`. */
+/** Freezes all private trees for a backup, through the NFS workers if they are running. Throws `nfs.process`. */
 export async function holdTrees(directory: string, processes: Promise<NfsProcesses> | undefined): Promise<void> {
   if (processes === undefined) holdJournals(directory, privateTrees(directory));
   else await (await processes).hold();

@@ -6,7 +6,7 @@ import { idMax, type NodeConfig, tagNamePattern } from './schema.ts';
 /** A unicast MAC address (even first byte, IEEE 802) as `farm add-node` writes it. */
 const ownMac = /^(?!00:00:00:00:00:00)[0-9a-f][02468ace](?::[0-9a-f]{2}){5}$/;
 
-/** Matches the schema's result for simple nodes; undefined means use the schema. */
+/** Returns what `nodeSchema` would for a simple, valid node; otherwise undefined, and the caller runs the schema. */
 export function plainNode(name: string, fields: Readonly<Record<string, unknown>>): NodeConfig | undefined {
   if (!hostLabelPattern.test(name)) return undefined;
   for (const key of Object.keys(fields)) if (!knownKeys.has(key)) return undefined;

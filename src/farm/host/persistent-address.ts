@@ -94,7 +94,7 @@ function byIfupdown(nic: string, address: string): Promise<string> {
   if (!/^\s*source(-directory)?\s+\S*interfaces\.d\b/m.test(readFileSync(interfacesFile, 'utf8'))) {
     throw new FarmError('address.unset', `${interfacesFile} has no line "source ${directory}/*"`);
   }
-  // source-directory skips names with a dot, such as VLANs.
+  // ifupdown's source-directory skips file names with a dot, which VLAN interfaces such as eth1.10 have.
   const path = join(directory, `farm-${nic.replaceAll('.', '-')}`);
   return withNewFile(path, `auto ${nic}\niface ${nic} inet static\n    address ${address}\n`, () => run('ifup', [nic]));
 }
