@@ -247,8 +247,8 @@ static void build_copy(bool traps_cpuid) {
       handle_message(&message);
     }
   }
-  start_tracking();
   link_send((Header){.type = MSG_READY, .value = components}, NULL);
+  start_tracking();
 }
 
 static bool are_all_held(void) {

@@ -23,7 +23,8 @@ static void unmirror(void) {
 // The copy is complete, and equals the original.
 void start_tracking(void) {
   const Range *ranges;
-  scan_pages(PAGES_WRITTEN_RESET, 0, USER_TOP, &ranges);
+  if (setup.is_mirrored) scan_pages(PAGES_WRITTEN_RESET, 0, USER_TOP, &ranges);
+  else unmirror();
 }
 
 void repeat_memory_call(const Thread *thread, const Message *message) {
@@ -57,7 +58,7 @@ static int64_t cost_of_written(PageFilter filter, const Range **ranges, size_t *
 bool is_checkpoint_affordable(void) {
   const Range *ranges;
   size_t count;
-  if (!is_mirrored || !setup.is_mirrored || thread_count > 1) return false;
+  if (!is_mirrored || thread_count > 1) return false;
   int64_t cost = cost_of_written(PAGES_WRITTEN, &ranges, &count);
   return 2 * cost <= credit_ns;
 }
@@ -66,7 +67,7 @@ bool is_checkpoint_affordable(void) {
 static bool mirror(void) {
   const Range *ranges;
   size_t count;
-  if (!setup.is_mirrored || thread_count > 1) return false;
+  if (thread_count > 1) return false;
   int64_t cost = cost_of_written(PAGES_WRITTEN_RESET, &ranges, &count);
   credit_ns -= cost;
   if (credit_ns >= 0) send_pages(ranges, count, true);
