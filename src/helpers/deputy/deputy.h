@@ -77,7 +77,7 @@ typedef enum {
   MSG_START,   // the copy is complete
   MSG_CLOCKS,  // Clocks
   MSG_RESUME,  // Context at the end of a trip
-  MSG_MAP,     // system call number and six arguments that repeat a change of the memory map
+  MSG_ALLOW,   // `value`: the changes of the memory map that the copy may make without a trip
   MSG_LOADED,  // contents of a file mapping at `address`; `value`: its protection
   MSG_FETCH,   // asks for `value` bytes at `address`
   MSG_FORGET,  // home no longer has `value` bytes at `address`
@@ -97,6 +97,7 @@ typedef enum {
   // In both directions.
   MSG_PAGES,   // memory contents at `address`
   MSG_CHANGES, // changed bytes of lent pages
+  MSG_MAP,     // system call number and six arguments that repeat a change of the memory map
 } MessageType;
 
 typedef enum {
@@ -124,6 +125,7 @@ void link_open(int socket, const char *hex_key, bool is_home);
 void link_set_timeout(int seconds);
 void link_close(void);
 void link_send(Header header, const void *data);
+void link_send_lazily(Header header, const void *data);
 void link_discard_queued(void);
 void link_flush(void);
 void link_read(void);
@@ -254,6 +256,7 @@ typedef enum { PAGES_PRESENT, PAGES_WRITTEN, PAGES_WRITTEN_RESET } PageFilter;
 size_t scan_pages(PageFilter filter, uint64_t start, uint64_t end, const Range **ranges);
 void send_pages(const Range *ranges, size_t count, bool is_atomic);
 void receive_pages(const Message *message, bool is_tracked);
+void send_memory_call(const Thread *thread, uint64_t number, const uint64_t arguments[6]);
 
 // twins.c
 
@@ -267,6 +270,7 @@ void apply_changes(const Message *message);
 
 // calls.c
 
+bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind);
 bool is_local_futex(const Registers *call);
 bool reads_cpu_clock(const Registers *call);
 bool is_memory_call(const Registers *call);

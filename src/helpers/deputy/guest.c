@@ -59,7 +59,8 @@ static void proceed(Thread *thread) {
     thread->state = HELD;
   } else if (thread->is_signalled) {
     start_trip(thread, TRIP_SIGNAL);
-  } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers)) {
+  } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers) &&
+             !answer_memory_call(thread, registers)) {
     start_trip(thread, TRIP_CALL);
   } else if (is_in_call(registers)) {
     Registers call = with_local_deadline(thread, *registers);
@@ -172,6 +173,9 @@ static void handle_message(const Message *message) {
     return finish_load(returning_thread(message), message);
   case MSG_MAP:
     return repeat_memory_call(returning_thread(message), message);
+  case MSG_ALLOW:
+    memory_allowance = header->value;
+    return;
   case MSG_PAGES:
     return receive_pages(message, true);
   case MSG_CHANGES:

@@ -23,6 +23,10 @@ bool answer_call(const Thread *thread, Registers *call);
 Registers with_local_deadline(const Thread *thread, Registers call);
 bool emulate_instruction(Registers *registers);
 
+// anonymous.c
+extern int64_t memory_allowance;
+bool answer_memory_call(const Thread *thread, Registers *call);
+
 // lend.c
 void start_tracking(void);
 void repeat_memory_call(const Thread *thread, const Message *message);

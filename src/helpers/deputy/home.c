@@ -129,6 +129,9 @@ static void handle_message(const Message *message) {
     if (is_cpu_timer_due(progress.cpu_ns)) recall("a timer of its CPU time is about to fire");
     report("away");
     break;
+  case MSG_MAP:
+    follow_memory_call(message);
+    break;
   case MSG_EVICT:
     recall(message->header.value == EVICT_CALL ? "it made a system call that only works at home"
                                                : "the other node evicted it");

@@ -30,6 +30,7 @@ void send_clocks(void);
 // inspect.c
 uint64_t stat_field(int number);
 void check_movable(void);
+long spare_mappings(void);
 void read_regions(void);
 Setup describe_process(void);
 
@@ -48,6 +49,7 @@ void send_memory(void);
 void handle_page_message(const Message *message);
 void serve_faults(void);
 void return_changes(const Thread *thread, const Registers *call);
+void follow_memory_call(const Message *message);
 void make_memory_call(Thread *thread);
 bool has_writable_shared_memory(void);
 

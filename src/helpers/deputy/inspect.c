@@ -10,6 +10,7 @@
 #include <sys/auxv.h>
 
 #define USER_CODE_SEGMENT 0x33
+#define STRICT_OVERCOMMIT 2
 
 // Returns a field of proc_pid_stat(5), from the fourth on.
 uint64_t stat_field(int number) {
@@ -78,6 +79,26 @@ void check_movable(void) {
   if (strstr(read_proc(process_id, "timers"), "ClockID: -") != NULL) fail("it has a timer of CPU time");
   if (syscall(SYS_kcmp, process_id, stat_field(4), KCMP_VM, 0, 0) == 0) fail("it shares its memory with its parent");
   check_descriptors();
+}
+
+static long read_setting(const char *path) {
+  long value = -1;
+  FILE *file = fopen(path, "re");
+  if (file != NULL && fscanf(file, "%ld", &value) != 1) value = -1;
+  if (file != NULL) fclose(file);
+  return value;
+}
+
+// Returns how many more mappings the process may have, or 0 if their size is limited too.
+long spare_mappings(void) {
+  const char *limits = read_proc(process_id, "limits");
+  if (strstr(limits, "Max data size             unlimited") == NULL ||
+      strstr(limits, "Max address space         unlimited") == NULL ||
+      read_setting("/proc/sys/vm/overcommit_memory") == STRICT_OVERCOMMIT)
+    return 0;
+  long spare = read_setting("/proc/sys/vm/max_map_count");
+  for (const char *at = read_proc(process_id, "maps"); *at != '\0'; at++) spare -= *at == '\n';
+  return spare;
 }
 
 static RegionKind kind_of(const char *permissions, uint64_t inode, const char *name, const char *flags) {

@@ -27,12 +27,32 @@ void start_tracking(void) {
   else unmirror();
 }
 
+// mremap(2) takes only a single mapping, and the copy may have several where the original has one.
+static void move_in_parts(const Thread *thread, uint64_t from, uint64_t size, uint64_t to) {
+  long result = INJECT(thread, mremap, from, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, to);
+  if (result == -EFAULT && size > PAGE) {
+    uint64_t half = PAGE_DOWN(size / 2);
+    move_in_parts(thread, from, half, to);
+    move_in_parts(thread, from + half, size - half, to + half);
+  } else {
+    check_call(result, "mremap");
+  }
+}
+
+static long grow_in_parts(const Thread *thread, uint64_t from, uint64_t size, uint64_t new_size, uint64_t to) {
+  if (to != from) move_in_parts(thread, from, size, to);
+  MUST_INJECT(thread, mremap, to + size - PAGE, PAGE, new_size - size + PAGE);
+  return to;
+}
+
 void repeat_memory_call(const Thread *thread, const Message *message) {
   uint64_t call[7];
   payload(message, call, sizeof call);
   Registers checked = {.orig_rax = call[0], .rdx = call[3]};
   if (!is_memory_call(&checked)) fail("system call %lu is no memory call", call[0]);
   long result = inject_call(thread, call[0], call + 1);
+  memory_allowance--;
+  if (result == -EFAULT && call[0] == SYS_mremap) result = grow_in_parts(thread, call[1], call[2], call[3], call[5]);
   // The original has got the same error for a range with a hole.
   if (result == -ENOMEM && (call[0] == SYS_mprotect || call[0] == SYS_madvise)) return;
   check_call(result, "a change of the memory map");

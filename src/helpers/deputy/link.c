@@ -11,6 +11,8 @@
 #define TAG_BYTES crypto_secretstream_xchacha20poly1305_ABYTES
 #define MAX_FRAME_BYTES (64 * MEGABYTE)
 #define READ_BYTES (256 * 1024UL)
+// The next trip waits until the other side has handled this much.
+#define MAX_LAZY_BYTES 1024
 
 typedef struct {
   uint8_t *bytes;
@@ -20,6 +22,7 @@ typedef struct {
 int link_socket = -1;
 uint64_t link_bytes;
 static Buffer queued, encrypted, received, decrypted;
+static bool is_urgent;
 static crypto_secretstream_xchacha20poly1305_state sending, receiving;
 
 // Returns room for `size` more bytes.
@@ -98,17 +101,24 @@ void link_close(void) {
   }
 }
 
-void link_send(Header header, const void *data) {
+// The message may wait for others to fill a frame.
+void link_send_lazily(Header header, const void *data) {
   uint8_t *room = reserve(&queued, sizeof header + header.size);
   memcpy(room, &header, sizeof header);
   if (header.size > 0) memcpy(room + sizeof header, data, header.size);
   queued.end += sizeof header + header.size;
 }
 
+void link_send(Header header, const void *data) {
+  link_send_lazily(header, data);
+  is_urgent = true;
+}
+
 void link_discard_queued(void) { queued.end = 0; }
 
 void link_flush(void) {
-  if (queued.end == 0) return;
+  if (queued.end <= (is_urgent ? 0 : MAX_LAZY_BYTES)) return;
+  is_urgent = false;
   uint32_t size = queued.end + TAG_BYTES;
   uint8_t *frame = reserve(&encrypted, sizeof size + size);
   memcpy(frame, &size, sizeof size);

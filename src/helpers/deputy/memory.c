@@ -104,3 +104,10 @@ void receive_pages(const Message *message, bool is_tracked) {
   write_memory(message->header.address, message->data, message->header.size);
   if (is_tracked) protect_range(message->header.address, message->header.size);
 }
+
+// Has the other side repeat a change of the memory map.
+void send_memory_call(const Thread *thread, uint64_t number, const uint64_t arguments[6]) {
+  uint64_t call[7] = {number};
+  memcpy(call + 1, arguments, 6 * sizeof(uint64_t));
+  link_send_lazily((Header){.type = MSG_MAP, .thread = thread - threads, .size = sizeof call}, call);
+}

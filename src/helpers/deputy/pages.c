@@ -10,12 +10,16 @@
 #define MAX_KEPT_PAGES 16
 #define MAX_READ_AHEAD_PAGES 256
 #define LOAD_BYTES (128 * 1024UL)
+// Limits how far the original's memory map lags behind the copy's.
+#define MAX_ALLOWANCE 4096L
 
 bool is_mirrored;
 int64_t fetch_ns;
 static int64_t fetching_since;
 static int fault_reporter = -1; // the userfaultfd that replaces the one for tracking writes
 static uint64_t program_break;
+static bool has_locked_memory;
+static int64_t next_allowance;
 static Range command_line; // stays lent, for ps(1)
 
 // Hands /dev/userfaultfd to the process over `sockets`, and returns its number there, or -1. Only that device gives
@@ -73,6 +77,8 @@ void prepare_pages(void) {
   uint64_t scratch = MUST_INJECT(threads, mmap, 0, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
   create_userfaults(scratch);
   read_cpu_timers(scratch);
+  has_locked_memory = proc_field(process_id, "status", "\nVmLck:") != 0; // MCL_FUTURE has locked the scratch page
+  next_allowance = 0;
   MUST_INJECT(threads, munmap, scratch, PAGE);
   if (is_cpu_timer_due(2 * TICK)) fail("a timer of its CPU time is about to fire");
   if (userfault < 0 || fault_reporter < 0) fail("it cannot get a userfaultfd: too many open files, or no such device");
@@ -265,12 +271,6 @@ void return_changes(const Thread *thread, const Registers *call) {
   else send_changes(input);
 }
 
-static void repeat_on_copy(const Thread *thread, uint64_t number, const uint64_t arguments[6]) {
-  uint64_t call[7] = {number};
-  memcpy(call + 1, arguments, 6 * sizeof(uint64_t));
-  link_send((Header){.type = MSG_MAP, .thread = thread - threads, .size = sizeof call}, call);
-}
-
 static void watch_new_memory(const Thread *thread, uint64_t start, uint64_t size) {
   const Range *ranges;
   register_range(start, size, !is_mirrored);
@@ -282,7 +282,30 @@ static void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uin
   if (start < GADGET_END && GADGET_PAGE < start + size) fail("it has mapped address %#lx", GADGET_PAGE);
   watch_new_memory(thread, start, size);
   uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
-  repeat_on_copy(thread, SYS_mmap, (uint64_t[6]){start, size, protection, flags, -1});
+  send_memory_call(thread, SYS_mmap, (uint64_t[6]){start, size, protection, flags, -1});
+}
+
+// Repeats a call that the copy has made without a trip.
+void follow_memory_call(const Message *message) {
+  Thread *thread = thread_of(message);
+  uint64_t call[7];
+  payload(message, call, sizeof call);
+  if (is_mirrored || thread->state > PARKED) fail("the copy has changed its memory map out of turn");
+  unpark(thread);
+  long result = inject_call(thread, call[0], call + 1);
+  // This kernel may lack huge pages.
+  if (call[0] != SYS_madvise || result != -EINVAL) check_call(result, "a change of the memory map");
+  if (call[0] == SYS_mmap) watch_new_memory(thread, result, call[2]);
+}
+
+// Lets the copy change its memory map without trips, as far as no limit of this node could refuse that.
+static void renew_allowance(void) {
+  int64_t now = clock_ns(CLOCK_MONOTONIC);
+  if (is_mirrored || has_locked_memory || now < next_allowance) return;
+  next_allowance = now + TICK;
+  // A call adds at most two mappings, and other threads may be about to add some.
+  long allowance = MIN(spare_mappings() / 2 - MAX_THREADS, MAX_ALLOWANCE);
+  link_send((Header){.type = MSG_ALLOW, .value = MAX(allowance, 0)}, NULL);
 }
 
 // Executes a call for which `is_memory_call` holds. The original's kernel chooses addresses and enforces limits.
@@ -293,6 +316,7 @@ void make_memory_call(Thread *thread) {
   if (number == SYS_madvise && call->rdx == MADV_FREE) arguments[2] = MADV_DONTNEED; // both sides must agree
   if (is_mirrored) return_changes(thread, call);
   else give_back(thread, (Range){0});
+  renew_allowance();
   long result = inject_call(thread, number, arguments);
   call->rax = result;
   call->orig_rax = -1;
@@ -300,18 +324,18 @@ void make_memory_call(Thread *thread) {
     uint64_t before = PAGE_UP(program_break), after = PAGE_UP(result);
     program_break = result;
     if (after > before) map_on_copy(thread, before, after - before, PROT_READ | PROT_WRITE);
-    if (after < before) repeat_on_copy(thread, SYS_munmap, (uint64_t[6]){after, before - after});
+    if (after < before) send_memory_call(thread, SYS_munmap, (uint64_t[6]){after, before - after});
   } else if (result < 0) {
     // These two may have changed the part of the range before a hole.
     if (result == -ENOMEM && (number == SYS_mprotect || number == SYS_madvise))
-      repeat_on_copy(thread, number, arguments);
+      send_memory_call(thread, number, arguments);
   } else if (number == SYS_mmap) {
     map_on_copy(thread, result, size, call->rdx);
   } else if (number == SYS_mremap) {
     watch_new_memory(thread, result, PAGE_UP(call->rdx));
     uint64_t flags = (uint64_t)result == start ? 0 : MREMAP_MAYMOVE | MREMAP_FIXED;
-    repeat_on_copy(thread, number, (uint64_t[6]){start, size, call->rdx, flags, result});
+    send_memory_call(thread, number, (uint64_t[6]){start, size, PAGE_UP(call->rdx), flags, result});
   } else {
-    repeat_on_copy(thread, number, arguments);
+    send_memory_call(thread, number, arguments);
   }
 }

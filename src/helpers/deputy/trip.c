@@ -112,6 +112,9 @@ static void end_call(Thread *thread) {
   context->registers = repeatable(get_registers(thread));
   context->blocked_ns = clock_ns(CLOCK_MONOTONIC) - thread->since;
   add_away_time(thread, &context->registers, context->thread_cpu_ns, context->process_cpu_ns);
+  // Runtimes signal their own threads to collect garbage, and wait for them.
+  Thread *target = context->registers.orig_rax == SYS_tgkill ? find_thread(context->registers.rsi) : NULL;
+  if (target != NULL && target->state == IDLE && !target->is_signalled) park(target);
   // An interrupted call may have a signal mask of its own, as ppoll has.
   if (is_in_call(&context->registers)) probe(thread);
   else end_unless_signalled(thread);
