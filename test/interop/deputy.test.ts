@@ -19,8 +19,8 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(top, { recursive: true }));
 
-async function startScene(name: string) {
-  const child = spawn('/usr/bin/python3', ['-c', scenes, name], { uid: 1000, gid: 1000, cwd: '/', env: {} });
+async function startScene(...words: readonly string[]) {
+  const child = spawn('/usr/bin/python3', ['-c', scenes, ...words], { uid: 1000, gid: 1000, cwd: '/', env: {} });
   onTestFinished(() => void child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
@@ -35,17 +35,21 @@ async function startScene(name: string) {
     await closed;
     return [output, status ?? signal, mover.errors];
   }
-  return { mover, finish, pid: child.pid ?? 0 };
+  return { mover, finish, child, pid: child.pid ?? 0 };
 }
 
 const right = ['ready\nright\n', 0, ''];
 const scenesThatSpread = [
   'sockets',
+  'datagrams',
   'identity',
   'shared_memory',
   'signals',
   'clocks',
   'memory',
+  'mappings',
+  'memory_limit',
+  'joined_mappings',
   'threads',
   'timeouts',
   'database',
@@ -62,6 +66,57 @@ test.each(scenesThatSpread)('%s: a program cannot tell that it moves back and fo
     if (status.trips >= 10) stays++;
   }
   expect([stays, ...(await finish())]).toEqual([4, ...right]);
+});
+
+test('anonymous memory calls need no trips', async () => {
+  const { mover, finish } = await startScene('allocations');
+  await mover.leave({ mayMirror: false });
+  const { trips } = await mover.until(({ isMirrored }) => !isMirrored);
+  expect(await finish()).toEqual(right);
+  const status = await mover.ended();
+  expect(status.reason).toBe('it ended');
+  expect(status.trips - trips).toBeLessThan(1000);
+});
+
+test.each(['write', 'writev', 'sendmsg', 'sendfile'])(
+  'neither an ignored signal nor a move shortens %s',
+  async (call) => {
+    const { mover, finish, child } = await startScene('blocked_transfer', call);
+    await mover.leave();
+    child.kill('SIGUSR1');
+    await once(child.stdout, 'data');
+    child.kill('SIGWINCH');
+    expect(await mover.ended()).toMatchObject({ reason: 'a signal interrupted a large read or write' });
+    child.kill('SIGWINCH');
+    expect(await mover.leave()).toMatchObject({
+      hasLeft: false,
+      reason: 'it is in the middle of a large read or write',
+    });
+    await mover.ended();
+    expect(await finish()).toEqual(['ready\nblocked\nright\n', 0, '']);
+  },
+);
+
+test.each([
+  ['mapped_file before', 'it can write to a file that it has mapped privately'],
+  ['mapped_file after', 'it opened a file for writing that it has mapped privately'],
+  ['blocked_trap', 'a blocked SIGTRAP is pending'],
+])('%s: the program runs at home, since %s', async (scene, reason) => {
+  const { mover, finish } = await startScene(...scene.split(' '));
+  await mover.leave();
+  if (scene === 'blocked_trap') await mover.until(({ phase }) => phase === 'home');
+  expect(await finish()).toEqual(right);
+  expect(await mover.ended()).toMatchObject({ phase: 'home', reason });
+});
+
+test('an unmirrored stay frees the memory at home before any trip', async () => {
+  const { mover, pid } = await startScene('loop');
+  const residentKb = (): number => Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]);
+  const before = residentKb();
+  await mover.leave({ mayMirror: false });
+  expect(await mover.until(({ isMirrored }) => !isMirrored)).toMatchObject({ trips: 0 });
+  expect(residentKb()).toBeLessThan(before / 10);
+  await mover.recall();
 });
 
 test('a timer of CPU time fires, at home', async () => {

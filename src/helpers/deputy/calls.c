@@ -113,6 +113,9 @@ const char *why_call_needs_home(const Registers *call) {
     return call->rdx == 0 ? NULL : unusual;
   case SYS_prctl:
     return (int)call->rdi == PR_SET_NAME || (int)call->rdi == PR_GET_NAME ? NULL : unusual;
+  case SYS_creat: // these two may change a file that it has mapped
+  case SYS_truncate:
+    return unusual;
   case SYS_shmat:
   case SYS_shmdt:
   case SYS_mlock:
@@ -134,6 +137,7 @@ const char *why_call_needs_home(const Registers *call) {
   case SYS_iopl:
   case SYS_ioperm:
   case SYS_setrlimit:
+  case SYS_sched_setaffinity:
   case SYS_io_setup:
   case SYS_io_uring_setup:
   case SYS_io_uring_enter:

@@ -144,6 +144,7 @@ typedef struct {
   int64_t thread_cpu_ns, process_cpu_ns; // CPU time of the copy; only set for calls that read a CPU clock
   int64_t blocked_ns;                    // time that the call took at home
   uint64_t components;                   // XSAVE components in `vectors`, packed after the FXSAVE area
+  uint32_t cpu;                          // the home's CPU on which the thread seems to run
   uint32_t vectors_size;
   uint8_t vectors[3072];
 } Context;
@@ -178,7 +179,7 @@ typedef struct {
   struct __ptrace_rseq_configuration rseq;
   uint64_t signal_mask; // saved while the thread executes a single instruction
   int64_t away_ns;      // CPU time of earlier stays
-  uint64_t transferred; // bytes of an interrupted transfer that is being completed
+  bool is_transferring; // completes the interrupted transfer in `context`
 } Thread;
 
 // The process that this side traces: the original or the copy.
@@ -231,6 +232,7 @@ typedef struct {
   uint64_t start, end;
   uint32_t kind, protection;
   bool is_stack, is_locked;
+  uint64_t inode;
 } Region;
 
 typedef struct {

@@ -7,45 +7,9 @@
 // A process that keeps starting threads is tried again later.
 #define MAX_FREEZE_ROUNDS 100
 
-// Returns true for a device that fills every buffer unless a signal is pending.
-static bool is_endless_device(int descriptor) {
-  char path[64], link[16] = {0};
-  snprintf(path, sizeof path, "/proc/%d/fd/%d", process_id, descriptor);
-  return readlink(path, link, sizeof link - 1) > 0 &&
-         (strcmp(link, "/dev/urandom") == 0 || strcmp(link, "/dev/random") == 0 || strcmp(link, "/dev/zero") == 0);
-}
-
-// Returns true if a call may have been cut short by PTRACE_INTERRUPT. Not every program expects that.
-bool is_short_transfer(const Registers *registers) {
-  long number = registers->orig_rax, done = registers->rax;
-  if (done <= 0 || (uint64_t)done >= (number == SYS_getrandom ? registers->rsi : registers->rdx)) return false;
-  return number == SYS_write || number == SYS_sendto || number == SYS_getrandom ||
-         (number == SYS_recvfrom && (registers->r10 & (MSG_WAITALL | MSG_PEEK)) == MSG_WAITALL) ||
-         (number == SYS_read && is_endless_device(registers->rdi));
-}
-
-// Returns registers with which the thread transfers the rest.
-static Registers begin_remainder(Thread *thread) {
-  Registers registers = thread->context.registers;
-  bool has_descriptor = registers.orig_rax != SYS_getrandom;
-  thread->transferred = registers.rax;
-  *(has_descriptor ? &registers.rsi : &registers.rdi) += registers.rax;
-  *(has_descriptor ? &registers.rdx : &registers.rsi) -= registers.rax;
-  registers.rax = -ERESTARTNOINTR;
-  return registers;
-}
-
-// Lets the program see both parts as one call.
-static void end_remainder(Thread *thread, long more) {
-  Registers registers = thread->context.registers;
-  registers.rax = thread->transferred + MAX(more, 0);
-  thread->transferred = 0;
-  set_registers(thread, registers);
-}
-
 bool must_stay_attached(void) {
   EACH_THREAD(thread) {
-    if (thread->transferred > 0) return true;
+    if (thread->is_transferring) return true;
   }
   return has_seen_away_time;
 }
@@ -55,14 +19,31 @@ static bool is_own_thread(pid_t tid) { return syscall(SYS_tgkill, process_id, ti
 // Ignores errors: a thread that is being killed reports its end next.
 static void resume(const Thread *thread, int request, int signal) { ptrace(request, thread->tid, 0, signal); }
 
+// The context has the program's call, and counts the bytes of all parts.
+static void follow_transfer(Thread *thread, Stop stop, Registers part, bool must_end) {
+  long more = part.rax;
+  part = repeatable(part);
+  if (stop.kind == STOP_EXIT && (more > 0 || is_in_call(&part))) {
+    thread->context.registers.rax += MAX(more, 0);
+    set_registers(thread, continue_transfer(thread));
+  } else if (must_end || stop.kind == STOP_EXIT || (stop.kind == STOP_SIGNAL && has_handler(stop.signal))) {
+    thread->is_transferring = false;
+    set_registers(thread, thread->context.registers);
+  }
+}
+
 static void handle_stop(Thread *thread, Stop stop, bool is_freezing) {
   Registers registers;
   if (stop.kind == STOP_NONE || ptrace(PTRACE_GETREGS, thread->tid, 0, &registers) < 0) return;
   bool is_trap = stop.kind == STOP_TRAP || stop.kind == STOP_GROUP;
-  if (thread->transferred > 0 && (stop.kind == STOP_EXIT || stop.kind == STOP_SIGNAL || (is_trap && is_freezing)))
-    end_remainder(thread, stop.kind == STOP_EXIT ? (long)registers.rax : 0);
-  else if (stop.kind == STOP_EXIT && !stop.is_foreign && has_seen_away_time) add_away_time(thread, &registers, 0, 0);
-  else if (stop.kind == STOP_SIGNAL) set_registers(thread, repeatable(registers)); // a tracee gets ignored signals too
+  if (thread->is_transferring) {
+    follow_transfer(thread, stop, registers, is_trap && is_freezing);
+  } else if (stop.kind == STOP_EXIT && !stop.is_foreign && has_seen_away_time) {
+    add_away_time(thread, &registers, 0, 0);
+  } else if (stop.kind == STOP_SIGNAL) { // a tracee gets ignored signals too
+    thread->context.registers = repeatable(registers);
+    set_registers(thread, has_handler(stop.signal) ? thread->context.registers : continue_transfer(thread));
+  }
   if (is_trap && is_freezing) {
     thread->state = IDLE;
     return;
@@ -165,8 +146,7 @@ void release(void) {
     trace(thread, PTRACE_INTERRUPT, 0, 0);
     trace(thread, PTRACE_CONT, 0, 0);
     is_stopped[thread - threads] = wait_for_stop(thread).kind == STOP_GROUP;
-    const Registers *registers = &thread->context.registers;
-    set_registers(thread, is_short_transfer(registers) ? begin_remainder(thread) : *registers);
+    set_registers(thread, continue_transfer(thread));
     restore_vectors(thread);
   }
   EACH_THREAD(thread) {

@@ -92,7 +92,7 @@ static void handle_signal(Thread *thread, int signal) {
   if (signal == SIGSYS) fail("it made a system call that the copy may not make");
   if (signal == SIGTRAP && info.si_code == SI_KERNEL) registers->rip--; // int3
   if (is_recalled) return proceed(thread);
-  if (signal == SIGSEGV && emulate_instruction(registers))
+  if (signal == SIGSEGV && emulate_instruction(thread, registers))
     return (long)registers->orig_rax < 0 ? proceed(thread) : start_trip(thread, TRIP_VDSO);
   if (signal != SIGSEGV || !is_unloaded_file((uint64_t)info.si_addr)) return start_trip(thread, TRIP_INSTRUCTION);
   travel(thread);

@@ -21,7 +21,7 @@ Thread *create_thread(void);
 void receive_clocks(const Message *message);
 bool answer_call(const Thread *thread, Registers *call);
 Registers with_local_deadline(const Thread *thread, Registers call);
-bool emulate_instruction(Registers *registers);
+bool emulate_instruction(const Thread *thread, Registers *registers);
 
 // anonymous.c
 extern int64_t memory_allowance;

@@ -106,7 +106,10 @@ static void depart(uint64_t start_ticks) {
     }
   }
   send_memory();
-  EACH_THREAD(thread) send_context(MSG_THREAD, thread, thread->tid);
+  EACH_THREAD(thread) {
+    thread->context.cpu = first_cpu(thread);
+    send_context(MSG_THREAD, thread, thread->tid);
+  }
   send_clocks();
   link_send((Header){.type = MSG_START}, NULL);
   expect_ready();

@@ -19,6 +19,7 @@ typedef enum {
   ORIGINAL_INCOMPLETE, // must die rather than run without the copy
 } OriginalState;
 
+#define SIGNAL_BIT(signal) (1UL << ((signal)-1))
 #define TRACE_OPTIONS (PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE | PTRACE_O_TRACEEXEC)
 
 // home.c
@@ -29,6 +30,10 @@ void send_clocks(void);
 
 // inspect.c
 uint64_t stat_field(int number);
+bool starts_with(const char *text, const char *prefix);
+const char *descriptor_name(int descriptor);
+uint32_t first_cpu(const Thread *thread);
+bool can_change_mapped_file(int descriptor);
 void check_movable(void);
 long spare_mappings(void);
 void read_regions(void);
@@ -37,9 +42,14 @@ Setup describe_process(void);
 // freeze.c
 void freeze(void);
 void release(void);
-bool is_short_transfer(const Registers *registers);
 bool must_stay_attached(void);
 void follow(void);
+
+// transfer.c
+bool is_short_transfer(Registers call);
+bool may_be_short_transfer(Registers call);
+Registers continue_transfer(Thread *thread);
+bool has_handler(int signal);
 
 // pages.c
 extern bool is_mirrored;

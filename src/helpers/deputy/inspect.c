@@ -20,7 +20,26 @@ uint64_t stat_field(int number) {
   return strtoull(at, NULL, 10);
 }
 
-static bool starts_with(const char *text, const char *prefix) { return strncmp(text, prefix, strlen(prefix)) == 0; }
+bool starts_with(const char *text, const char *prefix) { return strncmp(text, prefix, strlen(prefix)) == 0; }
+
+// Returns the target of a link in /proc/PID/fd, valid until the next call, or an empty string.
+const char *descriptor_name(int descriptor) {
+  static char name[PAGE];
+  char path[64];
+  snprintf(path, sizeof path, "/proc/%d/fd/%d", process_id, descriptor);
+  ssize_t size = readlink(path, name, sizeof name - 1);
+  name[MAX(size, 0)] = '\0';
+  return name;
+}
+
+// Returns a CPU of this node on which the thread may run.
+uint32_t first_cpu(const Thread *thread) { return proc_field(thread->tid, "status", "\nCpus_allowed_list:"); }
+
+static bool is_mapped_privately(uint64_t inode) {
+  for (const Region *region = regions; region < regions + region_count; region++)
+    if ((region->kind == REGION_DATA || region->kind == REGION_FILE) && region->inode == inode) return true;
+  return false;
+}
 
 // Judges by name, since stat(2) may block on a file server.
 static const char *why_descriptor_stays(const char *link) {
@@ -35,14 +54,28 @@ static const char *why_descriptor_stays(const char *link) {
   return "it has a device open";
 }
 
+// The copy would not see the change. The name stands in for the device number, which fdinfo lacks.
+bool can_change_mapped_file(int descriptor) {
+  char path[64], info[256] = {0};
+  snprintf(path, sizeof path, "/proc/%d/fdinfo/%d", process_id, descriptor);
+  int file = open(path, O_RDONLY | O_CLOEXEC);
+  bool is_open = read(file, info, sizeof info - 1) > 0; // another thread may have closed it
+  close_if_open(&file);
+  uint64_t flags, inode;
+  if (!is_open || sscanf(info, "pos: %*d flags: %lo mnt_id: %*d ino: %lu", &flags, &inode) != 2) return false;
+  return (flags & O_ACCMODE) != O_RDONLY && is_mapped_privately(inode) &&
+         strstr(read_proc(process_id, "maps"), descriptor_name(descriptor)) != NULL;
+}
+
 static void check_descriptors(void) {
   DIR *directory = fdopendir(open_proc(process_id, "fd", O_RDONLY | O_DIRECTORY));
   if (directory == NULL) check(-1, "fdopendir");
   const char *reason = NULL;
   for (struct dirent *entry; reason == NULL && (entry = readdir(directory)) != NULL;) {
-    char link[64] = {0}, info[300];
-    if (readlinkat(dirfd(directory), entry->d_name, link, sizeof link - 1) < 0) continue;
-    reason = why_descriptor_stays(link);
+    char info[300];
+    if (entry->d_name[0] == '.') continue;
+    reason = why_descriptor_stays(descriptor_name(atoi(entry->d_name)));
+    if (can_change_mapped_file(atoi(entry->d_name))) reason = "it can write to a file that it has mapped privately";
     snprintf(info, sizeof info, "fdinfo/%s", entry->d_name);
     // A device would write into pages that the trip of another thread has dropped.
     if (thread_count > 1 && proc_field(process_id, info, "flags:") & O_DIRECT) reason = "its threads use O_DIRECT";
@@ -56,7 +89,7 @@ static void check_thread(const Thread *thread) {
   uint64_t critical_section = 0;
   if (registers->cs != USER_CODE_SEGMENT) fail("it is a 32-bit program");
   if (proc_field(thread->tid, "status", "\nSeccomp:") != 0) fail("it has a seccomp filter");
-  if (is_short_transfer(registers)) fail("it is in the middle of a large read or write");
+  if (is_short_transfer(*registers)) fail("it is in the middle of a large read or write");
   if (thread->rseq.rseq_abi_pointer != 0)
     read_memory(thread->rseq.rseq_abi_pointer + offsetof(struct rseq, rseq_cs), &critical_section, 8);
   // The rest of the function is executed step by step, which would miss a correction of the CPU clock.
@@ -115,13 +148,12 @@ static RegionKind kind_of(const char *permissions, uint64_t inode, const char *n
 static void add_region(const char *heading, const char *flags) {
   Region region = {.is_locked = strstr(flags, " lo") != NULL, .is_stack = strstr(flags, " gd") != NULL};
   char permissions[5];
-  uint64_t inode;
   int name;
-  if (sscanf(heading, "%lx-%lx %4s %*x %*s %lu %n", &region.start, &region.end, permissions, &inode, &name) != 4)
+  if (sscanf(heading, "%lx-%lx %4s %*x %*s %lu %n", &region.start, &region.end, permissions, &region.inode, &name) != 4)
     fail("its memory map cannot be parsed");
   if (region.start >= USER_TOP) return; // vsyscall
   if (region.start < GADGET_END && GADGET_PAGE < region.end) fail("it has mapped address %#lx", GADGET_PAGE);
-  region.kind = kind_of(permissions, inode, heading + name, flags);
+  region.kind = kind_of(permissions, region.inode, heading + name, flags);
   if (is_owned(&region) && strstr(flags, " sl")) fail("it has sealed memory");
   region.protection = (permissions[0] == 'r' ? PROT_READ : 0) | (permissions[1] == 'w' ? PROT_WRITE : 0) |
                       (permissions[2] == 'x' ? PROT_EXEC : 0);

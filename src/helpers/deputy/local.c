@@ -89,10 +89,9 @@ static bool store_optional(uint64_t address, const void *value, size_t size) {
 }
 
 // Returns the result of a call, or -1 if the original must make it. That includes every error.
-static long result_of(long number, const Registers *call) {
+static long result_of(const Thread *thread, long number, const Registers *call) {
   uint8_t random[MAX_RANDOM_BYTES];
   int64_t seconds;
-  unsigned first = 0;
   switch (number) {
   case SYS_clock_gettime:
     return store_time(call->rsi, home_clock(call->rdi), 1) ? 0 : -1;
@@ -101,13 +100,16 @@ static long result_of(long number, const Registers *call) {
   case SYS_time:
     seconds = home_clock(CLOCK_REALTIME_COARSE) / SECOND;
     return store_optional(call->rdi, &seconds, sizeof seconds) ? seconds : -1;
-  case SYS_getcpu: // the home has a first CPU, whatever this node has
-    return store_optional(call->rdi, &first, sizeof first) && store_optional(call->rsi, &first, sizeof first) ? 0 : -1;
+  case SYS_getcpu: // every home has a first NUMA node
+    if (!store_optional(call->rsi, &(uint32_t){0}, sizeof(uint32_t))) return -1;
+    return store_optional(call->rdi, &thread->context.cpu, sizeof(uint32_t)) ? 0 : -1;
   case SYS_getrandom:
     if (call->rsi > sizeof random || getrandom(random, call->rsi, call->rdx) != (ssize_t)call->rsi) return -1;
     return copy_to_process(call->rdi, random, call->rsi) ? (long)call->rsi : -1;
   case SYS_getpid:
     return setup.pid;
+  case SYS_gettid:
+    return thread->home_tid;
   case SYS_sched_yield: // the stop has yielded
     return 0;
   default:
@@ -117,7 +119,7 @@ static long result_of(long number, const Registers *call) {
 
 // Returns true if the registers now hold the call's result.
 bool answer_call(const Thread *thread, Registers *call) {
-  long result = call->orig_rax == SYS_gettid ? thread->home_tid : result_of(call->orig_rax, call);
+  long result = result_of(thread, call->orig_rax, call);
   if (result < 0) return false;
   call->rax = result;
   call->orig_rax = -1;
@@ -125,13 +127,13 @@ bool answer_call(const Thread *thread, Registers *call) {
 }
 
 // Returns from a vDSO function with its result, or else with the system call that gives it in orig_rax.
-static bool emulate_vdso(VdsoEntry entry, Registers *registers) {
+static bool emulate_vdso(const Thread *thread, VdsoEntry entry, Registers *registers) {
   const long numbers[VDSO_COUNT] = {SYS_clock_gettime, SYS_gettimeofday, SYS_time, SYS_getcpu, SYS_getrandom};
   uint64_t caller;
   // With this length, the caller asks for the parameters of the vDSO's generator.
   if (entry == VDSO_GETRANDOM && registers->r8 == ~0ULL) return false;
   if (read_memory(registers->rsp, &caller, sizeof caller) != sizeof caller) return false;
-  long result = result_of(numbers[entry], registers);
+  long result = result_of(thread, numbers[entry], registers);
   registers->orig_rax = result < 0 ? numbers[entry] : -1;
   registers->rax = result;
   registers->rip = caller;
@@ -140,9 +142,9 @@ static bool emulate_vdso(VdsoEntry entry, Registers *registers) {
 }
 
 // Returns true if the faulting instruction has been executed on the registers.
-bool emulate_instruction(Registers *registers) {
+bool emulate_instruction(const Thread *thread, Registers *registers) {
   for (int entry = 0; entry < VDSO_COUNT; entry++)
-    if (registers->rip == setup.vdso[entry] && registers->rip != 0) return emulate_vdso(entry, registers);
+    if (registers->rip == setup.vdso[entry] && registers->rip != 0) return emulate_vdso(thread, entry, registers);
   uint8_t code[3] = {0};
   read_memory(registers->rip, code, sizeof code);
   bool is_rdtscp = memcmp(code, "\x0f\x01\xf9", 3) == 0;
@@ -150,7 +152,7 @@ bool emulate_instruction(Registers *registers) {
   uint64_t tsc = home_tsc();
   registers->rax = (uint32_t)tsc;
   registers->rdx = tsc >> 32;
-  if (is_rdtscp) registers->rcx = 0;
+  if (is_rdtscp) registers->rcx = thread->context.cpu;
   registers->rip += is_rdtscp ? 3 : 2;
   return true;
 }

@@ -2,8 +2,6 @@
 // No step waits for the thread, because page faults and other threads must be served meanwhile.
 #include "home.h"
 
-#define SIGNAL_BIT(signal) (1UL << ((signal)-1))
-
 static void resume(Thread *thread, HomeState state, int signal) {
   thread->state = state;
   trace(thread, state == STEPPING ? PTRACE_SINGLESTEP : PTRACE_SYSCALL, 0, signal);
@@ -63,6 +61,8 @@ static void end_unless_signalled(Thread *thread) {
 
 // The kernel builds the handler's frame, and stops before the handler's first instruction.
 static void deliver(Thread *thread, int signal) {
+  if (may_be_short_transfer(thread->context.registers) && !has_handler(signal))
+    recall("a signal interrupted a large read or write");
   set_registers(thread, thread->context.registers);
   trace(thread, PTRACE_INTERRUPT, 0, 0);
   resume(thread, DELIVERING, signal);
@@ -107,11 +107,19 @@ void begin_trip(Thread *thread, TripKind kind) {
   resume(thread, STEPPING, 0);
 }
 
+static bool has_opened_for_writing(const Registers *call) {
+  bool is_open = call->orig_rax == SYS_open;
+  return (is_open || call->orig_rax == SYS_openat) && (long)call->rax >= 0 &&
+         ((is_open ? call->rsi : call->rdx) & O_ACCMODE) != O_RDONLY;
+}
+
 static void end_call(Thread *thread) {
   Context *context = &thread->context;
   context->registers = repeatable(get_registers(thread));
   context->blocked_ns = clock_ns(CLOCK_MONOTONIC) - thread->since;
   add_away_time(thread, &context->registers, context->thread_cpu_ns, context->process_cpu_ns);
+  if (has_opened_for_writing(&context->registers) && can_change_mapped_file(context->registers.rax))
+    recall("it opened a file for writing that it has mapped privately");
   // Runtimes signal their own threads to collect garbage, and wait for them.
   Thread *target = context->registers.orig_rax == SYS_tgkill ? find_thread(context->registers.rsi) : NULL;
   if (target != NULL && target->state == IDLE && !target->is_signalled) park(target);
@@ -133,8 +141,11 @@ static void end_step(Thread *thread, int signal) {
   trace(thread, PTRACE_SETSIGMASK, sizeof(uint64_t), (uint64_t)&thread->signal_mask);
   trace(thread, PTRACE_GETSIGINFO, 0, (uint64_t)&info);
   thread->context.registers = get_registers(thread);
-  if (signal == SIGTRAP && (info.si_code == TRAP_TRACE || info.si_code == TRAP_BRKPT)) end_unless_signalled(thread);
-  else deliver(thread, signal);
+  if (signal == SIGTRAP && (info.si_code == TRAP_TRACE || info.si_code == TRAP_BRKPT))
+    return end_unless_signalled(thread);
+  // The signal stays pending, and would prevent every step.
+  if (thread->signal_mask & SIGNAL_BIT(signal)) recall("a blocked SIGTRAP is pending");
+  deliver(thread, signal);
 }
 
 void continue_trip(Thread *thread, Stop stop) {

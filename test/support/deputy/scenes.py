@@ -1,7 +1,18 @@
 """Self-checking programs for the deputy's tests. `scenes.py NAME` repeats that scene until its input ends."""
-import ctypes, fcntl, hashlib, mmap, os, resource, select, signal, socket, sqlite3, struct, sys, tempfile, threading, time
+import ctypes, errno, fcntl, hashlib, mmap, os, random, resource, select, signal, socket, sqlite3, struct, sys
+import tempfile, threading, time
 
 libc = ctypes.CDLL(None, use_errno=True)
+libc.syscall.restype = ctypes.c_long
+MMAP, MPROTECT, MUNMAP, MREMAP, MADVISE = 9, 10, 11, 25, 28
+PAGE, READ_WRITE, ANONYMOUS, MAP_FIXED, MREMAP_MAYMOVE = 4096, 3, 0x22, 0x10, 1
+UNUSED_ADDRESS = 1 << 44
+
+
+def call(*numbers):
+    """Returns the result of a system call, or its negated error."""
+    result = libc.syscall(*map(ctypes.c_long, numbers))
+    return -ctypes.get_errno() if result == -1 else result
 
 
 def rounds():
@@ -32,14 +43,24 @@ def sockets():
             assert connection.recv(len(data), socket.MSG_WAITALL) == data
 
 
+def datagrams():
+    """MSG_WAITALL does not join datagrams, so these short reads are complete."""
+    ours, theirs = socket.socketpair(type=socket.SOCK_DGRAM)
+    for _ in rounds():
+        for _ in range(50):
+            theirs.send(b"short")
+            assert ours.recv(100, socket.MSG_WAITALL) == b"short"
+
+
 def identity():
     def look():
         link = os.readlink("/proc/self")
         return os.getpid(), os.getppid(), threading.get_native_id(), os.getuid(), link, os.listdir("/proc/self/fd")
 
-    first = look()
+    first, cpu = look(), max(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, [cpu])
     for _ in rounds():
-        assert look() == first
+        assert look() == first and libc.sched_getcpu() == cpu
 
 
 def shared_memory():
@@ -120,6 +141,134 @@ def memory():
     assert locked.value == b"locked"
 
 
+def remap_randomly(base, is_over):
+    """Changes eight pages, and compares what the program and its kernel see with a model."""
+    choose, model = random.Random(base).randrange, {}
+    reader, writer = os.pipe()
+    while not is_over():
+        page, action = base + choose(8) * PAGE, choose(6)
+        if page not in model:
+            assert call(MPROTECT, page, PAGE, READ_WRITE) == -errno.ENOMEM
+            assert call(MMAP, page, PAGE, 0, ANONYMOUS, -1, 0) == page and call(MPROTECT, page, PAGE, READ_WRITE) == 0
+            model[page] = bytes(8)
+        view = (ctypes.c_char * 8).from_address(page)
+        assert view.raw == model[page]
+        if action == 0:
+            assert call(MUNMAP, page, PAGE) == 0 and libc.write(writer, view, 8) == -1
+            del model[page]
+        elif action == 1:
+            assert call(MADVISE, page, PAGE, mmap.MADV_DONTNEED) == 0
+            model[page] = bytes(8)
+        elif action == 2:
+            assert call(MMAP, page, PAGE, READ_WRITE, ANONYMOUS | MAP_FIXED, -1, 0) == page
+            model[page] = bytes(8)
+        elif action == 3:
+            os.write(writer, view)
+            assert os.read(reader, 8) == model[page]
+        else:
+            model[page] = os.urandom(8)
+            os.write(writer, model[page])
+            os.readv(reader, [view])
+
+
+def mappings():
+    is_over = threading.Event()
+    bases = [UNUSED_ADDRESS, UNUSED_ADDRESS + 8 * PAGE]
+    workers = [threading.Thread(target=remap_randomly, args=(base, is_over.is_set)) for base in bases]
+    for worker in workers:
+        worker.start()
+    for _ in rounds():
+        pass
+    is_over.set()
+    for worker in workers:
+        worker.join()
+
+
+def allocations():
+    """Makes 2,000 memory calls once its input ends."""
+    for _ in rounds():
+        pass
+    for _ in range(1000):
+        address = call(MMAP, 0, 64 * PAGE, READ_WRITE, ANONYMOUS, -1, 0)
+        assert ctypes.string_at(address, 1) == b"\0"
+        ctypes.memset(address, 1, 1)
+        assert call(MUNMAP, address, 64 * PAGE) == 0
+
+
+def memory_limit():
+    resource.setrlimit(resource.RLIMIT_AS, (256 << 20, 256 << 20))
+    size = 32 << 20
+    for _ in rounds():
+        results = [call(MMAP, UNUSED_ADDRESS + index * size, size, 0, ANONYMOUS, -1, 0) for index in range(8)]
+        assert results[-1] == -errno.ENOMEM
+        for address in results:
+            assert address < 0 or call(MUNMAP, address, size) == 0
+
+
+def joined_mappings():
+    """Linux joins neighbouring mappings only if at most one has been touched, which differs between the two sides."""
+    for _ in rounds():
+        for index in (0, 2, 1):
+            ctypes.memset(call(MMAP, UNUSED_ADDRESS + index * PAGE, PAGE, READ_WRITE, ANONYMOUS, -1, 0), index + 1, 1)
+        assert call(MMAP, UNUSED_ADDRESS + 4 * PAGE, PAGE, 0, ANONYMOUS | MAP_FIXED, -1, 0) > 0
+        moved = call(MREMAP, UNUSED_ADDRESS, 3 * PAGE, 5 * PAGE, MREMAP_MAYMOVE)
+        assert moved == -errno.EFAULT or ctypes.string_at(moved, 5 * PAGE)[::PAGE] == bytes([1, 2, 3, 0, 0])
+        assert (call(MUNMAP, UNUSED_ADDRESS, 3 * PAGE) if moved < 0 else call(MUNMAP, moved, 5 * PAGE)) == 0
+
+
+def blocked_transfer():
+    """Sends more than a socket holds. The peer reads once the input ends."""
+    parts = [os.urandom(size) for size in (1, 700_000, 0, 300_000)]
+    data = b"".join(parts)
+    ours, theirs = socket.socketpair()
+    if os.fork() == 0:
+        ours.close()
+        select.select([theirs], [], [])
+        print("blocked", flush=True)
+        sys.stdin.read()
+        os._exit(theirs.makefile("rb").read() != data)
+    file = tempfile.TemporaryFile(buffering=0)
+    file.write(data)
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    print("ready", flush=True)
+    signal.sigwait([signal.SIGUSR1])
+    sent = {
+        "write": lambda: os.write(ours.fileno(), data),
+        "writev": lambda: os.writev(ours.fileno(), parts),
+        "sendmsg": lambda: ours.sendmsg(parts),
+        "sendfile": lambda: os.sendfile(ours.fileno(), file.fileno(), 0, len(data)),
+    }[sys.argv[2]]()
+    ours.close()
+    assert (sent, os.wait()[1]) == (len(data), 0)
+
+
+def mapped_file():
+    """Changes a file that it has mapped privately."""
+    with tempfile.NamedTemporaryFile(buffering=0, delete=False) as file:
+        file.write(b"old")
+    reader = os.open(file.name, os.O_RDONLY)
+    view = mmap.mmap(reader, 3, mmap.MAP_PRIVATE, mmap.PROT_READ)
+    if sys.argv[2] == "before":
+        writer = os.open(file.name, os.O_WRONLY)
+    for _ in rounds():
+        pass
+    assert view[:] == b"old"
+    if sys.argv[2] == "after":
+        writer = os.open(file.name, os.O_WRONLY)
+    os.write(writer, b"new")
+    os.unlink(file.name)
+    assert view[:] == b"new"
+
+
+def blocked_trap():
+    shared = mmap.mmap(-1, 1)
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTRAP])
+    os.kill(os.getpid(), signal.SIGTRAP)
+    for _ in rounds():
+        shared[0] = 1
+    assert signal.sigpending() == {signal.SIGTRAP}
+
+
 def threads():
     failures, is_over = [], threading.Event()
 
@@ -169,6 +318,12 @@ def steps():
             file.write(b"%d\n" % count)
         file.seek(0)
         assert file.read().split() == [b"%d" % step for step in range(1, count + 1)]
+
+
+def loop():
+    print("ready", flush=True)
+    while True:
+        pass
 
 
 def crash():
