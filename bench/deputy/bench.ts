@@ -6,22 +6,48 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { agentDirectory } from '../../src/cli/package.ts';
-import { Mover } from '../../test/support/deputy/moves.ts';
+import { Mover, type Network, type Side } from '../../test/support/deputy/moves.ts';
+import { withGigabitLink } from './link.ts';
 
 const work = join(agentDirectory, '../../bench/deputy/work.py');
 
-const workloads = [
-  { name: 'compute', unit: 'ms' },
-  { name: 'call', unit: 'µs' },
-  { name: 'round_trip', unit: 'µs' },
-  { name: 'write', unit: 'MB/s' },
-  { name: 'read', unit: 'MB/s' },
+const linkLoads = [
+  { bytes: 1, label: 'bare TCP round trip, µs' },
+  { bytes: 65_536, label: 'bare TCP, an answer to each 64 KB, MB/s' },
 ] as const;
 
-async function measure(name: string, scale: number, isAway: boolean, top: string): Promise<number> {
-  const child = spawn('/usr/bin/python3', [work, name, String(scale)], { stdio: ['pipe', 'pipe', 'inherit'] });
+const workloads = [
+  { name: 'compute', label: 'computing, ms' },
+  { name: 'call', label: 'one system call, µs' },
+  { name: 'exchange', label: 'a byte to a local server and back, µs' },
+  { name: 'write_pipe', label: 'writing to a pipe, MB/s' },
+  { name: 'read_pipe', label: 'reading from a pipe, MB/s' },
+  { name: 'write_socket', label: 'writing to a socket, MB/s' },
+  { name: 'read_socket', label: 'reading from a socket, MB/s' },
+] as const;
+
+function startWork(side: Side, ...words: readonly string[]) {
+  const [program = '', ...args] = [...side.enter, '/usr/bin/python3', work, ...words];
+  return spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+}
+
+/** Sends messages between the two nodes without the deputy, and waits for an answer to each. */
+async function measureLink({ home, guest }: Network, scale: number, bytes: number): Promise<number> {
+  const words = [String(scale), home.address, String(bytes)];
+  const server = startWork(home, 'link_server', ...words);
+  await once(server.stdout, 'data');
+  const client = startWork(guest, 'link_client', ...words);
+  client.stdin.end();
+  const [output] = await Promise.all([text(client.stdout), once(server, 'exit')]);
+  const result = Number(output.split('\n')[1]);
+  if (!(result > 0)) throw new Error('the bare link has failed');
+  return result;
+}
+
+async function measure(name: string, scale: number, isAway: boolean, top: string, network: Network): Promise<number> {
+  const child = startWork(network.home, name, String(scale));
   await once(child.stdout, 'data');
-  const mover = new Mover(join(agentDirectory, 'farm-deputy'), top, child.pid ?? 0);
+  const mover = new Mover(join(agentDirectory, 'farm-deputy'), top, child.pid ?? 0, network);
   if (isAway) await mover.leave();
   const output = text(child.stdout);
   child.stdin.end();
@@ -34,18 +60,27 @@ async function measure(name: string, scale: number, isAway: boolean, top: string
 
 const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 
+async function printTable(rounds: number, scale: number, top: string, network: Network): Promise<void> {
+  console.log('| workload | at home | away |\n|---|---:|---:|');
+  for (const { bytes, label } of linkLoads) {
+    const results: number[] = [];
+    for (let round = 0; round < rounds; round++) results.push(await measureLink(network, scale, bytes));
+    console.log(`| ${label} | | ${median(results).toFixed(1)} |`);
+  }
+  for (const { name, label } of workloads) {
+    const [home, away]: [number[], number[]] = [[], []];
+    for (let round = 0; round < rounds; round++) {
+      home.push(await measure(name, scale, false, top, network));
+      away.push(await measure(name, scale, true, top, network));
+    }
+    console.log(`| ${label} | ${median(home).toFixed(1)} | ${median(away).toFixed(1)} |`);
+  }
+}
+
 export async function bench(rounds: number, scale: number): Promise<void> {
   const top = mkdtempSync(join(tmpdir(), 'farm-deputy-bench-'));
   try {
-    console.log('| workload | at home | away |\n|---|---:|---:|');
-    for (const { name, unit } of workloads) {
-      const [home, away]: [number[], number[]] = [[], []];
-      for (let round = 0; round < rounds; round++) {
-        home.push(await measure(name, scale, false, top));
-        away.push(await measure(name, scale, true, top));
-      }
-      console.log(`| ${name}, ${unit} | ${median(home).toFixed(1)} | ${median(away).toFixed(1)} |`);
-    }
+    await withGigabitLink((network) => printTable(rounds, scale, top, network));
   } finally {
     rmSync(top, { recursive: true });
   }

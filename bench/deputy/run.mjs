@@ -1,5 +1,5 @@
-// npm run bench:deputy: the same program at home and away, with both sides of farm-deputy on this machine's loopback
-// interface. Needs root and python3.
+// npm run bench:deputy: the same program at home and away, with the two sides of farm-deputy in network namespaces that
+// a link of 1 Gbit/s joins. Needs root, iproute2 and python3.
 //
 // Options: --rounds 5; --smoke is one round with a hundredth of the work
 import { parseArgs } from 'node:util';
@@ -9,7 +9,7 @@ import { within } from '../smoke.mjs';
 const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '5' }, smoke: { type: 'boolean', default: false } },
 });
-ready(['python3']);
+ready(['iproute2', 'python3']);
 // Imported late, since esbuild may only just have been installed.
 const { bundle } = await import('../bundle.mjs');
 const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('deputy/bench')));

@@ -2,6 +2,7 @@
 import os, socket, sys, time
 
 BLOCK = 1 << 16
+LINK_PORT = 7
 
 
 def seconds_for(count, step):
@@ -15,17 +16,23 @@ def seconds_for(count, step):
     return (time.perf_counter() - began) / count
 
 
-def with_peer(serve):
-    """Returns a TCP connection to a child that stays at home."""
-    listener = socket.create_server(("127.0.0.1", 0))
+def socket_ends():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return socket.create_connection(listener.getsockname()).detach(), listener.accept()[0].detach()
+
+
+def with_peer(ends, serve):
+    """Returns the first end. A child that stays at home serves the other."""
+    ours, theirs = ends
     if os.fork() == 0:
-        peer = listener.accept()[0]
+        os.close(ours)
         try:
-            while serve(peer):
+            while serve(theirs):
                 pass
         finally:
             os._exit(0)
-    return socket.create_connection(listener.getsockname())
+    os.close(theirs)
+    return ours
 
 
 def compute():
@@ -36,27 +43,66 @@ def call():
     return 1e6 * seconds_for(10_000, os.getppid)
 
 
-def round_trip():
-    connection = with_peer(lambda peer: peer.send(peer.recv(1)))
-    return 1e6 * seconds_for(5_000, lambda: (connection.send(b"x"), connection.recv(1)))
+def exchange():
+    end = with_peer(socket_ends(), lambda peer: os.write(peer, os.read(peer, 1)))
+    return 1e6 * seconds_for(5_000, lambda: (os.write(end, b"x"), os.read(end, 1)))
 
 
-def write():
-    connection, buffer, data = with_peer(lambda peer: peer.recv(BLOCK)), bytearray(BLOCK), os.urandom(2 * BLOCK)
+def link_server():
+    """Answers each message of the given size with one byte."""
+    listener = socket.create_server((sys.argv[3], LINK_PORT))
+    print("ready", flush=True)
+    peer, size = listener.accept()[0], int(sys.argv[4])
+    while peer.recv(size, socket.MSG_WAITALL):
+        peer.send(b"x")
+    sys.exit()
+
+
+def link_client():
+    connection, data = socket.create_connection((sys.argv[3], LINK_PORT)), bytes(int(sys.argv[4]))
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    seconds = seconds_for(2_000, lambda: (connection.sendall(data), connection.recv(1)))
+    return 1e6 * seconds if len(data) == 1 else len(data) / 1e6 / seconds
+
+
+def write(ends):
+    end, buffer, data = with_peer(ends, lambda peer: os.read(peer, BLOCK)), bytearray(BLOCK), os.urandom(2 * BLOCK)
     offsets = iter(range(1 << 30))
 
     def step():
         offset = next(offsets) % BLOCK
         buffer[:] = memoryview(data)[offset : offset + BLOCK]
-        connection.sendall(buffer)
+        assert os.write(end, buffer) == BLOCK
 
     return BLOCK / 1e6 / seconds_for(2_000, step)
 
 
-def read():
-    data = os.urandom(BLOCK + 1)  # no two blocks are equal
-    connection, buffer = with_peer(lambda peer: peer.sendall(data) is None), bytearray(BLOCK)
-    return BLOCK / 1e6 / seconds_for(2_000, lambda: connection.recv_into(buffer, BLOCK, socket.MSG_WAITALL))
+def read(ends):
+    data, buffer = os.urandom(16 * BLOCK + 1), memoryview(bytearray(BLOCK))  # no two blocks are equal
+    file = open(with_peer(ends, lambda peer: os.write(peer, data)), "rb", 0)
+
+    def step():
+        done = 0
+        while done < BLOCK:
+            done += file.readinto(buffer[done:])
+
+    return BLOCK / 1e6 / seconds_for(2_000, step)
+
+
+def write_pipe():
+    return write(os.pipe()[::-1])
+
+
+def read_pipe():
+    return read(os.pipe())
+
+
+def write_socket():
+    return write(socket_ends())
+
+
+def read_socket():
+    return read(socket_ends())
 
 
 print(globals()[sys.argv[1]]())

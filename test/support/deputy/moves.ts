@@ -1,4 +1,4 @@
-// Drives both sides of farm-deputy over loopback, as two agents would.
+// Drives both sides of farm-deputy on this machine, as two agents would.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -19,6 +19,19 @@ const env = { ASAN_OPTIONS: 'detect_leaks=0' };
 /** The guest's node has been up for longer than the home. */
 const otherClock = ['/usr/bin/unshare', '--time', '--monotonic', '100000', '--boottime', '100000'];
 
+export interface Side {
+  readonly address: string;
+  /** The words that run a command in this side's network namespace. */
+  readonly enter: readonly string[];
+}
+
+export interface Network {
+  readonly home: Side;
+  readonly guest: Side;
+}
+
+const loopback: Side = { address: '127.0.0.1', enter: [] };
+
 export class Mover {
   /** What the deputies have printed, such as a sanitizer's report. */
   errors = '';
@@ -30,8 +43,10 @@ export class Mover {
   private readonly directory: string;
   private readonly pid: number;
   private readonly start: number;
+  private readonly network: Network;
 
-  constructor(program: string, top: string, pid: number) {
+  constructor(program: string, top: string, pid: number, network: Network = { home: loopback, guest: loopback }) {
+    this.network = network;
     this.program = program;
     this.directory = mkdtempSync(join(top, 'move-'));
     this.pid = pid;
@@ -41,19 +56,30 @@ export class Mover {
 
   /** Resolves once the process is away, or has stayed. `key`: what the home believes the key to be. */
   async leave({ mayMirror = true, key = '' } = {}): Promise<DeputyStatus> {
+    const { home, guest } = this.network;
     const realKey = randomBytes(64).toString('hex');
     this.guest = this.spawn(
-      [...otherClock, this.program, 'guest', '127.0.0.1', '127.0.0.1', 'keep-cpuid'],
+      [...guest.enter, ...otherClock, this.program, 'guest', guest.address, home.address, 'keep-cpuid'],
       join(this.directory, 'guest'),
     );
     this.guest.stdin?.end(realKey);
     const [port] = await once(this.guest.stdout ?? this.guest, 'data');
-    const request = [++this.attempt, '127.0.0.1', Number(String(port)), key || realKey, this.awayMs, Number(mayMirror)];
+    const request = [
+      ++this.attempt,
+      guest.address,
+      Number(String(port)),
+      key || realKey,
+      this.awayMs,
+      Number(mayMirror),
+    ];
     replaceFile(this.directory, 'request', request.join(' '));
     const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
     while (isWaiting() && this.home?.kill('SIGURG')) await delay(5);
     if (isWaiting())
-      this.home = this.spawn([this.program, 'home', String(this.pid), String(this.start)], this.directory);
+      this.home = this.spawn(
+        [...home.enter, this.program, 'home', String(this.pid), String(this.start)],
+        this.directory,
+      );
     return await this.until(() => true);
   }
 
