@@ -264,10 +264,12 @@ void return_changes(const Thread *thread, const Registers *call) {
     send_pages(ranges, count, is_link_lost);
     return;
   }
-  // Bulk transfers keep their buffers, because the next call probably uses the same ones.
+  // Bulk transfers keep their buffers, because one of the next calls probably uses the same ones.
+  static size_t bulk_pages;
   Range input = input_buffer(call), output = output_buffer(call);
-  size_t bulk_pages = (input.end - input.start + MIN(output.end - output.start, MEGABYTE)) / PAGE;
-  if (twin_count > MAX_KEPT_PAGES + 4 * MIN(bulk_pages, MEGABYTE / PAGE)) give_back(thread, input);
+  size_t pages = MIN(input.end - input.start + output.end - output.start, MEGABYTE) / PAGE;
+  bulk_pages = MAX(pages, bulk_pages * 7 / 8);
+  if (twin_count > MAX_KEPT_PAGES + 4 * bulk_pages) give_back(thread, input);
   else send_changes(input);
 }
 

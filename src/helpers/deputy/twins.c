@@ -4,6 +4,9 @@
 
 #include <limits.h>
 
+// Small frames let both sides encrypt and decrypt while the network carries others. Each costs a system call.
+#define PAGES_PER_FRAME 4
+
 typedef struct {
   uint64_t page;
   uint8_t *bytes;
@@ -101,7 +104,7 @@ void send_changes(Range written) {
     for (size_t at = 0; at < readable; at++) {
       if (memcmp(now + at * PAGE, twins[index + at].bytes, PAGE) == 0) continue;
       send_page_changes(&twins[index + at], now + at * PAGE, written);
-      if (++changed % 64 == 0) link_flush();
+      if (++changed % PAGES_PER_FRAME == 0) link_flush();
     }
     index += MIN(count, readable + 1); // an unreadable page has been unmapped
   }
