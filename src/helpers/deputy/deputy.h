@@ -77,7 +77,7 @@ typedef enum {
   MSG_START,   // the copy is complete
   MSG_CLOCKS,  // Clocks
   MSG_RESUME,  // Context at the end of a trip
-  MSG_MAP,     // system call number and six arguments that repeat a change of the memory map
+  MSG_ALLOW,   // `value`: the changes of the memory map that the copy may make without a trip
   MSG_LOADED,  // contents of a file mapping at `address`; `value`: its protection
   MSG_FETCH,   // asks for `value` bytes at `address`
   MSG_FORGET,  // home no longer has `value` bytes at `address`
@@ -97,6 +97,7 @@ typedef enum {
   // In both directions.
   MSG_PAGES,   // memory contents at `address`
   MSG_CHANGES, // changed bytes of lent pages
+  MSG_MAP,     // system call number and six arguments that repeat a change of the memory map
 } MessageType;
 
 typedef enum {
@@ -124,6 +125,7 @@ void link_open(int socket, const char *hex_key, bool is_home);
 void link_set_timeout(int seconds);
 void link_close(void);
 void link_send(Header header, const void *data);
+void link_send_lazily(Header header, const void *data);
 void link_discard_queued(void);
 void link_flush(void);
 void link_read(void);
@@ -142,6 +144,7 @@ typedef struct {
   int64_t thread_cpu_ns, process_cpu_ns; // CPU time of the copy; only set for calls that read a CPU clock
   int64_t blocked_ns;                    // time that the call took at home
   uint64_t components;                   // XSAVE components in `vectors`, packed after the FXSAVE area
+  uint32_t cpu;                          // the home's CPU on which the thread seems to run
   uint32_t vectors_size;
   uint8_t vectors[3072];
 } Context;
@@ -176,7 +179,7 @@ typedef struct {
   struct __ptrace_rseq_configuration rseq;
   uint64_t signal_mask; // saved while the thread executes a single instruction
   int64_t away_ns;      // CPU time of earlier stays
-  uint64_t transferred; // bytes of an interrupted transfer that is being completed
+  bool is_transferring; // completes the interrupted transfer in `context`
 } Thread;
 
 // The process that this side traces: the original or the copy.
@@ -229,6 +232,7 @@ typedef struct {
   uint64_t start, end;
   uint32_t kind, protection;
   bool is_stack, is_locked;
+  uint64_t inode;
 } Region;
 
 typedef struct {
@@ -254,6 +258,7 @@ typedef enum { PAGES_PRESENT, PAGES_WRITTEN, PAGES_WRITTEN_RESET } PageFilter;
 size_t scan_pages(PageFilter filter, uint64_t start, uint64_t end, const Range **ranges);
 void send_pages(const Range *ranges, size_t count, bool is_atomic);
 void receive_pages(const Message *message, bool is_tracked);
+void send_memory_call(const Thread *thread, uint64_t number, const uint64_t arguments[6]);
 
 // twins.c
 
@@ -267,6 +272,7 @@ void apply_changes(const Message *message);
 
 // calls.c
 
+bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind);
 bool is_local_futex(const Registers *call);
 bool reads_cpu_clock(const Registers *call);
 bool is_memory_call(const Registers *call);

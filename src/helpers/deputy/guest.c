@@ -59,7 +59,8 @@ static void proceed(Thread *thread) {
     thread->state = HELD;
   } else if (thread->is_signalled) {
     start_trip(thread, TRIP_SIGNAL);
-  } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers)) {
+  } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers) &&
+             !answer_memory_call(thread, registers)) {
     start_trip(thread, TRIP_CALL);
   } else if (is_in_call(registers)) {
     Registers call = with_local_deadline(thread, *registers);
@@ -91,7 +92,7 @@ static void handle_signal(Thread *thread, int signal) {
   if (signal == SIGSYS) fail("it made a system call that the copy may not make");
   if (signal == SIGTRAP && info.si_code == SI_KERNEL) registers->rip--; // int3
   if (is_recalled) return proceed(thread);
-  if (signal == SIGSEGV && emulate_instruction(registers))
+  if (signal == SIGSEGV && emulate_instruction(thread, registers))
     return (long)registers->orig_rax < 0 ? proceed(thread) : start_trip(thread, TRIP_VDSO);
   if (signal != SIGSEGV || !is_unloaded_file((uint64_t)info.si_addr)) return start_trip(thread, TRIP_INSTRUCTION);
   travel(thread);
@@ -172,6 +173,9 @@ static void handle_message(const Message *message) {
     return finish_load(returning_thread(message), message);
   case MSG_MAP:
     return repeat_memory_call(returning_thread(message), message);
+  case MSG_ALLOW:
+    memory_allowance = header->value;
+    return;
   case MSG_PAGES:
     return receive_pages(message, true);
   case MSG_CHANGES:
@@ -247,8 +251,8 @@ static void build_copy(bool traps_cpuid) {
       handle_message(&message);
     }
   }
-  start_tracking();
   link_send((Header){.type = MSG_READY, .value = components}, NULL);
+  start_tracking();
 }
 
 static bool are_all_held(void) {

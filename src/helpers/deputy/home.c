@@ -106,7 +106,10 @@ static void depart(uint64_t start_ticks) {
     }
   }
   send_memory();
-  EACH_THREAD(thread) send_context(MSG_THREAD, thread, thread->tid);
+  EACH_THREAD(thread) {
+    thread->context.cpu = first_cpu(thread);
+    send_context(MSG_THREAD, thread, thread->tid);
+  }
   send_clocks();
   link_send((Header){.type = MSG_START}, NULL);
   expect_ready();
@@ -128,6 +131,9 @@ static void handle_message(const Message *message) {
     payload(message, &progress, sizeof progress);
     if (is_cpu_timer_due(progress.cpu_ns)) recall("a timer of its CPU time is about to fire");
     report("away");
+    break;
+  case MSG_MAP:
+    follow_memory_call(message);
     break;
   case MSG_EVICT:
     recall(message->header.value == EVICT_CALL ? "it made a system call that only works at home"

@@ -23,7 +23,26 @@ static void unmirror(void) {
 // The copy is complete, and equals the original.
 void start_tracking(void) {
   const Range *ranges;
-  scan_pages(PAGES_WRITTEN_RESET, 0, USER_TOP, &ranges);
+  if (setup.is_mirrored) scan_pages(PAGES_WRITTEN_RESET, 0, USER_TOP, &ranges);
+  else unmirror();
+}
+
+// mremap(2) takes only a single mapping, and the copy may have several where the original has one.
+static void move_in_parts(const Thread *thread, uint64_t from, uint64_t size, uint64_t to) {
+  long result = INJECT(thread, mremap, from, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, to);
+  if (result == -EFAULT && size > PAGE) {
+    uint64_t half = PAGE_DOWN(size / 2);
+    move_in_parts(thread, from, half, to);
+    move_in_parts(thread, from + half, size - half, to + half);
+  } else {
+    check_call(result, "mremap");
+  }
+}
+
+static long grow_in_parts(const Thread *thread, uint64_t from, uint64_t size, uint64_t new_size, uint64_t to) {
+  if (to != from) move_in_parts(thread, from, size, to);
+  MUST_INJECT(thread, mremap, to + size - PAGE, PAGE, new_size - size + PAGE);
+  return to;
 }
 
 void repeat_memory_call(const Thread *thread, const Message *message) {
@@ -32,6 +51,8 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
   Registers checked = {.orig_rax = call[0], .rdx = call[3]};
   if (!is_memory_call(&checked)) fail("system call %lu is no memory call", call[0]);
   long result = inject_call(thread, call[0], call + 1);
+  memory_allowance--;
+  if (result == -EFAULT && call[0] == SYS_mremap) result = grow_in_parts(thread, call[1], call[2], call[3], call[5]);
   // The original has got the same error for a range with a hole.
   if (result == -ENOMEM && (call[0] == SYS_mprotect || call[0] == SYS_madvise)) return;
   check_call(result, "a change of the memory map");
@@ -57,7 +78,7 @@ static int64_t cost_of_written(PageFilter filter, const Range **ranges, size_t *
 bool is_checkpoint_affordable(void) {
   const Range *ranges;
   size_t count;
-  if (!is_mirrored || !setup.is_mirrored || thread_count > 1) return false;
+  if (!is_mirrored || thread_count > 1) return false;
   int64_t cost = cost_of_written(PAGES_WRITTEN, &ranges, &count);
   return 2 * cost <= credit_ns;
 }
@@ -66,7 +87,7 @@ bool is_checkpoint_affordable(void) {
 static bool mirror(void) {
   const Range *ranges;
   size_t count;
-  if (!setup.is_mirrored || thread_count > 1) return false;
+  if (thread_count > 1) return false;
   int64_t cost = cost_of_written(PAGES_WRITTEN_RESET, &ranges, &count);
   credit_ns -= cost;
   if (credit_ns >= 0) send_pages(ranges, count, true);
