@@ -175,15 +175,17 @@ describe('a self-contained job on the other node', () => {
 });
 
 it('an ordinary job computes on the node that runon names, and the server lists and kills it', async () => {
-  const there = 'until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done 2> /dev/null';
-  const pid = await onConsole(lab, 'n1', `runon n2 awk 'BEGIN { while (1) i++ }' & P=$!; ${there}; echo $P`, 120);
+  // An interactive shell may forget a job's status once it has reported it, so a subshell waits.
+  const start = `(runon n2 awk 'BEGIN { while (1) i++ }' & echo $! > /run/pid; wait $!; echo $? > /run/status) &`;
+  const there = 'until P=$(cat /run/pid) && [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done 2> /dev/null';
+  const pid = await onConsole(lab, 'n1', `${start} ${there}; echo $P`, 120);
   const [job] = JSON.parse(farm(directory, 'job', 'list', '--json')).jobs;
   expect(job).toMatchObject({ pid: Number(pid), node: 2, locked: true, args: ['awk', 'BEGIN { while (1) i++ }'] });
   const checkpoint = spawnSync(process.execPath, [command, '-C', directory, 'job', 'checkpoint', job.id]);
   expect(String(checkpoint.stderr)).toContain('only a self-contained job has checkpoints');
   expect(await onConsole(lab, 'n1', 'migrate $P home; cat /hpc/jobs/$P/where /proc/$P/comm')).toBe('0\nawk');
   farm(directory, 'job', 'kill', job.id);
-  expect(await onConsole(lab, 'n1', 'wait $P 2> /dev/null; echo $?')).toBe('143');
+  expect(await onConsole(lab, 'n1', 'until [ -s /run/status ]; do sleep 1; done; cat /run/status')).toMatch(/^143$/m);
 });
 
 /** A non-blocking lock attempt. */

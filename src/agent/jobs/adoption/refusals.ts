@@ -10,8 +10,8 @@ const logins =
   /\/(?:(?:serial-|console-|container-)?getty|sshd?|dropbear|lightdm|[gsx]dm3?|sddm|lxdm|greetd|xrdp(?:-sesman)?)(?:@[^/]*)?\.service$/;
 /** Cgroups of desktop components under a user's service manager: systemd.special(7). */
 const desktop = /\/user@\d+\.service\/(?:init\.scope|session\.slice|background\.slice)/;
-/** Cgroups managed by farm or Slurm. */
-const placed = /\/(?:farm-jobs|farm-agent\.service|farm-deputies|[^/]*slurm[^/]*)(?:\/|$)/;
+/** Cgroups managed by farm or Slurm, or outside the agent's cgroup namespace: cgroup_namespaces(7). */
+const placed = /\/(?:\.\.|farm-jobs|farm-agent\.service|farm-deputies|[^/]*slurm[^/]*)(?:\/|$)/;
 
 /**
  * `session`: started by a user. `service`: started by a service such as cron. `system`: a daemon, desktop component or

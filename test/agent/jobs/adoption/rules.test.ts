@@ -40,6 +40,7 @@ test.each([
   ['a step of Slurm', '/system.slice/slurmstepd.scope/job_7/step_0/user/task_0', 700, false, 'system'],
   ['a job', '/farm-jobs/1-700-123', 700, true, 'system'],
   ["the agent's criu", '/system.slice/farm-agent.service', 700, false, 'system'],
+  ["a program outside the agent's container", '/../2/user.slice/session', 700, true, 'system'],
   ['a thread of the kernel', '/', 2, false, 'system'],
 ])('the origin of %s', (_, cgroup, parent, hasLogin, origin) => {
   expect(originOf({ pid: 800, cgroup, parent, hasLogin })).toBe(origin);
