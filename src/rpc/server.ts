@@ -3,6 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { roomBacklog } from '../base/network/backlog.ts';
 import { openUdp } from '../base/network/datagrams.ts';
 import { claimPassedSocket } from '../base/network/passed-sockets.ts';
 import type { Service } from '../base/service.ts';
@@ -222,7 +223,7 @@ export function listen(server: Server, address: Ipv4, port: number): Promise<num
   return new Promise((resolve, reject) => {
     server.once('error', reject);
     const fd = claimPassedSocket({ transport: 'tcp', address, port });
-    server.listen(fd === undefined ? { port, host: address } : { fd }, () => {
+    server.listen(fd === undefined ? { port, host: address } : { fd }, roomBacklog, () => {
       server.off('error', reject);
       const bound = server.address();
       resolve(typeof bound === 'object' && bound !== null ? bound.port : port);

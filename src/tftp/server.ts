@@ -30,8 +30,8 @@ const defaultLimits: TftpLimits = { transfers: 1024, transfersPerClient: 16, win
 
 const busyLogIntervalMs = 1000;
 
-/** In single-port mode all ACKs share this buffer. Bytes, capped by net.core.rmem_max. */
-const sharedReceiveBuffer = 2 ** 22;
+/** Holds a room's requests, and in single-port mode all ACKs. Bytes, capped by net.core.rmem_max. */
+const receiveBuffer = 2 ** 22;
 
 export interface TftpServerOptions {
   readonly address: Ipv4;
@@ -68,7 +68,7 @@ export async function startTftpServer(options: TftpServerOptions): Promise<Servi
     address: options.address,
     port: options.port ?? 69,
     interface: options.interface,
-    ...(options.singlePort === true ? { receiveBuffer: sharedReceiveBuffer } : {}),
+    receiveBuffer,
   });
   return new TftpServer(options, socket);
 }

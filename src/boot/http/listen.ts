@@ -4,6 +4,7 @@ import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { roomBacklog } from '../../base/network/backlog.ts';
 import { claimPassedSocket } from '../../base/network/passed-sockets.ts';
 import { chownToDirectoryOwner } from '../../base/owner.ts';
 
@@ -23,7 +24,7 @@ export async function listen(server: Server, endpoint: HttpEndpoint): Promise<vo
       if ('socketPath' in endpoint) server.listen(endpoint.socketPath, bound);
       else {
         const fd = claimPassedSocket({ transport: 'tcp', ...endpoint });
-        server.listen(fd === undefined ? { port: endpoint.port, host: endpoint.address } : { fd }, bound);
+        server.listen(fd === undefined ? { port: endpoint.port, host: endpoint.address } : { fd }, roomBacklog, bound);
       }
     });
     if ('socketPath' in endpoint) {
