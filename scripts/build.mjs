@@ -80,7 +80,7 @@ await build({
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 const missing = compileDeputy(join(top, 'dist/agent/farm-deputy'));
-if (missing !== undefined) console.warn(`farm: without farm-deputy, programs migrate only under mosrun: ${missing}`);
+if (missing !== undefined) console.warn(`farm: without farm-deputy, only self-contained jobs migrate: ${missing}`);
 
 // Web UI assets, targeting browsers a few years old.
 const page = await build({

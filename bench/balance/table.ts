@@ -1,7 +1,7 @@
 // Writes the measurements of a lab as a Markdown table.
 
 /** Command prefix for each start method. A plain program must be adopted. */
-export const ways = { plain: '', mosrun: 'mosrun', placed: 'mosrun -b' } as const;
+export const ways = { plain: '', mosrun: 'mosrun --self-contained', placed: 'mosrun -b' } as const;
 export type Way = keyof typeof ways;
 
 /** One run of all jobs. */

@@ -15,7 +15,7 @@ const serverPrograms: Readonly<Record<string, string>> = {
 export const missingDeputyFinding: Finding = {
   check: 'farm-deputy',
   state: 'warn',
-  says: 'was not compiled when farm was installed, so programs migrate only under mosrun',
+  says: 'was not compiled when farm was installed, so only self-contained mosrun jobs migrate',
   remedy: 'apt-get install gcc libc6-dev libsodium-dev, and install farm again',
 };
 
