@@ -134,7 +134,7 @@ test("an agent reports its node's kernel, not the image build host's", async () 
 });
 
 itInLongForm('a large job is pre-copied while it runs', async () => {
-  const job = `mosrun -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
+  const job = `mosrun --self-contained -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
   const measured = `until grep -q '"memory":[0-9]\\{8\\}' /hpc/jobs/$P/info; do sleep 1; done 2> /dev/null`;
   await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; migrate $P n2; touch /run/enough; wait $P`, 300);
   // The source logs the migration after it has removed its copy.
@@ -144,7 +144,7 @@ itInLongForm('a large job is pre-copied while it runs', async () => {
 
 test('a node expels its guests before shutdown, and releases the locks of those that cannot migrate', async () => {
   const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
-  expect(await n1(`. /root/locks.sh; begin /tmp mosrun -L -j3; ${mapped}; go 2 2>&1`)).toMatch(
+  expect(await n1(`. /root/locks.sh; begin /tmp mosrun --self-contained -L -j3; ${mapped}; go 2 2>&1`)).toMatch(
     /^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s,
   );
   await n1(
