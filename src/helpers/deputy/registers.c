@@ -82,6 +82,13 @@ static struct iovec read_area(const Thread *thread) {
   return vector;
 }
 
+// A CPU may report a component as in use although it has its initial value, which is all zeros.
+static bool is_initial(int index) {
+  for (size_t at = 0; at < layout[index].size; at++)
+    if (area.bytes[layout[index].offset + at] != 0) return false;
+  return layout[index].size > 0;
+}
+
 // Returns false if the thread uses registers that are not transferred. Those stay as they are.
 bool save_vectors(Thread *thread) {
   Context *context = &thread->context;
@@ -90,6 +97,7 @@ bool save_vectors(Thread *thread) {
   context->vectors_size = FXSAVE_REGISTER_BYTES;
   context->components = area.in_use & components;
   for (int index = FIRST_EXTENDED; index <= LAST_EXTENDED; index++) {
+    if (((area.in_use & ~components) >> index & 1) && is_initial(index)) area.in_use &= ~(1ULL << index);
     if (!(context->components >> index & 1)) continue;
     memcpy(context->vectors + context->vectors_size, area.bytes + layout[index].offset, layout[index].size);
     context->vectors_size += layout[index].size;
