@@ -1,10 +1,10 @@
 // Compiles src/ to dist/ and bundles the node agent into one file. Run by `npm run build` and, through `prepare`, by
 // `npm install`.
-import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { compileDeputy, deputyNotice } from './compile-deputy.mjs';
+import { compileC, librariesNotice } from './compile-c.mjs';
 import { noticesOf } from './production-packages.mjs';
 
 const top = fileURLToPath(new URL('..', import.meta.url));
@@ -79,8 +79,11 @@ await build({
   outfile: join(top, 'dist/agent/farm-snapshot.cjs'),
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
-const missing = compileDeputy(join(top, 'dist/agent/farm-deputy'));
+const missing = compileC('deputy', join(top, 'dist/agent/farm-deputy'));
 if (missing !== undefined) console.warn(`farm: without farm-deputy, only self-contained jobs migrate: ${missing}`);
+mkdirSync(join(top, 'dist/initramfs'));
+const noPack = compileC('pack', join(top, 'dist/initramfs/farm-pack'));
+if (noPack !== undefined) console.warn(`farm: without farm-pack, every node boots from the server alone: ${noPack}`);
 
 // Web UI assets, targeting browsers a few years old.
 const page = await build({
@@ -123,5 +126,5 @@ const cli = await build({
 const copied = Object.values({ ...cli.metafile.outputs, ...page.metafile.outputs }).flatMap(({ inputs }) =>
   Object.entries(inputs).flatMap(([file, { bytesInOutput }]) => (bytesInOutput > 0 ? [file] : [])),
 );
-writeFileSync(join(top, 'dist/licences.txt'), noticesOf(copied) + deputyNotice);
+writeFileSync(join(top, 'dist/licences.txt'), noticesOf(copied) + librariesNotice);
 if (process.argv.includes('--metafile')) writeFileSync(join(top, 'dist/meta.json'), JSON.stringify(cli.metafile));

@@ -130,15 +130,17 @@ function commands(root, share) {
   for (const [shell, place] of Object.entries(places)) write(join(root, 'usr/share', place), farm('completion', shell));
 }
 
-/** lintian mistakes neo-async for a copy of async. farm-deputy is data here: it runs on the nodes. */
+/** lintian mistakes neo-async for a copy of async. The C programs are data here: they run on the nodes. */
 function overrides(root) {
   write(
     join(root, 'usr/share/lintian/overrides/farm'),
     [
       'embedded-javascript-library please use libjs-async *neo-async*',
-      'arch-independent-package-contains-binary-or-object *farm-deputy*',
-      'arch-dependent-file-in-usr-share *farm-deputy*',
-      'statically-linked-binary *farm-deputy*',
+      ...['farm-deputy', 'farm-pack'].flatMap((program) => [
+        `arch-independent-package-contains-binary-or-object *${program}*`,
+        `arch-dependent-file-in-usr-share *${program}*`,
+        `statically-linked-binary *${program}*`,
+      ]),
     ]
       .map((line) => `farm: ${line}\n`)
       .join(''),

@@ -7,8 +7,8 @@ import { fileURLToPath } from 'node:url';
 
 export const top = fileURLToPath(new URL('..', import.meta.url));
 
-/** Packages that compile farm-deputy. */
-const buildPackages = ['gcc', 'libc6-dev', 'libsodium-dev'];
+/** Packages that compile farm-deputy and farm-pack. */
+const buildPackages = ['gcc', 'libc6-dev', 'libsodium-dev', 'libzstd-dev'];
 
 /** Packages that build images and boot virtual machines. */
 export const bootPackages = [
@@ -162,8 +162,8 @@ function isInstalled(name) {
 export function build() {
   // The build writes this file last.
   const built = join(top, 'dist', 'licences.txt');
-  const hasDeputy = existsSync(join(top, 'dist', 'agent', 'farm-deputy'));
-  if (hasDeputy && existsSync(built) && statSync(built).mtimeMs > newest(join(top, 'src'))) return;
+  const hasC = ['agent/farm-deputy', 'initramfs/farm-pack'].every((path) => existsSync(join(top, 'dist', path)));
+  if (hasC && existsSync(built) && statSync(built).mtimeMs > newest(join(top, 'src'))) return;
   step('npm run build');
   run(process.execPath, [join(top, 'scripts', 'build.mjs')]);
 }

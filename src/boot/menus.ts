@@ -52,6 +52,7 @@ export function renderMenu(menu: TextMenu, templates: MenuTemplates, farmName: s
     memtest: plan.action === 'memtest',
     // Loaders that know their boot server use the bare path; others need a URL or a GRUB device.
     path,
+    initramfs: plan.partialInitramfs ?? 'initramfs',
     url: `${httpBase(plan)}${path}`,
     http: `http,${httpBase(plan).slice('http://'.length)}`,
     tftp: `tftp,${plan.server}`,

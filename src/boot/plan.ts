@@ -25,10 +25,18 @@ export interface BootPlan {
   readonly kernelArgs: readonly string[];
   /** Allows root access at the console: in the loader, and in the initramfs after a failure. */
   readonly consoleLogin?: boolean;
-  /** `ram` downloads the root file system as one file; `sha256` is in hex. */
+  /** Name of an initramfs with only this node's drivers. If absent, it gets the whole one. */
+  readonly partialInitramfs?: string | undefined;
+  /** `pack` names the image's boot pack. `ram` downloads the root file system as one file; `sha256` is in hex. */
   readonly root:
-    | { readonly kind: 'nfs' }
-    | { readonly kind: 'ram'; readonly file: string; readonly sha256: string; readonly bytes: number };
+    | { readonly kind: 'nfs'; readonly pack?: string }
+    | {
+        readonly kind: 'ram';
+        readonly file: string;
+        readonly sha256: string;
+        readonly bytes: number;
+        readonly fromPeers?: boolean;
+      };
   readonly loader: LoaderChoice;
   readonly action: BootAction;
   /**
@@ -111,9 +119,13 @@ function rootArgs(plan: BootPlan): readonly string[] {
   const { root } = plan;
   // `nocto` skips revalidation on open, halving a boot's NFS calls (nfs(5)). Safe because the root is private to the
   // node.
-  if (root.kind === 'nfs') return [`farm.root=${plan.server}:${exportPath(plan.image)},nocto`];
+  if (root.kind === 'nfs') {
+    const pack = root.pack === undefined ? [] : [`farm.pack=${imagePath(plan.image)}/${root.pack}`];
+    return [`farm.root=${plan.server}:${exportPath(plan.image)},nocto`, ...pack];
+  }
   const url = `${httpBase(plan)}${imagePath(plan.image)}/${root.file}`;
-  return [`farm.root=ram:${url},sha256=${root.sha256},bytes=${root.bytes},overlay=${overlayPath(plan.node)}`];
+  const peers = root.fromPeers === true ? ',peers=yes' : '';
+  return [`farm.root=ram:${url},sha256=${root.sha256},bytes=${root.bytes},overlay=${overlayPath(plan.node)}${peers}`];
 }
 
 function actionArgs({ action, node }: BootPlan): readonly string[] {

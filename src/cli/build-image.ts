@@ -8,7 +8,7 @@ import { imagesDirectory } from '../farm/config/directory.ts';
 import { recipeIn } from '../farm/images/own-recipes.ts';
 import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
 import { buildImage } from '../image/making/build.ts';
-import { squashfsFile } from '../image/manifest.ts';
+import { bootPackFile, squashfsFile } from '../image/manifest.ts';
 import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { imageKeyFile } from '../server/node-files.ts';
 import { openInterrupts } from './interrupts.ts';
@@ -44,7 +44,9 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
     progress.done(
       `image ${image.name} ${image.version}, kernel ${booted.release}, built in ${Math.round((Date.now() - started) / 1000)} s`,
     );
-    const sizes = ['kernel', 'initramfs', squashfsFile].map((path) => `${path} ${sizeText(contents[path]?.size ?? 0)}`);
+    const sizes = ['kernel', 'initramfs', squashfsFile, bootPackFile]
+      .filter((path) => path in contents)
+      .map((path) => `${path} ${sizeText(contents[path]?.size ?? 0)}`);
     progress.done(
       `${sizes.join(', ')}; ${initramfs.modules} modules in the initramfs, unpacked ${sizeText(initramfs.unpackedBytes)}`,
     );

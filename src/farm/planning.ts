@@ -2,10 +2,12 @@
 import type { BootAction, BootPlan } from '../boot/plan.ts';
 import { nextBoot } from '../boot/plan.ts';
 import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
+import { bootPackFile } from '../image/manifest.ts';
 import { BootNics } from './config/boot-nics.ts';
 import type { Farm, Node } from './config/farm.ts';
 import { type NicInUse, placeClient, type Register } from './config/places.ts';
 import type { Registry } from './config/registry.ts';
+import type { ImageParts } from './images/image-parts.ts';
 import type { Images, PackedRoot } from './images/images.ts';
 
 /** The sources of a boot plan besides farm.yaml. */
@@ -21,6 +23,9 @@ export interface BootSources {
   readonly nicInUse?: NicInUse;
   /** Returns the file that holds the image's whole root; undefined if the image has none. */
   readonly packedRoot?: (image: BootPlan['image']) => PackedRoot | undefined;
+  readonly parts?: Pick<ImageParts, 'hasPieces' | 'partialName'>;
+  /** Returns the modules that the node's initramfs needs, if they are known. */
+  readonly modules?: (node: Node) => readonly string[] | undefined;
 }
 
 /** Returns undefined if the image is not built, or lacks the packed root that a RAM root needs. */
@@ -31,6 +36,9 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
   const image = { name, version };
   const root = rootOf(profile.root, image, sources);
   if (root === undefined) return undefined;
+  const action = sources.ordered?.(node) ?? profile.boot;
+  // A shell or a reinstall program may need any driver.
+  const modules = action === 'default' ? sources.modules?.(node) : undefined;
   return {
     node: node.name,
     ...(node.mac === undefined ? {} : { mac: sources.nicInUse?.(node) ?? node.mac }),
@@ -41,9 +49,10 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     image,
     kernelArgs: [...profile.kernelArgs, ...sources.kernelArgs],
     consoleLogin: profile.consoleLogin,
+    partialInitramfs: modules && sources.parts?.partialName(`${name}/${version}`, modules),
     root,
     loader: profile.loader,
-    action: sources.ordered?.(node) ?? profile.boot,
+    action,
     failedBoots: sources.failedBoots?.(node) ?? 0,
   };
 }
@@ -57,11 +66,12 @@ function noPlanReason({ profile: { name, image, root } }: Node): string {
 function rootOf(
   kind: 'nfs' | 'ram',
   image: BootPlan['image'],
-  { packedRoot }: BootSources,
+  { packedRoot, parts }: BootSources,
 ): BootPlan['root'] | undefined {
-  if (kind === 'nfs') return { kind };
+  const hasPieces = (file: string): boolean => parts?.hasPieces(`${image.name}/${image.version}`, file) === true;
+  if (kind === 'nfs') return hasPieces(bootPackFile) ? { kind, pack: bootPackFile } : { kind };
   const packed = packedRoot?.(image);
-  return packed === undefined ? undefined : { kind, ...packed };
+  return packed === undefined ? undefined : { kind, ...packed, fromPeers: hasPieces(packed.file) };
 }
 
 /** The current farm, reread on every callback. */

@@ -37,6 +37,10 @@ export interface ImageManifest {
     readonly lacksFirmware?: readonly string[];
     /** True if it registers a boot key with the server. Absent before 0.3.0. */
     readonly registersKey?: boolean;
+    /** True if it reports its modules, and reboots if it is a partial one that lacks the NIC's. Absent before 0.3.0. */
+    readonly reportsModules?: boolean;
+    /** True if it has farm-pack. */
+    readonly usesPeers?: boolean;
   };
   /** Version of each package in the root. */
   readonly packages: Readonly<Record<string, string>>;
@@ -49,13 +53,17 @@ export interface ImageManifest {
 /** The packed root, for nodes that run from RAM. */
 export const squashfsFile = 'root.squashfs';
 
+/** The files that a boot reads, for nodes with an NFS root. */
+export const bootPackFile = 'boot.pack';
+
 export interface BuiltImage {
   readonly name: string;
   /** Twelve hex digits. */
   readonly version: string;
   /**
-   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, kernel, initramfs,
-   * loaders/, manifest.json, and NAME.sig beside each signed file.
+   * Directory of the version, `<images>/<name>/<version>`: root/, root.mtree, root.squashfs, boot.pack, kernel,
+   * initramfs and its parts, loaders/, manifest.json, NAME.pieces beside each file that nodes pass on, and NAME.sig
+   * beside each signed file.
    */
   readonly directory: string;
   readonly manifest: ImageManifest;

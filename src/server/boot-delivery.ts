@@ -48,6 +48,7 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
     // Persist consumption before sending the menu: a crash may lose the action but never repeats it.
     const action = await actions.menu(menuOf.name, clock.now());
     const menu = files.find(path, client, action ?? menuOf.profile.boot) ?? found;
+    bootTracker.modules.noteMenu(menuOf.name, menu.isPartial === true);
     bootTracker.fetched(menuOf.address, menu.stage, menu.detail);
     return menu.body;
   };

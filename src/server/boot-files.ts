@@ -1,4 +1,4 @@
-// Resolves a TFTP or HTTP path to a boot file: loader, menu, kernel, initramfs or squashfs root.
+// Resolves a TFTP or HTTP path to a boot file: loader, menu, kernel, initramfs, boot pack or squashfs root.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
@@ -8,12 +8,14 @@ import { type BootAction, type BootPlan, imagePath, kernelCommandLine, startsKer
 import { type MenuRequest, menuRequest } from '../boot/search-order.ts';
 import { imagesDirectory } from '../farm/config/directory.ts';
 import type { Node } from '../farm/config/farm.ts';
+import { ImageParts } from '../farm/images/image-parts.ts';
 import type { BootStage } from '../farm/machines/observed.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { type TftpFile, tftpBytes, tftpFileBelow } from '../tftp/tftp-files.ts';
 
 export type BootFileBody =
   | { readonly kind: 'text'; readonly text: string }
+  | { readonly kind: 'bytes'; readonly bytes: Buffer; readonly type: string }
   /** A file on disk. `patch` overrides the bytes at its offset when the file is served. */
   | {
       readonly kind: 'file';
@@ -29,6 +31,8 @@ export interface BootFileFound {
   readonly detail: string;
   /** The node whose boot action this file performs. Set for menus, and for kernels that a ROM loads without a menu. */
   readonly menuOf?: Node;
+  /** The menu names an initramfs with only some drivers. */
+  readonly isPartial?: boolean;
 }
 
 export interface BootFiles {
@@ -41,7 +45,7 @@ export interface BootFiles {
 
 /** Matches an image's boot files. Nothing else in an image is served. */
 const imageFile =
-  /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|root\.squashfs)(?:\.sig)?|kernel\.nbi|loaders\/[\w.-]+)$/;
+  /^images\/([a-z0-9][a-z0-9._-]*\/[0-9a-f]{12})\/((?:kernel|initramfs|(?:root\.squashfs|boot\.pack)(?:\.pieces)?)(?:\.sig)?|initramfs-[\w-]*|kernel\.nbi|loaders\/[\w.-]+)$/;
 /** Matches the bare file names that loaders use to request additional files. */
 const bareLoader = /^(?:[\w-]+\.(?:kpxe|pxe|efi|0|c32|nbi)|memtest)$/i;
 
@@ -58,6 +62,7 @@ export function bootFiles(
     grub: siblingTemplate(template, menuTemplateNames.grub),
   };
   const images = imagesDirectory(live.directory);
+  const parts = new ImageParts(live.directory);
 
   /** Identifies the node from the menu's path, or else from the client's address. */
   const nodeForRequest = ({ of }: MenuRequest, client: Ipv4): Node | undefined => {
@@ -92,7 +97,21 @@ export function bootFiles(
     const text = renderMenu(request.menu, templates, live.published.farm.name, boot);
     const body = { kind: 'text', text } as const;
     if (request.menu === 'autoexec') return { body, stage: 'loader', detail: 'autoexec.ipxe' };
-    return { body, stage: 'menu', detail: `${menuNames[request.menu]}, ${boot.action}`, menuOf: node };
+    const isPartial = boot.partialInitramfs !== undefined;
+    return { body, stage: 'menu', detail: `${menuNames[request.menu]}, ${boot.action}`, menuOf: node, isPartial };
+  };
+
+  const ofImage = (version: string, file: string): BootFileFound | undefined => {
+    if (file.startsWith('initramfs-')) {
+      const bytes = parts.partialInitramfs(version, file);
+      const type = 'application/octet-stream';
+      return bytes && { body: { kind: 'bytes', bytes, type }, stage: 'kernel', detail: 'initramfs' };
+    }
+    return {
+      body: { kind: 'file', directory: images, path: `${version}/${file}` },
+      stage: file.startsWith('loaders/') ? 'loader' : 'kernel',
+      detail: file.replace('loaders/', ''),
+    };
   };
 
   return {
@@ -101,14 +120,7 @@ export function bootFiles(
       const request = menuRequest(path);
       if (request !== undefined) return menu(request, client, action);
       const [, version, file] = imageFile.exec(path) ?? [];
-      if (version !== undefined && file !== undefined) {
-        const stage = file.startsWith('loaders/') ? 'loader' : 'kernel';
-        return {
-          body: { kind: 'file', directory: images, path: `${version}/${file}` },
-          stage,
-          detail: file.replace('loaders/', ''),
-        };
-      }
+      if (version !== undefined && file !== undefined) return ofImage(version, file);
       if (path === 'boot' || path === 'boot/')
         return {
           body: { kind: 'text', text: index(live.published.farm.nodes) },
@@ -161,6 +173,7 @@ function index(nodes: readonly Node[]): string {
 /** Opens a boot file for TFTP; undefined if missing. */
 export async function tftpBody(body: BootFileBody): Promise<TftpFile | undefined> {
   if (body.kind === 'text') return tftpBytes(Buffer.from(body.text));
+  if (body.kind === 'bytes') return tftpBytes(body.bytes);
   const file = await tftpFileBelow(body.directory, body.path);
   return file === undefined || body.patch === undefined ? file : patched(file, body.patch);
 }

@@ -1,5 +1,5 @@
-// Handles requests from nodes: boot key registration, boot stages, reports and command results. Forged requests have no
-// effect.
+// Handles requests from nodes: boot key registration, boot stages, modules, peers, reports and command results. Forged
+// requests have no effect.
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -23,12 +23,20 @@ export interface NodeCallParts {
 
 type NodeCall = (parts: NodeCallParts, request: HttpRequest, node: Node) => HttpResponse | Promise<HttpResponse>;
 
-export const nodeCalls: ReadonlyMap<string, NodeCall> = new Map<string, NodeCall>([
+const nodeCalls: ReadonlyMap<string, NodeCall> = new Map<string, NodeCall>([
   ['/boot-key', onBootKey],
   ['/stage', onStage],
+  ['/modules', onModules],
   [reportPath, onReport],
   [resultsPath, ({ bootTracker }, request, node) => bootTracker.takeResults(request, node)],
 ]);
+
+const peersPath = /^\/images\/[\w.-]{1,100}\/[0-9a-f]{12}\/(?:boot\.pack|root\.squashfs)\.peers$/;
+
+/** Returns the handler of a path that only nodes may request. */
+export function nodeCallAt(path: string): NodeCall | undefined {
+  return peersPath.test(path) ? onPeers : nodeCalls.get(path);
+}
 
 const ignored: HttpResponse = {
   kind: 'text',
@@ -62,6 +70,22 @@ function onStage({ bootTracker, actions, clock }: NodeCallParts, request: HttpRe
   if (verdict === 'valid') actions.restoreIfNotBooted(node.name, Number(request.query.get('uptime')), clock.now());
   actions.note(node.name, 'running', clock.now());
   return bootTracker.takeStage(request, node);
+}
+
+function onModules({ bootTracker }: NodeCallParts, { query }: HttpRequest, node: Node): HttpResponse {
+  // The node has left its initramfs, so this comes from a user.
+  if (bootTracker.sessions.requiresSignature(node)) return ignored;
+  const names = query.get('names');
+  if (names === null || !/^[\w,]{0,2000}$/.test(names))
+    return { kind: 'error', status: 400, message: 'names must list kernel modules, separated by commas' };
+  bootTracker.modules.report(node.name, names.match(/\w+/g) ?? []);
+  return { kind: 'text', text: 'noted\n' };
+}
+
+/** Peers are on one network, so that their traffic does not cross a router. */
+function onPeers({ bootTracker }: NodeCallParts, { path }: HttpRequest, node: Node): HttpResponse {
+  const { rank, peers } = bootTracker.peers.announce(`${node.network.name} ${path}`, node.address);
+  return { kind: 'text', text: `${[rank, ...peers].join('\n')}\n` };
 }
 
 function onReport({ bootTracker, actions, clock }: NodeCallParts, request: HttpRequest, node: Node): HttpResponse {

@@ -19,7 +19,7 @@ import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
 import { ctlPath, onCtl } from './ctl.ts';
-import { type NodeCallParts, nodeCalls } from './node-calls.ts';
+import { type NodeCallParts, nodeCallAt } from './node-calls.ts';
 import { nodeFile } from './node-files.ts';
 
 export interface RouteParts extends NodeCallParts {
@@ -38,7 +38,7 @@ const reloadTimeoutMs = 3000;
 
 /** Periodic node reports are not logged; only the changes they carry are. */
 export function isRoutine(path: string): boolean {
-  return nodeCalls.has(path);
+  return nodeCallAt(path) !== undefined;
 }
 
 export function farmRoutes({
@@ -63,7 +63,7 @@ export function farmRoutes({
   const handleReport = (request: HttpRequest, client: Ipv4): HttpResponse | Promise<HttpResponse> | undefined => {
     const node = live.published.byAddress.get(client);
     if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
-    return nodeCalls.get(request.path)?.({ bootTracker, actions, clock, release }, request, node);
+    return nodeCallAt(request.path)?.({ bootTracker, actions, clock, release }, request, node);
   };
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {

@@ -17,6 +17,7 @@ import { controlSocket, stateDirectory } from '../farm/config/directory.ts';
 import type { Network, Node } from '../farm/config/farm.ts';
 import { networkPool } from '../farm/config/places.ts';
 import { firstSharedOwner } from '../farm/config/shared.ts';
+import { ImageParts } from '../farm/images/image-parts.ts';
 import { Images } from '../farm/images/images.ts';
 import { callAgent } from '../farm/jobs/agent-call.ts';
 import type { JobsOptions } from '../farm/jobs/jobs.ts';
@@ -103,6 +104,7 @@ class FarmServer implements Service {
   private readonly options: FarmServerOptions;
   private readonly live: LiveFarm;
   private readonly images: Images;
+  private readonly imageParts: ImageParts;
   private nfs: Promise<NfsProcesses> | undefined;
   private readonly bootTracker: BootTracker;
   private readonly actions: BootActions;
@@ -124,6 +126,7 @@ class FarmServer implements Service {
     this.live = new LiveFarm({ ...options, readAgain: readFarmInWorker });
     const { live } = this;
     this.images = new Images(directory, live.published.overlay);
+    this.imageParts = new ImageParts(directory);
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));
     this.imageWatch = new ImageWatch(live, this.images, log);
     this.homeWatch = new HomeWatch(live, this.images, log);
@@ -319,6 +322,8 @@ class FarmServer implements Service {
       failedBoots: (one) => bootTracker.failedBoots(one),
       nicInUse: (one) => bootTracker.nicInUse(one),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
+      parts: this.imageParts,
+      modules: ({ name }) => bootTracker.modules.of(name),
     });
   }
 
@@ -327,7 +332,10 @@ class FarmServer implements Service {
     const { boots } = this.bootTracker.recordDhcp(exchange);
     this.trackDhcpReply(exchange, boots);
     const { name: node, address } = exchange.host ?? {};
-    if (boots && node !== undefined && address !== undefined) this.release(address);
+    if (boots && node !== undefined && address !== undefined) {
+      this.release(address);
+      this.bootTracker.peers.forget(address);
+    }
   }
 
   async close(): Promise<void> {

@@ -13,9 +13,9 @@ const program = join(top, 'farm-deputy');
 const scenes = readFileSync(new URL('../support/deputy/scenes.py', import.meta.url), 'utf8');
 
 beforeAll(async () => {
-  const { compileDeputy } = await import(join(import.meta.dirname, '../../scripts/compile-deputy.mjs'));
+  const { compileC } = await import(join(import.meta.dirname, '../../scripts/compile-c.mjs'));
   const flags = ['-O1', '-g', '-Werror', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
-  expect(compileDeputy(program, flags)).toBeUndefined();
+  expect(compileC('deputy', program, flags)).toBeUndefined();
 });
 afterAll(() => rmSync(top, { recursive: true }));
 

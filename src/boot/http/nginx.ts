@@ -24,7 +24,7 @@ export interface NginxValues {
  * not served.
  */
 const largeFile =
-  '^/images/[a-z0-9][a-z0-9._-]*/[0-9a-f]{12}/(kernel|kernel\\.nbi|initramfs|root\\.squashfs|loaders/[A-Za-z0-9_][A-Za-z0-9_.-]*)$';
+  '^/images/[a-z0-9][a-z0-9._-]*/[0-9a-f]{12}/(kernel|kernel\\.nbi|initramfs|boot\\.pack|root\\.squashfs|loaders/[A-Za-z0-9_][A-Za-z0-9_.-]*)$';
 
 /**
  * Generates a file for nginx's `http` block, such as /etc/nginx/conf.d/farm.conf. Requires nginx 1.18 or later with the

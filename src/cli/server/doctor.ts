@@ -7,13 +7,14 @@ import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
-import { missingDeputyFinding, programFinding } from '../../farm/explain/doctor-programs.ts';
+import { missingDeputyFinding, missingPackFinding, programFinding } from '../../farm/explain/doctor-programs.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
+import { packProgram } from '../../image/boot/boot-pack.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
@@ -41,6 +42,7 @@ export function doctorCommand(): Command {
       const findings = [
         programFinding(),
         ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
+        ...(packProgram() === undefined ? [missingPackFinding] : []),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
         ...trial.warnings.map((says) => ({
           check: 'templates',

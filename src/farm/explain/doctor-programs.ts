@@ -19,6 +19,13 @@ export const missingDeputyFinding: Finding = {
   remedy: 'apt-get install gcc libc6-dev libsodium-dev, and install farm again',
 };
 
+export const missingPackFinding: Finding = {
+  check: 'farm-pack',
+  state: 'warn',
+  says: 'was not compiled when farm was installed, so new images have no boot pack and nodes do not feed each other',
+  remedy: 'apt-get install gcc libc6-dev libsodium-dev libzstd-dev, install farm again, and build the images again',
+};
+
 export function programFinding(has: (program: string) => boolean = isInstalled): Finding {
   const missing = Object.entries(serverPrograms).filter(([program]) => !has(program));
   if (missing.length === 0) return { check: 'programs', state: 'ok', says: 'installed' };

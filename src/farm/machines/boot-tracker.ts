@@ -18,6 +18,7 @@ import { lastPrivilegedPort } from '../../rpc/program.ts';
 import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
 import { nodesKey } from '../published/values.ts';
+import { BootModules } from './boot-modules.ts';
 import { type BootEnvironment, BootSessions } from './boot-sessions.ts';
 import { BootStateStore } from './boot-state-store.ts';
 import { ClusterView } from './cluster-view.ts';
@@ -26,6 +27,7 @@ import { CtlQueue } from './ctl-queue.ts';
 import { LastNics } from './last-nics.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
 import { OverlayAccess } from './overlay-access.ts';
+import { PeerTracker } from './peer-tracker.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
 
 /** After this much silence a machine has left its loader, even without fetching a kernel. */
@@ -60,6 +62,8 @@ export class BootTracker {
   readonly orders: CtlQueue;
   readonly overlayAccess: OverlayAccess;
   readonly sessions: BootSessions;
+  readonly modules: BootModules;
+  readonly peers: PeerTracker;
   private readonly live: LiveFarm;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -77,6 +81,8 @@ export class BootTracker {
     this.bootStateStore = new BootStateStore(live.directory, log);
     this.overlayAccess = new OverlayAccess(clock, environment.servesDhcp);
     this.sessions = new BootSessions(live, environment, clock, log);
+    this.modules = new BootModules(live.directory, clock, log);
+    this.peers = new PeerTracker(clock);
     this.orderKey = commandKey(nodesKey(live.key));
     this.orders = new CtlQueue(this.orderKey, clock.now());
     this.lastNics = new LastNics(this.bootStateStore.all());
@@ -254,6 +260,7 @@ export class BootTracker {
   async close(): Promise<void> {
     await this.bootStateStore.close();
     await this.sessions.close();
+    await this.modules.close();
   }
 
   /** Returns the active NIC of a multi-NIC node, if known. */

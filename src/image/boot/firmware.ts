@@ -20,12 +20,17 @@ export function findFirmware(modules: ReadonlyMap<string, Buffer>, directory: st
   const files = new Map<string, Buffer>();
   const lacking: string[] = [];
   for (const [module, bytes] of modules) {
-    const patterns = firmwareNames(bytes).map(globToRegExp);
-    const found = present.filter((path) => patterns.some((pattern) => pattern.test(path)));
+    const found = firmwareOf(bytes, present);
     for (const path of found) files.set(path, readFileSync(join(directory, path)));
     if (found.length === 0 && driversRequiringFirmware.has(module)) lacking.push(module);
   }
   return { files, lacking: lacking.sort() };
+}
+
+/** Returns those of the `present` files that a decompressed module names. */
+export function firmwareOf(module: Buffer, present: readonly string[]): string[] {
+  const patterns = firmwareNames(module).map(globToRegExp);
+  return present.filter((path) => patterns.some((pattern) => pattern.test(path)));
 }
 
 /** Returns the `firmware=` entries of .modinfo. Matches containing `%` are format strings. */

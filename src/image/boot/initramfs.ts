@@ -18,6 +18,7 @@ import {
 import type { ImageManifest } from '../manifest.ts';
 import { imagesSource } from '../recipe.ts';
 import { publicKeyPath } from '../sign.ts';
+import { packProgram } from './boot-pack.ts';
 import { appletPaths } from './busybox.ts';
 import { findFirmware } from './firmware.ts';
 import { microcodeArchive } from './microcode.ts';
@@ -96,6 +97,8 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     kind: 'file',
     data: readFileSync(join(imagesSource, 'initramfs/report-stage')),
   });
+  const program = packProgram();
+  if (program !== undefined) add({ path: 'bin/farm-pack', mode: 0o755, kind: 'file', data: readFileSync(program) });
   if (options.modulus !== undefined)
     add({ path: publicKeyPath, mode: 0o644, kind: 'file', data: Buffer.from(`${options.modulus}\n`) });
   const modules = `lib/modules/${options.release}`;
@@ -130,6 +133,8 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     choice: options.modules,
     lacksFirmware: firmware.lacking,
     registersKey: true,
+    reportsModules: true,
+    usesPeers: program !== undefined,
   };
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
 }

@@ -72,20 +72,53 @@ export function encodeCpio(entries: Iterable<CpioEntry>, mtime = 0): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Extracts a file from an archive written by `encodeCpio`; undefined if not found. */
-export function cpioFile(archive: Buffer, path: string): Buffer | undefined {
+interface CpioRecord {
+  readonly path: string;
+  readonly mode: number;
+  readonly major: number;
+  readonly minor: number;
+  readonly data: Buffer;
+}
+
+/** Yields the records of an archive, including its trailer. */
+function* records(archive: Buffer): Iterable<CpioRecord> {
   for (let at = 0; archive.toString('latin1', at, at + magic.length) === magic; ) {
+    const fields = at + magic.length;
     const field = (index: number): number =>
-      Number.parseInt(
-        archive.toString('latin1', at + magic.length + 8 * index, at + magic.length + 8 * (index + 1)),
-        16,
-      );
+      Number.parseInt(archive.toString('latin1', fields + 8 * index, fields + 8 * (index + 1)), 16);
     const [size, nameLength] = [field(6), field(11)];
-    const name = at + magic.length + 8 * 13;
+    const name = fields + 8 * 13;
     const data = Math.ceil((name + nameLength) / 4) * 4;
-    if (archive.toString('latin1', name, name + nameLength - 1) === path) return archive.subarray(data, data + size);
+    const path = archive.toString('latin1', name, name + nameLength - 1);
+    yield { path, mode: field(1), major: field(9), minor: field(10), data: archive.subarray(data, data + size) };
     at = Math.ceil((data + size) / 4) * 4;
   }
+}
+
+/** Returns the entries of an archive written by `encodeCpio`. */
+export function decodeCpio(archive: Buffer): CpioEntry[] {
+  return [...records(archive)].flatMap(({ path, mode: typeAndMode, major, minor, data }): CpioEntry[] => {
+    const mode = typeAndMode & 0o7777;
+    switch (typeAndMode - mode) {
+      case typeBits.file:
+        return [{ path, mode, kind: 'file', data }];
+      case typeBits.directory:
+        return [{ path, mode, kind: 'directory' }];
+      case typeBits.symlink:
+        return [{ path, mode, kind: 'symlink', target: data.toString('latin1') }];
+      case typeBits.character:
+        return [{ path, mode, kind: 'character', major, minor }];
+      case typeBits.block:
+        return [{ path, mode, kind: 'block', major, minor }];
+      default:
+        return []; // the trailer
+    }
+  });
+}
+
+/** Extracts a file from an archive written by `encodeCpio`; undefined if not found. */
+export function cpioFile(archive: Buffer, path: string): Buffer | undefined {
+  for (const record of records(archive)) if (record.path === path) return record.data;
   return undefined;
 }
 

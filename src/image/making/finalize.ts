@@ -1,10 +1,14 @@
-// Ends a build: signs files, computes the version from checksums, writes manifest.json, and publishes the version.
+// Ends a build: derives the files that speed up a boot, signs files, computes the version from checksums, writes
+// manifest.json, and publishes the version.
 import { createHash, type KeyObject } from 'node:crypto';
-import { createReadStream, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { createReadStream, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeWorldReadable } from '../../base/owner.ts';
+import { writeBootPack } from '../boot/boot-pack.ts';
+import { partsFile, partsIndexFile, splitInitramfs } from '../boot/initramfs-parts.ts';
 import { loaderContents } from '../boot/loader-packages.ts';
-import { type BuiltImage, type ImageManifest, squashfsFile, versionOf } from '../manifest.ts';
+import { pieceList, piecesSuffix } from '../boot/pieces.ts';
+import { type BuiltImage, bootPackFile, type ImageManifest, squashfsFile, versionOf } from '../manifest.ts';
 import { publish } from '../publish.ts';
 import { signatureSuffix, signFile } from '../sign.ts';
 
@@ -16,6 +20,7 @@ export async function finalizeImage(
   signingKey: KeyObject | undefined,
   signal: AbortSignal,
 ): Promise<BuiltImage> {
+  await addDerivedFiles(building, about, signal);
   if (signingKey !== undefined) await signContents(signingKey, building);
   const contents = await hashContents(building);
   const version = versionOf(contents);
@@ -29,17 +34,40 @@ export async function finalizeImage(
   return { name, version, directory: await publish(building, imageDirectory, version), manifest };
 }
 
+/** An initramfs that was copied from an older image can use none of them. */
+async function addDerivedFiles(
+  building: string,
+  { initramfs, kernel, epoch }: Pick<ImageManifest, 'initramfs' | 'kernel' | 'epoch'>,
+  signal: AbortSignal,
+): Promise<void> {
+  // A root without modules depends on all drivers of the initramfs.
+  const hasModules = readFileSync(join(building, 'root.mtree')).includes(`/modules/${kernel.release}/modules.devname `);
+  if (initramfs.reportsModules === true && hasModules) await splitInitramfs(building, epoch, signal);
+  if (initramfs.usesPeers !== true) return;
+  await writeBootPack(building, signal);
+  for (const name of present(building, [bootPackFile, squashfsFile]))
+    writeFileSync(join(building, `${name}${piecesSuffix}`), await pieceList(join(building, name)));
+}
+
+function present(building: string, names: readonly string[]): string[] {
+  return names.filter((name) => existsSync(join(building, name)));
+}
+
 /** Signs the files that nodes load. Boot loaders do not verify them; see docs/decisions/signatures.md. */
 async function signContents(key: KeyObject, building: string): Promise<void> {
-  for (const name of ['kernel', 'initramfs', squashfsFile]) {
+  for (const name of present(building, ['kernel', 'initramfs', squashfsFile, `${bootPackFile}${piecesSuffix}`])) {
     writeFileSync(join(building, `${name}${signatureSuffix}`), await signFile(key, join(building, name)));
   }
 }
 
 /** Returns hash and size of every file but those in root/, whose hashes are in root.mtree. */
 async function hashContents(building: string): Promise<ImageManifest['contents']> {
-  const signatures = readdirSync(building).filter((name) => name.endsWith(signatureSuffix));
-  const names = ['root.mtree', squashfsFile, 'kernel', 'initramfs', ...signatures, ...loaderContents(building)].sort();
+  const names = [
+    ...['root.mtree', squashfsFile, 'kernel', 'initramfs'],
+    ...present(building, [bootPackFile, partsFile, partsIndexFile]),
+    ...readdirSync(building).filter((name) => name.endsWith(signatureSuffix) || name.endsWith(piecesSuffix)),
+    ...loaderContents(building),
+  ].sort();
   const contents: Record<string, ImageManifest['contents'][string]> = {};
   for (const name of names) {
     const hash = createHash('sha256');

@@ -1,0 +1,12 @@
+// Chooses the command.
+#include "pack.h"
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+int main(int count, char **words) {
+  signal(SIGPIPE, SIG_IGN);
+  if ((count == 4 || count == 5) && strcmp(words[1], "get") == 0) return get(words[2], words[3], words[4]);
+  if (count == 5 && strcmp(words[1], "preload") == 0) return preload(words[2], atoi(words[3]), words[4]);
+  fail("usage: farm-pack get URL PIECE_LIST [OUTPUT], or farm-pack preload ROOT NFS_PORT DSTADDR_FILE < PACK");
+}

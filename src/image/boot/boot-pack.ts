@@ -1,0 +1,53 @@
+// Writes an image's boot pack, which a node loads into its page cache (helpers/pack/preload.c). It is one zstd stream:
+// a line `FILEID SIZE SECONDS NANOSECONDS PATH` for each file, an empty line, then the contents in the same order.
+import { createReadStream, createWriteStream, existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { run } from '../../base/processes.ts';
+import { resolveBasePath } from '../../tree/base.ts';
+import { imageBase } from '../../tree/image-base.ts';
+import { parseMtree } from '../formats/mtree.ts';
+import { bootPackFile } from '../manifest.ts';
+import { imagesSource } from '../recipe.ts';
+import { contentPath, filesReadAtBoot } from './pack-list.ts';
+
+/** The node keeps each open while it loads them. The rest come by NFS. */
+const maxFiles = 16_384;
+
+/** Returns the path of farm-pack; undefined if it was not compiled when farm was installed. */
+export function packProgram(): string | undefined {
+  const path = join(imagesSource, '../dist/initramfs/farm-pack');
+  return existsSync(path) ? path : undefined;
+}
+
+/** Adds boot.pack to a version that is being built, unless the root has none of the files. Throws `program.*`. */
+export async function writeBootPack(building: string, signal: AbortSignal): Promise<void> {
+  const rootDirectory = join(building, 'root');
+  const entries = parseMtree(readFileSync(join(building, 'root.mtree')));
+  const files = filesReadAtBoot(entries, rootDirectory).slice(0, maxFiles);
+  if (files.length === 0) return;
+  const base = imageBase(building, rootDirectory, entries);
+  const index = files.map(({ path }) => {
+    const served = resolveBasePath(base, path);
+    if (served === undefined) throw new Error(`${path} is in the manifest, and not in its tree`);
+    return `${served.id} ${served.size} ${served.mtime.seconds} ${served.mtime.nanoseconds} ${path}\n`;
+  });
+  async function* content(): AsyncIterable<Buffer> {
+    yield Buffer.from(`${index.join('')}\n`, 'latin1');
+    for (const file of files) yield* createReadStream(contentPath(rootDirectory, file), { highWaterMark: 1 << 20 });
+  }
+  const plain = `${bootPackFile}.plain`;
+  await pipeline(content, createWriteStream(join(building, plain)), { signal });
+  // The output is the same for any number of threads. The piece list makes a checksum needless.
+  await run('zstd', ['-9', '-T0', '--no-check', '--quiet', '--rm', plain, '-o', bootPackFile], {
+    cwd: building,
+    signal,
+  });
+}
+
+/** Returns the absolute paths of the files in a pack. Throws `program.*`. */
+export async function packedPaths(packFile: string): Promise<string[]> {
+  const bytes = await run('zstd', ['--decompress', '--stdout', '--quiet', packFile]);
+  const lines = bytes.toString('latin1', 0, bytes.indexOf('\n\n')).split('\n');
+  return lines.map((line) => line.replace(/^(\S+ ){4}/, '/'));
+}

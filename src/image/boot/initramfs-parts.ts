@@ -1,0 +1,129 @@
+// Splits an initramfs into a base and an archive for each driver, and joins those that one node needs. The kernel
+// unpacks compressed archives that follow each other (early-userspace/buffer-format.rst).
+import { closeSync, mkdirSync, openSync, readFileSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { run } from '../../base/processes.ts';
+import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../formats/cpio.ts';
+import { moduleName, readModuleIndex } from '../formats/modules.ts';
+import { firmwareOf } from './firmware.ts';
+import { unpackInitramfs } from './initramfs.ts';
+
+export const partsFile = 'initramfs.parts';
+export const partsIndexFile = 'initramfs.json';
+
+/** Tells init that the initramfs lacks drivers. */
+const partialMark = 'etc/farm/partial';
+
+/** These are in the base, so that a node can change between an NFS root and a RAM root. */
+const rootModules = ['nfs', 'nfsv3', 'loop', 'squashfs', 'overlay'];
+
+interface Range {
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+/** The content of initramfs.json: where each part is in initramfs.parts. */
+export interface PartsIndex {
+  readonly base: Range;
+  /** Modules in the base have no bytes. `needs` includes indirect dependencies. */
+  readonly modules: Readonly<Record<string, Range & { readonly needs: readonly string[] }>>;
+}
+
+/** Adds initramfs.parts and initramfs.json to a version that is being built. Throws `program.*`. */
+export async function splitInitramfs(building: string, epoch: number, signal: AbortSignal): Promise<void> {
+  const whole = readFileSync(join(building, 'initramfs'));
+  const microcode = whole.subarray(0, whole.length - afterCpio(whole).length);
+  const entries = decodeCpio(await unpackInitramfs(join(building, 'initramfs'), { signal }));
+  const needs = dependenciesIn(entries);
+  const inBase = new Set(rootModules.flatMap((name) => [name, ...(needs.get(name) ?? [])]));
+  const drivers = new Map([...filesByModule(entries)].filter(([name]) => !inBase.has(name)));
+  const moved = new Set([...drivers.values()].flat());
+  const mark: CpioEntry = { path: partialMark, mode: 0o644, kind: 'file', data: Buffer.alloc(0) };
+  const parts = [[...entries.filter((entry) => !moved.has(entry)), mark], ...drivers.values()];
+  const archives = parts.map((part) => encodeCpio(withDirectories(part), epoch));
+  const [base = Buffer.alloc(0), ...others] = await compressEach(archives, join(building, 'parts'), signal);
+  let offset = microcode.length + base.length;
+  const index = { base: { offset: 0, bytes: offset }, modules: {} as Record<string, PartsIndex['modules'][string]> };
+  const sizes = new Map([...drivers.keys()].map((name, position) => [name, others[position]?.length ?? 0]));
+  for (const name of new Set([...drivers.keys(), ...needs.keys()])) {
+    const bytes = sizes.get(name) ?? 0;
+    index.modules[name] = { offset, bytes, needs: needs.get(name) ?? [] };
+    offset += bytes;
+  }
+  writeFileSync(join(building, partsFile), Buffer.concat([microcode, base, ...others]));
+  writeFileSync(join(building, partsIndexFile), `${JSON.stringify(index)}\n`);
+}
+
+function dependenciesIn(entries: readonly CpioEntry[]): Map<string, string[]> {
+  const table = entries.find(({ path }) => path.endsWith('/modules.dep'));
+  const dep = table?.kind === 'file' ? Buffer.from(table.data).toString('latin1') : '';
+  const { needs } = readModuleIndex({ dep, builtin: '', softdep: '', alias: '' });
+  return new Map([...needs].map(([path, paths]) => [moduleName(path), paths.map(moduleName)]));
+}
+
+/** Returns each module with its firmware. */
+function filesByModule(entries: readonly CpioEntry[]): Map<string, CpioEntry[]> {
+  const top = 'lib/firmware/';
+  const firmware = new Map(
+    entries.flatMap((entry) =>
+      entry.kind === 'file' && entry.path.startsWith(top) ? [[entry.path.slice(top.length), entry]] : [],
+    ),
+  );
+  return new Map(
+    entries.flatMap((entry) => {
+      if (entry.kind !== 'file' || !entry.path.endsWith('.ko')) return [];
+      const paths = firmwareOf(Buffer.from(entry.data), [...firmware.keys()]);
+      return [[moduleName(entry.path), [entry, ...paths.flatMap((path) => firmware.get(path) ?? [])]]];
+    }),
+  );
+}
+
+function withDirectories(entries: readonly CpioEntry[]): Iterable<CpioEntry> {
+  const all = new Map(entries.map((entry) => [entry.path, entry]));
+  for (const { path } of all.values()) {
+    const parent = dirname(path);
+    if (parent !== '.' && !all.has(parent)) all.set(parent, { path: parent, mode: 0o755, kind: 'directory' });
+  }
+  return all.values();
+}
+
+/** One process compresses all, since starting 400 would take longer than the work. */
+async function compressEach(archives: readonly Buffer[], directory: string, signal: AbortSignal): Promise<Buffer[]> {
+  mkdirSync(directory);
+  try {
+    const names = archives.map((_, position) => String(position));
+    for (const [position, archive] of archives.entries()) writeFileSync(join(directory, String(position)), archive);
+    // Every boot of every node fetches the base, so it is worth the highest level.
+    await run('zstd', ['-19', '--single-thread', '--quiet', ...names.slice(0, 1)], { cwd: directory, signal });
+    await run('zstd', ['-6', '--single-thread', '--quiet', ...names.slice(1)], { cwd: directory, signal, input: '' });
+    return names.map((name) => readFileSync(join(directory, `${name}.zst`)));
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/** Returns the fewest names that stand for these modules, sorted; undefined if the initramfs lacks one. */
+export function leafModules(index: PartsIndex, names: readonly string[]): string[] | undefined {
+  if (!names.every((name) => Object.hasOwn(index.modules, name))) return undefined;
+  const implied = new Set(names.flatMap((name) => index.modules[name]?.needs ?? []));
+  return [...new Set(names)].filter((name) => !implied.has(name) && index.modules[name]?.bytes !== 0).sort();
+}
+
+/** Returns the initramfs with these modules and what they need. `directory` is that of the image version. */
+export function joinInitramfs(directory: string, index: PartsIndex, names: readonly string[]): Buffer {
+  const all = new Set(names.flatMap((name) => [name, ...(index.modules[name]?.needs ?? [])]));
+  const ranges = [index.base, ...[...all].flatMap((name) => index.modules[name] ?? [])];
+  const joined = Buffer.alloc(ranges.reduce((sum, { bytes }) => sum + bytes, 0));
+  const fd = openSync(join(directory, partsFile), 'r');
+  try {
+    let at = 0;
+    for (const { offset, bytes } of ranges) {
+      if (readSync(fd, joined, at, bytes, offset) !== bytes)
+        throw new Error(`${join(directory, partsFile)} is cut short; run: farm image verify`);
+      at += bytes;
+    }
+    return joined;
+  } finally {
+    closeSync(fd);
+  }
+}
