@@ -15,6 +15,8 @@
 #define NFS_PROGRAM 100003
 #define NFS_VERSION 3
 #define NFS_READ 6
+#define NFS_REGULAR_FILE 1
+#define ATTRIBUTE_WORDS 21
 // readahead(2) reads no more than the mount's read_ahead_kb or rsize, and this is the default of the former.
 #define READAHEAD_BYTES (128u << 10)
 
@@ -46,14 +48,36 @@ static bool decode_read(const uint32_t *words, size_t count, struct read_call *c
   return true;
 }
 
-// The reply has no attributes, so the kernel keeps those of the real server.
-static bool send_reply(int fd, uint32_t xid, const uint8_t *data, uint32_t count, bool is_end) {
-  // record mark; xid, REPLY, MSG_ACCEPTED, AUTH_NONE and its length, SUCCESS; NFS3_OK, no attributes; the result
-  uint32_t head[] = {0, xid, htonl(1), 0, 0, 0, 0, 0, 0, htonl(count), htonl(is_end), htonl(count)};
-  uint32_t padding = -count & 3;
-  head[0] = htonl(LAST_FRAGMENT | (sizeof head - sizeof head[0] + count + padding));
-  struct iovec parts[] = {{head, sizeof head}, {(void *)data, count}, {"\0\0\0", padding}};
-  return writev(fd, parts, 3) == (ssize_t)(sizeof head + count + padding);
+// Encodes fattr3 as the real server sent it. The kernel ignores the fsid of a regular file.
+static void encode_attributes(uint32_t *words, const struct stat *file) {
+  uint64_t size = file->st_size, used = (uint64_t)file->st_blocks * 512, id = file->st_ino;
+  // clang-format off
+  uint32_t fields[ATTRIBUTE_WORDS] = {
+      NFS_REGULAR_FILE, file->st_mode & 07777, file->st_nlink, file->st_uid, file->st_gid,
+      size >> 32, size, used >> 32, used, 0, 0, 0, 0, id >> 32, id,
+      file->st_atim.tv_sec, file->st_atim.tv_nsec,
+      file->st_mtim.tv_sec, file->st_mtim.tv_nsec,
+      file->st_ctim.tv_sec, file->st_ctim.tv_nsec};
+  // clang-format on
+  for (int i = 0; i < ATTRIBUTE_WORDS; i++) words[i] = htonl(fields[i]);
+}
+
+// The attributes are optional, but the kernel expects all READ replies of a mount to have a header as long as the first
+// (read_hdrsize in fs/nfs/nfs3proc.c), and would reject those of the real server.
+static bool send_reply(int fd, uint32_t xid, const struct stat *file, const uint8_t *data, uint32_t count,
+                       bool is_end) {
+  // record mark; xid, REPLY, MSG_ACCEPTED, AUTH_NONE and its length, SUCCESS; NFS3_OK, attributes follow
+  uint32_t head[] = {0, xid, htonl(1), 0, 0, 0, 0, 0, htonl(1)}, attributes[ATTRIBUTE_WORDS];
+  uint32_t result[] = {htonl(count), htonl(is_end), htonl(count)}, padding = -count & 3;
+  encode_attributes(attributes, file);
+  size_t total = sizeof head + sizeof attributes + sizeof result + count + padding;
+  head[0] = htonl(LAST_FRAGMENT | (total - sizeof head[0]));
+  struct iovec parts[] = {{head, sizeof head},
+                          {attributes, sizeof attributes},
+                          {result, sizeof result},
+                          {(void *)data, count},
+                          {"\0\0\0", padding}};
+  return writev(fd, parts, sizeof parts / sizeof parts[0]) == (ssize_t)total;
 }
 
 // Returns the number of words in the next call, or 0.
@@ -72,14 +96,15 @@ static size_t receive_call(struct nfs_reads *reads, uint32_t *words, size_t room
 
 // `offset` is a multiple of the page size, and so is `length` unless the file ends there. Returns false if the kernel
 // has not read all of the range.
-bool load_range(struct nfs_reads *reads, int fd, uint64_t offset, const uint8_t *data, size_t length, bool is_end) {
+bool load_range(struct nfs_reads *reads, const struct packed_file *file, uint64_t offset, const uint8_t *data,
+                size_t length) {
   // The kernel's handle of an NFS file contains the server's.
   _Alignas(struct file_handle) uint8_t space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
   struct file_handle *own = (struct file_handle *)space;
   own->handle_bytes = MAX_HANDLE_SZ;
-  if (name_to_handle_at(fd, "", own, &(int){0}, AT_EMPTY_PATH) < 0) return false;
+  if (name_to_handle_at(file->fd, "", own, &(int){0}, AT_EMPTY_PATH) < 0) return false;
   for (size_t at = 0; at < length; at += READAHEAD_BYTES)
-    if (readahead(fd, offset + at, MIN(READAHEAD_BYTES, length - at)) < 0) return false;
+    if (readahead(file->fd, offset + at, MIN(READAHEAD_BYTES, length - at)) < 0) return false;
   for (size_t answered = 0; answered < length;) {
     uint32_t words[512];
     size_t word_count = receive_call(reads, words, sizeof words);
@@ -89,7 +114,8 @@ bool load_range(struct nfs_reads *reads, int fd, uint64_t offset, const uint8_t 
         memmem(own->f_handle, own->handle_bytes, call.handle, call.handle_bytes) == NULL)
       continue;
     size_t start = call.offset - offset, count = MIN(call.count, length - start);
-    if (!send_reply(reads->connection, call.xid, data + start, count, is_end && start + count == length)) return false;
+    bool is_end = call.offset + count == file->size;
+    if (!send_reply(reads->connection, call.xid, &file->found, data + start, count, is_end)) return false;
     answered += count;
   }
   return true;

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdnoreturn.h>
+#include <sys/stat.h>
 
 // The format of a piece list, as src/image/boot/pieces.ts writes it.
 #define PIECE_BYTES (256u << 10)
@@ -77,7 +78,14 @@ struct nfs_reads {
   int listener;
   int connection;
 };
-bool load_range(struct nfs_reads *reads, int fd, uint64_t offset, const uint8_t *data, size_t length, bool is_end);
+struct packed_file {
+  uint64_t size;
+  // -1 if the node has another file at this path.
+  int fd;
+  struct stat found;
+};
+bool load_range(struct nfs_reads *reads, const struct packed_file *file, uint64_t offset, const uint8_t *data,
+                size_t length);
 
 // preload.c
 int preload(const char *root, int port, const char *dstaddr);

@@ -10,19 +10,12 @@
 #include <string.h>
 #include <sys/param.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include <zstd.h>
 
 #define RANGE_BYTES (1u << 20)
 // src/image/boot/boot-pack.ts has the same limit.
 #define MAX_FILES 16384
-
-struct packed_file {
-  uint64_t size;
-  // -1 if the node has another file at this path.
-  int fd;
-};
 
 static struct packed_file files[MAX_FILES];
 
@@ -44,12 +37,12 @@ static ssize_t decompress(void *context, char *bytes, size_t room) {
 
 // The file is the image's own if it has its number, size and times. An overlay has another number, and a change by
 // the node sets the ctime. The kernel validates its cache by the same attributes.
-static int open_unchanged(int root, const char *path, uint64_t id, uint64_t size, struct timespec time) {
-  struct stat found;
+static struct packed_file open_unchanged(int root, const char *path, uint64_t id, uint64_t size, struct timespec time) {
+  struct stat found = {0};
   bool is_same = fstatat(root, path, &found, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(found.st_mode) &&
                  found.st_ino == id && (uint64_t)found.st_size == size &&
                  memcmp(&found.st_mtim, &time, sizeof time) == 0 && memcmp(&found.st_ctim, &time, sizeof time) == 0;
-  return is_same ? openat(root, path, O_RDONLY | O_NOFOLLOW) : -1;
+  return (struct packed_file){size, is_same ? openat(root, path, O_RDONLY | O_NOFOLLOW) : -1, found};
 }
 
 // Opens the files of the index, as far as they fit into `room` bytes. Returns their number.
@@ -68,8 +61,7 @@ static int open_files(FILE *pack, const char *root_path, uint64_t room) {
       break;
     line[strcspn(line, "\n")] = '\0';
     total += size;
-    if (total <= room)
-      files[count++] = (struct packed_file){size, open_unchanged(root, line + path_at, id, size, time)};
+    if (total <= room) files[count++] = open_unchanged(root, line + path_at, id, size, time);
   }
   fail("the boot pack has no index");
 }
@@ -81,7 +73,7 @@ static bool load_file(FILE *pack, struct nfs_reads *reads, struct packed_file fi
     size_t length = MIN(RANGE_BYTES, file.size - offset);
     if (fread(range, 1, length, pack) != length) return false;
     if (file.fd < 0) continue;
-    if (!load_range(reads, file.fd, offset, range, length, offset + length == file.size)) {
+    if (!load_range(reads, &file, offset, range, length)) {
       say("the kernel does not read from the boot pack: %m");
       return false;
     }
@@ -92,7 +84,7 @@ static bool load_file(FILE *pack, struct nfs_reads *reads, struct packed_file fi
 
 static void set_destination(const char *dstaddr, const char *address) {
   int fd = open(dstaddr, O_WRONLY);
-  if (fd < 0 || !write_all(fd, address, strlen(address))) fail("cannot write %s: %m", dstaddr);
+  if (fd < 0 || dprintf(fd, "%s\n", address) < 0) fail("cannot write %s: %m", dstaddr);
   close(fd);
 }
 
