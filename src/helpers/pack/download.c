@@ -40,6 +40,7 @@ static int receive(struct download *download, int fd, struct pace pace) {
       error = errno;
       break;
     }
+    // Without sodium_init() this is the portable code. It outruns the network, and emulated AVX2 ten times over.
     crypto_generichash_blake2b(hash, sizeof hash, piece, length, NULL, 0);
     if (memcmp(hash, download->hashes + download->have / PIECE_BYTES * HASH_BYTES, HASH_BYTES) != 0) {
       error = EBADMSG;

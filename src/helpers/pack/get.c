@@ -4,7 +4,6 @@
 #include <endian.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -61,6 +60,7 @@ static void map_memory(struct download *download) {
 }
 
 static void write_and_release(struct download *download) {
+  fcntl(STDOUT_FILENO, F_SETPIPE_SZ, 1 << 20); // fewer context switches, if it is a pipe
   if (!write_all(STDOUT_FILENO, download->data, download->wanted)) say("the pack was not read to its end: %m");
   pthread_mutex_lock(&download->lock);
   download->is_reclaimable = true;
@@ -90,7 +90,6 @@ static noreturn void run_peer(struct download *download, const char *output, int
 int get(char *url, const char *piece_list, const char *output) {
   static struct download download = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
   closefrom(STDERR_FILENO + 1); // the consoles of the initramfs
-  if (sodium_init() < 0) fail("libsodium cannot start");
   parse_url(&download, url);
   read_piece_list(&download, piece_list);
   int done[2];

@@ -17,7 +17,7 @@
 #define NFS_READ 6
 #define NFS_REGULAR_FILE 1
 #define ATTRIBUTE_WORDS 21
-// readahead(2) reads no more than the mount's read_ahead_kb or rsize, and this is the default of the former.
+// One readahead(2) reads as much as the mount's rsize or read_ahead_kb allows, and this is the default of the latter.
 #define READAHEAD_BYTES (128u << 10)
 
 struct read_call {
@@ -104,7 +104,7 @@ bool load_range(struct nfs_reads *reads, const struct packed_file *file, uint64_
   own->handle_bytes = MAX_HANDLE_SZ;
   if (name_to_handle_at(file->fd, "", own, &(int){0}, AT_EMPTY_PATH) < 0) return false;
   for (size_t at = 0; at < length; at += READAHEAD_BYTES)
-    if (readahead(file->fd, offset + at, MIN(READAHEAD_BYTES, length - at)) < 0) return false;
+    if (readahead(file->fd, offset + at, length - at) < 0) return false;
   for (size_t answered = 0; answered < length;) {
     uint32_t words[512];
     size_t word_count = receive_call(reads, words, sizeof words);

@@ -2,7 +2,6 @@
 #include "pack.h"
 #include <arpa/inet.h>
 #include <poll.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -27,7 +26,7 @@ struct peers announce(const struct download *download) {
 
 // If the source of all nodes vanishes, the earliest turn to the server first, and are in time to feed the others.
 static int peer_timeout_ms(unsigned rank) {
-  int timeout_ms = 1500 + randombytes_uniform(500);
+  int timeout_ms = 1500 + now_ms() % 500;
   for (; rank > 1; rank /= 2) timeout_ms += 500;
   return timeout_ms;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -82,6 +83,8 @@ bool read_all(int fd, void *bytes, size_t length, int64_t *budget_ms) {
     }
     if (got == 0) errno = ECONNRESET;
     if (errno != EAGAIN) return false;
+    // One wake-up for many packets.
+    setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){MIN(length - done, PIECE_BYTES / 2)}, sizeof(int));
     int64_t start = now_ms();
     bool is_ready = wait_for(fd, POLLIN, *budget_ms);
     *budget_ms -= now_ms() - start;
