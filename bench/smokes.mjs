@@ -4,6 +4,7 @@
 const benchmarks = [
   'dhcp/run.mjs',
   'nfs/run.mjs',
+  'storm/run.mjs',
   'tftp.mjs',
   'nfs/dhcp.mjs',
   'mfs/run.mjs',

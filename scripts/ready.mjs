@@ -121,6 +121,17 @@ export const benchPackages = [
   'restic',
 ];
 
+/** The peers of bench:storm, and the tools that build its network. */
+export const stormPackages = [
+  'dnsmasq-base',
+  'iproute2',
+  'nfs-ganesha',
+  'nfs-ganesha-vfs',
+  'nginx-light',
+  'rpcbind',
+  'util-linux',
+];
+
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */
 export function ready(packages) {
   npmPackages();

@@ -1,0 +1,84 @@
+// Builds the room, boots it from each side, and prints the comparison.
+import { appendFileSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { errorMessage } from '../../src/base/errors.ts';
+import { commandPath } from '../../src/cli/package.ts';
+import { imagesDirectory } from '../../src/farm/config/directory.ts';
+import { type Call, scaleCalls, withPack } from './calls.ts';
+import { DhcpClients, dhcpClientPort } from './dhcp.ts';
+import { farmSide, makeFarm } from './farm-side.ts';
+import { scaledImage } from './image.ts';
+import { isIsolated, runIsolated } from './isolate.ts';
+import { loadSetns } from './namespace.ts';
+import { type Host, Network } from './network.ts';
+import { type Options, readOptions } from './options.ts';
+import type { Room } from './pc.ts';
+import { peerSide } from './peer-side.ts';
+import { problems, type SideResult, table } from './report.ts';
+import type { Side } from './side.ts';
+import { runStorm } from './storm.ts';
+
+const logDirectory = join(commandPath, '../../.farm/bench/storm');
+const portBitsPerSecond = 1e9;
+
+/** Returns the exit status. */
+export async function bench(args: readonly string[], recording: readonly Call[]): Promise<number> {
+  const options = readOptions(args);
+  const work = join(logDirectory, 'work');
+  try {
+    if (isIsolated) return await compare(options, recording, work);
+    if (process.geteuid?.() !== 0) throw new Error('only root can build the network and run nfs-ganesha');
+    rmSync(logDirectory, { recursive: true, force: true });
+    mkdirSync(work, { recursive: true });
+    const status = await runIsolated(options.pcs);
+    rmSync(work, { recursive: true });
+    return status;
+  } catch (error) {
+    console.error(`bench: ${errorMessage(error)}`);
+    return 2;
+  }
+}
+
+async function compare(options: Options, recording: readonly Call[], work: string): Promise<number> {
+  const { pcs, scale, timeout: timeoutSeconds } = options;
+  const network = new Network(loadSetns(work), options.faults === true ? pcs + 1 : pcs, portBitsPerSecond / scale);
+  const farmDirectory = join(work, 'farm');
+  await makeFarm(farmDirectory, network);
+  const image = await scaledImage(options.images, imagesDirectory(farmDirectory), scale);
+  await network.build();
+  const room: Room = {
+    network,
+    dhcp: new DhcpClients(await network.listenToBroadcasts(dhcpClientPort)),
+    pack: image.pack,
+    calls: {
+      plain: scaleCalls(recording, scale),
+      withPack: scaleCalls(withPack(recording, image.pack?.paths ?? []), scale),
+    },
+    directory: work,
+    log: (line) => appendFileSync(join(logDirectory, 'pcs.log'), `${new Date().toISOString()} ${line}\n`),
+  };
+
+  const hosts = network.pcs.slice(0, pcs);
+  const results: SideResult[] = [];
+  /** Returns true if all went well. */
+  const measure = async (side: Side, liar?: Host): Promise<boolean> => {
+    console.error(`${side.name}: one PC, then ${pcs}`);
+    const single = await runStorm(side, room, { hosts: hosts.slice(0, 1), timeoutSeconds });
+    const storm = await runStorm(side, room, { hosts, liar, timeoutSeconds });
+    const found = [single, storm].flatMap(problems);
+    for (const line of found) console.error(line);
+    results.push({ single, storm });
+    return found.length === 0;
+  };
+  let passed = true;
+  if (options.side !== 'peers') {
+    passed = await measure(farmSide(farmDirectory, logDirectory, network), network.pcs[pcs]);
+  }
+  if (options.side !== 'farm') {
+    const peersPassed = await measure(await peerSide({ farmDirectory, work, logDirectory, image, network }));
+    if (options.smoke === true) passed &&= peersPassed;
+  }
+  const scaled = scale === 1 ? '' : `; speeds and sizes divided by ${scale}, bytes multiplied again`;
+  console.log(`${pcs} PCs, ports of 1 Gbit/s${scaled}\n\n${table(results, scale, network.bitsPerSecond)}`);
+  return passed ? 0 : 1;
+}

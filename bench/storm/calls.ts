@@ -1,0 +1,41 @@
+// Derives the NFS calls of a simulated boot from a recording (bench/nfs/recording.mjs).
+import { basename, dirname } from 'node:path';
+
+export interface Call {
+  readonly operation: string;
+  /** For a lookup, the directory. */
+  readonly path: string;
+  readonly name?: string;
+  readonly offset?: number;
+  readonly bytes?: number;
+}
+
+/** A node with a boot pack reads none of the pack's files by NFS, but looks each of them up. */
+export function withPack(recording: readonly Call[], packedPaths: readonly string[]): Call[] {
+  const packed = new Set(packedPaths.map((path) => (path.startsWith('/') ? path : `/${path}`)));
+  const accessed = new Set(recording.filter(({ operation }) => operation === 'access').map(({ path }) => path));
+  const added = [...packed]
+    .filter((path) => !accessed.has(path))
+    .flatMap((path) => [
+      { operation: 'lookup', path: dirname(path), name: basename(path) },
+      { operation: 'access', path },
+    ]);
+  return [...recording.filter(({ operation, path }) => operation !== 'read' || !packed.has(path)), ...added];
+}
+
+/**
+ * Divides the calls of each procedure, and the bytes read, by `scale`. Keeps the first ones, since they share their
+ * directories and need few other lookups.
+ */
+export function scaleCalls(calls: readonly Call[], scale: number): Call[] {
+  const left = new Map<string, number>();
+  for (const { operation, bytes = 1 } of calls) left.set(operation, (left.get(operation) ?? 0) + bytes / scale);
+  const kept: Call[] = [];
+  for (const call of calls) {
+    const allowed = Math.round(left.get(call.operation) ?? 0);
+    if (allowed <= 0) continue;
+    kept.push(call.bytes === undefined ? call : { ...call, bytes: Math.min(call.bytes, allowed) });
+    left.set(call.operation, allowed - (call.bytes ?? 1));
+  }
+  return kept;
+}

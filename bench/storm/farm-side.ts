@@ -1,0 +1,36 @@
+// farm's side: `farm serve` with default settings, on a farm that has every PC as a node.
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { commandPath } from '../../src/cli/package.ts';
+import { stateDirectory } from '../../src/farm/config/directory.ts';
+import { addNodes } from '../../src/farm/edit/add-nodes.ts';
+import { initFarm } from '../../src/farm/edit/init-farm.ts';
+import { type Network, nic, prefix, serverAddress } from './network.ts';
+import { type Side, startProgram } from './side.ts';
+
+export async function makeFarm(directory: string, { pcs }: Network): Promise<void> {
+  const range = `${pcs.at(0)?.address}-${pcs.at(-1)?.address}`;
+  initFarm(directory, { name: 'storm', interface: nic, address: `${serverAddress}/${prefix}`, range }, []);
+  // The peers serve a root and nothing else.
+  const config = join(directory, 'farm.yaml');
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}shared:.*\n/m, ''));
+  await addNodes(
+    directory,
+    pcs.map(({ mac, address }) => ({ mac, address })),
+  );
+}
+
+export function farmSide(directory: string, logDirectory: string, { server }: Network): Side {
+  const state = stateDirectory(directory);
+  const freshState = `${state}.fresh`;
+  cpSync(state, freshState, { recursive: true });
+  return {
+    name: 'farm',
+    async start() {
+      rmSync(state, { recursive: true });
+      cpSync(freshState, state, { recursive: true });
+      const serve = [process.execPath, commandPath, '-C', directory, 'serve', '--log-format', 'json'];
+      await startProgram(server, serve, join(logDirectory, 'farm.log'), /serve\.ready/);
+    },
+  };
+}

@@ -1,0 +1,161 @@
+// The network traffic of one PC from power-on to `up`. The PC needs no time to compute.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage } from '../../src/base/errors.ts';
+import type { Call } from './calls.ts';
+import type { DhcpClients } from './dhcp.ts';
+import { withHttp } from './http.ts';
+import type { Pack } from './image.ts';
+import { farmUrl, type Menu, packUrl, parseMenu } from './menu.ts';
+import { killProcessesIn } from './namespace.ts';
+import type { Host, Network } from './network.ts';
+import { receivedBytes } from './network.ts';
+import { replayBoot } from './nfs.ts';
+import { getPack } from './pack.ts';
+import { readByTftp } from './tftp.ts';
+
+/** What all PCs share. */
+export interface Room {
+  readonly network: Network;
+  readonly dhcp: DhcpClients;
+  readonly pack: Pack | undefined;
+  readonly calls: { readonly plain: readonly Call[]; readonly withPack: readonly Call[] };
+  /** For the PCs' files and log. */
+  readonly directory: string;
+  readonly log: (line: string) => void;
+}
+
+export const stages = ['loader', 'initramfs', 'pack', 'up'] as const;
+type Stage = (typeof stages)[number];
+
+export type Outcome =
+  | { readonly kind: 'up' }
+  | { readonly kind: 'gave up'; readonly reason: string }
+  | { readonly kind: 'switched off'; readonly midDownload: boolean };
+
+/** The pause of farm's iPXE script after a failed download. */
+const retryDelayMs = 5000;
+const pollIntervalMs = 20;
+
+export class Pc {
+  /** When each stage was reached, by `performance.now()`. */
+  readonly reached = new Map<Stage, number>();
+  readonly retries = { dhcp: 0, tftp: 0, http: 0 };
+  /** Recorded calls whose file this root lacks. */
+  skippedCalls = 0;
+  private readonly host: Host;
+  private readonly room: Room;
+  private readonly signal: AbortSignal;
+
+  /** When `signal` aborts, the PC gives up. */
+  constructor(host: Host, room: Room, signal: AbortSignal) {
+    this.host = host;
+    this.room = room;
+    this.signal = signal;
+  }
+
+  /** A PC that `losesPower` is switched off while it downloads the pack. */
+  async boot(losesPower: boolean): Promise<Outcome> {
+    try {
+      const menu = await this.runFirmware();
+      await this.persist('dhcp', () => this.lease('initramfs'));
+      await this.report(menu, 'initramfs');
+      const pack = packUrl(menu);
+      if (pack !== undefined && losesPower) return await this.switchOffDuringDownload(pack);
+      if (pack !== undefined) await this.downloadPack(pack, await this.fetchPieceList(pack));
+      await this.report(menu, 'root');
+      const calls = pack === undefined ? this.room.calls.plain : this.room.calls.withPack;
+      this.skippedCalls = await replayBoot(this.host, menu.args.get('farm.root') ?? '', calls, this.signal);
+      this.reached.set('up', performance.now());
+      await this.report(menu, 'up');
+      return { kind: 'up' };
+    } catch (error) {
+      const reason = errorMessage(this.signal.aborted ? this.signal.reason : error);
+      this.log(`gave up: ${reason}`);
+      return { kind: 'gave up', reason };
+    }
+  }
+
+  /** The ROM and iPXE. They give up for good until they have a menu, which retries by itself. */
+  async runFirmware(): Promise<Menu> {
+    await readByTftp(this.host, await this.lease('rom'), () => this.retries.tftp++);
+    this.reached.set('loader', performance.now());
+    const url = new URL(await this.lease('ipxe'));
+    let hasMenu = false;
+    const load = (): Promise<Menu> =>
+      withHttp(this.host, this.signal, async (http) => {
+        const menu = parseMenu((await http.read(url)).toString(), url);
+        hasMenu = true;
+        await http.discard(menu.kernel);
+        await http.discard(menu.initramfs);
+        return menu;
+      });
+    const menu = await this.persist('http', load, () => hasMenu);
+    this.reached.set('initramfs', performance.now());
+    return menu;
+  }
+
+  private lease(client: 'rom' | 'ipxe' | 'initramfs'): Promise<string> {
+    return this.room.dhcp.lease(this.host, client, () => this.retries.dhcp++);
+  }
+
+  /** Repeats `work` until it succeeds or the run's time is over. */
+  private async persist<Result>(protocol: 'dhcp' | 'http', work: () => Promise<Result>, canRetry = () => true) {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (this.signal.aborted || !canRetry()) throw error;
+        this.log(`trying again: ${errorMessage(error)}`);
+        this.retries[protocol] += 1;
+        await delay(retryDelayMs, undefined, { signal: this.signal });
+      }
+    }
+  }
+
+  /** Like a node, it goes on if the report fails. */
+  private async report(menu: Menu, stage: string): Promise<void> {
+    const url = farmUrl(menu, `/stage?stage=${stage}&mac=${this.host.mac}`);
+    if (url === undefined) return;
+    await withHttp(this.host, this.signal, (http) => http.discard(url)).catch((error: unknown) =>
+      this.log(`could not report ${stage}: ${errorMessage(error)}`),
+    );
+  }
+
+  /** Returns the name of the file. */
+  private async fetchPieceList(pack: URL): Promise<string> {
+    const file = join(this.room.directory, `${this.host.address}.pieces`);
+    writeFileSync(file, await withHttp(this.host, this.signal, (http) => http.read(new URL(`${pack}.pieces`))));
+    return file;
+  }
+
+  private async downloadPack(pack: URL, piecesFile: string): Promise<void> {
+    const sha256 = await getPack(this.host, pack, piecesFile, (line) => this.log(line));
+    if (sha256 !== this.room.pack?.sha256) throw new Error('farm-pack wrote a wrong pack');
+    this.reached.set('pack', performance.now());
+  }
+
+  /** The link goes down before the processes end, so that other PCs get no FIN or RST. */
+  private async switchOffDuringDownload(pack: URL): Promise<Outcome> {
+    const piecesFile = await this.fetchPieceList(pack);
+    const lastByte = receivedBytes(this.host) + (this.room.pack?.bytes ?? 0) / 3;
+    let hasEnded = false;
+    const download = Promise.allSettled([this.downloadPack(pack, piecesFile)]).then(([result]) => {
+      hasEnded = true;
+      return result;
+    });
+    while (!hasEnded && receivedBytes(this.host) < lastByte) await delay(pollIntervalMs);
+    await this.room.network.setLinks([this.host], 'down');
+    const failedByItself = hasEnded;
+    killProcessesIn([this.host.namespace]);
+    const result = await download;
+    if (failedByItself && result.status === 'rejected') throw result.reason;
+    this.log('switched off');
+    return { kind: 'switched off', midDownload: result.status === 'rejected' };
+  }
+
+  private log(line: string): void {
+    this.room.log(`${this.host.address}: ${line}`);
+  }
+}

@@ -1,0 +1,158 @@
+// The peers' side: dnsmasq, nginx and nfs-ganesha, tuned for a full room. All PCs share one read-only root.
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { networkAddress } from '../../src/base/addresses.ts';
+import { silentLog } from '../../src/base/log.ts';
+import { run } from '../../src/base/processes.ts';
+import { builtinOverlay } from '../../src/cli/package.ts';
+import { programFiles } from '../../src/cli/program-files.ts';
+import { tagClient } from '../../src/farm/config/farm.ts';
+import { Images } from '../../src/farm/images/images.ts';
+import { LiveFarm } from '../../src/farm/published/live.ts';
+import { writeRoot } from '../boot/peer-root.ts';
+import { type Image, loaderFile } from './image.ts';
+import { type Host, type Network, nic, prefix, serverAddress } from './network.ts';
+import { type Side, startProgram } from './side.ts';
+
+/** nfs-ganesha cannot serve MOUNT on the NFS port. */
+const mountPort = 20_048;
+const ipv6Prefix = 'fd00:11::';
+/** More than the largest room needs. */
+const maxConnections = 8192;
+
+interface PeerParts {
+  /** The root is a node's view of this farm. */
+  readonly farmDirectory: string;
+  readonly work: string;
+  readonly logDirectory: string;
+  readonly image: Image;
+  readonly network: Network;
+}
+
+export async function peerSide({ farmDirectory, work, logDirectory, image, network }: PeerParts): Promise<Side> {
+  const directory = join(work, 'peers');
+  const { server } = network;
+  const at = (name: string): string => join(directory, name);
+  mkdirSync(at('files/loaders'), { recursive: true });
+  for (const name of [loaderFile, 'kernel', 'initramfs'])
+    copyFileSync(join(image.directory, name), at(`files/${name}`));
+  await writeNodeRoot(farmDirectory, image, at('root'));
+  writeFileSync(at('files/boot.ipxe'), menu(at('root')));
+  writeFileSync(at('dnsmasq.conf'), dnsmasqConf(at('files'), network.pcs));
+  writeFileSync(at('nginx.conf'), nginxConf(directory));
+  writeFileSync(at('ganesha.conf'), ganeshaConf(at('root')));
+  // dnsmasq sends router advertisements only on an interface that has an address in their prefix.
+  await server.namespace.batch('ip', [`address add ${ipv6Prefix}1/64 dev ${nic} nodad`]);
+  const start = (words: readonly string[], ready: RegExp): Promise<void> =>
+    startProgram(server, words, join(logDirectory, `${words[0]}.log`), ready);
+  return {
+    name: 'dnsmasq + nginx + nfs-ganesha',
+    async start() {
+      await server.namespace.inside(() => run('rpcbind', []));
+      await Promise.all([
+        start(['dnsmasq', '--keep-in-foreground', '--log-facility=-', `--conf-file=${at('dnsmasq.conf')}`], /started/),
+        start(['nginx', '-e', 'stderr', '-c', at('nginx.conf')], /start worker process/),
+        start(
+          ['ganesha.nfsd', '-F', '-f', at('ganesha.conf'), '-p', at('ganesha.pid'), '-L', 'STDOUT', '-N', 'NIV_EVENT'],
+          /NFS SERVER INITIALIZED/,
+        ),
+      ]);
+    },
+  };
+}
+
+async function writeNodeRoot(directory: string, image: Image, root: string): Promise<void> {
+  const live = new LiveFarm({ directory, builtinOverlay, programFiles: programFiles(), log: silentLog });
+  const { farm, overlay } = live.published;
+  const base = new Images(directory, overlay).base(image.version);
+  const [node] = farm.nodes;
+  if (base === undefined || node === undefined) throw new Error(`${directory} has no image or no node`);
+  await writeRoot(base, tagClient(farm, node), root, new AbortController().signal);
+}
+
+function menu(root: string): string {
+  return `#!ipxe
+:retry
+kernel /kernel initrd=initramfs farm.root=${serverAddress}:${root},nocto,mountport=${mountPort} || goto retry
+initrd --name initramfs /initramfs || goto retry
+boot
+`;
+}
+
+function dnsmasqConf(files: string, pcs: readonly Host[]): string {
+  const lines = [
+    'port=0',
+    `interface=${nic}`,
+    'bind-interfaces',
+    'user=root',
+    'pid-file=',
+    `dhcp-range=${networkAddress({ address: serverAddress, prefix })},static,infinite`,
+    'dhcp-authoritative',
+    `dhcp-lease-max=${maxConnections}`,
+    // All addresses are fixed, so there is no reason to rewrite and sync a lease file after each reply.
+    'leasefile-ro',
+    'no-ping',
+    'quiet-dhcp',
+    // Without a router advertisement, iPXE waits 13 s for one.
+    'enable-ra',
+    `dhcp-range=${ipv6Prefix},ra-only`,
+    'dhcp-option=encap:175,176,1b', // iPXE's no-pxedhcp, which skips its 2 s wait for a proxy
+    'enable-tftp',
+    `tftp-root=${files}`,
+    `tftp-max=${maxConnections}`,
+    'dhcp-match=set:ipxe,175',
+    `dhcp-boot=tag:!ipxe,${loaderFile}`,
+    `dhcp-boot=tag:ipxe,http://${serverAddress}/boot.ipxe`,
+    ...pcs.map(({ mac, address }) => `dhcp-host=${mac},${address},infinite`),
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+function nginxConf(directory: string): string {
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
+  return `daemon off;
+user root;
+pid ${directory}/nginx.pid;
+error_log stderr notice;
+worker_processes auto;
+worker_rlimit_nofile ${2 * maxConnections};
+events { worker_connections ${maxConnections}; }
+http {
+  access_log off;
+  sendfile on;
+  tcp_nopush on;
+  # A full port can keep a PC waiting for longer than the defaults allow.
+  send_timeout 1h;
+  default_type application/octet-stream;
+  ${temporary.map((name) => `${name}_temp_path ${directory}/${name};`).join('\n  ')}
+  server {
+    listen 80 backlog=${maxConnections};
+    root ${directory}/files;
+  }
+}
+`;
+}
+
+function ganeshaConf(root: string): string {
+  return `NFS_CORE_PARAM {
+  Protocols = 3;
+  Enable_NLM = false;
+  Enable_RQUOTA = false;
+  Enable_UDP = false;
+  MNT_Port = ${mountPort};
+  RPC_Max_Connections = ${maxConnections};
+}
+NFS_KRB5 { Active_krb5 = false; }
+EXPORT {
+  Export_Id = 1;
+  Path = ${root};
+  Pseudo = /root;
+  Access_Type = RO;
+  Squash = no_root_squash;
+  SecType = sys;
+  Protocols = 3;
+  Transports = TCP;
+  FSAL { Name = VFS; }
+}
+`;
+}
