@@ -130,6 +130,7 @@ export const stormPackages = [
   'nginx-light',
   'rpcbind',
   'util-linux',
+  'zstd',
 ];
 
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */

@@ -16,6 +16,7 @@ import type { Room } from './pc.ts';
 import { peerSide } from './peer-side.ts';
 import { problems, type SideResult, table } from './report.ts';
 import type { Side } from './side.ts';
+import { makeSmokeImage } from './smoke-image.ts';
 import { runStorm } from './storm.ts';
 
 const logDirectory = join(commandPath, '../../.farm/bench/storm');
@@ -44,7 +45,10 @@ async function compare(options: Options, recording: readonly Call[], work: strin
   const network = new Network(loadSetns(work), options.faults === true ? pcs + 1 : pcs, portBitsPerSecond / scale);
   const farmDirectory = join(work, 'farm');
   await makeFarm(farmDirectory, network);
-  const image = await scaledImage(options.images, imagesDirectory(farmDirectory), scale);
+  const images = options.smoke === true ? join(work, 'images') : options.images;
+  if (options.smoke === true) await makeSmokeImage(images, recording);
+  const image = await scaledImage(images, imagesDirectory(farmDirectory), scale);
+  if (image.pack === undefined) console.error(`${image.version} has no boot pack; build it again to get one`);
   await network.build();
   const room: Room = {
     network,
@@ -70,12 +74,13 @@ async function compare(options: Options, recording: readonly Call[], work: strin
     results.push({ single, storm });
     return found.length === 0;
   };
+  const parts = { farmDirectory, work, logDirectory, image, network };
   let passed = true;
   if (options.side !== 'peers') {
-    passed = await measure(farmSide(farmDirectory, logDirectory, network), network.pcs[pcs]);
+    passed = await measure(farmSide(parts, options.firstBoot === true), network.pcs[pcs]);
   }
   if (options.side !== 'farm') {
-    const peersPassed = await measure(await peerSide({ farmDirectory, work, logDirectory, image, network }));
+    const peersPassed = await measure(await peerSide(parts));
     if (options.smoke === true) passed &&= peersPassed;
   }
   const scaled = scale === 1 ? '' : `; speeds and sizes divided by ${scale}, bytes multiplied again`;

@@ -12,7 +12,7 @@ export interface Call {
 
 /** A node with a boot pack reads none of the pack's files by NFS, but looks each of them up. */
 export function withPack(recording: readonly Call[], packedPaths: readonly string[]): Call[] {
-  const packed = new Set(packedPaths.map((path) => (path.startsWith('/') ? path : `/${path}`)));
+  const packed = new Set(packedPaths);
   const accessed = new Set(recording.filter(({ operation }) => operation === 'access').map(({ path }) => path));
   const added = [...packed]
     .filter((path) => !accessed.has(path))

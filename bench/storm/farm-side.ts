@@ -1,12 +1,15 @@
 // farm's side: `farm serve` with default settings, on a farm that has every PC as a node.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { inParallel } from '../../src/base/in-parallel.ts';
 import { commandPath } from '../../src/cli/package.ts';
 import { stateDirectory } from '../../src/farm/config/directory.ts';
 import { addNodes } from '../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
+import { withHttp } from './http.ts';
+import { nicModule } from './image.ts';
 import { type Network, nic, prefix, serverAddress } from './network.ts';
-import { type Side, startProgram } from './side.ts';
+import { type Side, type SideParts, startProgram } from './side.ts';
 
 export async function makeFarm(directory: string, { pcs }: Network): Promise<void> {
   const range = `${pcs.at(0)?.address}-${pcs.at(-1)?.address}`;
@@ -20,17 +23,22 @@ export async function makeFarm(directory: string, { pcs }: Network): Promise<voi
   );
 }
 
-export function farmSide(directory: string, logDirectory: string, { server }: Network): Side {
+/** Unless it is their `firstBoot`, the PCs tell the server their modules before each run, as an earlier boot did. */
+export function farmSide({ farmDirectory: directory, logDirectory, network }: SideParts, firstBoot: boolean): Side {
+  const { server } = network;
   const state = stateDirectory(directory);
   const freshState = `${state}.fresh`;
   cpSync(state, freshState, { recursive: true });
   return {
     name: 'farm',
-    async start() {
+    async start(pcs) {
       rmSync(state, { recursive: true });
       cpSync(freshState, state, { recursive: true });
       const serve = [process.execPath, commandPath, '-C', directory, 'serve', '--log-format', 'json'];
       await startProgram(server, serve, join(logDirectory, 'farm.log'), /serve\.ready/);
+      if (firstBoot) return;
+      const url = new URL(`http://${serverAddress}/modules?names=${nicModule}`);
+      await inParallel(pcs, 8, (pc) => withHttp(pc, AbortSignal.timeout(60_000), (http) => http.discard(url)));
     },
   };
 }

@@ -1,12 +1,28 @@
 // The image that both sides boot: a copy of a built one, with the files that PCs download cut to a fraction.
 import { createHash } from 'node:crypto';
-import { cpSync, mkdirSync, readFileSync, realpathSync, statSync, symlinkSync, truncateSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { run } from '../../src/base/processes.ts';
+import { packedPaths } from '../../src/image/boot/boot-pack.ts';
+import { type PartsIndex, partsIndexFile } from '../../src/image/boot/initramfs-parts.ts';
+import { pieceList, piecesSuffix } from '../../src/image/boot/pieces.ts';
+import { bootPackFile } from '../../src/image/manifest.ts';
 
 export const imageName = 'debian-13';
 /** The loader of a BIOS PC's first attempt. */
 export const loaderFile = 'loaders/undionly.kpxe';
+/** The driver that the PCs say they need. */
+export const nicModule = 'e1000';
 
 export interface Pack {
   readonly bytes: number;
@@ -33,7 +49,26 @@ export async function scaledImage(from: string, to: string, scale: number): Prom
   mkdirSync(join(directory, 'root'));
   await run('mount', ['--bind', '-o', 'ro', join(source, 'root'), join(directory, 'root')]);
   for (const name of [loaderFile, 'kernel', 'initramfs']) shrink(join(directory, name), scale);
-  return { version, directory, pack: undefined };
+  shrinkParts(join(directory, partsIndexFile), scale);
+  return { version, directory, pack: await shrinkPack(join(directory, bootPackFile), scale) };
+}
+
+/** The server joins a node's initramfs from the ranges that this index names. Older images have none. */
+function shrinkParts(indexFile: string, scale: number): void {
+  if (!existsSync(indexFile)) return;
+  const index: PartsIndex = JSON.parse(readFileSync(indexFile, 'utf8'));
+  const scaled = JSON.stringify(index, (key, value) => (key === 'bytes' ? Math.ceil(value / scale) : value));
+  writeFileSync(indexFile, scaled);
+}
+
+/** Returns undefined for an older image, which has no pack. */
+async function shrinkPack(file: string, scale: number): Promise<Pack | undefined> {
+  if (!existsSync(file)) return undefined;
+  const paths = await packedPaths(file);
+  shrink(file, scale);
+  writeFileSync(`${file}${piecesSuffix}`, await pieceList(file));
+  const content = readFileSync(file);
+  return { bytes: content.length, sha256: createHash('sha256').update(content).digest('hex'), paths };
 }
 
 function shrink(file: string, scale: number): void {

@@ -38,6 +38,7 @@ export function readOptions(args: readonly string[]): Options {
       new Option('--smoke', 'a few PCs with faults and a tiny image; fails if a PC of either side gives up').implies({
         pcs: 6,
         scale: 10,
+        faults: true,
         timeout: 120,
       }),
     )

@@ -6,11 +6,10 @@ import { errorMessage } from '../../src/base/errors.ts';
 import type { Call } from './calls.ts';
 import type { DhcpClients } from './dhcp.ts';
 import { withHttp } from './http.ts';
-import type { Pack } from './image.ts';
+import { nicModule, type Pack } from './image.ts';
 import { farmUrl, type Menu, packUrl, parseMenu } from './menu.ts';
 import { killProcessesIn } from './namespace.ts';
-import type { Host, Network } from './network.ts';
-import { receivedBytes } from './network.ts';
+import { type Host, type Network, receivedBytes } from './network.ts';
 import { replayBoot } from './nfs.ts';
 import { getPack } from './pack.ts';
 import { readByTftp } from './tftp.ts';
@@ -60,15 +59,16 @@ export class Pc {
     try {
       const menu = await this.runFirmware();
       await this.persist('dhcp', () => this.lease('initramfs'));
-      await this.report(menu, 'initramfs');
+      await this.report(menu, '/stage?stage=initramfs');
+      await this.report(menu, `/modules?names=${nicModule}`);
       const pack = packUrl(menu);
       if (pack !== undefined && losesPower) return await this.switchOffDuringDownload(pack);
       if (pack !== undefined) await this.downloadPack(pack, await this.fetchPieceList(pack));
-      await this.report(menu, 'root');
+      await this.report(menu, '/stage?stage=root');
       const calls = pack === undefined ? this.room.calls.plain : this.room.calls.withPack;
       this.skippedCalls = await replayBoot(this.host, menu.args.get('farm.root') ?? '', calls, this.signal);
       this.reached.set('up', performance.now());
-      await this.report(menu, 'up');
+      await this.report(menu, '/stage?stage=up');
       return { kind: 'up' };
     } catch (error) {
       const reason = errorMessage(this.signal.aborted ? this.signal.reason : error);
@@ -115,11 +115,11 @@ export class Pc {
   }
 
   /** Like a node, it goes on if the report fails. */
-  private async report(menu: Menu, stage: string): Promise<void> {
-    const url = farmUrl(menu, `/stage?stage=${stage}&mac=${this.host.mac}`);
+  private async report(menu: Menu, path: string): Promise<void> {
+    const url = farmUrl(menu, path);
     if (url === undefined) return;
     await withHttp(this.host, this.signal, (http) => http.discard(url)).catch((error: unknown) =>
-      this.log(`could not report ${stage}: ${errorMessage(error)}`),
+      this.log(`could not report ${path}: ${errorMessage(error)}`),
     );
   }
 

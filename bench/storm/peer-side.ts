@@ -11,8 +11,8 @@ import { Images } from '../../src/farm/images/images.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
 import { writeRoot } from '../boot/peer-root.ts';
 import { type Image, loaderFile } from './image.ts';
-import { type Host, type Network, nic, prefix, serverAddress } from './network.ts';
-import { type Side, startProgram } from './side.ts';
+import { type Host, nic, prefix, serverAddress } from './network.ts';
+import { type Side, type SideParts, startProgram } from './side.ts';
 
 /** nfs-ganesha cannot serve MOUNT on the NFS port. */
 const mountPort = 20_048;
@@ -20,16 +20,8 @@ const ipv6Prefix = 'fd00:11::';
 /** More than the largest room needs. */
 const maxConnections = 8192;
 
-interface PeerParts {
-  /** The root is a node's view of this farm. */
-  readonly farmDirectory: string;
-  readonly work: string;
-  readonly logDirectory: string;
-  readonly image: Image;
-  readonly network: Network;
-}
-
-export async function peerSide({ farmDirectory, work, logDirectory, image, network }: PeerParts): Promise<Side> {
+/** The root is a node's view of the farm. */
+export async function peerSide({ farmDirectory, work, logDirectory, image, network }: SideParts): Promise<Side> {
   const directory = join(work, 'peers');
   const { server } = network;
   const at = (name: string): string => join(directory, name);

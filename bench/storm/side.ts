@@ -2,7 +2,17 @@
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Host } from './network.ts';
+import type { Image } from './image.ts';
+import type { Host, Network } from './network.ts';
+
+export interface SideParts {
+  readonly farmDirectory: string;
+  /** For files that are removed at the end. */
+  readonly work: string;
+  readonly logDirectory: string;
+  readonly image: Image;
+  readonly network: Network;
+}
 
 export interface Side {
   readonly name: string;

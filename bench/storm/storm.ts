@@ -9,6 +9,9 @@ import { type Outcome, Pc, type Room } from './pc.ts';
 import type { Side } from './side.ts';
 import { type Usage, UsageMeter } from './usage.ts';
 
+/** Even on one power switch, ROMs do not all start in the same millisecond. */
+const powerOnIntervalMs = 1;
+
 export interface StormOptions {
   readonly hosts: readonly Host[];
   /** With it, this node serves wrong bytes, and every third PC is switched off while it downloads the pack. */
@@ -45,6 +48,7 @@ export async function runStorm(side: Side, room: Room, options: StormOptions): P
   const startedAt = performance.now();
   const boots = await Promise.all(
     hosts.map(async (host, index) => {
+      await delay(index * powerOnIntervalMs);
       const pc = new Pc(host, room, timeout.signal);
       return { pc, outcome: await pc.boot(liar !== undefined && index % 3 === 1) };
     }),
