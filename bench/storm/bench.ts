@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { errorMessage } from '../../src/base/errors.ts';
 import { commandPath } from '../../src/cli/package.ts';
 import { imagesDirectory } from '../../src/farm/config/directory.ts';
-import { type Call, scaleCalls, withPack } from './calls.ts';
+import { type Call, scaleCalls, withKernel, withPack } from './calls.ts';
 import { DhcpClients, dhcpClientPort } from './dhcp.ts';
 import { farmSide, makeFarm } from './farm-side.ts';
 import { scaledImage } from './image.ts';
@@ -50,13 +50,14 @@ async function compare(options: Options, recording: readonly Call[], work: strin
   const image = await scaledImage(images, imagesDirectory(farmDirectory), scale);
   if (image.pack === undefined) console.error(`${image.version} has no boot pack; build it again to get one`);
   await network.build();
+  const calls = withKernel(recording, image.kernelRelease);
   const room: Room = {
     network,
     dhcp: new DhcpClients(await network.listenToBroadcasts(dhcpClientPort)),
     pack: image.pack,
     calls: {
-      plain: scaleCalls(recording, scale),
-      withPack: scaleCalls(withPack(recording, image.pack?.paths ?? []), scale),
+      plain: scaleCalls(calls, scale),
+      withPack: scaleCalls(withPack(calls, image.pack?.paths ?? []), scale),
     },
     directory: work,
     log: (line) => appendFileSync(join(logDirectory, 'pcs.log'), `${new Date().toISOString()} ${line}\n`),

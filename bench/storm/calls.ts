@@ -10,6 +10,17 @@ export interface Call {
   readonly bytes?: number;
 }
 
+/** The recording names the modules of the kernel that it was made with. */
+export function withKernel(recording: readonly Call[], release: string): Call[] {
+  const modules = '/usr/lib/modules';
+  const recorded = recording.find(({ path }) => dirname(path) === modules);
+  if (recorded === undefined) return [...recording];
+  const before = basename(recorded.path);
+  return recording.map((call) =>
+    call.name === before ? { ...call, name: release } : { ...call, path: call.path.replace(before, release) },
+  );
+}
+
 /** A node with a boot pack reads none of the pack's files by NFS, but looks each of them up. */
 export function withPack(recording: readonly Call[], packedPaths: readonly string[]): Call[] {
   const packed = new Set(packedPaths);

@@ -16,7 +16,7 @@ import { run } from '../../src/base/processes.ts';
 import { packedPaths } from '../../src/image/boot/boot-pack.ts';
 import { type PartsIndex, partsIndexFile } from '../../src/image/boot/initramfs-parts.ts';
 import { pieceList, piecesSuffix } from '../../src/image/boot/pieces.ts';
-import { bootPackFile } from '../../src/image/manifest.ts';
+import { bootPackFile, type ImageManifest, readManifest } from '../../src/image/manifest.ts';
 
 export const imageName = 'debian-13';
 /** The loader of a BIOS PC's first attempt. */
@@ -35,12 +35,15 @@ export interface Image {
   /** Name and version. */
   readonly version: string;
   readonly directory: string;
+  readonly kernelRelease: string;
   readonly pack: Pack | undefined;
 }
 
 /** Copies the current version from the images directory `from` to `to`. The root is mounted, not copied. */
 export async function scaledImage(from: string, to: string, scale: number): Promise<Image> {
   const source = realpathSync(join(from, imageName, 'current'));
+  const manifest = readManifest(source);
+  if (manifest === undefined) throw new Error(`${source} has no manifest`);
   const version = `${imageName}/${basename(source)}`;
   const directory = join(to, version);
   const unused = ['root', 'root.squashfs', 'kernel.nbi'].map((name) => join(source, name));
@@ -50,7 +53,21 @@ export async function scaledImage(from: string, to: string, scale: number): Prom
   await run('mount', ['--bind', '-o', 'ro', join(source, 'root'), join(directory, 'root')]);
   for (const name of [loaderFile, 'kernel', 'initramfs']) shrink(join(directory, name), scale);
   shrinkParts(join(directory, partsIndexFile), scale);
-  return { version, directory, pack: await shrinkPack(join(directory, bootPackFile), scale) };
+  const pack = await shrinkPack(join(directory, bootPackFile), scale);
+  rewriteManifest(directory, manifest);
+  return { version, directory, kernelRelease: manifest.kernel.release, pack };
+}
+
+/** Otherwise the server would report the image as damaged. */
+function rewriteManifest(directory: string, manifest: ImageManifest): void {
+  const names = Object.keys(manifest.contents).filter((name) => existsSync(join(directory, name)));
+  const contents = Object.fromEntries(names.map((name) => [name, describe(join(directory, name))]));
+  writeFileSync(join(directory, 'manifest.json'), JSON.stringify({ ...manifest, contents }));
+}
+
+function describe(file: string): { readonly sha256: string; readonly size: number } {
+  const content = readFileSync(file);
+  return { sha256: createHash('sha256').update(content).digest('hex'), size: content.length };
 }
 
 /** The server joins a node's initramfs from the ranges that this index names. Older images have none. */
@@ -67,8 +84,8 @@ async function shrinkPack(file: string, scale: number): Promise<Pack | undefined
   const paths = await packedPaths(file);
   shrink(file, scale);
   writeFileSync(`${file}${piecesSuffix}`, await pieceList(file));
-  const content = readFileSync(file);
-  return { bytes: content.length, sha256: createHash('sha256').update(content).digest('hex'), paths };
+  const { size, sha256 } = describe(file);
+  return { bytes: size, sha256, paths };
 }
 
 function shrink(file: string, scale: number): void {

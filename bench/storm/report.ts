@@ -40,6 +40,7 @@ function column({ single, storm }: SideResult, scale: number, bitsPerSecond: num
     ["server's port busy", last === undefined ? '-' : percent((serverBytes * 8) / bitsPerSecond / last)],
     ["server's PSS, peak", megabytes(storm.peakPssBytes)],
     ["this machine's CPUs busy", percent(storm.cpuShare)],
+    ["simulator's share of one CPU", percent(storm.simulatorShare)],
     ['recorded calls without a file', String(Math.max(...boots.map(({ pc }) => pc.skippedCalls)))],
   ]);
   if (storm.lies === undefined) return rows;

@@ -8,13 +8,16 @@ import { makeImage } from '../../test/support/made-image.ts';
 import type { Call } from './calls.ts';
 import { imageName, loaderFile, nicModule } from './image.ts';
 
+/** Enough for a pack of several pieces after scaling. */
+const rootFiles = 20;
 const rootFileBytes = 400_000;
 const bootFileBytes = 500_000;
 
 export async function makeSmokeImage(images: string, recording: readonly Call[]): Promise<void> {
   const read = new Set(recording.filter(({ operation }) => operation === 'read').map(({ path }) => path));
   const content = (): string => randomBytes(rootFileBytes * 0.75).toString('base64');
-  const files = Object.fromEntries([...read].slice(0, 40).map((path) => [path.slice(1), content()]));
+  const files = Object.fromEntries([...read].slice(0, rootFiles).map((path) => [path.slice(1), content()]));
+  files['etc/farm/boot-pack'] = '/usr/*\n';
   const directory = join(images, imageName, await makeImage(images, { name: imageName, files }));
   for (const name of [loaderFile, 'kernel', 'initramfs', partsFile])
     writeFileSync(join(directory, name), randomBytes(bootFileBytes));

@@ -9,11 +9,15 @@ export interface Usage {
   readonly peakPssBytes: number;
   /** The share of the time in which the machine's CPUs were not idle. */
   readonly cpuShare: number;
+  /** The share of one CPU that this process used. Near 1, the simulation is the limit. */
+  readonly simulatorShare: number;
 }
 
 export class UsageMeter {
   private readonly server: Namespace;
   private readonly ticksAtStart = cpuTicks();
+  private readonly ownAtStart = process.cpuUsage();
+  private readonly startedAt = performance.now();
   private readonly timer = setInterval(() => this.sample(), sampleIntervalMs);
   private peakPssBytes = 0;
 
@@ -26,7 +30,9 @@ export class UsageMeter {
     this.sample();
     const { idle, all } = cpuTicks();
     const cpuShare = 1 - (idle - this.ticksAtStart.idle) / Math.max(1, all - this.ticksAtStart.all);
-    return { peakPssBytes: this.peakPssBytes, cpuShare };
+    const { user, system } = process.cpuUsage(this.ownAtStart);
+    const simulatorShare = (user + system) / 1000 / (performance.now() - this.startedAt);
+    return { peakPssBytes: this.peakPssBytes, cpuShare, simulatorShare };
   }
 
   private sample(): void {
