@@ -33,15 +33,26 @@ class HttpClient {
   }
 
   private async open(url: URL): Promise<IncomingMessage> {
-    const request = get(url, { agent: this.agent });
-    const response: IncomingMessage = (await once(request, 'response'))[0];
-    request.on('error', (error) => response.destroy(error));
+    const response = await this.request(url);
     if (response.statusCode === 200) return response;
     await finished(response.resume());
     const retryAfter = response.headers['retry-after'];
     if (retryAfter === undefined) throw new Error(`HTTP status ${response.statusCode} for ${url.pathname}`);
     await delay(Number(retryAfter) * 1000, undefined, { signal: this.signal });
     return this.open(url);
+  }
+
+  /** If the server has closed a kept connection meanwhile, it opens another, as iPXE does. */
+  private async request(url: URL): Promise<IncomingMessage> {
+    const request = get(url, { agent: this.agent });
+    try {
+      const response: IncomingMessage = (await once(request, 'response'))[0];
+      request.on('error', (error) => response.destroy(error));
+      return response;
+    } catch (error) {
+      if (!request.reusedSocket) throw error;
+      return this.request(url);
+    }
   }
 }
 
