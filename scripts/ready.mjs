@@ -106,22 +106,7 @@ export const releasedPackages = [
   'xz-utils',
 ];
 
-/** Servers that the benchmarks compare farm with, and restic for the backup benchmark. */
-export const benchPackages = [
-  'dnsmasq-base',
-  'nfs-ganesha',
-  'nfs-ganesha-vfs',
-  'rpcbind',
-  'busybox-static',
-  'nginx-light',
-  'openssl',
-  'kea-dhcp4-server',
-  'kea-admin',
-  'python3',
-  'restic',
-];
-
-/** The peers of bench:storm, and the tools that build its network. */
+/** The peers of bench:storm, and the tools for its network and boot pack. */
 export const stormPackages = [
   'dnsmasq-base',
   'iproute2',
@@ -131,6 +116,17 @@ export const stormPackages = [
   'rpcbind',
   'util-linux',
   'zstd',
+];
+
+/** Servers that the benchmarks compare farm with, and restic for the backup benchmark. */
+export const benchPackages = [
+  ...stormPackages,
+  'busybox-static',
+  'openssl',
+  'kea-dhcp4-server',
+  'kea-admin',
+  'python3',
+  'restic',
 ];
 
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */

@@ -29,14 +29,16 @@ function column({ single, storm }: SideResult, scale: number, bitsPerSecond: num
   const median = (times: readonly number[]): string => seconds(times[Math.floor(times.length / 2)]);
   const retries = (['dhcp', 'tftp', 'http'] as const).map((name) => sum(boots.map(({ pc }) => pc.retries[name])));
   const off = boots.flatMap(({ outcome }) => (outcome.kind === 'switched off' ? [outcome] : []));
+  const gaveUp = reasonsToGiveUp(storm).length;
+  const furtherBytes = ((serverBytes - single.serverBytes) * scale) / (boots.length - 1);
   const rows = new Map([
     ['last PC up', seconds(last)],
     ...stages.map((stage) => [`median: ${stage}`, median(secondsTo(stage, storm))] as const),
-    ['gave up', String(reasonsToGiveUp(storm).length)],
+    ['gave up', String(gaveUp)],
     ['retries: DHCP, TFTP, HTTP', retries.join(', ')],
     ['one PC alone', seconds(secondsTo('up', single).at(-1))],
     ['from the server, one PC alone', megabytes(single.serverBytes * scale)],
-    ['from the server, each further PC', megabytes(((serverBytes - single.serverBytes) * scale) / (boots.length - 1))],
+    ['from the server, each further PC', gaveUp > 0 ? '-' : megabytes(furtherBytes)],
     ["server's port busy", last === undefined ? '-' : percent((serverBytes * 8) / bitsPerSecond / last)],
     ["server's PSS, peak", megabytes(storm.peakPssBytes)],
     ["this machine's CPUs busy", percent(storm.cpuShare)],
