@@ -2,6 +2,8 @@
 
 /** About 1 ms, at 10 microseconds per packet. */
 const packetsPerTurn = 100;
+/** A turn that gives way. Not zero, so that a flood of requests cannot stop the transfers. */
+const packetsPerShortTurn = 16;
 /** Larger packets count as several, because IP fragments them. */
 const bytesPerPacket = 4096;
 /** Round-robin quantum per transfer. */
@@ -13,12 +15,18 @@ export type Pump = () => number;
 export interface Pacer {
   /** Calls `pump` until it returns 0, across iterations if needed. Ignores a pump that is already queued. */
   run(pump: Pump): void;
+  /**
+   * Shortens the next turn in favour of new requests. A client soon gives up without a first reply, but not when its
+   * transfer is slow.
+   */
+  giveWay(): void;
 }
 
 export function pacer(): Pacer {
   const queue = new Set<Pump>();
   let left = packetsPerTurn;
   let isScheduled = false;
+  let isGivingWay = false;
 
   /** Sends at most `packets` packets. Returns true if the pump has more to send. */
   function share(pump: Pump, packets: number): boolean {
@@ -34,7 +42,8 @@ export function pacer(): Pacer {
 
   function nextTurn(): void {
     isScheduled = false;
-    left = packetsPerTurn;
+    left = isGivingWay ? packetsPerShortTurn : packetsPerTurn;
+    isGivingWay = false;
     while (left > 0) {
       const [first] = queue;
       if (first === undefined) break;
@@ -55,6 +64,9 @@ export function pacer(): Pacer {
       if (queue.has(pump)) return;
       if (share(pump, packetsPerTurn)) queue.add(pump);
       if (left <= 0) endTurn();
+    },
+    giveWay() {
+      isGivingWay = true;
     },
   };
 }

@@ -4,8 +4,8 @@ import { blockCount, type DownloadOptions } from './negotiation.ts';
 import { dataHeader } from './packet.ts';
 import type { OpenTftpFile } from './tftp-files.ts';
 
-/** Large enough to hide read latency, small enough for a thousand transfers with three chunks each. */
-const chunkBytes = 65_536;
+/** Large enough to hide read latency, small enough for 2,000 transfers with two or three chunks each. */
+const chunkBytes = 16_384;
 /** For blocks larger than a frame (only if configured), where reading eight at a time would be slow. */
 const largeChunkBytes = 262_144;
 const largeBlock = 4096;

@@ -66,9 +66,12 @@ export class Receiver {
     this.handle({ kind: 'start' });
   }
 
-  heardAt(): number | undefined {
+  silentSince(): number | undefined {
     return this.lastPacketAt;
   }
+
+  /** Uploads are no part of a boot, so they can wait for their timer. */
+  requestRepeated(): void {}
 
   end(event: Extract<UploadEvent, { kind: 'stop' | 'gone' }>): void {
     this.handle(event);

@@ -30,8 +30,10 @@ export interface TftpContext {
 }
 
 export interface ActiveTransfer {
-  /** Time of the client's last packet; undefined before its first reply. */
-  heardAt(): number | undefined;
+  /** The time since which the client owes a packet; undefined if it owes none, or has never replied. */
+  silentSince(): number | undefined;
+  /** Handles a retransmission of the transfer's request. */
+  requestRepeated(): void;
   /** `stop` sends an ERROR packet; `gone` does not. */
   end(
     event: { readonly kind: 'gone'; readonly reason: string } | { readonly kind: 'stop'; readonly message: string },

@@ -29,7 +29,10 @@ export class Sender {
   private readonly content: ReturnType<typeof readAhead>;
   private readonly timer: RetransmitTimer;
   private transfer: Transfer;
-  private lastPacketAt: number | undefined;
+  private hasReplied = false;
+  /** When the first DATA packet after the client's last packet really left, and whether a timeout has followed. */
+  private unansweredSince: number | undefined;
+  private isOverdue = false;
   /** The unsent range of the latest `blocks` effect; empty if `nextBlock > lastBlock`. */
   private nextBlock = 1;
   private lastBlock = 0;
@@ -52,11 +55,13 @@ export class Sender {
   constructor(options: SenderOptions) {
     this.options = options;
     this.content = readAhead(options.file, options.settings);
-    this.timer = new RetransmitTimer(options.clock, () => this.handle({ kind: 'timer' }));
+    this.timer = new RetransmitTimer(options.clock, () => this.handleTimeout());
     this.transfer = newTransfer(options.settings);
     options.endpoint.listen({
       datagram: (datagram) => {
-        this.lastPacketAt = options.clock.now();
+        this.hasReplied = true;
+        this.unansweredSince = undefined;
+        this.isOverdue = false;
         try {
           this.handle({ kind: 'packet', packet: decode(datagram) });
         } catch (error) {
@@ -72,14 +77,23 @@ export class Sender {
     this.handle({ kind: 'start' });
   }
 
-  /** Time of the client's last packet; undefined before its first reply. */
-  heardAt(): number | undefined {
-    return this.lastPacketAt;
+  /** A client is not silent while it waits for an overloaded server, or while its ACK may lie unread in the socket. */
+  silentSince(): number | undefined {
+    return this.hasReplied && this.isOverdue ? this.unansweredSince : undefined;
+  }
+
+  requestRepeated(): void {
+    if (!this.hasReplied) this.handle({ kind: 'request' });
   }
 
   /** `stop` sends an ERROR packet; `gone` does not. */
   end(event: Extract<TransferEvent, { kind: 'stop' | 'gone' }>): void {
     this.handle(event);
+  }
+
+  private handleTimeout(): void {
+    this.isOverdue = this.unansweredSince !== undefined;
+    this.handle({ kind: 'timer' });
   }
 
   private handle(event: TransferEvent): void {
@@ -132,6 +146,7 @@ export class Sender {
     }
     writeDataHeader(packet, wireBlock(this.nextBlock, this.transfer.rollover));
     this.options.endpoint.send(packet);
+    this.unansweredSince ??= this.options.clock.now();
     this.nextBlock += 1;
     if (this.nextBlock > this.burstEnd && this.nextBlock <= this.lastBlock)
       this.burstTimer = setTimeout(() => this.startBurst(), burstGapMs);

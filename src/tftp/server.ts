@@ -9,14 +9,14 @@ import { openUdp } from '../base/network/datagrams.ts';
 import type { Service } from '../base/service.ts';
 import type { UploadTarget } from '../base/upload.ts';
 import { maxUnfragmentedBlock } from './block-size.ts';
-import { pacer } from './pacer.ts';
+import { type Pacer, pacer } from './pacer.ts';
 import { decode, encode } from './packet.ts';
 import { type ActiveTransfer, handleTftpRequest, type TftpContext, type TftpRequest } from './request-handler.ts';
 import type { TftpFile } from './tftp-files.ts';
 import { clientKey, openTransferSocket, shareSocket } from './transfer-socket.ts';
 
 export interface TftpLimits {
-  /** Maximum concurrent transfers. At two sockets and 200 kB each, any server can handle 1024. */
+  /** Two for each of 2,000 PCs, since some retry from a new port. Each takes a socket and 50 to 200 kB. */
   readonly transfers: number;
   /** Loaders fetch one file at a time, but a rebooting node leaves a few stale transfers. */
   readonly transfersPerClient: number;
@@ -26,9 +26,12 @@ export interface TftpLimits {
   readonly closing: number;
 }
 
-const defaultLimits: TftpLimits = { transfers: 1024, transfersPerClient: 16, windowsize: 64, closing: 5000 };
+const defaultLimits: TftpLimits = { transfers: 4096, transfersPerClient: 16, windowsize: 64, closing: 5000 };
 
 const busyLogIntervalMs = 1000;
+
+/** Reading the MTU lists all interfaces, which is too slow for each request of a room. */
+const mtuLifetimeMs = 1000;
 
 /** Holds a room's requests, and in single-port mode all ACKs. Bytes, capped by net.core.rmem_max. */
 const receiveBuffer = 2 ** 22;
@@ -50,6 +53,8 @@ export interface TftpServerOptions {
   readonly singlePort?: boolean;
   /** Maximum blksize. Defaults to what fits the interface's MTU. */
   readonly largestBlock?: number | undefined;
+  /** A pacer that other services can ask to give way. */
+  readonly pacer?: Pacer;
   readonly log: Log;
   readonly clock: Clock;
   readonly limits?: Partial<TftpLimits>;
@@ -87,6 +92,7 @@ class TftpServer implements Service {
   private droppedRequests = 0;
   private busyLoggedAt = Number.NEGATIVE_INFINITY;
   private closing: Promise<void> | undefined;
+  private mtuBlock: { readonly bytes: number; readonly at: number } | undefined;
   private isGraceOver = false;
   private readonly context: TftpContext;
 
@@ -102,9 +108,9 @@ class TftpServer implements Service {
       log: options.log,
       logRateLimited: (level, event, fields) => this.logRateLimited(level, event, fields),
       clock: options.clock,
-      pacer: pacer(),
+      pacer: options.pacer ?? pacer(),
       optionLimits: () => ({
-        blksize: options.largestBlock ?? maxUnfragmentedBlock(options.address),
+        blksize: options.largestBlock ?? this.blockForMtu(),
         windowsize: this.limits.windowsize,
       }),
       endpoint: (peer) =>
@@ -122,6 +128,13 @@ class TftpServer implements Service {
   close(): Promise<void> {
     this.closing ??= this.shutDown();
     return this.closing;
+  }
+
+  private blockForMtu(): number {
+    const now = this.options.clock.now();
+    if (this.mtuBlock === undefined || Math.abs(now - this.mtuBlock.at) >= mtuLifetimeMs)
+      this.mtuBlock = { bytes: maxUnfragmentedBlock(this.options.address), at: now };
+    return this.mtuBlock.bytes;
   }
 
   /** For events that any host can trigger with one datagram. */
@@ -147,20 +160,17 @@ class TftpServer implements Service {
   }
 
   private handleRequest(request: TftpRequest, client: Ipv4, peer: RemoteInfo): void {
+    this.context.pacer.giveWay();
     const key = clientKey(peer);
     const identity = JSON.stringify(request);
     const before = this.sessions.get(key);
     if (before !== undefined) {
       if (before.ongoing === undefined) return; // the earlier request's file lookup is still running
-      // The existing transfer's timer will retransmit; a second transfer would confuse the client.
-      if (
-        isDuplicateRequest(
-          { request: before.request, heardAt: before.ongoing.heardAt() },
-          identity,
-          this.options.clock.now(),
-        )
-      )
+      const earlier = { request: before.request, silentSince: before.ongoing.silentSince() };
+      if (isDuplicateRequest(earlier, identity, this.options.clock.now())) {
+        before.ongoing.requestRepeated(); // a second transfer would confuse the client
         return;
+      }
       before.ongoing.end({ kind: 'gone', reason: 'the client started over' });
       this.sessions.delete(key);
     }
@@ -221,9 +231,11 @@ const duplicateWindowMs = 1000;
 
 /** Address and port identify a transfer (RFC 1350 4), but a rebooted client reuses its port, so timing matters too. */
 export function isDuplicateRequest(
-  before: { readonly request: string; readonly heardAt: number | undefined },
+  before: { readonly request: string; readonly silentSince: number | undefined },
   request: string,
   now: number,
 ): boolean {
-  return before.request === request && (before.heardAt === undefined || now - before.heardAt < duplicateWindowMs);
+  return (
+    before.request === request && (before.silentSince === undefined || now - before.silentSince < duplicateWindowMs)
+  );
 }

@@ -1,5 +1,5 @@
 // The files that TFTP transfers read: bytes in memory, or a file on the disk below one directory.
-import { opendir } from 'node:fs/promises';
+import { type FileHandle, opendir } from 'node:fs/promises';
 import { systemCode } from '../base/errors.ts';
 import { openBelow } from '../base/open-below.ts';
 
@@ -30,11 +30,21 @@ export function tftpBytes(bytes: Buffer): TftpFile {
 /** Limit per directory for case-insensitive lookup. */
 const maxScannedEntries = 10_000;
 
+/** A room asks for one loader at once. Looking it up for each PC would be most of the work before the first reply. */
+const pendingLookups = new Map<string, Promise<TftpFile | undefined>>();
+
 /**
  * Returns the regular file `path` below `directory`, if any. Falls back to a case-insensitive match, which Windows
  * loaders need (BOOT/BCD for Boot/bcd). Throws like `openBelow`.
  */
-export async function tftpFileBelow(directory: string, path: string): Promise<TftpFile | undefined> {
+export function tftpFileBelow(directory: string, path: string): Promise<TftpFile | undefined> {
+  const key = `${directory}\0${path}`;
+  const lookup = pendingLookups.get(key) ?? lookUp(directory, path).finally(() => pendingLookups.delete(key));
+  pendingLookups.set(key, lookup);
+  return lookup;
+}
+
+async function lookUp(directory: string, path: string): Promise<TftpFile | undefined> {
   const exact = await fileBelow(directory, path);
   if (exact !== undefined) return exact;
   const other = await findPathIgnoringCase(directory, path);
@@ -45,18 +55,45 @@ async function fileBelow(directory: string, path: string): Promise<TftpFile | un
   const found = await openBelow(directory, path);
   if (found === undefined) return undefined;
   await found.handle.close(); // a size-only request must not keep the file open
-  return {
-    size: found.stats.size,
-    open: async () => {
-      const again = await openBelow(directory, path);
-      if (again === undefined) throw new Error(`${path} is gone`);
-      const { handle } = again;
+  return new DiskFile(directory, path, found.stats.size);
+}
+
+/** Transfers that overlap share one descriptor. */
+class DiskFile implements TftpFile {
+  readonly size: number;
+  private readonly directory: string;
+  private readonly path: string;
+  private opening: ReturnType<typeof openBelow> | undefined;
+  private users = 0;
+
+  constructor(directory: string, path: string, size: number) {
+    this.directory = directory;
+    this.path = path;
+    this.size = size;
+  }
+
+  async open(): Promise<OpenTftpFile> {
+    this.opening ??= openBelow(this.directory, this.path);
+    this.users += 1;
+    try {
+      const handle = (await this.opening)?.handle;
+      if (handle === undefined) throw new Error(`${this.path} is gone`);
       return {
         read: async (offset, target) => (await handle.read(target, 0, target.length, offset)).bytesRead,
-        close: () => handle.close(),
+        close: () => this.release(handle),
       };
-    },
-  };
+    } catch (error) {
+      await this.release(undefined);
+      throw error;
+    }
+  }
+
+  private async release(handle: FileHandle | undefined): Promise<void> {
+    this.users -= 1;
+    if (this.users > 0) return;
+    this.opening = undefined;
+    await handle?.close();
+  }
 }
 
 /** Returns undefined if a component is missing or ambiguous. The result must still pass `openBelow`. */

@@ -40,6 +40,8 @@ export type TransferEvent =
   | { readonly kind: 'start' }
   | { readonly kind: 'packet'; readonly packet: TftpPacket }
   | { readonly kind: 'timer' }
+  /** The client has repeated its request, and has not replied to anything. */
+  | { readonly kind: 'request' }
   /** The client's port is closed (ICMP) or reused for another request. Nothing more may be sent. */
   | { readonly kind: 'gone'; readonly reason: string }
   /** Aborts with an ERROR packet. */
@@ -77,6 +79,9 @@ const minBurstPackets = 4;
 /** Growth per loss-free window. Slow, since a burst that overflowed once probably will again. */
 const burstGrowth = 1 / 8;
 
+/** A request that is repeated sooner after the reply has probably crossed it. iPXE first retries after 250 ms. */
+const crossingMs = 200;
+
 const retriesBeforeRolloverSwitch = 2;
 
 export function newTransfer(settings: DownloadOptions): Transfer {
@@ -95,11 +100,19 @@ export function stepTransfer(state: Transfer, event: TransferEvent, now: number)
       return onPacket(state, event.packet, now);
     case 'timer':
       return onTimeout(state, now);
+    case 'request':
+      return onRepeatedRequest(state, now);
     case 'gone':
       return end(state, outcomeOnDisconnect(state, event.reason));
     case 'stop':
       return giveUp(state, { kind: 'failed', reason: event.message });
   }
+}
+
+/** Replies again at once. The timer backs off to several seconds, in which a ROM would use up its retries. */
+function onRepeatedRequest(state: Transfer, now: number): TransferStep {
+  if (state.acked > 0 || now - state.sentAt < crossingMs) return { state, effects: [] };
+  return state.phase === 'offering' ? sendOack(state, now) : sendWindow(state, 0, state.roundTrip, now, 'guess');
 }
 
 function onPacket(state: Transfer, packet: TftpPacket, now: number): TransferStep {

@@ -36,6 +36,17 @@ describe('the pacer', () => {
     expect(sent).toEqual([100, 200, 250, 250]);
   });
 
+  it('gives way to new requests for one turn, without stopping', async () => {
+    const pace = pacer();
+    const flood = source(1000);
+    pace.run(flood.pump);
+    pace.giveWay();
+    await turn();
+    expect(flood.sent).toBe(116);
+    await turn();
+    expect(flood.sent).toBe(216);
+  });
+
   it('divides a turn among the waiting transfers', async () => {
     const pace = pacer();
     const many = [source(1000), source(1000), source(1000)];

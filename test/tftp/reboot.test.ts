@@ -23,6 +23,8 @@ interface Served {
   readonly request: string;
   transfer: Transfer;
   heardAt: number | undefined;
+  /** As in `Sender`: set by the first timeout after the client's last packet. */
+  silentSince: number | undefined;
   timer: number;
   outcome?: TransferOutcome;
 }
@@ -68,7 +70,9 @@ function simulate(
         one.timer += 1;
         const round = one.timer;
         later(effect.after, () => {
-          if (round === one.timer && one.outcome === undefined) handle(one, { kind: 'timer' });
+          if (round !== one.timer || one.outcome !== undefined) return;
+          one.silentSince = one.heardAt;
+          handle(one, { kind: 'timer' });
         });
       } else if (effect.kind === 'end') one.outcome = effect.outcome;
     }
@@ -77,13 +81,16 @@ function simulate(
   function asked(request: string): void {
     const before = served.at(-1);
     if (before !== undefined && before.outcome === undefined) {
-      if (isDuplicateRequest(before, request, now)) return;
+      if (isDuplicateRequest(before, request, now)) {
+        if (before.heardAt === undefined) handle(before, { kind: 'request' });
+        return;
+      }
       handle(before, { kind: 'gone', reason: 'the client restarted' });
     }
     const transfer = newTransfer(
       negotiateDownload([{ name: 'tsize', value: '0' }], request.length * 512, { blksize: 1468, windowsize: 1 }),
     );
-    const one: Served = { id: served.length, request, transfer, heardAt: undefined, timer: 0 };
+    const one: Served = { id: served.length, request, transfer, heardAt: undefined, silentSince: undefined, timer: 0 };
     served.push(one);
     handle(one, { kind: 'start' });
   }
@@ -94,6 +101,7 @@ function simulate(
       const one = isSinglePort ? served.at(-1) : served[to];
       if (one === undefined || one.outcome !== undefined) return;
       one.heardAt = now;
+      one.silentSince = undefined;
       handle(one, { kind: 'packet', packet: { op: 'ack', block } });
     });
   }

@@ -11,17 +11,14 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it('a window still being read is sent in order despite an ACK timeout', async () => {
+/** Starts a download of six blocks, whose reads wait for `disk`. */
+function startSender(windowsize: number, disk: Promise<void>) {
   vi.useFakeTimers();
   const sent: (number | string)[] = [];
   let listener: Listener | undefined;
-  let found = () => {};
-  const disk = new Promise<void>((resolve) => {
-    found = resolve;
-  });
-  const size = 512 * 6;
+  const options = [{ name: 'windowsize', value: String(windowsize) }];
   const sender = new Sender({
-    settings: negotiateDownload([{ name: 'windowsize', value: '4' }], size, { blksize: 1468, windowsize: 64 }),
+    settings: negotiateDownload(options, 512 * 6, { blksize: 1468, windowsize: 64 }),
     file: { read: async (_, target) => disk.then(() => target.length), close: async () => {} },
     endpoint: {
       send: (datagram) => {
@@ -36,12 +33,55 @@ it('a window still being read is sent in order despite an ACK timeout', async ()
     pacer: pacer(),
     clock: systemClock,
   });
+  return { sender, sent, ack: (block: number) => listener?.datagram(encode({ op: 'ack', block })) };
+}
+
+function slowDisk() {
+  let finishRead = () => {};
+  const disk = new Promise<void>((resolve) => {
+    finishRead = resolve;
+  });
+  return { disk, finishRead };
+}
+
+it('a window still being read is sent in order despite an ACK timeout', async () => {
+  const { disk, finishRead } = slowDisk();
+  const { sender, sent, ack } = startSender(4, disk);
   await vi.advanceTimersByTimeAsync(1);
-  listener?.datagram(encode({ op: 'ack', block: 0 }));
+  ack(0);
   await vi.advanceTimersByTimeAsync(30);
-  found();
+  finishRead();
   await vi.advanceTimersByTimeAsync(1);
   expect(sent).toEqual(['oack', 1, 2, 3, 4]);
   sender.end({ kind: 'gone', reason: 'the test is over' });
   await sender.ended;
+});
+
+it('a repeated request is answered at once, unless it crossed the reply or the client has replied', async () => {
+  const { sender, sent, ack } = startSender(1, Promise.resolve());
+  sender.requestRepeated();
+  expect(sent).toEqual(['oack']);
+  await vi.advanceTimersByTimeAsync(250);
+  sender.requestRepeated();
+  expect(sent).toEqual(['oack', 'oack']);
+  ack(0);
+  await vi.advanceTimersByTimeAsync(250);
+  sender.requestRepeated();
+  expect(sent).toEqual(['oack', 'oack', 1]);
+});
+
+it('a client is silent only from the time when a packet went unanswered, however late the server sent it', async () => {
+  const { disk, finishRead } = slowDisk();
+  const { sender, ack } = startSender(1, disk);
+  ack(0);
+  await vi.advanceTimersByTimeAsync(3000);
+  expect(sender.silentSince()).toBeUndefined();
+  finishRead();
+  await vi.advanceTimersByTimeAsync(0);
+  const sentAt = Date.now();
+  expect(sender.silentSince()).toBeUndefined();
+  await vi.advanceTimersByTimeAsync(6000);
+  expect(sender.silentSince()).toBe(sentAt);
+  ack(1);
+  expect(sender.silentSince()).toBeUndefined();
 });

@@ -43,6 +43,18 @@ describe('files below a directory', () => {
     },
   );
 
+  it('concurrent requests share a lookup, and the file stays open until the last transfer ends', async () => {
+    const [file, same] = await Promise.all([tftpFileBelow(root, 'sub/file'), tftpFileBelow(root, 'sub/file')]);
+    expect(same).toBe(file);
+    const longest = await file?.open();
+    expect(await content(same)).toBe('hello');
+    expect(await longest?.read(0, Buffer.alloc(9))).toBe(5);
+    await longest?.close();
+    await expect(longest?.read(0, Buffer.alloc(9))).rejects.toThrow();
+    expect(await content(same)).toBe('hello');
+    expect(await tftpFileBelow(root, 'sub/file')).not.toBe(file);
+  });
+
   it('serves through a directory that is itself a symlink', async () => {
     expect(await content(await tftpFileBelow(join(place, 'alias'), 'inside'))).toBe('hello');
   });
