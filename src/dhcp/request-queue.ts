@@ -5,8 +5,8 @@
  */
 export const maxQueueDelayMs = 300;
 
-/** A shorter queue is never overloaded: a delay there only means that the process stalled briefly. */
-export const overloadQueueLength = 256;
+/** A shorter queue is never overloaded: it holds a room of 2,000 PCs, which have few retries and should wait in order. */
+export const overloadQueueLength = 2_048;
 
 /** Limits memory (up to 1.5 kB per request), since `maxQueueDelayMs` has no effect while the event loop is blocked. */
 export const maxQueueLength = 4_096;

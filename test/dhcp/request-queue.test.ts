@@ -95,15 +95,15 @@ describe('overload', () => {
     const intake = new RequestQueue<string>();
     intake.admit(from('discover', 0), 'oldest', 0);
     for (let client = 1; client <= overloadQueueLength; client++) intake.admit(from('discover', client), 'later', 100);
-    expect(intake.admit(from('discover', 999), 'newest', maxQueueDelayMs)).toBe('overload');
+    expect(intake.admit(from('discover', 9999), 'newest', maxQueueDelayMs)).toBe('overload');
     intake.next();
-    expect(intake.admit(from('discover', 999), 'newest', maxQueueDelayMs)).toBe('waiting');
+    expect(intake.admit(from('discover', 9999), 'newest', maxQueueDelayMs)).toBe('waiting');
   });
 
-  test('a few old requests indicate a stall, not an overload', () => {
+  test('a room of 2,000 PCs waits in order, however slow the server is', () => {
     const intake = new RequestQueue<string>();
-    for (let client = 1; client < overloadQueueLength; client++) intake.admit(from('discover', client), 'early', 0);
-    expect(intake.admit(from('discover', 999), 'newest', 10 * maxQueueDelayMs)).toBe('waiting');
+    for (let client = 1; client < 2000; client++) intake.admit(from('discover', client), 'early', 0);
+    expect(intake.admit(from('discover', 2000), 'newest', 10 * maxQueueDelayMs)).toBe('waiting');
   });
 
   test('no REQUEST is dropped because DISCOVERs have waited too long', () => {
