@@ -5,6 +5,7 @@ import type { Farm, Node } from '../farm/config/farm.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
+import { isAway } from '../farm/machines/status-progress.ts';
 import type { Plan } from './plan.ts';
 import type { Job, Machine, Problem, Room, RoomMaps } from './schemas.ts';
 
@@ -108,16 +109,24 @@ function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Pr
   return troubles.map((problem) => [problem.says, problem]);
 }
 
-/** After this much silence, a machine is assumed to have left its boot loader. */
-const loaderTimeoutMs = 300_000;
-
 function machineOf(node: NodeStatus, now: number): Machine {
-  const { id, address, mac, stage, detail, since, lastSeen = 0, reached, agent } = node;
-  const isAway = (stage === 'dhcp' || stage === 'loader' || stage === 'menu') && now - lastSeen > loaderTimeoutMs;
+  const { id, address, mac, stage, detail, since, waiting, reached, agent } = node;
   const facts = isReporting(node) ? node.cluster?.facts : undefined;
   const flags: string[] = flagNames.filter((name) => facts?.flags[name] === true);
   if (stage === 'up' && agent?.takesJobs === false) flags.push('nojobs');
-  return { id, address, mac, stage, detail, since, isAway, reached, flags, measures: measuresOf(node) };
+  return {
+    id,
+    address,
+    mac,
+    stage,
+    detail,
+    since,
+    isAway: isAway(node, now),
+    waiting,
+    reached,
+    flags,
+    measures: measuresOf(node),
+  };
 }
 
 /** Returns undefined if the node is not reporting or has the `quiet` flag set. */

@@ -19,6 +19,7 @@ const machineSchema = z.object({
     .describe(
       'true if no kernel has followed the boot loader for minutes; usually the machine booted from disk or is off',
     ),
+  waiting: z.boolean().optional().describe("true while a download waits in the server's queue"),
   reached: z.partialRecord(z.enum(bootStages), time).optional().describe('when each stage of this boot was reached'),
   flags: z.array(z.string()).describe('as in farm status'),
   measures: z

@@ -25,6 +25,7 @@ import { BootActions } from '../farm/machines/action-store.ts';
 import { BootTracker } from '../farm/machines/boot-tracker.ts';
 import { Registrar } from '../farm/machines/register.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
+import { withProgress } from '../farm/machines/status-progress.ts';
 import { bootPlan, createDhcpCallbacks } from '../farm/planning.ts';
 import { LiveFarm, type Published } from '../farm/published/live.ts';
 import { nodesKey } from '../farm/published/values.ts';
@@ -32,6 +33,7 @@ import { removePrivate } from '../farm/roots/private-directories.ts';
 import { readFarmInWorker } from '../farm/run-in-worker.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Page, PageParts } from '../page/page-parts.ts';
+import { pacer } from '../tftp/pacer.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles } from './boot-files.ts';
@@ -187,7 +189,9 @@ class FarmServer implements Service {
       handOut: deliver,
       nfs: () => this.nfsProcesses(),
       bootTracker,
+      tftpPacer: pacer(),
       http: { chunks: new ChunkCache(clock), turns: new SendScheduler() },
+      downloadQueues: [],
       log,
       clock,
     };
@@ -229,7 +233,9 @@ class FarmServer implements Service {
 
   private status(): FarmStatus {
     const { damaged, misplaced } = this.imageWatch.faults;
-    return { ...this.bootTracker.status(), faults: [...this.live.faults, ...misplaced], damagedImages: damaged };
+    const waiting = new Set(this.shared.downloadQueues.flatMap((queue) => queue.waitingClients()));
+    const status = withProgress(this.bootTracker.status(), waiting, this.options.clock.now());
+    return { ...status, faults: [...this.live.faults, ...misplaced], damagedImages: damaged };
   }
 
   /** A booting node has lost its lock state. */
@@ -328,6 +334,7 @@ class FarmServer implements Service {
   }
 
   private observe(exchange: DhcpExchange, sourcePort: number): void {
+    this.shared.tftpPacer.giveWay();
     if (!this.bootTracker.admitDhcp(exchange, sourcePort)) return;
     const { boots } = this.bootTracker.recordDhcp(exchange);
     this.trackDhcpReply(exchange, boots);

@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Service } from '../base/service.ts';
 import type { UploadDirectory } from '../base/upload.ts';
+import { DownloadQueue } from '../boot/http/download-queue.ts';
 import { proxySecret } from '../boot/http/forwarded.ts';
 import { type HttpRoutes, type HttpShared, startHttpServer } from '../boot/http/server.ts';
 import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
@@ -19,6 +20,7 @@ import { ntpServers } from '../farm/published/values.ts';
 import { startRouterAdvertiser } from '../ndp/server.ts';
 import { startNtpServer } from '../ntp/server.ts';
 import type { Page } from '../page/page-parts.ts';
+import type { Pacer } from '../tftp/pacer.ts';
 import { startTftpServer } from '../tftp/server.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
 import { tftpBody } from './boot-files.ts';
@@ -41,7 +43,10 @@ export interface ServiceContext {
   /** Returns the NFS processes shared by all networks, starting them on first use. */
   readonly nfs: () => Promise<NfsProcesses>;
   readonly bootTracker: BootTracker;
+  readonly tftpPacer: Pacer;
   readonly http: HttpShared;
+  /** Each HTTP server adds the queue of its own network port. */
+  readonly downloadQueues: DownloadQueue[];
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -57,7 +62,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
     if (!listensForDhcp(network, live.published.farm.networks)) return undefined;
     return startDhcpServer({ address: server, interface: link.interface, callbacks, leases, observe, log, clock });
   },
-  tftp: async ({ server }, { live, handOut, log, clock }) => {
+  tftp: async ({ server }, { live, handOut, tftpPacer, log, clock }) => {
     const { tftp } = live.published.farm;
     return startTftpServer({
       address: server,
@@ -71,12 +76,15 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       },
       singlePort: tftp.singlePort,
       largestBlock: tftp.largestBlock,
+      pacer: tftpPacer,
       log,
       clock,
     });
   },
-  http: async ({ server }, { live, routes, isRoutine, http, log, clock }) => {
+  http: async ({ server }, { live, routes, isRoutine, http, downloadQueues, log, clock }) => {
     const { httpPort, tls } = live.published.farm;
+    const downloads = new DownloadQueue(clock);
+    downloadQueues.push(downloads);
     return startHttpServer({
       address: server,
       port: httpPort,
@@ -86,6 +94,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       isNode: (client) => live.published.byAddress.has(client),
       upload: (client) => uploadPlace(live, client),
       shared: http,
+      downloads,
       log,
       clock,
     });
@@ -102,8 +111,10 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
 /** Starts HTTP on loopback behind nginx, trusting the forwarded client address. */
 export async function startBehindProxy(
   port: number,
-  { live, routes, isRoutine, http, log, clock }: ServiceContext,
+  { live, routes, isRoutine, http, downloadQueues, log, clock }: ServiceContext,
 ): Promise<Service> {
+  const downloads = new DownloadQueue(clock);
+  downloadQueues.push(downloads);
   return startHttpServer({
     address: '127.0.0.1' as Ipv4,
     port,
@@ -113,6 +124,7 @@ export async function startBehindProxy(
     upload: (client) => uploadPlace(live, client),
     proxySecret: proxySecret(live.key),
     shared: http,
+    downloads,
     log,
     clock,
   });

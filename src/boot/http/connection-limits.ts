@@ -6,7 +6,7 @@ import type { Log } from '../../base/log.ts';
 import { isLoopback } from './forwarded.ts';
 
 export interface ConnectionLimits {
-  /** Total limit, sized for a thousand nodes booting together, plus headroom. */
+  /** Total limit, sized for 2,000 booting nodes with a download, reports and a stale connection each. */
   readonly connections: number;
   /** Maximum connections per client. A browser opens 6, a download manager 16. */
   readonly connectionsPerClient: number;

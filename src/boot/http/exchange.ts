@@ -6,6 +6,7 @@ import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
 import { fullBudget, spendToken } from '../../base/log-budget.ts';
 import type { ChunkCache } from './chunk-cache.ts';
+import type { DownloadQueue } from './download-queue.ts';
 import { originOf, type RequestOrigin } from './forwarded.ts';
 import { requestTarget } from './request-target.ts';
 import { type HttpResponse, type SendContext, writeResponse } from './responses.ts';
@@ -70,14 +71,22 @@ export class HttpExchanges {
   private readonly limits: ExchangeLimits;
   private readonly chunks: ChunkCache;
   private readonly turns: SendScheduler;
+  private readonly queue: DownloadQueue;
   private readonly active = new Set<Exchange>();
   private unknownClientBudget: ReturnType<typeof fullBudget>;
 
-  constructor(options: ExchangeOptions, limits: ExchangeLimits, chunks: ChunkCache, turns: SendScheduler) {
+  constructor(
+    options: ExchangeOptions,
+    limits: ExchangeLimits,
+    chunks: ChunkCache,
+    turns: SendScheduler,
+    queue: DownloadQueue,
+  ) {
     this.options = options;
     this.limits = limits;
     this.chunks = chunks;
     this.turns = turns;
+    this.queue = queue;
     this.unknownClientBudget = fullBudget(options.clock.now());
   }
 
@@ -118,13 +127,7 @@ export class HttpExchanges {
     const closed = new Promise<void>((resolve) => response.once('close', resolve));
     response.on('error', () => {}); // logged below as aborted
     const exchange: Exchange = { request, response, client, moved: undefined, seen: undefined, cut: undefined };
-    const sending: SendContext = {
-      chunks: this.chunks,
-      turns: this.turns,
-      progress: (bytes) => {
-        exchange.moved = bytes;
-      },
-    };
+    const sending = this.sendContext(exchange);
     this.active.add(exchange);
     let bytes = 0;
     try {
@@ -162,6 +165,21 @@ export class HttpExchanges {
       aborted: response.writableFinished ? undefined : true,
       reason: exchange.cut,
     });
+  }
+
+  private sendContext(exchange: Exchange): SendContext {
+    const { client, request } = exchange;
+    // Ranges never wait: they go to the nodes that pass a boot pack or a root on to all others.
+    const neverWaits = client === undefined || request.headers.range !== undefined;
+    return {
+      chunks: this.chunks,
+      turns: this.turns,
+      joinQueue: neverWaits ? undefined : () => this.queue.join(client),
+      progress: (bytes, isHeldBack) => {
+        exchange.moved = bytes;
+        if (isHeldBack) exchange.seen = undefined; // the server is slow, not the client
+      },
+    };
   }
 
   /** Returns the response, or undefined if the client disconnected mid-request. */

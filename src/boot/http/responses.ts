@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { openBelow } from '../../base/open-below.ts';
 import { type ChunkCache, chunkBytes } from './chunk-cache.ts';
+import { maxUnqueuedBytes, type QueuedDownload } from './download-queue.ts';
 import { type EventSource, sendEvents } from './events.ts';
 import { type Representation, select } from './ranges.ts';
 import type { SendScheduler } from './send-scheduler.ts';
@@ -13,6 +14,7 @@ export type HttpResponse = HttpContent & { readonly headers?: Readonly<Record<st
 type HttpContent =
   /** The regular file `path` below `directory`, or 404. Symlinks cannot escape the directory. */
   | { readonly kind: 'file'; readonly directory: string; readonly path: string; readonly type?: string }
+  /** The buffer must never change, since its ETag is computed once. */
   | { readonly kind: 'bytes'; readonly bytes: Buffer; readonly type: string }
   /** `type` defaults to plain text. */
   | { readonly kind: 'text'; readonly text: string; readonly type?: string; readonly status?: number }
@@ -24,8 +26,10 @@ type HttpContent =
 export interface SendContext {
   readonly chunks: ChunkCache;
   readonly turns: SendScheduler;
-  /** Called with the total body bytes written to the socket so far. */
-  readonly progress: (bytes: number) => void;
+  /** Queues a large download; undefined if this request never waits. */
+  readonly joinQueue: (() => QueuedDownload) | undefined;
+  /** Called with the total body bytes written to the socket so far, and whether the queue holds the rest back. */
+  readonly progress: (bytes: number, isHeldBack: boolean) => void;
 }
 
 const plainText = 'text/plain; charset=utf-8';
@@ -86,7 +90,7 @@ export async function writeResponse(
     }
     case 'bytes': {
       const { bytes, type } = answer;
-      const etag = `"${createHash('sha256').update(bytes).digest('base64url').slice(0, 22)}"`;
+      const etag = etagOf(bytes);
       const part = writeHeaders(request, response, { size: bytes.length, etag, modified: undefined }, type);
       const getChunk = (index: number) => bytes.subarray(index * chunkBytes, (index + 1) * chunkBytes);
       return part === undefined ? finish(response) : send(getChunk, part, response, sending);
@@ -104,6 +108,15 @@ export async function writeResponse(
         [answer.message, answer.hint, ''].filter((line) => line !== undefined).join('\n'),
       );
   }
+}
+
+/** Hashing an initramfs for each PC would block the event loop. */
+const etags = new WeakMap<Buffer, string>();
+
+function etagOf(bytes: Buffer): string {
+  const etag = etags.get(bytes) ?? `"${createHash('sha256').update(bytes).digest('base64url').slice(0, 22)}"`;
+  etags.set(bytes, etag);
+  return etag;
 }
 
 function sendText(
@@ -170,23 +183,32 @@ async function send(
 ): Promise<number> {
   const { turns, progress } = sending;
   let at = part.first;
-  progress(0);
+  let sentBytes = 0;
+  const queued = part.last - part.first < maxUnqueuedBytes ? undefined : sending.joinQueue?.();
+  if (queued !== undefined) response.once('close', queued.leave);
+  progress(0, false);
   turns.enter();
   try {
     while (at <= part.last) {
+      const grant = await queued?.next(sentBytes);
+      const isTrickle = grant?.isTrickle === true;
+      // A trickle is tiny and must not be late, so it does not wait for a turn.
+      const share = isTrickle ? chunkBytes : await turns.next();
       const index = Math.floor(at / chunkBytes);
       const start = at - index * chunkBytes;
       const rest = (await getChunk(index)).subarray(start, start + part.last + 1 - at);
-      const bytes = rest.subarray(0, await turns.next());
+      const bytes = rest.subarray(0, Math.min(share, grant?.maxBytes ?? share));
       if (!(await writeChunk(response, bytes))) return at - part.first; // client disconnected
-      at += bytes.length;
-      progress(at - part.first);
+      sentBytes = bytes.length;
+      at += sentBytes;
+      progress(at - part.first, isTrickle);
     }
   } catch (error) {
     response.destroy(); // the client would mistake the next response for the rest of this file
     throw error;
   } finally {
     turns.leave();
+    queued?.leave();
   }
   response.end();
   return at - part.first;

@@ -8,6 +8,7 @@ import type { Service } from '../../base/service.ts';
 import { readTls, type TlsFiles, type TlsMaterial, watchTls } from './certificate.ts';
 import { ChunkCache } from './chunk-cache.ts';
 import { type ConnectionLimits, limitConnections } from './connection-limits.ts';
+import { DownloadQueue } from './download-queue.ts';
 import { type ExchangeLimits, type ExchangeOptions, HttpExchanges } from './exchange.ts';
 import { type HttpEndpoint, listen, socketName } from './listen.ts';
 import { SendScheduler } from './send-scheduler.ts';
@@ -30,7 +31,7 @@ export interface HttpLimits extends ConnectionLimits, ExchangeLimits {
 }
 
 const defaultLimits: HttpLimits = {
-  connections: 2048,
+  connections: 8192,
   connectionsPerClient: 64,
   body: 1_048_576,
   head: 10_000,
@@ -60,6 +61,8 @@ export type HttpServerOptions = HttpEndpoint &
     /** Certificate and port of a second listener on the same address, for the same routes. */
     readonly tls?: HttpTls | undefined;
     readonly shared?: HttpShared;
+    /** The queue for large downloads, if the caller wants to see who waits. */
+    readonly downloads?: DownloadQueue;
     readonly limits?: Partial<HttpLimits>;
   };
 
@@ -72,7 +75,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Servi
   const { log, clock } = options;
   const limits: HttpLimits = { ...defaultLimits, ...options.limits };
   const shared = options.shared ?? { chunks: new ChunkCache(clock), turns: new SendScheduler() };
-  const exchanges = new HttpExchanges(options, limits, shared.chunks, shared.turns);
+  const downloads = options.downloads ?? new DownloadQueue(clock);
+  const exchanges = new HttpExchanges(options, limits, shared.chunks, shared.turns, downloads);
   const admit = limitConnections(limits, options.proxySecret !== undefined, log, clock);
   const servers: Server[] = [];
   const sockets: string[] = [];

@@ -25,7 +25,7 @@ export function statusCommand(): Command {
 }
 
 function statusText(status: FarmStatus, now: number): string {
-  const lines: string[] = [];
+  const lines = [progressLine(status)];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   const [damaged, ...more] = status.damaged ?? [];
   if (damaged !== undefined)
@@ -34,7 +34,8 @@ function statusText(status: FarmStatus, now: number): string {
   else {
     const rows = status.nodes.map((node) => {
       const { name, id, address, mac = '', stage, lastSeen, detail = '' } = node;
-      return [name, String(id), address, mac, stage, ...loadCells(node), age(lastSeen, now), detail];
+      const shownDetail = node.waiting === true ? `${detail} (waiting for the server)`.trimStart() : detail;
+      return [name, String(id), address, mac, stage, ...loadCells(node), age(lastSeen, now), shownDetail];
     });
     lines.push(
       table([['NODE', 'ID', 'ADDRESS', 'MAC', 'STAGE', 'LOAD', 'FREE MB', 'FLAGS', 'LAST SEEN', 'DETAIL'], ...rows]),
@@ -59,6 +60,18 @@ function statusText(status: FarmStatus, now: number): string {
   const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
   if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
+}
+
+/** Sums up a room while several nodes boot. It comes first, since `--watch` cuts a long table. */
+export function progressLine({ progress, nodes }: FarmStatus): string {
+  if (progress === undefined) return '';
+  const stages = Object.entries(progress.booting).filter(([, count]) => count > 0);
+  const booting = stages.reduce((sum, [, count]) => sum + count, 0);
+  if (booting < 2 && progress.waiting === 0) return '';
+  const parts = [`${progress.up} of ${nodes.length} up`];
+  if (booting > 0) parts.push(`booting: ${stages.map(([stage, count]) => `${count} ${stage}`).join(', ')}`);
+  if (progress.waiting > 0) parts.push(`${progress.waiting} waiting for the server`);
+  return `${parts.join('; ')}\n\n`;
 }
 
 /** Returns a node's load (1 = one standard CPU), free and total memory, and administrative flags. */

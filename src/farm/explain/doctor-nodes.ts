@@ -31,14 +31,17 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
   }));
 }
 
-function problemOf({ stage, detail = '', since = 0, agent }: NodeStatus, now: number): NodeProblem | undefined {
+function problemOf(
+  { stage, detail = '', since = 0, waiting, agent }: NodeStatus,
+  now: number,
+): NodeProblem | undefined {
   if (stage === 'silent')
     return {
       says: 'no more reports, and no shutdown',
       remedy: 'look at the network cable and the power; a frozen PC needs its reset button',
     };
   if (stage === 'failed') return { says: `the boot has failed: ${detail}`, remedy: 'the screen of the PC says more' };
-  if ((stage === 'kernel' || stage === 'root') && now - since > stuckMinutes * 60_000) {
+  if ((stage === 'kernel' || stage === 'root') && waiting !== true && now - since > stuckMinutes * 60_000) {
     const likely =
       stage === 'kernel'
         ? 'the image may lack the driver or the firmware of its NIC'

@@ -15,7 +15,7 @@ import {
 import type { MemberState } from '../../cluster/members.ts';
 import { readFacts, readHardware } from '../../cluster/messages/server/facts.ts';
 import type { MemberReport } from './cluster-view.ts';
-import type { AgentSummary, FarmStatus, NodeStatus, UnknownMachine } from './status.ts';
+import type { AgentSummary, FarmStatus, NodeStatus, RoomProgress, UnknownMachine } from './status.ts';
 
 /** Maps each union member to itself, so the compiler checks completeness. */
 type Each<Word extends string> = { readonly [Name in Word]: Name };
@@ -51,7 +51,13 @@ export function readStatus(value: unknown): FarmStatus {
     serving: flag(from, 'serving'),
     nodes: list(from, 'nodes', all, readNode),
     unknown: list(from, 'unknown', all, readUnknownMachine),
+    ...omitUndefined({ progress: optionalField(from, 'progress', readProgress) }),
   };
+}
+
+function readProgress(status: Fields, name: string): RoomProgress {
+  const from = fields(status.get(name), name);
+  return { up: integer(from, 'up'), booting: readByStage(from, 'booting'), waiting: integer(from, 'waiting') };
 }
 
 function readNode(value: unknown): NodeStatus {
@@ -68,12 +74,15 @@ function readNode(value: unknown): NodeStatus {
     bootedAt: optionalField(from, 'bootedAt', nonNegative),
     agent: optionalField(from, 'agent', readAgent),
     cluster: optionalField(from, 'cluster', readMemberReport),
-    ...omitUndefined({ reached: optionalField(from, 'reached', readReached) }),
+    ...omitUndefined({
+      reached: optionalField(from, 'reached', readByStage),
+      waiting: optionalField(from, 'waiting', flag),
+    }),
   };
 }
 
-function readReached(node: Fields, name: string): NonNullable<NodeStatus['reached']> {
-  const from = fields(node.get(name), name);
+function readByStage(parent: Fields, name: string): Record<string, number> {
+  const from = fields(parent.get(name), name);
   return Object.fromEntries([...from.keys()].map((stage) => [stage, nonNegative(from, stage)]));
 }
 

@@ -34,6 +34,8 @@ export interface NodeStatus {
   readonly bootedAt?: number | undefined;
   /** Time at which this boot reached each stage. */
   readonly reached?: SeenMachine['reached'];
+  /** True while a download of this node waits in the server's queue. */
+  readonly waiting?: boolean | undefined;
   readonly agent?: AgentSummary | undefined;
   /** This node's gossip state. */
   readonly cluster?: MemberReport | undefined;
@@ -45,12 +47,23 @@ export interface UnknownMachine {
   readonly lastSeen: number;
 }
 
+/** Numbers of nodes. */
+export interface RoomProgress {
+  readonly up: number;
+  /** By stage, in boot order. */
+  readonly booting: Readonly<Record<string, number>>;
+  /** Nodes that wait in the server's download queue. They are also counted at their stages. */
+  readonly waiting: number;
+}
+
 export interface FarmStatus {
   readonly farm: string;
   readonly serving: boolean;
   readonly nodes: readonly NodeStatus[];
   /** Unregistered DHCP clients, most recent first. */
   readonly unknown: readonly UnknownMachine[];
+  /** Absent if no server runs. */
+  readonly progress?: RoomProgress;
   /** Overlay files that the running server found unusable for some or all nodes. */
   readonly faults?: readonly OverlayProblem[];
   /** Images that nodes cannot boot; absent if no server runs. */

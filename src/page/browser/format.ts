@@ -8,7 +8,8 @@ export function statusClass({ stage, isAway }: Machine): 'up' | 'off' | 'bad' | 
   return stage === 'silent' || stage === 'failed' ? 'bad' : 'booting';
 }
 
-export function stageLabel({ stage, isAway }: Machine): string {
+export function stageLabel({ stage, isAway, waiting }: Machine): string {
+  if (waiting === true) return 'waiting';
   if (isAway) return 'away';
   return stage === 'leaving' ? 'shut down' : stage;
 }

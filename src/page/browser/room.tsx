@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { RoomMaps, Session } from '../schemas.ts';
 import { type Act, moveJob, savePlaces } from './actions.ts';
+import { BootProgress } from './boot-progress.tsx';
 import { jobName, pluralize, statusClass } from './format.ts';
 import { fieldsOf } from './forms.ts';
 import { Login } from './login.tsx';
@@ -99,6 +100,7 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
               close={() => select([])}
             />
           )}
+          <BootProgress room={room} />
           <Problems room={room} isSignedIn={isSignedIn} act={act} show={show} />
           <UnknownMachines room={room} isSignedIn={isSignedIn} act={act} />
           {!isSignedIn && <Login session={session} signIn={signIn} />}

@@ -1,0 +1,43 @@
+// Tests the totals of a booting room.
+import { expect, test } from 'vitest';
+import { progressLine } from '../../../src/cli/nodes/status.ts';
+import { nodeFindings } from '../../../src/farm/explain/doctor-nodes.ts';
+import type { FarmStatus, NodeStatus } from '../../../src/farm/machines/status.ts';
+import { withProgress } from '../../../src/farm/machines/status-progress.ts';
+import { readStatus } from '../../../src/farm/machines/status-response.ts';
+import { publicRoom } from '../../../src/page/room.ts';
+
+function room(...stages: readonly NodeStatus['stage'][]): FarmStatus {
+  const nodes = stages.map((stage, id) => ({
+    name: `n${id}`,
+    id,
+    address: `10.0.0.${id}`,
+    stage,
+    since: 0,
+    lastSeen: 0,
+  }));
+  return { farm: 'lab', serving: true, nodes, unknown: [] };
+}
+
+test('the status counts nodes by stage, and those that wait', () => {
+  const waiting = new Set(['10.0.0.1', '10.9.9.9']);
+  const status = withProgress(room('up', 'kernel', 'kernel', 'dhcp', 'off'), waiting, 0);
+  expect(status.progress).toEqual({
+    up: 1,
+    booting: { dhcp: 1, loader: 0, menu: 0, kernel: 2, root: 0, agent: 0 },
+    waiting: 1,
+  });
+  const received = readStatus(JSON.parse(JSON.stringify(status)));
+  expect(received.nodes.map((node) => node.waiting)).toEqual([undefined, true, undefined, undefined, undefined]);
+  expect(progressLine(received)).toBe('1 of 5 up; booting: 1 dhcp, 2 kernel; 1 waiting for the server\n\n');
+  expect(publicRoom(status, 0).machines.get('n1')?.waiting).toBe(true);
+});
+
+test('one booting node, and nodes that have long left for their disks, are no boot storm', () => {
+  expect(progressLine(withProgress(room('root', 'menu', 'menu'), new Set(), 600_000))).toBe('');
+});
+
+test('a node that waits for the server is not stuck', () => {
+  const { nodes } = withProgress(room('kernel', 'kernel'), new Set(['10.0.0.0']), 3_600_000);
+  expect(nodeFindings(nodes, 3_600_000).map((finding) => finding.nodes)).toEqual([['n1']]);
+});
