@@ -174,6 +174,8 @@ class FarmServer implements Service {
       release: (address) => this.release(address),
       ...operations,
     });
+    const tftpPacer = pacer();
+    const turns = new SendScheduler();
     this.shared = {
       live,
       callbacks: createDhcpCallbacks(
@@ -189,8 +191,12 @@ class FarmServer implements Service {
       handOut: deliver,
       nfs: () => this.nfsProcesses(),
       bootTracker,
-      tftpPacer: pacer(),
-      http: { chunks: new ChunkCache(clock), turns: new SendScheduler() },
+      giveWay: () => {
+        tftpPacer.giveWay();
+        turns.giveWay();
+      },
+      tftpPacer,
+      http: { chunks: new ChunkCache(clock), turns },
       downloadQueues: [],
       log,
       clock,
@@ -334,7 +340,7 @@ class FarmServer implements Service {
   }
 
   private observe(exchange: DhcpExchange, sourcePort: number): void {
-    this.shared.tftpPacer.giveWay();
+    this.shared.giveWay();
     if (!this.bootTracker.admitDhcp(exchange, sourcePort)) return;
     const { boots } = this.bootTracker.recordDhcp(exchange);
     this.trackDhcpReply(exchange, boots);

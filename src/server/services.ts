@@ -43,6 +43,8 @@ export interface ServiceContext {
   /** Returns the NFS processes shared by all networks, starting them on first use. */
   readonly nfs: () => Promise<NfsProcesses>;
   readonly bootTracker: BootTracker;
+  /** Briefly slows all running transfers, because clients give up soonest while they wait for a first reply. */
+  readonly giveWay: () => void;
   readonly tftpPacer: Pacer;
   readonly http: HttpShared;
   /** Each HTTP server adds the queue of its own network port. */
@@ -81,7 +83,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       clock,
     });
   },
-  http: async ({ server }, { live, routes, isRoutine, http, downloadQueues, log, clock }) => {
+  http: async ({ server }, { live, routes, isRoutine, http, downloadQueues, giveWay, log, clock }) => {
     const { httpPort, tls } = live.published.farm;
     const downloads = new DownloadQueue(clock);
     downloadQueues.push(downloads);
@@ -95,6 +97,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       upload: (client) => uploadPlace(live, client),
       shared: http,
       downloads,
+      onConnection: giveWay,
       log,
       clock,
     });

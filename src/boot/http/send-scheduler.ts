@@ -18,6 +18,7 @@ export class SendScheduler {
   private senders = 0;
   private waiting: ((bytes: number) => void)[] = [];
   private isScheduled = false;
+  private isGivingWay = false;
 
   enter(): void {
     this.senders += 1;
@@ -25,6 +26,11 @@ export class SendScheduler {
 
   leave(): void {
     this.senders -= 1;
+  }
+
+  /** Shortens the next turn to one small write, in favour of new requests. */
+  giveWay(): void {
+    this.isGivingWay = true;
   }
 
   /** Bytes that one download may currently have in flight. */
@@ -43,8 +49,9 @@ export class SendScheduler {
   }
 
   private turn(): void {
-    const { share } = this;
-    const now = this.waiting.slice(0, Math.max(1, Math.floor(turnBytes / share)));
+    const share = this.isGivingWay ? minWriteBytes : this.share;
+    const now = this.waiting.slice(0, this.isGivingWay ? 1 : Math.max(1, Math.floor(turnBytes / share)));
+    this.isGivingWay = false;
     this.waiting = this.waiting.slice(now.length);
     for (const resolve of now) resolve(share);
     this.isScheduled = this.waiting.length > 0;

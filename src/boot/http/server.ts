@@ -63,6 +63,8 @@ export type HttpServerOptions = HttpEndpoint &
     readonly shared?: HttpShared;
     /** The queue for large downloads, if the caller wants to see who waits. */
     readonly downloads?: DownloadQueue;
+    /** Called for each new connection. Node.js accepts only one per event loop iteration, so more may be waiting. */
+    readonly onConnection?: () => void;
     readonly limits?: Partial<HttpLimits>;
   };
 
@@ -90,6 +92,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<Servi
       if (closing !== undefined) server.closeIdleConnections();
     });
     server.on('request', queue);
+    if (options.onConnection !== undefined) server.on('connection', options.onConnection);
     server.on('clientError', (error, socket: Socket) => {
       const rateLimitedLog = exchanges.logOf(ipv4FromPeer(socket.remoteAddress ?? ''));
       if (systemCode(error) !== 'ECONNRESET')

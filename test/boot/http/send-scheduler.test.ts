@@ -39,3 +39,9 @@ it('senders are served in FIFO order and yield to other work', async () => {
   const between = order.join('').split('|');
   expect(Math.max(...between.map((names) => names.length))).toBe(2);
 });
+
+it('gives way to new requests for one turn, without stopping', async () => {
+  const turns = new SendScheduler();
+  turns.giveWay();
+  expect(await Promise.all([turns.next(), turns.next()])).toEqual([MiB / 16, MiB]);
+});
