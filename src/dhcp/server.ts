@@ -13,7 +13,7 @@ import { BroadcastFallback } from './broadcast-fallback.ts';
 import type { DhcpCallbacks, Leases } from './callbacks.ts';
 import { ExchangeLog } from './exchange-log.ts';
 import { type DhcpPacket, decodePacket, encodePacket } from './packet.ts';
-import { type QueuedRequest, RequestQueue } from './request-queue.ts';
+import { overloadQueueLength, type QueuedRequest, RequestQueue } from './request-queue.ts';
 import type { Route } from './route.ts';
 import { deliverReply, type UdpAddress } from './send-reply.ts';
 import { UnsavedReplies } from './unsaved-replies.ts';
@@ -49,8 +49,10 @@ export interface DhcpService extends Service {
 /** Enough for 100 ms at 10,000 exchanges per second, with each datagram occupying up to 2.3 kB. */
 const receiveBufferBytes = 4 << 20;
 
-/** Each socket poll reads up to 32 datagrams, so reading stays ahead and `RequestQueue` decides what is dropped. */
-const requestsPerBatch = 8;
+/** Each socket poll reads up to 32 datagrams. All are answered, since downloads can make a turn of the loop long. */
+const requestsPerBatch = 32;
+/** In a flood, reading must stay ahead, so that `RequestQueue` decides what is dropped. */
+const requestsPerOverloadedBatch = 8;
 
 /** Logged whenever raw frames become unavailable. */
 const consequence = 'replies to machines that have no address yet are broadcast to the whole network';
@@ -203,7 +205,8 @@ class DhcpServer {
     setImmediate(() => {
       this.isWorking = false;
       if (this.isClosed) return;
-      for (let turn = 0; turn < requestsPerBatch; turn++) {
+      const batch = this.queue.size < overloadQueueLength ? requestsPerBatch : requestsPerOverloadedBatch;
+      for (let turn = 0; turn < batch; turn++) {
         const queued = this.queue.next();
         if (queued === undefined) break;
         this.guarded(queued.from, () => this.processRequest(queued));

@@ -1,6 +1,7 @@
 // End-to-end test: diskless QEMU machines boot from farm alone and form a cluster.
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { mac } from '../../src/base/addresses.ts';
@@ -161,8 +162,13 @@ describe('the server is killed', () => {
 });
 
 describe('a node that is reset', () => {
+  const [packed, tagged] = ['/usr/sbin/rpcbind', '/usr/sbin/sm-notify'];
+
   it('finds its private tree as it left it', async () => {
-    await onConsole(lab, 'n1', 'sync');
+    // Of a file in the boot pack, this changes neither size nor mtime.
+    await onConsole(lab, 'n1', `printf XY | dd of=${packed} conv=notrunc && touch -r /usr/bin/bash ${packed}; sync`);
+    mkdirSync(dirname(join(directory, 'overlays/root', tagged)), { recursive: true });
+    writeFileSync(join(directory, 'overlays/root', `${tagged}$$HOST=n1$$`), 'tagged\n');
     const [node] = await waitForNodes(directory, ['n1'], isUp, 60);
     const before = node?.bootedAt ?? 0;
     await lab.power('n1', 'reset');
@@ -174,5 +180,25 @@ describe('a node that is reset', () => {
         'cat /root/mark; ls /etc/debian_version /etc/issue 2>/dev/null | wc -l; ls /etc/issue.old',
       ),
     ).toBe('mine\n0\n/etc/issue.old');
+  });
+
+  it('gets an initramfs with its own drivers, and the boot pack from the other node', () => {
+    expect(readFileSync(lab.serveLog, 'utf8')).toMatch(/"client":"10\.11\.0\.11".*\/initramfs-e1000"/);
+    const shares = readFileSync(lab.consoleLog('n1'), 'utf8').match(/boot\.pack: .* from the server/g);
+    expect(shares?.at(-1)).toMatch(/ [1-9][\d.]+ MB from peers/);
+  });
+
+  it("reads the pack's files without the server, unless it has its own", async () => {
+    const library = '/usr/lib/x86_64-linux-gnu/libnode.so.*';
+    const received = 'cat /sys/class/net/e*/statistics/rx_bytes';
+    const [before, digest, after] = (
+      await onConsole(lab, 'n1', `${received}; cat ${library} | cksum; ${received}`)
+    ).split('\n');
+    const root = join(directory, 'images/debian-13/current/root');
+    expect(digest).toBe(execFileSync('sh', ['-c', `cat .${library} | cksum`], { cwd: root, encoding: 'utf8' }).trim());
+    // A boot uses two thirds of its 55 MB.
+    expect(Number(after) - Number(before)).toBeLessThan(8e6);
+    expect(await onConsole(lab, 'n1', `head -c 4 ${packed}; cat ${tagged}`)).toBe('XYLFtagged');
+    expect(readFileSync(lab.consoleLog('n1'), 'utf8')).toContain("in the cache, 2 others are the node's own");
   });
 });

@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
 import { ipv4, mac } from '../../src/base/addresses.ts';
+import { silentLog } from '../../src/base/log.ts';
+import { BootModules } from '../../src/farm/machines/boot-modules.ts';
 import type { NodeStatus } from '../../src/farm/machines/status.ts';
 import { followFile } from '../../src/lab/follow.ts';
 import type { Lab } from '../../src/lab/lab.ts';
@@ -20,6 +22,8 @@ const bootSeconds = 240;
 interface Way {
   readonly machine: Omit<MachineOptions, 'name' | 'mac'>;
   readonly node?: { readonly loader?: string; readonly profile?: string };
+  /** The NIC driver that the server remembers from an earlier boot. */
+  readonly driver?: string;
   /** Expected DHCP client identifications, in order, without repeats. */
   readonly asks: readonly string[];
   /** Expected completed downloads before the kernel starts, in order. */
@@ -29,17 +33,21 @@ interface Way {
 const http = (...files: readonly string[]) => files.map((file) => `http ${file}`);
 const tftp = (...files: readonly string[]) => files.map((file) => `tftp ${file}`);
 const kernel = ['IMAGE/kernel', 'IMAGE/initramfs'];
+const partial = ['IMAGE/kernel', 'IMAGE/initramfs-e1000'];
 
 const ways: Readonly<Record<string, Way>> = {
+  // Its NIC was replaced, so it reboots for the whole initramfs.
   virtio: {
     machine: { firmware: 'bios', card: 'virtio-net-pci' },
+    driver: 'e1000',
     asks: ['bios/ipxe', 'bios/none'],
-    gets: http('/boot/virtio.ipxe', ...kernel),
+    gets: http('/boot/virtio.ipxe', ...partial, '/boot/virtio.ipxe', ...kernel),
   },
   uefi: {
     machine: { firmware: 'uefi' },
+    driver: 'e1000',
     asks: ['efi-x64/rom', 'bios/none'],
-    gets: [...tftp('LOADERS/snponly.efi', '/autoexec.ipxe'), ...http('/boot/uefi.ipxe', ...kernel)],
+    gets: [...tftp('LOADERS/snponly.efi', '/autoexec.ipxe'), ...http('/boot/uefi.ipxe', ...partial)],
   },
   'uefi-http': {
     machine: { firmware: 'uefi-http' },
@@ -49,14 +57,16 @@ const ways: Readonly<Record<string, Way>> = {
   pxelinux: {
     machine: { firmware: 'bios' },
     node: { loader: 'pxelinux' },
+    driver: 'e1000',
     asks: ['bios/ipxe', 'bios/none'],
-    gets: tftp('LOADERS/pxelinux.0', 'LOADERS/ldlinux.c32', 'LOADERS/pxelinux.cfg/01-52-54-00-bb-00-04', ...kernel),
+    gets: tftp('LOADERS/pxelinux.0', 'LOADERS/ldlinux.c32', 'LOADERS/pxelinux.cfg/01-52-54-00-bb-00-04', ...partial),
   },
   grub: {
     machine: { firmware: 'uefi' },
     node: { loader: 'grub' },
+    driver: 'e1000',
     asks: ['efi-x64/rom', 'bios/none'],
-    gets: [...tftp('LOADERS/grubx64.efi', '/grub/grub.cfg'), ...http(...kernel)],
+    gets: [...tftp('LOADERS/grubx64.efi', '/grub/grub.cfg'), ...http(...partial)],
   },
   shim: {
     machine: { firmware: 'uefi' },
@@ -110,7 +120,7 @@ function given(name: string): readonly string[] {
         (event === 'tftp.done' || (event === 'http.done' && status === 200 && method === 'GET')),
     )
     .map(({ event, file, path }) => `${event.slice(0, 4)} /${String(file ?? path).replace(/^\/+/, '')}`)
-    .filter((line) => !line.includes('/stage'))
+    .filter((line) => !line.includes('/stage') && !line.includes('/boot.pack'))
     .map((line) => line.replace(`${image}/loaders`, 'LOADERS').replace(image, 'IMAGE'))
     .filter((line, index, all) => line !== all[index - 1]); // UEFI asks for a file's size first
 }
@@ -169,6 +179,9 @@ beforeAll(async () => {
     ),
   );
   writeFileSync(config, String(text));
+  const modules = new BootModules(directory, { now: Date.now }, silentLog);
+  for (const [name, { driver }] of Object.entries(ways)) if (driver !== undefined) modules.report(name, [driver]);
+  await modules.close();
   lab = await labOf(directory, {
     machines: Object.entries(ways).map(([name, { machine }]) => ({ name, mac: macOf(name), ...machine })),
     powerOn: false,
@@ -201,6 +214,10 @@ describe('a machine boots', () => {
       pair.map((name) => [name, ways[name]?.asks, ways[name]?.gets]),
     );
   });
+
+  it('with the whole initramfs if its partial one has failed, which the server logs', () => {
+    expect(logLines().filter(({ event }) => event === 'initramfs.whole')).toMatchObject([{ node: 'virtio' }]);
+  });
 });
 
 describe('a root in memory', () => {
@@ -220,6 +237,7 @@ describe('a root in memory', () => {
     await printed('ram', /farm: cannot boot: refused: the checksum of .*root\.squashfs is wrong/);
     renameSync(whole, packed);
     await far(['ram'], isUp);
+    await printed('ram', /farm: root\.squashfs: 0\.0 MB from peers, [\d.]+ MB from the server/);
     expect(await onConsole(lab, 'ram', 'hostname; findmnt -nro FSTYPE /')).toBe('ram\noverlay');
     // The secrets were delivered at boot. A process on the running node gets the overlay without them.
     const key = await onConsole(lab, 'ram', 'head -n 1 /etc/farm/key');

@@ -1,7 +1,7 @@
 // Knows which image versions have a boot pack, piece lists and initramfs parts, and joins partial initramfs files.
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { joinInitramfs, leafModules, type PartsIndex, partsIndexFile } from '../../image/boot/initramfs-parts.ts';
+import { joinInitramfs, leafModules, type PartsIndex, readPartsIndex } from '../../image/boot/initramfs-parts.ts';
 import { piecesSuffix } from '../../image/boot/pieces.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import type { ImageVersion } from './images.ts';
@@ -52,9 +52,8 @@ export class ImageParts {
   }
 
   private index(version: ImageVersion): PartsIndex | undefined {
-    const path = join(this.directory, version, partsIndexFile);
-    if (!this.indexes.has(version) && existsSync(path))
-      this.indexes.set(version, JSON.parse(readFileSync(path, 'utf8')));
-    return this.indexes.get(version);
+    const index = this.indexes.get(version) ?? readPartsIndex(join(this.directory, version));
+    if (index !== undefined) this.indexes.set(version, index);
+    return index;
   }
 }

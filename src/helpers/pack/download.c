@@ -12,8 +12,8 @@ struct pace {
   int timeout_ms;
   int credit_ms;
 };
-// A peer must average 1 MB/s. The server is the last resort, and may be slow.
-static const struct pace peer_pace = {3000, 250};
+// A peer must average 0.5 MB/s. The server is the last resort, and may be slow.
+static const struct pace peer_pace = {3000, 500};
 static const struct pace server_pace = {30000, 30000};
 
 #define MAX_SERVER_FAILURES 4

@@ -1,7 +1,9 @@
 // Splits an initramfs into a base and an archive for each driver, and joins those that one node needs. The kernel
 // unpacks compressed archives that follow each other (early-userspace/buffer-format.rst).
-import { closeSync, mkdirSync, openSync, readFileSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import * as z from 'zod';
+import { FarmError } from '../../base/errors.ts';
 import { run } from '../../base/processes.ts';
 import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../formats/cpio.ts';
 import { moduleName, readModuleIndex } from '../formats/modules.ts';
@@ -17,16 +19,29 @@ const partialMark = 'etc/farm/partial';
 /** These are in the base, so that a node can change between an NFS root and a RAM root. */
 const rootModules = ['nfs', 'nfsv3', 'loop', 'squashfs', 'overlay'];
 
-interface Range {
-  readonly offset: number;
-  readonly bytes: number;
-}
+const rangeSchema = z.object({ offset: z.int().nonnegative(), bytes: z.int().nonnegative() });
 
 /** The content of initramfs.json: where each part is in initramfs.parts. */
-export interface PartsIndex {
-  readonly base: Range;
+const indexSchema = z.object({
+  base: rangeSchema,
   /** Modules in the base have no bytes. `needs` includes indirect dependencies. */
-  readonly modules: Readonly<Record<string, Range & { readonly needs: readonly string[] }>>;
+  modules: z.record(z.string(), rangeSchema.extend({ needs: z.array(z.string()) })),
+});
+export type PartsIndex = z.infer<typeof indexSchema>;
+
+/** Returns undefined if the version in `directory` has no parts. Throws `image.damaged`. */
+export function readPartsIndex(directory: string): PartsIndex | undefined {
+  const path = join(directory, partsIndexFile);
+  if (!existsSync(path)) return undefined;
+  try {
+    return indexSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+  } catch (error) {
+    throw damaged(path, error);
+  }
+}
+
+function damaged(path: string, cause?: unknown): FarmError {
+  return new FarmError('image.damaged', `${path} is damaged`, 'build the image again', cause);
 }
 
 /** Adds initramfs.parts and initramfs.json to a version that is being built. Throws `program.*`. */
@@ -43,7 +58,7 @@ export async function splitInitramfs(building: string, epoch: number, signal: Ab
   const archives = parts.map((part) => encodeCpio(withDirectories(part), epoch));
   const [base = Buffer.alloc(0), ...others] = await compressEach(archives, join(building, 'parts'), signal);
   let offset = microcode.length + base.length;
-  const index = { base: { offset: 0, bytes: offset }, modules: {} as Record<string, PartsIndex['modules'][string]> };
+  const index: PartsIndex = { base: { offset: 0, bytes: offset }, modules: {} };
   const sizes = new Map([...drivers.keys()].map((name, position) => [name, others[position]?.length ?? 0]));
   for (const name of new Set([...drivers.keys(), ...needs.keys()])) {
     const bytes = sizes.get(name) ?? 0;
@@ -109,7 +124,7 @@ export function leafModules(index: PartsIndex, names: readonly string[]): string
   return [...new Set(names)].filter((name) => !implied.has(name) && index.modules[name]?.bytes !== 0).sort();
 }
 
-/** Returns the initramfs with these modules and what they need. `directory` is that of the image version. */
+/** Returns the initramfs with these modules and what they need. Throws `image.damaged`. */
 export function joinInitramfs(directory: string, index: PartsIndex, names: readonly string[]): Buffer {
   const all = new Set(names.flatMap((name) => [name, ...(index.modules[name]?.needs ?? [])]));
   const ranges = [index.base, ...[...all].flatMap((name) => index.modules[name] ?? [])];
@@ -118,8 +133,7 @@ export function joinInitramfs(directory: string, index: PartsIndex, names: reado
   try {
     let at = 0;
     for (const { offset, bytes } of ranges) {
-      if (readSync(fd, joined, at, bytes, offset) !== bytes)
-        throw new Error(`${join(directory, partsFile)} is cut short; run: farm image verify`);
+      if (readSync(fd, joined, at, bytes, offset) !== bytes) throw damaged(join(directory, partsFile));
       at += bytes;
     }
     return joined;
