@@ -61,7 +61,7 @@ export async function bench(args: readonly string[], peerProgram: string): Promi
 function readOptions(args: readonly string[]): Options {
   return new Command('npm run bench:boot --')
     .description(
-      'power-on to `up` by stages: farm serve next to dnsmasq + nfs-ganesha, with the same machines, kernel, initramfs and root',
+      'power-on to `up` by stages: farm serve next to dnsmasq + nfs-ganesha, with the same machines, kernel and root',
     )
     .option(
       '--machines <list>',

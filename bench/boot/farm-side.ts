@@ -10,6 +10,7 @@ import { imagesDirectory, stateDirectory } from '../../src/farm/config/directory
 import { addNodes } from '../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
 import { Images } from '../../src/farm/images/images.ts';
+import { BootModules } from '../../src/farm/machines/boot-modules.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
 import type { BenchFarm, Side } from './sides.ts';
@@ -67,9 +68,13 @@ export function farmSide({ directory, network, version }: BenchFarm): Side {
     nfsProcess: /^(node|MainThread)$/,
     programs: /^(node|MainThread)$/,
     root: () => `${network.server}:/${version}`,
-    async prepare() {
+    async prepare(nodes) {
       for (const name of ['private', 'observed'])
         rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
+      // As in a room that has booted once.
+      const modules = new BootModules(directory, { now: Date.now }, silentLog);
+      for (const { name } of nodes) modules.report(name, ['e1000']);
+      await modules.close();
     },
   };
 }

@@ -65,6 +65,7 @@ describe('a root directory', () => {
       'loaders/ipxe.efi',
       'root.mtree',
       'root.squashfs',
+      'root.squashfs.pieces',
     ]);
     expect(readFileSync(join(directory, 'kernel')).equals(kernel('6.1.0-10'))).toBe(true);
     expect(verifyVersion(directory, version, manifest, () => {})).toEqual([]);

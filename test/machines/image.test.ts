@@ -26,7 +26,11 @@ describe('a built image', () => {
       [...new Set(readdirSync(image.directory).map((name) => name.replace(/^agent-\w+/, 'agent')))].sort(),
     ).toEqual([
       'agent.snapshot',
+      'boot.pack',
+      'boot.pack.pieces',
       'initramfs',
+      'initramfs.json',
+      'initramfs.parts',
       'kernel',
       'kernel.nbi',
       'loaders',
@@ -34,6 +38,7 @@ describe('a built image', () => {
       'root',
       'root.mtree',
       'root.squashfs',
+      'root.squashfs.pieces',
     ]);
     expect(readdirSync(join(image.directory, 'loaders')).sort()).toEqual([
       'LICENSES',
@@ -177,7 +182,7 @@ describe('the initramfs', () => {
   test('reports its stage to the server, and says why it cannot mount and what it does next', async () => {
     const urls: string[] = [];
     const server = createServer((request, response) => {
-      if (request.method === 'GET') urls.push(request.url ?? '');
+      if (request.url?.startsWith('/stage') === true) urls.push(request.url ?? '');
       response.end();
       server.emit('stage');
     });
