@@ -13,8 +13,9 @@
 #include <unistd.h>
 
 #define NOBODY 65534
-// A pack unpacks to about three times its size, and both must fit. Its first part is the most useful.
-#define MEMORY_PER_PACK_BYTE 5
+// A pack unpacks to over three times its size. Both must fit beside the programs, or the kernel would drop the oldest
+// pages, which are the most useful.
+#define MEMORY_PER_PACK_BYTE 7
 
 static void parse_url(struct download *download, const char *url) {
   char address[16];

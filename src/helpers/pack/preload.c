@@ -99,7 +99,7 @@ int preload(const char *root, int port, const char *dstaddr) {
   FILE *pack = fopencookie(ZSTD_createDCtx(), "r", (cookie_io_functions_t){.read = decompress});
   if (pack == NULL || setvbuf(pack, NULL, _IOFBF, 128 << 10) != 0) fail("no memory for the boot pack");
   ungetc(getc(pack), pack); // waits for the download, whose memory is not available
-  int count = open_files(pack, root, available_memory() / 4 * 3);
+  int count = open_files(pack, root, available_memory() / 5 * 3);
   struct nfs_reads reads = {.listener = listen_tcp(htonl(INADDR_LOOPBACK), port), .connection = -1};
   set_destination(dstaddr, "127.0.0.1");
   uint64_t loaded = 0;
