@@ -27,7 +27,9 @@ export const networkCommands = [
   ['ip', 'link', 'set', 'lo', 'up'],
   ['ip', 'address', 'add', `${address}/${prefix}`, 'dev', 'lo'],
 ];
-export const clientAddress = (number) => `10.99.1.${number}`;
+export const clientAddress = (number) => `10.99.${1 + (number >> 8)}.${number & 255}`;
+const clientMac = (number) =>
+  `52:54:00:00:${Buffer.of(1 + (number >> 8)).toString('hex')}:${Buffer.of(number & 255).toString('hex')}`;
 const ports = { ganesha: 2050, ganeshaMount: 20_048, unfs3: 2051 };
 
 /** Server startup timeout in seconds. */
@@ -91,7 +93,13 @@ export async function imagesFor({ images, smoke }, directory) {
  * Starts a farm of `nodes` nodes on the image in `images`. The busiest directories get a tagged file per node to
  * exercise tag resolution, which is always on.
  */
-export async function startFarm(directory, images, nodes, settings = '', { command = ours, only = 'nfs' } = {}) {
+export async function startFarm(
+  directory,
+  images,
+  nodes,
+  settings = '',
+  { command = ours, only = 'nfs', node = process.execPath } = {},
+) {
   const farm = join(directory, 'farm');
   rmSync(farm, { recursive: true, force: true });
   for (const path of ['overlays/root/usr/lib/x86_64-linux-gnu', 'overlays/root/etc', 'overlays/root/usr/bin'])
@@ -108,16 +116,14 @@ export async function startFarm(directory, images, nodes, settings = '', { comma
     'nodes:',
   ];
   for (let number = 1; number <= nodes; number += 1) {
-    lines.push(
-      `  n${number}: { id: ${number}, mac: "52:54:00:00:01:${number.toString(16).padStart(2, '0')}", ip: ${clientAddress(number)} }`,
-    );
+    lines.push(`  n${number}: { id: ${number}, mac: "${clientMac(number)}", ip: ${clientAddress(number)} }`);
     for (const path of ['usr/lib/x86_64-linux-gnu', 'etc', 'usr/bin'])
       writeFileSync(join(farm, 'overlays/root', path, `bench$$HOST=n${number}$$`), `${number}\n`);
   }
   writeFileSync(join(farm, 'farm.yaml'), `${lines.join('\n')}\n`);
   const flags = process.env['SERVER_FLAGS']?.split(' ') ?? [];
   const args = [...flags, command, '-C', farm, 'serve', '--only', only, '--log-format', 'json'];
-  const server = await start(join(directory, 'farm.log'), process.execPath, args, /serve\.ready/);
+  const server = await start(join(directory, 'farm.log'), node, args, /serve\.ready/);
   const version = readlinkSync(join(images, 'debian-13', 'current'));
   return { name: 'farm', ...server, port: 2049, path: `/debian-13/${version}`, directory: farm };
 }
