@@ -1,13 +1,14 @@
-// Caches file chunks across downloads, so a booting rack costs one read and one copy in memory.
+// Shares file chunks between downloads and reuses their buffers, so memory does not grow with the size of the files.
+import type { EventEmitter } from 'node:events';
 import type { Stats } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import type { Clock } from '../../base/clock.ts';
 
-/** Maximum size of one read or socket write. */
-export const chunkBytes = 1_048_576;
+/** Maximum size of one read or socket write. Each download holds one chunk; smaller ones cost more CPU time. */
+export const chunkBytes = 262_144;
 
 export interface ChunkCacheLimits {
-  /** Total cache size: enough for a kernel, its initramfs and part of a root file system. */
+  /** Cache size in bytes. It is exceeded only if downloads hold more at once. */
   readonly kept: number;
   /** The cache is cleared after this long unused, to free memory once nodes have booted. */
   readonly idleMs: number;
@@ -15,24 +16,37 @@ export interface ChunkCacheLimits {
   readonly reads: number;
 }
 
-const defaultLimits: ChunkCacheLimits = { kept: 128 * 1_048_576, idleMs: 60_000, reads: 2 };
+const defaultLimits: ChunkCacheLimits = { kept: 4 * 1_048_576, idleMs: 60_000, reads: 2 };
 
 /** Newer files are not cached: timestamps tick at 100 to 250 Hz, so a second change could go unnoticed. */
 const minFileAgeMs = 2000;
 
+/** A file as opened by one download. */
 export interface OpenedFile {
   readonly handle: FileHandle;
   /** Taken at open; identifies the file version. */
   readonly stats: Stats;
 }
 
+interface Chunk {
+  /** File version and chunk index. */
+  readonly key: string;
+  readonly buffer: Buffer;
+  /** The part of `buffer` that was read. */
+  readonly bytes: Promise<Buffer>;
+  downloads: number;
+}
+
 export class ChunkCache {
   private readonly clock: Clock;
   private readonly limits: ChunkCacheLimits;
-  /** Least recently used first. */
-  private readonly maxBytes = new Map<string, Buffer>();
-  private cachedBytes = 0;
-  private readonly pendingReads = new Map<string, Promise<Buffer>>();
+  /** Chunks that may be shared, by key. */
+  private readonly shared = new Map<string, Chunk>();
+  /** The chunk that each download is sending. */
+  private readonly held = new Map<OpenedFile, Chunk>();
+  /** Chunks that no download holds, least recently used first. */
+  private readonly unused = new Set<Chunk>();
+  private buffers = 0;
   private reading = 0;
   private readonly waiting: (() => void)[] = [];
   private timer: NodeJS.Timeout | undefined;
@@ -44,56 +58,77 @@ export class ChunkCache {
 
   /** Number of bytes in memory now. */
   get size(): number {
-    return this.cachedBytes;
+    return this.buffers * chunkBytes;
   }
 
-  /** Returns a shared chunk, which must not be modified. Rejects if the file is unreadable or was truncated. */
-  async get(file: OpenedFile, index: number): Promise<Buffer> {
+  /**
+   * Returns a shared chunk, which must not be modified. It is valid only until the next call with this `file`, or until
+   * its handle is closed; neither may happen before the promise settles. Rejects if the file is unreadable or was
+   * truncated.
+   */
+  get(file: OpenedFile, index: number): Promise<Buffer> {
+    // A FileHandle is an EventEmitter, which its type omits.
+    if (!this.held.has(file)) (file.handle as FileHandle & EventEmitter).once('close', () => this.release(file));
+    this.release(file);
     const { stats } = file;
-    if (this.clock.now() - Math.max(stats.mtimeMs, stats.ctimeMs) < minFileAgeMs) return this.read(file, index);
     const key = `${stats.dev}:${stats.ino}:${stats.size}:${stats.mtimeMs}:${stats.ctimeMs}/${index}`;
-    const cached = this.maxBytes.get(key);
-    if (cached !== undefined) {
-      this.maxBytes.delete(key);
-      this.maxBytes.set(key, cached);
-      this.timer?.refresh();
-      return cached;
-    }
-    const shared = this.pendingReads.get(key);
-    if (shared !== undefined) return shared;
-    const reading = this.read(file, index)
-      .then((chunk) => this.store(key, chunk))
-      .finally(() => this.pendingReads.delete(key));
-    this.pendingReads.set(key, reading);
-    return reading;
+    const chunk = this.shared.get(key) ?? this.load(file, index, key);
+    chunk.downloads += 1;
+    this.unused.delete(chunk);
+    this.held.set(file, chunk);
+    return chunk.bytes;
   }
 
-  private store(key: string, chunk: Buffer): Buffer {
-    this.maxBytes.set(key, chunk);
-    this.cachedBytes += chunk.length;
-    for (const [oldest, { length }] of this.maxBytes) {
-      if (this.cachedBytes <= this.limits.kept) break;
-      this.maxBytes.delete(oldest);
-      this.cachedBytes -= length;
-    }
+  /** Frees the chunks that no download holds. */
+  private clear(): void {
+    this.timer = undefined;
+    for (const chunk of this.unused) this.unshare(chunk);
+    this.buffers -= this.unused.size;
+    this.unused.clear();
+  }
+
+  private release(file: OpenedFile): void {
+    const chunk = this.held.get(file);
+    if (chunk === undefined) return;
+    this.held.delete(file);
+    chunk.downloads -= 1;
+    if (chunk.downloads > 0) return;
+    this.unused.add(chunk);
     this.timer ??= setTimeout(() => this.clear(), this.limits.idleMs).unref();
     this.timer.refresh();
+  }
+
+  private load(file: OpenedFile, index: number, key: string): Chunk {
+    const buffer = this.takeBuffer();
+    const chunk = { key, buffer, bytes: this.read(file, index, buffer), downloads: 0 };
+    chunk.bytes.catch(() => this.unshare(chunk)); // the downloads get the error
+    const ageMs = this.clock.now() - Math.max(file.stats.mtimeMs, file.stats.ctimeMs);
+    if (ageMs >= minFileAgeMs) this.shared.set(key, chunk);
     return chunk;
   }
 
-  clear(): void {
-    clearTimeout(this.timer);
-    this.timer = undefined;
-    this.maxBytes.clear();
-    this.cachedBytes = 0;
+  /** Prefers an evicted chunk's buffer: V8 lets tens of megabytes of dead buffers pile up before it frees them. */
+  private takeBuffer(): Buffer {
+    const [oldest] = this.unused;
+    if (oldest === undefined || this.size < this.limits.kept) {
+      this.buffers += 1;
+      return Buffer.allocUnsafeSlow(chunkBytes);
+    }
+    this.unused.delete(oldest);
+    this.unshare(oldest);
+    return oldest.buffer;
   }
 
-  private async read({ handle, stats }: OpenedFile, index: number): Promise<Buffer> {
+  private unshare(chunk: Chunk): void {
+    if (this.shared.get(chunk.key) === chunk) this.shared.delete(chunk.key);
+  }
+
+  private async read({ handle, stats }: OpenedFile, index: number, buffer: Buffer): Promise<Buffer> {
     if (this.reading >= this.limits.reads) await new Promise<void>((resolve) => this.waiting.push(resolve));
     else this.reading += 1;
     try {
       const offset = index * chunkBytes;
-      const chunk = Buffer.allocUnsafeSlow(Math.min(chunkBytes, stats.size - offset));
+      const chunk = buffer.subarray(0, Math.min(chunkBytes, stats.size - offset));
       for (let got = 0; got < chunk.length; ) {
         const { bytesRead } = await handle.read(chunk, got, chunk.length - got, offset + got);
         if (bytesRead === 0) throw new Error('the file became shorter while it was sent');

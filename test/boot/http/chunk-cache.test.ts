@@ -43,17 +43,24 @@ describe('the chunks of a file', () => {
     const pieces = new ChunkCache(later);
     const first = await file('shared', content);
     const second = await opened('shared');
-    const all = await Promise.all([
-      pieces.get(first, 0),
-      pieces.get(second, 0),
-      pieces.get(second, 1),
-      pieces.get(first, 1),
-    ]);
-    expect(Buffer.concat([all[0], all[2]]).equals(content)).toBe(true);
-    expect([all[1] === all[0], all[3] === all[2], first.reads, second.reads]).toEqual([true, true, [0], [chunkBytes]]);
-    expect(pieces.size).toBe(content.length);
-    pieces.clear();
-    expect(pieces.size).toBe(0);
+    const heads = await Promise.all([pieces.get(first, 0), pieces.get(second, 0)]);
+    expect(heads.map((head) => head.equals(content.subarray(0, chunkBytes)))).toEqual([true, true]);
+    const tails = await Promise.all([pieces.get(second, 1), pieces.get(first, 1)]);
+    expect(tails.map((tail) => tail.equals(content.subarray(chunkBytes)))).toEqual([true, true]);
+    expect([first.reads, second.reads, pieces.size]).toEqual([[0], [chunkBytes], 2 * chunkBytes]);
+  });
+
+  it('stay intact while a download holds them, however many others pass through the cache', async () => {
+    const pieces = new ChunkCache(later, { kept: 0 });
+    const slow = await file('held', content);
+    const fast = await opened('held');
+    const [held] = await Promise.all([pieces.get(slow, 0), pieces.get(fast, 0)]);
+    await pieces.get(fast, 1);
+    await fast.handle.close();
+    const other = await file('passing', Buffer.alloc(8 * chunkBytes, 1));
+    for (let index = 0; index < 8; index += 1) await pieces.get(other, index);
+    expect(held.equals(content.subarray(0, chunkBytes))).toBe(true);
+    expect(pieces.size).toBe(2 * chunkBytes);
   });
 
   it('are read again when the file has changed', async () => {
@@ -68,41 +75,45 @@ describe('the chunks of a file', () => {
     const fresh = await file('fresh', Buffer.from('a'));
     await pieces.get(fresh, 0);
     await pieces.get(fresh, 0);
-    expect([fresh.reads, pieces.size]).toEqual([[0, 0], 0]);
+    expect(fresh.reads).toEqual([0, 0]);
   });
 
   it('are not cached for a file dated in the future, as after a clock step back', async () => {
-    const fresh = await file('future', Buffer.from('a'));
+    await file('future', Buffer.from('a'));
     utimesSync(join(place, 'future'), 4e9, 4e9);
     const pieces = new ChunkCache(later);
-    await pieces.get(await opened('future'), 0);
-    expect([fresh.stats.size, pieces.size]).toEqual([1, 0]);
+    const future = await opened('future');
+    await pieces.get(future, 0);
+    await pieces.get(future, 0);
+    expect(future.reads).toEqual([0, 0]);
   });
 
   it('are evicted in LRU order at the memory limit', async () => {
-    const pieces = new ChunkCache(later, { kept: 25 });
-    const [a, b, c] = [
-      await file('a', Buffer.alloc(10)),
-      await file('b', Buffer.alloc(10)),
-      await file('c', Buffer.alloc(10)),
-    ];
-    for (const one of [a, b, a, c, a, b]) await pieces.get(one, 0);
-    expect([a.reads.length, b.reads.length, c.reads.length, pieces.size]).toEqual([1, 2, 1, 20]);
+    const pieces = new ChunkCache(later, { kept: 2 * chunkBytes });
+    const long = await file('long', Buffer.alloc(3 * chunkBytes));
+    for (const index of [0, 1, 0, 2, 0, 1]) await pieces.get(long, index);
+    expect(long.reads.map((offset) => offset / chunkBytes)).toEqual([0, 1, 2, 1]);
+    expect(pieces.size).toBe(2 * chunkBytes);
   });
 
   it('expire after the last use', async () => {
     const pieces = new ChunkCache(later, { idleMs: 20 });
-    await pieces.get(await file('idle', content), 0);
+    const idle = await file('idle', content);
+    await pieces.get(idle, 0);
     expect(pieces.size).toBeGreaterThan(0);
+    await idle.handle.close();
     await expect.poll(() => pieces.size).toBe(0);
   });
 
   it('fail for all readers if the file shrank, and are reread by the next', async () => {
     const pieces = new ChunkCache(later);
     const before = await file('short', content);
+    const other = await opened('short');
     truncateSync(join(place, 'short'), 10);
-    await expect(Promise.all([pieces.get(before, 1), pieces.get(before, 1)])).rejects.toThrow('became shorter');
-    await expect(pieces.get(before, 1)).rejects.toThrow('became shorter');
+    const both = await Promise.allSettled([pieces.get(before, 1), pieces.get(other, 1)]);
+    expect(both.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
+    await expect(pieces.get(other, 1)).rejects.toThrow('became shorter');
+    expect(other.reads).toEqual([chunkBytes]);
     expect((await pieces.get(await opened('short'), 0)).length).toBe(10);
   });
 
