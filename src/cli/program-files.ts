@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { mosrunNames } from '../cluster/mosrun-names.ts';
-import { fileBody } from '../overlay/sources.ts';
+import { fileBody } from '../tree/base.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { agentDirectory } from './package.ts';
 

@@ -2,7 +2,7 @@
 import { accessSync, constants, lstatSync, readdirSync, readFileSync, readlinkSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
-import type { Content } from '../tree/base.ts';
+import { fileBody } from '../tree/base.ts';
 import { type OverlaySource, templateSuffix } from './render.ts';
 
 /** Larger files are read from disk on demand. */
@@ -31,11 +31,6 @@ export function readOverlaySources(
 /** `hosts` and `hosts.hbs` map to the same path, so either can override the other. */
 export function pathOnNode({ path }: OverlaySource): string {
   return path.endsWith(templateSuffix) ? path.slice(0, -templateSuffix.length) : path;
-}
-
-/** Refers to a file on disk. The stamp uses ctime, because `cp -p` and `install -p` can preserve inode and mtime. */
-export function fileBody(path: string, { ino, size, ctimeMs }: Stats): Extract<Content, { readonly kind: 'file' }> {
-  return { kind: 'file', path: Buffer.from(path), stamp: `${ino} ${size} ${ctimeMs}` };
 }
 
 function rethrow(_origin: string, error: FarmError): never {

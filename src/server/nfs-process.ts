@@ -11,7 +11,7 @@ import { firstSharedOwner } from '../farm/config/shared.ts';
 import { Images } from '../farm/images/images.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { unpackingList } from '../farm/published/packed-list.ts';
-import { handleKey } from '../farm/published/values.ts';
+import { handleKey } from '../farm/roots/handle-key.ts';
 import { openFarmLocks } from '../farm/roots/locks.ts';
 import { NodeViews } from '../farm/roots/views.ts';
 import { CompletedCalls } from '../nfs/completed-calls.ts';

@@ -11,6 +11,14 @@ export type Content =
   | { readonly kind: 'bytes'; readonly bytes: Buffer }
   | { readonly kind: 'file'; readonly path: Buffer; readonly stamp?: string };
 
+/** Refers to a file on disk. The stamp uses ctime, because `cp -p` and `install -p` can preserve inode and mtime. */
+export function fileBody(
+  path: string,
+  { ino, size, ctimeMs }: Readonly<Record<'ino' | 'size' | 'ctimeMs', number>>,
+): Extract<Content, { readonly kind: 'file' }> {
+  return { kind: 'file', path: Buffer.from(path), stamp: `${ino} ${size} ${ctimeMs}` };
+}
+
 export interface BaseObject extends Attributes {
   /** Directory of the first hard link. The root is its own parent. */
   readonly parent: ObjectId;

@@ -9,12 +9,8 @@ import { noteDisks, surveyDisks } from '../../src/backup/disks.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { parseFarm } from '../../src/farm/config/config.ts';
 import { privateDirectory } from '../../src/farm/config/directory.ts';
-import {
-  finishWiping,
-  removingPrivate,
-  replacementDirectory,
-  wipePrivate,
-} from '../../src/farm/roots/private-directories.ts';
+import { finishWiping, removingPrivate, replacementDirectory } from '../../src/farm/roots/private-directories.ts';
+import { wipePrivate } from '../../src/farm/roots/wipe-private.ts';
 
 let top = '';
 const make = (...parts: string[]): void => void mkdirSync(join(...parts), { recursive: true });

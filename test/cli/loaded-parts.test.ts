@@ -6,7 +6,7 @@ import { top } from '../reference/logged.ts';
 
 const { metafile } = await build({
   absWorkingDir: top,
-  entryPoints: ['src/cli/main.ts'],
+  entryPoints: ['src/cli/main.ts', 'src/server/nfs-process.ts'],
   bundle: true,
   platform: 'node',
   format: 'esm',
@@ -36,4 +36,10 @@ it.each([
   expect([...packages]).toEqual(['commander']);
   const own = files.filter((file) => file.startsWith('src/'));
   expect(own.length, `more files than before; a lazy import() may help: ${own.join(' ')}`).toBeLessThanOrEqual(count);
+});
+
+it('an NFS process loads no package and no HTTP server, which would take memory in each', () => {
+  const files = loadedBy(['src/server/nfs-process.ts']);
+  expect(files).toContain('src/nfs/server.ts');
+  expect(files.filter((file) => /^(node_modules|src\/boot\/http)\//.test(file))).toEqual([]);
 });

@@ -26,7 +26,7 @@ import { locksJournal } from '../../src/farm/config/directory.ts';
 import { sharedOwner } from '../../src/farm/config/shared.ts';
 import { Images } from '../../src/farm/images/images.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
-import { handleKey } from '../../src/farm/published/values.ts';
+import { handleKey } from '../../src/farm/roots/handle-key.ts';
 import { openFarmLocks } from '../../src/farm/roots/locks.ts';
 import { NodeViews } from '../../src/farm/roots/views.ts';
 import { formatMtree, type ManifestEntry } from '../../src/image/formats/mtree.ts';

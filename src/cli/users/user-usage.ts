@@ -1,10 +1,10 @@
 // farm user usage: shows each user's disk usage and quota in shared paths.
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
-import { userQuotas } from '../../farm/config/accounts.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
+import { userQuotas } from '../../farm/config/user-quotas.ts';
 import { countUsage } from '../../tree/disk/owner-usage.ts';
 import { farmDirectory } from '../options.ts';
 import { sizeText, table } from '../text.ts';

@@ -77,21 +77,6 @@ export const userQuotaSchema = z
     return bytes ?? z.NEVER;
   });
 
-/** Returns each uid's byte quota per shared path, omitting unlimited users. */
-export function userQuotas({
-  users,
-  userQuota,
-}: {
-  readonly users: readonly UserAccount[];
-  readonly userQuota: number | undefined;
-}): ReadonlyMap<number, number> {
-  return new Map(
-    users.flatMap(({ uid, quota = userQuota }) =>
-      quota !== undefined && Number.isFinite(quota) ? [[uid, quota]] : [],
-    ),
-  );
-}
-
 export const userSchema = z.strictObject({
   uid: idSchema,
   group: accountNameSchema.optional(),

@@ -6,8 +6,7 @@ import { runCooperatively, runToCompletion, type Steps } from '../../base/steps.
 import { agentScripts, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
 import { readManifest, squashfsFile } from '../../image/manifest.ts';
-import { fileBody } from '../../overlay/sources.ts';
-import type { Base } from '../../tree/base.ts';
+import { type Base, fileBody } from '../../tree/base.ts';
 import { type Grafted, grafting, type OverlayFile } from '../../tree/graft.ts';
 import { imageBase } from '../../tree/image-base.ts';
 import { imagesDirectory } from '../config/directory.ts';

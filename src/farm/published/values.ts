@@ -158,8 +158,3 @@ export function nodesKey(key: Buffer): Buffer {
 export function mungeKey(key: Buffer): string {
   return createHmac('sha256', key).update('munge').digest('hex');
 }
-
-/** Returns the key that signs NFS file handles. */
-export function handleKey(key: Buffer): Buffer {
-  return createHmac('sha256', key).update('nfs handles').digest();
-}

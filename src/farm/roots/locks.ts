@@ -8,7 +8,7 @@ import { type Locks, openLocks } from '../../nlm/server.ts';
 import { locksJournal } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
 import type { FollowedFarm } from '../published/live.ts';
-import { handleKey } from '../published/values.ts';
+import { handleKey } from './handle-key.ts';
 
 /** Notifies former holders of lost locks, so only a file-serving server may call this. Throws as `openLocks`. */
 export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports, log: Log): Locks {

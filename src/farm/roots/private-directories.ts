@@ -3,15 +3,12 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Clock } from '../../base/clock.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { filesIn } from '../../tree/private/contents.ts';
 import { lastVersion, readPrivate } from '../../tree/private/read-private.ts';
 import { privateDirectory, stateDirectory } from '../config/directory.ts';
-import { isHeld } from './backup-hold.ts';
-import { runOnServerOrLocally } from './server-lock.ts';
 
 /** Path on the control socket: a POST with a node's name wipes its private tree. */
 export const wipePath = '/private/wipe';
@@ -124,25 +121,4 @@ export function finishWiping(farm: string): void {
     installReplacement(farm, name.slice(wipedPrefix.length, name.lastIndexOf('-')));
     rmSync(join(top, name), { recursive: true, force: true });
   }
-}
-
-/** Wipes a private tree: the running server does it, or this process if none runs. Throws `private.refused`. */
-export async function wipePrivate(farm: string, node: string, clock: Clock): Promise<void> {
-  if (isHeld(farm))
-    throw new FarmError(
-      'private.refused',
-      `a backup reads what ${node} has written`,
-      'wipe it when the backup has ended',
-    );
-  rmSync(replacementDirectory(farm, node), { recursive: true, force: true }); // left by a restore that was killed
-  await runOnServerOrLocally(
-    farm,
-    {
-      path: wipePath,
-      body: node,
-      runLocally: () => removePrivate(farm, node),
-      busyMessage: 'a private tree is being wiped',
-    },
-    clock,
-  );
 }

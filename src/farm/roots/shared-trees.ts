@@ -12,10 +12,10 @@ import { openingDiskTree } from '../../tree/disk/open-disk-tree.ts';
 import { taggedDiskTree } from '../../tree/disk/tagged-disk-tree.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
 import { type Tree, TreeError } from '../../tree/tree.ts';
-import { userQuotas } from '../config/accounts.ts';
 import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { SharedPath } from '../config/shared.ts';
+import { userQuotas } from '../config/user-quotas.ts';
 import { makeShared } from './shared-origin.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 

@@ -1,0 +1,28 @@
+// Wipes a private tree for `farm private wipe`.
+import { rmSync } from 'node:fs';
+import type { Clock } from '../../base/clock.ts';
+import { FarmError } from '../../base/errors.ts';
+import { isHeld } from './backup-hold.ts';
+import { removePrivate, replacementDirectory, wipePath } from './private-directories.ts';
+import { runOnServerOrLocally } from './server-lock.ts';
+
+/** Wipes a private tree: the running server does it, or this process if none runs. Throws `private.refused`. */
+export async function wipePrivate(farm: string, node: string, clock: Clock): Promise<void> {
+  if (isHeld(farm))
+    throw new FarmError(
+      'private.refused',
+      `a backup reads what ${node} has written`,
+      'wipe it when the backup has ended',
+    );
+  rmSync(replacementDirectory(farm, node), { recursive: true, force: true }); // left by a restore that was killed
+  await runOnServerOrLocally(
+    farm,
+    {
+      path: wipePath,
+      body: node,
+      runLocally: () => removePrivate(farm, node),
+      busyMessage: 'a private tree is being wiped',
+    },
+    clock,
+  );
+}
