@@ -110,7 +110,7 @@ const page = await build({
 const cli = await build({
   ...common,
   target: 'node20',
-  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker-thread', 'lab/supervisor'].map((name) =>
+  entryPoints: ['cli/main', 'server/nfs-process', 'farm/worker', 'lab/supervisor'].map((name) =>
     join(top, `src/${name}.ts`),
   ),
   outbase: join(top, 'src'),

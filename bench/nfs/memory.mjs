@@ -48,6 +48,7 @@ const httpPort = 8080;
 const sampleIntervalMs = 100;
 /** Longer than the server takes to notice a reload and to check its images. */
 const settleMs = options.smoke ? 0 : 6000;
+const powerOnIntervalMs = 10;
 const callsInFlight = 4;
 const filesWritten = 20;
 const shortBootDivisor = 20;
@@ -118,6 +119,7 @@ async function measure(server, nodes, log) {
 async function boot(server, number) {
   const from = clientAddress(number);
   const isFull = number <= Number(options.full);
+  await delay(number * powerOnIntervalMs);
   await download(from, `/boot/n${number}.ipxe`);
   const headers = isFull ? {} : { Range: 'bytes=0-700000' };
   for (const file of ['kernel', 'initramfs']) await download(from, `/images${server.path}/${file}`, headers);

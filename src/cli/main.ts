@@ -17,7 +17,10 @@ async function farmProgram(): Promise<Command> {
     .enablePositionalOptions()
     .showHelpAfterError('(farm --help shows all commands)')
     .exitOverride();
-  const loaded = await loadCommands(wantedCommands(process.argv.slice(2)));
+  const wanted = wantedCommands(process.argv.slice(2));
+  // Loading the server's modules would already grow the heap.
+  if (wanted.length === 1 && wanted[0] === 'serve') (await import('../base/small-heap.ts')).limitHeapGrowth();
+  const loaded = await loadCommands(wanted);
   for (const outline of readOutlines()) {
     program.addCommand(
       inheritSettings(loaded.find((command) => command.name() === outline.name) ?? stubCommand(outline), program),

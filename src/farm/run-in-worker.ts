@@ -1,30 +1,63 @@
-// Runs a long task in a worker thread to keep the server responsive. The thread then exits, freeing its memory.
+// Runs a long task in another process or thread to keep the server responsive.
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
+import { smallHeapOptions } from '../base/small-heap.ts';
 import { runCooperatively } from '../base/steps.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { unpackingList } from './published/packed-list.ts';
 import type { FarmReading, FarmReadRequest } from './published/reading.ts';
-import type { WorkerOutcome, WorkerTasks } from './worker-thread.ts';
+import type { WorkerOutcome, WorkerTasks } from './worker.ts';
+
+const program = new URL('../farm/worker.js', import.meta.url);
+
+/**
+ * A process returns all its memory, whereas malloc keeps 10 to 30 MB of a thread's. But it could outlive a killed
+ * server, so the tasks that need to be the only writer get a thread.
+ */
+const runners: Readonly<Record<keyof WorkerTasks, (task: Buffer) => Promise<Buffer>>> = {
+  readPackedFarm: runInProcess,
+  imageFaults: runInProcess,
+  makeHomes: runInThread,
+  replaceFile: runInThread,
+};
+
+async function runInThread(task: Buffer): Promise<Buffer> {
+  const [outcome] = await once(new Worker(program, { workerData: task }), 'message');
+  return outcome;
+}
+
+/** The process is detached, so that Ctrl-C at the server's terminal does not fail the task. */
+async function runInProcess(task: Buffer): Promise<Buffer> {
+  const child = spawn(process.execPath, [...smallHeapOptions(), fileURLToPath(program)], { detached: true });
+  child.stdin.on('error', () => {}); // the process ended early; its status is checked below
+  child.stdin.end(task);
+  const [outcome, stderr, [status, signal]] = await Promise.all([
+    child.stdout.toArray(),
+    text(child.stderr),
+    once(child, 'close'),
+  ]);
+  if (status !== 0) throw new Error(`a worker process ended with ${signal ?? `status ${status}`}: ${stderr.trim()}`);
+  return Buffer.concat(outcome);
+}
 
 /** Runs the named task and rethrows its errors. Uses `serialize` to preserve Buffers. */
 export async function runInWorker<Name extends keyof WorkerTasks>(
   name: Name,
   input: Parameters<WorkerTasks[Name]>[0],
 ): Promise<Awaited<ReturnType<WorkerTasks[Name]>>> {
-  const thread = new Worker(new URL('../farm/worker-thread.js', import.meta.url), {
-    workerData: serialize({ name, input }),
-  });
-  const [bytes] = await once(thread, 'message');
+  const bytes = await runners[name](serialize({ name, input }));
   const outcome: WorkerOutcome<Awaited<ReturnType<WorkerTasks[Name]>>> = deserialize(bytes);
   if (outcome.kind === 'done') return outcome.result;
   const { error } = outcome;
   throw new FarmError(error.code, error.message, error.hint);
 }
 
-/** Reads the farm in another thread, and unpacks its files in steps. */
+/** Reads the farm in another process, and unpacks its files in steps. */
 export async function readFarmInWorker(request: FarmReadRequest): Promise<FarmReading> {
   const reading = await runInWorker('readPackedFarm', request);
   return { ...reading, files: await runCooperatively(unpackingList<OverlayFile>(reading.packed)) };

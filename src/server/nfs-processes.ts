@@ -1,5 +1,6 @@
 // Distributes NFS over several processes, routing each connection to the owner of the node's private tree.
 import { createServer, type Socket } from 'node:net';
+import { availableParallelism } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { serialize } from 'node:v8';
 import { type Ipv4, ipv4FromPeer, ipv4Number } from '../base/addresses.ts';
@@ -9,7 +10,7 @@ import type { Log } from '../base/log.ts';
 import { isListening } from '../base/network/unix-socket.ts';
 import type { Service } from '../base/service.ts';
 import { nfsRelay } from '../farm/config/directory.ts';
-import { nfsProcessesMax } from '../farm/config/farm.ts';
+import { type Farm, nfsProcessesMax } from '../farm/config/farm.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdJournals } from '../farm/roots/backup-hold.ts';
 import { finishWiping, privateTrees } from '../farm/roots/private-directories.ts';
@@ -23,6 +24,14 @@ import { type MountObserver, NfsWorker } from './nfs-worker.ts';
 /** Time for the NFS processes of a killed `farm serve` to exit. */
 const orphanTimeoutMs = 5000;
 const transports = ['tcp', 'udp'] as const;
+/** One process fills several gigabit ports, and each takes about 40 MB. */
+const nodesPerProcess = 500;
+
+/** Returns the configured number of processes, or as many as the farm's size needs. */
+export function nfsProcessCount({ nfs, nodes }: Pick<Farm, 'nfs' | 'nodes'>, cpus = availableParallelism()): number {
+  const needed = Math.max(1, Math.ceil(nodes.length / nodesPerProcess));
+  return nfs.processes ?? Math.min(needed, cpus, nfsProcessesMax);
+}
 
 export interface NfsProcessesOptions {
   readonly live: LiveFarm;

@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Ipv4 } from '../base/addresses.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { smallHeapOptions } from '../base/small-heap.ts';
 import type { LiveFarm, Published } from '../farm/published/live.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { Relay } from '../rpc/process-relay.ts';
@@ -15,8 +16,8 @@ import type { FromProcess, LockServerInfo, NfsWorkerRequest, PackedServed, Serve
 const restartDelayMs = 500;
 /** Shutdown only closes trees; nothing is copied. */
 const shutdownTimeoutMs = 10_000;
-/** Connections are queued while the process starts. */
-const maxQueuedConnections = 1024;
+/** Connections are queued while the process starts: enough for 2,000 nodes with a root and shared paths. */
+const maxQueuedConnections = 8192;
 
 /** Receives mount events. `begins` is true if the mount starts a client boot. */
 export type MountObserver = (event: NfsEvent, begins: boolean) => void;
@@ -52,6 +53,7 @@ export class NfsWorker {
   start(): Promise<void> {
     const { live, index, relays } = this;
     const child = fork(fileURLToPath(new URL('../server/nfs-process.js', import.meta.url)), [], {
+      execArgv: smallHeapOptions(),
       serialization: 'advanced',
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });

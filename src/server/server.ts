@@ -1,5 +1,4 @@
 // The `farm serve` server: starts, connects and stops the services of all networks.
-import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
@@ -39,7 +38,7 @@ import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles } from './boot-files.ts';
 import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
-import { holdTrees, NfsProcesses } from './nfs-processes.ts';
+import { holdTrees, NfsProcesses, nfsProcessCount } from './nfs-processes.ts';
 import { type NicWatch, watchNics } from './nic-watch.ts';
 import { farmRoutes, isRoutine } from './routes.ts';
 import {
@@ -281,7 +280,7 @@ class FarmServer implements Service {
   private nfsProcesses(): Promise<NfsProcesses> {
     const { live, bootTracker } = this;
     const { log, clock } = this.options;
-    const count = live.published.farm.nfs.processes ?? availableParallelism();
+    const count = nfsProcessCount(live.published.farm);
     const observe = (event: NfsEvent, begins: boolean): void => {
       // If another server answers DHCP, the mount is the first sign of a boot.
       if (begins) this.release(event.client);

@@ -164,7 +164,7 @@ export interface Farm {
   readonly pageGroup: string | undefined;
   /** `largestBlock` is in bytes; if undefined, blocks fit the interface's MTU. */
   readonly tftp: { readonly singlePort: boolean; readonly largestBlock: number | undefined };
-  /** Number of NFS processes; undefined means one per core. */
+  /** Number of NFS processes; if undefined, it depends on the number of nodes. */
   readonly nfs: { readonly processes: number | undefined };
   /** Upload quota per node; undefined disables uploads. */
   readonly upload: { readonly limitBytes: number; readonly replace: boolean } | undefined;

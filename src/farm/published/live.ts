@@ -32,7 +32,7 @@ export interface LiveFarmOptions {
   readonly log: Log;
   /** Directory of passwd, group and shadow for `users_from_server`. */
   readonly accounts?: string;
-  /** Reloads the farm; the server uses a worker thread. */
+  /** Reloads the farm; the server uses a worker process. */
   readonly readAgain?: (request: FarmReadRequest) => Promise<FarmReading>;
 }
 

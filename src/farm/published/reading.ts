@@ -1,4 +1,4 @@
-// Loads a whole farm. Input and output are plain data, so it can run in a worker thread.
+// Loads a whole farm. Input and output are plain data, so it can run in a worker process.
 
 import type { OverlaySource } from '../../overlay/render.ts';
 import { loadFarm } from '../config/config.ts';

@@ -1,7 +1,9 @@
-// Worker thread entry point: runs one task and posts its outcome.
+// Entry point of a worker process or thread: runs one task and sends its outcome.
+
 import { deserialize, serialize } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
+import { limitHeapGrowth } from '../base/small-heap.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { readPackedFarm } from './published/reading.ts';
 import type { makeHomes } from './users/make-homes.ts';
@@ -33,8 +35,8 @@ export type WorkerOutcome<Result> =
   | { readonly kind: 'done'; readonly result: Result }
   | { readonly kind: 'refused'; readonly error: Pick<FarmError, 'code' | 'message' | 'hint'> };
 
-async function outcome(): Promise<WorkerOutcome<unknown>> {
-  const { name, input } = deserialize(workerData);
+async function outcome(request: Uint8Array): Promise<WorkerOutcome<unknown>> {
+  const { name, input } = deserialize(request);
   const task = await taskOf(name);
   try {
     return { kind: 'done', result: await task(input) };
@@ -44,4 +46,8 @@ async function outcome(): Promise<WorkerOutcome<unknown>> {
   }
 }
 
-parentPort?.postMessage(serialize(await outcome()));
+if (parentPort === null) process.stdout.write(serialize(await outcome(Buffer.concat(await process.stdin.toArray()))));
+else {
+  limitHeapGrowth();
+  parentPort.postMessage(serialize(await outcome(workerData)));
+}
