@@ -1,12 +1,13 @@
 // The duplicate request cache for non-idempotent calls (RFC 1813 4.1). After reconnecting, a client retransmits calls
 // with the same xid and bytes.
 import type { Ipv4 } from '../base/addresses.ts';
+import { ByteWriter } from '../base/bytes.ts';
 import type { Clock } from '../base/clock.ts';
-import { flavors, type Reply } from './message.ts';
+import { encodeReply, flavors, type Reply } from './message.ts';
 
 /** Covers a client's in-flight calls: at most a few hundred on Linux. */
 const maxRepliesPerClient = 512;
-/** About 90 MB, including attributes. */
+/** About 50 MB. */
 const maxCachedReplies = 131_072;
 /** Twice Linux's default retransmission timeout (timeo=600). */
 const replyTtlMs = 120_000;
@@ -22,8 +23,8 @@ const checksumBytes = 512;
 
 interface CachedReply {
   readonly at: number;
-  /** The reply, or a promise of it while the call is running. */
-  reply: Reply | Promise<Reply>;
+  /** The encoded reply as a byte string, or a promise of the reply while the call is running. */
+  reply: string | Promise<Reply>;
 }
 
 /** Keyed by `callKey`, oldest first. */
@@ -44,24 +45,38 @@ export class ReplyCache {
   /** Returns the cached reply, or runs `perform` and caches its result. */
   once(client: Ipv4, message: Buffer, perform: (key: string) => Reply | Promise<Reply>): Reply | Promise<Reply> {
     const now = this.clock.now();
+    this.expireIdlestClient(now);
     const entries = this.clients.get(client) ?? new Map<string, CachedReply>();
     this.clients.delete(client);
     this.clients.set(client, entries);
     this.evictExpired(entries, now);
     const key = callKey(message);
     const known = entries.get(key);
-    if (known !== undefined) return known.reply;
-    const entry: CachedReply = { at: now, reply: perform(key) };
+    if (known !== undefined) {
+      if (known.reply instanceof Promise) return known.reply;
+      return { kind: 'relayed', xid: message.readUInt32BE(0), message: Buffer.from(known.reply, 'latin1') };
+    }
+    const reply = perform(key);
+    const entry: CachedReply = { at: now, reply: reply instanceof Promise ? reply : '' };
     entries.set(key, entry);
     this.count += 1;
     this.evictOverLimit(entries);
-    if (entry.reply instanceof Promise) {
-      entry.reply.then(
-        (reply) => this.settle(client, key, entry, reply),
+    if (reply instanceof Promise) {
+      reply.then(
+        (settled) => this.settle(client, key, entry, settled),
         () => this.forget(client, key, entry),
       );
-    } else this.settle(client, key, entry, entry.reply);
-    return entry.reply;
+    } else this.settle(client, key, entry, reply);
+    return reply;
+  }
+
+  /** Otherwise a node that has booted and writes no more would keep its replies. */
+  private expireIdlestClient(now: number): void {
+    for (const [client, entries] of this.clients) {
+      this.evictExpired(entries, now);
+      if (entries.size === 0) this.clients.delete(client);
+      return;
+    }
   }
 
   private evictExpired(entries: ClientReplies, now: number): void {
@@ -92,8 +107,8 @@ export class ReplyCache {
 
   /** RPC-level errors are not cached, since a retry may succeed. */
   private settle(client: Ipv4, key: string, entry: CachedReply, reply: Reply): void {
-    entry.reply = reply;
-    if (reply.kind !== 'success' && reply.kind !== 'relayed') this.forget(client, key, entry);
+    if (reply.kind === 'success' || reply.kind === 'relayed') entry.reply = encoded(reply);
+    else this.forget(client, key, entry);
   }
 
   private forget(client: Ipv4, key: string, entry: CachedReply): void {
@@ -103,6 +118,19 @@ export class ReplyCache {
     this.count -= 1;
     if (entries.size === 0) this.clients.delete(client);
   }
+}
+
+/** A string takes a fifth of the memory of the reply's objects, and pins no 8 KiB slab of Node's buffer pool. */
+function encoded(reply: Reply): string {
+  const writer = new ByteWriter();
+  try {
+    encodeReply(writer, reply);
+  } catch {
+    // The same happens when the reply is sent, and is logged then.
+    return encoded({ kind: 'system-error', xid: reply.xid });
+  }
+  if (reply.kind === 'success' && reply.body.tail !== undefined) writer.put(reply.body.tail.bytes);
+  return writer.bytes().toString('latin1');
 }
 
 /**

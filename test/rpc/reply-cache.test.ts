@@ -1,7 +1,8 @@
 // Tests the duplicate request cache.
 import { describe, expect, test } from 'vitest';
 import { ipv4FromNumber } from '../../src/base/addresses.ts';
-import type { Reply } from '../../src/rpc/message.ts';
+import { ByteWriter } from '../../src/base/bytes.ts';
+import { encodeReply, type Reply } from '../../src/rpc/message.ts';
 import { voidBody } from '../../src/rpc/program.ts';
 import { ReplyCache } from '../../src/rpc/reply-cache.ts';
 import { encodeCall } from '../support/rpc-client.ts';
@@ -12,6 +13,12 @@ const success = (xid: number): Reply => ({ kind: 'success', xid, body: voidBody 
 
 function message(xid: number, name = 'x'): Buffer {
   return encodeCall({ xid, program: 1, version: 1, procedure: 1 }, (to) => to.put(Buffer.from(name)));
+}
+
+function bytesOf(reply: Reply): Buffer {
+  const writer = new ByteWriter();
+  encodeReply(writer, reply);
+  return writer.bytes();
 }
 
 function setup(most?: number) {
@@ -28,10 +35,12 @@ function setup(most?: number) {
 }
 
 describe('the reply cache', () => {
-  test('a retransmitted call runs once', () => {
+  test('a retransmitted call runs once, and gets the same bytes', async () => {
     const { cache, perform, count } = setup();
-    const first = cache.once(one, message(5), perform());
-    expect(cache.once(one, message(5), perform(success(99)))).toBe(first);
+    const everyByte = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
+    const reply: Reply = { kind: 'success', xid: 5, body: { encode: (writer) => writer.put(everyByte) } };
+    expect(cache.once(one, message(5), perform(reply))).toBe(reply);
+    expect(bytesOf(await cache.once(one, message(5), perform(success(99))))).toEqual(bytesOf(reply));
     expect(count()).toBe(1);
   });
 
@@ -72,7 +81,7 @@ describe('the reply cache', () => {
     finish(success(5));
     expect(await second).toBe(await first);
     expect(count()).toBe(1);
-    expect(await cache.once(one, message(5), perform())).toEqual(success(5));
+    expect(bytesOf(await cache.once(one, message(5), perform()))).toEqual(bytesOf(success(5)));
     expect(count()).toBe(1);
   });
 
@@ -94,6 +103,16 @@ describe('the reply cache', () => {
     time.now = 120_000;
     void cache.once(one, message(5), perform());
     expect(count()).toBe(2);
+  });
+
+  test("another client's call removes the expired replies of an idle client", () => {
+    const { cache, perform, count, time } = setup();
+    void cache.once(one, message(5), perform());
+    time.now = 120_000;
+    void cache.once(other, message(5), perform());
+    time.now = 0; // makes the reply valid again, if it is still there
+    void cache.once(one, message(5), perform());
+    expect(count()).toBe(3);
   });
 
   test('a busy client evicts only its own oldest replies', () => {
