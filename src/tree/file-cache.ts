@@ -2,10 +2,10 @@
 import { closeSync, openSync } from 'node:fs';
 import { readFully } from './open-files.ts';
 
-/** 90% of the 400 files of a boot are smaller and read in full. Larger files are read only in part. */
-const maxFileBytes = 256 * 1024;
-/** Enough for the small boot files of several images. */
-const maxCacheBytes = 24 * 1024 * 1024;
+/** Most files of a boot are smaller. For larger ones, a system call matters little beside sending the data. */
+const maxFileBytes = 64 * 1024;
+/** Enough for the small boot files of two images. */
+const maxCacheBytes = 6 * 1024 * 1024;
 /** Trailing zeros that serve as XDR padding. */
 const paddingBytes = 3;
 

@@ -29,6 +29,25 @@ interface Draft {
   readonly children: DirectoryEntry[];
 }
 
+/** Makes its path on demand: few files of an image are ever read, and a Buffer for each would take 300 bytes. */
+class ImageFile {
+  readonly kind = 'file';
+  /** Byte strings. */
+  private readonly rootDirectory: string;
+  private readonly relativePath: string;
+  private fullPath: Buffer | undefined;
+
+  constructor(rootDirectory: string, relativePath: string) {
+    this.rootDirectory = rootDirectory;
+    this.relativePath = relativePath;
+  }
+
+  get path(): Buffer {
+    this.fullPath ??= Buffer.from(`${this.rootDirectory}/${this.relativePath}`, 'latin1');
+    return this.fullPath;
+  }
+}
+
 /**
  * Builds the base of an image whose files are below `rootDirectory`. Throws if the manifest does not describe a tree.
  */
@@ -58,7 +77,8 @@ export function imageBase(version: string, rootDirectory: string, entries: Itera
   const root = directories.get('.');
   if (root === undefined) throw new Error(`${version} has no root entry`);
   if (cookie > firstOverlayId) throw new Error(`${version} has more than ${firstOverlayId - firstImageId} paths`);
-  const table = new Map<ObjectId, BaseObject>(drafts.map((draft) => [draft.id, finish(draft, rootDirectory)]));
+  const rootBytes = Buffer.from(rootDirectory).toString('latin1');
+  const table = new Map<ObjectId, BaseObject>(drafts.map((draft) => [draft.id, finish(draft, rootBytes)]));
   const byUser = [...table.values()].some(({ directory }) => directory?.tags.byUser === true);
   return { version, root: root.id, object: (id) => table.get(id), objectCount: table.size, totalBytes, byUser };
 }
@@ -93,13 +113,7 @@ function finish(draft: Draft, rootDirectory: string): BaseObject {
     parent: draft.parent,
     name: draft.name,
     target: entry.target,
-    content:
-      entry.kind === 'file'
-        ? {
-            kind: 'file',
-            path: Buffer.from(`${Buffer.from(rootDirectory).toString('latin1')}/${entry.path}`, 'latin1'),
-          }
-        : undefined,
+    content: entry.kind === 'file' ? new ImageFile(rootDirectory, entry.path) : undefined,
     directory: entry.kind === 'directory' ? new BaseDirectory(draft.children) : undefined,
   };
 }

@@ -28,8 +28,8 @@ describe('the cache of small image files', () => {
     expect(held.get(key, path, size)).toBe(first);
   });
 
-  test('the cache does not keep files above 256 KiB', () => {
-    const { key, path, size } = file('c', 256 * 1024 + 1);
+  test('the cache does not keep files above 64 KiB', () => {
+    const { key, path, size } = file('c', 64 * 1024 + 1);
     expect(new FileCache().get(key, path, size)).toBeUndefined();
   });
 
@@ -38,9 +38,9 @@ describe('the cache of small image files', () => {
     expect(() => new FileCache().get(key, path, size + 1)).toThrow('5 bytes where the image has 6');
   });
 
-  test('above 24 MiB, the cache evicts the least recently used file', () => {
+  test('above 6 MiB, the cache evicts the least recently used file', () => {
     const held = new FileCache();
-    const files = Array.from({ length: 97 }, (_, index) => file(`e${index}`, 256 * 1024 - 3));
+    const files = Array.from({ length: 97 }, (_, index) => file(`e${index}`, 64 * 1024 - 3));
     const [first, second] = files.map(({ key, path, size }) => {
       held.get(files[0]?.key ?? key, files[0]?.path ?? path, size); // keep the first file recently used
       return held.get(key, path, size);
@@ -50,6 +50,6 @@ describe('the cache of small image files', () => {
     if (one === undefined || two === undefined) throw new Error('no files');
     expect(held.get(one.key, one.path, one.size)).toBe(first);
     expect(() => held.get(two.key, two.path, two.size)).toThrow('ENOENT');
-    expect(second).toHaveLength(256 * 1024);
+    expect(second).toHaveLength(64 * 1024);
   });
 });

@@ -5,8 +5,8 @@ import type { Kind, ObjectId } from '../tree.ts';
 import type { PrivateObject } from './rows.ts';
 import { contentColumn, fileColumns, isOwnFile, readRow, writeRow } from './rows.ts';
 
-/** 30 KiB per page, which is also the minimum per tree. */
-const pageRows = 256;
+/** 7.5 KiB per page, which is also the minimum per tree. */
+const pageRows = 64;
 
 export class PrivateObjects {
   /** Directories, symlinks, devices and copied-up objects. */
