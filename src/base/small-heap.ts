@@ -4,9 +4,12 @@ import { setFlagsFromString } from 'node:v8';
 /** A full collection starts when the heap has grown by this much; by default, it may quadruple. */
 const oldGenerationFlag = '--heap-growing-percent=20';
 
-/** Node.js options for a child process. Each helper thread of V8 would keep a malloc arena of its own. */
-export function smallHeapOptions(): string[] {
-  return ['--max-semi-space-size=1', '--single-threaded', oldGenerationFlag, ...process.execArgv];
+/** Node.js options and environment for a child process. By default, each thread keeps a malloc arena of its own. */
+export function smallProcess(): { readonly execArgv: string[]; readonly env: NodeJS.ProcessEnv } {
+  return {
+    execArgv: ['--max-semi-space-size=1', oldGenerationFlag, ...process.execArgv],
+    env: { MALLOC_ARENA_MAX: '1', ...process.env },
+  };
 }
 
 /**

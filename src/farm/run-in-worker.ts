@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
-import { smallHeapOptions } from '../base/small-heap.ts';
+import { smallProcess } from '../base/small-heap.ts';
 import { runCooperatively } from '../base/steps.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { unpackingList } from './published/packed-list.ts';
@@ -31,9 +31,14 @@ async function runInThread(task: Buffer): Promise<Buffer> {
   return outcome;
 }
 
-/** The process is detached, so that Ctrl-C at the server's terminal does not fail the task. */
+/**
+ * Pauses do not matter to the process, so it collects garbage in the way that needs the least memory. It is detached,
+ * so that Ctrl-C at the server's terminal does not fail the task.
+ */
 async function runInProcess(task: Buffer): Promise<Buffer> {
-  const child = spawn(process.execPath, [...smallHeapOptions(), fileURLToPath(program)], { detached: true });
+  const { execArgv, env } = smallProcess();
+  const args = ['--single-threaded', '--no-incremental-marking', ...execArgv, fileURLToPath(program)];
+  const child = spawn(process.execPath, args, { env, detached: true });
   child.stdin.on('error', () => {}); // the process ended early; its status is checked below
   child.stdin.end(task);
   const [outcome, stderr, [status, signal]] = await Promise.all([

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Ipv4 } from '../base/addresses.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { smallHeapOptions } from '../base/small-heap.ts';
+import { smallProcess } from '../base/small-heap.ts';
 import type { LiveFarm, Published } from '../farm/published/live.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { Relay } from '../rpc/process-relay.ts';
@@ -53,7 +53,7 @@ export class NfsWorker {
   start(): Promise<void> {
     const { live, index, relays } = this;
     const child = fork(fileURLToPath(new URL('../server/nfs-process.js', import.meta.url)), [], {
-      execArgv: smallHeapOptions(),
+      ...smallProcess(),
       serialization: 'advanced',
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
