@@ -7,6 +7,7 @@ const benchmarks = [
   'storm/run.mjs',
   'tftp.mjs',
   'nfs/dhcp.mjs',
+  'nfs/memory.mjs',
   'mfs/run.mjs',
   'deputy/run.mjs',
   'cluster/agent.mjs',

@@ -39,6 +39,7 @@ async function runInProcess(task: Buffer): Promise<Buffer> {
   const { execArgv, env } = smallProcess();
   const args = ['--single-threaded', '--no-incremental-marking', ...execArgv, fileURLToPath(program)];
   const child = spawn(process.execPath, args, { env, detached: true });
+  await once(child, 'spawn');
   child.stdin.on('error', () => {}); // the process ended early; its status is checked below
   child.stdin.end(task);
   const [outcome, stderr, [status, signal]] = await Promise.all([
