@@ -1,5 +1,6 @@
 // Warns about overlay files broken by an edit of farm.yaml.
 import { parseFarm } from '../farm/config/config.ts';
+import type { Farm } from '../farm/config/farm.ts';
 import type { EditedConfig } from '../farm/edit/edit-config.ts';
 import { trialOverlay } from '../farm/published/farm-overlay.ts';
 import { builtinOverlay } from './package.ts';
@@ -7,13 +8,12 @@ import { formatOverlayError } from './text.ts';
 
 /** Sets exit status 2 if there are new errors. The edit is not undone. */
 export function warnOfOverlayErrors(directory: string, { farm, before }: EditedConfig): void {
-  const now = trialOverlay(farm, directory, builtinOverlay).faults;
+  const now = trialOverlay(withSampleUsers(farm), directory, builtinOverlay).faults;
   if (now.length === 0) return;
   const known = new Map(
-    trialOverlay(parseFarm(before, directory), directory, builtinOverlay).faults.map(({ file, count }) => [
-      file,
-      count,
-    ]),
+    trialOverlay(withSampleUsers(parseFarm(before, directory)), directory, builtinOverlay).faults.map(
+      ({ file, count }) => [file, count],
+    ),
   );
   const newErrors = now.filter(({ file, count }) => count > (known.get(file) ?? 0));
   if (newErrors.length === 0) return;
@@ -21,4 +21,23 @@ export function warnOfOverlayErrors(directory: string, { farm, before }: EditedC
     `farm: farm.yaml was changed, and now files of the overlays cannot be used:\n${newErrors.map(formatOverlayError).join('')}`,
   );
   process.exitCode = 2;
+}
+
+/** Each user has seven files or more to render. */
+const maxUsersOfOneKind = 200;
+
+/** Thins out a large school. A template fails for the values that a user lacks, so users with the same keys are alike. */
+function withSampleUsers(farm: Farm): Farm {
+  const counts = new Map<string, number>();
+  const omitted = new Set<string>();
+  for (const { name, fullName, password, locked, expires, quota, groups, sshKeys } of farm.users) {
+    const kind = [fullName, password, locked, expires, quota, groups[0], sshKeys[0]]
+      .map((value) => value === undefined)
+      .join();
+    const count = (counts.get(kind) ?? 0) + 1;
+    counts.set(kind, count);
+    if (count > maxUsersOfOneKind) omitted.add(name);
+  }
+  const isKept = ({ name }: { readonly name: string }): boolean => !omitted.has(name);
+  return { ...farm, users: farm.users.filter(isKept), groups: farm.groups.filter(isKept) };
 }

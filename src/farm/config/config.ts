@@ -8,6 +8,7 @@ import type { Farm } from './farm.ts';
 import { readNodeLines } from './node-lines.ts';
 import { plainNode } from './plain-nodes.ts';
 import type { NodeConfig } from './schema.ts';
+import { takeUserLines, userLineValues } from './users/user-lines.ts';
 import { validateFarm } from './validate-farm.ts';
 import { keepVarsSpelling } from './vars.ts';
 
@@ -58,24 +59,38 @@ export function parseFarm(text: string, directory: string): Farm {
 }
 
 /**
- * Fast path for one-line nodes. Returns undefined on any other form or error; the full parser then supplies error
- * positions.
+ * Fast path for one-line nodes and users. Returns undefined on any other form or error; the full parser then supplies
+ * error positions.
  */
 function quickFarm(text: string, directory: string): Farm | undefined {
-  const lines = readNodeLines(text);
-  if (lines === undefined) return undefined;
+  const users: (readonly [string, unknown])[] = [];
+  const withoutUsers = takeUserLines(text, ({ name, start, end }) => {
+    users.push([name, userLineValues(text.slice(start, end))]);
+  });
+  const lines = readNodeLines(withoutUsers);
+  if (lines === undefined && users.length === 0) return undefined;
   const plain = new Map<string, NodeConfig>();
-  const others: Record<string, unknown> = {};
-  for (const [name, fields] of lines.nodes) {
+  const others: (readonly [string, unknown])[] = [];
+  for (const [name, fields] of lines?.nodes ?? []) {
     const node = plainNode(name, fields);
-    if (node === undefined) others[name] = fields;
+    if (node === undefined) others.push([name, fields]);
     else plain.set(name, node);
   }
   const check = (rest: unknown): ReturnType<typeof validateFarm> => {
-    // Otherwise the matched `nodes:` was not the top-level key.
-    const isWhole = typeof rest === 'object' && rest !== null && Reflect.get(rest, 'nodes') === null;
-    return isWhole ? validateFarm({ ...rest, nodes: others }, directory, plain) : { issues: [] };
+    const withNodes = lines === undefined ? rest : withEntries(rest, 'nodes', others);
+    const whole = users.length === 0 ? withNodes : withEntries(withNodes, 'users', users);
+    return whole === undefined ? { issues: [] } : validateFarm(whole, directory, plain);
   };
-  const file = readYaml(lines.rest, configFile, check, keepVarsSpelling);
+  const file = readYaml(lines?.rest ?? withoutUsers, configFile, check, keepVarsSpelling);
   return file.kind === 'data' ? file.data : undefined;
+}
+
+/** Adds `entries` to the map `key`. Returns undefined for a duplicate name, or if `key` was not the top-level key. */
+function withEntries(config: unknown, key: string, entries: readonly (readonly [string, unknown])[]): unknown {
+  if (typeof config !== 'object' || config === null) return undefined;
+  const map: unknown = Reflect.get(config, key);
+  if (typeof map !== 'object' || Array.isArray(map)) return undefined;
+  const all = [...Object.entries(map ?? {}), ...entries];
+  const merged = Object.fromEntries(all);
+  return Object.keys(merged).length === all.length ? { ...config, [key]: merged } : undefined;
 }

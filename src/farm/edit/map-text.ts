@@ -1,12 +1,18 @@
 // Adds, changes and removes entries of a map in the text of farm.yaml, such as `nodes:`, and leaves everything else as
 // it is.
 import { type Document, isMap, isNode, isScalar, parseDocument } from 'yaml';
+import { takeUserLines } from '../config/users/user-lines.ts';
+
+/** Parses farm.yaml for the positions of its parts. One-line users are missing: there may be tens of thousands. */
+export function parseLayout(text: string): Document {
+  return parseDocument(takeUserLines(text), { uniqueKeys: false });
+}
 
 /** Appends one-line entries to the map `key`, creating it if missing. */
 export function insertEntries(text: string, key: string, lines: readonly string[]): string {
   const newline = newlineOf(text);
   const block = (indent: string): string => linesBelow(text, indent, lines);
-  const map = parseDocument(text, { uniqueKeys: false }).get(key, true);
+  const map = (key === 'users' ? parseDocument(text, { uniqueKeys: false }) : parseLayout(text)).get(key, true);
   if (isMap(map) && map.range && map.items.length > 0) {
     const last = map.items.at(-1)?.value;
     // A block map ends with a newline.
@@ -44,20 +50,23 @@ export interface EntrySpan {
 
 /** Returns the entry spans of the map `name`; undefined for a flow map. */
 export function entrySpans(text: string, name: string): ReadonlyMap<string, EntrySpan> | undefined {
-  const map = parseDocument(text, { uniqueKeys: false }).get(name, true);
-  if (!isMap(map)) return new Map();
+  const spans = new Map<string, EntrySpan>();
+  const rest = takeUserLines(text, ({ name: login, start, end }) => {
+    if (name === 'users') spans.set(login, { start, end });
+  });
+  const map = parseDocument(rest, { uniqueKeys: false }).get(name, true);
+  if (!isMap(map)) return spans;
   if (map.flow === true && map.items.length > 0) return undefined;
-  return new Map(
-    map.items.map(({ key, value }): [string, EntrySpan] => {
-      const first = isNode(key) && key.range ? key.range[0] : 0;
-      // A block map's range includes its newline; the next entry's comments may follow.
-      const last = isNode(value) && value.range ? text.slice(0, value.range[1]).trimEnd().length : first;
-      return [
-        String(isScalar(key) ? key.value : key),
-        { start: text.lastIndexOf('\n', first) + 1, end: lineEnd(text, last) },
-      ];
-    }),
-  );
+  for (const { key, value } of map.items) {
+    const first = isNode(key) && key.range ? key.range[0] : 0;
+    // A block map's range includes its newline; the next entry's comments may follow.
+    const last = isNode(value) && value.range ? rest.slice(0, value.range[1]).trimEnd().length : first;
+    spans.set(String(isScalar(key) ? key.value : key), {
+      start: text.lastIndexOf('\n', first) + 1,
+      end: lineEnd(text, last),
+    });
+  }
+  return spans;
 }
 
 /** Replaces the lines of each entry by the result of `edit`, or removes them if that is undefined. */

@@ -68,7 +68,7 @@ export function yamlScalarText(word: string): string {
  */
 function isPlainText(word: string): boolean {
   return (
-    /^[a-z][\w-]*\d$/i.test(word) ||
+    /^(?!(?:[yn]|yes|no|on|off|true|false|null)$)[a-z][\w.-]*$/i.test(word) ||
     (['1.1', '1.2'] as const).every((version) => parse(word, { version, logLevel: 'silent' }) === word)
   );
 }
