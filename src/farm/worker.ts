@@ -7,11 +7,13 @@ import { limitHeapGrowth } from '../base/small-heap.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { readPackedFarm } from './published/reading.ts';
 import type { makeHomes } from './users/make-homes.ts';
+import type { arrangeFolders } from './users/school-folders.ts';
 
 export interface WorkerTasks {
   readonly readPackedFarm: typeof readPackedFarm;
   readonly imageFaults: typeof imageFaults;
   readonly makeHomes: typeof makeHomes;
+  readonly arrangeFolders: typeof arrangeFolders;
   readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
 }
 
@@ -24,6 +26,8 @@ async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof Worker
       return (await import('./images/image-faults.ts')).imageFaults;
     case 'makeHomes':
       return (await import('./users/make-homes.ts')).makeHomes;
+    case 'arrangeFolders':
+      return (await import('./users/school-folders.ts')).arrangeFolders;
     case 'replaceFile': {
       const { replaceFile } = await import('./edit/edit-config.ts');
       return ({ path, text }: Parameters<WorkerTasks['replaceFile']>[0]) => replaceFile(path, text, 0o644);

@@ -1,4 +1,6 @@
-// Creates missing home directories in a worker thread, at startup and on configuration changes.
+// Creates missing homes and class folders, and archives those of leavers and former years, in a worker thread, at
+// startup and on configuration changes.
+import { existsSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { ipv4 } from '../base/addresses.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -9,7 +11,7 @@ import type { Images, ImageVersion } from '../farm/images/images.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import type { FollowedFarm } from '../farm/published/live.ts';
 import { runInWorker } from '../farm/run-in-worker.ts';
-import { type SharedHome, sharedHomes } from '../farm/users/homes.ts';
+import { homesPath, leaverHomes, type SharedHome, sharedHomes, sharesHomes } from '../farm/users/homes.ts';
 import type { HomesMade, WantedHome } from '../farm/users/make-homes.ts';
 import { canServeAllUsers } from '../tree/disk/open-disk-tree.ts';
 
@@ -26,6 +28,7 @@ const hints: Readonly<Record<string, string>> = {
   EACCES: permissionHint,
   EINVAL: permissionHint, // the owner is unmapped in this user namespace
   ENOTDIR: `a file or symlink is where the home needs a directory: remove it, ${retryHint}`,
+  'archive.blocked': `move it away, ${retryHint}`,
   'image.damaged': `build the image again, ${retryHint}`,
 };
 
@@ -38,6 +41,7 @@ export class HomeWatch {
   private isClosed = false;
   /** Problems from the last check. */
   private logged: ReadonlySet<string> = new Set();
+  private failedFolders: ReadonlySet<string> = new Set();
 
   constructor(live: FollowedFarm, images: Images, log: Log) {
     this.live = live;
@@ -74,6 +78,7 @@ export class HomeWatch {
       ? await this.make(wanted)
       : wanted.map(({ user }) => ({ user, code: 'EPERM', error: 'this server may not give files to users' }));
     this.logProblems(failed, waiting);
+    await this.arrangeFolders();
     if (waiting.length > 0 && !this.isClosed)
       this.timer = setTimeout(() => this.checks.schedule(), pollIntervalMs).unref();
   }
@@ -99,6 +104,23 @@ export class HomeWatch {
       all.push(...failed);
     }
     return all;
+  }
+
+  private async arrangeFolders(): Promise<void> {
+    const { directory, published } = this.live;
+    const { farm } = published;
+    // A shared path is created with its first home.
+    const exists = (path: string): boolean => existsSync(sharedDirectory(directory, path));
+    const leavers = leaverHomes(farm).filter(({ shared }) => exists(shared));
+    const classes = sharesHomes(farm) && exists(homesPath) ? farm.classes : [];
+    if (this.isClosed || leavers.length + classes.length === 0) return;
+    const { archived, made, failed } = await runInWorker('arrangeFolders', { directory, leavers, classes });
+    if (archived.length > 0) this.log('info', 'folders.archived', { paths: archived });
+    if (made.length > 0) this.log('info', 'folders.made', { paths: made });
+    const hint = canServeAllUsers() ? `move away what is in the way, ${retryHint}` : permissionHint;
+    for (const { path, error } of failed)
+      if (!this.failedFolders.has(path)) this.log('error', 'folders.failed', { path, error, hint });
+    this.failedFolders = new Set(failed.map(({ path }) => path));
   }
 
   /** Logs each problem once, however many users it affects. */

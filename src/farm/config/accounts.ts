@@ -4,6 +4,7 @@ import { didYouMean, type ValidationIssue } from '../../base/validation-errors.t
 import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyProblem } from './ssh-keys.ts';
+import { classesOf, classGroups, labelSchema, type SchoolClass, type SchoolRecord } from './users/classes.ts';
 
 /** The `users_from_server` setting: which server accounts are copied to nodes. */
 export interface ServerUsers {
@@ -30,13 +31,14 @@ export interface UserAccount extends AccountStatus {
   readonly fullName: string | undefined;
   readonly home: string;
   readonly shell: string;
-  /** Supplementary groups, from the farm or the image. */
+  /** Supplementary groups, from the farm or the image, including those of the user's classes. */
   readonly groups: readonly string[];
   readonly sshKeys: readonly string[];
   /** The password's hash, as in crypt(5); undefined if the user cannot log in with a password. */
   readonly password: string | undefined;
   /** Bytes per shared path, possibly infinite. Defaults to `user_quota`. */
   readonly quota?: number;
+  readonly school?: SchoolRecord;
 }
 
 export const sshKeySchema = z.string().superRefine((line, context) => {
@@ -77,6 +79,8 @@ export const userQuotaSchema = z
     return bytes ?? z.NEVER;
   });
 
+const daySchema = z.iso.date({ error: 'expected a day such as 2031-08-01' });
+
 export const userSchema = z.strictObject({
   uid: idSchema,
   group: accountNameSchema.optional(),
@@ -91,10 +95,7 @@ export const userSchema = z.strictObject({
   ssh_keys: z.array(sshKeySchema).default([]),
   quota: userQuotaSchema.optional(),
   locked: z.boolean().default(false),
-  expires: z.iso
-    .date({ error: 'expected a day such as 2031-08-01' })
-    .refine((day) => day > '1970-01-01', 'expected a day after 1970-01-01')
-    .optional(),
+  expires: daySchema.refine((day) => day > '1970-01-01', 'expected a day after 1970-01-01').optional(),
   password: z
     .string()
     .regex(
@@ -102,8 +103,13 @@ export const userSchema = z.strictObject({
       'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself',
     )
     .optional(),
+  school_id: labelSchema.optional(),
+  born: daySchema.optional(),
+  class: labelSchema.optional(),
+  teaches: z.array(labelSchema).optional(),
+  left: daySchema.optional(),
 });
-export const groupSchema = z.strictObject({ gid: idSchema });
+export const groupSchema = z.strictObject({ gid: idSchema, class: labelSchema.optional() });
 
 /** The schema of a map of accounts, which may be empty: `users:` without a value. */
 function accounts<Value extends z.ZodType>(values: Value) {
@@ -122,6 +128,7 @@ export interface Accounts {
   readonly users: readonly UserAccount[];
   /** The groups from farm.yaml, plus a private group (same name and id) for each user without `group`. */
   readonly groups: readonly Group[];
+  readonly classes: readonly SchoolClass[];
   readonly issues: readonly ValidationIssue[];
 }
 
@@ -129,6 +136,7 @@ export interface Accounts {
 export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accounts {
   const errors: ValidationIssue[] = [];
   const groups = Object.entries(groupTexts).map(([name, { gid }]) => ({ name, gid, path: ['groups', name, 'gid'] }));
+  const classes = classesOf(groupTexts, errors);
   const users: UserAccount[] = [];
   const uids = new Map<number, string>();
   for (const [name, text] of Object.entries(userTexts)) {
@@ -146,27 +154,47 @@ export function accountsOf(userTexts: UserTexts, groupTexts: GroupTexts): Accoun
       });
     }
     if (text.group === undefined) groups.push({ name, gid: text.uid, path });
-    users.push({
-      name,
-      uid: text.uid,
-      gid: named?.gid ?? text.uid,
-      fullName: text.full_name,
-      home: text.home ?? `/home/${name}`,
-      shell: text.shell,
-      groups: [...new Set(text.groups)],
-      sshKeys: text.ssh_keys,
-      password: text.password,
-      ...(text.quota !== undefined && { quota: text.quota }),
-      ...(text.locked && { locked: true }),
-      ...(text.expires !== undefined && { expires: text.expires }),
-    });
+    users.push(accountOf(name, text, named?.gid ?? text.uid, classes, errors));
   }
   for (const key of ['name', 'gid'] as const) errors.push(...duplicateGroupErrors(groups, key));
   return {
     users: users.sort((a, b) => a.uid - b.uid),
     groups: groups.map(({ name, gid }) => ({ name, gid })).sort((a, b) => a.gid - b.gid),
+    classes: [...classes.values()],
     issues: errors,
   };
+}
+
+function accountOf(
+  name: string,
+  text: UserTexts[string],
+  gid: number,
+  classes: ReadonlyMap<string, SchoolClass>,
+  errors: ValidationIssue[],
+): UserAccount {
+  const school = schoolRecordOf(text);
+  return {
+    name,
+    uid: text.uid,
+    gid,
+    fullName: text.full_name,
+    home: text.home ?? `/home/${name}`,
+    shell: text.shell,
+    groups: [...new Set([...text.groups, ...classGroups(name, school ?? {}, classes, errors)])],
+    sshKeys: text.ssh_keys,
+    password: text.password,
+    ...(text.quota !== undefined && { quota: text.quota }),
+    ...((text.locked || text.left !== undefined) && { locked: true }),
+    ...(text.expires !== undefined && { expires: text.expires }),
+    ...(school !== undefined && { school }),
+  };
+}
+
+function schoolRecordOf(text: UserTexts[string]): SchoolRecord | undefined {
+  const { school_id: schoolId, born, class: className, teaches, left } = text;
+  return (schoolId ?? born ?? className ?? teaches ?? left) === undefined
+    ? undefined
+    : { schoolId, born, className, teaches, left };
 }
 
 function duplicateGroupErrors(

@@ -12,6 +12,7 @@ import type { BatchSetting } from './batch-setting.ts';
 import { bytesText, clientIdText } from './identifiers.ts';
 import type { OpenmosixSetting } from './openmosix-setting.ts';
 import type { SharedPath } from './shared.ts';
+import type { SchoolClass } from './users/classes.ts';
 import type { Vars, VarsLayer } from './vars.ts';
 
 /** An inclusive address range. */
@@ -180,6 +181,7 @@ export interface Farm {
   /** Default user quota per shared path, in bytes; undefined or infinite means unlimited. */
   readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
+  readonly classes: readonly SchoolClass[];
   /** Selects server accounts to replicate to all nodes. */
   readonly usersFromServer: ServerUsers | undefined;
   /** Default lease duration for networks without `lease_time`. */

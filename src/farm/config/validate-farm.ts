@@ -53,7 +53,7 @@ export function validateFarm(
   const profileNames = profiles.map(({ name }) => name);
   for (const [path, unknown] of policies(data)) errors.push(...policyProfileErrors(path, unknown, profileNames));
   errors.push(...sharedPathErrors(data.profiles));
-  const { users, groups, issues: accountErrors } = accountsOf(data.users, data.groups);
+  const { users, groups, classes, issues: accountErrors } = accountsOf(data.users, data.groups);
   errors.push(...accountErrors);
   if (errors.length > 0) return { issues: errors };
   const unknown = policyOf('', data.unknown, profiles);
@@ -90,6 +90,7 @@ export function validateFarm(
       users,
       userQuota: data.user_quota,
       groups,
+      classes,
       usersFromServer: data.users_from_server,
       leaseSeconds: data.lease_time,
       unknown,

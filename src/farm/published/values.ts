@@ -41,8 +41,8 @@ export function templateValues(
   };
 }
 
-/** Returns a user's template values, omitting the password and keys of a locked account. */
-function userValues({ fullName, password, ...user }: UserAccount): { readonly name: string } {
+/** Returns a user's template values, omitting the school's record, and the password and keys of a locked account. */
+function userValues({ fullName, password, school: _school, ...user }: UserAccount): { readonly name: string } {
   return {
     ...user,
     ...(fullName === undefined ? {} : { fullName }),
@@ -74,7 +74,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       anongid,
     })),
     homes: farm.users
-      .filter(({ home }) => !of.shared.some(({ path }) => isIn(home, path)))
+      .filter(({ home, school }) => school?.left === undefined && !of.shared.some(({ path }) => isIn(home, path)))
       .map(({ home, uid, gid }) => ({ path: home, uid, gid })),
     openmosix: openmosixLines(of.openmosix),
   }));

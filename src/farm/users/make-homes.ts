@@ -1,10 +1,5 @@
-// Atomically creates homes in shared paths from /etc/skel, like useradd(8). Uses directory descriptors so that a node's
-// symlink cannot redirect root.
+// Atomically creates homes in shared paths from /etc/skel, like useradd(8).
 import {
-  closeSync,
-  constants,
-  fchmodSync,
-  fchownSync,
   fsyncSync,
   lchownSync,
   mkdirSync,
@@ -15,14 +10,15 @@ import {
   symlinkSync,
   unlinkSync,
 } from 'node:fs';
-import { errorMessage, systemCode } from '../../base/errors.ts';
+import { systemCode } from '../../base/errors.ts';
 import { type Base, type BaseObject, resolveBasePath } from '../../tree/base.ts';
 import { fdPath, lstatAt } from '../../tree/disk/descriptors.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import type { TagClient } from '../../tree/tags/tags.ts';
-import { sharedDirectory } from '../config/directory.ts';
 import { Images, type ImageVersion } from '../images/images.ts';
 import { makeShared, writeContent } from '../roots/shared-origin.ts';
+import { restoreFromArchive } from './archive.ts';
+import { closing, failureMessage, inSharedPath, inside, setOwnerAndSync } from './directory-fds.ts';
 
 export interface WantedHome {
   readonly user: string;
@@ -56,7 +52,6 @@ export interface HomesMade {
 
 /** One name suffices: the only server creates one home at a time. */
 const stagingName = '.farm-new-home';
-const directoryFlags = constants.O_RDONLY | constants.O_DIRECTORY;
 
 /** Creates missing homes, continuing after failures. */
 export async function makeHomes({ directory, overlay, homes }: HomesRequest): Promise<HomesMade> {
@@ -73,29 +68,37 @@ export async function makeHomes({ directory, overlay, homes }: HomesRequest): Pr
       }
       const leftOut = await makeShared(directory, home.shared, base);
       if (leftOut !== undefined) paths.push({ path: home.shared, image: home.image, leftOut });
-      const top = openSync(sharedDirectory(directory, home.shared), directoryFlags);
-      if (closing(top, () => makeBelow(top, home.within.split('/'), base, home))) made.push(home.user);
+      const isMade = inSharedPath(directory, home.shared, (top) =>
+        makeBelow(top, top, home.within.split('/'), base, home),
+      );
+      if (isMade) made.push(home.user);
     } catch (error) {
       const code = systemCode(error);
       if (code === undefined) throw error;
-      // Strip the meaningless /proc/self/fd path.
-      failed.push({ user: home.user, code, error: errorMessage(error).replace(/, \w+ '\/proc\/self\/fd\/.*/s, '') });
+      failed.push({ user: home.user, code, error: failureMessage(error) });
     }
   }
   return { made, failed, paths };
 }
 
-/** Creates the home and its root-owned parents. Returns false if the name exists. */
-function makeBelow(parent: number, [name = '', ...rest]: readonly string[], base: Base, home: WantedHome): boolean {
+/** Creates the home, or takes it from the archive, and its root-owned parents. Returns false if the name exists. */
+function makeBelow(
+  top: number,
+  parent: number,
+  [name = '', ...rest]: readonly string[],
+  base: Base,
+  home: WantedHome,
+): boolean {
   const exists = lstatAt(parent, name) !== undefined;
   if (rest.length > 0) {
     if (!exists) mkdirSync(fdPath(parent, name));
     return inside(parent, name, (fd) => {
       if (!exists) setOwnerAndSync(fd, { uid: 0, gid: 0 }, 0o755);
-      return makeBelow(fd, rest, base, home);
+      return makeBelow(top, fd, rest, base, home);
     });
   }
   if (exists) return false;
+  if (restoreFromArchive(top, { section: 'homes', name: home.user, id: home.uid }, { parent, name })) return true;
   remove(parent, stagingName);
   try {
     mkdirSync(fdPath(parent, stagingName), 0o700);
@@ -140,12 +143,6 @@ function fill(directory: number, base: Base, from: BaseObject | undefined, home:
   }
 }
 
-function setOwnerAndSync(fd: number, { uid, gid }: Pick<WantedHome, 'uid' | 'gid'>, mode: number): void {
-  fchownSync(fd, uid, gid);
-  fchmodSync(fd, mode);
-  fsyncSync(fd);
-}
-
 function remove(parent: number, name: string): void {
   const stat = lstatAt(parent, name);
   if (stat?.isDirectory() === true) {
@@ -154,17 +151,4 @@ function remove(parent: number, name: string): void {
     });
     rmdirSync(fdPath(parent, name));
   } else if (stat !== undefined) unlinkSync(fdPath(parent, name));
-}
-
-function inside<Result>(parent: number, name: string, act: (fd: number) => Result): Result {
-  const fd = openSync(fdPath(parent, name), directoryFlags | constants.O_NOFOLLOW);
-  return closing(fd, () => act(fd));
-}
-
-function closing<Result>(fd: number, act: () => Result): Result {
-  try {
-    return act();
-  } finally {
-    closeSync(fd);
-  }
 }

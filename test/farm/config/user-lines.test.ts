@@ -34,6 +34,7 @@ it.each(['\n', '\r\n'])('the other lines keep their offsets, with newline %j', (
 it.each([
   ['a user twice', '  ann: { uid: 1001 }\n  ann: { uid: 1002 }', /farm.yaml:5/],
   ['a key twice', '  ann: { uid: 1001, uid: 1002 }', /farm.yaml:4/],
+  ['a class without a group', '  ann: { uid: 1001, class: "5c" }', /farm.yaml:4.*no group in `groups` has `class: 5c`/],
 ])('%s is reported with its line', (_, users, message) => {
   expect(() => parseFarm(`${head}users:\n${users}\n`, '/farm')).toThrow(message);
 });
