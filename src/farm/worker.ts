@@ -7,6 +7,7 @@ import { limitHeapGrowth } from '../base/small-heap.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { readPackedFarm } from './published/reading.ts';
 import type { makeHomes } from './users/make-homes.ts';
+import type { hashPasswords } from './users/passwords.ts';
 import type { arrangeFolders } from './users/school-folders.ts';
 
 export interface WorkerTasks {
@@ -14,6 +15,7 @@ export interface WorkerTasks {
   readonly imageFaults: typeof imageFaults;
   readonly makeHomes: typeof makeHomes;
   readonly arrangeFolders: typeof arrangeFolders;
+  readonly hashPasswords: typeof hashPasswords;
   readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
 }
 
@@ -28,6 +30,8 @@ async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof Worker
       return (await import('./users/make-homes.ts')).makeHomes;
     case 'arrangeFolders':
       return (await import('./users/school-folders.ts')).arrangeFolders;
+    case 'hashPasswords':
+      return (await import('./users/passwords.ts')).hashPasswords;
     case 'replaceFile': {
       const { replaceFile } = await import('./edit/edit-config.ts');
       return ({ path, text }: Parameters<WorkerTasks['replaceFile']>[0]) => replaceFile(path, text, 0o644);

@@ -74,5 +74,5 @@ it('reports a PC that cannot mount /home, and the PC retries until it can', asyn
       'n2',
       `umount -i -l /usr/sbin/mount.nfs && timeout 120 sh -c '${fixed}'; systemctl is-system-running; ls /home | xargs`,
     ),
-  ).toBe('n2: running\nn2: ann jmueller zdupont');
+  ).toBe('n2: running\nn2: ann classes jmueller zdupont');
 });

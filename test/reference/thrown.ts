@@ -20,13 +20,21 @@ export function collectThrown(): ThrownCodes {
   const thrown: Thrown[] = [];
   const unclear: string[] = [];
   for (const node of nodes()) {
-    const [code] = ts.isNewExpression(node) && node.expression.getText() === 'FarmError' ? (node.arguments ?? []) : [];
+    const [code] = constructorArguments(node);
     if (code === undefined || passedOn.test(code.getText())) continue;
     const read = codesOf(code);
     if (read.length === 0) unclear.push(`${place(node)}: ${code.getText()}`);
     thrown.push(...read.map((text) => ({ place: place(node), code: text })));
   }
   return { thrown, unclear };
+}
+
+/** Returns the arguments of `new FarmError`, or of `super` in a subclass of it. */
+function constructorArguments(node: ts.Node): readonly ts.Expression[] {
+  if (ts.isNewExpression(node) && node.expression.getText() === 'FarmError') return node.arguments ?? [];
+  if (!ts.isCallExpression(node) || node.expression.kind !== ts.SyntaxKind.SuperKeyword) return [];
+  const heritage = ts.findAncestor(node, ts.isClassDeclaration)?.heritageClauses?.[0]?.getText();
+  return heritage === 'extends FarmError' ? node.arguments : [];
 }
 
 function codesOf(code: ts.Expression): readonly string[] {

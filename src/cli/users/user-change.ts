@@ -6,15 +6,16 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
 import { removeUsers, setPasswords } from '../../farm/edit/users-text.ts';
-import { hashOf } from '../../farm/users/add-users.ts';
 import { sharedHomes } from '../../farm/users/homes.ts';
+import type { Secret } from '../../farm/users/person.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
 import { printable, table } from '../text.ts';
+import { hashSecrets } from './hash-secrets.ts';
 import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
 import { jsonOption, printJson, printNotice, printSlips, userJson, usersNamed } from './user-output.ts';
 
-interface ChangeOptions {
+export interface ChangeOptions {
   readonly dryRun?: boolean;
   readonly json?: boolean;
 }
@@ -30,11 +31,11 @@ export function userList(): Command {
       const { users } = withAccounts(written);
       if (json === true) return printJson(users.map((user) => ({ ...userJson(user), from: from(user.name) })));
       if (users.length === 0) return printNotice('no users yet: farm user add LOGIN, or farm user import FILE');
-      const rows = users.map(({ name, uid, password, locked, home, groups, fullName = '' }) =>
+      const rows = users.map(({ name, uid, password, locked, home, groups, fullName = '', school }) =>
         [
           name,
           String(uid),
-          locked === true ? 'locked' : password === undefined ? 'no' : 'yes',
+          school?.left !== undefined ? 'left' : locked === true ? 'locked' : password === undefined ? 'no' : 'yes',
           home,
           groups.join(',') || '-',
           from(name),
@@ -73,8 +74,9 @@ export function userPasswd(): Command {
 }
 
 /** A new password does not enable a locked or expired account. */
-function warnIfDisabled({ name, locked, expires }: UserAccount): void {
-  if (locked === true) printNotice(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
+function warnIfDisabled({ name, locked, expires, school }: UserAccount): void {
+  if (school?.left !== undefined) printNotice(`${name} cannot log in until you remove \`left\` in farm.yaml`);
+  else if (locked === true) printNotice(`${name} cannot log in until you remove \`locked: true\` in farm.yaml`);
   else if (expires !== undefined && Date.parse(expires) <= Date.now())
     printNotice(`${name} cannot log in until you change \`expires\` in farm.yaml`);
 }
@@ -90,16 +92,17 @@ async function newPasswords(
   logins: readonly string[],
   options: PasswordOptions,
 ): Promise<NewPasswords> {
-  const hashes = new Map<string, string | undefined>(logins.map((login) => [login, undefined]));
   // Reject unknown logins before prompting.
-  await editConfig(directory, (text) => setPasswords(text, hashes), true);
+  await editConfig(directory, (text) => setPasswords(text, new Map(logins.map((login) => [login, undefined]))), true);
+  const secrets: Secret[] = [];
   const made = new Map<string, string>();
   for (const login of logins) {
     const chosen = await choosePassword(login, options);
-    hashes.set(login, hashOf(chosen.secret));
+    secrets.push(chosen.secret);
     if (chosen.made !== undefined) made.set(login, chosen.made);
   }
-  return { hashes, made };
+  const hashes = await hashSecrets(secrets);
+  return { hashes: new Map(logins.map((login, index) => [login, hashes[index]])), made };
 }
 
 export function userRemove(): Command {
@@ -116,9 +119,9 @@ export function userRemove(): Command {
       if (json === true) return printJson(users.map((user) => userJson(user)));
       if (dryRun === true) return printConfigDiff(edited);
       const shared = new Set(sharedHomes(before).map(({ user }) => user));
-      for (const user of users)
-        console.log(
-          `${user.name}: removed; files stay in ${shared.has(user) ? `shared${user.home}` : `${user.home} of each node`}`,
-        );
+      for (const user of users) {
+        const home = shared.has(user) ? `shared${user.home}` : `${user.home} of each node`;
+        console.log(`${user.name}: removed; files stay in ${user.school?.left === undefined ? home : 'the archive'}`);
+      }
     });
 }

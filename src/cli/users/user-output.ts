@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { UserAccount } from '../../farm/config/accounts.ts';
 import { configFile } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
+import { countOf } from '../../farm/users/count.ts';
 import { unsharedProfiles } from '../../farm/users/home-findings.ts';
 import { printable, table } from '../text.ts';
 
@@ -11,7 +12,7 @@ export const jsonOption = ['--json', 'output as JSON'] as const;
 
 /** Returns a user for `--json`, without the hash but with a newly generated password. */
 export function userJson(
-  { name, uid, gid, fullName, home, shell, groups, password, locked, expires }: UserAccount,
+  { name, uid, gid, fullName, home, shell, groups, password, locked, expires, school }: UserAccount,
   generated?: string,
 ): object {
   return {
@@ -24,6 +25,11 @@ export function userJson(
     groups,
     locked,
     expires,
+    class: school?.className,
+    teaches: school?.teaches,
+    schoolId: school?.schoolId,
+    born: school?.born,
+    left: school?.left,
     hasPassword: password !== undefined,
     password: generated,
   };
@@ -39,7 +45,19 @@ export function usersNamed({ users }: Pick<Farm, 'users'>, names: readonly strin
 }
 
 export function userLines(users: readonly UserAccount[]): string {
-  return table(users.map(({ name, uid, fullName = '' }) => [name, `uid ${uid}`, printable(fullName)]));
+  return table(
+    users.map(({ name, uid, fullName = '', school }) => [
+      name,
+      `uid ${uid}`,
+      printable(fullName),
+      printable(school?.className ?? ''),
+    ]),
+  );
+}
+
+/** Returns the day in UTC, such as 2031-08-01. */
+export function today(): string {
+  return new Date().toISOString().slice(0, 10);
 }
 
 const cutLine = `${'- '.repeat(20).trimEnd()}\n`;
@@ -47,9 +65,16 @@ const cutLine = `${'- '.repeat(20).trimEnd()}\n`;
 /** Prints a cut-out slip per generated password. Nothing else goes to stdout, so it can be piped to a printer. */
 export function printSlips(farm: Farm, generated: ReadonlyMap<string, string>): void {
   if (generated.size === 0) return;
+  const nameCounts = countOf(farm.users.map(({ fullName, school }) => `${fullName} ${school?.className}`));
   const slips = usersNamed(farm, [...generated.keys()]).map(
-    ({ name, fullName = name }) =>
-      `\n  ${printable(fullName)}\n  login:     ${name}\n  password:  ${generated.get(name)}\n\n`,
+    ({ name, fullName = name, school: { className, born, schoolId } = {} }) => {
+      // Namesakes in one class must each get their own slip.
+      const hasNamesake = nameCounts.get(`${fullName} ${className}`) !== 1;
+      const details = [fullName, className, hasNamesake ? (born ?? schoolId) : undefined].filter(
+        (each) => each !== undefined,
+      );
+      return `\n  ${printable(details.join(', '))}\n  login:     ${name}\n  password:  ${generated.get(name)}\n\n`;
+    },
   );
   process.stdout.write(`${cutLine}${slips.join(cutLine)}${cutLine}`);
   printNotice('passwords are shown only this once; for a lost one: farm user passwd NAME');

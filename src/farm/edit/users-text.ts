@@ -1,9 +1,11 @@
-// Adds and removes users in the text of farm.yaml, and sets their passwords. Everything else stays as it is.
+// Adds, changes and removes users in the text of farm.yaml. Everything else stays as it is.
 import { Scalar } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import type { AccountStatus } from '../config/account-status.ts';
-import { editEntries, entrySpans, insertEntries, keyOf, rewriteEntry } from './map-text.ts';
+import type { SchoolRecord } from '../config/users/classes.ts';
+import { splitUserLine } from '../config/users/user-lines.ts';
+import { type EntrySpan, editEntries, entrySpans, insertEntries, keyOf, linesBelow, rewriteEntry } from './map-text.ts';
 import { yamlScalarText } from './nodes-text.ts';
 
 /** A new user's farm.yaml entry. Undefined fields use the default. */
@@ -16,82 +18,110 @@ export interface UserEntry extends AccountStatus {
   readonly shell: string | undefined;
   readonly groups: readonly string[];
   readonly sshKeys: readonly string[];
-  /** The password's hash. */
-  readonly password: string | undefined;
+  readonly school: SchoolRecord;
 }
 
-/** Appends `users`, one per line, to a valid farm.yaml. */
-export function insertUsers(text: string, users: readonly UserEntry[]): string {
-  return users.length === 0 ? text : insertEntries(text, 'users', users.map(entryText));
+/** Where the users are in a text of farm.yaml, as `entrySpans` returns it. */
+export type UserSpans = ReadonlyMap<string, EntrySpan> | undefined;
+
+/**
+ * Appends `users`, one per line, to a valid farm.yaml, so that `spans` stays valid. `hashes` are their passwords, in the
+ * same order.
+ */
+export function insertUsers(
+  text: string,
+  spans: UserSpans,
+  users: readonly UserEntry[],
+  hashes: readonly (string | undefined)[],
+): string {
+  if (users.length === 0) return text;
+  const lines = users.map((user, index) => entryText(user, hashes[index]));
+  const [last] = [...(spans?.values() ?? [])].sort((a, b) => b.end - a.end);
+  if (last === undefined) return insertEntries(text, 'users', lines);
+  const indent = /^ */.exec(text.slice(last.start, last.end))?.[0] ?? '';
+  return `${text.slice(0, last.end)}${linesBelow(text, indent, lines)}${text.slice(last.end)}`;
 }
 
-function entryText({
-  name,
-  uid,
-  group,
-  fullName,
-  home,
-  shell,
-  groups,
-  sshKeys,
-  password,
-  locked,
-  expires,
-}: UserEntry): string {
+function entryText(user: UserEntry, password: string | undefined): string {
+  const { name, uid, group, fullName, home, shell, groups, sshKeys, locked, expires, school } = user;
+  const quoted = (key: string, value: UserValue): readonly string[] =>
+    value === undefined || (Array.isArray(value) && value.length === 0) ? [] : [`${key}: ${valueText(value)}`];
   const fields = [
     `uid: ${uid}`,
-    ...(locked === true ? ['locked: true'] : []),
-    ...(expires === undefined ? [] : [`expires: ${JSON.stringify(expires)}`]),
+    ...quoted('locked', locked),
+    ...quoted('expires', expires),
     ...(group === undefined ? [] : [`group: ${yamlScalarText(group)}`]),
-    ...(fullName === undefined ? [] : [`full_name: ${JSON.stringify(fullName)}`]),
+    ...quoted('full_name', fullName),
+    ...quoted('class', school.className),
+    ...quoted('teaches', school.teaches),
+    ...quoted('school_id', school.schoolId),
+    ...quoted('born', school.born),
     ...(home === undefined ? [] : [`home: ${home}`]),
     ...(shell === undefined ? [] : [`shell: ${shell}`]),
     ...(groups.length === 0 ? [] : [`groups: [${groups.map(yamlScalarText).join(', ')}]`]),
-    ...(sshKeys.length === 0 ? [] : [`ssh_keys: [${sshKeys.map((key) => JSON.stringify(key)).join(', ')}]`]),
-    ...(password === undefined ? [] : [`password: ${JSON.stringify(password)}`]),
+    ...quoted('ssh_keys', sshKeys),
+    ...quoted('password', password),
   ];
   return `${yamlScalarText(name)}: { ${fields.join(', ')} }`;
 }
 
-/** Sets password hashes; undefined removes one. Throws `users.missing`, `users.flow`. */
-export function setPasswords(text: string, hashes: ReadonlyMap<string, string | undefined>): string {
-  return edited(text, [...hashes.keys()], (block, name) =>
-    rewriteEntry(block, (document) => {
-      const path = [keyOf(document) ?? name, 'password'];
-      const hash = hashes.get(name);
-      if (hash === undefined) document.deleteIn(path);
-      // Setting a plain value preserves existing quotes and comment.
-      else
-        document.setIn(
-          path,
-          document.hasIn(path) ? hash : Object.assign(new Scalar(hash), { type: Scalar.QUOTE_DOUBLE }),
-        );
-    }),
-  );
+type UserValue = string | boolean | readonly string[] | undefined;
+
+/** New values of a user by their keys in farm.yaml; `undefined` removes the key. */
+export type UserChange = Readonly<Record<string, UserValue>>;
+
+function valueText(value: NonNullable<UserValue>): string {
+  return typeof value === 'object' ? `[${value.map(valueText).join(', ')}]` : JSON.stringify(value);
 }
 
-/** Returns `text` with `locked` or `expires` set for these users. Throws `users.missing`, `users.flow`. */
-export function setStatuses(text: string, statuses: ReadonlyMap<string, AccountStatus>): string {
-  if (statuses.size === 0) return text;
-  return edited(text, [...statuses.keys()], (block, name) =>
-    rewriteEntry(block, (document) => {
-      for (const [key, value] of Object.entries(statuses.get(name) ?? {}))
-        document.setIn([keyOf(document) ?? name, key], value);
-    }),
-  );
+/** Applies `changes`, by login, preserving comments. Throws `users.missing`, `users.flow`. */
+export function changeUsers(
+  text: string,
+  changes: ReadonlyMap<string, UserChange>,
+  spans = entrySpans(text, 'users'),
+): string {
+  if (changes.size === 0) return text;
+  return edited(text, spans, [...changes.keys()], (block, name) => {
+    const change = Object.entries(changes.get(name) ?? {});
+    const line = splitUserLine(block);
+    if (line === undefined) return changeBlock(block, name, change);
+    for (const [key, value] of change) {
+      if (value === undefined) line.fields.delete(key);
+      else line.fields.set(key, valueText(value));
+    }
+    return [line.head, [...line.fields].map((field) => field.join(': ')).join(', '), line.tail].join('');
+  });
+}
+
+function changeBlock(block: string, name: string, change: readonly (readonly [string, UserValue])[]): string {
+  return rewriteEntry(block, (document) => {
+    for (const [key, value] of change) {
+      const path = [keyOf(document) ?? name, key];
+      if (value === undefined) document.deleteIn(path);
+      else if (typeof value === 'object') document.setIn(path, document.createNode(value, { flow: true }));
+      // Setting a plain value preserves existing quotes and comment.
+      else if (typeof value === 'boolean' || document.hasIn(path)) document.setIn(path, value);
+      else document.setIn(path, Object.assign(new Scalar(value), { type: Scalar.QUOTE_DOUBLE }));
+    }
+  });
+}
+
+/** Sets password hashes; undefined removes one. Throws as `changeUsers`. */
+export function setPasswords(text: string, hashes: ReadonlyMap<string, string | undefined>): string {
+  return changeUsers(text, new Map([...hashes].map(([name, password]) => [name, { password }])));
 }
 
 /** Removes these users from `text`, preserving full-line comments. Throws `users.missing`, `users.flow`. */
 export function removeUsers(text: string, names: readonly string[]): string {
-  return edited(text, [...new Set(names)], () => undefined);
+  return edited(text, entrySpans(text, 'users'), [...new Set(names)], () => undefined);
 }
 
 function edited(
   text: string,
+  places: UserSpans,
   names: readonly string[],
   edit: (block: string, name: string) => string | undefined,
 ): string {
-  const places = entrySpans(text, 'users');
   if (places === undefined) {
     throw new FarmError(
       'users.flow',

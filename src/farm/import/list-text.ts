@@ -3,13 +3,16 @@
 import { invalid } from './imported.ts';
 import { decodeWindows1252 } from './windows-1252.ts';
 
-/** Normalizes newlines and replaces control characters. Throws `import.invalid`. */
-export function listText(bytes: Buffer, source: string): string {
+/**
+ * Normalizes newlines and replaces control characters. `decodeOther` decodes text that is not Unicode. Throws
+ * `import.invalid`.
+ */
+export function listText(bytes: Buffer, source: string, decodeOther = decodeWindows1252): string {
   const start = bytes.subarray(0, 4).toString('latin1');
   // Excel's .xlsx and LibreOffice's .ods are zip archives, .xls is an OLE file.
   if (start === 'PK\x03\x04' || start === '\xd0\xcf\x11\xe0')
     throw invalid(source, 'it is an Excel workbook or another archive: save it as CSV');
-  const whole = decoded(bytes);
+  const whole = decoded(bytes, decodeOther);
   const text = whole.endsWith('\x1a') ? whole.slice(0, -1) : whole; // DOS ends a text with Ctrl-Z
   if (text.includes('\0')) throw invalid(source, 'it is a binary file, not a list');
   return printable(text.replace(/\r\n?/g, '\n'));
@@ -20,8 +23,8 @@ export function printable(text: string): string {
   return text.replace(/[^\P{Cc}\t\n\f\v]/gu, '\ufffd');
 }
 
-/** Decodes by BOM. Without one, invalid UTF-8 is treated as Windows-1252. */
-function decoded(bytes: Buffer): string {
+/** Decodes by BOM. Without one, invalid UTF-8 is left to `decodeOther`. */
+function decoded(bytes: Buffer, decodeOther: (bytes: Buffer) => string): string {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return new TextDecoder('utf-16le').decode(bytes);
   if (first === 0xfe && second === 0xff) return new TextDecoder('utf-16be').decode(bytes);
@@ -31,6 +34,6 @@ function decoded(bytes: Buffer): string {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
-    return decodeWindows1252(bytes);
+    return decodeOther(bytes);
   }
 }

@@ -34,13 +34,15 @@ export function passwordProblem(password: string): string | undefined {
 const placeholders: readonly RegExp[] = [
   /^[\s*＊∗•●○◦·∙▪■#?!._…–—x-]+$/i,
   /^[\s*<([{_-]*(?:hidden|redacted|masked|encrypted|hashed|unchanged|no change|not set|not shown|unknown|empty|none|null|nil|n\/a|n\.a\.|tbd)[\s*>)\]}_-]*$/i,
+  // Moodle asks for a new password at the first login with this one. Nodes would keep it.
+  /^change[ _-]?me[.!]?$/i,
   // The error values of spreadsheets, the NULL of database dumps, and what PowerShell exports for a password.
   /^(?:#(?:N\/A|NV|REF!|VALUE!|NAME\?|DIV\/0!|NUM!|NULL!|ERROR!)|\\N|System\.Security\.SecureString)$/,
 ];
 
 /** Detects guessable placeholders such as `****`. */
 export function isPlaceholder(field: string): boolean {
-  return placeholders.some((placeholder) => placeholder.test(field));
+  return placeholders.some((placeholder) => placeholder.test(field) || placeholder.test(field.normalize('NFKC')));
 }
 
 /** Returns true if both Debian's crypt(3) and farm.yaml support the hash's method. */
@@ -63,6 +65,10 @@ export function hashPassword(password: string, salt = randomText(digits, 16)): s
     sum = sha512(round % 2 === 1 ? [keyMix, ...middle, sum] : [sum, ...middle, keyMix]);
   }
   return `$6$${salt}$${encoded(sum)}`;
+}
+
+export function hashPasswords(passwords: readonly string[]): readonly string[] {
+  return passwords.map((password) => hashPassword(password));
 }
 
 function sha512(parts: readonly Buffer[]): Buffer {

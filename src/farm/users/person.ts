@@ -1,5 +1,6 @@
 // Describes a user to be added, from a list or the command line.
 import type { AccountStatus } from '../config/account-status.ts';
+import type { SchoolRecord } from '../config/users/classes.ts';
 import type { PersonName } from './login-names.ts';
 import { isPlaceholder, isUsableHash } from './passwords.ts';
 
@@ -31,6 +32,7 @@ export interface Person {
   readonly sshKeys?: readonly string[] | undefined;
   readonly secret?: Secret | undefined;
   readonly status?: AccountStatus | undefined;
+  readonly school?: SchoolRecord | undefined;
   /** Errors found while parsing. */
   readonly faults?: readonly UserProblem[] | undefined;
 }

@@ -1,25 +1,49 @@
-// Validates new users and allocates their logins and uids. Pure.
+// Plans an import: validates new users, allocates their logins and uids, and collects the changes to others. Pure.
 import { FarmError } from '../../base/errors.ts';
-import type { AccountStatus } from '../config/account-status.ts';
 import type { UserAccount } from '../config/accounts.ts';
-import type { UserEntry } from '../edit/users-text.ts';
-import { freeLogin, loginStem } from './login-names.ts';
+import type { SchoolClass } from '../config/users/classes.ts';
+import type { UserChange, UserEntry } from '../edit/users-text.ts';
+import { clashFinder } from './account-clashes.ts';
+import { classesName } from './homes.ts';
+import { loginStem, nameAllocator, someNames } from './login-names.ts';
+import { matchUsers } from './match-users.ts';
 import type { Person, UserProblem } from './person.ts';
-import { nextUid, type TakenAccounts } from './taken-accounts.ts';
+import { type ClassesPlan, planClasses } from './plan-classes.ts';
+import { namesakeNotes, planClosing } from './plan-closing.ts';
+import { planPupils, replacedClasses } from './plan-pupils.ts';
+import { mainGroup, nextUid, type TakenAccounts } from './taken-accounts.ts';
 import { validateUser } from './validate-user.ts';
 
-export interface UsersPlan {
-  readonly added: readonly { readonly person: Person; readonly entry: Omit<UserEntry, 'password'> }[];
+export interface PlanOptions {
+  /** Today, if the list has all of next year's pupils. */
+  readonly newYear?: string | undefined;
+  /** The account that a line of the list means, as for `matchUsers`. */
+  readonly answers?: ReadonlyMap<string, string> | undefined;
+}
+
+export interface UsersPlan extends ClassesPlan {
+  readonly added: readonly { readonly person: Person; readonly entry: UserEntry }[];
   /** Logins of listed users who already exist. */
   readonly known: readonly string[];
-  /** New status, by login, of existing users that the list locks or expires. Their other fields never change. */
-  readonly closed: ReadonlyMap<string, AccountStatus>;
+  readonly changes: ReadonlyMap<UserAccount, UserChange>;
+  /** The pupils whom the list does not have, or has closed. */
+  readonly absent: readonly UserAccount[];
+  /** The classes before the import. */
+  readonly classes: readonly SchoolClass[];
   readonly notes: readonly string[];
 }
 
-/** Throws `users.invalid` with one line per error. `editable`: logins whose entries can be changed. */
-export function planUsers(people: readonly Person[], taken: TakenAccounts, editable: ReadonlySet<string>): UsersPlan {
-  const known = matchExistingUsers(people, taken.users);
+/**
+ * Throws `users.invalid` with one line per error, and the errors of `matchUsers`. `editable`: logins whose entries can
+ * be changed.
+ */
+export function planUsers(
+  people: readonly Person[],
+  taken: TakenAccounts,
+  editable: ReadonlySet<string>,
+  { newYear, answers }: PlanOptions = {},
+): UsersPlan {
+  const known = matchUsers(people, taken.users, { answers, isNewYear: newYear !== undefined });
   const fresh = people.filter((person) => !known.has(person));
   const clashesOf = clashFinder(taken);
   const errorLines = fresh.flatMap((person) =>
@@ -29,132 +53,72 @@ export function planUsers(people: readonly Person[], taken: TakenAccounts, edita
     const { compare } = new Intl.Collator('en', { numeric: true });
     throw new FarmError('users.invalid', errorLines.sort(compare).join('\n'), 'nobody was added');
   }
+  const added = newEntries(fresh, taken);
+  const pupils = planPupils(known, taken.users, editable, newYear);
+  const closing = planClosing(people, known, taken.users, editable);
+  const changes = new Map(pupils.changes);
+  for (const [user, status] of closing.closed) changes.set(user, { ...changes.get(user), ...status });
+  const entries = added.map(({ entry }) => entry);
+  const classNames = [
+    ...entries.flatMap(({ school }) => [school.className ?? [], school.teaches ?? []].flat()),
+    ...[...changes.values()].flatMap((change) => [change['class'], change['teaches']].flat()),
+  ].filter((name) => typeof name === 'string');
+  const renewed = newYear === undefined ? new Set<string>() : replacedClasses(taken.users, changes);
+  return {
+    ...planClasses(classNames, taken, entries, renewed),
+    added,
+    changes,
+    known: [...known.values()].map(({ name }) => name),
+    absent: pupils.absent,
+    classes: taken.classes,
+    notes: [
+      ...statusNotes(added),
+      ...closing.notes,
+      ...namesakeNotes(fresh, known),
+      ...groupNotes(added),
+      ...pupils.notes,
+      ...(newYear === undefined ? absenceNotes(pupils.absent, known.size) : []),
+    ],
+  };
+}
+
+/** Names the missing pupils if the list has most of the others, and so may be next year's. */
+function absenceNotes(absent: readonly UserAccount[], knownCount: number): readonly string[] {
+  if (absent.length === 0 || knownCount < absent.length) return [];
+  const names = someNames(absent.map(({ name }) => name));
+  return [`not in this list: ${names}; if they have left, import it with --new-year, which closes their accounts`];
+}
+
+function newEntries(fresh: readonly Person[], taken: TakenAccounts): UsersPlan['added'] {
   const accounts = [...taken.users, ...taken.groups].map(({ name }) => name);
-  const names = new Set([
+  const freeLogin = nameAllocator([
+    classesName,
     ...accounts,
     ...taken.imageNames,
     ...taken.left.keys(),
+    ...taken.archived.keys(),
     ...fresh.flatMap(({ login }) => login ?? []),
   ]);
   const gids = new Set(taken.groups.map(({ gid }) => gid));
   let highest = fresh.reduce((most, { uid }) => Math.max(most, Number(uid ?? 0)), taken.highest);
-  const added = fresh.map((person): UsersPlan['added'][number] => {
+  return fresh.map((person): UsersPlan['added'][number] => {
     const { login, parts = { given: '', family: '' }, fullName, home, shell, groups = [], sshKeys = [] } = person;
-    const name = login ?? freeLogin(loginStem(parts) ?? '', names);
-    names.add(name);
+    const name = login ?? freeLogin(loginStem(parts) ?? '');
     if (person.uid === undefined) highest = nextUid(highest, gids, taken.serverRange);
-    const chosen = {
+    const entry = {
       name,
       uid: Number(person.uid ?? highest),
       group: mainGroup(person, taken),
       groups: [...new Set(groups)],
+      fullName,
+      sshKeys,
+      home: home === `/home/${name}` ? undefined : home,
+      shell: shell === '/bin/bash' ? undefined : shell,
+      school: person.school ?? {},
+      ...person.status,
     };
-    return {
-      person,
-      entry: {
-        ...chosen,
-        ...person.status,
-        fullName,
-        sshKeys,
-        home: home === `/home/${name}` ? undefined : home,
-        shell: shell === '/bin/bash' ? undefined : shell,
-      },
-    };
+    return { person, entry };
   });
-  const { closed, notes } = planClosing(people, known, taken.users, editable);
-  return {
-    added,
-    closed,
-    known: [...known.values()],
-    notes: [...statusNotes(added), ...notes, ...namesakeNotes(fresh, known), ...groupNotes(added)],
-  };
-}
-
-/** Matches by login, unless uid or name disagree; without a login, by full name, preferring the same status. */
-function matchExistingUsers(people: readonly Person[], users: readonly UserAccount[]): ReadonlyMap<Person, string> {
-  const known = new Map<Person, string>();
-  const unclaimed = new Set(users);
-  const listed = people.filter(({ place, faults = [] }) => place !== undefined && faults.length === 0);
-  const passes: readonly ((person: Person, user: UserAccount) => boolean)[] = [
-    ({ login }) => login !== undefined,
-    ({ uid }) => uid !== undefined,
-    ({ status }, user) => Boolean(status?.locked) === Boolean(user.locked) && status?.expires === user.expires,
-    ({ status }, user) => Boolean(status?.locked) === Boolean(user.locked),
-    () => true,
-  ];
-  for (const isPreferred of passes) {
-    for (const person of listed.filter((each) => !known.has(each))) {
-      const user = [...unclaimed].find((each) => isSame(person, each) && isPreferred(person, each));
-      if (user === undefined) continue;
-      known.set(person, user.name);
-      unclaimed.delete(user);
-    }
-  }
-  return known;
-}
-
-function isSame({ login, uid, fullName }: Person, user: UserAccount): boolean {
-  if ((login !== undefined && login !== user.name) || (uid !== undefined && Number(uid) !== user.uid)) return false;
-  if (login === undefined) return fullName !== undefined && fullName === user.fullName;
-  return uid !== undefined || fullName === undefined || user.fullName === undefined || fullName === user.fullName;
-}
-
-/** Returns a stateful check for login and uid conflicts with existing accounts and earlier entries. */
-function clashFinder(taken: TakenAccounts): (person: Person) => readonly UserProblem[] {
-  const names = new Map<string, string>([
-    ...[...taken.imageNames].map((name) => [name, 'an account of the image'] as const),
-    ...taken.users.map(({ name, uid }) => [name, `the user with uid ${uid}`] as const),
-  ]);
-  const uids = new Map(taken.users.map(({ name, uid }) => [uid, name]));
-  return (person) => {
-    const { login, place = 'another person' } = person;
-    const uid = person.uid === undefined ? undefined : Number(person.uid);
-    const nameHolder = login === undefined ? undefined : names.get(login);
-    const uidHolder = uid === undefined ? undefined : uids.get(uid);
-    if (login !== undefined && nameHolder === undefined) names.set(login, place);
-    if (uid !== undefined && uidHolder === undefined && !Number.isNaN(uid)) uids.set(uid, place);
-    const faults = [
-      ...(nameHolder === undefined ? [] : [{ says: `the login belongs to ${nameHolder}`, remedy: 'choose another' }]),
-      ...(uidHolder === undefined ? [] : [{ says: `uid ${uid} belongs to ${uidHolder}`, remedy: 'choose another' }]),
-    ];
-    return faults.length > 0
-      ? faults
-      : [...ownGroupProblems(person, uid, taken), ...orphanedHomeProblems(person, uid, taken)];
-  };
-}
-
-function ownGroupProblems(person: Person, uid: number | undefined, taken: TakenAccounts): readonly UserProblem[] {
-  const group =
-    mainGroup(person, taken) === undefined
-      ? taken.groups.find(({ name, gid }) => name === person.login || gid === uid)
-      : undefined;
-  if (group === undefined) return [];
-  return [
-    {
-      says: `the user's own group would have the name or number of group ${group.name} (gid ${group.gid})`,
-      remedy: 'choose another login or uid',
-    },
-  ];
-}
-
-/** A new user must not inherit a removed user's files by accident. */
-function orphanedHomeProblems(
-  { login = '', home = `/home/${login}` }: Person,
-  uid: number | undefined,
-  { left }: TakenAccounts,
-): readonly UserProblem[] {
-  const owner = left.get(home.replace(/^\/home\//, ''));
-  if (owner === undefined || owner === uid) return [];
-  return [
-    {
-      says: `shared${home} is there, with the files of uid ${owner}`,
-      remedy: `give this user uid ${owner} to have them again, or move them away`,
-    },
-  ];
-}
-
-function mainGroup({ gid }: Person, { namedGroups }: TakenAccounts): string | undefined {
-  return gid === undefined ? undefined : namedGroups.find((group) => group.gid === Number(gid))?.name;
 }
 
 function statusNotes(added: UsersPlan['added']): readonly string[] {
@@ -165,55 +129,6 @@ function statusNotes(added: UsersPlan['added']): readonly string[] {
       ];
     return expires === undefined ? [] : [`${place}: ${name} expires on ${expires}, on nodes too`];
   });
-}
-
-/** Warns if a new closed account may really be an existing user, who was matched to a namesake in the list. */
-function namesakeNotes(fresh: readonly Person[], known: ReadonlyMap<Person, string>): readonly string[] {
-  return fresh
-    .filter((person) => hasOnlyName(person) && (person.status?.locked || person.status?.expires !== undefined))
-    .flatMap(({ place, fullName }) =>
-      [...known]
-        .filter(([other]) => hasOnlyName(other) && other.fullName === fullName)
-        .map(
-          ([, name]) =>
-            `${place}: added as a namesake of ${name}: if ${name} is meant, correct both users in farm.yaml`,
-        ),
-    );
-}
-
-function hasOnlyName({ login, uid }: Person): boolean {
-  return login === undefined && uid === undefined;
-}
-
-/** Finds existing users that the list now locks or expires. An import never unlocks or extends an account. */
-function planClosing(
-  people: readonly Person[],
-  known: ReadonlyMap<Person, string>,
-  users: readonly UserAccount[],
-  editable: ReadonlySet<string>,
-): Pick<UsersPlan, 'closed' | 'notes'> {
-  const byName = new Map(users.map((user) => [user.name, user]));
-  const closed = new Map<string, AccountStatus>();
-  const notes: string[] = [];
-  const hasNamesake = (fullName: string | undefined): boolean =>
-    [users, people.filter(hasOnlyName)].some((list) => list.filter((each) => each.fullName === fullName).length > 1);
-  for (const [{ place, login, status = {} }, name] of known) {
-    const { locked, expires, fullName } = byName.get(name) ?? {};
-    if (locked || !(status.locked || (status.expires !== undefined && status.expires !== expires))) continue;
-    const [state, setting] = status.locked
-      ? ['is locked or has expired', '`locked: true`']
-      : [`expires on ${status.expires}`, `\`expires: ${status.expires}\``];
-    const fact = `${place}: ${name} ${state}`;
-    if (!status.locked && expires !== undefined && expires < (status.expires ?? '')) {
-      notes.push(`${fact}, but earlier on nodes: write ${setting} in farm.yaml`);
-    } else if (login === undefined && hasNamesake(fullName)) {
-      notes.push(`${fact}, or a namesake is meant: write ${setting} for the right user in farm.yaml`);
-    } else if (editable.has(name)) {
-      closed.set(name, status);
-      notes.push(`${fact}, and gets ${setting}`);
-    } else notes.push(`${fact}, but not on nodes: write ${setting} in farm.yaml, or close the account on this server`);
-  }
-  return { closed, notes };
 }
 
 function groupNotes(added: UsersPlan['added']): readonly string[] {

@@ -1,9 +1,12 @@
-// Collects the names and ids in use by users, groups, images and orphaned homes.
+// Collects the names and ids in use by users, groups, images, and orphaned and archived homes.
 import { firstId, type Group, type UserAccount } from '../config/accounts.ts';
 import type { Farm } from '../config/farm.ts';
 import { withAccounts } from '../config/server-account-files.ts';
+import type { SchoolClass } from '../config/users/classes.ts';
 import { imageAccounts } from '../published/file-owners.ts';
-import { orphanedHomes } from './homes.ts';
+import { archivedHomes } from './archive.ts';
+import { homesPath, orphanedHomes } from './homes.ts';
+import type { Person } from './person.ts';
 
 export interface TakenAccounts {
   /** Users from farm.yaml and from `users_from_server`. */
@@ -11,12 +14,15 @@ export interface TakenAccounts {
   readonly groups: readonly Group[];
   /** Groups under `groups` in farm.yaml, usable as primary groups. */
   readonly namedGroups: readonly Group[];
+  readonly classes: readonly SchoolClass[];
   /** Image accounts, which would shadow a user of the same name. */
   readonly imageNames: ReadonlySet<string>;
   /** Groups of the built images; undefined while none is built. */
   readonly imageGroups: ReadonlySet<string> | undefined;
   /** Owner uids of orphaned homes, by name. */
   readonly left: ReadonlyMap<string, number>;
+  /** Uids of archived homes, by login. */
+  readonly archived: ReadonlyMap<string, number>;
   /** The uid range reserved for `users_from_server`. */
   readonly serverRange: { readonly first: number; readonly last: number } | undefined;
   /** The highest id in use. */
@@ -27,11 +33,12 @@ export function takenAccounts(written: Farm): TakenAccounts {
   const farm = withAccounts(written);
   const images = imageAccounts(farm);
   const left = new Map(orphanedHomes(farm).map(({ name, uid }) => [name, uid]));
+  const archived = archivedHomes(farm, homesPath);
   const ofImages = images.flatMap(({ user, group }) => [...user, ...group]);
   const own = new Set(written.users.flatMap(({ name, uid, gid }) => (uid === gid ? [name] : [])));
   const numbers = [
     ...farm.users.map(({ uid }) => uid),
-    ...[...ofImages, ...left].map(([, id]) => id).filter((id) => id <= 60_000 || id > 65_535),
+    ...[...ofImages, ...left, ...archived].map(([, id]) => id).filter((id) => id <= 60_000 || id > 65_535),
   ];
   return {
     users: farm.users,
@@ -39,7 +46,9 @@ export function takenAccounts(written: Farm): TakenAccounts {
     namedGroups: written.groups.filter(({ name }) => !own.has(name)),
     imageNames: new Set(['root', 'nobody', ...ofImages.map(([name]) => name)]),
     imageGroups: images.length === 0 ? undefined : new Set(images.flatMap(({ group }) => [...group.keys()])),
+    classes: farm.classes,
     left,
+    archived: new Map(archived),
     serverRange: farm.usersFromServer,
     // Reserve the first id for an account in a future image.
     highest: numbers.reduce((most, id) => Math.max(most, id), firstId),
@@ -55,4 +64,9 @@ export function nextUid(highest: number, gids: ReadonlySet<number>, range: Taken
     else if (gids.has(uid)) uid++;
     else return uid;
   }
+}
+
+/** Returns the group of farm.yaml that has the person's listed gid. */
+export function mainGroup({ gid }: Person, { namedGroups }: TakenAccounts): string | undefined {
+  return gid === undefined ? undefined : namedGroups.find((group) => group.gid === Number(gid))?.name;
 }

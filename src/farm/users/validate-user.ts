@@ -2,6 +2,7 @@
 import { didYouMean } from '../../base/validation-errors.ts';
 import { accountNameSchema, pathSchema, userSchema } from '../config/accounts.ts';
 import { publicKeyProblem } from '../config/ssh-keys.ts';
+import { labelPattern } from '../config/users/classes.ts';
 import { loginStem } from './login-names.ts';
 import { passwordProblem } from './passwords.ts';
 import type { Person, UserProblem } from './person.ts';
@@ -26,19 +27,28 @@ export function validateUser(
     const wanted = publicKeyProblem(key);
     if (wanted !== undefined) addProblem('an ssh key cannot be used', `write ${wanted}`);
   }
+  const { schoolId, className, teaches = [] } = person.school ?? {};
+  if ([schoolId, className, ...teaches].some((label) => label !== undefined && !labelPattern.test(label)))
+    addProblem('the id or class cannot be used', 'write at most 128 characters');
   const wrong = secret?.kind === 'plain' ? passwordProblem(secret.text) : undefined;
   if (wrong !== undefined) addProblem(wrong, 'choose another');
   return problems;
+}
+
+export function isValidLogin(login: string): boolean {
+  return /^[a-z]/.test(login) && accountNameSchema.safeParse(login).success;
 }
 
 function nameProblems({ login, fullName, parts }: Person): readonly UserProblem[] {
   const problems: UserProblem[] = [];
   const addProblem = (says: string, remedy: string): void => void problems.push({ says, remedy });
   if (login === undefined && parts !== undefined && loginStem(parts) === undefined) {
-    if (fullName === undefined) addProblem('there is no name', 'write one, or remove the line');
-    else addProblem('no login can be made of this name', 'give one in Latin letters, in a column login');
+    addProblem(
+      fullName === undefined ? 'there is no name' : 'the name has no letters',
+      'write one, or remove the line',
+    );
   }
-  if (login !== undefined && !(/^[a-z]/.test(login) && accountNameSchema.safeParse(login).success)) {
+  if (login !== undefined && !isValidLogin(login)) {
     addProblem(
       `"${login}" is not a valid login`,
       'write small letters, digits, dots, - and _, at most 31, a letter first',

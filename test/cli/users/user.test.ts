@@ -119,7 +119,7 @@ describe('farm user add', () => {
 
 describe('farm user import', () => {
   const excel = Buffer.from(
-    'Klasse 7a\r\n\r\nName;Vorname;Geburtstag\r\nMüller;Anna;1.2.\r\n;;\r\nMüller;Arne;3.4.\r\nExample;Ann;\r\n',
+    'Klasse 7a\r\n\r\nName;Vorname;Namenstag\r\nMüller;Anna;1.2.\r\n;;\r\nMüller;Arne;3.4.\r\nExample;Ann;\r\n',
     'latin1',
   );
 
@@ -129,7 +129,7 @@ describe('farm user import', () => {
     const slips = [...stdout.matchAll(/login: +(\S+)\n {2}password: +(\S+)/g)];
     expect(slips.map(([, name = '', password]) => opens(name, password))).toEqual([true, true]);
     expect(stdout).toMatch(/^[- ]+\n\n {2}Anna Müller\n[\s\S]*-\n$/);
-    expect(stderr).toContain('not imported: column Geburtstag\nusers already, and unchanged: ann\n');
+    expect(stderr).toContain('not imported: column Namenstag\nusers already, and unchanged: ann\n');
     expect(status).toBe(0);
   });
 
@@ -161,12 +161,12 @@ describe('farm user import', () => {
   });
 
   it('reports all errors with file, line and hint, and adds no user', async () => {
-    const list = 'name,login,uid\nEva Zoe,eva,\nEd Zed,eva,\n王 芳,,x\nZoe, Eva,,,1\nAnn Other,ann,\n';
+    const list = 'name,login,uid\nEva Zoe,eva,\nEd Zed,eva,\n?,,x\nZoe, Eva,,,1\nAnn Other,ann,\n';
     const { stderr, status } = await user('import', file('class.csv', list));
     expect(stderr).toMatch(/^farm: class.csv:3: eva: the login belongs to class.csv:2; choose another\n/);
     for (const part of [
-      ':4: 王 芳: no login can be made',
-      ':4: 王 芳: "x" is not a valid user uid',
+      ':4: ?: the name has no letters',
+      ':4: ?: "x" is not a valid user uid',
       ':5: eva: the line has more cells',
       ':6: ann: the login belongs to the user',
     ]) {

@@ -1,6 +1,6 @@
 // Tests generated passwords and logins, and checks hashes against crypt(3) through Perl.
 import { describe, expect, it } from 'vitest';
-import { freeLogin, loginStem, splitName } from '../../../src/farm/users/login-names.ts';
+import { loginStem, nameAllocator, splitName } from '../../../src/farm/users/login-names.ts';
 import { hashPassword, isUsableHash, makePassword, passwordProblem } from '../../../src/farm/users/passwords.ts';
 import { crypt } from '../../support/crypt.ts';
 
@@ -43,12 +43,18 @@ describe('a login', () => {
     ['Nguyễn, Đức', 'dnguyen'],
     ['Cher', 'cher'],
     [`A ${'b'.repeat(40)}`, `a${'b'.repeat(19)}`],
-    ['王 芳', undefined],
+    ['王 芳', 'user'],
+    ['Юлия Щукина', 'ishchukina'],
+    ['Ελένη Παπαδοπούλου', 'epapadopoulou'],
+    ['LE GALL Anne', 'alegall'],
+    ['TJ Moss', 'tmoss'],
+    ['Ray Boone Jr.', 'rboone'],
+    ['?', undefined],
   ])('for %s is %s', (name, login) => {
     expect(loginStem(splitName(name))).toBe(login);
   });
 
   it('gets a numeric suffix if it is taken', () => {
-    expect(freeLogin('ann', new Set(['ann', 'ann2']))).toBe('ann3');
+    expect(['ann', 'bob', 'ann'].map(nameAllocator(['ann', 'ann2']))).toEqual(['ann3', 'bob', 'ann4']);
   });
 });

@@ -17,7 +17,9 @@ function plan(existing: AccountStatus, ...rows: readonly AccountStatus[]) {
     namedGroups: [],
     imageNames: new Set<string>(),
     imageGroups: undefined,
+    classes: [],
     left: new Map(),
+    archived: new Map(),
     serverRange: undefined,
     highest: 2000,
   };
@@ -28,8 +30,8 @@ it.each([
   [archived, {}],
   [{}, archived],
 ])('an archived namesake does not lock the active user: %j, %j', (first, second) => {
-  const { closed, added, notes } = plan({}, first, second);
-  expect([closed.size, added.map(({ entry }) => entry.locked)]).toEqual([0, [true]]);
+  const { changes, added, notes } = plan({}, first, second);
+  expect([changes.size, added.map(({ entry }) => entry.locked)]).toEqual([0, [true]]);
   expect(notes.join()).toContain('namesake of anna');
 });
 
@@ -38,6 +40,6 @@ it('the active namesake of a locked user gets an account', () => {
 });
 
 it('only an unambiguous row closes an account', () => {
-  expect(plan({}, { expires: '2090-01-01' }, { expires: '2091-01-01' }).closed.size).toBe(0);
-  expect([...plan({}, archived).closed]).toEqual([['anna', archived]]);
+  expect(plan({}, { expires: '2090-01-01' }, { expires: '2091-01-01' }).changes.size).toBe(0);
+  expect([...plan({}, archived).changes]).toMatchObject([[{ name: 'anna' }, archived]]);
 });

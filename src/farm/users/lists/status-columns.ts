@@ -1,13 +1,13 @@
 // Parses the account status columns of directory service exports.
-import type { AccountStatus } from '../config/account-status.ts';
-import { normalizeHeading } from '../import/columns.ts';
+import type { AccountStatus } from '../../config/account-status.ts';
+import { normalizeHeading } from '../../import/columns.ts';
 
 const yes = /^(?:true|yes|y|1|x|wahr|ja|vrai|oui|verdadero|si)$/;
 const no = /^(?:false|no|n|0|falsch|nein|faux|non|falso)$/;
 const openWords = 'active|enabled|aktiv|aktiviert|actif|activo';
 const closedWords =
   'suspended|disabled|locked|blocked|inactive|deactivated|archived|deleted|expired|closed|gesperrt|deaktiviert|inaktiv|suspendu|desactive|inactif|suspendido|inactivo';
-const open = new RegExp(`^(?:is|account|user)?(?:${openWords})$`);
+const open = new RegExp(`^(?:is|account|user)?(?:${openWords})(?:user)?$`);
 const closed = new RegExp(
   `^(?:is|account|user)?(?:${closedWords}|blockcredential|nsaccountlock|tobedeleted|deprovisioned)$`,
 );
@@ -23,14 +23,14 @@ export function isStatusHeading(heading: string): boolean {
 
 /** Returns the status of a row: locked if any column says so. A value that is not understood gets a note. */
 export function rowStatus(
-  headings: readonly string[],
+  statusColumns: readonly (readonly [index: number, heading: string])[],
   cells: readonly string[],
   who: string,
   notes: string[],
 ): AccountStatus {
-  const verdicts = headings.map((heading, index) => {
+  const verdicts = statusColumns.map(([index, heading]) => {
     const value = cells[index]?.trim() ?? '';
-    if (value === '' || !isStatusHeading(heading)) return false;
+    if (value === '') return false;
     const verdict = closes(normalizeHeading(heading), normalizeHeading(value));
     if (verdict === undefined)
       notes.push(`${who} has "${value}" in column ${heading}, which is not understood and does not lock the account`);

@@ -1,9 +1,9 @@
 // Reads users from passwd(5) and shadow(5).
-import { shadowFields, shadowStatus } from '../config/account-status.ts';
-import { filled, hashSecret, isSystemId, type Person, type Secret, type UserList } from './person.ts';
+import { shadowFields, shadowStatus } from '../../config/account-status.ts';
+import { filled, hashSecret, isSystemId, type Person, type Secret, type UserList } from '../person.ts';
 
 /** The text of a file, and its name for messages. */
-export interface NamedText {
+interface NamedText {
   readonly text: string;
   readonly source: string;
 }

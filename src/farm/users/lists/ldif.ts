@@ -1,6 +1,6 @@
 // Reads users from LDIF (RFC 2849) with RFC 2307 and RFC 2798 attributes.
-import { type AccountStatus, dayMs, shadowStatus } from '../config/account-status.ts';
-import { splitName } from './login-names.ts';
+import { type AccountStatus, dayMs, shadowStatus } from '../../config/account-status.ts';
+import { splitName } from '../login-names.ts';
 import {
   filled,
   hashSecret,
@@ -10,7 +10,7 @@ import {
   type Secret,
   type UserList,
   type UserProblem,
-} from './person.ts';
+} from '../person.ts';
 
 interface Entry {
   readonly place: string;
