@@ -19,7 +19,7 @@ async function farmProgram(): Promise<Command> {
     .exitOverride();
   const wanted = wantedCommands(process.argv.slice(2));
   // Loading the server's modules would already grow the heap.
-  if (wanted.length === 1 && wanted[0] === 'serve') (await import('../base/small-heap.ts')).limitHeapGrowth();
+  if (wanted.length === 1 && wanted[0] === 'serve') (await import('../farm/small-heap.ts')).limitHeapGrowth();
   const loaded = await loadCommands(wanted);
   for (const outline of readOutlines()) {
     program.addCommand(

@@ -6,11 +6,11 @@ import { fileURLToPath } from 'node:url';
 import { deserialize, serialize } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
-import { smallProcess } from '../base/small-heap.ts';
 import { runCooperatively } from '../base/steps.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { unpackingList } from './published/packed-list.ts';
 import type { FarmReading, FarmReadRequest } from './published/reading.ts';
+import { smallProcess } from './small-heap.ts';
 import type { WorkerOutcome, WorkerTasks } from './worker.ts';
 
 const program = new URL('../farm/worker.js', import.meta.url);

@@ -3,9 +3,9 @@
 import { deserialize, serialize } from 'node:v8';
 import { parentPort, workerData } from 'node:worker_threads';
 import { FarmError } from '../base/errors.ts';
-import { limitHeapGrowth } from '../base/small-heap.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { readPackedFarm } from './published/reading.ts';
+import { limitHeapGrowth } from './small-heap.ts';
 import type { makeHomes } from './users/make-homes.ts';
 import type { hashPasswords } from './users/passwords.ts';
 import type { arrangeFolders } from './users/school-folders.ts';

@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
-import { userQuotas } from '../../farm/config/user-quotas.ts';
+import { userQuotas } from '../../farm/roots/user-quotas.ts';
 import { countUsage } from '../../tree/disk/owner-usage.ts';
 import { farmDirectory } from '../options.ts';
 import { sizeText, table } from '../text.ts';

@@ -15,9 +15,9 @@ import { type Tree, TreeError } from '../../tree/tree.ts';
 import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { SharedPath } from '../config/shared.ts';
-import { userQuotas } from '../config/user-quotas.ts';
 import { makeShared } from './shared-origin.ts';
 import { TreeTaskQueue } from './tree-work.ts';
+import { userQuotas } from './user-quotas.ts';
 
 /** The settings of a farm that limit what nodes write to shared paths. */
 type Limiting = Pick<Farm, 'reserve' | 'users' | 'userQuota'>;
