@@ -23,6 +23,8 @@ const runners: Readonly<Record<keyof WorkerTasks, (task: Buffer) => Promise<Buff
   readPackedFarm: runInProcess,
   imageFaults: runInProcess,
   makeHomes: runInThread,
+  arrangeFolders: runInThread,
+  hashPasswords: runInThread,
   replaceFile: runInThread,
 };
 
