@@ -7,7 +7,7 @@ import { errorMessage } from '../../src/base/errors.ts';
 import { withHttp } from './http.ts';
 import type { Host } from './network.ts';
 
-const peerPort = 914;
+const peerPort = 614;
 const announceIntervalMs = 5000;
 
 export class Liar {

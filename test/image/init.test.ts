@@ -22,6 +22,10 @@ interface Machine {
   /** NIC state; the link is up by default. */
   readonly nic?: 'none' | 'no link' | 'cannot be switched on';
   readonly kernelLog?: string;
+  /** The initramfs has only some drivers. */
+  readonly isPartial?: boolean;
+  /** Virtual seconds until the test ends. */
+  readonly seconds?: number;
   /** modules.devname of the root; a root without modules has none. */
   readonly deviceNodes?: string;
 }
@@ -35,7 +39,7 @@ const devices = {
   '0000:00:01.1': 'pci:v00008086d00007010sv00001AF4sd00001100bc01sc01i80',
 };
 
-// Shell functions override programs. The test ends after twelve virtual seconds.
+// Shell functions override programs.
 const programs = `
 mount() {
     case "$*" in *' nfs '*) ;; *) return 0 ;; esac
@@ -60,8 +64,13 @@ udhcpc() {
 sleep() {
     read -r now idle <TOP/proc/uptime
     echo "$((\${now%.*} + $1)).00 0" >TOP/proc/uptime
-    [ "\${now%.*}" -lt 12 ] || exit 0
+    [ "\${now%.*}" -lt SECONDS ] || exit 0
 }
+usleep() {
+    microseconds=$((microseconds + $1))
+    [ $((microseconds % 1000000)) != 0 ] || sleep 1
+}
+reboot() { echo rebooted && exit 0; }
 dmesg() { cat TOP/log; }
 umount() { :; }
 modprobe() { :; }
@@ -74,7 +83,7 @@ nc() { :; }
 `;
 
 /** Runs init and returns its output, the data left for the agent, and the NIC's final addresses. */
-function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes }: Machine) {
+function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes, isPartial, seconds = 12 }: Machine) {
   const device = join(top, 'sys/class/net/eth0');
   for (const path of ['proc', 'dev', 'etc', 'run', 'sys/class/net']) mkdirSync(join(top, path), { recursive: true });
   if (nic !== 'none') {
@@ -86,6 +95,7 @@ function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes 
     }))
       writeFileSync(join(device, name), `${content}\n`);
   }
+  if (isPartial === true) mkdirSync(join(top, 'etc/farm/partial'), { recursive: true });
   if (nic === 'cannot be switched on') writeFileSync(join(top, 'broken'), '');
   for (const [name, alias] of Object.entries(devices)) {
     mkdirSync(join(top, 'sys/bus/pci/devices', name), { recursive: true });
@@ -115,9 +125,14 @@ function boot({ commandLine = '', leases = [], nic, kernelLog = '', deviceNodes 
     .replace(/^trap '.*$/m, '')
     .replace(/^open_consoles$/m, 'say() { echo "$*"; }')
     .replace(/^trap - EXIT$[\s\S]*/m, 'exit\n');
-  const output = execFileSync(busybox ?? '', ['sh', '-c', programs.replaceAll('TOP', top) + init], {
-    stdio: ['ignore', 'pipe', 'ignore'],
-  }).toString();
+  const output = execFileSync(
+    busybox ?? '',
+    ['sh', '-c', programs.replaceAll('TOP', top).replace('SECONDS', `${seconds}`) + init],
+    {
+      timeout: 60_000,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    },
+  ).toString();
   const left = join(top, 'run/farm/boot.env');
   const read = (name: string): string => readFileSync(join(top, name), 'utf8');
   return {
@@ -179,5 +194,23 @@ describe.skipIf(busybox === undefined)('a node', () => {
     expect(drivers).not.toContain(devices['0000:00:01.1']);
     rmSync(join(top, 'newroot'), { recursive: true });
     expect(boot(root).drivers).toContain(devices['0000:00:01.1']);
+  });
+});
+
+describe.skipIf(busybox === undefined)('a partial initramfs', () => {
+  const otherNic = 'BOOTIF=01-52-54-00-fa-00-99';
+
+  test.each<[string, Machine, boolean]>([
+    ['reboots if it finds no NIC', { nic: 'none' }, true],
+    ['reboots if its NIC gets no link', { nic: 'no link' }, true],
+    ['reboots if the boot NIC is missing, and the other gets no address', { commandLine: otherNic }, true],
+    [
+      'goes on if the boot NIC is missing, and the other gets an address',
+      { commandLine: otherNic, leases: [farm] },
+      false,
+    ],
+    ['waits for a DHCP server that is down', {}, false],
+  ])('%s', (_what, machine, reboots) => {
+    expect(boot({ ...machine, isPartial: true, seconds: 70 }).output.endsWith('rebooted\n')).toBe(reboots);
   });
 });

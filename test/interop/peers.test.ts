@@ -119,7 +119,7 @@ test('a node serves its file without privileges, and nothing else', async () => 
   expect(readFileSync(`/proc/${pid}/status`, 'utf8')).toMatch(/^Uid:(\t65534){4}$/m);
   const ask = async (file: string, range: string): Promise<string | undefined> => {
     const args = ['-so', '/dev/null', '-w', '%{http_code} %{size_download}', '-H', `Range: bytes=${range}`];
-    return (await inside(pc(2), 'curl', [...args, `http://10.11.0.11:914/${file}`])).split('\n')[0];
+    return (await inside(pc(2), 'curl', [...args, `http://10.11.0.11:614/${file}`])).split('\n')[0];
   };
   for (const range of ['1-', '3145728-', '-262144', '99999999999999999999-', 'x'])
     expect([range, await ask(path, range)]).toEqual([range, '404 0']);

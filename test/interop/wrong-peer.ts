@@ -13,7 +13,7 @@ const server = createServer((_, response) => {
   response.writeHead(206, { 'Content-Length': bytes.length });
   response.write(mode === 'wrong' ? bytes : bytes.subarray(0, thirdPiece));
 });
-await once(server.listen(914), 'listening');
+await once(server.listen(614), 'listening');
 await (await fetch(`${url}.peers`)).text();
 console.log(JSON.stringify({ event: 'announced' }));
 process.stdin.resume().on('end', () => process.exit());

@@ -56,8 +56,8 @@ function planOf({ name, mac, address, network, profile }: Node, httpPort: number
   const image = { name: profile.image, version: '0'.repeat(12) };
   const root =
     profile.root === 'nfs'
-      ? ({ kind: 'nfs' } as const)
-      : ({ kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9 } as const);
+      ? ({ kind: 'nfs', pack: 'boot.pack' } as const)
+      : ({ kind: 'ram', file: 'root.squashfs', sha256: '0'.repeat(64), bytes: 1e9, fromPeers: true } as const);
   const { kernelArgs, loader, boot: action } = profile;
   return { node: name, mac, address, server: network.server, httpPort, image, kernelArgs, root, loader, action };
 }

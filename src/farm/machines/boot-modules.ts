@@ -45,7 +45,7 @@ export class BootModules {
 
   /** Records that a node got a menu, which names a partial initramfs or not. */
   noteMenu(node: string, isPartial: boolean): void {
-    if (isPartial) this.offeredAt.set(node, this.clock.now());
+    if (isPartial) this.offeredAt.set(node, this.offeredAt.get(node) ?? this.clock.now());
     else if (this.hasFailed(node)) {
       this.log('warn', 'initramfs.whole', {
         node,

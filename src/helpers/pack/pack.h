@@ -13,8 +13,8 @@
 #define PIECE_BYTES (256u << 10)
 #define HASH_BYTES 64
 
-// Only root can listen here, so a user cannot pose as the node.
-#define PEER_PORT 914
+// Only root can listen here, so a user cannot pose as the node. NFS takes its source ports from 665 up.
+#define PEER_PORT 614
 
 // A file that arrives in order, piece by piece.
 struct download {

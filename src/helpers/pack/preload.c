@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include <zstd.h>
 
+#define SWITCH_TIMEOUT_S 10
 #define RANGE_BYTES (1u << 20)
 // src/image/boot/boot-pack.ts has the same limit.
 #define MAX_FILES 16384
@@ -82,10 +83,24 @@ static bool load_file(FILE *pack, struct nfs_reads *reads, struct packed_file fi
   return true;
 }
 
+static bool is_locked(const char *dstaddr) {
+  char path[PATH_MAX], state[256] = "";
+  snprintf(path, sizeof path, "%.*sxprt_state", (int)(strlen(dstaddr) - strlen("dstaddr")), dstaddr);
+  int fd = open(path, O_RDONLY);
+  if (fd < 0 || read(fd, state, sizeof state - 1) < 0) fail("cannot read %s: %m", path);
+  close(fd);
+  return strstr(state, "LOCKED") != NULL;
+}
+
+// The write waits for the connection's lock, but the end of a call does not wake it (xprt_clear_locked in
+// net/sunrpc/xprt.c). So this waits first, and the alarm ends the program if it still loses the race.
 static void set_destination(const char *dstaddr, const char *address) {
+  alarm(SWITCH_TIMEOUT_S);
+  while (is_locked(dstaddr)) usleep(1000);
   int fd = open(dstaddr, O_WRONLY);
   if (fd < 0 || dprintf(fd, "%s\n", address) < 0) fail("cannot write %s: %m", dstaddr);
   close(fd);
+  alarm(0);
 }
 
 // After a failure the mount may still point here, and the caller must write the server's address to `dstaddr`.

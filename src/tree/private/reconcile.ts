@@ -119,6 +119,10 @@ function* countNames(
  * notice changed entries.
  */
 function refreshed(object: PrivateObject, below: BaseObject | undefined): PrivateObject {
+  // A copy that was never written to has the base's times, and may have other content than a new version with the same
+  // times. A boot pack tells them apart by the ctime.
+  if (below !== undefined && typeof object.content === 'number' && isSameTime(object.ctime, below.ctime))
+    return { ...object, below: below.ctime, ctime: nextTime(object.ctime) };
   if (below === undefined || (object.below !== undefined && isSameTime(object.below, below.ctime))) return object;
   const common = { ...object, below: below.ctime, ctime: nextTime(object.ctime) };
   switch (object.kind) {

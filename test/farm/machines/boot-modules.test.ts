@@ -48,6 +48,15 @@ test('a node gets the modules of its last boot, across a restart of the server',
   expect([menu(), events]).toEqual([['e1000'], []]);
 });
 
+test('a loader that keeps failing to fetch the partial initramfs gets the whole one', () => {
+  modules.report('n1', ['e1000']);
+  const retries = [0, 6000, 12_000].map((ms) => {
+    now = ms;
+    return menu();
+  });
+  expect(retries).toEqual([['e1000'], ['e1000'], undefined]);
+});
+
 test('after a partial initramfs that never reports, it gets the whole one, which is logged once', async () => {
   modules.report('n1', ['e1000']);
   menu();

@@ -86,7 +86,7 @@ describe('a modified version', () => {
       [],
       [kernel, ...modules],
     );
-    const made = execFileSync('zstd', ['-dc', join(building, 'initramfs')]);
+    const made = execFileSync('zstd', ['-dc', join(building, 'initramfs')], { maxBuffer: 16 << 20 });
     expect({ release, busybox: cpioFile(made, 'bin/busybox'), applet: cpioFile(made, 'bin/own')?.toString() }).toEqual({
       release: '6.1.0-1',
       busybox,
