@@ -160,6 +160,16 @@ describe('a new version of the image', () => {
     expect(text(renewed, 'aaa/first')).toBe('1');
   });
 
+  it("a private copy that was never written to does not pass for the new version's file", async () => {
+    const directory = temporaryDirectory();
+    const old = open(directory, testImage('test/000000000001', layout)).tree;
+    await old.ready(at(old, 'var/lib/a'));
+    const renewed = open(directory, testImage('test/000000000002', { ...layout, 'var/lib/a': 'new' })).tree;
+    const { mtime, ctime } = renewed.attributes(at(renewed, 'var/lib/a'));
+    expect(text(renewed, 'var/lib/a')).toBe('aaa');
+    expect(ctime).not.toEqual(mtime);
+  });
+
   it("a node's files survive a new image version that lacks their directories", () => {
     const directory = temporaryDirectory();
     const old = open(directory, testImage('test/000000000001', layout)).tree;
