@@ -65,11 +65,11 @@ function statusText(status: FarmStatus, now: number): string {
 /** Sums up a room while several nodes boot. It comes first, since `--watch` cuts a long table. */
 export function progressLine({ progress, nodes }: FarmStatus): string {
   if (progress === undefined) return '';
-  const stages = Object.entries(progress.booting).filter(([, count]) => count > 0);
-  const booting = stages.reduce((sum, [, count]) => sum + count, 0);
+  const stages = progress.booting;
+  const booting = stages.reduce((sum, { count }) => sum + count, 0);
   if (booting < 2 && progress.waiting === 0) return '';
   const parts = [`${progress.up} of ${nodes.length} up`];
-  if (booting > 0) parts.push(`booting: ${stages.map(([stage, count]) => `${count} ${stage}`).join(', ')}`);
+  if (booting > 0) parts.push(`booting: ${stages.map(({ stage, count }) => `${count} ${stage}`).join(', ')}`);
   if (progress.waiting > 0) parts.push(`${progress.waiting} waiting for the server`);
   return `${parts.join('; ')}\n\n`;
 }

@@ -19,7 +19,7 @@ export function withProgress(status: FarmStatus, waiting: ReadonlySet<string>, n
   const count = (stage: BootStage) => nodes.filter((node) => node.stage === stage && !isAway(node, now)).length;
   const progress: RoomProgress = {
     up: count('up'),
-    booting: Object.fromEntries(bootingStages.map((stage) => [stage, count(stage)])),
+    booting: bootingStages.map((stage) => ({ stage, count: count(stage) })).filter((each) => each.count > 0),
     waiting: nodes.filter((node) => node.waiting === true).length,
   };
   return { ...status, nodes, progress };

@@ -57,7 +57,11 @@ export function readStatus(value: unknown): FarmStatus {
 
 function readProgress(status: Fields, name: string): RoomProgress {
   const from = fields(status.get(name), name);
-  return { up: integer(from, 'up'), booting: readByStage(from, 'booting'), waiting: integer(from, 'waiting') };
+  const booting = list(from, 'booting', Object.keys(stages).length, (item) => {
+    const each = fields(item, 'a stage');
+    return { stage: text(each, 'stage'), count: integer(each, 'count') };
+  });
+  return { up: integer(from, 'up'), booting, waiting: integer(from, 'waiting') };
 }
 
 function readNode(value: unknown): NodeStatus {

@@ -50,8 +50,8 @@ export interface UnknownMachine {
 /** Numbers of nodes. */
 export interface RoomProgress {
   readonly up: number;
-  /** By stage, in boot order. */
-  readonly booting: Readonly<Record<string, number>>;
+  /** The stages that have nodes, in boot order. */
+  readonly booting: readonly { readonly stage: string; readonly count: number }[];
   /** Nodes that wait in the server's download queue. They are also counted at their stages. */
   readonly waiting: number;
 }

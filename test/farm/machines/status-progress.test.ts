@@ -24,7 +24,10 @@ test('the status counts nodes by stage, and those that wait', () => {
   const status = withProgress(room('up', 'kernel', 'kernel', 'dhcp', 'off'), waiting, 0);
   expect(status.progress).toEqual({
     up: 1,
-    booting: { dhcp: 1, loader: 0, menu: 0, kernel: 2, root: 0, agent: 0 },
+    booting: [
+      { stage: 'dhcp', count: 1 },
+      { stage: 'kernel', count: 2 },
+    ],
     waiting: 1,
   });
   const received = readStatus(JSON.parse(JSON.stringify(status)));
