@@ -59,6 +59,8 @@ describe('a root directory', () => {
       initramfs: { modules: 1 },
     });
     expect(Object.keys(manifest.contents)).toEqual([
+      'boot.pack',
+      'boot.pack.pieces',
       'initramfs',
       'kernel',
       'kernel.nbi',
