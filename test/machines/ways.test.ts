@@ -33,7 +33,7 @@ interface Way {
 const http = (...files: readonly string[]) => files.map((file) => `http ${file}`);
 const tftp = (...files: readonly string[]) => files.map((file) => `tftp ${file}`);
 const kernel = ['IMAGE/kernel', 'IMAGE/initramfs'];
-const partial = ['IMAGE/kernel', 'IMAGE/initramfs-e1000'];
+const partial = (driver: string) => ['IMAGE/kernel', `IMAGE/initramfs-${driver}`];
 
 const ways: Readonly<Record<string, Way>> = {
   // Its NIC was replaced, so it reboots for the whole initramfs.
@@ -41,13 +41,13 @@ const ways: Readonly<Record<string, Way>> = {
     machine: { firmware: 'bios', card: 'virtio-net-pci' },
     driver: 'e1000',
     asks: ['bios/ipxe', 'bios/none'],
-    gets: http('/boot/virtio.ipxe', ...partial, '/boot/virtio.ipxe', ...kernel),
+    gets: http('/boot/virtio.ipxe', ...partial('e1000'), '/boot/virtio.ipxe', ...kernel),
   },
   uefi: {
     machine: { firmware: 'uefi' },
-    driver: 'e1000',
+    driver: 'virtio_net',
     asks: ['efi-x64/rom', 'bios/none'],
-    gets: [...tftp('LOADERS/snponly.efi', '/autoexec.ipxe'), ...http('/boot/uefi.ipxe', ...partial)],
+    gets: [...tftp('LOADERS/snponly.efi', '/autoexec.ipxe'), ...http('/boot/uefi.ipxe', ...partial('virtio_net'))],
   },
   'uefi-http': {
     machine: { firmware: 'uefi-http' },
@@ -59,14 +59,19 @@ const ways: Readonly<Record<string, Way>> = {
     node: { loader: 'pxelinux' },
     driver: 'e1000',
     asks: ['bios/ipxe', 'bios/none'],
-    gets: tftp('LOADERS/pxelinux.0', 'LOADERS/ldlinux.c32', 'LOADERS/pxelinux.cfg/01-52-54-00-bb-00-04', ...partial),
+    gets: tftp(
+      'LOADERS/pxelinux.0',
+      'LOADERS/ldlinux.c32',
+      'LOADERS/pxelinux.cfg/01-52-54-00-bb-00-04',
+      ...partial('e1000'),
+    ),
   },
   grub: {
     machine: { firmware: 'uefi' },
     node: { loader: 'grub' },
-    driver: 'e1000',
+    driver: 'virtio_net',
     asks: ['efi-x64/rom', 'bios/none'],
-    gets: [...tftp('LOADERS/grubx64.efi', '/grub/grub.cfg'), ...http(...partial)],
+    gets: [...tftp('LOADERS/grubx64.efi', '/grub/grub.cfg'), ...http(...partial('virtio_net'))],
   },
   shim: {
     machine: { firmware: 'uefi' },
