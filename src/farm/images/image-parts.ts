@@ -18,7 +18,7 @@ const partialPrefix = 'initramfs-';
 export class ImageParts {
   private readonly directory: string;
   private readonly indexes = new Map<ImageVersion, PartsIndex>();
-  /** By version and name, the most recently used last. */
+  /** Partial initramfs files by version and name, the most recently used last. */
   private readonly joined = new Map<string, Buffer>();
 
   constructor(farmDirectory: string) {

@@ -125,7 +125,7 @@ function sharesName(person: Person, user: UserAccount): boolean {
   return nameKey(user.fullName)?.split(' ').includes(first) === true;
 }
 
-/** One of the lists may have had the month first. */
+/** Day and month may be swapped, since a list may have had the month first. */
 function hasSwappedBirthday({ school }: Person, user: UserAccount): boolean {
   return school?.born?.replace(/(-..)(-..)$/, '$2$1') === user.school?.born;
 }

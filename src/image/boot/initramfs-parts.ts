@@ -102,7 +102,7 @@ function withDirectories(entries: readonly CpioEntry[]): Iterable<CpioEntry> {
   return all.values();
 }
 
-/** One process compresses all, since starting 400 would take longer than the work. */
+/** Compresses the drivers in one process, since starting 400 would take longer than the work. */
 async function compressEach(archives: readonly Buffer[], directory: string, signal: AbortSignal): Promise<Buffer[]> {
   mkdirSync(directory);
   try {

@@ -9,7 +9,7 @@ export interface SchoolClass {
   readonly gid: number;
 }
 
-/** What the school's lists say about a user. Only the server has it. */
+/** A user's data from the school's lists. Only the server has it. */
 export interface SchoolRecord {
   /** The school's number or mail address for this person. */
   readonly schoolId?: string | undefined;
@@ -29,7 +29,7 @@ export const labelSchema = z.union([z.string().regex(labelPattern, labelMessage)
   error: labelMessage,
 });
 
-/** One school system writes 07A where another writes 7a. */
+/** Class names vary: one school system writes 07A where another writes 7a. */
 export function classKey(name: string): string {
   return name.toLowerCase().replace(/^0+(?=\d)| /g, '');
 }

@@ -24,7 +24,7 @@ const staffWords =
   /\b(?:(?:editing)?teachers?|staff|faculty|administrators?|aide|lehrer(?:in)?|lehrkraft|enseignante?s?|professeure?s?|profesor(?:a|es)?|docente?n?|leraar)\b/i;
 /** Roles that get no account. */
 const relatives = /^(?:parent|guardian|relative|eltern)$/i;
-/** What exports write into an empty cell, and the errors of spreadsheets. */
+/** Placeholders that exports write into an empty cell, and the errors of spreadsheets. */
 const noValue = /^(?:[-–—?/]+|n\/a|#n\/a|#nv|#[a-z/0]+[!?]|null|none|\\N)$/i;
 /** The first cell of a report's last line. */
 const totalWords = /^(?:(?:grand )?total|summe|gesamt|anzahl|count|totaal|totale|razem|итого)(?::| \d|$)/i;

@@ -57,7 +57,7 @@ const wordOf = (heading: string): string => normalizeHeading(heading.normalize('
 const known = new Map(
   columns.flatMap((column) => headings[column].split(',').map((heading, rank) => [wordOf(heading), { column, rank }])),
 );
-/** What school systems add to a heading: `Legal Surname`, `Nom de l'élève`. */
+/** Words that school systems add to a heading: `Legal Surname`, `Nom de l'élève`. */
 const qualifier = /^(?:legal|preferred|students?|pupils?|schuler)|(?:del’?)?eleve$|delalumno$/;
 /** Above the ranks of all plain headings. */
 const qualifiedRank = 100;

@@ -30,7 +30,7 @@ const headingBytes = 1000;
 /** Tried if Windows-1252 garbles words. */
 const otherEncodings = ['macintosh', dos, ...Object.keys(headingWords)];
 
-/** What a wrong code page makes of a word. */
+/** Signs of a word that was decoded with the wrong code page. */
 const garbledForms: readonly RegExp[] = [
   /[^\p{ASCII}\p{L}\p{M}\s‘’“”„«»–—´·°]|[ƒˆ]/u,
   // A quotation mark where a letter would be.
