@@ -10,6 +10,7 @@ export interface PasswordOptions {
   readonly makePassword?: boolean;
   /** False after --no-password. */
   readonly password: boolean;
+  readonly mustChange?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -19,12 +20,16 @@ export interface ChosenPassword {
   readonly made?: string;
 }
 
+export const mustChangeOption = (): Option =>
+  new Option('--must-change', 'make the user choose a new password at the next login');
+
 export function withPasswordOptions(command: Command): Command {
   return command
     .addOption(
       new Option('--make-password', 'generate a password and print it once instead of prompting').conflicts('password'),
     )
-    .option('--no-password', 'disable password login; allow ssh keys only');
+    .option('--no-password', 'disable password login; allow ssh keys only')
+    .addOption(mustChangeOption().conflicts('password'));
 }
 
 /** A dry run does not prompt; it uses a throwaway password. Throws `password.invalid`. */

@@ -63,7 +63,11 @@ export function userPasswd(): Command {
       }
       const directory = farmDirectory(command);
       const { hashes, made } = await newPasswords(directory, logins, options);
-      const edited = await editConfig(directory, (text) => setPasswords(text, hashes), options.dryRun);
+      const edited = await editConfig(
+        directory,
+        (text) => setPasswords(text, hashes, options.mustChange),
+        options.dryRun,
+      );
       for (const user of usersNamed(edited.farm, logins)) warnIfDisabled(user);
       if (options.json === true)
         printJson(usersNamed(edited.farm, logins).map((user) => userJson(user, made.get(user.name))));

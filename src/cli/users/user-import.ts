@@ -13,6 +13,7 @@ import { UserImport } from '../../farm/users/user-import.ts';
 import { dryRunOption } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
+import { mustChangeOption } from './password-choice.ts';
 import { printYear } from './plan-output.ts';
 import { groupsOption } from './user-add.ts';
 import { jsonOption, printNotice, today } from './user-output.ts';
@@ -50,6 +51,7 @@ export function userImport(): Command {
     .option('--shadow <file>', 'keep existing passwords from this shadow file')
     .addOption(groupsOption())
     .option('--no-password', 'do not generate passwords for users who have none')
+    .addOption(mustChangeOption())
     .option(...dryRunOption)
     .option(...jsonOption)
     .action((file: string, options: ImportOptions, command: Command) =>

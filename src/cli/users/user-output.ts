@@ -12,7 +12,7 @@ export const jsonOption = ['--json', 'output as JSON'] as const;
 
 /** Returns a user for `--json`, without the hash but with a newly generated password. */
 export function userJson(
-  { name, uid, gid, fullName, home, shell, groups, password, locked, expires, school }: UserAccount,
+  { name, uid, gid, fullName, home, shell, groups, password, mustChangePassword, locked, expires, school }: UserAccount,
   generated?: string,
 ): object {
   return {
@@ -31,6 +31,7 @@ export function userJson(
     born: school?.born,
     left: school?.left,
     hasPassword: password !== undefined,
+    mustChangePassword,
     password: generated,
   };
 }

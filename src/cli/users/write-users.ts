@@ -29,7 +29,7 @@ export async function writeUsers(
     userImport.plan.added.map(({ person }) => person),
     options,
   );
-  const edited = await userImport.write(hashes, dryRun);
+  const edited = await userImport.write(hashes, dryRun, options.mustChange);
   const { farm, plan } = edited;
   const made = new Map<string, string>();
   for (const { person, entry } of plan.added) {

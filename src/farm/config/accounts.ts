@@ -36,6 +36,8 @@ export interface UserAccount extends AccountStatus {
   readonly sshKeys: readonly string[];
   /** The password's hash, as in crypt(5); undefined if the user cannot log in with a password. */
   readonly password: string | undefined;
+  /** The user must choose another password at the next login. Never set without a password. */
+  readonly mustChangePassword?: true;
   /** Bytes per shared path, possibly infinite. Defaults to `user_quota`. */
   readonly quota?: number;
   readonly school?: SchoolRecord;
@@ -103,6 +105,7 @@ export const userSchema = z.strictObject({
       'expected a hash, as `openssl passwd -6` and `mkpasswd` make it, not the password itself',
     )
     .optional(),
+  must_change_password: z.boolean().optional(),
   school_id: labelSchema.optional(),
   born: daySchema.optional(),
   class: labelSchema.optional(),
@@ -183,6 +186,7 @@ function accountOf(
     groups: [...new Set([...text.groups, ...classGroups(name, school ?? {}, classes, errors)])],
     sshKeys: text.ssh_keys,
     password: text.password,
+    ...(text.must_change_password === true && text.password !== undefined && { mustChangePassword: true }),
     ...(text.quota !== undefined && { quota: text.quota }),
     ...((text.locked || text.left !== undefined) && { locked: true }),
     ...(text.expires !== undefined && { expires: text.expires }),

@@ -33,16 +33,17 @@ export function insertUsers(
   spans: UserSpans,
   users: readonly UserEntry[],
   hashes: readonly (string | undefined)[],
+  mustChange: boolean,
 ): string {
   if (users.length === 0) return text;
-  const lines = users.map((user, index) => entryText(user, hashes[index]));
+  const lines = users.map((user, index) => entryText(user, hashes[index], mustChange));
   const [last] = [...(spans?.values() ?? [])].sort((a, b) => b.end - a.end);
   if (last === undefined) return insertEntries(text, 'users', lines);
   const indent = /^ */.exec(text.slice(last.start, last.end))?.[0] ?? '';
   return `${text.slice(0, last.end)}${linesBelow(text, indent, lines)}${text.slice(last.end)}`;
 }
 
-function entryText(user: UserEntry, password: string | undefined): string {
+function entryText(user: UserEntry, password: string | undefined, mustChange: boolean): string {
   const { name, uid, group, fullName, home, shell, groups, sshKeys, locked, expires, school } = user;
   const quoted = (key: string, value: UserValue): readonly string[] =>
     value === undefined || (Array.isArray(value) && value.length === 0) ? [] : [`${key}: ${valueText(value)}`];
@@ -60,7 +61,7 @@ function entryText(user: UserEntry, password: string | undefined): string {
     ...(shell === undefined ? [] : [`shell: ${shell}`]),
     ...(groups.length === 0 ? [] : [`groups: [${groups.map(yamlScalarText).join(', ')}]`]),
     ...quoted('ssh_keys', sshKeys),
-    ...quoted('password', password),
+    ...Object.entries(passwordChange(password, mustChange)).flatMap(([key, value]) => quoted(key, value)),
   ];
   return `${yamlScalarText(name)}: { ${fields.join(', ')} }`;
 }
@@ -106,9 +107,17 @@ function changeBlock(block: string, name: string, change: readonly (readonly [st
   });
 }
 
-/** Sets password hashes; undefined removes one. Throws as `changeUsers`. */
-export function setPasswords(text: string, hashes: ReadonlyMap<string, string | undefined>): string {
-  return changeUsers(text, new Map([...hashes].map(([name, password]) => [name, { password }])));
+/** Sets password hashes; undefined removes one. Sets or removes `must_change_password`. Throws as `changeUsers`. */
+export function setPasswords(
+  text: string,
+  hashes: ReadonlyMap<string, string | undefined>,
+  mustChange = false,
+): string {
+  return changeUsers(text, new Map([...hashes].map(([name, hash]) => [name, passwordChange(hash, mustChange)])));
+}
+
+function passwordChange(password: string | undefined, mustChange: boolean): UserChange {
+  return { password, must_change_password: mustChange && password !== undefined ? true : undefined };
 }
 
 /** Removes these users from `text`, preserving full-line comments. Throws `users.missing`, `users.flow`. */

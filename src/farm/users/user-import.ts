@@ -41,12 +41,13 @@ export class UserImport {
   async write(
     hashes: ReadonlyMap<Person, string | undefined>,
     dryRun: boolean,
+    mustChange = false,
   ): Promise<EditedConfig & { readonly plan: UsersPlan }> {
     let { plan } = this;
     const change = (text: string): string => {
       const current = text === this.planned.text ? this.planned : this.planAgain(text, hashes);
       plan = current.plan;
-      const after = applyPlan(current, hashes);
+      const after = applyPlan(current, hashes, mustChange);
       // First, so that a crash cannot leave a year without it.
       if (this.options.newYear !== undefined && after !== text && !dryRun) saveYearUndo(this.directory, plan);
       return after;
@@ -72,11 +73,15 @@ export class UserImport {
   }
 }
 
-function applyPlan({ text, spans, plan }: PlannedText, hashes: ReadonlyMap<Person, string | undefined>): string {
+function applyPlan(
+  { text, spans, plan }: PlannedText,
+  hashes: ReadonlyMap<Person, string | undefined>,
+  mustChange: boolean,
+): string {
   const entries = plan.added.map(({ entry }) => entry);
   const passwords = plan.added.map(({ person }) => hashes.get(person));
   const changes = new Map<string, UserChange>();
   for (const [{ name }, change] of plan.changes) changes.set(name, change);
-  const withUsers = changeUsers(insertUsers(text, spans, entries, passwords), changes, spans);
+  const withUsers = changeUsers(insertUsers(text, spans, entries, passwords, mustChange), changes, spans);
   return insertClasses(setGids(withUsers, plan.renewedGids), plan.addedClasses);
 }

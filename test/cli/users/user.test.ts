@@ -49,6 +49,26 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
+describe('--must-change', () => {
+  it('marks the passwords of add, import and passwd, until passwd is used without it', async () => {
+    const marked = () => loadFarm(directory).users.flatMap((each) => (each.mustChangePassword ? [each.name] : []));
+    await user('add', 'eve', '--make-password', '--must-change');
+    await user('import', file('7a.csv', 'Tom Tester\n'), '--must-change');
+    await user('passwd', 'ann', 'bob', '--make-password', '--must-change');
+    expect(marked()).toEqual(['ann', 'bob', 'eve', 'ttester']);
+    await user('passwd', 'ann', 'bob', '--make-password');
+    expect(marked()).toEqual(['eve', 'ttester']);
+  });
+
+  it('does not mark a user without a password, who could not change it', async () => {
+    await user('import', file('7a.csv', 'Tom Tester\n'), '--no-password', '--must-change');
+    expect(config()).toContain('ttester');
+    expect(config()).not.toContain('must_change_password');
+    configure(start.replace('uid: 1001', 'uid: 1001, must_change_password: true'));
+    expect(account('ann')).not.toHaveProperty('mustChangePassword');
+  });
+});
+
 describe('farm user add', () => {
   it('adds one line with the next uid, and changes nothing else', async () => {
     const ran = await user('add', 'no', '--full-name', 'Nö, #1', '--groups', 'staff', '--no-password');
