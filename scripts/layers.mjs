@@ -31,7 +31,7 @@ const levels = [
   ['farm/edit'],
   ['farm/published', 'farm/import'],
   ['farm/machines'],
-  ['farm/images'],
+  ['farm/images', 'farm/sealed'],
   ['farm/roots', 'farm/explain'],
   ['farm/users'],
   ['farm'],

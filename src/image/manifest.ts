@@ -41,6 +41,8 @@ export interface ImageManifest {
     readonly reportsModules?: boolean;
     /** True if it has farm-pack. */
     readonly usesPeers?: boolean;
+    /** True if it can open the tunnel of a sealed farm. */
+    readonly opensTunnel?: boolean;
   };
   /** Version of each package in the root. */
   readonly packages: Readonly<Record<string, string>>;

@@ -1,12 +1,17 @@
 // Callbacks through which the NFS server resolves mount paths and file handles to trees.
 import type { Ipv4 } from '../base/addresses.ts';
-import type { Name, ObjectId, Tree } from '../tree/tree.ts';
-import type { Access } from './access.ts';
+import type { Attributes, Name, ObjectId, Tree } from '../tree/tree.ts';
+import type { Access, User } from './access.ts';
+
+/** Returns the identity with which a squashed caller may use an object; undefined if it may not use it at all. */
+export type CallerCheck = (caller: User, object: Attributes) => User | undefined;
 
 /** A tree with its export options. */
 export interface ServedTree {
   readonly tree: Tree;
   readonly access: Access;
+  /** Limits the identities that the client may claim. Attributes can always be read. */
+  readonly checkCaller?: CallerCheck | undefined;
   /** An fsid shared by several views; see `Fsid`. */
   readonly joined?: number;
   /** Returns the view mounted on a directory entry. LOOKUP crosses into its root. */

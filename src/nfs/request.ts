@@ -5,7 +5,7 @@ import type { BufferPool } from '../base/buffer-pool.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { Attributes, Name, ObjectId, Tree } from '../tree/tree.ts';
 import { nameMax } from '../tree/tree.ts';
-import { acceptsSourcePort, squashCredential, type User } from './access.ts';
+import { acceptsSourcePort, overflowId, squashCredential, type User } from './access.ts';
 import type { FileAttributes, Fsid, Wcc } from './attributes.ts';
 import type { CompletedCalls } from './completed-calls.ts';
 import type { NfsExports, ServedTree } from './exports.ts';
@@ -40,6 +40,8 @@ export interface Request {
   readonly state: NfsState;
 }
 
+const nobody: User = { uid: overflowId, gid: overflowId, gids: [] };
+
 /** A resolved file handle, with the attributes at the time of the call. */
 export interface OpenObject {
   readonly tree: Tree;
@@ -54,22 +56,25 @@ export interface OpenObject {
 
 /**
  * Resolves a file handle. Throws BADHANDLE if it is invalid, STALE if the tree or object is gone or belongs to another
- * client, and PERM for a rejected source port.
+ * client, PERM for a rejected source port, and ACCES if the export refuses the caller more than `attributes`.
  */
-export function openObject(request: Request, handle: Buffer): OpenObject {
+export function openObject(request: Request, handle: Buffer, use: 'attributes' | 'all' = 'all'): OpenObject {
   const fields = request.state.handles.decode(handle);
   if (fields === undefined) throw new Refusal('BADHANDLE');
   const { owner, generation, object } = fields;
   const { client, port, credential } = request.caller;
   const served = request.state.exports.view(owner, generation, client);
   if (served === undefined || !isCurrentHandle(fields, served.tree)) throw new Refusal('STALE');
-  const { tree: common, access, joined, mountedOn } = served;
+  const { tree: common, access, joined, mountedOn, checkCaller } = served;
   refuseUnless(acceptsSourcePort(access, port), 'PERM');
-  const user = squashCredential(credential, access);
-  const { uid, gid, gids } = user;
+  const claimed = squashCredential(credential, access);
+  const user = checkCaller === undefined ? claimed : checkCaller(claimed, common.attributes(object));
+  refuseUnless(user !== undefined || use === 'attributes');
+  const { uid, gid, gids } = user ?? nobody;
   const tree = common.forUser?.({ uid, gids: [gid, ...gids] }) ?? common;
   const fsid = { owner, generation, joined };
-  return { tree, id: object, fsid, attributes: tree.attributes(object), user, readOnly: access.readOnly, mountedOn };
+  const attributes = tree.attributes(object);
+  return { tree, id: object, fsid, attributes, user: user ?? nobody, readOnly: access.readOnly, mountedOn };
 }
 
 /** Like `openObject`, but also throws ROFS on a read-only export. */
@@ -140,10 +145,11 @@ export function inspect<Ok>(
   request: Request,
   handle: Buffer,
   act: (object: OpenObject) => Ok,
+  use?: 'attributes',
 ): Outcome<Ok & { readonly attributes: FileAttributes }, { readonly attributes: FileAttributes | undefined }> {
   let attributes: FileAttributes | undefined;
   try {
-    const object = openObject(request, handle);
+    const object = openObject(request, handle, use);
     attributes = object;
     return { status: 'OK', attributes, ...act(object) };
   } catch (error) {

@@ -1,11 +1,11 @@
 // Resolves file handles and checks permissions for the lock service, using the NFS server's rules.
 import type { Ipv4 } from '../base/addresses.ts';
-import { mayRead, mayWrite, squashCredential } from '../nfs/access.ts';
-import type { NfsExports } from '../nfs/exports.ts';
+import { mayRead, mayWrite, squashCredential, type User } from '../nfs/access.ts';
+import type { NfsExports, ServedTree } from '../nfs/exports.ts';
 import { type FileHandles, type HandleFields, isCurrentHandle } from '../nfs/handles.ts';
 import { unpadHandle, v2HandleBytes } from '../nfs/v2/handle.ts';
 import type { Caller } from '../rpc/program.ts';
-import { TreeError } from '../tree/tree.ts';
+import { type Attributes, TreeError } from '../tree/tree.ts';
 import type { LockAccessChecks } from './dependencies.ts';
 
 interface LockableExports {
@@ -21,6 +21,12 @@ export function decodeLockHandle(handles: FileHandles, handle: Buffer): HandleFi
 
 export function lockFileIdentity({ owner, generation, object, series = 0 }: HandleFields): string {
   return `${owner}/${generation}/${object}${series === 0 ? '' : `/${series}`}`;
+}
+
+/** Read permission suffices, as in Linux. Otherwise an open file could not be locked after a chmod. */
+function mayLock({ checkCaller }: ServedTree, claimed: User, file: Attributes, exclusive: boolean): boolean {
+  const user = checkCaller === undefined ? claimed : checkCaller(claimed, file);
+  return user !== undefined && (mayRead(file, user) || (exclusive && mayWrite(file, user)));
 }
 
 export function createLockAccessChecks({ handles, exports, admits }: LockableExports): LockAccessChecks {
@@ -42,9 +48,7 @@ export function createLockAccessChecks({ handles, exports, admits }: LockableExp
       const attributes = found.tree.attributes(found.fields.object);
       if (attributes.kind !== 'file') return 'stale';
       if (exclusive && found.access.readOnly) return 'read-only';
-      const user = squashCredential(credential, found.access);
-      // Read permission suffices, as in Linux. Otherwise an open file could not be locked after a chmod.
-      return mayRead(attributes, user) || (exclusive && mayWrite(attributes, user)) ? 'yes' : 'denied';
+      return mayLock(found, squashCredential(credential, found.access), attributes, exclusive) ? 'yes' : 'denied';
     } catch (error) {
       if (error instanceof TreeError) return error.code === 'STALE' ? 'stale' : 'denied';
       throw error;

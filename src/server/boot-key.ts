@@ -1,7 +1,7 @@
 // Verifies that a boot key was sent by root on the node, which must serve the key's SHA-256 on a privileged port. The
 // server connects back because busybox cannot choose a request's source port, and nginx would hide it.
 import { createHash } from 'node:crypto';
-import { connect } from 'node:net';
+import { connect, type TcpNetConnectOpts } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import { systemCode } from '../base/errors.ts';
@@ -15,12 +15,26 @@ const timeoutMs = 4000;
 const maxAttempts = 6;
 const retryDelayMs = 250;
 
+interface Connection {
+  readonly port?: number;
+  /** The server's address to connect from. */
+  readonly from?: Ipv4 | undefined;
+}
+
 /** Rejects unless the machine at `address` serves the digest of `key`. */
-export async function confirmBootKey(address: Ipv4, key: string, port = proofPort): Promise<void> {
+export async function confirmBootKey(
+  address: Ipv4,
+  key: string,
+  { port = proofPort, from }: Connection = {},
+): Promise<void> {
   const signal = AbortSignal.timeout(timeoutMs);
   for (let attempt = 1; ; attempt++) {
     try {
-      if ((await readDigest(address, port, signal)) === createHash('sha256').update(key).digest('hex')) return;
+      if (
+        (await readDigest({ host: address, port, localAddress: from, signal })) ===
+        createHash('sha256').update(key).digest('hex')
+      )
+        return;
       throw new Error(`${address}:${port} shows the digest of another key`);
     } catch (error) {
       if (signal.aborted) throw new Error(`${address}:${port} did not answer within ${timeoutMs} ms`);
@@ -30,9 +44,9 @@ export async function confirmBootKey(address: Ipv4, key: string, port = proofPor
   }
 }
 
-async function readDigest(host: Ipv4, port: number, signal: AbortSignal): Promise<string> {
+async function readDigest(options: TcpNetConnectOpts): Promise<string> {
   let text = '';
-  for await (const chunk of connect({ host, port, signal })) {
+  for await (const chunk of connect(options)) {
     text += chunk;
     if (text.length >= digestLength) break;
   }

@@ -3,6 +3,7 @@ import type { Ipv4 } from '../base/addresses.ts';
 import type { Fields, Level } from '../base/log.ts';
 import type { Published } from '../farm/published/live.ts';
 import type { PackedList } from '../farm/published/packed-list.ts';
+import type { Logins } from '../farm/sealed/seal.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Mapping } from '../rpc/portmap/mappings.ts';
 
@@ -20,6 +21,8 @@ export type NfsWorkerRequest =
   | { readonly kind: 'wipe'; readonly node: string }
   /** Freezes all private trees for a backup. This process writes the journals of `nodes`. */
   | { readonly kind: 'hold'; readonly nodes: readonly string[] }
+  /** Replaces the logins of a sealed farm. */
+  | { readonly kind: 'logins'; readonly logins: Logins }
   /** Serves locks on this address, too. */
   | { readonly kind: 'locks'; readonly address: Ipv4 };
 
@@ -38,6 +41,7 @@ export type ToProcess =
       readonly directory: string;
       readonly key: Uint8Array;
       readonly served: Served;
+      readonly logins: Logins;
     }
   | { readonly kind: 'published'; readonly served: PackedServed }
   /** A client's connection. The socket is sent with the message. */

@@ -72,10 +72,12 @@ async function start({
   directory,
   key,
   served,
+  logins,
 }: Extract<ToProcess, { readonly kind: 'start' }>): Promise<Running> {
   const farm = new ReceivedFarm(directory, served);
   const images = new Images(directory, served.overlay);
   const views = new NodeViews(farm, images, systemClock, log);
+  views.setLogins(logins);
   const observe = (event: NfsEvent) =>
     sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
   const doneCalls = new CompletedCalls(nfsDoneCalls(directory, index), log);
@@ -119,6 +121,10 @@ async function handleRequest(
   }
   if (question.kind === 'hold') {
     views.hold(question.nodes);
+    return undefined;
+  }
+  if (question.kind === 'logins') {
+    views.setLogins(question.logins);
     return undefined;
   }
   if (locks === undefined) throw new Error('this process has no locks');

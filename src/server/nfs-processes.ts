@@ -14,6 +14,7 @@ import { type Farm, nfsProcessesMax } from '../farm/config/farm.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdJournals } from '../farm/roots/backup-hold.ts';
 import { finishWiping, privateTrees } from '../farm/roots/private-directories.ts';
+import type { Logins } from '../farm/sealed/seal.ts';
 import { nfsPort, nfsVersions } from '../nfs/server.ts';
 import { mappingsOf } from '../rpc/portmap/mappings.ts';
 import { startPortmap } from '../rpc/portmap/server.ts';
@@ -36,6 +37,7 @@ export function nfsProcessCount({ nfs, nodes }: Pick<Farm, 'nfs' | 'nodes'>, cpu
 export interface NfsProcessesOptions {
   readonly live: LiveFarm;
   readonly count: number;
+  readonly logins?: Logins | undefined;
   readonly observe: MountObserver;
   readonly log: Log;
   readonly clock: Clock;
@@ -44,6 +46,7 @@ export interface NfsProcessesOptions {
 export class NfsProcesses {
   private readonly options: NfsProcessesOptions;
   private readonly workers: readonly NfsWorker[];
+  private isClosed = false;
 
   private constructor(options: NfsProcessesOptions) {
     this.options = options;
@@ -51,6 +54,7 @@ export class NfsProcesses {
     const relays = Array.from({ length: count }, (_, index) => nfsRelay(live.directory, index));
     this.workers = relays.map((_, index) => new NfsWorker(index, relays, live, observe, log));
     live.onPublish(({ farm, openmosixMap }) => {
+      if (this.isClosed) return;
       const packed = { rest: serialize({ farm, openmosixMap }), overlay: live.packedOverlay() };
       for (const worker of this.workers) worker.publish(packed);
     });
@@ -62,6 +66,7 @@ export class NfsProcesses {
     finishWiping(options.live.directory);
     const processes = new NfsProcesses(options);
     try {
+      if (options.logins !== undefined) await processes.setLogins(options.logins);
       await Promise.all(processes.workers.map((worker) => worker.start()));
     } catch (error) {
       await processes.close();
@@ -122,6 +127,10 @@ export class NfsProcesses {
     await this.treeOwner(node).ask({ kind: 'wipe', node });
   }
 
+  async setLogins(logins: Logins): Promise<void> {
+    await Promise.all(this.workers.map((worker) => worker.setLogins(logins)));
+  }
+
   async hold(): Promise<void> {
     const trees = privateTrees(this.options.live.directory);
     await Promise.all(
@@ -150,6 +159,7 @@ export class NfsProcesses {
   }
 
   async close(): Promise<void> {
+    this.isClosed = true;
     await Promise.all(this.workers.map((worker) => worker.close()));
   }
 }

@@ -7,6 +7,7 @@ import type { Ipv4 } from '../base/addresses.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { LiveFarm, Published } from '../farm/published/live.ts';
+import type { Logins } from '../farm/sealed/seal.ts';
 import { smallProcess } from '../farm/small-heap.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import { Relay } from '../rpc/process-relay.ts';
@@ -38,6 +39,7 @@ export class NfsWorker {
   private readonly waiting: Socket[] = [];
   private readonly pendingRequests = new Map<number, (received: WorkerReply) => void>();
   private callbacks = 0;
+  private logins: Logins = new Map();
   /** Lock service addresses, restored after a restart. */
   private readonly lockAddresses: Ipv4[] = [];
 
@@ -65,6 +67,7 @@ export class NfsWorker {
       directory: live.directory,
       key: live.key,
       served: servedOf(live.published),
+      logins: this.logins,
     });
     return new Promise((resolve, reject) => {
       child.on('message', (message) => {
@@ -132,7 +135,8 @@ export class NfsWorker {
     const number = this.callbacks++;
     const { answer, error } = await new Promise<WorkerReply>((resolve) => {
       this.pendingRequests.set(number, resolve);
-      if (this.ready) this.send({ kind: 'ask', number, question });
+      // A process that is starting must not miss a change of logins.
+      if (this.ready || question.kind === 'logins') this.send({ kind: 'ask', number, question });
       else resolve({ answer: undefined, error: 'the NFS process that has to do it is being started' });
     });
     this.pendingRequests.delete(number);
@@ -146,6 +150,12 @@ export class NfsWorker {
     if (answer === undefined) throw new Error('no lock server was started');
     this.lockAddresses.push(address);
     return answer;
+  }
+
+  /** Resolves when the process applies them, or at once if the next process will. */
+  async setLogins(logins: Logins): Promise<void> {
+    this.logins = logins;
+    if (this.child !== undefined) await this.ask({ kind: 'logins', logins });
   }
 
   release(address: Ipv4, why: string): void {

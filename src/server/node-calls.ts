@@ -8,15 +8,19 @@ import type { HttpRequest } from '../boot/http/server.ts';
 import { resultsPath } from '../cluster/messages/server/ctl-commands.ts';
 import { reportPath } from '../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, staleNonceStatus } from '../cluster/messages/server/signature.ts';
+import { tunnelAddress } from '../cluster/tunnel.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
+import type { Seal } from '../farm/sealed/seal.ts';
 import { confirmBootKey } from './boot-key.ts';
 
 export interface NodeCallParts {
   readonly bootTracker: BootTracker;
   readonly actions: BootActions;
   readonly clock: Clock;
+  /** Only in a sealed farm, where all calls but those for peers come through the node's tunnel. */
+  readonly seal: Seal | undefined;
   /** Releases resources still held from this node's previous boot. */
   readonly release: (address: Ipv4) => void;
 }
@@ -31,7 +35,7 @@ const nodeCalls: ReadonlyMap<string, NodeCall> = new Map<string, NodeCall>([
   [resultsPath, ({ bootTracker }, request, node) => bootTracker.takeResults(request, node)],
 ]);
 
-const peersPath = /^\/images\/[\w.-]{1,100}\/[0-9a-f]{12}\/(?:boot\.pack|root\.squashfs)\.peers$/;
+export const peersPath = /^\/images\/[\w.-]{1,100}\/[0-9a-f]{12}\/(?:boot\.pack|root\.squashfs)\.peers$/;
 
 /** Returns the handler of a path that only nodes may request. */
 export function nodeCallAt(path: string): NodeCall | undefined {
@@ -45,13 +49,13 @@ const ignored: HttpResponse = {
 
 async function onBootKey(
   { bootTracker, actions, clock, release }: NodeCallParts,
-  { body }: HttpRequest,
+  { body, isTunneled }: HttpRequest,
   node: Node,
 ): Promise<HttpResponse> {
   const key = body?.toString() ?? '';
   if (!/^[0-9a-f]{64}$/.test(key)) return { kind: 'error', status: 400, message: 'POST a key of 64 hex digits' };
   try {
-    await confirmBootKey(node.address, key);
+    await confirmBootKey(node.address, key, { from: isTunneled === true ? tunnelAddress : undefined });
   } catch (error) {
     return {
       kind: 'error',

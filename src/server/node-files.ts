@@ -86,7 +86,12 @@ export function nodeFile(
   return bytesOrSignature(live, bytes, isSignature);
 }
 
-function bytesOrSignature(live: LiveFarm, bytes: Buffer | undefined, isSignature: boolean): HttpResponse | undefined {
+/** Returns a file, or its signature by the image key. */
+export function bytesOrSignature(
+  live: LiveFarm,
+  bytes: Buffer | undefined,
+  isSignature: boolean,
+): HttpResponse | undefined {
   if (bytes === undefined) return undefined;
   const type = 'application/octet-stream';
   if (!isSignature) return { kind: 'bytes', bytes, type };

@@ -12,6 +12,7 @@ import type { Images } from '../farm/images/images.ts';
 import { type JobsOptions, jobsPath, onJobs } from '../farm/jobs/jobs.ts';
 import { actionsPath } from '../farm/machines/action-commands.ts';
 import { type BootActions, parseActionCommand } from '../farm/machines/action-store.ts';
+import { enrollPath } from '../farm/machines/seal-status.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdPath } from '../farm/roots/backup-hold.ts';
@@ -19,10 +20,13 @@ import { wipePath } from '../farm/roots/private-directories.ts';
 import type { Page } from '../page/page-parts.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
 import { ctlPath, onCtl } from './ctl.ts';
-import { type NodeCallParts, nodeCallAt } from './node-calls.ts';
+import { type NodeCallParts, nodeCallAt, peersPath } from './node-calls.ts';
 import { nodeFile } from './node-files.ts';
+import type { TunnelService } from './sealed/tunnel-service.ts';
 
-export interface RouteParts extends NodeCallParts {
+export interface RouteParts extends Omit<NodeCallParts, 'seal'> {
+  /** Returns undefined unless the farm is sealed. */
+  readonly tunnels: () => TunnelService | undefined;
   readonly live: LiveFarm;
   readonly images: Images;
   readonly status: () => FarmStatus;
@@ -35,6 +39,12 @@ export interface RouteParts extends NodeCallParts {
 
 /** How long a command waits for the server to load earlier edits. */
 const reloadTimeoutMs = 3000;
+
+const sealedRefusal: HttpResponse = {
+  kind: 'error',
+  status: 403,
+  message: 'this farm is sealed, and hears its nodes only through their tunnels',
+};
 
 /** Periodic node reports are not logged; only the changes they carry are. */
 export function isRoutine(path: string): boolean {
@@ -54,25 +64,27 @@ export function farmRoutes({
   wipe,
   hold,
   jobs,
+  tunnels,
 }: RouteParts): HttpRoutes {
   const byName = (request: HttpRequest): HttpResponse | undefined => {
     if (request.path === '/status') return { kind: 'json', value: status() };
     return request.path === '/healthz' ? { kind: 'text', text: 'ok\n' } : undefined;
   };
 
+  const isOutsideSeal = ({ isTunneled }: HttpRequest): boolean => tunnels() !== undefined && isTunneled !== true;
+
   const handleReport = (request: HttpRequest, client: Ipv4): HttpResponse | Promise<HttpResponse> | undefined => {
     const node = live.published.byAddress.get(client);
     if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
-    return nodeCallAt(request.path)?.({ bootTracker, actions, clock, release }, request, node);
+    if (isOutsideSeal(request) && !peersPath.test(request.path)) return sealedRefusal;
+    return nodeCallAt(request.path)?.({ bootTracker, actions, clock, release, seal: tunnels()?.seal }, request, node);
   };
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {
     const path = request.path.slice(1);
-    const own = nodeFile(
-      { live, images, access: bootTracker.overlayAccess, sessions: bootTracker.sessions },
-      request,
-      client,
-    );
+    const own = isOutsideSeal(request)
+      ? undefined
+      : nodeFile({ live, images, access: bootTracker.overlayAccess, sessions: bootTracker.sessions }, request, client);
     if (own !== undefined) return own;
     // Menuless ROMs use only TFTP; an HTTP request must not consume a boot action.
     if (menuRequest(path)?.menu === 'nbi')
@@ -88,6 +100,8 @@ export function farmRoutes({
         return onWipe(request, wipe);
       case holdPath:
         return onHold(request, hold);
+      case enrollPath:
+        return onEnroll(request, live, tunnels());
       case jobsPath:
         return onJobs(request, jobs);
       case ctlPath:
@@ -106,6 +120,9 @@ export function farmRoutes({
     if (named !== undefined) return named;
     if (client === undefined) return handleControl(request);
     if (page.has(path)) return page.answer(request);
+    const node = isOutsideSeal(request) ? live.published.byAddress.get(client) : undefined;
+    const admission = node === undefined ? undefined : await tunnels()?.answer(request, node);
+    if (admission !== undefined) return admission;
     return isRoutine(path) ? handleReport(request, client) : file(request, client);
   };
 }
@@ -133,4 +150,17 @@ async function onWipe({ method, body }: HttpRequest, wipe: (node: string) => Pro
     return { kind: 'error', status: 400, message: `${JSON.stringify(node)} is the name of no node` };
   await wipe(node);
   return { kind: 'text', text: 'wiped\n' };
+}
+
+async function onEnroll(
+  { method, body }: HttpRequest,
+  live: LiveFarm,
+  tunnels: TunnelService | undefined,
+): Promise<HttpResponse> {
+  const node = (body ?? Buffer.alloc(0)).toString();
+  if (method !== 'POST' || !live.published.byName.has(node))
+    return { kind: 'error', status: 400, message: `${JSON.stringify(node)} is the name of no node` };
+  if (tunnels === undefined) return { kind: 'error', status: 409, message: 'this farm is not sealed' };
+  await tunnels.seal.forgetTpm(node);
+  return { kind: 'text', text: 'forgotten\n' };
 }

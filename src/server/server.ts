@@ -9,9 +9,11 @@ import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { type HttpRoutes, startHttpServer } from '../boot/http/server.ts';
 import type { BootPlan } from '../boot/plan.ts';
+import { tunnelAddress } from '../cluster/tunnel.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import { type LeaseStore, leasesFile, openLeases } from '../dhcp/leases/lease-store.ts';
 import { openProber } from '../dhcp/leases/prober.ts';
+import { isInitramfs } from '../dhcp/pxe.ts';
 import { controlSocket, stateDirectory } from '../farm/config/directory.ts';
 import type { Network, Node } from '../farm/config/farm.ts';
 import { networkPool } from '../farm/config/places.ts';
@@ -23,7 +25,7 @@ import type { JobsOptions } from '../farm/jobs/jobs.ts';
 import { BootActions } from '../farm/machines/action-store.ts';
 import { BootTracker } from '../farm/machines/boot-tracker.ts';
 import { Registrar } from '../farm/machines/register.ts';
-import type { FarmStatus } from '../farm/machines/status.ts';
+import { type FarmStatus, usesItsRoot } from '../farm/machines/status.ts';
 import { withProgress } from '../farm/machines/status-progress.ts';
 import { bootPlan, createDhcpCallbacks } from '../farm/planning.ts';
 import { LiveFarm, type Published } from '../farm/published/live.ts';
@@ -41,13 +43,14 @@ import { ImageWatch } from './image-watch.ts';
 import { holdTrees, NfsProcesses, nfsProcessCount } from './nfs-processes.ts';
 import { type NicWatch, watchNics } from './nic-watch.ts';
 import { farmRoutes, isRoutine } from './routes.ts';
+import { Sealing } from './sealed/sealing.ts';
 import {
   type ServiceContext,
   type ServiceName,
-  serviceNames,
   startBehindProxy,
   starters,
   startLocalPage,
+  startTunnelHttp,
 } from './services.ts';
 
 export interface FarmServerOptions {
@@ -107,6 +110,7 @@ class FarmServer implements Service {
   private readonly images: Images;
   private readonly imageParts: ImageParts;
   private nfs: Promise<NfsProcesses> | undefined;
+  private readonly sealing: Sealing;
   private readonly bootTracker: BootTracker;
   private readonly actions: BootActions;
   private readonly trackDhcpReply: ReturnType<typeof trackDhcpReplies>;
@@ -131,9 +135,20 @@ class FarmServer implements Service {
     live.onPublish(({ overlay }) => this.images.replaceOverlay(overlay));
     this.imageWatch = new ImageWatch(live, this.images, log);
     this.homeWatch = new HomeWatch(live, this.images, log);
+    const servesDhcp = options.only.includes('dhcp');
+    this.sealing = new Sealing({
+      live,
+      servesDhcp,
+      applyLogins: async (logins) => (await this.nfs)?.setLogins(logins),
+      isInUse: () => this.bootTracker.status().nodes.some((node) => usesItsRoot(node, clock.now())),
+      startServices: () => this.startNodeServices(),
+      log,
+      clock,
+    });
     this.bootTracker = new BootTracker(live, clock, log, {
       images: this.images,
-      servesDhcp: options.only.includes('dhcp'),
+      servesDhcp,
+      hasLiveTunnel: (node) => this.sealing.tunnels?.isAlive(node) === true,
     });
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
@@ -171,6 +186,7 @@ class FarmServer implements Service {
       handOut: deliver,
       clock,
       release: (address) => this.release(address),
+      tunnels: () => this.sealing.tunnels,
       ...operations,
     });
     const tftpPacer = pacer();
@@ -188,7 +204,6 @@ class FarmServer implements Service {
       routes: this.routes,
       isRoutine: (path) => isRoutine(path) || page.has(path),
       handOut: deliver,
-      nfs: () => this.nfsProcesses(),
       bootTracker,
       giveWay: () => {
         tftpPacer.giveWay();
@@ -203,9 +218,11 @@ class FarmServer implements Service {
   }
 
   get sockets(): readonly string[] {
-    return [...this.services, ...[...this.boundToNic.values()].flatMap(({ service }) => service ?? [])].flatMap(
-      ({ sockets }) => sockets,
-    );
+    return [
+      ...this.services,
+      this.sealing,
+      ...[...this.boundToNic.values()].flatMap(({ service }) => service ?? []),
+    ].flatMap(({ sockets }) => sockets);
   }
 
   async start(): Promise<void> {
@@ -213,10 +230,12 @@ class FarmServer implements Service {
     const imagesChecked = this.imageWatch.start();
     await this.prepareLeases(live.published);
     const { behindProxy } = this.options;
-    const wanted = ([...serviceNames, 'ndp'] as const).filter((name) =>
+    const wanted = (['dhcp', 'tftp', 'http', 'ntp', 'ndp'] as const).filter((name) =>
       this.options.only.includes(name === 'ndp' ? 'dhcp' : name),
     );
     const each = behindProxy === undefined ? wanted : wanted.filter((name) => name !== 'http');
+    // First, so that a sealed farm never answers without its seal.
+    await this.sealing.start();
     if (wanted.includes('http')) this.services.push(await startLocalPage(this.page, this.shared));
     for (const network of live.published.farm.networks) {
       if (network.link.kind !== 'direct') continue;
@@ -236,10 +255,33 @@ class FarmServer implements Service {
     await imagesChecked;
   }
 
+  /** Starts what only nodes may use: on every network, or in a sealed farm inside the tunnels. */
+  private async startNodeServices(): Promise<Service> {
+    const { sealed, networks } = this.live.published.farm;
+    const { only } = this.options;
+    const direct = networks.flatMap(({ link, server }) => (link.kind === 'direct' ? [server] : []));
+    const started: Service[] = [];
+    const close = async () => {
+      await Promise.all(started.map((service) => service.close()));
+      await (await this.nfs?.catch(() => undefined))?.close();
+      this.nfs = undefined;
+    };
+    try {
+      if (only.includes('nfs'))
+        for (const address of sealed ? [tunnelAddress] : direct)
+          started.push(await (await this.nfsProcesses()).serve(address));
+      if (sealed && only.includes('http')) started.push(await startTunnelHttp(this.shared));
+    } catch (error) {
+      await close();
+      throw error;
+    }
+    return { name: 'nodes', sockets: started.flatMap(({ sockets }) => sockets), close };
+  }
+
   private status(): FarmStatus {
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.shared.downloadQueues.flatMap((queue) => queue.waitingClients()));
-    const status = withProgress(this.bootTracker.status(), waiting, this.options.clock.now());
+    const status = withProgress(this.sealing.describe(this.bootTracker.status()), waiting, this.options.clock.now());
     return { ...status, faults: [...this.live.faults, ...misplaced], damagedImages: damaged };
   }
 
@@ -287,7 +329,7 @@ class FarmServer implements Service {
       // Mounting a shared path is not a boot stage.
       if (event.kind !== 'mounted' || event.owner < firstSharedOwner) bootTracker.mounted(event);
     };
-    this.nfs ??= NfsProcesses.start({ live, count, observe, log, clock });
+    this.nfs ??= NfsProcesses.start({ live, count, logins: this.sealing.tunnels?.seal.logins(), observe, log, clock });
     return this.nfs;
   }
 
@@ -334,12 +376,17 @@ class FarmServer implements Service {
       nicInUse: (one) => bootTracker.nicInUse(one),
       packedRoot: ({ name, version }) => images.packedRoot(`${name}/${version}`),
       parts: this.imageParts,
-      modules: ({ name }) => bootTracker.modules.of(name),
+      modules: ({ name }) => {
+        const modules = bootTracker.modules.of(name);
+        return modules !== undefined && this.live.published.farm.sealed ? [...modules, 'wireguard'] : modules;
+      },
     });
   }
 
   private observe(exchange: DhcpExchange, sourcePort: number): void {
     this.shared.giveWay();
+    if (exchange.host?.name !== undefined && isInitramfs(exchange.client))
+      this.sealing.tunnels?.noteInitramfsDhcp(exchange.host.name);
     if (!this.bootTracker.admitDhcp(exchange, sourcePort)) return;
     const { boots } = this.bootTracker.recordDhcp(exchange);
     this.trackDhcpReply(exchange, boots);
@@ -359,7 +406,7 @@ class FarmServer implements Service {
     await Promise.all([...dhcpByNic, ...this.services.splice(0).map((service) => service.close())]);
     await this.registrar.close();
     await this.leases.close();
-    await (await this.nfs?.catch(() => undefined))?.close();
+    await this.sealing.close();
     await this.actions.close();
     await this.bootTracker.close();
     await this.homeWatch.close();

@@ -1,4 +1,4 @@
-// Starts DHCP, TFTP, HTTP, NFS, NTP and router advertisements on one network.
+// Starts DHCP, TFTP, HTTP, NTP and router advertisements on one network.
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
@@ -8,6 +8,7 @@ import type { UploadDirectory } from '../base/upload.ts';
 import { DownloadQueue } from '../boot/http/download-queue.ts';
 import { proxySecret } from '../boot/http/forwarded.ts';
 import { type HttpRoutes, type HttpShared, startHttpServer } from '../boot/http/server.ts';
+import { tunnelAddress } from '../cluster/tunnel.ts';
 import type { DhcpCallbacks } from '../dhcp/callbacks.ts';
 import type { DhcpExchange } from '../dhcp/exchange.ts';
 import type { LeaseStore } from '../dhcp/leases/lease-store.ts';
@@ -24,7 +25,6 @@ import type { Pacer } from '../tftp/pacer.ts';
 import { startTftpServer } from '../tftp/server.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
 import { tftpBody } from './boot-files.ts';
-import type { NfsProcesses } from './nfs-processes.ts';
 import { ensureSelfSignedCertificate } from './own-certificate.ts';
 
 export const serviceNames = ['dhcp', 'tftp', 'http', 'nfs', 'ntp'] as const;
@@ -40,8 +40,6 @@ export interface ServiceContext {
   /** Returns true for paths whose requests are logged only at debug level. */
   readonly isRoutine: (path: string) => boolean;
   readonly handOut: DeliverBootFile;
-  /** Returns the NFS processes shared by all networks, starting them on first use. */
-  readonly nfs: () => Promise<NfsProcesses>;
   readonly bootTracker: BootTracker;
   /** Briefly slows all running transfers, because clients give up soonest while they wait for a first reply. */
   readonly giveWay: () => void;
@@ -58,7 +56,7 @@ export interface ServiceContext {
  */
 export type Starter = (network: Network, shared: ServiceContext) => Promise<Service | undefined>;
 
-export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
+export const starters: Readonly<Record<Exclude<ServiceName, 'nfs'> | 'ndp', Starter>> = {
   dhcp: async (network, { live, callbacks, leases, observe, log, clock }) => {
     const { server, link } = network;
     if (!listensForDhcp(network, live.published.farm.networks)) return undefined;
@@ -73,7 +71,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
         return body === undefined ? undefined : tftpBody(body);
       },
       upload: async (path, client) => {
-        const place = uploadPlace(live, client);
+        const place = unsealedUploadPlace(live, client);
         return place === undefined ? undefined : { ...place, name: path.slice(path.lastIndexOf('/') + 1) };
       },
       singlePort: tftp.singlePort,
@@ -94,7 +92,7 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       routes,
       isRoutine,
       isNode: (client) => live.published.byAddress.has(client),
-      upload: (client) => uploadPlace(live, client),
+      upload: (client) => unsealedUploadPlace(live, client),
       shared: http,
       downloads,
       onConnection: giveWay,
@@ -102,7 +100,6 @@ export const starters: Readonly<Record<ServiceName | 'ndp', Starter>> = {
       clock,
     });
   },
-  nfs: async ({ server }, { nfs }) => (await nfs()).serve(server),
   // Leave the port free if NTP servers are configured: one may start on this machine later.
   ntp: async ({ server, options }, { live, clock, log }) =>
     ntpServers([options, live.published.farm.options]).length > 0 ? undefined : startNtpServer(server, clock, log),
@@ -124,10 +121,24 @@ export async function startBehindProxy(
     routes,
     isRoutine,
     isNode: (client) => live.published.byAddress.has(client),
-    upload: (client) => uploadPlace(live, client),
+    upload: (client) => unsealedUploadPlace(live, client),
     proxySecret: proxySecret(live.key),
     shared: http,
     downloads,
+    log,
+    clock,
+  });
+}
+
+/** Starts HTTP inside the tunnels of a sealed farm. */
+export function startTunnelHttp({ live, routes, isRoutine, http, log, clock }: ServiceContext): Promise<Service> {
+  return startHttpServer({
+    address: tunnelAddress,
+    port: live.published.farm.httpPort,
+    routes: (request) => routes({ ...request, isTunneled: true }),
+    isRoutine,
+    upload: (client) => uploadPlace(live, client),
+    shared: http,
     log,
     clock,
   });
@@ -141,6 +152,10 @@ export async function startLocalPage(page: Page, { live, log, clock }: ServiceCo
   await ensureSelfSignedCertificate(live.published.farm, clock.now(), log);
   const routes: HttpRoutes = async (request) => (page.has(request.path) ? page.answer(request) : undefined);
   return startHttpServer({ socketPath: pageSocket(live.directory), routes, log, clock });
+}
+
+function unsealedUploadPlace(live: LiveFarm, client: Ipv4): Required<UploadDirectory> | undefined {
+  return live.published.farm.sealed ? undefined : uploadPlace(live, client);
 }
 
 /** Returns the directory for uploads of the node with this address; undefined if it may not send files. */

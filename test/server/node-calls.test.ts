@@ -274,7 +274,7 @@ it('a boot key is confirmed only while the node shows its digest', async () => {
   const server = createServer((socket) => socket.end(`${createHash('sha256').update(bootKey).digest('hex')}  -\n`));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const confirm = (key: string) => confirmBootKey(ipv4('127.0.0.1'), key, port);
+  const confirm = (key: string) => confirmBootKey(ipv4('127.0.0.1'), key, { port });
   await confirm(bootKey);
   await expect(confirm('0'.repeat(64))).rejects.toThrow('another key');
   await once(server.close(), 'close');

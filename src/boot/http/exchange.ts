@@ -21,6 +21,10 @@ export interface HttpRequest {
   readonly query: URLSearchParams;
   /** Client address; undefined on the unix socket. */
   readonly client: Ipv4 | undefined;
+  /** The client's TCP port; undefined behind a proxy. */
+  readonly port?: number | undefined;
+  /** True if the request came through a node's tunnel. */
+  readonly isTunneled?: boolean;
   readonly headers: IncomingHttpHeaders;
   /** True if the client has sent the request by HTTPS, to this server or to its proxy. */
   readonly isEncrypted: boolean;
@@ -207,6 +211,7 @@ export class HttpExchanges {
       path: target.path,
       query: target.query,
       client,
+      port: this.options.proxySecret === undefined ? request.socket.remotePort : undefined,
       headers: request.headers,
       isEncrypted,
       body,

@@ -1,6 +1,8 @@
 // farm status: shows each node's boot stage, address and load, and any machines not in farm.yaml.
 import { Command } from 'commander';
 import { flagNames } from '../../cluster/entry.ts';
+import { foldNames } from '../../farm/config/host-range.ts';
+import type { Refusal } from '../../farm/machines/seal-status.ts';
 import type { FarmStatus, NodeStatus } from '../../farm/machines/status.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
@@ -41,6 +43,7 @@ function statusText(status: FarmStatus, now: number): string {
       table([['NODE', 'ID', 'ADDRESS', 'MAC', 'STAGE', 'LOAD', 'FREE MB', 'FLAGS', 'LAST SEEN', 'DETAIL'], ...rows]),
     );
   }
+  lines.push(sealText(status));
   if (status.unknown.length > 0) {
     lines.push('\nSeen, but not in this farm:\n');
     lines.push(
@@ -60,6 +63,29 @@ function statusText(status: FarmStatus, now: number): string {
   const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
   if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
+}
+
+/** Says which nodes of a sealed farm are attested, and which were refused. */
+function sealText({ seal, nodes }: FarmStatus): string {
+  if (seal === undefined) return '';
+  const group = (title: string, attested: boolean | undefined): readonly string[] => {
+    const names = nodes.flatMap((node) => (node.seal?.attested === attested ? [node.name] : []));
+    return names.length === 0 ? [] : [`${title}: ${foldNames(names)}.`];
+  };
+  const groups = [
+    ...group('Attested by a TPM', true),
+    ...group('No TPM', false),
+    ...group('Not enrolled yet', undefined),
+  ];
+  const explain = ({ reason, hint }: Refusal) => (hint === undefined ? reason : `${reason}\n  ${hint}`);
+  const lines = [
+    seal.isSealed ? ['Sealed.', ...groups].join(' ') : 'Not sealed.',
+    ...(seal.pending === undefined ? [] : [explain(seal.pending)]),
+    ...nodes.flatMap((node) =>
+      node.seal?.refused === undefined ? [] : [`${node.name} got no tunnel: ${explain(node.seal.refused)}`],
+    ),
+  ];
+  return `\n${lines.join('\n')}\n`;
 }
 
 /** Sums up a room while several nodes boot. It comes first, since `--watch` cuts a long table. */

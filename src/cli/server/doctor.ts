@@ -3,16 +3,20 @@ import { Command } from 'commander';
 import { backupFindings } from '../../backup/last-backup.ts';
 import { batchFindings, batchFirewallFindings } from '../../batch/doctor.ts';
 import { loadFarm } from '../../farm/config/config.ts';
+import type { Farm } from '../../farm/config/farm.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { missingDeputyFinding, missingPackFinding, programFinding } from '../../farm/explain/doctor-programs.ts';
+import { sealFindings } from '../../farm/explain/doctor-sealed.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
+import { Images } from '../../farm/images/images.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
+import { missingTunnelPackages } from '../../farm/sealed/wireguard.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import { fetchStatus } from '../farm-status.ts';
@@ -34,7 +38,8 @@ export function doctorCommand(): Command {
       const farm = loadFarm(directory);
       const trial = trialOverlay(farm, directory, builtinOverlay);
       const { damaged, misplaced } = imageFaults({ directory, names: imagesOf(farm.nodes), overlay: trial.files });
-      const { serving, nodes, faults = [...trial.faults, ...misplaced] } = await fetchStatus(directory);
+      const status = await fetchStatus(directory);
+      const { serving, nodes, faults = [...trial.faults, ...misplaced] } = status;
       const facts = await gatherFacts(farm, serving, process.getuid?.() === 0, faults);
       const ofNodes = serving ? nodeFindings(nodes, Date.now()) : [];
       const homes = facts.serverAccounts?.kind === 'failed' ? [] : homeFindings(withAccounts(farm));
@@ -51,6 +56,11 @@ export function doctorCommand(): Command {
           remedy: 'edit the first line: farm overlay edit FILE',
         })),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
+        ...sealFindings(farm, {
+          missingPackages: farm.sealed ? await missingTunnelPackages() : [],
+          oldImages: farm.sealed ? imagesWithoutTunnel(farm) : [],
+          status,
+        }),
         ...ofNodes,
         ...homes,
         ...queue,
@@ -66,4 +76,13 @@ export function doctorCommand(): Command {
       }
       if (findings.some(({ state }) => state === 'bad')) process.exitCode = 1;
     });
+}
+
+function imagesWithoutTunnel({ directory, nodes, profiles }: Farm): readonly string[] {
+  const images = new Images(directory, []);
+  const names = new Set([...profiles.map(({ image }) => image), ...imagesOf(nodes)]);
+  return [...names].filter((name) => {
+    const version = images.current(name);
+    return version !== undefined && !images.opensTunnel(version);
+  });
 }

@@ -60,6 +60,12 @@ export const accountNameSchema = z
  */
 export const firstId = 1000;
 export const lastId = 2 ** 31 - 1;
+
+/** Returns true for a uid or gid that farm.yaml may give. */
+export function isUserId(id: number): boolean {
+  return id >= firstId && id <= lastId && (id < 60_001 || id > 65_535);
+}
+
 const idSchema = z
   .int()
   .min(firstId)

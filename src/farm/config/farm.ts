@@ -172,6 +172,8 @@ export interface Farm {
   readonly backup: BackupSetting;
   /** Settings of the batch queue; undefined if the farm has none. */
   readonly batch: BatchSetting | undefined;
+  /** True if nodes reach the server only through tunnels, and have no secrets of other nodes or absent users. */
+  readonly sealed: boolean;
   /** Bytes that private trees leave free on the server's disk. */
   readonly reserve: number;
   /** Public keys authorized for root on nodes, in authorized_keys format. */

@@ -285,6 +285,7 @@ export const farmSchema = z.strictObject({
   upload: uploadSchema.optional(),
   backup: backupSchema,
   batch: batchSchema.optional(),
+  sealed: z.boolean().default(false),
   reserve: z.union([z.literal(0), sizeSchema]).default(512 * 1024 ** 2),
   ssh_keys: z.array(sshKeySchema).default([]),
   vars: varsSchema.optional(),

@@ -64,6 +64,12 @@ export function validateFarm(
   errors.push(...overlapErrors(networks), ...farmPolicyErrors(data, networks));
   if (data.tls?.port === data.http_port)
     errors.push({ path: ['tls', 'port'], message: `${data.http_port} is \`http_port\` already` });
+  if (data.sealed && data.batch !== undefined)
+    errors.push({
+      path: ['sealed'],
+      message:
+        '`sealed` and `batch` exclude each other: with the one munge key of Slurm, root on a node is root on all',
+    });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
   if (errors.length > 0) return { issues: errors };
   const { tls, upload } = data;
@@ -85,6 +91,7 @@ export function validateFarm(
       upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },
       backup: { ...data.backup, passwordFile: resolve(directory, data.backup.passwordFile) },
       batch: data.batch,
+      sealed: data.sealed,
       reserve: data.reserve,
       sshKeys: data.ssh_keys,
       users,

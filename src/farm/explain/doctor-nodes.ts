@@ -32,9 +32,14 @@ export function nodeFindings(nodes: readonly NodeStatus[], now: number): readonl
 }
 
 function problemOf(
-  { stage, detail = '', since = 0, waiting, agent }: NodeStatus,
+  { stage, detail = '', since = 0, waiting, agent, seal }: NodeStatus,
   now: number,
 ): NodeProblem | undefined {
+  if (seal?.refused !== undefined)
+    return {
+      says: `no tunnel: ${seal.refused.reason}`,
+      remedy: seal.refused.hint ?? 'see who is at the PC and its cable',
+    };
   if (stage === 'silent')
     return {
       says: 'no more reports, and no shutdown',

@@ -1,5 +1,6 @@
 // The `farm doctor` checks: turns server facts into findings with hints. Pure.
 import type { Cidr, Ipv4 } from '../../base/addresses.ts';
+import { tunnelPort } from '../../cluster/tunnel.ts';
 import type { DamagedImage } from '../../image/manifest.ts';
 import { cidrText, type Farm, type Network } from '../config/farm.ts';
 import { configWarnings } from '../config/warnings.ts';
@@ -214,7 +215,9 @@ function firewall(farm: Farm, { firewall: rules }: ServerFacts): readonly Findin
       check: 'firewall',
       state: 'warn',
       says: `${rules.join('; ')}`,
-      remedy: `allow from the nodes: ${[...all, '111/tcp', '111/udp', '123/udp', '4045-4046/tcp', '4045-4046/udp'].join(' ')}`,
+      remedy: farm.sealed
+        ? `allow from the nodes: ${[...all.filter((port) => !port.startsWith('2049/')), '123/udp', `${tunnelPort}/udp`].join(' ')}, and everything on the interface farm-*`
+        : `allow from the nodes: ${[...all, '111/tcp', '111/udp', '123/udp', '4045-4046/tcp', '4045-4046/udp'].join(' ')}`,
     },
   ];
 }

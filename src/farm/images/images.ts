@@ -69,6 +69,10 @@ export class Images {
     );
   }
 
+  opensTunnel(version: ImageVersion): boolean {
+    return readManifest(join(this.directory, version))?.initramfs?.opensTunnel === true;
+  }
+
   /** Replaces the overlays for subsequent lookups. */
   replaceOverlay(overlay: readonly OverlayFile[]): void {
     if (overlay === this.overlay) return;

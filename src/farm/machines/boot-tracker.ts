@@ -73,9 +73,11 @@ export class BootTracker {
   private readonly instructions = new CommonInstructions();
   private readonly orderKey: Buffer;
   private readonly lastNics: LastNics;
+  private readonly hasLiveTunnel: BootEnvironment['hasLiveTunnel'];
 
   constructor(live: LiveFarm, clock: Clock, log: Log, environment: BootEnvironment) {
     this.live = live;
+    this.hasLiveTunnel = environment.hasLiveTunnel;
     this.clock = clock;
     this.log = log;
     this.bootStateStore = new BootStateStore(live.directory, log);
@@ -96,6 +98,7 @@ export class BootTracker {
     const { byName, byMac } = this.live.published;
     const node = host?.name === undefined ? mac && byMac.get(mac) : byName.get(host.name);
     if (node === undefined) return true;
+    if (this.runsSealed(node)) return false;
     // UEFI asks the boot server from port 4011, after a DISCOVER from port 68.
     if (sourcePort > lastPrivilegedPort) return event === 'dhcp.boot-server' && !this.sessions.requiresSignature(node);
     const isExpectedRoute = relay === undefined || node.network.link.kind !== 'direct';
@@ -110,6 +113,13 @@ export class BootTracker {
     return true;
   }
 
+  /** Returns true if a node is running behind its tunnel. What comes in its name from outside is then an intruder's. */
+  runsSealed(node: Node): boolean {
+    if (this.hasLiveTunnel?.(node.name) !== true) return false;
+    const stage = this.machineOf(node)?.stage;
+    return stage === 'root' || stage === 'agent' || stage === 'up';
+  }
+
   /** Records the confirmed key of a node's initramfs. Returns `boots: true` if this is the first sign of a new boot. */
   registeredKey(node: Node, key: string): { readonly boots: boolean } {
     const boots = runningStages.some((stage) => stage === this.machineOf(node)?.stage);
@@ -122,7 +132,7 @@ export class BootTracker {
   /** Records a boot file fetch. Ignored while the node is running, since the fetch then comes from a user. */
   fetched(client: Ipv4, stage: BootStage, detail: string): void {
     const node = this.live.published.byAddress.get(client);
-    if (node === undefined) return;
+    if (node === undefined || this.runsSealed(node)) return;
     const isUser = this.sessions.seesDhcpOf(node)
       ? this.sessions.requiresSignature(node)
       : this.sessions.isRunning(node);

@@ -15,6 +15,7 @@ import {
 import type { MemberState } from '../../cluster/members.ts';
 import { readFacts, readHardware } from '../../cluster/messages/server/facts.ts';
 import type { MemberReport } from './cluster-view.ts';
+import type { FarmSeal, NodeSeal, Refusal } from './seal-status.ts';
 import type { AgentSummary, FarmStatus, NodeStatus, RoomProgress, UnknownMachine } from './status.ts';
 
 /** Maps each union member to itself, so the compiler checks completeness. */
@@ -51,7 +52,10 @@ export function readStatus(value: unknown): FarmStatus {
     serving: flag(from, 'serving'),
     nodes: list(from, 'nodes', all, readNode),
     unknown: list(from, 'unknown', all, readUnknownMachine),
-    ...omitUndefined({ progress: optionalField(from, 'progress', readProgress) }),
+    ...omitUndefined({
+      progress: optionalField(from, 'progress', readProgress),
+      seal: optionalField(from, 'seal', readFarmSeal),
+    }),
   };
 }
 
@@ -81,8 +85,28 @@ function readNode(value: unknown): NodeStatus {
     ...omitUndefined({
       reached: optionalField(from, 'reached', readByStage),
       waiting: optionalField(from, 'waiting', flag),
+      seal: optionalField(from, 'seal', readNodeSeal),
     }),
   };
+}
+
+function readFarmSeal(status: Fields, name: string): FarmSeal {
+  const from = fields(status.get(name), name);
+  return { isSealed: flag(from, 'isSealed'), pending: optionalField(from, 'pending', readRefusal) };
+}
+
+function readNodeSeal(node: Fields, name: string): NodeSeal {
+  const from = fields(node.get(name), name);
+  return {
+    attested: optionalField(from, 'attested', flag),
+    secureBoot: optionalField(from, 'secureBoot', flag),
+    refused: optionalField(from, 'refused', readRefusal),
+  };
+}
+
+function readRefusal(parent: Fields, name: string): Refusal {
+  const from = fields(parent.get(name), name);
+  return { reason: text(from, 'reason'), hint: optionalField(from, 'hint', text) };
 }
 
 function readByStage(parent: Fields, name: string): Record<string, number> {

@@ -6,6 +6,7 @@ import { type Farm, macsOf, type Node } from '../config/farm.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import type { MemberReport } from './cluster-view.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
+import type { FarmSeal, NodeSeal } from './seal-status.ts';
 
 /** The part of an agent's report that the status shows. */
 export interface AgentSummary
@@ -39,6 +40,7 @@ export interface NodeStatus {
   readonly agent?: AgentSummary | undefined;
   /** This node's gossip state. */
   readonly cluster?: MemberReport | undefined;
+  readonly seal?: NodeSeal | undefined;
 }
 
 export interface UnknownMachine {
@@ -62,6 +64,8 @@ export interface FarmStatus {
   readonly nodes: readonly NodeStatus[];
   /** Unregistered DHCP clients, most recent first. */
   readonly unknown: readonly UnknownMachine[];
+  /** Only if a running server is sealed, or is about to be. */
+  readonly seal?: FarmSeal;
   /** Absent if no server runs. */
   readonly progress?: RoomProgress;
   /** Overlay files that the running server found unusable for some or all nodes. */
@@ -79,6 +83,19 @@ export interface AgentReports {
 }
 
 export const noAgentReports: AgentReports = { reports: new Map(), memberReport: () => undefined };
+
+/** How long a node may need its root after the server last heard of it, while it starts or shuts down. */
+const rootUseMs: Partial<Record<NodeStatus['stage'], number>> = {
+  root: 120_000,
+  agent: Number.POSITIVE_INFINITY,
+  up: Number.POSITIVE_INFINITY,
+  leaving: 30_000,
+};
+
+/** Returns true if the node would hang without its server. */
+export function usesItsRoot({ stage, lastSeen = 0 }: NodeStatus, now: number): boolean {
+  return now - lastSeen < (rootUseMs[stage] ?? Number.NEGATIVE_INFINITY);
+}
 
 export function farmStatus(
   farm: Farm,

@@ -45,6 +45,9 @@ const timestampSlackMs = 20;
 export class LiveFarm {
   readonly directory: string;
   readonly key: Buffer;
+  /** What farm.yaml says. The published farm keeps its `sealed` until `applySealed`. */
+  isSealedInFile = false;
+  private sealed: boolean | undefined;
   private readonly options: LiveFarmOptions;
   private current: Published;
   /** The published farm's rendered files, if received in packed form. */
@@ -66,6 +69,7 @@ export class LiveFarm {
     this.directory = options.directory;
     this.key = readKey(options.directory);
     this.current = this.applyReading(readFarm(this.nextRequest()));
+    this.sealed = this.current.farm.sealed;
   }
 
   /** The last valid farm. */
@@ -109,11 +113,12 @@ export class LiveFarm {
   private nextRequest(): FarmReadRequest {
     const { directory, builtinOverlay, accounts } = this.options;
     this.readAt = Date.now();
-    return { directory, builtinOverlay, accounts, key: this.key, before: this.goodSources };
+    return { directory, builtinOverlay, accounts, key: this.key, sealed: this.sealed, before: this.goodSources };
   }
 
   /** Logs warnings and new errors, and returns the farm to publish. */
-  private applyReading({ farm, accountWarnings, warnings, files, map, faults, good, packed }: FarmReading): Published {
+  private applyReading(reading: FarmReading): Published {
+    const { farm, accountWarnings, warnings, files, map, faults, good, packed } = reading;
     const { programFiles, log } = this.options;
     for (const warning of accountWarnings) log('warn', 'users.doubtful', { warning });
     for (const { says, remedy } of configWarnings(farm))
@@ -127,6 +132,7 @@ export class LiveFarm {
     this.overlayProblems = faults;
     this.goodSources = good;
     this.packed = packed;
+    this.isSealedInFile = reading.isSealedInFile;
     return { farm, overlay: [...files, ...programFiles], openmosixMap: map.text, ...indexFarm(farm) };
   }
 
@@ -163,6 +169,13 @@ export class LiveFarm {
   readNow(): Promise<void> {
     this.reloadSoon();
     return this.reloads.done;
+  }
+
+  /** Publishes the farm with this `sealed`, unless farm.yaml is invalid. */
+  async applySealed(sealed: boolean): Promise<void> {
+    this.sealed = sealed;
+    await this.readNow();
+    this.sealed = this.current.farm.sealed;
   }
 
   /** Resolves once all changes detected so far are published or rejected. */

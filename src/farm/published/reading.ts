@@ -15,20 +15,24 @@ export interface FarmReadRequest {
   /** Directory of passwd, group and shadow for `users_from_server`. */
   readonly accounts: string | undefined;
   readonly key: Buffer;
+  /** Overrides `sealed` of farm.yaml. */
+  readonly sealed?: boolean | undefined;
   /** The last good version of each overlay file, by its path. */
   readonly before: ReadonlyMap<string, OverlaySource>;
 }
 
 export interface FarmReading extends FarmOverlay {
   readonly farm: Farm;
+  readonly isSealedInFile: boolean;
   readonly accountWarnings: readonly string[];
   /** `files` as received from a worker, if any. */
   readonly packed?: PackedList;
 }
 
 /** Throws `FarmError` for anything but overlay file errors. */
-export function readFarm({ directory, builtinOverlay, accounts, key, before }: FarmReadRequest): FarmReading {
-  const written = loadFarm(directory);
+export function readFarm({ directory, builtinOverlay, accounts, key, sealed, before }: FarmReadRequest): FarmReading {
+  const loaded = loadFarm(directory);
+  const written = { ...loaded, sealed: sealed ?? loaded.sealed, batch: sealed === true ? undefined : loaded.batch };
   const found = readServerAccounts(written, accounts);
   const farm = found === undefined ? written : withServerAccounts(written, found);
   const keys = hostKeys(directory, key);
@@ -38,7 +42,7 @@ export function readFarm({ directory, builtinOverlay, accounts, key, before }: F
     ...fault,
     cause: { code, message },
   }));
-  return { ...overlay, faults, farm, accountWarnings: found?.warnings ?? [] };
+  return { ...overlay, faults, farm, isSealedInFile: loaded.sealed, accountWarnings: found?.warnings ?? [] };
 }
 
 /** Returns the files in chunks: 1,000 nodes have 5,000, too many to unpack at once. */

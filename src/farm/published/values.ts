@@ -1,6 +1,7 @@
 // Builds the overlay template context. See docs/reference/templates.md.
 import { createHmac } from 'node:crypto';
 import { type Ipv4, ipv4FromNumber, type Mac } from '../../base/addresses.ts';
+import { tunnelAddress } from '../../cluster/tunnel.ts';
 import type { RenderContext } from '../../overlay/render.ts';
 import type { UserAccount } from '../config/accounts.ts';
 import { type Farm, type FarmOption, fqdn, type Network, type Node, type Profile, serverName } from '../config/farm.ts';
@@ -25,6 +26,7 @@ export function templateValues(
       name: farm.name,
       ...(farm.domain === '' ? {} : { domain: farm.domain }),
       httpPort: farm.httpPort,
+      sealed: farm.sealed,
       servers: main === undefined ? [] : [{ name: server, fqdn: fqdn(farm, { name: server }), address: main.server }],
       addresses: [...new Set(farm.networks.map((network) => network.server))],
       nameServers: [...new Set(farm.networks.flatMap(({ nameServers }) => nameServers))],
@@ -64,7 +66,7 @@ function derivedHostKey(key: Buffer, node: string): HostKey {
 
 /** Nodes share their network and profile objects, so a template is rendered once per distinct input. */
 function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey): RenderContext['nodes'] {
-  const network = memoized(networkValues);
+  const network = memoized((of: Network) => networkValues(of, farm.sealed));
   const profile = memoized((of: Profile) => ({
     shared: of.shared.map(({ path, access: { readOnly, squash, anonuid, anongid } }) => ({
       path,
@@ -120,8 +122,9 @@ function memoized<Key extends object, Value>(make: (key: Key) => Value): (key: K
   };
 }
 
-function networkValues({ name, subnet, server, router }: Network): object {
-  return { name, prefix: subnet.prefix, server, ...(router === undefined ? {} : { router }) };
+function networkValues({ name, subnet, server, router }: Network, sealed: boolean): object {
+  const nfsServer = sealed ? tunnelAddress : server;
+  return { name, prefix: subnet.prefix, server, nfsServer, ...(router === undefined ? {} : { router }) };
 }
 
 function isIn(path: string, directory: string): boolean {

@@ -25,6 +25,8 @@ import { type Node, tagClient } from '../config/farm.ts';
 import { findShared, firstSharedOwner, mountable, type SharedPath } from '../config/shared.ts';
 import type { Images, ImageVersion } from '../images/images.ts';
 import type { FollowedFarm, Published } from '../published/live.ts';
+import { CallerChecks } from '../sealed/file-access.ts';
+import type { Logins } from '../sealed/seal.ts';
 import { holdJournals, isHeld } from './backup-hold.ts';
 import { removingPrivate } from './private-directories.ts';
 import { SharedTrees } from './shared-trees.ts';
@@ -60,6 +62,9 @@ export class NodeViews implements NfsExports {
   /** Missing image versions that were logged already, by node. */
   private readonly gone = new Map<string, ImageVersion>();
   private readonly watcher: FSWatcher;
+  private logins: Logins = new Map();
+  /** Only in a sealed farm. */
+  private callerChecks: CallerChecks | undefined;
   private holding: NodeJS.Timeout | undefined;
 
   constructor(live: FollowedFarm, images: Images, clock: Clock, log: Log) {
@@ -73,6 +78,7 @@ export class NodeViews implements NfsExports {
       clock,
       () => live.published.farm.reserve,
     );
+    this.renewCallerChecks();
     live.onPublish((published) => this.republish(published));
     const top = dirname(privateDirectory(live.directory, 'n'));
     makeOwnedDirectory(top, 0o700);
@@ -100,6 +106,8 @@ export class NodeViews implements NfsExports {
     if (!acceptsSourcePort(common?.shared.access ?? node.profile.rootAccess, port)) return undefined;
     if (common !== undefined) {
       const { owner, access } = common.shared;
+      // MOUNT checks no permissions, so a subdirectory would be a way past a closed home.
+      if (this.callerChecks !== undefined && common.within !== '') return undefined;
       return { owner, tree: this.sharedTree(node, common.shared), access, within: common.within };
     }
     this.work.check(node.name);
@@ -109,6 +117,7 @@ export class NodeViews implements NfsExports {
     // The node is booting, so its unlinked files are no longer open.
     if (named !== undefined) view.store.leftOpen.removeFrom(view.tree);
     const within = named === undefined ? path : rest.join('/');
+    if (this.callerChecks !== undefined && /[^/]/.test(within)) return undefined;
     return { owner: node.id, tree: view.tree, access: node.profile.rootAccess, within };
   };
 
@@ -120,7 +129,9 @@ export class NodeViews implements NfsExports {
     this.work.check(node.name);
     const version = this.lastVersion(node);
     const tree = version === undefined ? undefined : this.opened(node, version)?.tree;
-    return tree?.generation === generation ? { tree, access: node.profile.rootAccess } : undefined;
+    if (tree?.generation !== generation) return undefined;
+    const access = node.profile.rootAccess;
+    return { tree, access, checkCaller: this.callerChecks?.of(node.name, undefined, access) };
   };
 
   readonly paths = (client: Ipv4): readonly string[] => {
@@ -146,7 +157,19 @@ export class NodeViews implements NfsExports {
 
   private sharedView(node: Node, owner: number): ServedTree | undefined {
     const shared = mountable(node.profile).find((each) => each.owner === owner);
-    return shared === undefined ? undefined : { tree: this.sharedTree(node, shared), access: shared.access };
+    if (shared === undefined) return undefined;
+    const { path, access } = shared;
+    return { tree: this.sharedTree(node, shared), access, checkCaller: this.callerChecks?.of(node.name, path, access) };
+  }
+
+  setLogins(logins: Logins): void {
+    this.logins = logins;
+    this.callerChecks?.setLogins(logins);
+  }
+
+  private renewCallerChecks(): void {
+    const { farm } = this.live.published;
+    this.callerChecks = farm.sealed ? new CallerChecks(farm, this.logins) : undefined;
   }
 
   private sharedTree(node: Node, shared: SharedPath): Tree {
@@ -208,6 +231,7 @@ export class NodeViews implements NfsExports {
   }
 
   private republish(published: Published): void {
+    this.renewCallerChecks();
     this.images.replaceOverlay(published.overlay);
     for (const name of new Set([...this.open.keys(), ...this.work.busy])) this.enqueue(name, () => this.renew(name));
     this.shared.keep(new Set(published.farm.profiles.flatMap((profile) => mountable(profile).map(({ path }) => path))));

@@ -25,7 +25,7 @@ const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FS
 
 /** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
-  Partial<Pick<Farm, 'batch'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
+  Partial<Pick<Farm, 'batch' | 'sealed'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
 
 export function unitText(
   farm: UnitFarm,
@@ -33,7 +33,7 @@ export function unitText(
 ): string {
   const { directory, name } = farm;
   const isSharing = farm.profiles.some(({ shared }) => shared.length > 0);
-  const open = sockets.length === 0 ? networkCapabilities : rawSocketCapabilities;
+  const open = sockets.length === 0 || farm.sealed === true ? networkCapabilities : rawSocketCapabilities;
   const capabilities = user === undefined || isSharing ? [...open, ...fileCapabilities] : open;
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
   // /etc/shadow is also needed to detect disabled accounts. The capabilities granted for shared paths already allow
@@ -67,8 +67,10 @@ export function unitText(
     `ReadWritePaths=${quoted(escapeSpecifiers(directory))}`,
     'ProtectHome=read-only',
     ...(inTemporary ? [] : ['PrivateTmp=yes']),
-    // These forbid device files, which nodes may create in shared paths.
-    ...(isSharing ? [] : ['PrivateDevices=yes', 'ProtectClock=yes']),
+    // For wireguard-go, on a kernel without WireGuard.
+    ...(farm.sealed === true ? ['RuntimeDirectory=wireguard', 'RuntimeDirectoryPreserve=yes'] : []),
+    // These forbid device files, which nodes may create in shared paths, and /dev/net/tun.
+    ...(isSharing || farm.sealed === true ? [] : ['PrivateDevices=yes', 'ProtectClock=yes']),
     'ProtectKernelTunables=yes',
     'ProtectKernelModules=yes',
     'ProtectKernelLogs=yes',

@@ -8,5 +8,7 @@ int main(int count, char **words) {
   signal(SIGPIPE, SIG_IGN);
   if ((count == 4 || count == 5) && strcmp(words[1], "get") == 0) return get(words[2], words[3], words[4]);
   if (count == 5 && strcmp(words[1], "preload") == 0) return preload(words[2], atoi(words[3]), words[4]);
-  fail("usage: farm-pack get URL PIECE_LIST [OUTPUT], or farm-pack preload ROOT NFS_PORT DSTADDR_FILE < PACK");
+  if (count == 6 && strcmp(words[1], "tunnel") == 0) return tunnel(words[2], words[3], words[4], words[5]);
+  fail("usage: farm-pack get URL PIECE_LIST [OUTPUT], or farm-pack preload ROOT NFS_PORT DSTADDR_FILE < PACK, "
+       "or farm-pack tunnel INTERFACE SERVER_KEY SERVER_ADDRESS TUNNEL_ADDRESS");
 }

@@ -1,5 +1,6 @@
 // farm-pack runs in the initramfs. It downloads a file of an image from other nodes and serves it to them, and loads a
-// boot pack into the page cache of the NFS root. docs/decisions/boot-pack.md has the reasons.
+// boot pack into the page cache of the NFS root. docs/decisions/boot-pack.md has the reasons. It also sets the keys of
+// a sealed node's tunnel.
 #pragma once
 #include <netinet/in.h>
 #include <pthread.h>
@@ -89,3 +90,6 @@ bool load_range(struct nfs_reads *reads, const struct packed_file *file, uint64_
 
 // preload.c
 int preload(const char *root, int port, const char *dstaddr);
+
+// tunnel.c
+int tunnel(const char *interface, const char *server_key, const char *endpoint, const char *inner);

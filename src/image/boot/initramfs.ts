@@ -135,6 +135,7 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
     registersKey: true,
     reportsModules: true,
     usesPeers: program !== undefined,
+    opensTunnel: program !== undefined && (index.paths.has('wireguard') || index.builtin.has('wireguard')),
   };
   return { bytes: Buffer.concat([microcodeArchive(options.firmwareDirectory, options.epoch), bytes]), about };
 }

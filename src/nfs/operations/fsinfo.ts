@@ -32,13 +32,13 @@ function serverInfo({ transferMax: transfer, fileSizeMax: fileSize }: ProtocolLi
 }
 
 export function fsstat(request: Request, handle: FileHandle): FsstatResult {
-  return inspect(request, handle, ({ tree }) => ({ space: tree.space() }));
+  return inspect(request, handle, ({ tree }) => ({ space: tree.space() }), 'attributes');
 }
 
 export function fsinfo(request: Request, handle: FileHandle): FsinfoResult {
-  return inspect(request, handle, () => ({ info: serverInfo(request.limits) }));
+  return inspect(request, handle, () => ({ info: serverInfo(request.limits) }), 'attributes');
 }
 
 export function pathconf(request: Request, handle: FileHandle): PathconfResult {
-  return inspect(request, handle, () => ({ linkMax, nameMax }));
+  return inspect(request, handle, () => ({ linkMax, nameMax }), 'attributes');
 }

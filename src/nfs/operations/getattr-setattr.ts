@@ -18,7 +18,7 @@ import type { AccessResult, ChangeResult, GetattrResult } from './results.ts';
 
 export function getattr(request: Request, handle: FileHandle): GetattrResult {
   try {
-    return { status: 'OK', attributes: openObject(request, handle) };
+    return { status: 'OK', attributes: openObject(request, handle, 'attributes') };
   } catch (error) {
     return { status: statusFor(request, error) };
   }

@@ -1,0 +1,24 @@
+// What commands see of a sealed farm, and ask of it.
+
+/** The control socket's path for `farm node enroll`. */
+export const enrollPath = '/enroll';
+
+export interface Refusal {
+  readonly reason: string;
+  readonly hint?: string | undefined;
+}
+
+export interface NodeSeal {
+  /** True if the node proves each boot with its TPM; undefined until it is enrolled. */
+  readonly attested?: boolean | undefined;
+  /** What the node said at its last boot. */
+  readonly secureBoot?: boolean | undefined;
+  /** Why the last machine that claimed to be this node got no tunnel, unless the node is running. */
+  readonly refused?: Refusal | undefined;
+}
+
+export interface FarmSeal {
+  readonly isSealed: boolean;
+  /** Set while farm.yaml says otherwise: why the server has not followed it yet. */
+  readonly pending?: Refusal | undefined;
+}

@@ -1,0 +1,139 @@
+// Keeps the WireGuard peers in step with the nodes' keys, and knows which tunnels are alive.
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage, FarmError } from '../../base/errors.ts';
+import type { Log } from '../../base/log.ts';
+import { tunnelAddress } from '../../cluster/tunnel.ts';
+import type { TunnelPeer, WireGuardInterface } from './wireguard.ts';
+
+const pollIntervalMs = 2000;
+
+/** Nodes send a keepalive every two seconds. Raising this delays the quick reboot of a node without a TPM. */
+const deadAfterMs = 8000;
+
+/**
+ * A silent node is sent datagrams for this long, which make the server start a handshake. The node's own handshakes fail
+ * if its clock was set back, and come late if the server has restarted.
+ */
+const wakeForMs = 200_000;
+const discardPort = 9;
+
+/** A firewall that is reloaded flushes all tables. */
+const filterIntervalMs = 30_000;
+
+interface Traffic {
+  readonly bytes: number;
+  /** The last poll that found new bytes, by the monotonic clock. */
+  readonly heardAt: number;
+}
+
+export class Tunnels {
+  private readonly link: WireGuardInterface;
+  private readonly peers: () => readonly TunnelPeer[];
+  private readonly log: Log;
+  private readonly waker = createSocket('udp4');
+  private traffic = new Map<string, Traffic>();
+  private polledAt = 0;
+  private filteredAt = performance.now();
+  /** Changes of the interface run one at a time. */
+  private queue: Promise<unknown> = Promise.resolve();
+  /** An update that has not started yet, which later callers share. */
+  private nextUpdate: Promise<void> | undefined;
+  private timer: NodeJS.Timeout | undefined;
+  private isClosed = false;
+  private isBroken = false;
+
+  constructor(link: WireGuardInterface, peers: () => readonly TunnelPeer[], log: Log) {
+    this.link = link;
+    this.peers = peers;
+    this.log = log;
+  }
+
+  /** Throws `FarmError` `sealed.tunnel`. */
+  async open(): Promise<void> {
+    await this.link.open();
+    await this.update();
+    await once(this.waker.bind(0, tunnelAddress), 'listening');
+    for (const peer of this.peers()) this.wake(peer);
+    await this.poll();
+  }
+
+  /** Resolves when the interface has the current peers. */
+  update(): Promise<void> {
+    this.nextUpdate ??= this.enqueue(() => {
+      this.nextUpdate = undefined;
+      return this.link.setPeers(this.peers());
+    });
+    return this.nextUpdate;
+  }
+
+  /** A tunnel that the server has only just got counts as alive. */
+  isAlive(key: string): boolean {
+    const heardAt = this.traffic.get(key)?.heardAt;
+    return heardAt === undefined || this.polledAt - heardAt < deadAfterMs;
+  }
+
+  /** Waits until the tunnel is dead, or has shown that it is not. */
+  async diesSoon(key: string): Promise<boolean> {
+    const deadline = performance.now() + deadAfterMs + 2 * pollIntervalMs;
+    while (this.isAlive(key) && !this.isClosed && performance.now() < deadline) await delay(100);
+    return !this.isAlive(key);
+  }
+
+  private enqueue(task: () => Promise<void>): Promise<void> {
+    const done = this.queue.then(() => (this.isClosed ? undefined : task()));
+    this.queue = done.catch(() => {}); // the caller gets the error
+    return done;
+  }
+
+  private async poll(): Promise<void> {
+    await this.enqueue(() => this.readTraffic().catch((error: unknown) => this.reopen(error)));
+    if (!this.isClosed) this.timer = setTimeout(() => void this.poll(), pollIntervalMs);
+  }
+
+  private async readTraffic(): Promise<void> {
+    const received = await this.link.receivedBytes();
+    const now = performance.now();
+    const traffic = new Map<string, Traffic>();
+    for (const peer of this.peers()) {
+      const bytes = received.get(peer.key) ?? 0;
+      const last = this.traffic.get(peer.key);
+      const current = last?.bytes === bytes ? last : { bytes, heardAt: now };
+      traffic.set(peer.key, current);
+      if (now - current.heardAt > pollIntervalMs * 1.5 && now - current.heardAt < wakeForMs) this.wake(peer);
+    }
+    this.traffic = traffic;
+    this.polledAt = now;
+    if (now - this.filteredAt < filterIntervalMs) return;
+    this.filteredAt = now;
+    await this.link.filter();
+  }
+
+  private wake({ address }: TunnelPeer): void {
+    this.waker.send('', discardPort, address, () => {}); // it fails for a node that is off
+  }
+
+  /** Somebody has deleted the interface, or wireguard-go has exited. */
+  private async reopen(cause: unknown): Promise<void> {
+    try {
+      await this.link.open();
+      await this.link.setPeers(this.peers());
+      this.traffic.clear();
+      this.isBroken = false;
+      this.log('warn', 'sealed.reopened', { interface: this.link.name, reason: errorMessage(cause) });
+    } catch (error) {
+      const hint = error instanceof FarmError ? error.hint : undefined;
+      if (!this.isBroken) this.log('error', 'sealed.failed', { error: errorMessage(error), hint });
+      this.isBroken = true;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    clearTimeout(this.timer);
+    this.waker.close();
+    await this.queue;
+    await this.link.close();
+  }
+}

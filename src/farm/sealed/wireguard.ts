@@ -1,0 +1,181 @@
+// The server's WireGuard interface, with its route and the filter that keeps other interfaces from its address.
+import { type ChildProcess, spawn } from 'node:child_process';
+import { createHash, createHmac, createPrivateKey, createPublicKey } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { errorMessage, FarmError } from '../../base/errors.ts';
+import { isInstalled, ProgramError, run } from '../../base/processes.ts';
+import { tunnelAddress, tunnelPort } from '../../cluster/tunnel.ts';
+
+/** The programs that a sealed server runs, with their Debian packages. */
+const packagesByProgram = { ip: 'iproute2', wg: 'wireguard-tools', nft: 'nftables' } as const;
+
+const routingTable = String(tunnelPort);
+const filterTable = 'ip farm_sealed';
+const userspaceTimeoutMs = 10_000;
+
+/** The PKCS #8 header of an X25519 private key (RFC 8410). */
+const pkcs8Header = Buffer.from('302e020100300506032b656e04220420', 'hex');
+
+export interface TunnelPeer {
+  /** The public key, in hex. */
+  readonly key: string;
+  readonly address: string;
+}
+
+function missingPrograms(): readonly string[] {
+  return Object.entries(packagesByProgram).flatMap(([program, name]) => (isInstalled(program) ? [] : [name]));
+}
+
+/** Returns the Debian packages that this machine needs to serve a sealed farm. */
+export async function missingTunnelPackages(): Promise<readonly string[]> {
+  const inKernel =
+    existsSync('/sys/module/wireguard') || (isInstalled('modinfo') && (await succeeds('modinfo', ['wireguard'])));
+  return [...missingPrograms(), ...(inKernel || isInstalled('wireguard-go') ? [] : ['wireguard-go'])];
+}
+
+export class WireGuardInterface {
+  readonly name: string;
+  /** In hex. */
+  readonly publicKey: string;
+  private readonly privateKey: Buffer;
+  private userspace: ChildProcess | undefined;
+
+  constructor(farmDirectory: string, farmKey: Buffer) {
+    // wireguard-go's sockets are named after the interface, and are shared by all network namespaces.
+    this.name = `farm-${createHash('sha256').update(farmDirectory).digest('hex').slice(0, 8)}`;
+    this.privateKey = createHmac('sha256', farmKey).update('wireguard').digest();
+    const key = createPrivateKey({ key: Buffer.concat([pkcs8Header, this.privateKey]), format: 'der', type: 'pkcs8' });
+    this.publicKey = createPublicKey(key).export({ format: 'der', type: 'spki' }).subarray(-32).toString('hex');
+  }
+
+  /** Creates the interface, replacing one that a killed server has left. Throws `FarmError` `sealed.tunnel`. */
+  async open(): Promise<void> {
+    try {
+      const missing = missingPrograms().join(' ');
+      if (missing !== '')
+        throw new FarmError('program.missing', `not installed: ${missing}`, `apt-get install ${missing}`);
+      await this.removeLink();
+      await this.addLink();
+      await this.configure(
+        `[Interface]\nPrivateKey = ${this.privateKey.toString('base64')}\nListenPort = ${tunnelPort}\n`,
+      );
+      await run('ip', ['link', 'set', this.name, 'up']);
+      await this.filter();
+      await run('ip', ['address', 'add', `${tunnelAddress}/32`, 'dev', this.name]);
+      await run('ip', ['route', 'replace', 'default', 'dev', this.name, 'table', routingTable]);
+      if ((await run('ip', ['rule', 'show', 'table', routingTable])).length === 0)
+        await run('ip', ['rule', 'add', 'from', tunnelAddress, 'table', routingTable]);
+    } catch (error) {
+      this.userspace?.kill();
+      const hint =
+        error instanceof FarmError && error.code === 'program.missing'
+          ? error.hint
+          : `it needs CAP_NET_ADMIN (run farm unit again) and UDP port ${tunnelPort}, so a machine can serve one sealed farm`;
+      throw new FarmError('sealed.tunnel', `cannot set up WireGuard: ${errorMessage(error)}`, hint, error);
+    }
+  }
+
+  /** Linux accepts packets for any of its addresses on any interface. */
+  async filter(): Promise<void> {
+    const rules = [
+      `add table ${filterTable}`,
+      `flush table ${filterTable}`,
+      `add chain ${filterTable} input { type filter hook input priority 0; }`,
+      `add rule ${filterTable} input ip daddr ${tunnelAddress} iifname != { "lo", "${this.name}" } drop`,
+    ];
+    await run('nft', [rules.join('; ')]);
+  }
+
+  /** Makes these the only peers. The sessions of those that stay are kept. */
+  async setPeers(peers: readonly TunnelPeer[]): Promise<void> {
+    const known = await this.receivedBytes();
+    const wanted = new Set(peers.map(({ key }) => key));
+    const removed = [...known.keys()].filter((key) => !wanted.has(key));
+    if (removed.length > 0)
+      await run('wg', ['set', this.name, ...removed.flatMap((key) => ['peer', base64(key), 'remove'])]);
+    const added = peers
+      .filter(({ key }) => !known.has(key))
+      .map(
+        ({ key, address }) =>
+          `[Peer]\nPublicKey = ${base64(key)}\nAllowedIPs = ${address}/32\nEndpoint = ${address}:${tunnelPort}\n`,
+      );
+    if (added.length > 0) await this.configure(added.join(''));
+  }
+
+  /** Returns the number of authentic bytes from each peer, by key. */
+  async receivedBytes(): Promise<Map<string, number>> {
+    const lines = (await run('wg', ['show', this.name, 'transfer'])).toString().split('\n');
+    return new Map(
+      lines.flatMap((line) => {
+        const [key = '', bytes] = line.split('\t');
+        return bytes === undefined ? [] : [[Buffer.from(key, 'base64').toString('hex'), Number(bytes)] as const];
+      }),
+    );
+  }
+
+  async close(): Promise<void> {
+    await this.removeLink();
+    await run('ip', ['rule', 'delete', 'from', tunnelAddress, 'table', routingTable]);
+    await run('nft', [`add table ${filterTable}; delete table ${filterTable}`]);
+  }
+
+  /** A child's stdin is a socket, which wg cannot open by name, so cat makes a pipe of it. */
+  private async configure(text: string): Promise<void> {
+    await run('sh', ['-c', 'cat | wg addconf "$1" /dev/stdin', 'sh', this.name], { input: text });
+  }
+
+  private async addLink(): Promise<void> {
+    try {
+      await run('ip', ['link', 'add', this.name, 'type', 'wireguard']);
+    } catch (error) {
+      if (!(error instanceof ProgramError) || !/Unknown device type|not supported/.test(error.message)) throw error;
+      await this.startUserspace();
+    }
+  }
+
+  private async startUserspace(): Promise<void> {
+    if (!isInstalled('wireguard-go'))
+      throw new FarmError('program.missing', 'this kernel has no WireGuard', 'apt-get install wireguard-go');
+    const child = spawn('wireguard-go', ['--foreground', this.name], { stdio: ['ignore', 'ignore', 'pipe'] });
+    this.userspace = child;
+    let stderr = '';
+    child.stderr.on('data', (chunk) => {
+      stderr = `${stderr}${chunk}`.slice(-400);
+    });
+    child.on('error', (error) => {
+      stderr = errorMessage(error);
+    });
+    const deadline = performance.now() + userspaceTimeoutMs;
+    while (!(await succeeds('wg', ['show', this.name, 'listen-port']))) {
+      if (child.exitCode !== null || performance.now() > deadline)
+        throw new Error(
+          `wireguard-go did not start: ${stderr.trim() || 'can it open /dev/net/tun and /run/wireguard?'}`,
+        );
+      await delay(20);
+    }
+  }
+
+  /** wireguard-go exits when its interface goes, and removes its socket, which its successor needs. */
+  private async removeLink(): Promise<void> {
+    if (await succeeds('ip', ['link', 'show', this.name])) await run('ip', ['link', 'delete', this.name]);
+    const deadline = performance.now() + userspaceTimeoutMs;
+    while (performance.now() < deadline && (await succeeds('wg', ['show', this.name, 'listen-port']))) await delay(20);
+    this.userspace?.kill();
+    this.userspace = undefined;
+  }
+}
+
+function base64(hex: string): string {
+  return Buffer.from(hex, 'hex').toString('base64');
+}
+
+function succeeds(program: string, args: readonly string[]): Promise<boolean> {
+  return run(program, args).then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof ProgramError) return false;
+      throw error;
+    },
+  );
+}
