@@ -85,18 +85,8 @@ export async function buildInitramfs(options: InitramfsOptions): Promise<Initram
   add({ path: 'dev/null', mode: 0o666, kind: 'character', major: 1, minor: 3 });
   await addBusybox(options, add);
   add({ path: 'init', mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs/init')) });
-  add({
-    path: 'etc/udhcpc.script',
-    mode: 0o755,
-    kind: 'file',
-    data: readFileSync(join(imagesSource, 'initramfs/udhcpc.script')),
-  });
-  add({
-    path: 'etc/report-stage',
-    mode: 0o755,
-    kind: 'file',
-    data: readFileSync(join(imagesSource, 'initramfs/report-stage')),
-  });
+  for (const name of ['udhcpc.script', 'report-stage', 'tpm-quote'])
+    add({ path: `etc/${name}`, mode: 0o755, kind: 'file', data: readFileSync(join(imagesSource, 'initramfs', name)) });
   const program = packProgram();
   if (program !== undefined) add({ path: 'bin/farm-pack', mode: 0o755, kind: 'file', data: readFileSync(program) });
   if (options.modulus !== undefined)
