@@ -26,7 +26,17 @@ const parts = {
   released: releasedPackages,
   bench: [...benchPackages, ...pagePackages],
   interop: [...interopPackages, ...pagePackages],
-  boot: [...bootPackages, ...benchPackages, ...pagePackages, 'isc-dhcp-relay', 'ifupdown', 'openssh-client', 'systemd'],
+  boot: [
+    ...bootPackages,
+    ...benchPackages,
+    ...pagePackages,
+    'isc-dhcp-relay',
+    'ifupdown',
+    'openssh-client',
+    'socat',
+    'swtpm',
+    'systemd',
+  ],
 };
 
 const named = process.argv.slice(2).filter((word) => !word.startsWith('-'));

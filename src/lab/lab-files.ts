@@ -31,6 +31,11 @@ export function variablesFile(directory: string, machine: string): string {
   return join(directory, `${machine}.vars.fd`);
 }
 
+/** The state of the machine's TPM. It outlasts the lab. */
+export function tpmDirectory(directory: string, machine: string): string {
+  return join(directory, `${machine}.tpm`);
+}
+
 /** A saved machine's zstd-compressed memory; absent if it was powered off. */
 export function memoryFile(saved: string, machine: string): string {
   return join(saved, `${machine}.memory.zst`);

@@ -41,6 +41,8 @@ export interface MachineOptions {
   readonly rom?: Rom;
   /** Adds a screen, keyboard and mouse over VNC. */
   readonly screen?: boolean;
+  /** Adds a TPM 2.0, whose state stays in the lab's directory. */
+  readonly tpm?: boolean;
   /** Default: `tcg`. */
   readonly accelerator?: Accelerator | undefined;
 }
@@ -90,7 +92,7 @@ function nicDefaults({ firmware, card: nic }: MachineOptions): { readonly card: 
 export function planMachines(machines: readonly MachineOptions[]): MachinePlan[] {
   const seen = new Set<string>();
   return machines.map((machine) => {
-    const plan = { memoryMiB: 512, cpus: 1, screen: false, ...nicDefaults(machine), ...machine };
+    const plan = { memoryMiB: 512, cpus: 1, screen: false, tpm: false, ...nicDefaults(machine), ...machine };
     const minimum = minMemoryMiB[plan.firmware];
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(plan.name)) {
       throw new FarmError(
@@ -144,6 +146,7 @@ export const machineSchema: z.ZodType<MachinePlan> = z.object({
     (value) => value === 'card' || value === 'none' || (typeof value === 'string' && value.startsWith('/')),
   ),
   screen: z.boolean().default(false),
+  tpm: z.boolean().default(false),
   accelerator: z.enum(accelerators).optional(),
 });
 

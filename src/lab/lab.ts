@@ -33,6 +33,7 @@ import { enterCommand, requireNamespaces } from './namespaces.ts';
 import { networkCommands } from './network.ts';
 import { ovmfVariables } from './qemu.ts';
 import { controlSocket, machineSockets, makeSocketDirectory, removeSocketDirectory } from './socket-paths.ts';
+import { copyTpmState, requireSwtpm } from './tpm.ts';
 
 /** Kernel arguments for the machines of a lab (kernel-parameters). */
 export const labKernelArgs: string = [
@@ -245,6 +246,14 @@ function copyVariables(machine: string, saved: string | undefined, directory: st
   }
 }
 
+/** Gives the machines their UEFI variables and, in a resumed lab, their TPMs. */
+function copyMachineState({ machines, saved, directory }: LabPlan): void {
+  for (const { name, firmware } of machines) {
+    if (firmware !== 'bios') copyVariables(name, saved, directory);
+    if (saved !== undefined) copyTpmState(name, saved, directory);
+  }
+}
+
 /**
  * Starts the lab and waits until the server is ready and the machines are on. On failure, stops everything and throws
  * `FarmError` `lab.*`.
@@ -254,6 +263,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   const saved = options.saved === undefined ? undefined : resolve(options.saved);
   const machines = planMachines(options.machines);
   networkCommands(options.network, machines.length); // validates the interface name early
+  if (machines.some((machine) => machine.tpm)) requireSwtpm();
   const unshare = await requireNamespaces(machines.map((machine) => machine.card));
   if (findLab(directory) !== undefined) {
     throw new FarmError('lab.running', `a lab runs in ${directory} already`, 'end it with: farm lab down');
@@ -277,7 +287,7 @@ export async function startLab(options: LabOptions): Promise<Lab> {
   writeFileSync(planFile(directory), `${JSON.stringify(plan, undefined, 2)}\n`);
   for (const path of [serveLog(directory), ...names.map((name) => consoleLog(directory, name))])
     writeFileSync(path, '', { mode: 0o600 });
-  for (const { name, firmware } of machines) if (firmware !== 'bios') copyVariables(name, saved, directory);
+  copyMachineState(plan);
   const supervisor = options.supervisor ?? fileURLToPath(new URL('../lab/supervisor.js', import.meta.url));
   const logFile = openSync(labLog(directory), 'w', 0o600);
   // The shell is pid 1: it reaps orphans, unlike Node, and exits with the supervisor, killing the rest

@@ -1,6 +1,6 @@
 // Runs one QEMU machine of the lab: switches it on and off, resets it, and records how it ended.
 
-import type { ChildProcess } from 'node:child_process';
+import type { ChildProcess, ChildProcessWithoutNullStreams } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
@@ -12,6 +12,7 @@ import type { QemuPaths } from './qemu.ts';
 import { qemuArguments } from './qemu.ts';
 import type { Qmp } from './qmp.ts';
 import { openQmp } from './qmp.ts';
+import { startTpm } from './tpm.ts';
 
 /** Short, since a diskless machine has nothing to save. */
 const quitTimeoutMs = 3000;
@@ -25,6 +26,8 @@ interface Running {
 interface MachinePaths extends QemuPaths {
   /** Free path for the FIFO through which the machine's memory is saved and loaded. */
   readonly memory: string;
+  /** Directory with the state of the machine's TPM, if it has one. */
+  readonly tpm: string;
 }
 
 export class Machine {
@@ -111,17 +114,22 @@ export class Machine {
   private async on(more: readonly string[] = []): Promise<void> {
     if (this.running !== undefined) return;
     const args = [...qemuArguments(this.plan, this.tap, this.paths), ...more];
-    const child = spawn('qemu-system-x86_64', args, { stdio: ['pipe', 'pipe', 'pipe'] });
     const stderrLines: string[] = [];
-    const onStderr = lineSplitter((line) => {
+    const onStderr = (line: string): void => {
       stderrLines.push(line);
       this.log('warn', 'machine.qemu', { line });
-    });
-    child.stderr.on('data', onStderr);
+    };
+    const tpm = this.plan.tpm ? startTpm(this.paths.tpm, onStderr) : undefined;
+    // Node's types know that the first three are pipes only if there is no fourth.
+    const child = spawn('qemu-system-x86_64', args, {
+      stdio: ['pipe', 'pipe', 'pipe', tpm?.channel ?? 'ignore'],
+    }) as ChildProcessWithoutNullStreams;
+    child.stderr.on('data', lineSplitter(onStderr));
     const ended = new Promise<{ how: string; isClean: boolean }>((resolve) => {
       child.on('error', (error) => resolve({ how: error.message, isClean: false }));
       child.on('close', (code, signal) => resolve({ how: signal ?? `status ${code}`, isClean: code === 0 }));
-    }).then(({ how, isClean }) => {
+    }).then(async ({ how, isClean }) => {
+      await tpm?.stop();
       this.running = undefined;
       this.since = Date.now();
       this.exitReason = isClean ? undefined : [how, ...stderrLines.slice(-2)].join(': ');

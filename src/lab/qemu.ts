@@ -1,5 +1,6 @@
 // Builds the QEMU command line of one diskless PC (qemu(1)), with BIOS or UEFI.
 import type { Accelerator, MachinePlan } from './lab-plan.ts';
+import { tpmChannelFd } from './tpm.ts';
 
 /** EDK2 firmware and pristine variables from Debian's ovmf package. */
 const ovmfCode = '/usr/share/OVMF/OVMF_CODE_4M.fd';
@@ -61,6 +62,7 @@ export function qemuArguments(machine: MachinePlan, tap: string, paths: QemuPath
           `unix:${escapeOption(paths.screen)}`,
         ]
       : [],
+    machine.tpm ? tpm(machine) : [],
     ['-netdev', `tap,id=net0,ifname=${tap},script=no,downscript=no`],
     ['-device', `${machine.card},netdev=net0,mac=${machine.mac}${rom(machine)}`],
     [
@@ -96,6 +98,15 @@ function firmware(machine: MachinePlan, paths: QemuPaths): string[][] {
       ? ['IPv4PXESupport', 'IPv6PXESupport'].map((name) => ['-fw_cfg', `name=opt/org.tianocore/${name},string=n`])
       : []),
   ];
+}
+
+/** A BIOS machine gets the interface of a TPM chip (TIS), a UEFI machine that of a firmware TPM (CRB). */
+function tpm({ firmware }: MachinePlan): string[] {
+  return [
+    ['-chardev', `socket,id=swtpm,fd=${tpmChannelFd}`],
+    ['-tpmdev', 'emulator,id=tpm,chardev=swtpm'],
+    ['-device', `${firmware === 'bios' ? 'tpm-tis' : 'tpm-crb'},tpmdev=tpm`],
+  ].flat();
 }
 
 function rom({ firmware, rom }: MachinePlan): string {

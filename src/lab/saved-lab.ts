@@ -1,4 +1,4 @@
-// A saved lab: a directory with saved.json, the memory of each running machine and any UEFI variables.
+// A saved lab: a directory with saved.json, the memory of each running machine, UEFI variables and TPM state.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as z from 'zod';

@@ -7,6 +7,7 @@ import type { LabPlan } from './lab-plan.ts';
 import type { Machine } from './machine.ts';
 import { hardwareOf, readSaved, writeSaved } from './saved-lab.ts';
 import type { ServeProcess } from './serve-process.ts';
+import { copyTpmState } from './tpm.ts';
 
 export class LabSaver {
   private readonly plan: LabPlan;
@@ -56,6 +57,7 @@ export class LabSaver {
     await Promise.all([this.serve.stop(), ...versions]);
     for (const { name, firmware } of this.plan.machines) {
       if (firmware !== 'bios') copyFileSync(variablesFile(this.plan.directory, name), variablesFile(directory, name));
+      copyTpmState(name, this.plan.directory, directory);
     }
     const { network, machines } = this.plan;
     writeSaved(directory, {

@@ -8,7 +8,7 @@ import { openLog } from '../base/log.ts';
 import { run } from '../base/processes.ts';
 import type { LabStatus, Reply, Request } from './control.ts';
 import { maxRequestLength, requestSchema } from './control.ts';
-import { consoleLog, serveLog, variablesFile } from './lab-files.ts';
+import { consoleLog, serveLog, tpmDirectory, variablesFile } from './lab-files.ts';
 import { parsePlan } from './lab-plan.ts';
 import { lineSplitter } from './line-splitter.ts';
 import { Machine } from './machine.ts';
@@ -29,6 +29,7 @@ const machines = plan.machines.map((machine, index) => {
     ...machineSockets(plan.sockets, machine.name),
     log: consoleLog(plan.directory, machine.name),
     variables: variablesFile(plan.directory, machine.name),
+    tpm: tpmDirectory(plan.directory, machine.name),
   };
   return new Machine(machine, tapName(index), paths, log);
 });

@@ -18,7 +18,9 @@ const network = (name: string) => ({ interface: name, address: { address: ipv4('
 
 describe('a lab machine', () => {
   test('defaults to 512 MiB, one CPU and an e1000 with its ROM', () => {
-    expect(planMachines([n1])).toEqual([{ ...n1, screen: false, memoryMiB: 512, cpus: 1, card: 'e1000', rom: 'card' }]);
+    expect(planMachines([n1])).toEqual([
+      { ...n1, screen: false, tpm: false, memoryMiB: 512, cpus: 1, card: 'e1000', rom: 'card' },
+    ]);
   });
 
   test.each([

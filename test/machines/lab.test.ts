@@ -20,13 +20,16 @@ import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { ipv4, mac } from '../../src/base/addresses.ts';
 import { errorMessage } from '../../src/base/errors.ts';
+import { verifyQuote } from '../../src/farm/sealed/tpm-quote.ts';
 import { attachConsole } from '../../src/lab/console.ts';
 import { waitForText } from '../../src/lab/follow.ts';
 import type { Lab, LabOptions } from '../../src/lab/lab.ts';
 import { findLab, startLab } from '../../src/lab/lab.ts';
+import { tpmDirectory } from '../../src/lab/lab-files.ts';
 import { lineSplitter } from '../../src/lab/line-splitter.ts';
 import { requireNamespaces } from '../../src/lab/namespaces.ts';
 import { readSaved, writeSaved } from '../../src/lab/saved-lab.ts';
+import { SoftwareTpm } from '../support/software-tpm.ts';
 
 const lacking = await requireNamespaces(['e1000', 'virtio-net-pci']).then(
   () => undefined,
@@ -129,6 +132,15 @@ afterEach(async () => {
 });
 
 afterAll(() => rmSync(top, { recursive: true, force: true }));
+
+/** Returns the fingerprint of the TPM that a machine has left in the lab's directory. */
+async function tpmFingerprint(machine: string): Promise<string | undefined> {
+  const state = tpmDirectory(directory, machine);
+  expect(readdirSync(state)).toContain('tpm2-00.permall');
+  const tpm = await SoftwareTpm.start(state);
+  const data = Buffer.alloc(32);
+  return verifyQuote(await tpm.quote(data).finally(() => tpm.stop()), data);
+}
 
 function freshDirectory(): void {
   count += 1;
@@ -277,6 +289,33 @@ describe.skipIf(lacking !== undefined)(`a virtual farm${lacking === undefined ? 
       code: 'lab.memory',
       message: expect.stringContaining('QEMU 0.12'),
     });
+  });
+
+  test('each machine keeps its own TPM across power cycles, lab restarts and saving', async () => {
+    freshDirectory();
+    const machines = [
+      { name: 'n1', mac: mac('52:54:00:11:00:01'), memoryMiB: 128, firmware: 'bios', tpm: true },
+      { name: 'n2', mac: mac('52:54:00:11:00:02'), memoryMiB: 128, firmware: 'bios', tpm: true },
+    ] as const;
+    const fingerprints = () => Promise.all(machines.map(({ name }) => tpmFingerprint(name)));
+    const first = await up({ machines });
+    for (const { name } of machines)
+      expect(await waitForText(first.consoleLog(name), /Booting from ROM/, seconds(60))).toBeDefined();
+    await first.down();
+    const before = await fingerprints();
+    expect(before[0]).not.toBe(before[1]);
+
+    const second = await up({ machines });
+    await second.power('n1', 'off');
+    await second.power('n1', 'on');
+    await second.power('n2', 'off');
+    const saved = join(top, `saved${count}`);
+    mkdirSync(saved);
+    await second.save(saved, async () => {});
+    await second.down();
+    freshDirectory();
+    await (await up({ ...readSaved(saved), saved })).down();
+    expect(await fingerprints()).toEqual(before);
   });
 
   test('a lab keeps running if saving fails', async () => {

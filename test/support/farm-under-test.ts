@@ -82,7 +82,13 @@ export async function labOf(
     memoryMiB = 512,
     machines,
     powerOn,
-  }: { readonly memoryMiB?: number; readonly machines?: LabOptions['machines']; readonly powerOn?: boolean } = {},
+    tpm = false,
+  }: {
+    readonly memoryMiB?: number;
+    readonly machines?: LabOptions['machines'];
+    readonly powerOn?: boolean;
+    readonly tpm?: boolean;
+  } = {},
 ): Promise<Lab> {
   const { nodes, networks } = loadFarm(directory);
   const [network] = networks;
@@ -94,7 +100,7 @@ export async function labOf(
     machines:
       machines ??
       nodes.flatMap(({ name, mac }) =>
-        mac === undefined ? [] : [{ name, mac, memoryMiB, firmware: 'bios' as const }],
+        mac === undefined ? [] : [{ name, mac, memoryMiB, tpm, firmware: 'bios' as const }],
       ),
     ...programsOf(directory),
     ...(powerOn === undefined ? {} : { powerOn }),

@@ -30,6 +30,7 @@ export interface LabUpOptions {
   readonly firmware?: Firmware;
   readonly rom?: Rom;
   readonly screen?: boolean;
+  readonly tpm?: boolean;
   /** Leave the lab running after this command exits. */
   readonly keep: boolean;
   readonly signal?: AbortSignal;

@@ -34,6 +34,7 @@ export function labCommand(): Command {
         .addOption(new Option('--firmware <kind>', 'firmware to boot').choices(firmwares).default('bios'))
         .option('--rom <file>', "NIC boot ROM to use instead of QEMU's, or none", romArgument)
         .option('--screen', 'give each machine a VNC display, keyboard and mouse')
+        .option('--tpm', 'give each machine a TPM 2.0')
         .action(async (machines: number | undefined, options: UpOptions, command: Command) => {
           const farm = directory(command);
           const { memory, ...choice } = options;
@@ -134,6 +135,7 @@ interface UpOptions {
   readonly firmware: Firmware;
   readonly rom?: Rom;
   readonly screen?: boolean;
+  readonly tpm?: boolean;
 }
 
 function romArgument(text: string): Rom {
