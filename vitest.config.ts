@@ -15,11 +15,11 @@ const setupFiles = ['test/support/bounded-processes.ts'];
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{cluster,farm,nodes,page,shared,start}.test.ts'];
+const clusters = ['test/machines/{cluster,farm,nodes,page,sealed,shared,start}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */
 const alone = ['test/machines/{mfs,spreading}.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
-const shortened = ['test/machines/{batch,cluster,image,installs,nodes,shared,spreading}.test.ts'];
+const shortened = ['test/machines/{batch,cluster,image,installs,nodes,sealed,shared,spreading}.test.ts'];
 
 export default defineConfig({
   test: {

@@ -33,6 +33,9 @@ export const bootPackages = [
   'xorriso',
 ];
 
+/** What the server of a sealed farm runs. */
+export const sealedPackages = ['nftables', 'wireguard-go', 'wireguard-tools'];
+
 /** Third-party clients for the interop tests. */
 export const interopPackages = [
   'isc-dhcp-client',
@@ -69,6 +72,7 @@ export const interopPackages = [
   'socat',
   'strace',
   'swtpm',
+  ...sealedPackages,
   'groff-base',
   'man-db',
   'skopeo',

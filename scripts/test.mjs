@@ -14,6 +14,7 @@ import {
   pagePackages,
   ready,
   releasedPackages,
+  sealedPackages,
   top,
 } from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
@@ -35,6 +36,7 @@ const parts = {
     'openssh-client',
     'socat',
     'swtpm',
+    ...sealedPackages,
     'systemd',
   ],
 };

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import { promisify } from 'node:util';
-import { expect } from 'vitest';
+import { vi } from 'vitest';
 import { imagesSource } from '../../src/image/recipe.ts';
 
 const createPrimaryCode = 0x131;
@@ -24,7 +24,7 @@ export class SoftwareTpm {
   static async start(directory: string): Promise<SoftwareTpm> {
     mkdirSync(directory, { recursive: true });
     const tpm = new SoftwareTpm(directory);
-    await expect.poll(() => existsSync(tpm.device)).toBe(true);
+    await vi.waitUntil(() => existsSync(tpm.device), { timeout: 15_000 });
     return tpm;
   }
 

@@ -1,0 +1,102 @@
+// Boots a sealed farm: a PC with a TPM and an NFS root, and one with neither. test/interop/sealed.test.ts has the intruders.
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseDocument } from 'yaml';
+import { mac } from '../../src/base/addresses.ts';
+import { tunnelAddress } from '../../src/cluster/tunnel.ts';
+import type { Lab } from '../../src/lab/lab.ts';
+import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { itInLongForm } from '../support/long-form.ts';
+
+/** Two emulated machines share two cores with the server. */
+const bootSeconds = 400;
+const macs = { n1: mac('52:54:00:5e:00:01'), n2: mac('52:54:00:5e:00:02') };
+
+let directory: string;
+let lab: Lab;
+
+const isUp = ({ stage }: { readonly stage: string }) => stage === 'up';
+
+/** Returns everything that crosses the switch during `action`. */
+async function captured(action: () => Promise<unknown>): Promise<string> {
+  const tcpdump = lab.spawn('tcpdump', ['-i', 'any', '-Z', 'root', '--immediate-mode', '-Uw', '-', `not host ${tunnelAddress} and not host 127.0.0.1`], 'pipe');
+  const chunks: Buffer[] = [];
+  tcpdump.stdout?.on('data', (chunk: Buffer) => chunks.push(chunk));
+  if (tcpdump.stderr !== null) await once(tcpdump.stderr, 'data');
+  await action().finally(() => lab.exec('pkill', ['-x', 'tcpdump']));
+  return Buffer.concat(chunks).toString('latin1');
+}
+
+beforeAll(async () => {
+  directory = makeFarm('sealed-test');
+  const config = join(directory, 'farm.yaml');
+  const text = parseDocument(readFileSync(config, 'utf8'));
+  const shared = ['/home', { path: '/srv', squash: 'none' }];
+  text.set('sealed', true);
+  text.set('profiles', {
+    default: { console_login: true, shared },
+    ram: { console_login: true, shared, root: 'ram' },
+  });
+  text.set('nodes', {
+    n1: { id: 1, mac: macs.n1, ip: '10.11.0.11' },
+    n2: { id: 2, mac: macs.n2, ip: '10.11.0.12', profile: 'ram' },
+  });
+  writeFileSync(config, String(text));
+  lab = await labOf(directory, {
+    machines: [
+      { name: 'n1', mac: macs.n1, memoryMiB: 512, firmware: 'bios', tpm: true },
+      { name: 'n2', mac: macs.n2, memoryMiB: 768, firmware: 'bios' },
+    ],
+  });
+  await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
+});
+
+afterAll(async () => {
+  await lab?.down();
+});
+
+describe('a sealed farm', () => {
+  it('boots with no failed unit, and says which node is attested', async () => {
+    expect(farm(directory, 'status')).toContain('Sealed. Attested by a TPM: n1. No TPM: n2.');
+    for (const name of ['n1', 'n2']) expect(await onConsole(lab, name, 'systemctl is-system-running --wait')).toBe('running');
+    expect(await onConsole(lab, 'n1', 'findmnt -nro SOURCE /')).toMatch(`${tunnelAddress}:/debian-13/`);
+    expect(readFileSync(lab.consoleLog('n1'), 'utf8')).not.toContain('no boot pack');
+  });
+
+  it('sends no file over the wire in clear', async () => {
+    const wire = await captured(async () => {
+      await onConsole(lab, 'n1', 'yes top secret | head -c 100000 | tee /var/tmp/plan >/srv/plan; sync; ping -c 1 -p 636c656172 10.11.0.1');
+      expect(await onConsole(lab, 'n2', 'head -n 1 /srv/plan')).toBe('top secret');
+    });
+    expect(wire.includes('clearclear')).toBe(true);
+    expect(wire.includes('top secret')).toBe(false);
+  });
+
+  it('passes a lock from one node to a waiting one', async () => {
+    await onConsole(lab, 'n1', 'exec 9>/srv/lock; flock 9');
+    expect(await onConsole(lab, 'n2', 'flock -n /srv/lock true || echo held; (flock /srv/lock touch /run/got &)')).toBe('held');
+    await onConsole(lab, 'n1', 'exec 9>&-');
+    await onConsole(lab, 'n2', 'until [ -e /run/got ]; do sleep 0.2; done');
+  });
+
+  it('keeps its tunnels when the server is killed', async () => {
+    await lab.killServe('SIGKILL');
+    await lab.restartServe();
+    await onConsole(lab, 'n1', 'echo one >/srv/after; sync');
+    expect(await onConsole(lab, 'n2', 'cat /srv/after')).toBe('one');
+  });
+
+  itInLongForm('keeps a tunnel through rekeying after the node’s clock is set back', async () => {
+    await onConsole(lab, 'n1', 'systemctl stop systemd-timesyncd; date -s "-2 hours"');
+    await onConsole(lab, 'n1', 'for i in $(seq 80); do echo $i >/srv/count; sleep 5; done', 520);
+  });
+
+  itInLongForm('admits both nodes again after a reset', async () => {
+    const resetAt = Date.now();
+    await Promise.all(['n1', 'n2'].map((name) => lab.power(name, 'reset')));
+    await waitForNodes(directory, ['n1', 'n2'], (node) => isUp(node) && (node.bootedAt ?? 0) > resetAt, bootSeconds);
+    expect(farm(directory, 'status')).toContain('Sealed. Attested by a TPM: n1. No TPM: n2.');
+  });
+});
