@@ -27,9 +27,12 @@ async function start(name: string): Promise<SoftwareTpm> {
   return tpm;
 }
 
-/** Runs the script with busybox's applets alone, and without its pauses. */
+/** Runs the script without its pauses. */
 function quote(device: string, args = [hex]): Promise<{ status: unknown; stdout: string; stderr: string }> {
-  const program = /* sh */ 'PATH=/nonexistent; sleep() { :; }; . "$0"';
+  const program = /* sh */ `
+    sleep() { :; }
+    # shellcheck source=/dev/null
+    . "$0"`;
   const env = { ...process.env, TPM_DEVICE: device };
   return new Promise((resolve) => {
     execFile('busybox', ['sh', '-c', program, script, ...args], { env }, (error, stdout, stderr) =>
