@@ -33,7 +33,7 @@ const farmDirectory = '/srv/farm';
 const depends = ['nodejs (>= 20.19)', 'iproute2'];
 const essential = ['perl-base', 'util-linux', 'iproute2'];
 const recommends = [...bootPackages.filter((name) => !essential.includes(name)), 'openssh-client', 'openssl'];
-const suggests = ['ipmitool', 'pamtester', 'nginx-light | nginx', 'busybox-static', 'uidmap'];
+const suggests = ['ipmitool', 'pamtester', 'nginx-light | nginx', 'busybox-static', 'uidmap', 'wireguard-tools', 'nftables'];
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(top, '.farm') } } });
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));

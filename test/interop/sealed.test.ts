@@ -1,4 +1,4 @@
-// Tests the promises of docs/server/sealed.md against a real server, with machines in network namespaces.
+// Tests the promises of docs/server/security.md against a real server, with machines in network namespaces.
 import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
