@@ -1,7 +1,9 @@
 // Callbacks through which the NFS server resolves mount paths and file handles to trees.
 import type { Ipv4 } from '../base/addresses.ts';
+import type { Caller } from '../rpc/program.ts';
 import type { Attributes, Name, ObjectId, Tree } from '../tree/tree.ts';
 import type { Access, User } from './access.ts';
+import type { HandleFields } from './handles.ts';
 
 /** Returns the identity with which a squashed caller may use an object; undefined if it may not use it at all. */
 export type CallerCheck = (caller: User, object: Attributes) => User | undefined;
@@ -38,6 +40,8 @@ export interface NfsExports {
   readonly view: (owner: number, generation: number, client: Ipv4) => ServedTree | undefined;
   /** The paths that `client` may mount, for `showmount -e`. */
   readonly paths: (client: Ipv4) => readonly string[];
+  /** Returns true if the caller must not change this object, because it has lost a lock. */
+  readonly isFenced?: (caller: Caller, handle: HandleFields) => boolean;
 }
 
 /** Reported for node status tracking. */

@@ -77,10 +77,13 @@ export function openObject(request: Request, handle: Buffer, use: 'attributes' |
   return { tree, id: object, fsid, attributes, user: user ?? nobody, readOnly: access.readOnly, mountedOn };
 }
 
-/** Like `openObject`, but also throws ROFS on a read-only export. */
+/** Like `openObject`, but also throws ROFS on a read-only export, and IO, as NFSv4 clients do, after a lost lock. */
 export function openForWrite(request: Request, handle: Buffer): OpenObject {
   const object = openObject(request, handle);
   refuseUnless(!object.readOnly, 'ROFS');
+  const { fsid, tree, id } = object;
+  const isFenced = request.state.exports.isFenced?.(request.caller, handleFieldsOf(fsid.owner, tree, id));
+  refuseUnless(isFenced !== true, 'IO');
   return object;
 }
 

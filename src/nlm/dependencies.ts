@@ -2,6 +2,7 @@
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
+import type { Reachability } from '../base/network/tcp-probe.ts';
 import type { Caller } from '../rpc/program.ts';
 import type { FileIdentity } from './lock.ts';
 import type { NlmVersion } from './nlm.ts';
@@ -31,6 +32,7 @@ export interface LockDependencies {
   readonly callbacks: LockAccessChecks;
   readonly timers: Timers;
   readonly call: (call: RemoteCall) => Promise<RemoteReply>;
+  readonly probe: (client: Ipv4, server: Ipv4) => Promise<Reachability>;
   readonly log: Log;
 }
 

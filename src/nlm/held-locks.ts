@@ -22,8 +22,7 @@ export class HeldLocks {
 
   /** Returns another owner's conflicting lock, if any. */
   findConflict(wanted: LockRequest): Conflict | undefined {
-    const own = keyOf(wanted.owner);
-    const found = this.exclusive.find(wanted, own) ?? (wanted.exclusive ? this.shared.find(wanted, own) : undefined);
+    const found = this.conflictingRange(wanted);
     const last = found && this.owners.get(found.key)?.last;
     return (
       found &&
@@ -34,6 +33,19 @@ export class HeldLocks {
         svid: last.owner.svid,
         ownerHandle: last.ownerHandle,
       }
+    );
+  }
+
+  /** Returns the latest request of an owner whose lock conflicts, if any. */
+  findHolder(wanted: LockRequest): LockRequest | undefined {
+    const found = this.conflictingRange(wanted);
+    return found && this.owners.get(found.key)?.last;
+  }
+
+  /** Returns the ranges of matching owners, each as a request. */
+  list(matches: (last: LockRequest) => boolean): readonly LockRequest[] {
+    return [...this.owners.values()].flatMap(({ last, held }) =>
+      matches(last) ? held.map((range) => ({ ...last, ...range })) : [],
     );
   }
 
@@ -68,6 +80,11 @@ export class HeldLocks {
       freed += held.length;
     }
     return freed;
+  }
+
+  private conflictingRange(wanted: LockRequest): ReturnType<Index['find']> {
+    const own = keyOf(wanted.owner);
+    return this.exclusive.find(wanted, own) ?? (wanted.exclusive ? this.shared.find(wanted, own) : undefined);
   }
 
   private unindex(key: string, ranges: readonly HeldRange[]): void {

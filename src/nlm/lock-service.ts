@@ -2,15 +2,18 @@
 import type { Ipv4 } from '../base/addresses.ts';
 import { errorMessage } from '../base/errors.ts';
 import { fullBudget, type LogBudget, spendToken } from '../base/log-budget.ts';
+import type { Caller } from '../rpc/program.ts';
 import { extentOf, rangeOf } from './byte-ranges.ts';
 import type { GrantCallback, LockDependencies, NlmCaller } from './dependencies.ts';
 import { GracePeriod, gracePeriodMs } from './grace.ts';
 import { callbackOf, GrantNotifier } from './grant-notifier.ts';
-import type { LockLimits, LockRequest } from './lock.ts';
+import type { FileIdentity, LockLimits, LockRequest } from './lock.ts';
 import { LockTable } from './lock-table.ts';
+import type { LostLocks } from './lost-locks.ts';
 import type { MonitoredClients } from './monitored.ts';
 import type { Holder, LockArguments, NlmLock, NlmStatus, ShareArguments, TestArguments } from './nlm.ts';
 import { RestartNotifier } from './restart-notifier.ts';
+import { LockRevoker } from './revocation.ts';
 import { type ShareLimits, ShareTable } from './shares.ts';
 
 /** A client without locks in two consecutive sweeps is no longer monitored. */
@@ -21,6 +24,7 @@ const refusals = { stale: 'STALE_FH', denied: 'FAILED', 'read-only': 'ROFS' } as
 export interface LockServiceOptions {
   readonly dependencies: LockDependencies;
   readonly monitored: MonitoredClients;
+  readonly lost: LostLocks;
   /** First callback cookie. Should differ after each restart. */
   readonly firstCookie: number;
   /** Length of the grace period, in milliseconds. */
@@ -36,6 +40,7 @@ export class LockService {
   private readonly shares: ShareTable;
   private readonly grantNotifier: GrantNotifier;
   private readonly restartNotifier: RestartNotifier;
+  private readonly revoker: LockRevoker;
   private readonly grace: GracePeriod;
   /** Clients that had no locks at the last sweep. */
   private idle: ReadonlySet<Ipv4> = new Set();
@@ -47,6 +52,7 @@ export class LockService {
   constructor({
     dependencies,
     monitored,
+    lost,
     firstCookie,
     graceTime: wait = gracePeriodMs,
     limits,
@@ -57,6 +63,7 @@ export class LockService {
     this.table = new LockTable(limits);
     this.shares = new ShareTable(shareLimits);
     this.grantNotifier = new GrantNotifier(this.table, dependencies, firstCookie);
+    this.revoker = new LockRevoker(this.table, this.grantNotifier, lost, dependencies);
     this.limitLogBudget = fullBudget(dependencies.timers.now());
     this.restartNotifier = new RestartNotifier(dependencies, monitored.state, (client) => this.onNotified(client));
     const clients = [...monitored.clients];
@@ -83,7 +90,8 @@ export class LockService {
     if (typeof request === 'string') return { status: request };
     const permit = this.dependencies.callbacks.permit(lock.handle, caller, exclusive);
     if (permit !== 'yes') return { status: refusals[permit] };
-    if (!this.grace.isOver) return { status: 'DENIED_GRACE_PERIOD' };
+    this.renew(caller.client);
+    if (!this.grace.isOver || this.revoker.makeWayFor(request) === 'later') return { status: 'DENIED_GRACE_PERIOD' };
     const conflict = this.table.test(request);
     if (conflict === undefined) return { status: 'GRANTED' };
     const { svid, ownerHandle } = conflict;
@@ -106,11 +114,16 @@ export class LockService {
     if (permit !== 'yes') return refusals[permit];
     const denial = this.grace.denialStatus(caller.client, reclaim);
     if (denial !== undefined) return denial;
+    this.renew(caller.client);
+    if (this.isFenced(caller, request.file)) return 'DENIED_NOLOCKS';
+    // Clients repeat a request that gets this status, so the program waits instead of failing.
+    if (this.revoker.makeWayFor(request) === 'later') return 'DENIED_GRACE_PERIOD';
     const callback = block && !reclaim ? callbackOf(caller, lock, how.asynchronous) : undefined;
     const { outcome, grants } = this.table.lock(request, callback);
     this.grantNotifier.notify(grants);
     if (outcome === 'denied') return 'DENIED';
     if (outcome === 'full') return this.denyOverLimit(caller.client);
+    this.revoker.leases.begin(caller.client, caller.server);
     const status = outcome === 'granted' ? 'GRANTED' : 'BLOCKED';
     const persisted = how.monitored ? this.monitored.hold(caller.client, caller.server) : undefined;
     return persisted === undefined ? status : this.whenPersisted(persisted, request, status);
@@ -130,6 +143,8 @@ export class LockService {
     const request = this.toLockRequest(caller, lock, false, 0);
     if (typeof request === 'string') return request;
     if (!this.grace.isOver) return 'DENIED_GRACE_PERIOD';
+    this.renew(caller.client);
+    this.revoker.unlocked(request);
     const { outcome, grants } = this.table.unlock(request);
     this.grantNotifier.notify(grants);
     return outcome === 'full' ? this.denyOverLimit(caller.client) : 'GRANTED';
@@ -167,6 +182,16 @@ export class LockService {
     this.grantNotifier.result(client, cookie, status);
   }
 
+  /** Records that a client has made a call, of any protocol. */
+  renew(client: Ipv4): void {
+    this.revoker.leases.renew(client);
+  }
+
+  /** Returns true if the caller must not change or lock `file`, because it acts under a revoked lock. */
+  isFenced(caller: Caller, file: FileIdentity): boolean {
+    return this.revoker.isFenced(caller.client, uidOf(caller), file);
+  }
+
   /** Frees the locks that a client had before it restarted. `state` is its new NSM state number. */
   restarted(client: Ipv4, state: number): void {
     this.release(client, 'it restarted', state);
@@ -180,6 +205,7 @@ export class LockService {
     const shares = this.shares.free(client);
     const { freed, grants } = this.table.free(client, except);
     if (freed + shares > 0) this.dependencies.log('info', 'nlm.freed', { client, locks: freed, shares, why });
+    this.revoker.restarted(client, except);
     this.restartNotifier.stop(client);
     if (this.table.used(client).held === 0) this.forget(client);
     this.grantNotifier.notify(grants);
@@ -187,22 +213,20 @@ export class LockService {
 
   close(): void {
     for (const cancel of this.cancels) cancel();
+    this.revoker.leases.close();
     this.grantNotifier.close();
     this.restartNotifier.close();
   }
 
-  private toLockRequest(
-    { client, version, transport }: NlmCaller,
-    lock: NlmLock,
-    exclusive: boolean,
-    state: number,
-  ): LockRequest | NlmStatus {
+  private toLockRequest(caller: NlmCaller, lock: NlmLock, exclusive: boolean, state: number): LockRequest | NlmStatus {
+    const { client, version, transport } = caller;
     const file = this.fileOf(client, lock.handle);
     if (file === undefined) return 'STALE_FH';
     const range = rangeOf(lock);
     if (range === undefined) return 'FBIG';
     const owner = { client, via: `${version === 4 ? 'wide' : 'narrow'}/${transport}`, svid: lock.svid };
-    return { file, owner, exclusive, ownerHandle: Buffer.from(lock.ownerHandle), state, ...range };
+    const ownerHandle = Buffer.from(lock.ownerHandle);
+    return { file, owner, uid: uidOf(caller), exclusive, ownerHandle, state, ...range };
   }
 
   private fileOf(client: Ipv4, handle: Buffer): string | undefined {
@@ -284,4 +308,8 @@ export class LockService {
     });
     this.cancels.add(cancel);
   }
+}
+
+function uidOf({ credential }: Caller): number | undefined {
+  return credential.flavor === 'unix' ? credential.uid : undefined;
 }

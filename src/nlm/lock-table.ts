@@ -10,7 +10,6 @@ import {
   type Grant,
   type LockLimits,
   type LockOutcome,
-  type LockOwner,
   type LockRequest,
   sameOwner,
   sameRequest,
@@ -35,7 +34,7 @@ export class LockTable<Callback> {
   private readonly limits: LockLimits;
   private readonly files = new Map<FileIdentity, FileLocks<Callback>>();
   private readonly usage = new Map<Ipv4, Usage>();
-  private held = 0;
+  private heldCount = 0;
   private waiting = 0;
 
   constructor(limits: LockLimits = defaultLockLimits) {
@@ -56,6 +55,24 @@ export class LockTable<Callback> {
   test(request: LockRequest): Conflict | undefined {
     const file = this.files.get(request.file);
     return file === undefined ? undefined : file.locks.findConflict(request);
+  }
+
+  /** Returns the latest request of an owner whose lock conflicts, if any. */
+  holderOf(request: LockRequest): LockRequest | undefined {
+    return this.files.get(request.file)?.locks.findHolder(request);
+  }
+
+  /** Returns the locked ranges of matching owners. */
+  held(matches: (lock: LockRequest) => boolean): readonly LockRequest[] {
+    return [...this.files.values()].flatMap(({ locks }) => locks.list(matches));
+  }
+
+  waiters(): readonly LockRequest[] {
+    return [...this.files.values()].flatMap(({ waiting }) => waiting);
+  }
+
+  hasPendingGrant(client: Ipv4): boolean {
+    return [...this.files.values()].some(({ grants }) => grants.some(({ waiter }) => waiter.owner.client === client));
   }
 
   /**
@@ -153,8 +170,15 @@ export class LockTable<Callback> {
 
   /** Frees a client's locks and blocked requests, except those from its current NSM state `except`. */
   free(client: Ipv4, except?: number): { readonly freed: number; readonly grants: readonly Grant<Callback>[] } {
-    const shouldRemove = (one: { readonly owner: LockOwner; readonly state: number }) =>
-      one.owner.client === client && (one.state === 0 || one.state !== except);
+    return this.freeMatching(client, ({ state }) => state === 0 || state !== except);
+  }
+
+  /** Frees those of a client's locks and blocked requests that match. */
+  freeMatching(
+    client: Ipv4,
+    matches: (lock: LockRequest) => boolean,
+  ): { readonly freed: number; readonly grants: readonly Grant<Callback>[] } {
+    const shouldRemove = (one: LockRequest) => one.owner.client === client && matches(one);
     if (!this.usage.has(client)) return { freed: 0, grants: [] };
     const grants: Grant<Callback>[] = [];
     let freed = 0;
@@ -176,7 +200,7 @@ export class LockTable<Callback> {
   private set(file: FileLocks<Callback>, request: LockRequest, kind: LockKind): boolean {
     const maxAdded = Math.min(
       this.limits.perClient - this.used(request.owner.client).held,
-      this.limits.inAll - this.held,
+      this.limits.inAll - this.heldCount,
     );
     return this.put(file, request, request, kind, Math.max(0, maxAdded));
   }
@@ -230,7 +254,7 @@ export class LockTable<Callback> {
     const usage = this.usage.get(client) ?? { held: 0, waiting: 0 };
     usage.held += held;
     usage.waiting += waiting;
-    this.held += held;
+    this.heldCount += held;
     this.waiting += waiting;
     if (usage.held === 0 && usage.waiting === 0) this.usage.delete(client);
     else this.usage.set(client, usage);

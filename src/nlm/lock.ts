@@ -20,6 +20,8 @@ export interface LockOwner {
 export interface LockRequest extends Range {
   readonly file: FileIdentity;
   readonly owner: LockOwner;
+  /** The caller's uid before squashing; undefined with AUTH_NONE. */
+  readonly uid?: number | undefined;
   readonly exclusive: boolean;
   /**
    * The owner handle, reported to other clients whose requests conflict. Must be a copy, not a view into the message

@@ -18,7 +18,7 @@ export function readMonitoredEntry(value: unknown): MonitoredEntry {
   return { client: readAddress(from, 'client'), server: readAddress(from, 'server'), holds: flag(from, 'holds') };
 }
 
-function readAddress(from: Fields, name: string): Ipv4 {
+export function readAddress(from: Fields, name: string): Ipv4 {
   const address = parseIpv4(text(from, name));
   if (address === undefined) throw new WireError('shape', 0, `${name}: no IPv4 address`);
   return address;

@@ -3,15 +3,17 @@ import { randomInt } from 'node:crypto';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { probeTcp } from '../base/network/tcp-probe.ts';
 import type { Service } from '../base/service.ts';
 import type { RpcLimits } from '../rpc/limits.ts';
-import { type Mapping, mappingsOf } from '../rpc/portmap/mappings.ts';
+import { type Mapping, mappingsOf, portmapPort } from '../rpc/portmap/mappings.ts';
 import type { Program } from '../rpc/program.ts';
 import { ReplyCache } from '../rpc/reply-cache.ts';
 import { type RpcServerOptions, type RpcService, startRpcServer } from '../rpc/server.ts';
 import { openCheckedJournal } from '../tree/checked-journal.ts';
 import type { LockAccessChecks, LockDependencies, Timers } from './dependencies.ts';
 import { LockService } from './lock-service.ts';
+import { type LostEntry, LostLocks, readLostEntry } from './lost-locks.ts';
 import { MonitoredClients, MonitoredRecord, readMonitoredEntry } from './monitored.ts';
 import { nlm } from './procedures.ts';
 import { openRpcClient, type RpcClient } from './rpc-client.ts';
@@ -30,6 +32,8 @@ const limits: Partial<RpcLimits> = { recordBytes: 8192, connections: 4096, conne
 interface LocksOptions {
   /** Journal of the clients that hold locks: `state/locks-monitored`. */
   readonly path: string;
+  /** Journal of revoked locks: `state/locks-lost`. */
+  readonly lostPath: string;
   readonly callbacks: LockAccessChecks;
   readonly log: Log;
   readonly timers?: Timers;
@@ -60,6 +64,7 @@ export const systemTimers: Timers = {
  */
 export function openLocks({
   path,
+  lostPath,
   callbacks,
   log,
   timers = systemTimers,
@@ -74,6 +79,13 @@ export function openLocks({
     (entry) => record.replay(entry),
     (error) => damaged.push(error),
   );
+  const lostEntries: LostEntry[] = [];
+  const lostJournal = openCheckedJournal(
+    lostPath,
+    readLostEntry,
+    (entry) => lostEntries.push(entry),
+    (error) => damaged.push(error),
+  );
   if (damaged[0] !== undefined) {
     log('error', 'nlm.damaged', {
       error: damaged[0].message,
@@ -84,12 +96,19 @@ export function openLocks({
     if (record.state === 0) record.state = Math.floor(timers.now() / 1000) % 2 ** 31;
   }
   const monitored = new MonitoredClients(record, journal);
-  const dependencies: LockDependencies = { callbacks, timers, log, call: (call) => caller.call(call) };
-  const service = new LockService({ dependencies, monitored, firstCookie: randomInt(2 ** 32), graceTime });
+  const dependencies: LockDependencies = {
+    callbacks,
+    timers,
+    log,
+    call: (call) => caller.call(call),
+    probe: (client, server) => probeTcp(client, portmapPort, server),
+  };
+  const lost = new LostLocks(lostEntries, lostJournal);
+  const service = new LockService({ dependencies, monitored, lost, firstCookie: randomInt(2 ** 32), graceTime });
   const close = async () => {
     service.close();
     caller.close();
-    await journal.close();
+    await Promise.all([journal.close(), lostJournal.close()]);
   };
   return { service, dependencies, close };
 }

@@ -12,7 +12,7 @@ import { Images } from '../farm/images/images.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { unpackingList } from '../farm/published/packed-list.ts';
 import { handleKey } from '../farm/roots/handle-key.ts';
-import { openFarmLocks } from '../farm/roots/locks.ts';
+import { openFarmLocks, withLeases } from '../farm/roots/locks.ts';
 import { NodeViews } from '../farm/roots/views.ts';
 import { CompletedCalls } from '../nfs/completed-calls.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
@@ -81,7 +81,9 @@ async function start({
   const observe = (event: NfsEvent) =>
     sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
   const doneCalls = new CompletedCalls(nfsDoneCalls(directory, index), log);
-  const programs = nfsPrograms({ exports: views, key: handleKey(Buffer.from(key)), doneCalls, log, observe });
+  const locks = index === sharedProcess ? openFarmLocks(farm, Buffer.from(key), views, log) : undefined;
+  const exports = locks === undefined ? views : withLeases(views, locks);
+  const programs = nfsPrograms({ exports, key: handleKey(Buffer.from(key)), doneCalls, log, observe });
   const others = relays.map((path) => new Relay(path));
   const passOn: CallForwarder = (peer, call, args, message) => {
     if (index === sharedProcess) return undefined;
@@ -98,7 +100,6 @@ async function start({
     log,
   });
   const relay = await startRelay(relays[index] ?? '', acceptor.answer, rpcErrorLogger('nfs', log));
-  const locks = index === sharedProcess ? openFarmLocks(farm, Buffer.from(key), views, log) : undefined;
   const lockServers: LockServer[] = [];
   const close = async () => {
     await Promise.all([acceptor.close(), ...lockServers.map((server) => server.close())]);

@@ -15,7 +15,13 @@ const checks: LockAccessChecks = {
   permit: () => 'yes',
 };
 
-const locks = openLocks({ path: process.argv[2] ?? '', callbacks: checks, log, graceTime: 3000 });
+const locks = openLocks({
+  path: process.argv[2] ?? '',
+  lostPath: `${process.argv[2]}-lost`,
+  callbacks: checks,
+  log,
+  graceTime: 3000,
+});
 const server = await startLockServer({ locks, address, privileged: false, log });
 const mapper = await startPortmap({ address, mappings: server.mappings, log, clock: systemTimers });
 log('info', 'ready', { state: locks.service.state });

@@ -7,6 +7,7 @@ import { silentLog } from '../../src/base/log.ts';
 import { writeFreeArguments, writeLockArguments, writeShareArguments } from '../../src/nlm/arguments.ts';
 import type { LockDependencies } from '../../src/nlm/dependencies.ts';
 import { LockService } from '../../src/nlm/lock-service.ts';
+import { LostLocks } from '../../src/nlm/lost-locks.ts';
 import { MonitoredClients, MonitoredRecord } from '../../src/nlm/monitored.ts';
 import { nlmProcedures, nlmProgram, nlmVersions } from '../../src/nlm/nlm.ts';
 import { nsmProgram, writeStateChange } from '../../src/nlm/nsm.ts';
@@ -15,7 +16,7 @@ import { writeStatusResult } from '../../src/nlm/results.ts';
 import { statd } from '../../src/nlm/statd.ts';
 import { type DispatchContext, dispatchCall, encodeReplySafely } from '../../src/rpc/program.ts';
 import { assertInTime, fuzzMilliseconds } from '../support/fuzz.ts';
-import { Disk } from '../support/lock-fixture.ts';
+import { Disk, LostDisk } from '../support/lock-fixture.ts';
 import { decodeReply, encodeCall } from '../support/rpc-client.ts';
 import { settle, VirtualTimers } from '../support/virtual-timers.ts';
 
@@ -88,11 +89,13 @@ async function run(steps: readonly Step[]): Promise<void> {
     },
     timers,
     call: () => Promise.resolve({ kind: 'unanswered', reason: 'nobody', arrived: false }),
+    probe: () => Promise.resolve('unknown'),
     log: silentLog,
   };
   const service = new LockService({
     dependencies,
     monitored: new MonitoredClients(new MonitoredRecord(), disk),
+    lost: new LostLocks([], new LostDisk()),
     firstCookie: 0,
   });
   const programs = new Map([

@@ -104,6 +104,7 @@ test('corrupt lines are skipped and reported, and the state number is still fres
   writeFileSync(path, `{"state":\n{"client":"${one}","server":"${server}","holds":false}\n{"client":7}\n`);
   const events: object[] = [];
   const locks = openLocks({
+    lostPath: join(folder, 'locks-lost'),
     path,
     callbacks: { admits: () => true, identify: () => undefined, permit: () => 'yes' },
     log: (_level, event, fields) => events.push({ event, ...fields }),

@@ -48,6 +48,7 @@ let nodes: LockNode[] = [];
 async function start(): Promise<void> {
   locks = openLocks({
     path: join(folder, 'locks-monitored'),
+    lostPath: join(folder, 'locks-lost'),
     callbacks: {
       admits: (client) => client === one || client === two,
       identify: (handle) => (handle.toString().startsWith('file') ? handle.toString() : undefined),

@@ -1,9 +1,11 @@
 // A lock service with a virtual clock and scripted clients.
 import { type Ipv4, ipv4 } from '../../src/base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
+import type { Reachability } from '../../src/base/network/tcp-probe.ts';
 import { readTestArguments } from '../../src/nlm/arguments.ts';
 import type { LockAccessChecks, NlmCaller } from '../../src/nlm/dependencies.ts';
 import { LockService, type LockServiceOptions } from '../../src/nlm/lock-service.ts';
+import { type LostEntry, LostLocks, readLostEntry } from '../../src/nlm/lost-locks.ts';
 import { MonitoredClients, type MonitoredEntry, MonitoredRecord } from '../../src/nlm/monitored.ts';
 import { type LockArguments, type NlmLock, type NlmStatus, nlmProcedures, nlmProgram } from '../../src/nlm/nlm.ts';
 import { nsmProgram, readStateChange } from '../../src/nlm/nsm.ts';
@@ -56,9 +58,33 @@ export class Disk {
   }
 }
 
+/** The same for lost locks, which go through JSON. */
+export class LostDisk {
+  private lines: string[] = [];
+  isFull = false;
+
+  append(entry: LostEntry): void {
+    this.lines.push(JSON.stringify(entry));
+  }
+
+  compact(entries: Iterable<LostEntry>): void {
+    if (this.isFull) throw new Error('no space left on device');
+    this.lines = [...entries].map((entry) => JSON.stringify(entry));
+  }
+
+  read(): readonly LostEntry[] {
+    return this.lines.map((line) => readLostEntry(JSON.parse(line)));
+  }
+}
+
 export class LockFixture {
   readonly timers = new VirtualTimers();
   readonly disk = new Disk();
+  readonly lostDisk = new LostDisk();
+  /** What probes of a client find; by default it answers. */
+  readonly reachability = new Map<Ipv4, Reachability>();
+  /** The user of the following calls; undefined is AUTH_NONE. */
+  uid: number | undefined;
   readonly sentCalls: SentCall[] = [];
   readonly events: { readonly event: string; readonly fields: Readonly<Record<string, unknown>> }[] = [];
   readonly reactions = new Map<Ipv4, Reaction[]>();
@@ -84,7 +110,10 @@ export class LockFixture {
   }
 
   caller(client: Ipv4): NlmCaller {
-    return { client, port: 700, transport: 'tcp', server, version: 4, credential: { flavor: 'none' } };
+    const { uid } = this;
+    const credential: NlmCaller['credential'] =
+      uid === undefined ? { flavor: 'none' } : { flavor: 'unix', machine: 'a-node', uid, gid: uid, gids: [] };
+    return { client, port: 700, transport: 'tcp', server, version: 4, credential };
   }
 
   lock(
@@ -141,10 +170,12 @@ export class LockFixture {
       timers: this.timers,
       log,
       call: (call: RemoteCall) => this.call(call),
+      probe: async (client: Ipv4) => this.reachability.get(client) ?? 'answered',
     };
     return new LockService({
       dependencies,
       monitored: new MonitoredClients(this.disk.read(), this.disk),
+      lost: new LostLocks(this.lostDisk.read(), this.lostDisk),
       firstCookie: 7,
       ...this.options,
     });

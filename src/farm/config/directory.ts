@@ -81,6 +81,11 @@ export function locksJournal(farm: string): string {
   return join(stateDirectory(farm), 'locks-monitored');
 }
 
+/** The journal of locks that were taken from unreachable nodes. */
+export function lostLocksJournal(farm: string): string {
+  return join(stateDirectory(farm), 'locks-lost');
+}
+
 /** Files uploaded by TFTP or HTTP, with one subdirectory per node. */
 export function uploadDirectory(farm: string): string {
   return join(farm, 'uploads');

@@ -5,7 +5,7 @@ import type { NfsExports } from '../../nfs/exports.ts';
 import { FileHandles } from '../../nfs/handles.ts';
 import { createLockAccessChecks, decodeLockHandle, lockFileIdentity } from '../../nlm/access-checks.ts';
 import { type Locks, openLocks } from '../../nlm/server.ts';
-import { locksJournal } from '../config/directory.ts';
+import { locksJournal, lostLocksJournal } from '../config/directory.ts';
 import { firstSharedOwner } from '../config/shared.ts';
 import type { FollowedFarm } from '../published/live.ts';
 import { handleKey } from './handle-key.ts';
@@ -25,6 +25,7 @@ export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports
   });
   const locks = openLocks({
     path: locksJournal(live.directory),
+    lostPath: lostLocksJournal(live.directory),
     callbacks: {
       ...common,
       // Another process may own the private tree. Only its node can open those files, so allow the lock.
@@ -41,4 +42,18 @@ export function openFarmLocks(live: FollowedFarm, key: Buffer, views: NfsExports
     before = byAddress;
   });
   return locks;
+}
+
+/** Returns `views` for the NFS server: its calls renew lock leases, and fenced users cannot change shared paths. */
+export function withLeases(views: NfsExports, { service }: Locks): NfsExports {
+  return {
+    mount: views.mount,
+    paths: views.paths,
+    view: (owner, generation, client) => {
+      service.renew(client);
+      return views.view(owner, generation, client);
+    },
+    isFenced: (caller, handle) =>
+      handle.owner >= firstSharedOwner && service.isFenced(caller, lockFileIdentity(handle)),
+  };
 }
