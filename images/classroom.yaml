@@ -93,6 +93,10 @@ files:
       pref("browser.aboutwelcome.enabled", false);
       pref("datareporting.policy.dataSubmissionEnabled", false);
 
+  # LibreOffice's .lock names a host, and stays when that PC loses power: on any other it then asks whether to start.
+  # A real lock tells whether it still runs there. Firefox has one of its own.
+  /usr/local/bin/libreoffice: { source: classroom/libreoffice, mode: "0755" }
+
   # A PC that sleeps drops out of the cluster.
   /etc/systemd/sleep.conf.d/farm.conf:
     content: |
