@@ -11,7 +11,7 @@ export type LostLock = Pick<LockRequest, 'file' | 'owner' | 'uid' | 'state' | 's
 
 /** A journal line: a range that was lost, or that its owner has unlocked since. Offsets are decimal. */
 export interface LostEntry {
-  readonly event: 'lost' | 'unlocked';
+  readonly kind: 'lost' | 'unlocked';
   readonly client: Ipv4;
   readonly via: string;
   readonly svid: number;
@@ -25,10 +25,10 @@ export interface LostEntry {
 /** Throws `WireError` for anything but an entry. */
 export function readLostEntry(value: unknown): LostEntry {
   const from = fields(value, 'entry');
-  const event = text(from, 'event');
-  if (event !== 'lost' && event !== 'unlocked') throw new WireError('shape', 0, 'event: neither lost nor unlocked');
+  const kind = text(from, 'kind');
+  if (kind !== 'lost' && kind !== 'unlocked') throw new WireError('shape', 0, 'kind: neither lost nor unlocked');
   return {
-    event,
+    kind,
     client: readAddress(from, 'client'),
     via: text(from, 'via'),
     svid: integer(from, 'svid'),
@@ -46,8 +46,8 @@ function readOffset(from: Fields, name: string): string {
   return offset;
 }
 
-function entryOf(event: LostEntry['event'], { owner, uid, state, file, start, end }: LostLock): LostEntry {
-  return { event, ...owner, uid, state, file, start: String(start), end: String(end) };
+function entryOf(kind: LostEntry['kind'], { owner, uid, state, file, start, end }: LostLock): LostEntry {
+  return { kind, ...owner, uid, state, file, start: String(start), end: String(end) };
 }
 
 function lockOf({ client, via, svid, uid, state, file, start, end }: LostEntry): LostLock {
@@ -67,7 +67,7 @@ export class LostLocks {
   constructor(entries: readonly LostEntry[], store: LostStore) {
     this.store = store;
     for (const entry of entries) {
-      if (entry.event === 'unlocked') this.subtract(lockOf(entry));
+      if (entry.kind === 'unlocked') this.subtract(lockOf(entry));
       else this.set(entry.client, [...this.of(entry.client), lockOf(entry)]);
     }
   }
