@@ -39,6 +39,8 @@ export interface NfsProcessesOptions {
   readonly count: number;
   readonly logins?: Logins | undefined;
   readonly observe: MountObserver;
+  /** A connection waits for this, and is closed if it resolves to false. */
+  readonly admits: (client: Ipv4) => Promise<boolean>;
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -78,7 +80,7 @@ export class NfsProcesses {
   /** Serves NFS, MOUNT, locks and the port mapper on one address, by TCP and UDP. */
   async serve(address: Ipv4): Promise<Service> {
     const { log, clock } = this.options;
-    const server = createServer({ pauseOnConnect: true }, (socket) => this.handOver(socket));
+    const server = createServer({ pauseOnConnect: true }, (socket) => void this.handOver(socket));
     const closers: (() => Promise<void>)[] = [];
     const sockets: string[] = [];
     const close = async () => {
@@ -109,9 +111,10 @@ export class NfsProcesses {
     return { name: 'nfs', sockets, close };
   }
 
-  private handOver(socket: Socket): void {
+  private async handOver(socket: Socket): Promise<void> {
     const client = ipv4FromPeer(socket.remoteAddress ?? '');
-    if (client === undefined) socket.destroy();
+    socket.on('error', () => socket.destroy()); // the client has closed the connection
+    if (client === undefined || !(await this.options.admits(client))) socket.destroy();
     else this.workerFor(client).take(socket);
   }
 

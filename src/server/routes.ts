@@ -7,6 +7,7 @@ import { errorMessage, FarmError } from '../base/errors.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest, HttpRoutes } from '../boot/http/server.ts';
 import { menuRequest } from '../boot/search-order.ts';
+import { reportPath } from '../cluster/messages/server/report.ts';
 import { hostLabelPattern } from '../farm/config/farm.ts';
 import type { Images } from '../farm/images/images.ts';
 import { type JobsOptions, jobsPath, onJobs } from '../farm/jobs/jobs.ts';
@@ -32,6 +33,8 @@ export interface RouteParts extends Omit<NodeCallParts, 'seal'> {
   readonly status: () => FarmStatus;
   readonly page: Page;
   readonly handOut: DeliverBootFile;
+  /** Resolves to false if the client would be taken for another node. */
+  readonly admits: (client: Ipv4) => Promise<boolean>;
   readonly wipe: (node: string) => Promise<void>;
   readonly hold: () => Promise<void>;
   readonly jobs: JobsOptions;
@@ -61,6 +64,7 @@ export function farmRoutes({
   handOut,
   clock,
   release,
+  admits,
   wipe,
   hold,
   jobs,
@@ -120,6 +124,9 @@ export function farmRoutes({
     if (named !== undefined) return named;
     if (client === undefined) return handleControl(request);
     if (page.has(path)) return page.answer(request);
+    // Agents report often, and name their node themselves.
+    if (path !== reportPath && !(await admits(client)))
+      return { kind: 'error', status: 409, message: `${client} is the address of another node` };
     const node = isOutsideSeal(request) ? live.published.byAddress.get(client) : undefined;
     const admission = node === undefined ? undefined : await tunnels()?.answer(request, node);
     if (admission !== undefined) return admission;

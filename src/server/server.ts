@@ -4,6 +4,7 @@ import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { neighbourMac } from '../base/network/neighbours.ts';
 import type { Service } from '../base/service.ts';
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
@@ -23,6 +24,7 @@ import { Images } from '../farm/images/images.ts';
 import { callAgent } from '../farm/jobs/agent-call.ts';
 import type { JobsOptions } from '../farm/jobs/jobs.ts';
 import { BootActions } from '../farm/machines/action-store.ts';
+import { AddressFollower } from '../farm/machines/address-follower.ts';
 import { BootTracker } from '../farm/machines/boot-tracker.ts';
 import { Registrar } from '../farm/machines/register.ts';
 import { type FarmStatus, usesItsRoot } from '../farm/machines/status.ts';
@@ -116,6 +118,7 @@ class FarmServer implements Service {
   private readonly trackDhcpReply: ReturnType<typeof trackDhcpReplies>;
   private readonly leases: LeaseStore;
   private readonly registrar: Registrar;
+  private readonly follower: AddressFollower;
   private readonly shared: ServiceContext;
   private readonly services: Service[];
   private readonly boundToNic = new Map<string, { readonly network: Network; service: Service | undefined }>();
@@ -152,6 +155,7 @@ class FarmServer implements Service {
     });
     this.actions = new BootActions(live, log);
     this.registrar = new Registrar({ live, log, clock });
+    this.follower = new AddressFollower({ live, sessions: this.bootTracker.sessions, neighbourMac, log, clock });
     this.leases = openLeases({
       path: join(stateDirectory(directory), leasesFile),
       log,
@@ -187,6 +191,7 @@ class FarmServer implements Service {
       clock,
       release: (address) => this.release(address),
       tunnels: () => this.sealing.tunnels,
+      admits: (client) => this.follower.admits(client),
       ...operations,
     });
     const tftpPacer = pacer();
@@ -203,7 +208,7 @@ class FarmServer implements Service {
       observe: (exchange, sourcePort) => this.observe(exchange, sourcePort),
       routes: this.routes,
       isRoutine: (path) => isRoutine(path) || page.has(path),
-      handOut: deliver,
+      handOut: async (path, client) => ((await this.follower.admits(client)) ? deliver(path, client) : undefined),
       bootTracker,
       giveWay: () => {
         tftpPacer.giveWay();
@@ -329,7 +334,15 @@ class FarmServer implements Service {
       // Mounting a shared path is not a boot stage.
       if (event.kind !== 'mounted' || event.owner < firstSharedOwner) bootTracker.mounted(event);
     };
-    this.nfs ??= NfsProcesses.start({ live, count, logins: this.sealing.tunnels?.seal.logins(), observe, log, clock });
+    this.nfs ??= NfsProcesses.start({
+      live,
+      count,
+      logins: this.sealing.tunnels?.seal.logins(),
+      observe,
+      admits: (client) => this.follower.admits(client),
+      log,
+      clock,
+    });
     return this.nfs;
   }
 
@@ -405,6 +418,7 @@ class FarmServer implements Service {
     const dhcpByNic = [...this.boundToNic.values()].map(({ service }) => service?.close());
     await Promise.all([...dhcpByNic, ...this.services.splice(0).map((service) => service.close())]);
     await this.registrar.close();
+    await this.follower.close();
     await this.leases.close();
     await this.sealing.close();
     await this.actions.close();

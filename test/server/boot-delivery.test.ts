@@ -65,6 +65,7 @@ beforeEach(() => {
     });
   handed = createBootDelivery({ files: bootFiles(live, plan, scriptTemplate()), actions, bootTracker, live, clock });
   const routes = farmRoutes({
+    admits: async () => true,
     page: { has: () => false },
     live,
     actions,

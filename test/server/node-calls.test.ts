@@ -49,6 +49,7 @@ function start(servesDhcp = true): void {
   const parts = { live, actions, bootTracker, clock };
   const files = bootFiles(live, plan, scriptTemplate());
   routes = farmRoutes({
+    admits: async () => true,
     ...parts,
     page: { has: () => false },
     handOut: createBootDelivery({ ...parts, files }),

@@ -1,0 +1,43 @@
+// Writes into farm.yaml the addresses that another DHCP server has given to nodes.
+import type { Ipv4 } from '../../base/addresses.ts';
+import { parseFarm } from '../config/config.ts';
+import type { Node } from '../config/farm.ts';
+import { editConfig } from './edit-config.ts';
+import { changeNodes } from './nodes-text.ts';
+
+export interface AddressMove {
+  readonly node: string;
+  readonly from: Ipv4;
+  readonly to: Ipv4;
+}
+
+/** `wanted` maps node names to addresses. Returns the changes. Throws as `editConfig`. */
+export async function moveAddresses(
+  directory: string,
+  wanted: ReadonlyMap<string, Ipv4>,
+): Promise<readonly AddressMove[]> {
+  let moves: readonly AddressMove[] = [];
+  await editConfig(directory, (text) => {
+    moves = planMoves(parseFarm(text, directory).nodes, wanted);
+    return moves.length === 0 ? text : changeNodes(text, new Map(moves.map(({ node, to }) => [node, { ip: to }])));
+  });
+  return moves;
+}
+
+/** Addresses must stay unique, so a node that loses its address gets the one that became free, until its next boot. */
+function planMoves(
+  nodes: readonly Pick<Node, 'name' | 'address'>[],
+  wanted: ReadonlyMap<string, Ipv4>,
+): readonly AddressMove[] {
+  const addresses = new Map(nodes.map(({ name, address }) => [name, address]));
+  for (const [name, address] of wanted) {
+    const freed = addresses.get(name);
+    if (freed === undefined) continue;
+    for (const [other, its] of addresses) if (its === address) addresses.set(other, freed);
+    addresses.set(name, address);
+  }
+  return nodes.flatMap(({ name, address: from }) => {
+    const to = addresses.get(name) ?? from;
+    return to === from ? [] : [{ node: name, from, to }];
+  });
+}

@@ -1,0 +1,94 @@
+// When a node's address in farm.yaml follows another DHCP server, and when it must not.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { ipv4, mac } from '../../../src/base/addresses.ts';
+import { loadFarm } from '../../../src/farm/config/config.ts';
+import { indexFarm } from '../../../src/farm/config/registry.ts';
+import { AddressFollower } from '../../../src/farm/machines/address-follower.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'farm-follow-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+const unchanged = ['10.11.0.11', '10.11.0.12'];
+
+/** `running` names the nodes that have signed reports since their last boot. */
+function room(running: readonly string[] = [], dhcp = 'proxy', sealed = false) {
+  writeFileSync(
+    join(directory, 'farm.yaml'),
+    `name: lab
+sealed: ${sealed}
+networks: { main: { interface: eth1, address: 10.11.0.1/24, router: 10.11.0.254, dhcp: ${dhcp} } }
+nodes:
+  n1: { id: 1, mac: "52:54:00:00:00:01", ip: 10.11.0.11 }
+  n2: { id: 2, mac: "52:54:00:00:00:02", ip: 10.11.0.12 }
+`,
+  );
+  const read = () => {
+    const farm = loadFarm(directory);
+    return { farm, overlay: [], openmosixMap: '', ...indexFarm(farm) };
+  };
+  const live = {
+    directory,
+    published: read(),
+    readNow: async () => {
+      live.published = read();
+    },
+  };
+  const arp = new Map<string, number>();
+  const events: string[] = [];
+  const isRunning = ({ name }: { readonly name: string }) => running.includes(name);
+  const follower = new AddressFollower({
+    live,
+    sessions: { isRunning, requiresSignature: isRunning },
+    neighbourMac: (address) => mac(`52:54:00:00:00:0${arp.get(address)}`),
+    log: (_level, event) => void events.push(event),
+    clock: { now: () => 0 },
+  });
+  return {
+    events,
+    addresses: () => live.published.farm.nodes.map(({ address }) => address),
+    /** The node with this number sends a request from `address`. */
+    asks: (node: number, address: string) => {
+      arp.set(address, node);
+      return follower.admits(ipv4(address));
+    },
+  };
+}
+
+it('a node that is off gives up its address, and gets the freed one', async () => {
+  const { asks, addresses } = room();
+  expect(await asks(1, '10.11.0.12')).toBe(true);
+  expect(addresses()).toEqual(['10.11.0.12', '10.11.0.11']);
+});
+
+it('a running node keeps its address, and the other is refused with one warning', async () => {
+  const { asks, addresses, events } = room(['n2']);
+  expect([await asks(1, '10.11.0.12'), await asks(1, '10.11.0.12')]).toEqual([false, false]);
+  expect(addresses()).toEqual(unchanged);
+  expect(events).toEqual(['node.not-readdressed']);
+});
+
+it('a node that has not booted again is not moved, and never served as another', async () => {
+  const { asks, addresses } = room(['n1']);
+  expect([await asks(1, '10.11.0.50'), await asks(1, '10.11.0.12')]).toEqual([true, false]);
+  expect(addresses()).toEqual(unchanged);
+});
+
+it('an unusable address does not hold up a node that boots at the same time', async () => {
+  const { asks, addresses, events } = room();
+  await Promise.all([asks(1, '10.11.0.254'), asks(2, '10.11.0.52')]);
+  expect(addresses()).toEqual(['10.11.0.11', '10.11.0.52']);
+  expect(events).toEqual(['node.not-readdressed', 'node.readdressed']);
+});
+
+it.each([
+  ['full', false],
+  ['off', false],
+  ['proxy', true],
+])('with dhcp: %s and sealed: %s, farm.yaml stays as it is', async (dhcp, sealed) => {
+  const { asks, addresses } = room([], dhcp, sealed);
+  expect(await asks(1, '10.11.0.50')).toBe(true);
+  expect(addresses()).toEqual(unchanged);
+});

@@ -1,0 +1,70 @@
+// `dhcp: proxy` beside a real dnsmasq that gives the PCs other addresses than farm.yaml has. Needs root.
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { loadFarm } from '../../src/farm/config/config.ts';
+import { macs, type Pc, WiredRoom } from './wired-room.ts';
+
+const room = new WiredRoom('prx');
+const note = join(room.top, 'note');
+
+/** The school's server gives each PC the address with this last number, and the PC takes it. */
+async function boot(...pcs: readonly (readonly [Pc, number])[]): Promise<void> {
+  const hosts = pcs.map(([pc, number]) => `--dhcp-host=${macs[pc]},10.11.0.${number}`);
+  const options = ['--conf-file=/dev/null', '--port=0', '--pid-file=', '--leasefile-ro', '--no-ping', ...hosts];
+  const school = room.start('other', 'dnsmasq', '--keep-in-foreground', '--dhcp-range=10.11.0.0,static', ...options);
+  for (const [pc, number] of pcs) expect(await room.lease(pc)).toContain(`10.11.0.${number},`);
+  school.kill();
+  await once(school, 'exit');
+}
+
+function configured(): readonly string[] {
+  return loadFarm(room.directory).nodes.map(({ address }) => address);
+}
+
+beforeAll(async () => {
+  await room.build('dhcp: proxy');
+  room.plugIn('other');
+  room.ip('other', 'addr add 10.11.0.2/24 dev eth0');
+  writeFileSync(note, 'written by n1\n');
+  await room.serve();
+});
+
+afterAll(() => room.remove());
+
+it('a PC with a new address gets its root and the shared paths at its first attempt', async () => {
+  await boot(['n1', 101]);
+  expect(await room.nfs('n1', 'nfs-cat URL/etc/hostname')).toMatch(/^n1\n/);
+  expect(await room.nfs('n1', `nfs-cp ${note} URL/etc/note`)).toContain('status 0');
+  expect(await room.nfs('n1', `nfs-cp ${note} URL/home/note`, 1000)).toContain('status 0');
+  expect(room.logged('node.readdressed')).toMatchObject([{ node: 'n1', from: '10.11.0.11', to: '10.11.0.101' }]);
+  expect(readFileSync(join(room.directory, 'farm.yaml'), 'utf8')).toContain('# A farm of diskless machines.');
+});
+
+it("a PC with another's old address is still itself, and the cluster's map follows", async () => {
+  await boot(['n1', 12], ['n2', 101]);
+  const [one, two] = await Promise.all([
+    room.nfs('n1', 'nfs-cat URL/etc/note'),
+    room.nfs('n2', 'nfs-cat URL/etc/hostname'),
+  ]);
+  expect(one).toMatch(/^written by n1\n/);
+  expect(two).toMatch(/^n2\n/);
+  expect(await room.nfs('n2', 'nfs-cat URL/etc/note')).not.toContain('written by n1');
+  expect(configured()).toEqual(['10.11.0.12', '10.11.0.101']);
+  expect(await room.nfs('n2', 'nfs-cat URL/etc/hosts')).toContain('10.11.0.12\tn1.farm.lan n1\n');
+  expect(await room.nfs('n2', 'nfs-cat URL/etc/openmosix.map')).toMatch(/^2\s+10\.11\.0\.101\s/m);
+});
+
+it('a boot loader and a report find the node too', async () => {
+  await boot(['n1', 103], ['n2', 104]);
+  expect(await room.sh('n1', 'curl -s "http://10.11.0.1/stage?stage=initramfs"')).toContain('noted');
+  expect(await room.sh('n2', 'curl -s tftp://10.11.0.1/ipxe.efi')).toContain('a loader');
+  expect(room.logged('node.stage')).toMatchObject([{ node: 'n1' }]);
+  expect(configured()).toEqual(['10.11.0.103', '10.11.0.104']);
+});
+
+it('a machine that is no node changes nothing', async () => {
+  expect(await room.sh('other', 'curl -s "http://10.11.0.1/stage?stage=up"')).toContain('is not a node');
+  expect(configured()).toEqual(['10.11.0.103', '10.11.0.104']);
+});
