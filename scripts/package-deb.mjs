@@ -33,7 +33,16 @@ const farmDirectory = '/srv/farm';
 const depends = ['nodejs (>= 20.19)', 'iproute2'];
 const essential = ['perl-base', 'util-linux', 'iproute2'];
 const recommends = [...bootPackages.filter((name) => !essential.includes(name)), 'openssh-client', 'openssl'];
-const suggests = ['ipmitool', 'pamtester', 'nginx-light | nginx', 'busybox-static', 'uidmap', 'wireguard-tools', 'nftables'];
+const suggests = [
+  'ipmitool',
+  'pamtester',
+  'nginx-light | nginx',
+  'busybox-static',
+  'uidmap',
+  'wireguard-tools',
+  'nftables',
+  'dnsmasq-base',
+];
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: join(top, '.farm') } } });
 const { version, description, license } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
@@ -152,11 +161,13 @@ async function service(root, share) {
   const { unitText } = /** @type {typeof import('../src/farm/systemd/unit.ts')} */ (
     await import(join(share, 'dist/farm/systemd/unit.js'))
   );
-  // farm.yaml is unknown at packaging time, so the unit must allow for shared paths, where nodes create device files.
+  // farm.yaml is unknown at packaging time, so the unit must allow for shared paths, where nodes create device files,
+  // and for `internet`.
   const any = {
     directory: farmDirectory,
     name: farmDirectory,
     profiles: [{ shared: ['/'] }],
+    networks: [{ internet: { hasResolver: true } }],
     usersFromServer: undefined,
   };
   write(

@@ -62,6 +62,8 @@ export const interopPackages = [
   'nginx-light',
   'ndisc6',
   'nfs-common',
+  'nftables',
+  'iptables',
   'openssh-client',
   'openssh-server',
   'openssh-sftp-server',

@@ -23,10 +23,12 @@ const packages: ReadonlyMap<string, string> = new Map([
   ),
   ...Object.entries({
     depmod: 'kmod',
+    dnsmasq: 'dnsmasq-base',
     ip: 'iproute2',
     mcopy: 'mtools',
     mformat: 'mtools',
     mksquashfs: 'squashfs-tools',
+    nft: 'nftables',
     xz: 'xz-utils',
   }),
 ]);

@@ -40,6 +40,7 @@ import { pacer } from '../tftp/pacer.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
 import { bootFiles } from './boot-files.ts';
+import { Gateway } from './gateway.ts';
 import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
 import { holdTrees, NfsProcesses, nfsProcessCount } from './nfs-processes.ts';
@@ -254,6 +255,12 @@ class FarmServer implements Service {
     this.nicWatch = watchNics([...this.boundToNic.keys()], (nic) => this.renewDhcp(nic));
     if (behindProxy !== undefined && wanted.includes('http'))
       this.services.push(await startBehindProxy(behindProxy, this.shared));
+    // The router and resolver are what DHCP announces.
+    if (wanted.includes('dhcp')) {
+      const gateway = new Gateway(live, this.options.log);
+      this.services.push(gateway);
+      await gateway.start();
+    }
     live.watch();
     this.homeWatch.start();
     live.onPublish((published) => void this.prepareLeases(published));

@@ -14,6 +14,7 @@ import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { Images } from '../../farm/images/images.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
+import { internetFindings } from '../../farm/internet/doctor.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import { missingTunnelPackages } from '../../farm/sealed/wireguard.ts';
@@ -49,6 +50,7 @@ export function doctorCommand(): Command {
         ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
         ...(packProgram() === undefined ? [missingPackFinding] : []),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
+        ...(await internetFindings(farm, serving, facts.isRoot)),
         ...trial.warnings.map((says) => ({
           check: 'templates',
           state: 'warn' as const,

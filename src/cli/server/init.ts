@@ -2,9 +2,13 @@
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
-import { assertNoFarm, defaultImage, type InitOptions, initFarm } from '../../farm/edit/init-farm.ts';
+import type { Farm } from '../../farm/config/farm.ts';
+import { editConfig } from '../../farm/edit/edit-config.ts';
+import { assertNoFarm, defaultImage, type InitOptions, initFarm, withInternet } from '../../farm/edit/init-farm.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
 import { describeNic, localNics } from '../../farm/host/local-nics.ts';
+import { internetInstallHint } from '../../farm/internet/doctor.ts';
+import { uplinksOf } from '../../farm/internet/forwarding.ts';
 import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
@@ -25,6 +29,7 @@ export function initCommand(): Command {
     .option('--range <first-last>', 'address range for nodes')
     .option('--domain <domain>', 'DNS domain of the nodes (default: farm.lan)')
     .option('--image <recipe>', `image that nodes boot, e.g. classroom (default: ${defaultImage})`)
+    .option('--internet', 'let the nodes reach the internet through this server')
     .option('--yes', 'configure the interface and install the service without prompting')
     .addHelpText('after', '\nExample: farm init lab --interface eth1 --address 10.11.0.1/24')
     .action(init);
@@ -49,14 +54,24 @@ async function init(
   const isAbsent = nic !== undefined && !local.some(({ name }) => name === nic);
   const absence = `this machine has no interface ${nic}; it has ${local.map(({ name }) => name).join(', ') || 'none'}`;
   if (isAbsent && yes) throw new FarmError('usage', absence, 'correct --interface; nothing was created');
-  const { farm, proposals } = initFarm(directory, { ...options, interface: nic }, local);
+  const { farm: created, proposals } = initFarm(directory, { ...options, interface: nic }, local);
   for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
-  console.log(`farm ${farm.name} created in ${farm.directory}`);
+  console.log(`farm ${created.name} created in ${created.directory}`);
+  const farm = interactive ? await offerInternet(created) : created;
   const remaining = await setUpServer(
     farm,
     async (question) => yes || (interactive && (await promptYesNo(question, process.stdout))),
   );
-  printNextSteps(image, remaining);
+  const install = internetInstallHint(farm.networks);
+  printNextSteps(image, [...(install === undefined ? [] : [install]), ...remaining]);
+}
+
+/** Asks only if another interface than the nodes' has the default route. */
+async function offerInternet(farm: Farm): Promise<Farm> {
+  const [uplink] = uplinksOf(farm.networks);
+  if (uplink === undefined || farm.networks.some(({ internet }) => internet !== undefined)) return farm;
+  if (!(await promptYesNo(`Let the PCs reach the internet through ${uplink}?`, process.stdout))) return farm;
+  return (await editConfig(farm.directory, withInternet)).farm;
 }
 
 /** Prompts if there are several candidates. Guessing is unsafe, because the server will run DHCP there. */

@@ -62,6 +62,8 @@ export interface Network {
   readonly range: AddressRange | undefined;
   /** Addresses leased to unknown machines. */
   readonly dynamic: AddressRange | undefined;
+  /** Set if the server is this network's router. It is the resolver too, unless farm.yaml names others. */
+  readonly internet?: { readonly hasResolver: boolean } | undefined;
   readonly router: Ipv4 | undefined;
   readonly nameServers: readonly Ipv4[];
   readonly dhcp: DhcpMode;

@@ -146,6 +146,7 @@ const networkSchema = z.strictObject({
   address: cidrSchema,
   range: rangeSchema.optional(),
   dynamic: rangeSchema.optional(),
+  internet: z.boolean().default(false),
   router: addressSchema.optional(),
   name_servers: z.array(addressSchema).default([]),
   lease_time: durationSchema.optional(),

@@ -136,16 +136,19 @@ function networkOf(
   const via = text.via === undefined ? undefined : textOf(farm.networks, text.via);
   const nic = via?.interface ?? text.interface;
   if (nic === undefined) throw new Error(`network ${name} has no link`);
+  const server = (via ?? text).address.address;
+  const hasResolver = text.internet && text.name_servers.length === 0;
   return {
     name,
     link:
       text.via === undefined ? { kind: 'direct', interface: nic } : { kind: 'relayed', via: text.via, interface: nic },
-    server: (via ?? text).address.address,
+    server,
     subnet: { address: networkAddress(text.address), prefix: text.address.prefix },
     range: text.range,
     dynamic: text.dynamic,
-    router: text.router,
-    nameServers: text.name_servers,
+    internet: text.internet ? { hasResolver } : undefined,
+    router: text.router ?? (text.internet && via === undefined ? server : undefined),
+    nameServers: hasResolver ? [server] : text.name_servers,
     dhcp: text.dhcp,
     leaseSeconds: text.lease_time ?? farm.lease_time,
     unknown: text.unknown === undefined ? unknown : policyOf(name, text.unknown, profiles),

@@ -29,6 +29,7 @@ export interface InitOptions {
   readonly range?: string | undefined;
   readonly domain?: string | undefined;
   readonly image?: string | undefined;
+  readonly internet?: boolean | undefined;
 }
 
 /** A network interface of this machine, with its IPv4 addresses. */
@@ -82,7 +83,8 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
   const name = options.name ?? farmName(path, proposals);
   const { domain = 'farm.lan', image = defaultImage } = options;
   const loginKey = newLoginKey();
-  const text = configText({ name, domain, interface: chosen.name, address, range, image, loginKey: loginKey.line });
+  const plain = configText({ name, domain, interface: chosen.name, address, range, image, loginKey: loginKey.line });
+  const text = options.internet === true ? withInternet(plain) : plain;
   const farm = parseFarm(text, path);
   for (const made of [path, imagesDirectory(path), overlayDirectory(path)]) makeDirectory(made);
   makeDirectory(stateDirectory(path), 0o700);
@@ -90,6 +92,11 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
   loginKey.save(path);
   replaceFile(join(path, configFile), text);
   return { farm, proposals };
+}
+
+/** Switches `internet` on in the text of a new farm.yaml. */
+export function withInternet(text: string): string {
+  return text.replace('# internet: true', 'internet: true');
 }
 
 function chooseInterface(options: InitOptions, local: readonly LocalInterface[], proposals: string[]): LocalInterface {
@@ -222,6 +229,9 @@ networks:
     # Give unknown machines a temporary lease (or, with register, add them as nodes):
     # unknown: lease
     # dynamic: an address range outside the one above
+    # Let the nodes reach the internet through this server:
+    # internet: true
+    # Or through another router:
     # router: ${suggestedRouter(values.address)}
     # name_servers: [9.9.9.9]
 

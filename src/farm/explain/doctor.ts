@@ -210,6 +210,7 @@ function firewall(farm: Farm, { firewall: rules }: ServerFacts): readonly Findin
   if (rules === undefined) return [];
   if (rules.length === 0) return [{ check: 'firewall', state: 'ok', says: 'drops nothing that comes in' }];
   const all = wantedPorts(farm).map(({ protocol, port }) => `${port}/${protocol}`);
+  if (farm.networks.some(({ internet }) => internet?.hasResolver === true)) all.push('53/udp', '53/tcp');
   return [
     {
       check: 'firewall',

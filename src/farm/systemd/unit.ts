@@ -1,5 +1,6 @@
 // Generates a least-privilege systemd service for `farm serve`: systemd.service(5), systemd.exec(5).
-import type { Farm } from '../config/farm.ts';
+import type { Farm, Network } from '../config/farm.ts';
+import { interfaceSettings } from '../internet/forwarding.ts';
 
 export interface UnitOptions {
   /** The program and its first arguments, with absolute paths. */
@@ -23,9 +24,18 @@ const networkCapabilities = ['CAP_NET_BIND_SERVICE', 'CAP_NET_RAW', 'CAP_NET_ADM
 /** Shared paths store arbitrary owners, modes, set-id bits and device files. */
 const fileCapabilities = ['CAP_CHOWN', 'CAP_DAC_OVERRIDE', 'CAP_FOWNER', 'CAP_FSETID', 'CAP_MKNOD'];
 
+/** For nftables and forwarding, and for the resolver's port. */
+const internetCapabilities = ['CAP_NET_ADMIN', 'CAP_NET_BIND_SERVICE'];
+
+/** Started by root, dnsmasq becomes `nobody`, and has to be ended as such. */
+const resolverCapabilities = ['CAP_SETUID', 'CAP_SETGID', 'CAP_KILL'];
+
 /** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
-  Partial<Pick<Farm, 'batch' | 'sealed'>> & { readonly profiles: readonly { readonly shared: readonly unknown[] }[] };
+  Partial<Pick<Farm, 'batch' | 'sealed'>> & {
+    readonly profiles: readonly { readonly shared: readonly unknown[] }[];
+    readonly networks?: readonly Pick<Network, 'internet'>[];
+  };
 
 export function unitText(
   farm: UnitFarm,
@@ -33,8 +43,7 @@ export function unitText(
 ): string {
   const { directory, name } = farm;
   const isSharing = farm.profiles.some(({ shared }) => shared.length > 0);
-  const open = sockets.length === 0 || farm.sealed === true ? networkCapabilities : rawSocketCapabilities;
-  const capabilities = user === undefined || isSharing ? [...open, ...fileCapabilities] : open;
+  const capabilities = capabilitiesOf(farm, { user, hasSockets: sockets.length > 0, isSharing });
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
   // /etc/shadow is also needed to detect disabled accounts. The capabilities granted for shared paths already allow
   // reading it.
@@ -65,6 +74,7 @@ export function unitText(
     'NoNewPrivileges=yes',
     'ProtectSystem=strict',
     `ReadWritePaths=${quoted(escapeSpecifiers(directory))}`,
+    ...(isRouter(farm) ? [`ReadWritePaths=${interfaceSettings}`] : []),
     'ProtectHome=read-only',
     ...(inTemporary ? [] : ['PrivateTmp=yes']),
     // For wireguard-go, on a kernel without WireGuard.
@@ -86,6 +96,27 @@ export function unitText(
     'WantedBy=multi-user.target',
   ];
   return `${lines.join('\n')}\n`;
+}
+
+function isRouter({ networks = [] }: UnitFarm): boolean {
+  return networks.some(({ internet }) => internet !== undefined);
+}
+
+function capabilitiesOf(
+  farm: UnitFarm,
+  {
+    user,
+    hasSockets,
+    isSharing,
+  }: { readonly user: string | undefined; readonly hasSockets: boolean; readonly isSharing: boolean },
+): readonly string[] {
+  const all = [
+    ...(!hasSockets || farm.sealed === true ? networkCapabilities : rawSocketCapabilities),
+    ...(user === undefined || isSharing ? fileCapabilities : []),
+    ...(isRouter(farm) ? internetCapabilities : []),
+    ...(isRouter(farm) && user === undefined ? resolverCapabilities : []),
+  ];
+  return [...new Set(all)];
 }
 
 /** Writes `%` as `%%`, because `%` begins a specifier everywhere in a unit: systemd.unit(5). */
