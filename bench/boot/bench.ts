@@ -24,6 +24,7 @@ interface Options {
   readonly runs: number;
   readonly deliver: readonly Delivery[];
   readonly smoke?: boolean;
+  readonly sealed?: boolean;
 }
 
 const machineCount = numberArgument(1, 64);
@@ -70,6 +71,7 @@ function readOptions(args: readonly string[]): Options {
       [1, 4],
     )
     .option('--smoke', 'one machine, booted once by each side: some minutes')
+    .option('--sealed', 'compare a sealed farm with an unsealed one instead')
     .option('--runs <n>', 'boots of each side in each comparison', numberArgument(1, 100), 1)
     .option(
       '--deliver <list>',
@@ -89,12 +91,19 @@ function deliveries(text: string): Delivery[] {
   });
 }
 
-async function measure({ machines, runs, deliver }: Options, peerProgram: string, signal: AbortSignal): Promise<void> {
+async function measure(
+  { machines, runs, deliver, sealed }: Options,
+  peerProgram: string,
+  signal: AbortSignal,
+): Promise<void> {
   rmSync(resultFile, { force: true });
   rmSync(directory, { recursive: true, force: true });
   const farm = await makeFarm(join(directory, 'farm'), Math.max(...machines));
-  const ours = farmSide(farm);
-  const peers = deliver.map((how) => peerSide(farm, join(directory, 'peer', how), how, peerProgram));
+  const ours = farmSide(sealed === true ? await makeFarm(join(directory, 'sealed'), farm.nodes.length, true) : farm);
+  const peers =
+    sealed === true
+      ? [farmSide(farm)]
+      : deliver.map((how) => peerSide(farm, join(directory, 'peer', how), how, peerProgram));
   const boots: Boot[] = [];
   for (const count of machines) {
     for (let round = 1; round <= runs; round++) {

@@ -6,12 +6,14 @@ import { mac } from '../../src/base/addresses.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { builtinOverlay, commandPath } from '../../src/cli/package.ts';
 import { programFiles } from '../../src/cli/program-files.ts';
+import { tunnelAddress } from '../../src/cluster/tunnel.ts';
 import { imagesDirectory, stateDirectory } from '../../src/farm/config/directory.ts';
 import { addNodes } from '../../src/farm/edit/add-nodes.ts';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
 import { Images } from '../../src/farm/images/images.ts';
 import { BootModules } from '../../src/farm/machines/boot-modules.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
+import { tunnelsFile } from '../../src/farm/sealed/seal.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
 import type { BenchFarm, Side } from './sides.ts';
 
@@ -19,10 +21,10 @@ const image = 'debian-13';
 const sharedImages = join(commandPath, '../../.farm/images');
 
 /** Creates a farm with `count` nodes, building the image if needed. */
-export async function makeFarm(directory: string, count: number): Promise<BenchFarm> {
+export async function makeFarm(directory: string, count: number, sealed = false): Promise<BenchFarm> {
   initFarm(
     directory,
-    { name: 'bench', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' },
+    { name: 'bench', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250', sealed },
     [],
   );
   // The peers serve a root and nothing else.
@@ -56,20 +58,20 @@ export async function makeFarm(directory: string, count: number): Promise<BenchF
   return { directory, farm, network, labNetwork, nodes, version, base };
 }
 
-export function farmSide({ directory, network, version }: BenchFarm): Side {
+export function farmSide({ directory, farm: { sealed }, network, version }: BenchFarm): Side {
   return {
-    name: 'farm',
-    title: 'farm serve (HTTP, NFSv3)',
+    name: sealed ? 'sealed' : 'farm',
+    title: `farm serve (HTTP, NFSv3${sealed ? ', sealed' : ''})`,
     serve: {
       command: process.execPath,
       args: [commandPath, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', labKernelArgs],
     },
     /** Node.js 22 and later name the main thread `MainThread`. */
     nfsProcess: /^(node|MainThread)$/,
-    programs: /^(node|MainThread)$/,
-    root: () => `${network.server}:/${version}`,
+    programs: /^(node|MainThread|wireguard-go)$/,
+    root: () => `${sealed ? tunnelAddress : network.server}:/${version}`,
     async prepare(nodes) {
-      for (const name of ['private', 'observed'])
+      for (const name of ['private', 'observed', tunnelsFile])
         rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
       // As in a room that has booted once.
       const modules = new BootModules(directory, { now: Date.now }, silentLog);

@@ -8,13 +8,14 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
+import { startSealedFarm } from './sealed.mjs';
 import { address, clientAddress, imagesFor, networkCommands, startFarm, startGanesha, startUnfs3 } from './servers.mjs';
 
 const help = `node run.mjs [options]
   --images DIRECTORY   a farm's images, with debian-13 in it; default .farm/images
   --unfs3 PROGRAM      unfsd; without, unfs3 is left out
   --tags               unfs3 with -c (tags; its build needs --enable-cluster)
-  --only A,B           of farm, ganesha, unfs3
+  --only A,B           of farm, ganesha, unfs3, and sealed: a sealed farm, with one client address
   --loads A,B          e.g. boot@1x1,boot@8x8,boot@64x4,getattr@8x8,read:32768@8x4,stream:131072@8x4,boots@64x4
   --rounds N           default 2: the servers in turn, all loads, again; the medians are printed
   --seconds N          of each load, default 3
@@ -85,6 +86,7 @@ async function compare() {
         await startFarm(directory, images, clientsMax, options.processes && `nfs: { processes: ${options.processes} }`),
       );
     }
+    if (only.includes('sealed')) servers.push(await startSealedFarm(directory, images));
     if (only.includes('ganesha')) servers.push(await startGanesha(directory, root));
     if (only.includes('unfs3') && options.unfs3 !== undefined)
       servers.push(await startUnfs3(directory, resolve(options.unfs3), root, options.tags));
@@ -103,13 +105,13 @@ async function compare() {
 async function measure(server, wanted) {
   const [, mix, connections, depth] = /^(.+)@(\d+)x(\d+)$/.exec(wanted) ?? [];
   if (mix === undefined) throw new Error(`no load: ${wanted}`);
-  const clients = Array.from({ length: Math.min(Number(connections), clientsMax) }, (_, index) =>
-    clientAddress(index + 1),
-  );
+  const clients =
+    server.clients ??
+    Array.from({ length: Math.min(Number(connections), clientsMax) }, (_, index) => clientAddress(index + 1));
   const args = [
     load,
     '--server',
-    address,
+    server.address ?? address,
     '--port',
     server.port,
     '--path',
@@ -132,14 +134,13 @@ async function measure(server, wanted) {
     '--json',
   );
   const limit = graceSeconds + Number(options.seconds);
-  const { stdout } = await promisify(execFile)(process.execPath, args.map(String), { timeout: limit * 1000 }).catch(
-    (error) => {
-      if (error.killed) throw new Error(`${server.name} has not answered all calls of ${wanted} in ${limit} s`);
-      // Status 1 still prints a result, which reports the failed calls.
-      if (error.stdout) return error;
-      throw new Error(`${server.name}, ${wanted}: ${error.stderr || error.message}`);
-    },
-  );
+  const [program, ...words] = [...(server.inside ?? []), process.execPath, ...args.map(String)];
+  const { stdout } = await promisify(execFile)(program, words, { timeout: limit * 1000 }).catch((error) => {
+    if (error.killed) throw new Error(`${server.name} has not answered all calls of ${wanted} in ${limit} s`);
+    // Status 1 still prints a result, which reports the failed calls.
+    if (error.stdout) return error;
+    throw new Error(`${server.name}, ${wanted}: ${error.stderr || error.message}`);
+  });
   const result = { server: server.name, load: wanted, ...JSON.parse(stdout) };
   if (options.smoke && (result.failed > 0 || result.operations === 0 || result.megabytesPerSecond === 0)) {
     throw new Error(

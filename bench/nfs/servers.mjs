@@ -98,7 +98,12 @@ export async function startFarm(
   images,
   nodes,
   settings = '',
-  { command = ours, only = 'nfs', node = process.execPath } = {},
+  {
+    command = ours,
+    only = 'nfs',
+    node = process.execPath,
+    network = { nic: 'lo', server: address, clientAddress },
+  } = {},
 ) {
   const farm = join(directory, 'farm');
   rmSync(farm, { recursive: true, force: true });
@@ -112,11 +117,11 @@ export async function startFarm(
     'domain: bench.lan',
     ...settings.split('\n'),
     'networks:',
-    `  main: { interface: lo, address: ${address}/${prefix} }`,
+    `  main: { interface: ${network.nic}, address: ${network.server}/${prefix} }`,
     'nodes:',
   ];
   for (let number = 1; number <= nodes; number += 1) {
-    lines.push(`  n${number}: { id: ${number}, mac: "${clientMac(number)}", ip: ${clientAddress(number)} }`);
+    lines.push(`  n${number}: { id: ${number}, mac: "${clientMac(number)}", ip: ${network.clientAddress(number)} }`);
     for (const path of ['usr/lib/x86_64-linux-gnu', 'etc', 'usr/bin'])
       writeFileSync(join(farm, 'overlays/root', path, `bench$$HOST=n${number}$$`), `${number}\n`);
   }
