@@ -57,25 +57,31 @@ const untouched = 'files: ; addresses: eth0 192.168.1.2/24';
 const third = 'add_nic eth2 02:00:00:00:00:02';
 
 it('asks which interface leads to the PCs, and assigns its address', async () => {
-  const { screen, after } = await init(third, '', 'eth2\r', 'n\r', 'y\r', 'n\r');
+  const { screen, after } = await init(third, '', 'eth2\r', 'n\r', 'n\r', 'y\r', 'n\r');
   expect(screen).toContain('  eth1: 02:00:00:00:00:01, switched off\n  eth2: 02:00:00:00:00:02, switched off\n');
   expect(screen).toContain('  farm unit --install\n');
   expect(after).toBe('status 0; farms: room; files: farm-eth2; addresses: eth0 192.168.1.2/24 eth2 10.11.0.1/24');
 });
 
 it('offers the internet through the interface with the default route', async () => {
-  const { screen } = await init('', '; grep internet: /srv/room/farm.yaml', 'y\r', 'n\r');
+  const { screen } = await init('', '; grep internet: /srv/room/farm.yaml', 'y\r', 'n\r', 'n\r');
   expect(screen).toContain('Let the PCs reach the internet through eth0? [y/N]');
   expect(screen).toContain('\n    internet: true\n');
 });
 
+it('recommends the seal', async () => {
+  const { screen } = await init('', '; grep sealed: /srv/room/farm.yaml', 'n\r', 'y\r', 'n\r');
+  expect(screen).toContain('Recommended for classrooms.');
+  expect(screen).toContain('\nsealed: true\n');
+});
+
 it('avoids the network of another interface', async () => {
-  const { after } = await init('ip address add 10.0.0.2/8 dev eth0', '', 'n\r', 'y\r', 'n\r');
+  const { after } = await init('ip address add 10.0.0.2/8 dev eth0', '', 'n\r', 'n\r', 'y\r', 'n\r');
   expect(after).toContain('eth1 172.22.11.1/24');
 });
 
 it.each([
-  ['the answer is no', '', '', ['\r', '\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
+  ['the answer is no', '', '', ['\r', '\r', '\r'], 0, 'ip addr add 10.11.0.1/24 dev eth1'],
   ['the NIC leads to the internet', '', '--interface eth0 --yes', [], 0, 'farm doctor   # finds the other DHCP server'],
   [
     'the NIC has another address',

@@ -13,11 +13,12 @@ const maxAddressPolls = 200;
 
 /**
  * Runs the confirmed steps and returns commands for the rest. A failure is reported and sets the exit status, but the
- * farm remains.
+ * farm remains. The server is not started while it lacks `missingPackages`.
  */
 export async function setUpServer(
   farm: Farm,
   confirm: (question: string) => Promise<boolean>,
+  missingPackages: readonly string[],
 ): Promise<readonly string[]> {
   const [network] = farm.networks;
   if (network === undefined) return [];
@@ -25,7 +26,8 @@ export async function setUpServer(
   const address = { address: network.server, prefix: network.subnet.prefix };
   const findInterface = (): LocalInterface | undefined => localNics(name).find((each) => each.name === name);
   const isSet = (): boolean => findInterface()?.addresses.some((each) => each.address === address.address) === true;
-  const service = 'farm unit --install';
+  const install = missingPackages.length === 0 ? '' : `apt-get install ${missingPackages.join(' ')} && `;
+  const service = `${install}farm unit --install`;
   const found = findInterface();
   if (!isSet()) {
     // An interface with another address is in use, possibly by a login session.
@@ -53,7 +55,9 @@ export async function setUpServer(
   // A second DHCP server would disrupt the uplink network.
   if (found?.hasDefaultRoute === true) return ['farm doctor   # finds the other DHCP server of this network', service];
   const isServed =
-    (await confirm('Start the server, now and at every boot?')) && (await succeeds(() => installService(farm)));
+    install === '' &&
+    (await confirm('Start the server, now and at every boot?')) &&
+    (await succeeds(() => installService(farm)));
   return isServed ? [] : [service];
 }
 

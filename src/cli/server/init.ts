@@ -4,11 +4,19 @@ import { FarmError } from '../../base/errors.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
-import { assertNoFarm, defaultImage, type InitOptions, initFarm, withInternet } from '../../farm/edit/init-farm.ts';
+import {
+  assertNoFarm,
+  defaultImage,
+  type InitOptions,
+  initFarm,
+  withInternet,
+  withSeal,
+} from '../../farm/edit/init-farm.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
 import { describeNic, localNics } from '../../farm/host/local-nics.ts';
 import { internetInstallHint } from '../../farm/internet/doctor.ts';
 import { uplinksOf } from '../../farm/internet/forwarding.ts';
+import { missingTunnelPackages } from '../../farm/sealed/wireguard.ts';
 import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
@@ -30,6 +38,7 @@ export function initCommand(): Command {
     .option('--domain <domain>', 'DNS domain of the nodes (default: farm.lan)')
     .option('--image <recipe>', `image that nodes boot, e.g. classroom (default: ${defaultImage})`)
     .option('--internet', 'let the nodes reach the internet through this server')
+    .option('--sealed', 'trust neither the network nor root on a node; recommended for classrooms')
     .option('--yes', 'configure the interface and install the service without prompting')
     .addHelpText('after', '\nExample: farm init lab --interface eth1 --address 10.11.0.1/24')
     .action(init);
@@ -57,10 +66,11 @@ async function init(
   const { farm: created, proposals } = initFarm(directory, { ...options, interface: nic }, local);
   for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
   console.log(`farm ${created.name} created in ${created.directory}`);
-  const farm = interactive ? await offerInternet(created) : created;
+  const farm = interactive ? await offerSeal(await offerInternet(created)) : created;
   const remaining = await setUpServer(
     farm,
     async (question) => yes || (interactive && (await promptYesNo(question, process.stdout))),
+    farm.sealed ? await missingTunnelPackages() : [],
   );
   const install = internetInstallHint(farm.networks);
   printNextSteps(image, [...(install === undefined ? [] : [install]), ...remaining]);
@@ -72,6 +82,13 @@ async function offerInternet(farm: Farm): Promise<Farm> {
   if (uplink === undefined || farm.networks.some(({ internet }) => internet !== undefined)) return farm;
   if (!(await promptYesNo(`Let the PCs reach the internet through ${uplink}?`, process.stdout))) return farm;
   return (await editConfig(farm.directory, withInternet)).farm;
+}
+
+async function offerSeal(farm: Farm): Promise<Farm> {
+  if (farm.sealed) return farm;
+  console.log("A sealed farm keeps users' files from anybody who plugs in a laptop. Recommended for classrooms.");
+  if (!(await promptYesNo('Seal the farm?', process.stdout))) return farm;
+  return (await editConfig(farm.directory, withSeal)).farm;
 }
 
 /** Prompts if there are several candidates. Guessing is unsafe, because the server will run DHCP there. */

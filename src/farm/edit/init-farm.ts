@@ -30,6 +30,7 @@ export interface InitOptions {
   readonly domain?: string | undefined;
   readonly image?: string | undefined;
   readonly internet?: boolean | undefined;
+  readonly sealed?: boolean | undefined;
 }
 
 /** A network interface of this machine, with its IPv4 addresses. */
@@ -84,7 +85,8 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
   const { domain = 'farm.lan', image = defaultImage } = options;
   const loginKey = newLoginKey();
   const plain = configText({ name, domain, interface: chosen.name, address, range, image, loginKey: loginKey.line });
-  const text = options.internet === true ? withInternet(plain) : plain;
+  const connected = options.internet === true ? withInternet(plain) : plain;
+  const text = options.sealed === true ? withSeal(connected) : connected;
   const farm = parseFarm(text, path);
   for (const made of [path, imagesDirectory(path), overlayDirectory(path)]) makeDirectory(made);
   makeDirectory(stateDirectory(path), 0o700);
@@ -97,6 +99,11 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
 /** Switches `internet` on in the text of a new farm.yaml. */
 export function withInternet(text: string): string {
   return text.replace('# internet: true', 'internet: true');
+}
+
+/** Switches `sealed` on in the text of a new farm.yaml. */
+export function withSeal(text: string): string {
+  return text.replace('# sealed: true', 'sealed: true');
 }
 
 function chooseInterface(options: InitOptions, local: readonly LocalInterface[], proposals: string[]): LocalInterface {
@@ -214,6 +221,9 @@ function configText(values: {
 
 name: ${yamlScalarText(values.name)}
 domain: ${yamlScalarText(values.domain)}
+
+# Keep users' files from laptops on the network, and from root on other nodes (docs/server/security.md):
+# sealed: true
 
 # These keys log in as root on every node. The first is that of farm ssh and farm cp; add your own.
 ssh_keys:
