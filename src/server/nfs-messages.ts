@@ -4,6 +4,7 @@ import type { Fields, Level } from '../base/log.ts';
 import type { Published } from '../farm/published/live.ts';
 import type { PackedList } from '../farm/published/packed-list.ts';
 import type { Logins } from '../farm/sealed/seal.ts';
+import type { Charge } from '../farm/users/handouts/quota-charges.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Mapping } from '../rpc/portmap/mappings.ts';
 
@@ -23,6 +24,8 @@ export type NfsWorkerRequest =
   | { readonly kind: 'hold'; readonly nodes: readonly string[] }
   /** Replaces the logins of a sealed farm. */
   | { readonly kind: 'logins'; readonly logins: Logins }
+  /** Adds to users' usage of a shared path. */
+  | { readonly kind: 'charge'; readonly path: string; readonly charges: readonly Charge[] }
   /** Serves locks on this address, too. */
   | { readonly kind: 'locks'; readonly address: Ipv4 };
 

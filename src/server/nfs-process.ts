@@ -120,6 +120,10 @@ async function handleRequest(
     await views.wipe(question.node);
     return undefined;
   }
+  if (question.kind === 'charge') {
+    for (const { uid, bytes } of question.charges) views.shared.charge(question.path, uid, bytes);
+    return undefined;
+  }
   if (question.kind === 'hold') {
     views.hold(question.nodes);
     return undefined;

@@ -15,6 +15,8 @@ import type { LiveFarm } from '../farm/published/live.ts';
 import { holdJournals } from '../farm/roots/backup-hold.ts';
 import { finishWiping, privateTrees } from '../farm/roots/private-directories.ts';
 import type { Logins } from '../farm/sealed/seal.ts';
+import type { Charge } from '../farm/users/handouts/quota-charges.ts';
+import { homesPath } from '../farm/users/homes.ts';
 import { nfsPort, nfsVersions } from '../nfs/server.ts';
 import { mappingsOf } from '../rpc/portmap/mappings.ts';
 import { startPortmap } from '../rpc/portmap/server.ts';
@@ -132,6 +134,11 @@ export class NfsProcesses {
 
   async setLogins(logins: Logins): Promise<void> {
     await Promise.all(this.workers.map((worker) => worker.setLogins(logins)));
+  }
+
+  /** Adds to users' usage of /home. Throws `nfs.process`. */
+  async charge(charges: readonly Charge[]): Promise<void> {
+    await this.sharedWorker.ask({ kind: 'charge', path: homesPath, charges });
   }
 
   async hold(): Promise<void> {

@@ -18,6 +18,7 @@ import type { FarmStatus } from '../farm/machines/status.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { holdPath } from '../farm/roots/backup-hold.ts';
 import { wipePath } from '../farm/roots/private-directories.ts';
+import { type Charge, chargePath, parseCharges } from '../farm/users/handouts/quota-charges.ts';
 import type { Page } from '../page/page-parts.ts';
 import type { DeliverBootFile } from './boot-delivery.ts';
 import { ctlPath, onCtl } from './ctl.ts';
@@ -37,6 +38,7 @@ export interface RouteParts extends Omit<NodeCallParts, 'seal'> {
   readonly admits: (client: Ipv4) => Promise<boolean>;
   readonly wipe: (node: string) => Promise<void>;
   readonly hold: () => Promise<void>;
+  readonly charge: (charges: readonly Charge[]) => Promise<void>;
   readonly jobs: JobsOptions;
 }
 
@@ -67,6 +69,7 @@ export function farmRoutes({
   admits,
   wipe,
   hold,
+  charge,
   jobs,
   tunnels,
 }: RouteParts): HttpRoutes {
@@ -106,6 +109,9 @@ export function farmRoutes({
         return onHold(request, hold);
       case enrollPath:
         return onEnroll(request, live, tunnels());
+      case chargePath:
+        await charge(parseCharges(request.body));
+        return { kind: 'text', text: 'charged\n' };
       case jobsPath:
         return onJobs(request, jobs);
       case ctlPath:

@@ -34,6 +34,7 @@ import { LiveFarm, type Published } from '../farm/published/live.ts';
 import { nodesKey } from '../farm/published/values.ts';
 import { removePrivate } from '../farm/roots/private-directories.ts';
 import { readFarmInWorker } from '../farm/run-in-worker.ts';
+import type { Charge } from '../farm/users/handouts/quota-charges.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Page, PageParts } from '../page/page-parts.ts';
 import { pacer } from '../tftp/pacer.ts';
@@ -171,6 +172,7 @@ class FarmServer implements Service {
     const operations = {
       wipe: (node: string) => this.wipe(node),
       hold: () => holdTrees(directory, this.nfs),
+      charge: async (charges: readonly Charge[]) => (await this.nfs)?.charge(charges),
       jobs: this.jobs(),
     };
     const status = () => this.status();

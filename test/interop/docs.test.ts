@@ -21,6 +21,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^npm run package:deb/, 'needs the source tree: test/interop/package-deb.test.ts'],
   [/^farm serve/, 'needs the NIC eth1: test/interop/serve.test.ts, http-nginx.test.ts'],
   [/^farm user add/, 'asks for a password: test/interop/user-password.test.ts'],
+  [/^farm user (hand-out|collect)/, 'needs the homes that farm serve makes: test/interop/school-years.test.ts'],
   [/^farm status --watch/, 'runs until stopped: test/interop/status-watch.test.ts'],
   [
     /^farm (ssh|cp|power|log|ctl)\b/,

@@ -97,12 +97,17 @@ function asUser(login: string, line: string): string {
 }
 
 const page = commandsOf('nodes/classes.md');
+const lesson = page.findIndex(({ command }) => command.startsWith('farm user hand-out'));
 const secondYear = page.findIndex(({ command }) => command === 'cat 2032.csv');
 
 it('two school years and the undo keep every file, and show it only to its owners', { timeout: 180_000 }, async () => {
   await serve();
-  follow(page.slice(0, secondYear));
+  follow(page.slice(0, lesson));
   await expect.poll(() => names('classes'), patiently).toBe('class-7a class-8a');
+  await expect.poll(names, patiently).toBe('aruiz bhart classes elund nokafor');
+  expect(asUser('bhart', 'mkdir -p bhart/Maths/fractions && echo half >bhart/Maths/fractions/sheet')).toBe('');
+  follow(page.slice(lesson, secondYear));
+  expect(asUser('bhart', 'cat bhart/Collected/class-7a/fractions/elund/sheet')).toBe('half');
   expect(asUser('bhart', 'echo read >classes/class-7a/task')).toBe('');
   expect(asUser('nokafor', 'cp classes/class-7a/task nokafor && echo mine >classes/class-7a/answer')).toBe('');
   expect(asUser('aruiz', 'echo secret >aruiz/diary')).toBe('');

@@ -1,13 +1,12 @@
 // farm user classes, teach and undo-year.
 import { Command } from 'commander';
-import { FarmError } from '../../base/errors.ts';
-import { didYouMean } from '../../base/validation-errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { classKey } from '../../farm/config/users/classes.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
 import { changeUsers } from '../../farm/edit/users-text.ts';
 import { classFolder, sharesHomes } from '../../farm/users/homes.ts';
 import { someNames } from '../../farm/users/login-names.ts';
+import { classNamed } from '../../farm/users/teaching.ts';
 import { undoYear } from '../../farm/users/undo-year.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
@@ -58,8 +57,8 @@ export function userTeach(): Command {
     .option(...jsonOption)
     .action(async (login: string, given: readonly string[], { dryRun, json }: ChangeOptions, command: Command) => {
       const directory = farmDirectory(command);
-      const names = loadFarm(directory).classes.map(({ name }) => name);
-      const teaches = [...new Set(given.map((wanted) => existingClass(wanted, names)))];
+      const farm = loadFarm(directory);
+      const teaches = [...new Set(given.map((wanted) => classNamed(farm, wanted).name))];
       const changes = new Map([[login, { teaches: teaches.length === 0 ? undefined : teaches }]]);
       const edited = await editConfig(directory, (text) => changeUsers(text, changes), dryRun);
       if (json === true) return printJson(usersNamed(edited.farm, [login]).map((user) => userJson(user)));
@@ -68,13 +67,6 @@ export function userTeach(): Command {
       if (usersNamed(edited.farm, [login]).some(({ groups }) => groups.length >= maxNfsGroups))
         printNotice(`NFS knows only ${maxNfsGroups} groups of a user: ${login} cannot open the folders of all classes`);
     });
-}
-
-function existingClass(wanted: string, names: readonly string[]): string {
-  const name = names.find((each) => classKey(each) === classKey(wanted));
-  if (name !== undefined) return name;
-  const message = printable(`there is no class ${wanted}${didYouMean(wanted, names)}`);
-  throw new FarmError('users.no-class', message, 'farm user classes shows all; nothing was changed');
 }
 
 export function userUndoYear(): Command {

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { userAdd } from './user-add.ts';
 import { userList, userPasswd, userRemove } from './user-change.ts';
+import { userCollect, userHandOut, userHandouts } from './user-handouts.ts';
 import { userImport } from './user-import.ts';
 import { userClasses, userTeach, userUndoYear } from './user-school.ts';
 import { userUsage } from './user-usage.ts';
@@ -17,6 +18,9 @@ export function userCommand(): Command {
     userRemove(),
     userClasses(),
     userTeach(),
+    userHandOut(),
+    userHandouts(),
+    userCollect(),
     userUndoYear(),
   ])
     command.addCommand(part);

@@ -77,6 +77,11 @@ export class SharedTrees {
     }
   }
 
+  /** Adds to a user's usage. A tree that is not open counts when it is opened. */
+  charge(path: string, uid: number, bytes: number): void {
+    this.open.get(path)?.charge(uid, bytes);
+  }
+
   /** Closes all trees except `paths`. Drops cached views, since clients' tags may have changed. */
   keep(paths: ReadonlySet<string>): void {
     this.tagged.clear();

@@ -57,7 +57,7 @@ export class NodeViews implements NfsExports {
   /** Open views by the node's name, which is also the name of its private tree. */
   private readonly open = new Map<string, View>();
   private readonly work = new TreeTaskQueue();
-  private readonly shared: SharedTrees;
+  readonly shared: SharedTrees;
 
   /** Missing image versions that were logged already, by node. */
   private readonly gone = new Map<string, ImageVersion>();

@@ -51,6 +51,11 @@ export class DiskTree extends DiskReader implements Tree {
     }
   }
 
+  /** Accounts for files that a program on the server has added. */
+  charge(uid: number, bytes: number): void {
+    this.limits.quotas?.charge(uid, bytes);
+  }
+
   /** Runs `act`, charging the file's growth to its owner's quota. */
   private withQuota<Result>(fd: number, growth: (before: BigIntStats) => number, act: () => Result): Result {
     const { quotas } = this.limits;

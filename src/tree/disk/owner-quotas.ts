@@ -70,8 +70,11 @@ export class OwnerQuotas {
 
   /** Accounts for a created (1) or removed (-1) object. */
   add(stat: Counted, sign: 1 | -1): void {
+    this.charge(Number(stat.uid), sign * chargedBytes(stat.blocks, stat.isDirectory()));
+  }
+
+  charge(uid: number, bytes: number): void {
     if (!this.isEnabled()) return;
-    const [uid, bytes] = [Number(stat.uid), sign * chargedBytes(stat.blocks, stat.isDirectory())];
     for (const sums of [this.used, this.changesDuringScan]) sums?.set(uid, (sums.get(uid) ?? 0) + bytes);
   }
 
