@@ -7,7 +7,8 @@ import { fullBudget } from '../base/log-budget.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { handleApiRequest } from './api/dispatch.ts';
-import { type Api, type Audience, apiPath } from './api/operation.ts';
+import { type Api, apiPath } from './api/operation.ts';
+import { Audiences } from './audiences.ts';
 import { Commands } from './commands.ts';
 import { LastHour, sampleIntervalMs } from './last-hour.ts';
 import { metricsText, metricsType } from './metrics.ts';
@@ -15,10 +16,8 @@ import type { Page, PageParts } from './page-parts.ts';
 import { Passwords } from './passwords.ts';
 import { PlanFile } from './plan-file.ts';
 import type { RecentLog } from './recent-log.ts';
-import { isReporting, publicRoom, roomFiller } from './room.ts';
-import type { RoomMaps } from './schemas.ts';
+import { isReporting } from './room.ts';
 import { Tokens } from './tokens.ts';
-import { Watchers } from './watchers.ts';
 
 export interface PageOptions {
   /** Directory of static assets. */
@@ -53,17 +52,9 @@ const securityHeaders = {
 export function openPage(parts: PageParts, { files: directory, command, recentLog, log, clock }: PageOptions): Page {
   const { live, status, reportOf } = parts;
   const planFile = new PlanFile(live);
-  const audience = (room: () => RoomMaps): Audience => ({ room, watchers: new Watchers(room, log) });
-  const everybody = audience(() => publicRoom(status(), clock.now()));
-  let fill = roomFiller(live.published.farm, reportOf);
-  live.onPublish(({ farm }) => {
-    fill = roomFiller(farm, reportOf);
-  });
-  const signedIn = audience(() => fill(everybody.room(), planFile.read()));
   const api: Api = {
     ...parts,
-    everybody,
-    signedIn,
+    audiences: new Audiences(parts, planFile, log, clock),
     planFile,
     recentLog,
     log,
@@ -101,7 +92,7 @@ export function openPage(parts: PageParts, { files: directory, command, recentLo
     close() {
       clearInterval(sampling);
       api.commands.close();
-      for (const { watchers } of [everybody, signedIn]) watchers.close();
+      api.audiences.close();
     },
   };
 }

@@ -1,4 +1,5 @@
-// Authenticates users against the server's accounts, through PAM service `farm` and pamtester(1).
+// Checks passwords: administrators' against the server's accounts, through PAM service `farm` and pamtester(1), and
+// teachers' against farm.yaml.
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
@@ -10,35 +11,50 @@ const maxConcurrentChecks = 4;
 const failDelayMs = 2000;
 const checkTimeoutMs = 30_000;
 
+interface Attempt {
+  readonly user: string;
+  readonly password: string;
+  /** The server's group of administrators. */
+  readonly group: string | undefined;
+  /** The user's hash in farm.yaml, if the user is a teacher. */
+  readonly teacherHash: string | undefined;
+}
+
 export class Passwords {
   /** The clients whose passwords are being checked; undefined is the server itself. */
   private readonly checking = new Set<Ipv4 | undefined>();
 
-  /**
-   * Returns true if the password is correct and the account is enabled and in `group`. Throws `FarmError` `page.busy`,
-   * `program.missing`.
-   */
-  async admits(user: string, password: string, group: string, client: Ipv4 | undefined): Promise<boolean> {
+  /** Returns what the password admits the user as. Throws `FarmError` `page.busy`, `program.missing`. */
+  async check(attempt: Attempt, client: Ipv4 | undefined): Promise<'admin' | 'teacher' | undefined> {
     if (this.checking.has(client) || this.checking.size >= maxConcurrentChecks)
       throw new FarmError('page.busy', 'another password is being checked', 'try again in a few seconds');
     this.checking.add(client);
     try {
+      const { user, password, group, teacherHash } = attempt;
       const signal = AbortSignal.timeout(checkTimeoutMs);
-      if (!(await isMember(user, group, signal))) {
-        // Skip PAM: its timing would reveal whether any account's password, even root's, was correct.
-        await delay(failDelayMs * (0.5 + Math.random()));
-        return false;
-      }
-      return (
-        (await outputIfSuccessful('pamtester', ['farm', user, 'authenticate(PAM_DISALLOW_NULL_AUTHTOK)', 'acct_mgmt'], {
-          input: `${password}\n`,
-          signal,
-        })) !== undefined
-      );
+      // Others skip PAM: its timing would reveal whether any account's password, even root's, was correct.
+      const isInGroup = group !== undefined && (await isMember(user, group, signal));
+      if (isInGroup && (await isAcceptedByPam(user, password, signal))) return 'admin';
+      if (teacherHash !== undefined && (await matchesHash(password, teacherHash, signal))) return 'teacher';
+      if (!isInGroup) await delay(failDelayMs * (0.5 + Math.random()));
+      return undefined;
     } finally {
       this.checking.delete(client);
     }
   }
+}
+
+async function isAcceptedByPam(user: string, password: string, signal: AbortSignal): Promise<boolean> {
+  const args = ['farm', user, 'authenticate(PAM_DISALLOW_NULL_AUTHTOK)', 'acct_mgmt'];
+  return (await outputIfSuccessful('pamtester', args, { input: `${password}\n`, signal })) !== undefined;
+}
+
+/** Uses crypt(3), which knows every method that nodes do. */
+async function matchesHash(password: string, hash: string, signal: AbortSignal): Promise<boolean> {
+  const program = /* perl */ `chomp(my ($password, $hash) = <STDIN>); print crypt($password, $hash);`;
+  // PERL_UNICODE would decode the password.
+  const env = { PATH: process.env['PATH'] };
+  return String(await run('perl', ['-e', program], { input: `${password}\n${hash}\n`, env, signal })) === hash;
 }
 
 async function isMember(user: string, group: string, signal: AbortSignal): Promise<boolean> {

@@ -1,13 +1,15 @@
 // Builds the web UI's room model from farm status and agent reports.
 import { flagNames } from '../cluster/entry.ts';
 import type { AgentReport } from '../cluster/messages/server/report.ts';
+import type { UserAccount } from '../farm/config/accounts.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
 import { isAway } from '../farm/machines/status-progress.ts';
+import { classOf, teaches } from '../farm/users/teaching.ts';
 import type { Plan } from './plan.ts';
-import type { Job, Machine, Problem, Room, RoomMaps } from './schemas.ts';
+import type { Account, Job, Machine, Problem, Room, RoomMaps, Use } from './schemas.ts';
 
 /** The anonymous view, which exposes nothing beyond /status. */
 export function publicRoom(status: FarmStatus, now: number): RoomMaps {
@@ -23,7 +25,7 @@ export function publicRoom(status: FarmStatus, now: number): RoomMaps {
 
 /** Room data derived from one node's report. */
 interface ReportView {
-  readonly use: Room['uses'][string];
+  readonly use: Use;
   readonly jobs: readonly (readonly [id: string, job: Job])[];
 }
 
@@ -36,9 +38,13 @@ export function roomFiller(
   reportOf: (node: string) => AgentReport | undefined,
 ) {
   const names = new Map(nodes.map(({ id, name }) => [id, name]));
-  const logins = new Map([[0, 'root'], ...users.map(({ uid, name }) => [uid, name] as const)]);
+  const byUid = new Map(users.map((user) => [user.uid, user]));
   const nameOf = (id: number): string => names.get(id) ?? String(id);
-  const userOf = (uid: number): string => logins.get(uid) ?? String(uid);
+  const userOf = (uid: number): string => byUid.get(uid)?.name ?? (uid === 0 ? 'root' : String(uid));
+  const accountOf = (uid: number): Account => {
+    const user = byUid.get(uid);
+    return { login: userOf(uid), fullName: user?.fullName, class: user && classOf(user) };
+  };
   const cache = new WeakMap<AgentReport | Node, ReportView>();
 
   function viewOfReport(
@@ -46,7 +52,12 @@ export function roomFiller(
     { people = [], jobs = [] }: Partial<AgentReport> = {},
   ): ReportView {
     return {
-      use: { image: profile.image, people: people.map(userOf) },
+      use: {
+        image: profile.image,
+        power: profile.power.kind,
+        people: people.map(userOf),
+        accounts: people.map(accountOf),
+      },
       jobs: jobs.map(({ id, node, goingTo, uid, command, state, cpu, memory, used, moves }) => {
         const going = goingTo === undefined ? undefined : nameOf(goingTo);
         return [
@@ -69,7 +80,7 @@ export function roomFiller(
   }
 
   return (open: RoomMaps, { places, troubles }: Plan): RoomMaps => {
-    const [uses, jobs] = [new Map<string, ReportView['use']>(), new Map<string, Job>()];
+    const [uses, jobs] = [new Map<string, Use>(), new Map<string, Job>()];
     for (const node of nodes) {
       const report = isReporting(open.machines.get(node.name)) ? reportOf(node.name) : undefined;
       const view = cache.get(report ?? node) ?? viewOfReport(node, report);
@@ -78,6 +89,25 @@ export function roomFiller(
       for (const [id, job] of view.jobs) jobs.set(id, job);
     }
     return { ...open, troubles: new Map([...open.troubles, ...byMessage(troubles)]), places, uses, jobs };
+  };
+}
+
+/** Reduces the administrators' view to the floor plan, with the teacher herself and her pupils. */
+export function teacherRoom({ machines, places, uses }: RoomMaps, teacher: UserAccount): RoomMaps {
+  const isKnown = ({ login, class: className }: Account): boolean =>
+    login === teacher.name || (className !== undefined && teaches(teacher, className));
+  const reduced = (use: Use): Use => {
+    const accounts = use.accounts.filter(isKnown);
+    const people = accounts.map(({ login }) => login);
+    return { image: '', people, accounts, others: use.accounts.length - accounts.length };
+  };
+  return {
+    machines,
+    places,
+    uses: new Map([...uses].map(([name, use]) => [name, reduced(use)])),
+    strangers: new Map(),
+    troubles: new Map(),
+    jobs: new Map(),
   };
 }
 

@@ -56,6 +56,16 @@ export const problemSchema = z.object({
 
 export const placeSchema = z.object({ column: z.int().min(0).lt(maxColumns), row: z.int().min(0).lt(maxRows) });
 
+const accountSchema = z.object({ login: z.string(), fullName: z.string().optional(), class: z.string().optional() });
+
+const useSchema = z.object({
+  image: z.string().describe('empty for a teacher'),
+  power: z.enum(['wol', 'ipmi', 'redfish']).optional().describe('absent for a teacher'),
+  people: z.array(z.string()).describe('logins; a teacher gets only her own and those of her pupils'),
+  accounts: z.array(accountSchema).describe('the same, with names and classes'),
+  others: z.int().optional().describe('how many more are logged in'),
+});
+
 export const roomSchema = z.object({
   machines: z.record(z.string(), machineSchema).describe('by name'),
   strangers: z
@@ -63,19 +73,28 @@ export const roomSchema = z.object({
     .describe('by MAC address'),
   troubles: z.record(z.string(), problemSchema).describe('by message'),
   places: z.record(z.string(), placeSchema).describe('by machine name; empty without a login'),
-  uses: z
-    .record(z.string(), z.object({ image: z.string(), people: z.array(z.string()) }))
-    .describe('by machine name; empty without a login'),
+  uses: z.record(z.string(), useSchema).describe('by machine name; empty without a login'),
   jobs: z.record(z.string(), jobSchema).describe('by id; empty without a login'),
 });
 
 export const sessionSchema = z.object({
   farm: z.string(),
   user: z.string().optional().describe('absent without a login'),
+  role: z.enum(['admin', 'teacher']).optional().describe('absent without a login'),
   maySignIn: z.boolean().describe('false over plain HTTP from another machine'),
   takesPasswords: z.boolean(),
   httpsPort: z.int().optional(),
 });
+
+const classSchema = z.object({
+  name: z.string(),
+  group: z.string().describe('identifies the class in paths'),
+  mayHandOut: z.boolean().describe('true if the user teaches the class, and /home is shared'),
+  pupils: z.array(z.object({ login: z.string(), fullName: z.string().optional(), mayReset: z.boolean() })),
+});
+export const classesSchema = z.array(classSchema);
+
+export const labSchema = z.record(z.string(), z.object({ isRunning: z.boolean() })).describe('by machine name');
 
 const curve = z.array(z.number().nullable());
 export const historySchema = z.object({
@@ -91,6 +110,10 @@ export const textSchema = z.object({ text: z.string() });
 
 export type Room = z.infer<typeof roomSchema>;
 export type Machine = z.infer<typeof machineSchema>;
+export type Use = z.infer<typeof useSchema>;
+export type Account = z.infer<typeof accountSchema>;
+export type SchoolClassView = z.infer<typeof classSchema>;
+export type Lab = z.infer<typeof labSchema>;
 export type Job = z.infer<typeof jobSchema>;
 export type Problem = z.infer<typeof problemSchema>;
 export type Place = z.infer<typeof placeSchema>;

@@ -137,6 +137,8 @@ describe('a login', () => {
     ['/image', { nodes: ['n1'], image: 'none' }, '409 image.unknown'],
     ['/places', { places: { n1: { column: 1e9, row: 0 } } }, '400 page.invalid'],
     ['/jobs/9-9-9/move', {}, '404 job.unknown'],
+    ['/nodes/n1/console', { line: '' }, '409 page.refused'],
+    ['/classes/class-7a/hand-out', { folder: 'task' }, '403 page.forbidden'],
     ['/wipe', {}, '404 page.unknown'],
   ])('is refused %s %j', (path, body, refused) => {
     const before = readFileSync(join(room.directory, 'farm.yaml'), 'utf8');

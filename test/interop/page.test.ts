@@ -120,22 +120,21 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await page.getByRole('button', { name: 'Close' }).first().click();
   });
 
-  it("changes a machine's image, shuts it down, and explains the limits of Wake-on-LAN", async () => {
+  it("changes a machine's image, shuts it down, and offers nothing that Wake-on-LAN cannot do", async () => {
     await press(page, 'n6', 'Set image');
     await expectNotice(page, 'from the next boot on');
     await page.getByRole('definition').filter({ hasText: 'other' }).waitFor();
     await press(page, 'n6', 'Shut down');
     await expectNotice(page, 'shutdown requested');
     await room.agents.heard('poweroff', ({ node }) => node === 'n6');
-    await press(page, 'n6', 'Cut power');
-    await expectNotice(page, 'n6: Wake-on-LAN can only switch on');
+    expect(await page.locator('.selection .buttons button').allTextContents()).toEqual(['Restart', 'Shut down']);
+    expect(await page.getByText('Console in a lab').count()).toBe(0);
   });
 
   it.each([
     ['Log', /node\.stage +node=n6 stage=up/],
     ['DHCP reply', /It is n6/],
     ['Files that differ from the image', /Nothing|nothing/],
-    ['Console in a lab', /n6 is not a lab machine/],
   ])('expands "%s" for a machine', async (title, text) => {
     await page.getByText(title, { exact: true }).click();
     await page.locator('details', { hasText: title }).locator('pre', { hasText: text }).waitFor();
@@ -152,7 +151,9 @@ describe('the web UI', { timeout: 180_000 }, () => {
     await form.getByLabel('Name').fill('constructor');
     await form.getByRole('button').click();
     await expectNotice(page, 'constructor is in the farm');
-    await tile(page, 'constructor', 'off').waitFor();
+    await tile(page, 'constructor', 'off').click();
+    await page.getByRole('button', { name: 'Switch on' }).waitFor();
+    expect(await page.locator('.selection .buttons button').allTextContents()).toEqual(['Switch on']);
     expect(rows()).toBe('n1 n2 . n3\nn4 n5 . n6\n. constructor\n');
   });
 

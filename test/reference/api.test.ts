@@ -13,9 +13,10 @@ const metrics = [
 ];
 
 it('docs/reference/api.md has every operation and metric', () => {
-  const listed = operations.map(
-    ({ method, path, isOpen, summary }) => `| \`${method} ${path}\` | ${isOpen ? 'no' : 'yes'} | ${summary} |`,
-  );
+  const listed = operations.map(({ method, path, isOpen, isForTeachers, summary }) => {
+    const login = isOpen ? 'no' : isForTeachers ? 'teacher' : 'yes';
+    return `| \`${method} ${path}\` | ${login} | ${summary} |`;
+  });
   const parts = {
     operations: ['| operation | login | |', '|---|---|---|', ...listed].join('\n'),
     metrics: ['| metric | |', '|---|---|', ...metrics.map(([, name, help]) => `| \`${name}\` | ${help} |`)].join('\n'),

@@ -4,15 +4,16 @@ import { FarmError, systemCode, WireError } from '../../base/errors.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import { isCrossOrigin, isSecureRequest, tokenOf } from '../request-auth.ts';
+import { classOperations } from './classes.ts';
 import { jobOperations } from './jobs.ts';
 import { machineOperations } from './machines.ts';
 import { openApi } from './openapi.ts';
-import { type Api, apiPath, type Call, getOperation, type Operation } from './operation.ts';
+import { type Api, apiPath, type Call, findLogin, getOperation, type Operation } from './operation.ts';
 import { roomOperations } from './room.ts';
 import { requireSecureConnection, sessionOperations } from './session.ts';
 
 export const operations: readonly Operation[] = [
-  ...[...sessionOperations, ...roomOperations, ...machineOperations, ...jobOperations],
+  ...[...sessionOperations, ...roomOperations, ...machineOperations, ...jobOperations, ...classOperations],
   getOperation({ path: '/openapi.json', summary: 'Get this OpenAPI document', isOpen: true, answer: z.unknown() }, () =>
     openApi(operations),
   ),
@@ -24,6 +25,7 @@ const statuses: Readonly<Record<string, number>> = {
   'page.login': 401,
   'page.exposed': 403,
   'page.origin': 403,
+  'page.forbidden': 403,
   'page.unknown': 404,
   'node.unknown': 404,
   'job.unknown': 404,
@@ -59,14 +61,16 @@ async function dispatch(request: HttpRequest, api: Api, headers: Call['headers']
   if (operation.isOpen) return operation.run({ api, request, name, login, headers });
   requireSecureConnection({ api, request });
   if (login === undefined) throw new FarmError('page.login', 'this needs a login', 'on the server: farm page token');
+  if (login.teacherStamp !== undefined && operation.isForTeachers !== true)
+    throw new FarmError('page.forbidden', "a teacher's login may not do this", 'ask an administrator');
   return operation.run({ api, request, name, login, headers });
 }
 
-function loginOf(request: HttpRequest, { live, tokens, clock }: Api): Call['login'] {
-  const { farm } = live.published;
+function loginOf(request: HttpRequest, api: Api): Call['login'] {
+  const { farm } = api.live.published;
   const token = isSecureRequest(request, farm) ? tokenOf(request, farm.name) : undefined;
   if (token === undefined) return undefined;
-  const login = tokens.find(token, clock.now());
+  const login = findLogin(api, token);
   return login && { ...login, token };
 }
 

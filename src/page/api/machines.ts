@@ -10,7 +10,7 @@ import { findImage } from '../../farm/images/stored-images.ts';
 import { failedOutcome } from '../../power/command.ts';
 import type { CommandOutput } from '../commands.ts';
 import { consoleText, type LabMachine, labMachines, typeLine } from '../lab-machines.ts';
-import { historySchema, textSchema } from '../schemas.ts';
+import { historySchema, labSchema, textSchema } from '../schemas.ts';
 import {
   type Api,
   type Call,
@@ -76,6 +76,10 @@ export const machineOperations: readonly Operation[] = [
     },
     ({ api, name }) => api.commands.run('private', 'diff', nodeNamed(api, name).name).then(combinedOutput),
   ),
+  getOperation({ path: '/lab', summary: 'List the machines of a running lab', answer: labSchema }, async ({ api }) => {
+    const machines = [...(await labMachines(api.live.directory)).values()];
+    return Object.fromEntries(machines.map(({ name, state }) => [name, { isRunning: state === 'running' }]));
+  }),
   getOperation(
     { path: '/nodes/{name}/console', summary: 'Get recent console output of a lab machine', answer: textSchema },
     async (call) => ({

@@ -9,28 +9,21 @@ import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
+import type { Audiences } from '../audiences.ts';
 import type { Commands } from '../commands.ts';
 import type { LastHour } from '../last-hour.ts';
 import type { PageParts } from '../page-parts.ts';
 import type { Passwords } from '../passwords.ts';
 import type { PlanFile } from '../plan-file.ts';
 import type { RecentLog } from '../recent-log.ts';
-import type { RoomMaps } from '../schemas.ts';
+import { isCurrent } from '../teacher-login.ts';
 import type { Login, Tokens } from '../tokens.ts';
-import type { Watchers } from '../watchers.ts';
 
 export const apiPath = '/api/v1';
 
-/** The room view for one access level, and its subscribers. */
-export interface Audience {
-  readonly room: () => RoomMaps;
-  readonly watchers: Watchers;
-}
-
 /** Context shared by all operations. */
 export interface Api extends PageParts {
-  readonly everybody: Audience;
-  readonly signedIn: Audience;
+  readonly audiences: Audiences;
   readonly commands: Commands;
   readonly tokens: Tokens;
   readonly passwords: Passwords;
@@ -61,13 +54,17 @@ export interface Operation {
   readonly summary: string;
   /** True if the operation needs no login. */
   readonly isOpen?: true;
+  /** True if a teacher's login is enough. The handler then limits her to her classes. */
+  readonly isForTeachers?: true;
   readonly requestSchema?: z.ZodType | undefined;
   /** Response schema, or `events` for an event stream. */
   readonly answer: z.ZodType | 'events';
   readonly run: (call: Call) => Promise<HttpResponse>;
 }
 
-type Head<Output> = Pick<Operation, 'path' | 'summary' | 'isOpen'> & { readonly answer: z.ZodType<Output> };
+type Head<Output> = Pick<Operation, 'path' | 'summary' | 'isOpen' | 'isForTeachers'> & {
+  readonly answer: z.ZodType<Output>;
+};
 
 export function getOperation<Output>(
   head: Head<Output>,
@@ -96,7 +93,7 @@ export function postOperation<Input extends object, Output>(
         question: head.isSecret ? undefined : summarizeForLog(body),
         refused,
       });
-      api.signedIn.watchers.pushUpdate();
+      api.audiences.admins.watchers.pushUpdate();
     }
     return { kind: 'json', value: await working };
   }
@@ -119,6 +116,12 @@ function parseRequestBody<Input>({ headers, body }: HttpRequest, schema: z.ZodTy
   if (read.success) return read.data;
   const [{ path, message } = { path: [], message: '' }] = read.error.issues;
   throw new FarmError('page.invalid', `${path.join('.') || 'the request'}: ${message}`.slice(0, 300), hint);
+}
+
+/** Returns undefined unless the token is valid, and so is the account of a teacher. */
+export function findLogin({ tokens, live, clock }: Api, token: string): Login | undefined {
+  const login = tokens.find(token, clock.now());
+  return login !== undefined && isCurrent(login, live.published.farm, clock.now()) ? login : undefined;
 }
 
 /** Throws `FarmError` `node.unknown`. */

@@ -7,9 +7,9 @@ import { storedImages } from '../../farm/images/stored-images.ts';
 import { roomJson } from '../room.ts';
 import { historySchema, placeSchema, problemSchema, roomSchema } from '../schemas.ts';
 import {
-  type Audience,
   type Call,
   emptySchema,
+  findLogin,
   getOperation,
   nodeNamed,
   type Operation,
@@ -21,7 +21,7 @@ const findings = z.array(problemSchema);
 export const roomOperations: readonly Operation[] = [
   getOperation(
     { path: '/room', summary: 'Get nodes, unknown machines, problems and jobs', isOpen: true, answer: roomSchema },
-    (call) => roomJson(audienceOf(call).room()),
+    ({ api, login }) => roomJson(api.audiences.of(login).room()),
   ),
   {
     method: 'GET',
@@ -57,15 +57,10 @@ export const roomOperations: readonly Operation[] = [
   ),
 ];
 
-function audienceOf({ api, login }: Call): Audience {
-  return login === undefined ? api.everybody : api.signedIn;
-}
-
-function events(call: Call): HttpResponse {
-  const { api, login, request } = call;
-  const { watchers } = audienceOf(call);
+function events({ api, login, request }: Call): HttpResponse {
+  const { watchers } = api.audiences.of(login);
   if (watchers.isFullFor(request.client))
     throw new FarmError('page.busy', 'too many browsers are connected to this farm', 'close one of them');
-  const mayGoOn = (): boolean => login === undefined || api.tokens.find(login.token, api.clock.now()) !== undefined;
+  const mayGoOn = (): boolean => login === undefined || findLogin(api, login.token) !== undefined;
   return { kind: 'events', source: watchers.source({ client: request.client, isAuthorized: mayGoOn }) };
 }

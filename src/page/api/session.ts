@@ -2,10 +2,13 @@
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { spendToken } from '../../base/log-budget.ts';
+import type { Farm } from '../../farm/config/farm.ts';
+import { isTeacher } from '../../farm/users/teaching.ts';
 import { cookie, isSecureRequest } from '../request-auth.ts';
 import { type Session, sessionSchema } from '../schemas.ts';
+import { accountStamp, teacherNamed } from '../teacher-login.ts';
 import type { Login } from '../tokens.ts';
-import { type Call, emptySchema, getOperation, type Operation, postOperation } from './operation.ts';
+import { type Call, emptySchema, findLogin, getOperation, type Operation, postOperation } from './operation.ts';
 
 /** Covers a school day. */
 const maxSessionMs = 12 * 3_600_000;
@@ -39,7 +42,7 @@ export const sessionOperations: readonly Operation[] = [
     signIn,
   ),
   postOperation(
-    { path: '/logout', summary: 'Log out', requestSchema: emptySchema, answer: emptySchema },
+    { path: '/logout', summary: 'Log out', isForTeachers: true, requestSchema: emptySchema, answer: emptySchema },
     (_, { api, request, login, headers }) => {
       if (login !== undefined) api.tokens.remove(login.token);
       headers['Set-Cookie'] = cookie(request, api.live.published.farm.name, '', 0);
@@ -53,8 +56,9 @@ function sessionOf({ api, request }: Call, login: Login | undefined): Session {
   return {
     farm: farm.name,
     user: login?.user,
+    role: login && (login.teacherStamp === undefined ? 'admin' : 'teacher'),
     maySignIn: isSecureRequest(request, farm),
-    takesPasswords: farm.pageGroup !== undefined,
+    takesPasswords: takesPasswords(farm),
     httpsPort: farm.tls?.port,
   };
 }
@@ -93,11 +97,11 @@ async function signIn(given: z.infer<typeof credentials>, call: Call): Promise<S
     throw new FarmError(
       'page.login',
       'name or password is wrong, or this account may not use the web UI',
-      '`page.group` in farm.yaml sets the allowed group',
+      'teachers of a class may, and the members of `page.group` in farm.yaml',
     );
   }
   const now = api.clock.now();
-  const login = { user: authenticated.user, until: Math.min(authenticated.until, now + maxSessionMs) };
+  const login = { ...authenticated, until: Math.min(authenticated.until, now + maxSessionMs) };
   headers['Set-Cookie'] = cookie(
     request,
     api.live.published.farm.name,
@@ -111,9 +115,20 @@ async function signIn(given: z.infer<typeof credentials>, call: Call): Promise<S
 }
 
 async function authenticate(given: z.infer<typeof credentials>, { api, request }: Call): Promise<Login | undefined> {
-  if ('token' in given) return api.tokens.find(given.token, api.clock.now());
-  const { pageGroup } = api.live.published.farm;
-  const isAdmitted =
-    pageGroup !== undefined && (await api.passwords.admits(given.user, given.password, pageGroup, request.client));
-  return isAdmitted ? { user: given.user, until: Number.POSITIVE_INFINITY } : undefined;
+  if ('token' in given) return findLogin(api, given.token);
+  const { farm } = api.live.published;
+  if (!takesPasswords(farm)) return undefined;
+  const teacher = teacherNamed(farm, given.user, api.clock.now());
+  const attempt = { ...given, group: farm.pageGroup, teacherHash: teacher?.password };
+  const role = await api.passwords.check(attempt, request.client);
+  const login = { user: given.user, until: Number.POSITIVE_INFINITY };
+  if (role === 'admin') return login;
+  if (role === undefined || teacher === undefined) return undefined;
+  if (teacher.mustChangePassword === true)
+    throw new FarmError('page.login', 'this password must be changed first', 'log in at a PC, and choose your own');
+  return { ...login, teacherStamp: accountStamp(teacher) };
+}
+
+function takesPasswords({ pageGroup, users }: Farm): boolean {
+  return pageGroup !== undefined || users.some(isTeacher);
 }

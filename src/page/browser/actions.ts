@@ -2,11 +2,10 @@
 import type { Place } from '../schemas.ts';
 import { ApiError, callApi } from './api-client.ts';
 import { pluralize } from './format.ts';
+import type { PowerAction } from './power-actions.ts';
 
 /** Shows a progress notice, then the result or error. Never rejects. */
 export type Act = (doing: string, work: Promise<string>) => Promise<void>;
-
-export type PowerAction = 'on' | 'off' | 'cycle' | 'shutdown' | 'restart';
 
 interface PowerResult {
   readonly node: string;

@@ -1,5 +1,5 @@
 // Display formatting for the web UI.
-import type { Job, Machine } from '../schemas.ts';
+import type { Account, Job, Machine, Use } from '../schemas.ts';
 
 /** Returns the page.css colour class for a stage. A text label always accompanies it. */
 export function statusClass({ stage, isAway }: Machine): 'up' | 'off' | 'bad' | 'booting' {
@@ -37,6 +37,16 @@ export function formatTime(at: number): string {
 
 export function pluralize(count: number, thing: string): string {
   return `${count} ${thing}${count === 1 ? '' : 's'}`;
+}
+
+export function personName({ login, fullName }: Account): string {
+  return fullName ?? login;
+}
+
+/** Says who is logged in at a machine. */
+export function peopleText(use: Use | undefined, nameOf = personName): string {
+  const { accounts = [], others = 0 } = use ?? {};
+  return [...accounts.map(nameOf), ...(others > 0 ? ['somebody else'] : [])].join(', ');
 }
 
 export function jobName({ command, user }: Pick<Job, 'command' | 'user'>): string {

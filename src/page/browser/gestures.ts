@@ -2,11 +2,12 @@
 // than wait for a re-render.
 import type { Place } from '../schemas.ts';
 import { drag } from './drag.ts';
-import { cell, corner, machinesInRect, type Point, placeAt } from './layout.ts';
+import { corner, machinesInRect, type Point, placeAt, type Size, tileSize } from './layout.ts';
 
 export interface Floor {
   /** Container of the machine tiles. */
   readonly element: HTMLElement;
+  readonly cell: Size;
   readonly places: () => ReadonlyMap<string, Place>;
 }
 
@@ -17,6 +18,14 @@ function mark(kind: string, parent: HTMLElement): HTMLElement {
   return parent.appendChild(element);
 }
 
+/** Outlines the tile on which a drag would end. */
+function markTarget({ cell }: Floor): HTMLElement {
+  const element = mark('target', document.body);
+  const { width, height } = tileSize(cell);
+  Object.assign(element.style, { width: `${width}px`, height: `${height}px` });
+  return element;
+}
+
 function show(element: HTMLElement, at: Point | undefined): void {
   element.hidden = at === undefined;
   if (at !== undefined) element.style.transform = `translate(${at.x}px, ${at.y}px)`;
@@ -25,6 +34,10 @@ function show(element: HTMLElement, at: Point | undefined): void {
 function onFloor({ element }: Floor, { x, y }: Point): Point {
   const { left, top } = element.getBoundingClientRect();
   return { x: x - left, y: y - top };
+}
+
+function placeUnder(floor: Floor, at: Point): Place {
+  return placeAt(onFloor(floor, at), floor.cell);
 }
 
 function isIn(element: Element | null, { x, y }: Point): boolean {
@@ -39,19 +52,15 @@ export function dragJob(
   home: string,
   send: (node: string | undefined) => void,
 ): void {
-  const [held, edge, target] = [
-    mark('held', document.body),
-    mark('edge', document.body),
-    mark('target', document.body),
-  ];
+  const [held, edge, target] = [mark('held', document.body), mark('edge', document.body), markTarget(floor)];
   edge.textContent = `Drop here to send the job home to ${home}`;
   const isAtEdge = (at: Point): boolean => isIn(edge, at) || !isIn(floor.element.parentElement, at);
   const machineAt = (place: Place): string | undefined => machinesInRect(floor.places(), place, place)[0];
   drag(press, {
     move(at) {
       const [inside, goesHome] = [onFloor(floor, at), isAtEdge(at)];
-      const place = placeAt(inside);
-      const { x, y } = corner(place);
+      const place = placeUnder(floor, at);
+      const { x, y } = corner(place, floor.cell);
       edge.hidden = false;
       edge.classList.toggle('over', goesHome);
       show(held, at);
@@ -61,7 +70,7 @@ export function dragJob(
       );
     },
     drop(at) {
-      const node = machineAt(placeAt(onFloor(floor, at)));
+      const node = machineAt(placeUnder(floor, at));
       if (isAtEdge(at)) send(undefined);
       else if (node !== undefined) send(node);
     },
@@ -72,12 +81,13 @@ export function dragJob(
 }
 
 export function dragMachine(press: PointerEvent, floor: Floor, put: (place: Place) => void): void {
-  const target = mark('target', document.body);
-  const placeOf = (at: Point): Place | undefined => (isIn(floor.element, at) ? placeAt(onFloor(floor, at)) : undefined);
+  const target = markTarget(floor);
+  const placeOf = (at: Point): Place | undefined => (isIn(floor.element, at) ? placeUnder(floor, at) : undefined);
   drag(press, {
     move(at) {
       const [place, origin] = [placeOf(at), onFloor(floor, { x: 0, y: 0 })];
-      show(target, place && { x: corner(place).x - origin.x, y: corner(place).y - origin.y });
+      const to = place && corner(place, floor.cell);
+      show(target, to && { x: to.x - origin.x, y: to.y - origin.y });
     },
     drop(at) {
       const place = placeOf(at);
@@ -97,12 +107,7 @@ export function dragFrame(press: PointerEvent, floor: Floor, select: (names: rea
       show(frame, { x: at.x - Math.max(0, width), y: at.y - Math.max(0, height) });
       Object.assign(frame.style, { width: `${Math.abs(width)}px`, height: `${Math.abs(height)}px` });
     },
-    drop: (at) => select(machinesInRect(floor.places(), placeAt(start), placeAt(onFloor(floor, at)))),
+    drop: (at) => select(machinesInRect(floor.places(), placeAt(start, floor.cell), placeUnder(floor, at))),
     end: () => frame.remove(),
   });
-}
-
-/** Returns how many grid columns fit in an element. */
-export function columnsIn(element: HTMLElement): number {
-  return Math.max(1, Math.floor(element.clientWidth / cell.width));
 }

@@ -38,19 +38,21 @@ export function Jobs({ name, room, move }: JobsProps) {
         <Fold key={id} title={`${jobName(job)}, ${id.replace(/-\d+$/, '')}`}>
           <p>{jobSummary(job)}</p>
           <Printout path={`/jobs/${id}/why`} />
-          <form onSubmit={(event) => move(id, fieldsOf(event)('node'))}>
-            <label>
-              Move to{' '}
-              <select name="node" required>
-                {others.map(([other]) => (
-                  <option key={other} value={other}>
-                    {other === job.home ? `${other} (home)` : other}
-                  </option>
-                ))}
-              </select>
-            </label>
-            <button type="submit">Move</button>
-          </form>
+          {others.length > 0 && (
+            <form onSubmit={(event) => move(id, fieldsOf(event)('node'))}>
+              <label>
+                Move to{' '}
+                <select name="node" required>
+                  {others.map(([other]) => (
+                    <option key={other} value={other}>
+                      {other === job.home ? `${other} (home)` : other}
+                    </option>
+                  ))}
+                </select>
+              </label>
+              <button type="submit">Move</button>
+            </form>
+          )}
         </Fold>
       ))}
     </>

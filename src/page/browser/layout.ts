@@ -6,26 +6,64 @@ export interface Point {
   readonly y: number;
 }
 
-/** Grid cell size including the gap. The tile size is in page.css. */
-export const cell = { width: 160, height: 132 };
-const dot = { pitch: 22, left: 10, top: 76, inRow: 6 };
-/** The last slot is reserved for the overflow count. */
-export const maxDots = 2 * dot.inRow - 1;
+export interface Size {
+  readonly width: number;
+  readonly height: number;
+}
 
-export function corner({ column, row }: Place): Point {
+/** The largest grid cell. A cell includes the gap to the next tile. */
+export const fullCell: Size = { width: 160, height: 132 };
+const gap = 8;
+const dotPitch = 22;
+/** In smaller cells the text is smaller, and the stage goes below the name. */
+const minDetailedCell: Size = { width: 120, height: 108 };
+const minCellWithBars: Size = { width: 84, height: 108 };
+const nameHeight = 22;
+const lineHeight = 16;
+
+export function tileSize({ width, height }: Size): Size {
+  return { width: width - gap, height: height - gap };
+}
+
+export function isCompact({ width, height }: Size): boolean {
+  return width < minDetailedCell.width || height < minDetailedCell.height;
+}
+
+export function hasRoomForBars({ width, height }: Size): boolean {
+  return width >= minCellWithBars.width && height >= minCellWithBars.height;
+}
+
+/** Returns how many lines of a tile fit below the machine's name. */
+export function textLines(cell: Size): number {
+  return Math.max(1, Math.floor((tileSize(cell).height - nameHeight) / lineHeight));
+}
+
+export function corner({ column, row }: Place, cell: Size): Point {
   return { x: column * cell.width, y: row * cell.height };
 }
 
-export function placeAt({ x, y }: Point): Place {
+export function placeAt({ x, y }: Point, cell: Size): Place {
   return { column: Math.floor(x / cell.width), row: Math.floor(y / cell.height) };
 }
 
-export function dotCorner(place: Place, slot: number): Point {
-  const { x, y } = corner(place);
-  return {
-    x: x + dot.left + (slot % dot.inRow) * dot.pitch,
-    y: y + dot.top + Math.floor(slot / dot.inRow) * dot.pitch,
-  };
+/** The part of a tile below its text, as page.css lays it out. */
+function dotArea(cell: Size) {
+  const { width, height } = tileSize(cell);
+  const left = isCompact(cell) ? 4 : 10;
+  const top = hasRoomForBars(cell) ? 76 : 40;
+  return { left, top, columns: Math.floor((width - 2 * left) / dotPitch), rows: Math.floor((height - top) / dotPitch) };
+}
+
+/** The last slot is reserved for the overflow count. */
+export function maxDots(cell: Size): number {
+  const { columns, rows } = dotArea(cell);
+  return Math.max(0, columns * rows - 1);
+}
+
+export function dotCorner(place: Place, slot: number, cell: Size): Point {
+  const { x, y } = corner(place, cell);
+  const { left, top, columns } = dotArea(cell);
+  return { x: x + left + (slot % columns) * dotPitch, y: y + top + Math.floor(slot / columns) * dotPitch };
 }
 
 /** Puts machines without a saved position in rows below the plan. */

@@ -15,9 +15,9 @@ export function Login({
     signIn({ user: field('user'), password: field('password') });
   };
   return (
-    <section aria-label="Log in">
+    <section aria-label="Log in" class={maySignIn && takesPasswords ? 'by-password' : undefined}>
       <h2>Log in</h2>
-      <p class="hint">Log in to see the floor plan, users and jobs, and to control machines.</p>
+      <p class="hint">Log in to see who sits where, to work with a class, or to control machines.</p>
       {!maySignIn && httpsPort !== undefined && (
         <a href={`https://${location.hostname}:${httpsPort}/`}>Continue with HTTPS</a>
       )}
@@ -32,7 +32,7 @@ export function Login({
           <input
             name="user"
             aria-label="Name"
-            placeholder="user name on the server"
+            placeholder="login name"
             autocomplete="username"
             autocapitalize="off"
             required

@@ -50,7 +50,14 @@ function App({ first, errorText }: { readonly first: Session; readonly errorText
         {!isLive && <p class="banner">The server does not answer. Showing the last known state.</p>}
       </div>
       {room && (
-        <Room room={room} session={session} act={act} signIn={signIn} signOut={() => change('', '/logout', {})} />
+        <Room
+          key={`${session.role} ${session.user}`}
+          room={room}
+          session={session}
+          act={act}
+          signIn={signIn}
+          signOut={() => change('', '/logout', {})}
+        />
       )}
       {!room && !isLive && session.user === undefined && <Login session={session} signIn={signIn} />}
       <div role="status">

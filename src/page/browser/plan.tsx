@@ -1,16 +1,31 @@
 // Renders the floor plan and handles pointer and keyboard input.
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Job, Place, RoomMaps } from '../schemas.ts';
-import { jobName } from './format.ts';
-import { columnsIn, dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
+import { fitRoom, type Viewport } from './fit.ts';
+import { jobName, peopleText } from './format.ts';
+import { dragFrame, dragJob, dragMachine, type Floor } from './gestures.ts';
 import { JobTip } from './jobs.tsx';
-import { assignPlaces, cell, corner, dotCorner, extent, maxDots, neighbour, placesAfterDrop } from './layout.ts';
+import {
+  corner,
+  dotCorner,
+  extent,
+  fullCell,
+  hasRoomForBars,
+  isCompact,
+  maxDots,
+  neighbour,
+  placesAfterDrop,
+  textLines,
+  tileSize,
+} from './layout.ts';
 import { Dot, Tile } from './tile.tsx';
 
 interface PlanProps {
   readonly room: RoomMaps;
   readonly selected: readonly string[];
   readonly isArranging: boolean;
+  /** False gives the space of the bars to the names of users. */
+  readonly showsLoad: boolean;
   /** Jobs with a pending migration request from this tab. */
   readonly moving: ReadonlySet<string>;
   readonly select: (names: readonly string[]) => void;
@@ -26,6 +41,16 @@ const arrows: Readonly<Record<string, Place>> = {
 };
 /** Empty columns and rows around the floor plan while it is being edited. */
 const spareCells = 2;
+
+/** As in page.css. */
+const phoneQuery = '(max-width: 50rem)';
+/** On a phone the plan is as high as it needs to be; this much shows below the header. */
+const phonePlanHeight = 520;
+
+function viewportOf({ clientWidth: width, offsetHeight }: HTMLElement): Viewport {
+  const isPhone = matchMedia(phoneQuery).matches;
+  return { width, height: isPhone ? phonePlanHeight : offsetHeight - 1, isPhone };
+}
 
 export function focusMachine(name: string): void {
   document.querySelector<HTMLElement>(`[data-machine="${CSS.escape(name)}"]`)?.focus();
@@ -45,24 +70,25 @@ function dotClasses({ node, home, state, goingTo }: Job, isRequested: boolean): 
     .join(' ');
 }
 
-export function Plan({ room, selected, isArranging, moving, select, put, move }: PlanProps) {
+export function Plan({ room, selected, isArranging, showsLoad, moving, select, put, move }: PlanProps) {
   const [frame, ground] = [useRef<HTMLElement>(null), useRef<HTMLDivElement>(null)];
-  const [columns, setColumns] = useState<number>();
+  const [view, setView] = useState<Viewport>();
   const [entry, setEntry] = useState<string>();
   const [hovered, setHovered] = useState<{ readonly id: string; readonly box: DOMRect }>();
   useLayoutEffect(() => {
     const element = frame.current;
     if (element === null) return undefined;
-    const observer = new ResizeObserver(() => setColumns(columnsIn(element)));
+    const observer = new ResizeObserver(() => setView(viewportOf(element)));
     observer.observe(element);
-    setColumns(columnsIn(element));
+    setView(viewportOf(element));
     return () => observer.disconnect();
   }, []);
   const machines = useMemo(() => [...room.machines].sort(([, one], [, other]) => one.id - other.id), [room.machines]);
-  const places = useMemo(
-    () => assignPlaces(columns === undefined ? [] : machines.map(([name]) => name), room.places, columns ?? 1),
-    [machines, room.places, columns],
-  );
+  const { cell, places } = useMemo(() => {
+    if (view === undefined) return { cell: fullCell, places: new Map<string, Place>() };
+    const names = machines.map(([name]) => name);
+    return fitRoom(names, room.places, view, isArranging);
+  }, [machines, room.places, view, isArranging]);
   // A drag spans several renders.
   const latest = useRef({ places, own: room.places });
   latest.current = { places, own: room.places };
@@ -71,7 +97,7 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
 
   function handlePointerDown(event: PointerEvent): void {
     if (event.button !== 0 || ground.current === null) return;
-    const floor: Floor = { element: ground.current, places: () => latest.current.places };
+    const floor: Floor = { element: ground.current, cell, places: () => latest.current.places };
     const [id = '', name] = [targetName(event, 'job'), targetName(event, 'machine')];
     const job = room.jobs.get(id);
     setHovered(undefined);
@@ -111,14 +137,14 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   const dots = [...room.jobs].flatMap(([id, job]) => {
     const [slot, place] = [counts.get(job.node) ?? 0, places.get(job.node)];
     counts.set(job.node, slot + 1);
-    if (place === undefined || slot >= maxDots) return [];
+    if (place === undefined || slot >= maxDots(cell)) return [];
     return (
       <Dot
         key={id}
         id={id}
         label={`${jobName(job)} on ${job.node}`}
         look={dotClasses(job, moving.has(id))}
-        {...dotCorner(place, slot)}
+        {...dotCorner(place, slot, cell)}
       />
     );
   });
@@ -130,7 +156,7 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
   const tiles = machines.flatMap(([name, machine]) => {
     const place = places.get(name);
     const marks = { isSelected: chosen.has(name), isTroubled: troubled.has(name), isEntry: name === entryName };
-    const people = room.uses.get(name)?.people.join(', ') ?? '';
+    const people = peopleText(room.uses.get(name));
     return place === undefined ? (
       []
     ) : (
@@ -140,7 +166,9 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
         machine={machine}
         people={people}
         jobs={counts.get(name) ?? 0}
-        {...corner(place)}
+        maxDots={maxDots(cell)}
+        showsBars={showsLoad && hasRoomForBars(cell)}
+        {...corner(place, cell)}
         {...marks}
       />
     );
@@ -158,8 +186,15 @@ export function Plan({ room, selected, isArranging, moving, select, put, move }:
       {/* biome-ignore lint/a11y/noStaticElementInteractions: the events come from the buttons inside */}
       <div
         ref={ground}
-        class={isArranging ? 'floor arranging' : 'floor'}
-        style={{ width: `${(column + more) * cell.width}px`, height: `${(row + more) * cell.height}px` }}
+        class={['floor', isArranging && 'arranging', isCompact(cell) && 'compact'].filter(Boolean).join(' ')}
+        style={{
+          width: `${(column + more) * cell.width}px`,
+          height: `${(row + more) * cell.height}px`,
+          '--cell': `${cell.width}px ${cell.height}px`,
+          '--lines': String(textLines(cell)),
+          '--tile-width': `${tileSize(cell).width}px`,
+          '--tile-height': `${tileSize(cell).height}px`,
+        }}
         onPointerDown={handlePointerDown}
         onPointerOver={hover}
         onPointerLeave={() => setHovered(undefined)}

@@ -7,12 +7,12 @@ import { pluralize } from './format.ts';
 
 interface ProblemsProps {
   readonly room: RoomMaps;
-  readonly isSignedIn: boolean;
+  readonly isAdmin: boolean;
   readonly act: Act;
   readonly show: (names: readonly string[]) => void;
 }
 
-export function Problems({ room, isSignedIn, act, show }: ProblemsProps) {
+export function Problems({ room, isAdmin, act, show }: ProblemsProps) {
   const [found, setFound] = useState<readonly Problem[]>([]);
   const runDoctor = async (): Promise<string> => {
     // Node problems already arrive with the live updates.
@@ -22,13 +22,13 @@ export function Problems({ room, isSignedIn, act, show }: ProblemsProps) {
     setFound(findings);
     return `farm doctor has found ${pluralize(findings.length, 'problem')} on the server`;
   };
-  const all = [...room.troubles.values(), ...(isSignedIn ? found.filter(({ says }) => !room.troubles.has(says)) : [])];
+  const all = [...room.troubles.values(), ...(isAdmin ? found.filter(({ says }) => !room.troubles.has(says)) : [])];
   all.sort((one, other) => Number(other.state === 'bad') - Number(one.state === 'bad'));
   return (
     <section aria-label="Problems">
       <h2>
         Problems
-        {isSignedIn && (
+        {isAdmin && (
           <button type="button" onClick={() => void act('Running farm doctor', runDoctor())}>
             Check the server
           </button>

@@ -1,6 +1,6 @@
 // Main layout: header with totals, floor plan and sidebar.
-import { useEffect, useRef, useState } from 'preact/hooks';
-import type { RoomMaps, Session } from '../schemas.ts';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { RoomMaps, SchoolClassView, Session } from '../schemas.ts';
 import { type Act, moveJob, savePlaces } from './actions.ts';
 import { BootProgress } from './boot-progress.tsx';
 import { jobName, pluralize, statusClass } from './format.ts';
@@ -9,8 +9,12 @@ import { Login } from './login.tsx';
 import { Machines } from './machines.tsx';
 import { focusMachine, Plan } from './plan.tsx';
 import { Problems } from './problems.tsx';
+import { Classes } from './school/classes.tsx';
+import { Pupils } from './school/pupils.tsx';
+import { type Pupil, pupilsOf, search } from './search.ts';
 import { Sparklines } from './sparklines.tsx';
 import { UnknownMachines } from './unknown-machines.tsx';
+import { useApi } from './use-api.ts';
 
 interface RoomProps {
   readonly room: RoomMaps;
@@ -20,18 +24,32 @@ interface RoomProps {
   readonly signOut: () => void;
 }
 
+const noClasses: readonly SchoolClassView[] = [];
 const statusLabels = { up: 'up', booting: 'booting', bad: 'down', off: 'off' };
 
 export function Room({ room, session, act, signIn, signOut }: RoomProps) {
   const [chosen, select] = useState<readonly string[]>([]);
   const [isArranging, setArranging] = useState(false);
   const [moving, setMoving] = useState<ReadonlySet<string>>(new Set());
+  const [found, setFound] = useState<readonly Pupil[]>([]);
   const isSignedIn = session.user !== undefined;
+  const [isAdmin, isTeacher] = [session.role === 'admin', session.role === 'teacher'];
+  const { answer: classes = noClasses, refusal } = useApi<readonly SchoolClassView[]>(
+    isSignedIn ? '/classes' : undefined,
+  );
+  const pupilsByLogin = useMemo(
+    () => new Map(classes.flatMap(pupilsOf).map((pupil) => [pupil.login, pupil])),
+    [classes],
+  );
   const selected = chosen.filter((name) => room.machines.has(name));
   const side = useRef<HTMLElement>(null);
   useEffect(() => void side.current?.scrollTo({ top: 0 }), [chosen]);
-  const show = (names: readonly string[]): void => {
+  const pick = (names: readonly string[]): void => {
     select(names);
+    setFound([]);
+  };
+  const show = (names: readonly string[]): void => {
+    pick(names);
     focusMachine(names[0] ?? '');
   };
   const move = (id: string, node: string | undefined): void => {
@@ -43,14 +61,21 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
     );
   };
   const find = (event: SubmitEvent): void => {
-    const wanted = fieldsOf(event)('wanted').trim().toLowerCase();
-    const found = [...room.machines].filter(([name, { address, mac }]) =>
-      [name, address, mac, ...(room.uses.get(name)?.people ?? [])].some((text) => text?.toLowerCase().includes(wanted)),
-    );
-    const names = room.machines.has(wanted) ? [wanted] : found.map(([name]) => name);
-    show(names);
-    void act('', Promise.resolve(`${pluralize(names.length, 'machine')} found`));
+    const wanted = fieldsOf(event)('wanted');
+    const { machines, pupils } = wanted.trim() === '' ? { machines: [], pupils: [] } : search(wanted, room, classes);
+    select(machines);
+    setFound(pupils);
+    // Otherwise the pupils are the result, and a phone would scroll past them.
+    if (pupils.length === 0) focusMachine(machines[0] ?? '');
+    const counts = [
+      pluralize(machines.length, 'machine'),
+      ...(pupils.length > 0 ? [pluralize(pupils.length, 'pupil')] : []),
+    ];
+    void act('', Promise.resolve(wanted.trim() === '' ? '' : `${counts.join(' and ')} found`));
   };
+  const seated = selected.length === 1 ? (room.uses.get(selected[0] ?? '')?.people ?? []) : [];
+  // A teacher can do nothing with several machines, and finds more in the list of pupils.
+  const showsSelection = isTeacher ? selected.length === 1 && found.length === 0 : selected.length > 0;
   const all = [...room.machines.values()].map(statusClass);
   return (
     <>
@@ -66,19 +91,28 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
                 >{`${all.filter((each) => each === status).length} ${text}`}</span>
               ),
           )}
-          {isSignedIn && <span>{pluralize(room.jobs.size, 'job')}</span>}
+          {isAdmin && <span>{pluralize(room.jobs.size, 'job')}</span>}
         </p>
         <form onSubmit={find}>
-          <input name="wanted" type="search" aria-label="Find machines" placeholder="Find a machine" />
+          <input
+            name="wanted"
+            type="search"
+            aria-label="Find"
+            placeholder={classes.length > 0 ? 'PC, name or class' : 'Find a machine'}
+          />
         </form>
         {isSignedIn && (
           <p class="buttons">
-            <button type="button" onClick={() => select([...room.machines.keys()])}>
-              Select all
-            </button>
-            <button type="button" aria-pressed={isArranging} onClick={() => setArranging(!isArranging)}>
-              Arrange
-            </button>
+            {isAdmin && room.machines.size > 0 && (
+              <>
+                <button type="button" onClick={() => pick([...room.machines.keys()])}>
+                  Select all
+                </button>
+                <button type="button" aria-pressed={isArranging} onClick={() => setArranging(!isArranging)}>
+                  Arrange
+                </button>
+              </>
+            )}
             <button type="button" onClick={signOut}>
               Log out {session.user}
             </button>
@@ -87,24 +121,41 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
       </header>
       <main>
         <aside ref={side}>
-          {isSignedIn && isArranging && (
-            <p class="hint">Drag each PC to its position, or move it with Shift and the arrow keys.</p>
-          )}
-          {selected.length > 0 && (
+          {isArranging && <p class="hint">Drag each PC to its position, or move it with Shift and the arrow keys.</p>}
+          {showsSelection && (
             <Machines
               names={selected}
               room={room}
-              isSignedIn={isSignedIn}
+              isAdmin={isAdmin}
+              isTeacher={isTeacher}
+              pupils={found.length > 0 ? [] : seated.flatMap((login) => pupilsByLogin.get(login) ?? [])}
               act={act}
               move={move}
               close={() => select([])}
             />
           )}
-          <BootProgress room={room} />
-          <Problems room={room} isSignedIn={isSignedIn} act={act} show={show} />
-          <UnknownMachines room={room} isSignedIn={isSignedIn} act={act} />
+          {found.length > 0 && (
+            <section aria-label="Pupils found">
+              <h2>
+                {pluralize(found.length, 'pupil')}
+                <button type="button" onClick={() => pick([])}>
+                  Close
+                </button>
+              </h2>
+              <Pupils pupils={found} room={room} act={act} />
+            </section>
+          )}
+          {!isTeacher && (
+            <>
+              <BootProgress room={room} />
+              <Problems room={room} isAdmin={isAdmin} act={act} show={show} />
+              <UnknownMachines room={room} isAdmin={isAdmin} act={act} />
+            </>
+          )}
+          {refusal && <p class="hint">{refusal}</p>}
+          {classes.length > 0 && <Classes classes={classes} room={room} act={act} />}
           {!isSignedIn && <Login session={session} signIn={signIn} />}
-          {isSignedIn && (
+          {isAdmin && (
             <section aria-label="The last hour">
               <h2>The last hour</h2>
               <Sparklines path="/history" />
@@ -112,8 +163,9 @@ export function Room({ room, session, act, signIn, signOut }: RoomProps) {
           )}
         </aside>
         <Plan
-          {...{ room, selected, moving, select, move }}
-          isArranging={isSignedIn && isArranging}
+          {...{ room, selected, moving, move, isArranging }}
+          select={pick}
+          showsLoad={!isTeacher}
           put={(places) => void act('', savePlaces(places))}
         />
       </main>

@@ -2,7 +2,6 @@
 import { Component } from 'preact';
 import type { Machine } from '../schemas.ts';
 import { percent, pluralize, stageLabel, statusClass } from './format.ts';
-import { maxDots } from './layout.ts';
 
 abstract class PureComponent<Props extends object> extends Component<Props> {
   override shouldComponentUpdate(next: Props): boolean {
@@ -15,6 +14,8 @@ interface TileProps {
   readonly machine: Machine;
   readonly people: string;
   readonly jobs: number;
+  readonly maxDots: number;
+  readonly showsBars: boolean;
   readonly x: number;
   readonly y: number;
   readonly isSelected: boolean;
@@ -25,7 +26,7 @@ interface TileProps {
 
 export class Tile extends PureComponent<TileProps> {
   render() {
-    const { name, machine, people, jobs, x, y, isSelected, isTroubled, isEntry } = this.props;
+    const { name, machine, people, jobs, maxDots, showsBars, x, y, isSelected, isTroubled, isEntry } = this.props;
     const { measures, flags } = machine;
     const stage = stageLabel(machine);
     const use =
@@ -52,10 +53,14 @@ export class Tile extends PureComponent<TileProps> {
         tabIndex={isEntry ? 0 : -1}
       >
         <b title={name}>{name}</b>
-        <span class="stage">{isTroubled ? `! ${stage}` : stage}</span>
-        <span class="people">{[people, ...flags].filter(Boolean).join(' · ')}</span>
-        {measures && <Bar kind="cpu" part={measures.busy} />}
-        {measures && <Bar kind="mem" part={measures.memoryUsed} />}
+        <span class={stage === 'up' && !isTroubled && people !== '' ? 'stage implied' : 'stage'}>
+          {isTroubled ? `! ${stage}` : stage}
+        </span>
+        <span class={showsBars ? 'people' : `people ${jobs > 0 ? 'above-dots' : 'wrapped'}`}>
+          {[people, ...flags].filter(Boolean).join(' · ')}
+        </span>
+        {showsBars && measures && <Bar kind="cpu" part={measures.busy} />}
+        {showsBars && measures && <Bar kind="mem" part={measures.memoryUsed} />}
         {jobs > maxDots && <span class="more">+{jobs - maxDots}</span>}
       </button>
     );

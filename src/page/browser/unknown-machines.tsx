@@ -20,11 +20,11 @@ async function registerMachine(mac: string, field: (name: string) => string): Pr
 
 export function UnknownMachines({
   room,
-  isSignedIn,
+  isAdmin,
   act,
 }: {
   readonly room: RoomMaps;
-  readonly isSignedIn: boolean;
+  readonly isAdmin: boolean;
   readonly act: Act;
 }) {
   if (room.strangers.size === 0) return null;
@@ -43,7 +43,7 @@ export function UnknownMachines({
         {listed.map(([mac, { detail, lastSeen }]) => (
           <li key={mac}>
             <b>{mac}</b> <span class="hint">{[detail, formatTime(lastSeen)].filter(Boolean).join(', ')}</span>
-            {isSignedIn && (
+            {isAdmin && (
               <form
                 aria-label={`Add node ${mac}`}
                 onSubmit={(event) => void act(`Adding ${mac}`, registerMachine(mac, fieldsOf(event)))}

@@ -7,10 +7,16 @@ interface ApiState<Result> {
   readonly refusal?: string;
 }
 
-/** Returns {} until the first response. Without `intervalMs`, fetches once. */
-export function useApi<Result>(path: string, intervalMs?: number, delayMs = 0): ApiState<Result> {
+/** Has no state until the first response, or without a path. Without `intervalMs`, fetches once and on `reload`. */
+export function useApi<Result>(
+  path: string | undefined,
+  intervalMs?: number,
+  delayMs = 0,
+): ApiState<Result> & { readonly reload: () => void } {
   const [last, setLast] = useState<ApiState<Result> & { readonly path?: string }>({});
+  const [reloads, setReloads] = useState(0);
   useEffect(() => {
+    if (path === undefined) return undefined;
     let isActive = true;
     const poll = async (): Promise<void> => {
       const state = await callApi<Result>(path).then(
@@ -26,6 +32,6 @@ export function useApi<Result>(path: string, intervalMs?: number, delayMs = 0): 
       isActive = false;
       clearTimeout(timer);
     };
-  }, [path, intervalMs, delayMs]);
-  return last.path === path ? last : {};
+  }, [path, intervalMs, delayMs, reloads]);
+  return { ...(last.path === path ? last : {}), reload: () => setReloads((count) => count + 1) };
 }

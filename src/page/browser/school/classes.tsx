@@ -1,0 +1,60 @@
+// The sidebar's section for one class at a time: its handouts and pupils.
+import { useState } from 'preact/hooks';
+import type { RoomMaps, SchoolClassView } from '../../schemas.ts';
+import type { Act } from '../actions.ts';
+import { Fold } from '../fold.tsx';
+import { pupilsOf } from '../search.ts';
+import { Handouts } from './handouts.tsx';
+import { Pupils } from './pupils.tsx';
+
+interface ClassesProps {
+  readonly classes: readonly SchoolClassView[];
+  readonly room: RoomMaps;
+  readonly act: Act;
+}
+
+const { compare } = new Intl.Collator(undefined, { numeric: true });
+
+export function Classes({ classes, room, act }: ClassesProps) {
+  const sorted = [...classes].sort((a, b) => compare(a.name, b.name));
+  const [chosen, choose] = useState(() => (classInRoom(sorted, room) ?? sorted[0])?.group);
+  const schoolClass = sorted.find(({ group }) => group === chosen);
+  if (schoolClass === undefined) return null;
+  const { name, group, mayHandOut, pupils } = schoolClass;
+  return (
+    <section class="classes" aria-label="Class">
+      <h2>
+        Class {name}
+        {sorted.length > 1 && (
+          <select
+            aria-label="Choose a class"
+            value={group}
+            onChange={({ currentTarget }) => choose(currentTarget.value)}
+          >
+            {sorted.map((each) => (
+              <option key={each.group} value={each.group}>
+                {each.name}
+              </option>
+            ))}
+          </select>
+        )}
+      </h2>
+      {pupils.length === 0 && <p class="hint">No pupils.</p>}
+      {pupils.length > 0 && (
+        <div key={group}>
+          {mayHandOut && <Handouts schoolClass={schoolClass} act={act} />}
+          <Fold title={`Pupils (${pupils.length})`}>
+            <Pupils pupils={pupilsOf(schoolClass)} room={room} act={act} />
+          </Fold>
+        </div>
+      )}
+    </section>
+  );
+}
+
+/** Returns the class that has the most pupils logged in. */
+function classInRoom(classes: readonly SchoolClassView[], { uses }: RoomMaps): SchoolClassView | undefined {
+  const present = new Set([...uses.values()].flatMap(({ people }) => people));
+  const counts = classes.map(({ pupils }) => pupils.filter(({ login }) => present.has(login)).length);
+  return classes[counts.indexOf(Math.max(...counts))];
+}
