@@ -66,6 +66,7 @@ beforeEach(() => {
   handed = createBootDelivery({ files: bootFiles(live, plan, scriptTemplate()), actions, bootTracker, live, clock });
   const routes = farmRoutes({
     admits: async () => true,
+    tunnels: () => undefined,
     page: { has: () => false },
     live,
     actions,

@@ -50,6 +50,7 @@ function start(servesDhcp = true): void {
   const files = bootFiles(live, plan, scriptTemplate());
   routes = farmRoutes({
     admits: async () => true,
+    tunnels: () => undefined,
     ...parts,
     page: { has: () => false },
     handOut: createBootDelivery({ ...parts, files }),
