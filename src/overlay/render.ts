@@ -135,7 +135,12 @@ function renderSource(source: OverlaySource, scopes: ReturnType<typeof scopesOf>
   }
 
   const file = readTemplateFile(body.bytes, origin);
-  const common = { origin, mode: file.mode ?? source.mode, ...ownershipOf(file) };
+  const common = {
+    origin,
+    mode: file.mode ?? source.mode,
+    ...ownershipOf(file),
+    ...(file.isPrepended && { isPrepended: true }),
+  };
   const nameText = source.path.slice(0, -templateSuffix.length);
   const loop = loopOf(nameText);
   const content = contentOf(file, loop, origin);

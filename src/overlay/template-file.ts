@@ -9,6 +9,7 @@ export interface TemplateFile {
   /** The template text, or the raw bytes after a `plain` header. */
   readonly content: string | Buffer;
   readonly isSymlink: boolean;
+  readonly isPrepended: boolean;
   /** Permission bits; defaults to the template file's. */
   readonly mode: number | undefined;
   readonly owner: Account;
@@ -84,6 +85,7 @@ function readHeader(text: string, origin: string): Header {
     isPlain: settings.has('plain'),
     isCrlf: settings.has('crlf'),
     isSymlink: settings.has('symlink'),
+    isPrepended: settings.has('prepend'),
     mode: mode === undefined ? undefined : Number.parseInt(mode, 8),
     owner: account(settings.get('owner')),
     group: account(settings.get('group')),
@@ -120,7 +122,7 @@ const nonPermissionMode = /^mode=(?![rwxst-]+$)[a-z][a-z_-]+$/i;
 const mistypedSetting = /^(?!mode=)[a-z]+=[\w.:$-]*$/i;
 
 /** Accounts are numeric ids or names valid for useradd(8) on any distribution. */
-const setting = /^(?:(mode)=(0?[0-7]{3,4})|(owner|group)=([a-z0-9_][a-z0-9_.-]*\$?)|(symlink|plain|crlf))$/i;
+const setting = /^(?:(mode)=(0?[0-7]{3,4})|(owner|group)=([a-z0-9_][a-z0-9_.-]*\$?)|(symlink|plain|crlf|prepend))$/i;
 
 /** Whether `name` is a valid non-numeric `owner=` value. */
 export function isAccountName(name: string): boolean {

@@ -13,6 +13,8 @@ export interface OverlayFile {
   readonly gid: number;
   /** Names that override `uid` and `gid`. Must be resolved per image before merging. */
   readonly ownerNames?: { readonly user?: string; readonly group?: string };
+  /** The content is only the beginning, and the image's file follows. Must be resolved per image before merging. */
+  readonly isPrepended?: boolean;
   readonly body: Content | { readonly kind: 'symlink'; readonly target: string };
   /** Size of the content, in bytes. */
   readonly size: number;

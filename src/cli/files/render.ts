@@ -34,8 +34,10 @@ export function renderCommand(): Command {
       live.assertOverlaysValid();
       const { farm, overlay } = live.published;
       const nodes = chosenNodes(exclude, sets.length === 0 ? ['all'] : sets)(farm);
+      // Alone, such a part would replace the image's file.
+      const whole = overlay.filter(({ isPrepended }) => isPrepended !== true);
       const files = overlayForUnfs3(
-        withCommonOwners(overlay, { directory: farm.directory, nodes }),
+        withCommonOwners(whole, { directory: farm.directory, nodes }),
         nodes.map((node) => tagClient(farm, node)),
       );
       if (out !== undefined) {

@@ -12,6 +12,7 @@ import { imageBase } from '../../tree/image-base.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import { withOwners } from '../published/file-owners.ts';
 import { openrcFiles } from './openrc.ts';
+import { withImageContents } from './prepended-files.ts';
 import { manifestOf, storedVersion } from './stored-images.ts';
 
 /** An image name and version, such as `debian-13/4f2a90cc1b7e`. Private trees record it and nodes mount it. */
@@ -101,7 +102,8 @@ export class Images {
   }
 
   private *grafting(image: Base, files: readonly OverlayFile[]): Steps<Grafted> {
-    const overlay = [...openrcFiles(image), ...withOwners(files, join(this.directory, image.version, 'root'))];
+    const owned = withOwners(files, join(this.directory, image.version, 'root'));
+    const overlay = [...openrcFiles(image), ...withImageContents(owned, image)];
     const snapshot = this.snapshot(image.version, files);
     return yield* grafting(image, snapshot === undefined ? overlay : [...overlay, snapshot]);
   }

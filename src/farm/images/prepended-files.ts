@@ -1,0 +1,19 @@
+// Completes the overlay files that have `prepend` in their header with the image's files.
+import { readFileSync } from 'node:fs';
+import { type Base, resolveBasePath } from '../../tree/base.ts';
+import type { OverlayFile } from '../../tree/graft.ts';
+
+/** Leaves such a file out if the image has no regular file of its name. */
+export function withImageContents(files: readonly OverlayFile[], image: Base): readonly OverlayFile[] {
+  return files.flatMap((file) => {
+    if (file.isPrepended !== true || file.body.kind !== 'bytes') return [file];
+    const original = resolveBasePath(image, file.path);
+    if (original?.content === undefined) return [];
+    const { content, mode, uid, gid } = original;
+    const bytes = Buffer.concat([
+      file.body.bytes,
+      content.kind === 'file' ? readFileSync(content.path) : content.bytes,
+    ]);
+    return [{ ...file, mode, uid, gid, body: { kind: 'bytes', bytes }, size: bytes.length }];
+  });
+}
