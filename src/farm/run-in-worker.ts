@@ -22,6 +22,7 @@ const program = new URL('../farm/worker.js', import.meta.url);
 const runners: Readonly<Record<keyof WorkerTasks, (task: Buffer) => Promise<Buffer>>> = {
   readPackedFarm: runInProcess,
   imageFaults: runInProcess,
+  changePasswords: runInProcess,
   makeHomes: runInThread,
   arrangeFolders: runInThread,
   hashPasswords: runInThread,

@@ -6,6 +6,7 @@ import { FarmError } from '../base/errors.ts';
 import type { imageFaults } from './images/image-faults.ts';
 import type { readPackedFarm } from './published/reading.ts';
 import { limitHeapGrowth } from './small-heap.ts';
+import type { changePasswords } from './users/change-passwords.ts';
 import type { makeHomes } from './users/make-homes.ts';
 import type { hashPasswords } from './users/passwords.ts';
 import type { arrangeFolders } from './users/school-folders.ts';
@@ -13,6 +14,7 @@ import type { arrangeFolders } from './users/school-folders.ts';
 export interface WorkerTasks {
   readonly readPackedFarm: typeof readPackedFarm;
   readonly imageFaults: typeof imageFaults;
+  readonly changePasswords: typeof changePasswords;
   readonly makeHomes: typeof makeHomes;
   readonly arrangeFolders: typeof arrangeFolders;
   readonly hashPasswords: typeof hashPasswords;
@@ -26,6 +28,8 @@ async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof Worker
       return (await import('./published/reading.ts')).readPackedFarm;
     case 'imageFaults':
       return (await import('./images/image-faults.ts')).imageFaults;
+    case 'changePasswords':
+      return (await import('./users/change-passwords.ts')).changePasswords;
     case 'makeHomes':
       return (await import('./users/make-homes.ts')).makeHomes;
     case 'arrangeFolders':

@@ -14,11 +14,13 @@ import type { BootActions } from '../farm/machines/action-store.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
 import type { Seal } from '../farm/sealed/seal.ts';
 import { confirmBootKey } from './boot-key.ts';
+import type { NodePasswords } from './passwords/node-passwords.ts';
 
 export interface NodeCallParts {
   readonly bootTracker: BootTracker;
   readonly actions: BootActions;
   readonly clock: Clock;
+  readonly passwords: NodePasswords;
   /** Only in a sealed farm, where all calls but those for peers come through the node's tunnel. */
   readonly seal: Seal | undefined;
   /** Releases resources still held from this node's previous boot. */
@@ -31,6 +33,10 @@ const nodeCalls: ReadonlyMap<string, NodeCall> = new Map<string, NodeCall>([
   ['/boot-key', onBootKey],
   ['/stage', onStage],
   ['/modules', onModules],
+  ['/password/login', ({ passwords, seal }, request, node) => passwords.logIn(request, node.name, seal)],
+  ['/password/logout', ({ passwords, seal }, request, node) => passwords.logOut(request, node.name, seal)],
+  ['/password/check', ({ passwords }, request, node) => passwords.check(request, node.name)],
+  ['/password/change', ({ passwords }, request, node) => passwords.change(request, node.name)],
   [reportPath, onReport],
   [resultsPath, ({ bootTracker }, request, node) => bootTracker.takeResults(request, node)],
 ]);

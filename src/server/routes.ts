@@ -65,6 +65,7 @@ export function farmRoutes({
   bootTracker,
   handOut,
   clock,
+  passwords,
   release,
   admits,
   wipe,
@@ -84,7 +85,8 @@ export function farmRoutes({
     const node = live.published.byAddress.get(client);
     if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
     if (isOutsideSeal(request) && !peersPath.test(request.path)) return sealedRefusal;
-    return nodeCallAt(request.path)?.({ bootTracker, actions, clock, release, seal: tunnels()?.seal }, request, node);
+    const parts = { bootTracker, actions, clock, passwords, release, seal: tunnels()?.seal };
+    return nodeCallAt(request.path)?.(parts, request, node);
   };
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {

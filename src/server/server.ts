@@ -46,6 +46,8 @@ import { HomeWatch } from './home-watch.ts';
 import { ImageWatch } from './image-watch.ts';
 import { holdTrees, NfsProcesses, nfsProcessCount } from './nfs-processes.ts';
 import { type NicWatch, watchNics } from './nic-watch.ts';
+import { NodePasswords } from './passwords/node-passwords.ts';
+import { storeInFarm } from './passwords/password-writer.ts';
 import { farmRoutes, isRoutine } from './routes.ts';
 import { Sealing } from './sealed/sealing.ts';
 import {
@@ -192,6 +194,7 @@ class FarmServer implements Service {
       bootTracker,
       handOut: deliver,
       clock,
+      passwords: new NodePasswords({ live, store: storeInFarm(live), clock, log }),
       release: (address) => this.release(address),
       tunnels: () => this.sealing.tunnels,
       admits: (client) => this.follower.admits(client),

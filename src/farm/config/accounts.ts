@@ -41,6 +41,8 @@ export interface UserAccount extends AccountStatus {
   /** Bytes per shared path, possibly infinite. Defaults to `user_quota`. */
   readonly quota?: number;
   readonly school?: SchoolRecord;
+  /** Mirrored by `users_from_server`. */
+  readonly isFromServer?: true;
 }
 
 export const sshKeySchema = z.string().superRefine((line, context) => {

@@ -89,6 +89,7 @@ export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: A
       groups: [...new Set(groups.map((each) => each.name))],
       sshKeys: [],
       password,
+      isFromServer: true,
       ...status,
     });
   }

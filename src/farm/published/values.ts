@@ -37,19 +37,26 @@ export function templateValues(
     },
     vars: farmVars(farm),
     nodes: nodesValues(farm, key, hostKey),
-    users: farm.users.map(userValues),
+    users: farm.users.map((user) => userValues(user, farm.sealed)),
     groups: farm.groups,
     memberships: farm.users.flatMap((user) => user.groups.map((group) => ({ user: user.name, group }))),
   };
 }
 
-/** Returns a user's template values, omitting the school's record, and the password and keys of a locked account. */
-function userValues({ fullName, password, school: _school, ...user }: UserAccount): { readonly name: string } {
+/**
+ * Returns a user's template values, omitting the school's record. Password and keys are omitted for a locked account, and
+ * in a sealed farm, where only the server admits users.
+ */
+function userValues(
+  { fullName, password, school: _school, isFromServer: _isFromServer, ...user }: UserAccount,
+  sealed: boolean,
+): { readonly name: string } {
+  const isWithheld = sealed || user.locked === true;
   return {
     ...user,
     ...(fullName === undefined ? {} : { fullName }),
-    ...(password === undefined || user.locked === true ? {} : { password }),
-    ...(user.locked === true ? { sshKeys: [] } : {}),
+    ...(password === undefined || isWithheld ? {} : { password }),
+    ...(isWithheld ? { sshKeys: [] } : {}),
     ...(user.expires === undefined ? {} : { expiresMicroseconds: `${Date.parse(user.expires)}000` }),
   };
 }

@@ -46,6 +46,7 @@ const ann = {
   shell: '/bin/zsh',
   groups: ['students'],
   sshKeys: [],
+  isFromServer: true,
   password: undefined,
 };
 const bob = {
@@ -57,6 +58,7 @@ const bob = {
   shell: '/bin/sh',
   groups: ['students'],
   sshKeys: [],
+  isFromServer: true,
   password: undefined,
   locked: true,
 };

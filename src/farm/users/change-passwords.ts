@@ -1,0 +1,35 @@
+// Writes the passwords that users have chosen on nodes into farm.yaml.
+import { parseFarm } from '../config/config.ts';
+import { editConfig } from '../edit/edit-config.ts';
+import { setPasswords } from '../edit/users-text.ts';
+
+export interface PasswordChange {
+  readonly user: string;
+  readonly oldHash: string;
+  readonly newHash: string;
+}
+
+/**
+ * Returns for each change whether it was made. It is not if the user has another password by now, as after a teacher's
+ * reset. Throws the errors of `editConfig` and `setPasswords`.
+ */
+export async function changePasswords({
+  directory,
+  changes,
+}: {
+  readonly directory: string;
+  readonly changes: readonly PasswordChange[];
+}): Promise<readonly boolean[]> {
+  let made: readonly boolean[] = [];
+  await editConfig(directory, (text) => {
+    const stored = new Map(parseFarm(text, directory).users.map(({ name, password }) => [name, password]));
+    const hashes = new Map<string, string>();
+    made = changes.map(({ user, oldHash, newHash }) => {
+      if (stored.get(user) !== oldHash || hashes.has(user)) return false;
+      hashes.set(user, newHash);
+      return true;
+    });
+    return setPasswords(text, hashes);
+  });
+  return made;
+}

@@ -1,0 +1,27 @@
+// A ticket shows that a node has just been given a user's password, and lets it set another. It is signed together with
+// the password's hash, so any change of the password ends it.
+import { createHmac, timingSafeEqual } from 'node:crypto';
+
+/** Less than templates/root/usr/lib/farm/report-logouts holds a login that waits for a new password. */
+const lifetimeMs = 600_000;
+
+export interface TicketSubject {
+  readonly node: string;
+  readonly user: string;
+  readonly hash: string;
+}
+
+export function makeTicket(key: Buffer, subject: TicketSubject, now: number): string {
+  return signed(key, subject, Math.round(now + lifetimeMs));
+}
+
+export function isValidTicket(key: Buffer, subject: TicketSubject, now: number, ticket: string): boolean {
+  const expires = Number.parseInt(ticket, 10);
+  const [given, expected] = [Buffer.from(ticket), Buffer.from(signed(key, subject, expires))];
+  return expires > now && given.length === expected.length && timingSafeEqual(given, expected);
+}
+
+function signed(key: Buffer, { node, user, hash }: TicketSubject, expires: number): string {
+  const text = ['password-ticket', node, user, hash, expires].join('\0');
+  return `${expires}.${createHmac('sha256', key).update(text).digest('hex')}`;
+}
