@@ -9,7 +9,13 @@ import { foldOutputs, type NodeOutput, runOnNodes, type SshLine, unreachable } f
 import { chosenNodes, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
 import { printable } from '../text.ts';
-import { type SshCommonOptions, unreachableHint, withAbortOnSignal, withSshOptions } from './ssh-common.ts';
+import {
+  assertKeyLogin,
+  type SshCommonOptions,
+  unreachableHint,
+  withAbortOnSignal,
+  withSshOptions,
+} from './ssh-common.ts';
 
 interface CpOptions extends SshCommonOptions {
   readonly recursive?: boolean;
@@ -30,7 +36,9 @@ export function cpCommand(): Command {
       const { user, parallel, recursive = false } = options;
       const directory = farmDirectory(command);
       const copy = readCopy(args, recursive);
-      const nodes = chosenNodes(options, [copy.nodes])(loadFarm(directory));
+      const farm = loadFarm(directory);
+      assertKeyLogin(farm, user);
+      const nodes = chosenNodes(options, [copy.nodes])(farm);
       const lines = new Map(nodes.map(({ name }): [string, SshLine[]] => [name, []]));
       const keep = (node: string, line: SshLine): void => {
         const buffered = lines.get(node);

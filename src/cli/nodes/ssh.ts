@@ -6,7 +6,13 @@ import { withNodeAccess } from '../../farm/ssh/reach.ts';
 import { foldOutputs, type NodeOutput, runOnNodes, type SshLine, sshCall, unreachable } from '../../farm/ssh/ssh.ts';
 import { chosenNodes, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
-import { type SshCommonOptions, unreachableHint, withAbortOnSignal, withSshOptions } from './ssh-common.ts';
+import {
+  assertKeyLogin,
+  type SshCommonOptions,
+  unreachableHint,
+  withAbortOnSignal,
+  withSshOptions,
+} from './ssh-common.ts';
 
 interface SshOptions extends SshCommonOptions {
   readonly fold?: boolean;
@@ -26,7 +32,9 @@ export function sshCommand(): Command {
     .option('--json', 'output as JSON once all nodes have finished')
     .action(async (set: string, argv: readonly string[], options: SshOptions) => {
       const directory = farmDirectory(command);
-      const nodes = chosenNodes(options, [set])(loadFarm(directory));
+      const farm = loadFarm(directory);
+      assertKeyLogin(farm, options.user);
+      const nodes = chosenNodes(options, [set])(farm);
       const buffers = new Map(nodes.map(({ name }) => [name, new OutputBuffer()]));
       const isBuffered = options.fold === true || options.json === true;
       const onLine = (node: string, line: SshLine): void =>

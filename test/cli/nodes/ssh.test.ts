@@ -1,8 +1,9 @@
 // Runs farm ssh with a fake ssh, and checks its arguments and output.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { cpCommand } from '../../../src/cli/nodes/cp.ts';
 import { sshCommand } from '../../../src/cli/nodes/ssh.ts';
 import { foldOutputs } from '../../../src/farm/ssh/ssh.ts';
 import { fakeProgram } from '../../support/on-path.ts';
@@ -37,6 +38,17 @@ afterAll(() => {
 });
 const farmSsh = (...words: readonly string[]): Promise<CommandResult> =>
   runCommand(sshCommand(), directory, ['ssh', ...words]);
+
+it('farm ssh and farm cp say why they cannot log in as a user of a sealed farm', async () => {
+  const config = join(directory, 'farm.yaml');
+  const before = readFileSync(config, 'utf8');
+  writeFileSync(config, `${before}sealed: true\nusers: { ann: { uid: 1001 } }\n`);
+  onTestFinished(() => writeFileSync(config, before));
+  const refusal = { status: 2, stderr: expect.stringContaining('sealed, so ann logs in with a password') };
+  expect(await farmSsh('-l', 'ann', 'n2', '--', 'ls')).toMatchObject(refusal);
+  expect(await runCommand(cpCommand(), directory, ['cp', '-l', 'ann', config, 'n2:'])).toMatchObject(refusal);
+  expect((await farmSsh('n2', '--', 'ls')).status).toBe(0);
+});
 
 describe('farm ssh', () => {
   it('calls ssh for each node, at its address, without a prompt', async () => {
