@@ -31,6 +31,7 @@ const parts = {
     ...bootPackages,
     ...benchPackages,
     ...pagePackages,
+    'curl',
     'isc-dhcp-relay',
     'ifupdown',
     'openssh-client',

@@ -30,8 +30,8 @@ const maxUsersOfOneKind = 200;
 function withSampleUsers(farm: Farm): Farm {
   const counts = new Map<string, number>();
   const omitted = new Set<string>();
-  for (const { name, fullName, password, locked, expires, quota, groups, sshKeys } of farm.users) {
-    const kind = [fullName, password, locked, expires, quota, groups[0], sshKeys[0]]
+  for (const { name, fullName, password, mustChangePassword, locked, expires, quota, groups, sshKeys } of farm.users) {
+    const kind = [fullName, password, mustChangePassword, locked, expires, quota, groups[0], sshKeys[0]]
       .map((value) => value === undefined)
       .join();
     const count = (counts.get(kind) ?? 0) + 1;
