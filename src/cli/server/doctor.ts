@@ -19,6 +19,7 @@ import { trialOverlay } from '../../farm/published/farm-overlay.ts';
 import { imagesOf } from '../../farm/published/file-owners.ts';
 import { missingTunnelPackages } from '../../farm/sealed/wireguard.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
+import { passwordFindings } from '../../farm/users/password-findings.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
@@ -65,6 +66,7 @@ export function doctorCommand(): Command {
         }),
         ...ofNodes,
         ...homes,
+        ...passwordFindings(farm, trial.files),
         ...queue,
         ...backupFindings(directory, Date.now()),
       ];

@@ -1,0 +1,46 @@
+// `farm doctor` checks that the PAM of nodes reaches the server, where logins depend on it.
+import { readFileSync } from 'node:fs';
+import { FarmError } from '../../base/errors.ts';
+import { type Base, resolveBasePath } from '../../tree/base.ts';
+import type { OverlayFile } from '../../tree/graft.ts';
+import type { Farm } from '../config/farm.ts';
+import type { Finding } from '../explain/finding.ts';
+import { Images } from '../images/images.ts';
+import { imagesOf } from '../published/file-owners.ts';
+
+export function passwordFindings(farm: Farm, overlay: readonly OverlayFile[]): readonly Finding[] {
+  const mustChange = farm.users.some(({ mustChangePassword }) => mustChangePassword);
+  const isSealed = farm.sealed && (farm.users.length > 0 || farm.usersFromServer !== undefined);
+  const needed = [...(isSealed || mustChange ? ['auth'] : []), ...(mustChange ? ['password'] : [])];
+  if (needed.length === 0) return [];
+  const images = new Images(farm.directory, overlay);
+  return imagesOf(farm.nodes).flatMap((name) => {
+    const base = currentBase(images, name);
+    // Nobody of farm.yaml logs in on an image without PAM, such as minimal.
+    if (base === undefined || resolveBasePath(base, 'etc/pam.d/other') === undefined) return [];
+    return needed
+      .filter((type) => !textOf(base, `etc/pam.d/common-${type}`).includes(`farm-${type}`))
+      .map((type) => ({
+        check: 'passwords',
+        state: 'warn',
+        says: `PAM of image ${name} does not ask the server: ${type === 'auth' && isSealed ? 'users cannot log in' : 'must_change_password can lock users out'}`,
+        remedy: `begin its /etc/pam.d/common-${type}, or your overlay of it, with: ${type} include farm-${type}`,
+      }));
+  });
+}
+
+/** Returns undefined for an image that is missing or damaged, which other checks report. */
+function currentBase(images: Images, name: string): Base | undefined {
+  const version = images.current(name);
+  try {
+    return version === undefined ? undefined : images.base(version);
+  } catch (error) {
+    if (error instanceof FarmError && error.code === 'image.damaged') return undefined;
+    throw error;
+  }
+}
+
+function textOf(base: Base, path: string): string {
+  const content = resolveBasePath(base, path)?.content;
+  return content === undefined ? '' : String(content.kind === 'file' ? readFileSync(content.path) : content.bytes);
+}
