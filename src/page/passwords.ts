@@ -1,9 +1,11 @@
 // Checks passwords: administrators' against the server's accounts, through PAM service `farm` and pamtester(1), and
 // teachers' against farm.yaml.
+
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../base/addresses.ts';
 import { FarmError } from '../base/errors.ts';
 import { type RunOptions, run } from '../base/processes.ts';
+import { isPasswordOf } from '../farm/users/crypt.ts';
 
 /** PAM delays each failure by two seconds, so this also limits guessing. */
 const maxConcurrentChecks = 4;
@@ -35,7 +37,7 @@ export class Passwords {
       // Others skip PAM: its timing would reveal whether any account's password, even root's, was correct.
       const isInGroup = group !== undefined && (await isMember(user, group, signal));
       if (isInGroup && (await isAcceptedByPam(user, password, signal))) return 'admin';
-      if (teacherHash !== undefined && (await matchesHash(password, teacherHash, signal))) return 'teacher';
+      if (teacherHash !== undefined && (await isPasswordOf(teacherHash, Buffer.from(password)))) return 'teacher';
       if (!isInGroup) await delay(failDelayMs * (0.5 + Math.random()));
       return undefined;
     } finally {
@@ -47,14 +49,6 @@ export class Passwords {
 async function isAcceptedByPam(user: string, password: string, signal: AbortSignal): Promise<boolean> {
   const args = ['farm', user, 'authenticate(PAM_DISALLOW_NULL_AUTHTOK)', 'acct_mgmt'];
   return (await outputIfSuccessful('pamtester', args, { input: `${password}\n`, signal })) !== undefined;
-}
-
-/** Uses crypt(3), which knows every method that nodes do. */
-async function matchesHash(password: string, hash: string, signal: AbortSignal): Promise<boolean> {
-  const program = /* perl */ `chomp(my ($password, $hash) = <STDIN>); print crypt($password, $hash);`;
-  // PERL_UNICODE would decode the password.
-  const env = { PATH: process.env['PATH'] };
-  return String(await run('perl', ['-e', program], { input: `${password}\n${hash}\n`, env, signal })) === hash;
 }
 
 async function isMember(user: string, group: string, signal: AbortSignal): Promise<boolean> {

@@ -33,7 +33,8 @@ export class SealedFarm {
   /** Creates the farm with this farm.yaml, less its network. */
   async create(config: string): Promise<void> {
     makeSpaces([this.space]);
-    ip('-n', this.space, 'link', 'add', 'eth1', 'type', 'bridge');
+    // Without an address of its own, a bridge takes that of a port, and changes it as machines come and go.
+    ip('-n', this.space, 'link', 'add', 'eth1', 'address', '02:00:00:00:00:01', 'type', 'bridge');
     ip('-n', this.space, 'address', 'add', `${serverAddress}/24`, 'dev', 'eth1');
     ip('-n', this.space, 'link', 'set', 'eth1', 'up');
     execFileSync(command, ['init', this.directory, '--interface', 'eth1', '--address', `${serverAddress}/24`]);

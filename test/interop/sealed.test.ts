@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fetchStatus } from '../../src/cli/farm-status.ts';
 import { tunnelAddress } from '../../src/cluster/tunnel.ts';
+import { hashPassword } from '../../src/farm/users/passwords.ts';
 import type { Nfs3Client } from '../support/nfs3-client.ts';
 import { SoftwareTpm } from '../support/software-tpm.ts';
 import { ip } from './namespaces.ts';
@@ -16,13 +17,15 @@ const nodes = {
 const foreignMac = '52:54:00:00:00:99';
 const bootRom = 'PXEClient:Arch:00000:UNDI:002001';
 const acces = 13;
+const hash = hashPassword('secret-ann');
+const essay = 'What I did last summer';
 
-function config(sealed: boolean, names: readonly (keyof typeof nodes)[] = ['n1', 'n2']): string {
+function config(sealed: boolean, names: readonly (keyof typeof nodes)[] = ['n1', 'n2'], isAnnLocked = false): string {
   const lines = names.map((name) => `  ${name}: { mac: "${nodes[name][0]}", ip: ${nodes[name][1]}, id: ${name[1]} }\n`);
   return `sealed: ${sealed}
 upload: { limit: 1m }
 profiles: { default: { shared: [/home] } }
-users: { ann: { uid: 1001 }, bob: { uid: 1002 } }
+users: { ann: { uid: 1001, password: "${hash}", locked: ${isAnnLocked} }, bob: { uid: 1002 } }
 nodes:\n${lines.join('')}`;
 }
 
@@ -39,6 +42,11 @@ async function read(client: Nfs3Client, mount: string, path: string): Promise<st
 const lab = new SealedFarm();
 const statusOf = async (name: string) => (await fetchStatus(lab.directory)).nodes.find((node) => node.name === name);
 const root = () => `/debian-13/${lab.version}`;
+const readAsAnn = (node: Machine) => read(node.nfs().as({ uid: 1001, gid: 1001 }), '/home', 'ann/essay');
+const postAsRoot = (node: Machine, path: string, body: string) =>
+  node.curl(`${tunnelAddress}${path}`, '--local-port', '700-900', '--data-binary', body);
+const logInAnn = (node: Machine, password = 'secret-ann') =>
+  postAsRoot(node, '/password/login', `ann\nconsole\n${password}`);
 let n1: Machine;
 let n2: Machine;
 let tpm: SoftwareTpm;
@@ -47,7 +55,7 @@ let otherTpm: SoftwareTpm;
 beforeAll(async () => {
   await lab.create(config(false));
   mkdirSync(join(lab.directory, 'shared/home/ann'), { recursive: true, mode: 0o755 });
-  writeFileSync(join(lab.directory, 'shared/home/ann/essay'), 'What I did last summer');
+  writeFileSync(join(lab.directory, 'shared/home/ann/essay'), essay);
   for (const path of ['ann', 'ann/essay']) chownSync(join(lab.directory, 'shared/home', path), 1001, 1001);
   tpm = await SoftwareTpm.start(join(lab.directory, 'tpm'));
   otherTpm = await SoftwareTpm.start(join(lab.directory, 'other-tpm'));
@@ -102,6 +110,31 @@ describe('outside the tunnel', () => {
     expect(received()).toMatch(/UdpNoPorts +0 /);
     expect(await laptop.curl(`${serverAddress}/tunnel`, '--data', '1'.repeat(64))).toContain('There is nothing');
     laptop.unplug();
+  });
+});
+
+describe('root on a node', () => {
+  it('reads a user’s home only between her login and logout, and only on that node', async () => {
+    expect(await logInAnn(n1, 'guess')).toBe('the password is wrong');
+    expect(await readAsAnn(n1)).toBe(acces);
+    await logInAnn(n1);
+    expect([await readAsAnn(n1), await readAsAnn(n2)]).toEqual([essay, acces]);
+    await postAsRoot(n1, '/password/logout', '1001');
+    expect(await readAsAnn(n1)).toBe(acces);
+  });
+
+  it('finds no hash, and no secret of another node', async () => {
+    await logInAnn(n1);
+    expect(await read(n1.nfs(), '/', 'etc/userdb/ann.user')).toContain('"uid": 1001');
+    expect(await read(n1.nfs(), '/', 'etc/userdb/ann.user-privileged')).not.toBeTypeOf('string');
+    expect(await n1.curl(`${tunnelAddress}/boot/n2/overlay.tar`)).toContain('There is nothing');
+  });
+
+  it('cannot use another node’s address in its tunnel', async () => {
+    ip('-n', n1.space, 'address', 'add', `${nodes.n2[1]}/32`, 'dev', 'lo');
+    const asN2 = n1.curl(`${tunnelAddress}/stage?stage=failed`, '--interface', nodes.n2[1], '--connect-timeout', '1');
+    await expect(asN2).rejects.toThrow(/Timeout|timed out/);
+    ip('-n', n1.space, 'address', 'delete', `${nodes.n2[1]}/32`, 'dev', 'lo');
   });
 });
 
@@ -161,10 +194,17 @@ describe('the administrator', () => {
     expect((await statusOf('n2'))?.seal).toEqual({ attested: true, secureBoot: false });
   });
 
-  it('kills the server, and the tunnels go on', async () => {
+  it('kills the server, and tunnels and logins go on', async () => {
+    await logInAnn(n1);
     await lab.stop('SIGKILL');
     await lab.serve();
     for (const node of [n1, n2]) expect(await read(node.nfs(), root(), 'etc/issue')).toBe('Debian\n');
+    expect(await readAsAnn(n1)).toBe(essay);
+  });
+
+  it('locks a user, which ends her login', async () => {
+    lab.configure(config(true, ['n1', 'n2'], true));
+    await expect.poll(() => readAsAnn(n1)).toBe(acces);
   });
 
   it('removes a node, which ends its tunnel', async () => {
@@ -186,7 +226,7 @@ describe('the administrator', () => {
     await n1.askForAddress(bootRom);
     lab.configure(config(false, ['n1']));
     await lab.heard('sealed.changed');
-    expect(await read(n1.nfs(serverAddress), '/home', 'ann/essay')).toBe('What I did last summer');
+    expect(await read(n1.nfs(serverAddress), '/home', 'ann/essay')).toBe(essay);
     expect(ip('netns', 'exec', lab.space, 'sh', '-c', 'ip link; ip rule; nft list tables').toString()).not.toMatch(
       /farm|198/,
     );

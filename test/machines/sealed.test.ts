@@ -21,7 +21,11 @@ const isUp = ({ stage }: { readonly stage: string }) => stage === 'up';
 
 /** Returns everything that crosses the switch during `action`. */
 async function captured(action: () => Promise<unknown>): Promise<string> {
-  const tcpdump = lab.spawn('tcpdump', ['-i', 'any', '-Z', 'root', '--immediate-mode', '-Uw', '-', `not host ${tunnelAddress} and not host 127.0.0.1`], 'pipe');
+  const tcpdump = lab.spawn(
+    'tcpdump',
+    ['-i', 'any', '-Z', 'root', '--immediate-mode', '-Uw', '-', `not host ${tunnelAddress} and not host 127.0.0.1`],
+    'pipe',
+  );
   const chunks: Buffer[] = [];
   tcpdump.stdout?.on('data', (chunk: Buffer) => chunks.push(chunk));
   if (tcpdump.stderr !== null) await once(tcpdump.stderr, 'data');
@@ -60,14 +64,19 @@ afterAll(async () => {
 describe('a sealed farm', () => {
   it('boots with no failed unit, and says which node is attested', async () => {
     expect(farm(directory, 'status')).toContain('Sealed. Attested by a TPM: n1. No TPM: n2.');
-    for (const name of ['n1', 'n2']) expect(await onConsole(lab, name, 'systemctl is-system-running --wait')).toBe('running');
+    for (const name of ['n1', 'n2'])
+      expect(await onConsole(lab, name, 'systemctl is-system-running --wait')).toBe('running');
     expect(await onConsole(lab, 'n1', 'findmnt -nro SOURCE /')).toMatch(`${tunnelAddress}:/debian-13/`);
     expect(readFileSync(lab.consoleLog('n1'), 'utf8')).not.toContain('no boot pack');
   });
 
   it('sends no file over the wire in clear', async () => {
     const wire = await captured(async () => {
-      await onConsole(lab, 'n1', 'yes top secret | head -c 100000 | tee /var/tmp/plan >/srv/plan; sync; ping -c 1 -p 636c656172 10.11.0.1');
+      await onConsole(
+        lab,
+        'n1',
+        'yes top secret | head -c 100000 | tee /var/tmp/plan >/srv/plan; sync; ping -c 1 -p 636c656172 10.11.0.1',
+      );
       expect(await onConsole(lab, 'n2', 'head -n 1 /srv/plan')).toBe('top secret');
     });
     expect(wire.includes('clearclear')).toBe(true);
@@ -76,7 +85,9 @@ describe('a sealed farm', () => {
 
   it('passes a lock from one node to a waiting one', async () => {
     await onConsole(lab, 'n1', 'exec 9>/srv/lock; flock 9');
-    expect(await onConsole(lab, 'n2', 'flock -n /srv/lock true || echo held; (flock /srv/lock touch /run/got &)')).toBe('held');
+    expect(await onConsole(lab, 'n2', 'flock -n /srv/lock true || echo held; (flock /srv/lock touch /run/got &)')).toBe(
+      'held',
+    );
     await onConsole(lab, 'n1', 'exec 9>&-');
     await onConsole(lab, 'n2', 'until [ -e /run/got ]; do sleep 0.2; done');
   });

@@ -4,6 +4,7 @@ import { didYouMean, type ValidationIssue } from '../../base/validation-errors.t
 import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyProblem } from './ssh-keys.ts';
+import { firstId, isReservedId, lastId } from './user-ids.ts';
 import { classesOf, classGroups, labelSchema, type SchoolClass, type SchoolRecord } from './users/classes.ts';
 
 /** The `users_from_server` setting: which server accounts are copied to nodes. */
@@ -56,23 +57,11 @@ export const accountNameSchema = z
   .string()
   .regex(accountName, 'expected an account name: small letters, digits, `.`, `-` and `_`, at most 31, a letter first');
 
-/**
- * The minimum uid; lower ones belong to the image's system accounts. 60001 to 65535 are reserved for systemd and
- * `nobody` (systemd's UIDS-GIDS.md).
- */
-export const firstId = 1000;
-export const lastId = 2 ** 31 - 1;
-
-/** Returns true for a uid or gid that farm.yaml may give. */
-export function isUserId(id: number): boolean {
-  return id >= firstId && id <= lastId && (id < 60_001 || id > 65_535);
-}
-
 const idSchema = z
   .int()
   .min(firstId)
   .max(lastId)
-  .refine((id) => id < 60_001 || id > 65_535, 'expected a number outside 60001 to 65535, which systemd uses itself');
+  .refine((id) => !isReservedId(id), 'expected a number outside 60001 to 65535, which systemd uses itself');
 
 export const pathSchema = z
   .string()

@@ -3,8 +3,9 @@ import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
 import { shadowFields, shadowStatus } from './account-status.ts';
 import type { ServerUsers } from './accounts.ts';
-import { accountNameSchema, firstId, type Group, lastId, pathSchema, type UserAccount } from './accounts.ts';
+import { accountNameSchema, type Group, pathSchema, type UserAccount } from './accounts.ts';
 import type { Farm } from './farm.ts';
+import { firstId, isReservedId, lastId } from './user-ids.ts';
 
 const range = z.string({ error: 'expected numbers of users such as 1000-59999' }).transform((text, context) => {
   const [, first = '', last = ''] = /^(\d{1,10})-(\d{1,10})$/.exec(text) ?? [];
@@ -41,9 +42,6 @@ export interface ServerAccounts {
   /** Accounts in range that were skipped or lost their password. */
   readonly warnings: readonly string[];
 }
-
-/** Ids reserved for systemd and `nobody` (systemd's UIDS-GIDS.md). */
-const isReservedId = (id: number): boolean => id >= 60_001 && id <= 65_535;
 
 /** Returns the selected accounts. Among duplicates the first wins, as in getpwnam(3). */
 export function serverAccounts(wanted: ServerUsers, { passwd, group, shadow }: AccountTexts): ServerAccounts {

@@ -1,8 +1,8 @@
 // Decides which identities a node of a sealed farm may claim in NFS calls: those of the users who are logged in there.
 import type { Access, User } from '../../nfs/access.ts';
 import type { CallerCheck } from '../../nfs/exports.ts';
-import { isUserId } from '../config/accounts.ts';
 import type { Farm } from '../config/farm.ts';
+import { isUserId } from '../config/user-ids.ts';
 import type { Logins } from './seal.ts';
 
 type Accounts = Pick<Farm, 'users' | 'groups'>;

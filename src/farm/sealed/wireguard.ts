@@ -160,7 +160,10 @@ export class WireGuardInterface {
   private async removeLink(): Promise<void> {
     if (await succeeds('ip', ['link', 'show', this.name])) await run('ip', ['link', 'delete', this.name]);
     const deadline = performance.now() + userspaceTimeoutMs;
-    while (performance.now() < deadline && (await succeeds('wg', ['show', this.name, 'listen-port']))) await delay(20);
+    while (existsSync(`/run/wireguard/${this.name}.sock`) && performance.now() < deadline) {
+      await succeeds('wg', ['show', this.name, 'listen-port']); // removes the socket of a killed process
+      await delay(20);
+    }
     this.userspace?.kill();
     this.userspace = undefined;
   }

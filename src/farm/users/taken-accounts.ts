@@ -1,7 +1,8 @@
 // Collects the names and ids in use by users, groups, images, and orphaned and archived homes.
-import { firstId, type Group, type UserAccount } from '../config/accounts.ts';
+import type { Group, UserAccount } from '../config/accounts.ts';
 import type { Farm } from '../config/farm.ts';
 import { withAccounts } from '../config/server-account-files.ts';
+import { firstId } from '../config/user-ids.ts';
 import type { SchoolClass } from '../config/users/classes.ts';
 import { imageAccounts } from '../published/file-owners.ts';
 import { archivedHomes } from './archive.ts';
