@@ -19,6 +19,7 @@ const levels = [
   ['nfs/server.ts', 'image/making'],
   ['nlm', 'cluster/messages'],
   ['cluster/link', 'cluster/formats', 'cluster/member-reports.ts', 'power'],
+  ['agent/sealed'],
   ['agent/mfs'],
   ['agent/hpc', 'agent/settings'],
   ['agent/machine', 'agent/membership'],

@@ -1,4 +1,5 @@
 // Starts and stops all parts of a node's agent: membership, load, jobs, /hpc, /mfs and the reports to the server.
+
 import { rmSync } from 'node:fs';
 import manifest from '../../package.json' with { type: 'json' };
 import type { Ipv4 } from '../base/addresses.ts';
@@ -28,6 +29,7 @@ import { type Peers, startPeers } from './peers.ts';
 import { reportComposer } from './reports/own-report.ts';
 import { Reporter } from './reports/report.ts';
 import { createCommandRunner } from './reports/run-commands.ts';
+import { type NodeSeal, openNodeSeal } from './sealed/node-seal.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
 import { openState } from './settings/persistent-state.ts';
 import { sessionInstructions } from './settings/session-instructions.ts';
@@ -63,6 +65,7 @@ export class Agent {
   private readonly key: AgentFiles['key'];
   private readonly config: AgentFiles['config'];
   private readonly state: AgentFiles['state'];
+  private readonly seal: NodeSeal | undefined;
   private readonly sampler = openSampler(now());
   private readonly userPriority: ReturnType<typeof startGuestEviction>;
   private readonly metrics: ReturnType<typeof ownFacts>;
@@ -102,6 +105,7 @@ export class Agent {
     this.key = key;
     this.config = config;
     this.state = state;
+    this.seal = settings.isSealed ? openNodeSeal(settings.server, settings.serverPort, log) : undefined;
     const guests = (): number => this.peers?.migration?.guests() ?? 0;
     this.userPriority = startGuestEviction({
       rule: config.peopleFirst,
@@ -155,6 +159,7 @@ export class Agent {
 
   private async startServices(mapFile: MapFile | undefined): Promise<void> {
     const { settings, config, state, log } = this;
+    void this.seal?.keys.refresh();
     if (mapFile === undefined) this.discovery = await this.discoverNodes();
     const file = mapFile ?? discoveredMap(this.discovery);
     const self =
@@ -244,6 +249,7 @@ export class Agent {
       incarnation: state.get().incarnation,
       map: () => map.file.map,
       keys: () => key.keys,
+      pairKeys: this.seal?.keys,
       facts: this.metrics.measure,
       refuse: this.countRefusal,
       onChange: () => this.reporter?.poke(),
@@ -294,6 +300,7 @@ export class Agent {
         map: () => map.file.map,
         names: () => map.file.names,
         keys: () => key.keys,
+        seal: this.seal,
         table,
         tell,
         state,
@@ -365,6 +372,7 @@ export class Agent {
 
   private reloadFiles(): void {
     void this.key.poll();
+    void this.seal?.keys.refresh();
     void this.map?.poll();
   }
 

@@ -1,10 +1,12 @@
 // Starts the link, /mfs and migration, in that order. Each works without the later ones.
+
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { parseIpv4 } from '../base/addresses.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 import { noFlags } from '../cluster/entry.ts';
+import { mfsHandleKey } from '../cluster/key.ts';
 import { startLink } from '../cluster/link/tls-link.ts';
 import { kernelMounts, startRoots } from './jobs/criu/root.ts';
 import { isGivenUp } from './jobs/home/lost-jobs.ts';
@@ -13,6 +15,7 @@ import { bootId, locksDirectory } from './jobs/locks/service.ts';
 import { servePowerRequests } from './jobs/server-requests.ts';
 import { type Migration, type MigrationOptions, startMigration } from './jobs/start.ts';
 import { mfsMountPoint, startMfs } from './mfs/server.ts';
+import { linkGuard } from './sealed/link-guard.ts';
 
 export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'image'> {
   /** Path of this program's file. */
@@ -29,12 +32,20 @@ export interface Peers {
 
 /** Throws `FarmError` `link.port`. A missing CRIU or NFS client is logged and disables only the dependent parts. */
 export async function startPeers({ program, mfsCache, ...options }: PeersOptions): Promise<Peers> {
-  const { self, table, state, keys, map, refuse, log } = options;
+  const { self, table, state, keys, map, seal, refuse, log } = options;
   const server = await lookup(options.server, 4).then(
     ({ address }) => parseIpv4(address),
     () => undefined, // the server's requests are then refused
   );
-  const link = await startLink({ self, map, keys, refuse, log, server: () => server });
+  const link = await startLink({
+    self,
+    map,
+    keys,
+    refuse,
+    log,
+    server: () => server,
+    seal: seal && { keys: seal.keys, guard: linkGuard(seal.logins) },
+  });
   servePowerRequests(link, (program) => run(program, []), log);
   let migration: Migration | undefined;
   const members = () =>
@@ -52,6 +63,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     log,
     mountPoint: mfsMountPoint,
     cacheSeconds: mfsCache,
+    seal: seal && { logins: seal.logins, handleSecret: mfsHandleKey(keys()[0]).toString('hex') },
     program,
   }).catch((error: unknown) => {
     log('error', 'mfs.absent', { reason: errorMessage(error) });

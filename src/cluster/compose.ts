@@ -62,11 +62,14 @@ function claimOf({ id, incarnation, refutation }: Omit<Claim, 'state'>, state: C
   return { id, state, incarnation, refutation };
 }
 
+export function ownEntry({ self: id, incarnation, refutation, beat, beatAt, facts }: MemberTable, now: number): Entry {
+  return { id, incarnation, refutation, beat, age: Math.max(0, now - beatAt), facts };
+}
+
 /** Fills `maxBytes` with this node's entry and the freshest others, skipping the recipient and dead nodes. */
 function selectEntries(table: MemberTable, recipient: number, maxBytes: number, now: number): Entry[] {
-  const { self: id, incarnation, refutation, beat, facts } = table;
-  const entries: Entry[] = [{ id, incarnation, refutation, beat, age: Math.max(0, now - table.beatAt), facts }];
-  let left = maxBytes - entryBytes(facts);
+  const entries = [ownEntry(table, now)];
+  let left = maxBytes - entryBytes(table.facts);
   for (const other of table.fresh) {
     const member = table.members.get(other);
     if (member?.facts === undefined || other === recipient || !table.liveAt.has(other)) continue;

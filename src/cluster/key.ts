@@ -63,3 +63,17 @@ export function linkKey(farmKey: Buffer): Buffer {
 export function reportKey(farmKey: Buffer): Buffer {
   return derivedKey(farmKey, 'farm report');
 }
+
+/** Returns the key that signs a sealed node's /mfs file handles. */
+export function mfsHandleKey(nodeKey: Buffer): Buffer {
+  return derivedKey(nodeKey, 'farm mfs');
+}
+
+/** In a sealed farm, the key that this node shares with each other node. It takes the farm key's place between them. */
+export interface PairKeys {
+  of(node: number): Buffer | undefined;
+  /** Registers a listener for a key that was revoked or replaced. */
+  onEnded(listener: (node: number) => void): void;
+  /** Call when a peer seems to have a newer key. */
+  refreshIfDue(): void;
+}

@@ -193,6 +193,13 @@ export function applyClaim(table: MemberTable, claim: Claim, now: number, change
   const member = table.members.get(claim.id);
   if (member === undefined || (member.state !== 'unknown' && !overrides(claim, { ...member, state: member.state })))
     return false;
+  setState(table, member, claim, now, changes);
+  queueClaim(table, claim);
+  return true;
+}
+
+/** Records a claim, whatever the known state is. */
+export function setState(table: MemberTable, member: Member, claim: Claim, now: number, changes: MemberChange[]): void {
   if (claim.incarnation !== member.incarnation) {
     member.sequence = 0;
     member.beat = 0;
@@ -210,8 +217,6 @@ export function applyClaim(table: MemberTable, claim: Claim, now: number, change
   if (claim.state === 'suspect') table.suspects.add(claim.id);
   else table.suspects.delete(claim.id);
   if (claim.state === 'alive') table.checks.delete(claim.id);
-  queueClaim(table, claim);
-  return true;
 }
 
 /** Joins are numerous and can wait; failures and refutations cannot. */

@@ -67,8 +67,7 @@ const emptyStep: Step = { send: [], changes: [], refusal: undefined };
 function tick(table: MemberTable, now: number, random: () => number): Step {
   const send: Outgoing[] = [];
   const changes: MemberChange[] = [];
-  if (now - table.tickedAt > maxLateRounds * table.interval) resetTimeouts(table, now);
-  table.tickedAt = now;
+  skipSuspension(table, now);
   table.beat += 1;
   table.beatAt = now;
   table.answers = maxRepliesPerRound;
@@ -95,8 +94,11 @@ function tick(table: MemberTable, now: number, random: () => number): Step {
   return { send, changes, refusal: undefined };
 }
 
-/** Restarts probes and suspicion timers after this node was suspended. */
-function resetTimeouts(table: MemberTable, now: number): void {
+/** Notes a tick. Restarts probes and suspicion timers if this node was suspended since the last one. */
+export function skipSuspension(table: MemberTable, now: number): void {
+  const wasSuspended = now - table.tickedAt > maxLateRounds * table.interval;
+  table.tickedAt = now;
+  if (!wasSuspended) return;
   table.probes.length = 0;
   for (const id of table.suspects) {
     const member = table.members.get(id);
@@ -129,7 +131,7 @@ function followProbes(
   }
 }
 
-function expireSuspects(table: MemberTable, now: number, changes: MemberChange[]): void {
+export function expireSuspects(table: MemberTable, now: number, changes: MemberChange[]): void {
   const { dead } = failureTimeouts(table.live.length + 1, table.interval);
   for (const id of table.suspects) {
     const member = table.members.get(id);
@@ -158,7 +160,7 @@ function popLive(table: MemberTable): number | undefined {
   }
 }
 
-function shuffled(ids: readonly number[], random: () => number): number[] {
+export function shuffled(ids: readonly number[], random: () => number): number[] {
   const all = [...ids];
   for (let i = all.length - 1; i > 0; i -= 1) {
     const j = Math.floor(random() * (i + 1));
@@ -243,7 +245,7 @@ function startIndirectProbe(table: MemberTable, { subject, sender }: Gossip, now
   queueReply(table, send, { kind: 'push', recipient: subject });
 }
 
-function rejectionReason(table: MemberTable, gossip: Gossip, from: number | undefined): Refusal | undefined {
+export function rejectionReason(table: MemberTable, gossip: Gossip, from: number | undefined): Refusal | undefined {
   const { sender } = gossip;
   if (gossip.cluster !== table.cluster) return 'cluster';
   if (sender === table.self) return 'own';

@@ -10,21 +10,23 @@ export interface RemoteProcedure {
   readonly procedure: number;
 }
 
-/** AUTH_SYS as root, like lockd and rpcbind clients. */
-function rootCredential(): Buffer {
+/** Returns the body of an AUTH_SYS credential. */
+export function unixCredential(uid: number, gid: number, gids: readonly number[]): Buffer {
   const body = new ByteWriter(32);
   body.u32(0);
   writeString(body, 'farm');
-  for (const word of [0, 0, 0]) body.u32(word); // uid, gid, no groups
+  for (const word of [uid, gid, gids.length, ...gids]) body.u32(word);
   return body.bytes();
 }
 
-const credential = rootCredential();
+/** Lockd and rpcbind clients call as root too. */
+const rootCredential = unixCredential(0, 0, []);
 
 export function encodeCall(
   xid: number,
   { program, version, procedure }: RemoteProcedure,
   args: (writer: ByteWriter) => void,
+  credential = rootCredential,
 ): Buffer {
   const writer = new ByteWriter();
   for (const word of [xid, messageTypes.call, rpcVersion, program, version, procedure, flavors.unix]) writer.u32(word);

@@ -22,6 +22,7 @@ import type { MigrationSource } from '../hpc-source.ts';
 import type { Sampler } from '../machine/sample.ts';
 import { mfsMountPoint } from '../mfs/server.ts';
 import { parseMounts, whyRootIsHidden } from '../mfs/shown-mounts.ts';
+import type { NodeSeal } from '../sealed/node-seal.ts';
 import type { AdoptMode } from '../settings/openmosix-config.ts';
 import type { AgentState } from '../settings/persistent-state.ts';
 import { explainJob } from '../tools/why.ts';
@@ -31,6 +32,7 @@ import { Guests } from './adoption/guests.ts';
 import { launch } from './adoption/launch.ts';
 import { serveLaunchRequests } from './adoption/launch-requests.ts';
 import { MosrunJobs } from './adoption/mosrun-jobs.ts';
+import { createStayRevoker } from './adoption/revocation.ts';
 import { startBalancer } from './balancing/balancing.ts';
 import type { MachineSnapshot } from './balancing/local-node.ts';
 import { parseCallTimes } from './balancing/nfs-waits.ts';
@@ -51,6 +53,7 @@ import { resumeRecoveredJobs } from './home/recovered-jobs.ts';
 import type { HomeFacts } from './home/specification.ts';
 import type { HostedJob } from './job/hosted.ts';
 import { Hosting } from './job/hosting.ts';
+import { sealedBlocker } from './job/sealed.ts';
 import type { ThisNode } from './job/this-node.ts';
 import { runPeriodically } from './job/this-node.ts';
 import type { RootOf } from './job/types.ts';
@@ -83,6 +86,7 @@ export interface MigrationOptions {
   /** Returns node host names, keyed by address. */
   readonly names: () => ReadonlyMap<Ipv4, string>;
   readonly keys: () => readonly [Buffer, ...Buffer[]];
+  readonly seal?: NodeSeal | undefined;
   readonly table: MemberTable;
   readonly state: AgentState;
   readonly sampler: Sampler;
@@ -233,10 +237,12 @@ async function start(options: MigrationOptions): Promise<Migration> {
     returns: checkpoints.returns,
     nodeLost: checkpoints.restoreOrphans,
   });
+  const revokeStays = createStayRevoker((id) => options.seal?.keys.isRevoked(id) === true, node.now);
   const round = async (): Promise<void> => {
     findLost();
     tracker.recall();
     plain.refresh();
+    revokeStays([...plain.stays(), ...plainGuests.stays()]);
   };
   runPeriodically(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
 
@@ -320,7 +326,7 @@ async function start(options: MigrationOptions): Promise<Migration> {
 
 /** `ended` cancels all `after` timers and thus all periodic tasks. */
 async function thisNode(
-  { self: { id: self }, link, log, table, image }: MigrationOptions,
+  { self: { id: self }, link, log, table, image, seal }: MigrationOptions,
   ended: AbortSignal,
 ): Promise<ThisNode> {
   return {
@@ -330,7 +336,10 @@ async function thisNode(
     now: () => performance.now(),
     member: (id) => table.members.get(id),
     versions: await ownVersions(await criuVersion(), image),
-    whyJobsStay: whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
+    seal,
+    whyJobsStay: seal
+      ? sealedBlocker.message
+      : whyRootIsHidden(parseMounts(readFileSync('/proc/self/mountinfo', 'latin1'))),
     others: () =>
       [...table.members.values()].filter(({ id, state }) => id !== self && state === 'alive').map(({ id }) => id),
     after: (milliseconds, act) => void setTimeout(() => ended.aborted || act(), milliseconds).unref(),

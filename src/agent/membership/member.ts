@@ -1,4 +1,5 @@
 // Runs cluster membership: feeds datagrams and timer ticks to the rules in cluster/ and sends the resulting messages.
+
 import type { Socket } from 'node:dgram';
 import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
 import { errorMessage, WireError } from '../../base/errors.ts';
@@ -6,8 +7,9 @@ import type { Log } from '../../base/log.ts';
 import { openUdp } from '../../base/network/datagrams.ts';
 import { composeGossip } from '../../cluster/compose.ts';
 import type { NodeFacts } from '../../cluster/entry.ts';
+import { composeFirstHand, firstHandStep, forgetIncarnation } from '../../cluster/first-hand.ts';
 import { decodeGossip, encodeGossip, type Gossip } from '../../cluster/gossip.ts';
-import { gossipKey } from '../../cluster/key.ts';
+import { gossipKey, type PairKeys } from '../../cluster/key.ts';
 import type { ClusterMap } from '../../cluster/map/nodes.ts';
 import { type MemberEvent, type MemberTable, newMemberTable, type Outgoing } from '../../cluster/members.ts';
 import { sampleLive, step } from '../../cluster/rounds.ts';
@@ -28,6 +30,8 @@ export interface MembershipOptions {
   readonly map: () => ClusterMap;
   /** Returns the current farm keys; the first signs. */
   readonly keys: () => readonly [Buffer, ...Buffer[]];
+  /** In a sealed farm, these replace `keys`, and only first-hand news counts. */
+  readonly pairKeys?: PairKeys | undefined;
   /** Returns the facts that this node announces about itself; called once a round. */
   readonly facts: () => NodeFacts;
   /** Called when a datagram was refused. */
@@ -49,7 +53,8 @@ export interface Membership {
 
 /** Runs the first round at once. Throws the `FarmError`s of openUdp. */
 export async function startMembership(options: MembershipOptions): Promise<Membership> {
-  const { self, log } = options;
+  const { self, pairKeys, log } = options;
+  const [applyEvent, compose] = pairKeys === undefined ? [step, composeGossip] : [firstHandStep, composeFirstHand];
   const now = () => performance.now(); // monotonic
   const table = newMemberTable(
     options.cluster,
@@ -63,26 +68,25 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
   const socket = await openUdp({ address: self.address, port: options.port });
   socket.on('error', (error) => log('error', 'cluster.socket', { reason: errorMessage(error) }));
   socket.on('message', (bytes, peer) => {
+    const address = ipv4FromPeer(peer.address);
+    const from = address === undefined ? undefined : options.map().ids.get(address);
     let gossip: Gossip;
     try {
-      gossip = decodeGossip(bytes, options.keys().map(gossipKey));
+      gossip = decodeGossip(bytes, keysFor(from));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
+      if (from !== undefined) pairKeys?.refreshIfDue();
       options.refuse(error.code, peer.address, error.message);
       return;
     }
-    const address = ipv4FromPeer(peer.address);
-    const refusal = apply({
-      kind: 'heard',
-      gossip,
-      from: address === undefined ? undefined : options.map().ids.get(address),
-    });
+    const refusal = apply({ kind: 'heard', gossip, from });
     // A session mismatch is normal on first contact, when the peer's incarnation is unknown.
     if (refusal !== undefined && refusal !== 'session') {
       options.refuse(refusal, peer.address, `it says that it is node ${gossip.sender} of cluster ${gossip.cluster}`);
     }
   });
 
+  pairKeys?.onEnded((id) => forgetIncarnation(table, id));
   const round = () => {
     apply({ kind: 'facts', facts: options.facts() });
     apply({ kind: 'tick' });
@@ -91,9 +95,16 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
   const rounds = setInterval(round, options.interval);
   let isStopped = false;
 
+  /** Returns the keys for datagrams to and from a node; the first signs. */
+  function keysFor(node: number | undefined): readonly Buffer[] {
+    if (pairKeys === undefined) return options.keys().map(gossipKey);
+    const key = node === undefined ? undefined : pairKeys.of(node);
+    return key === undefined ? [] : [gossipKey(key)];
+  }
+
   function apply(event: MemberEvent) {
     const before = table.incarnation;
-    const { send, changes, refusal } = step(table, event, now(), Math.random);
+    const { send, changes, refusal } = applyEvent(table, event, now(), Math.random);
     if (table.incarnation !== before) {
       log('warn', 'agent.outrun', {
         incarnation: table.incarnation,
@@ -106,11 +117,17 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
     return refusal;
   }
 
+  /** Returns whom to tell news. In a sealed farm nobody passes it on. */
+  function audience(fanout: number): readonly number[] {
+    return pairKeys === undefined ? sampleLive(table, fanout, Math.random) : table.live;
+  }
+
   function sendAll(outgoing: readonly Outgoing[]): Promise<unknown> {
     return Promise.all(
       outgoing.map(async (one) => {
-        const [key] = options.keys();
-        const bytes = encodeGossip(composeGossip(table, one, now()), gossipKey(key));
+        const [key] = keysFor(one.recipient);
+        if (key === undefined) return; // the node has not booted
+        const bytes = encodeGossip(compose(table, one, now()), key);
         const error = await sendTo(socket, bytes, options.port, options.map().addresses.get(one.recipient));
         if (error !== undefined) options.refuse('send', self.address, error);
       }),
@@ -125,12 +142,12 @@ export async function startMembership(options: MembershipOptions): Promise<Membe
       apply({ kind: 'facts', facts: options.facts() });
       table.beat += 1; // supersedes the last round's entry
       table.beatAt = now();
-      void sendAll(sampleLive(table, announceFanout, Math.random).map((recipient) => ({ kind: 'push', recipient })));
+      void sendAll(audience(announceFanout).map((recipient) => ({ kind: 'push', recipient })));
     },
     async stop() {
       isStopped = true;
       clearInterval(rounds);
-      await sendAll(sampleLive(table, leaveFanout, Math.random).map((recipient) => ({ kind: 'leave', recipient })));
+      await sendAll(audience(leaveFanout).map((recipient) => ({ kind: 'leave', recipient })));
       socket.close();
     },
   };

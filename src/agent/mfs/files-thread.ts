@@ -38,8 +38,8 @@ export function isFilesThread(): boolean {
 export function serveFilesThread(): void {
   const port = parentPort;
   if (port === null) throw new Error('not in a thread');
-  const { node, top, state } = workerData;
-  const files = openLocalFiles({ node, top, state }, (level, event, fields) =>
+  const { node, top, state, handleSecret } = workerData;
+  const files = openLocalFiles({ node, top, state, handleSecret }, (level, event, fields) =>
     port.postMessage({ log: [level, event, fields] } satisfies WorkerReply),
   );
   const reply = (number: number, bytes: Buffer) => {

@@ -24,6 +24,8 @@ export interface LocalFilesOptions {
   readonly top: string;
   /** Directory for object numbers. Must survive agent restarts, but not reboots. */
   readonly state: string;
+  /** Signs file handles in a sealed farm, where a peer must not reach a file without passing its directories. */
+  readonly handleSecret?: string | undefined;
   /** Overrides proc_pid_mountinfo(5) in tests. */
   readonly mountinfo?: () => string;
 }

@@ -31,7 +31,7 @@ export interface LocalFiles {
 const maxCachedReplies = 4096;
 
 /**
- * Signs file handles on all nodes. Not secret, since only agents and root can send handles, and both can open any file
+ * Signs file handles in an unsealed farm. Not secret, since only agents and root can send handles, and both can open any file
  * anyway. Being fixed, it survives key rotation and lets pre-reboot handles be recognised as STALE.
  */
 export const handleKey = Buffer.from('farm mfs');
@@ -47,8 +47,9 @@ export function onlyNfsVersion3(programs: readonly Program[]): readonly Program[
 
 export function openLocalFiles(options: LocalFilesOptions, log: Log): LocalFiles {
   const files = new LocalExports({ ...options, clock: systemClock, log });
-  const handles = new FileHandles(handleKey);
-  const programs = onlyNfsVersion3(nfsPrograms({ exports: files, key: handleKey, log })).filter(
+  const key = options.handleSecret === undefined ? handleKey : Buffer.from(options.handleSecret);
+  const handles = new FileHandles(key);
+  const programs = onlyNfsVersion3(nfsPrograms({ exports: files, key, log })).filter(
     ({ number }) => number === nfsProgram,
   );
   const context: DispatchContext = {

@@ -1,4 +1,5 @@
 // Serves and mounts /mfs on this node, and serves this node's files to the other nodes. docs/jobs/mfs.md
+
 import { type Ipv4, ipv4, ipv4FromNumber } from '../../base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
@@ -14,9 +15,10 @@ import { nfsPrograms } from '../../nfs/server.ts';
 import { statusNumbers } from '../../nfs/status.ts';
 import { writePostAttributes } from '../../nfs/v3/attributes.ts';
 import { defaultLimits } from '../../rpc/limits.ts';
-import { decodeCall, encodeReply } from '../../rpc/message.ts';
+import { type Call, decodeCall, encodeReply } from '../../rpc/message.ts';
 import { type RpcServerOptions, startRpcServer } from '../../rpc/server.ts';
 import { LiveTree } from '../../tree/live-tree.ts';
+import type { Logins } from '../sealed/logins.ts';
 import { refusedBody } from './error-replies.ts';
 import { ThreadedFiles } from './files-thread.ts';
 import { keepMounted } from './keep-mounted.ts';
@@ -26,6 +28,7 @@ import { mfsOptions } from './mount-options.ts';
 import { createNodeRelay } from './node-relay.ts';
 import { mfsFsid, ownerOf } from './owners.ts';
 import { RemoteFiles, serveCalls } from './remote-files.ts';
+import { limitToLogin } from './sealed-calls.ts';
 
 /** Loopback-only NFS port, adjacent to that of /hpc (4661). */
 const defaultMfsPort = 4662;
@@ -56,6 +59,8 @@ interface MfsOptions {
   readonly members: () => readonly MfsMember[];
   /** Returns true if this node does not share its files. Checked on each call. */
   readonly nomfs: () => boolean;
+  /** In a sealed farm, peers act only as the users who are logged in there. */
+  readonly seal?: { readonly logins: Pick<Logins, 'require'>; readonly handleSecret: string } | undefined;
   readonly log: Log;
   /** Mount point; if absent, /mfs is served but not mounted. Mounting needs root. */
   readonly mountPoint?: string;
@@ -91,12 +96,17 @@ export interface MfsService extends Service {
 /** Shares files between this node and its peers. Throws `FarmError` `port.taken` and other bind errors. */
 export async function startMfs(options: MfsOptions): Promise<MfsService> {
   const { self, link, members, log, mountPoint } = options;
-  const settings = { node: self, top: options.top ?? '/', state: options.state ?? defaultState };
+  const settings = {
+    node: self,
+    top: options.top ?? '/',
+    state: options.state ?? defaultState,
+    handleSecret: options.seal?.handleSecret,
+  };
   const files =
     options.program === undefined ? openLocalFiles(settings, log) : new ThreadedFiles(options.program, settings, log);
   link.serve(filesPurpose, (from, header, stream) => {
     const { away } = readFilesHeader(header);
-    serveCalls(stream, (message) => servePeerCall(files, options.nomfs, from, away, message));
+    serveCalls(stream, (message) => servePeerCall(files, options, from, away, message));
   });
   const peers = createPeerClients(options);
   const tree = new LiveTree(mfsDirectory(self, members), layoutGeneration, systemClock);
@@ -231,7 +241,7 @@ function refusal(node: number): FarmError {
 /** Rejects, closing the stream, if the message is not a call or the files are unavailable. */
 async function servePeerCall(
   files: LocalFiles,
-  nomfs: () => boolean,
+  { nomfs, seal }: MfsOptions,
   from: number,
   away: boolean,
   message: Buffer,
@@ -241,12 +251,16 @@ async function servePeerCall(
   const args = new ByteReader(message);
   const call = decodeCall(args);
   if (call.kind === 'denied') throw new WireError('mfs.call', 0, 'no call of NFS');
-  const owner = claimedOwner(call, args);
+  const owner = claimedOwner(call, new ByteReader(message, args.offset));
   // The handle's kind must match the stream's, or job root handles could bypass `nomfs`.
-  if (!refuses && (owner === undefined || ownerOf(owner).away === away))
-    return files.answer(ipv4FromNumber(from), message);
+  if (refuses || (owner !== undefined && ownerOf(owner).away !== away)) return refusedCall(call, 'ACCES');
+  const admitted = seal === undefined ? message : await limitToLogin(seal.logins, from, call, args);
+  return typeof admitted === 'string' ? refusedCall(call, admitted) : files.answer(ipv4FromNumber(from), admitted);
+}
+
+function refusedCall({ xid, procedure }: Call, status: 'ACCES' | 'IO'): Buffer {
   const writer = new ByteWriter();
-  encodeReply(writer, { kind: 'success', xid: call.xid, body: refusedBody(call.procedure, 'ACCES') });
+  encodeReply(writer, { kind: 'success', xid, body: refusedBody(procedure, status) });
   return writer.bytes();
 }
 

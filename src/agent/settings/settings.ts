@@ -32,6 +32,8 @@ export interface Settings {
   /** Address or name of the farm's HTTP server. */
   readonly server: string;
   readonly serverPort: number;
+  /** True on a node of a sealed farm. */
+  readonly isSealed: boolean;
   /** From --interface; must exist. */
   readonly interface: string | undefined;
   /** From --address; must be in the map. */
@@ -122,6 +124,7 @@ export function readSettings(args: readonly string[]): Settings {
   const boot = readEnvironment(values['boot-env']);
   const config = readEnvironment(values.config);
   const discover = values.discover || config.get('AUTODISC') === '1';
+  const isSealed = boot.get('FARM_SEALED') === 'yes';
   const server = values.server ?? boot.get('FARM_SERVER');
   if (server === undefined || server === '') {
     throw new FarmError(
@@ -151,6 +154,7 @@ export function readSettings(args: readonly string[]): Settings {
     keyPath: values['key-file'],
     server: serverHost,
     serverPort: parsePositiveInteger('--port', values.port ?? serverPort ?? String(defaultServerPort), 65535),
+    isSealed,
     interface: values.interface,
     address: values.address === undefined ? undefined : ipv4(values.address),
     booted: { interface: boot.get('FARM_INTERFACE'), address: parseIpv4(boot.get('FARM_ADDRESS') ?? '') },
@@ -161,8 +165,7 @@ export function readSettings(args: readonly string[]): Settings {
     socketPath: values.socket,
     stateDirectory: values['state-dir'],
     config,
-    // An explicit --map must exist and be valid.
-    discovery: discover ? 'always' : values.map === undefined ? 'fallback' : 'never',
+    discovery: discoveryMode(isSealed, discover, values.map),
     discover: {
       interfaces: interfaceList(values.interfaces ?? config.get('AUTODISCIF') ?? ''),
       ttl:
@@ -184,6 +187,12 @@ export function readSettings(args: readonly string[]): Settings {
           },
     name: hostname(),
   };
+}
+
+function discoveryMode(isSealed: boolean, isRequested: boolean, map: string | undefined): Settings['discovery'] {
+  if (isSealed) return 'never'; // it needs a key that all nodes share
+  if (isRequested) return 'always';
+  return map === undefined ? 'fallback' : 'never'; // an explicit --map must exist and be valid
 }
 
 function parsePositiveInteger(name: string, text: string, max: number): number {

@@ -10,7 +10,7 @@ import { LinkRpcClient, pingCallName } from './rpc-client.ts';
 
 /** Per peer; further requests wait in the stream. Requests and replies are at most 1 MiB each. */
 const maxConcurrentRequests = 512;
-const purpose = 'calls';
+export const callsPurpose = 'calls';
 
 export type RequestHandler = (from: number, body: unknown) => Promise<unknown>;
 
@@ -19,6 +19,8 @@ interface CallsOptions {
   readonly addressOf: (node: number) => string | undefined;
   /** How long a live node may take to answer a ping. */
   readonly timeoutMs: number;
+  /** Rejects if node `from` may not make this call. */
+  readonly check?: (from: number, name: string, body: unknown) => Promise<void> | undefined;
   readonly onError: (name: string, error: unknown) => void;
 }
 
@@ -36,7 +38,7 @@ export class LinkCalls implements Pick<Link, 'call' | 'answer'> {
   constructor(link: Pick<Link, 'open' | 'serve'>, options: CallsOptions) {
     this.link = link;
     this.options = options;
-    link.serve(purpose, (from, _header, stream) => this.serveRequests(from, stream));
+    link.serve(callsPurpose, (from, _header, stream) => this.serveRequests(from, stream));
   }
 
   answer(name: string, handler: RequestHandler): void {
@@ -72,7 +74,7 @@ export class LinkCalls implements Pick<Link, 'call' | 'answer'> {
       try {
         queue.waiting.push(...read(chunk).map(readRequestFrame));
       } catch (error) {
-        onError(purpose, error);
+        onError(callsPurpose, error);
         stream.destroy();
         return;
       }
@@ -82,6 +84,7 @@ export class LinkCalls implements Pick<Link, 'call' | 'answer'> {
 
   private async respond(from: number, { number, name, body }: LinkRequest): Promise<Buffer> {
     try {
+      await this.options.check?.(from, name, body);
       const handle = this.handlers.get(name);
       if (handle === undefined)
         throw new FarmError(
@@ -114,7 +117,7 @@ export class LinkCalls implements Pick<Link, 'call' | 'answer'> {
       if (this.connections.get(node)?.client === client) this.connections.delete(node);
     };
     const client: Promise<LinkRpcClient> = this.link
-      .open(node, purpose, {})
+      .open(node, callsPurpose, {})
       .then((stream) => new LinkRpcClient(stream, node, this.options.timeoutMs, forget));
     client.catch(forget);
     this.connections.set(node, { address: this.options.addressOf(node), client });

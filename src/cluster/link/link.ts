@@ -21,6 +21,14 @@ export interface Link {
   answer(name: string, handler: (from: number, body: unknown) => Promise<unknown>): void;
 }
 
+export type LinkUse = 'stream' | 'call';
+
+/** Decides what passes between this node and others. `name` is a stream's purpose or a call's name. Throws to refuse. */
+export interface LinkGuard {
+  checkOutgoing(use: LinkUse, name: string): void;
+  checkIncoming(use: LinkUse, name: string, from: number, body: unknown): Promise<void>;
+}
+
 /**
  * Sends a typed request. Throws the remote error, `FarmError` `link.*`, or `WireError` `shape` for an invalid reply.
  */

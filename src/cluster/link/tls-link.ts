@@ -14,14 +14,14 @@ import { type Ipv4, ipv4FromPeer } from '../../base/addresses.ts';
 import { duplexPair } from '../../base/duplex-pair.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
-import { linkKey } from '../key.ts';
+import { linkKey, type PairKeys } from '../key.ts';
 import type { ClusterMap } from '../map/nodes.ts';
 import { readOpening } from '../messages/envelope.ts';
 import { encodeFailure, LinkCalls, type RequestHandler, unreachableError, waitForAccept } from './calls.ts';
 import { firstFrame } from './first-frame.ts';
 import { encodeFrame } from './frames.ts';
 import { formatIdentity, keyName, parseIdentity, pskForCaller, serverId } from './identity.ts';
-import type { Link } from './link.ts';
+import type { Link, LinkGuard } from './link.ts';
 import { isChachaFaster, tlsSuites } from './suites.ts';
 
 /** The port of openMosix' migration daemon. */
@@ -39,6 +39,8 @@ export interface LinkOptions {
   readonly map: () => Pick<ClusterMap, 'addresses' | 'ids'>;
   /** Returns the farm's keys. Outgoing connections use the first. */
   readonly keys: () => readonly [Buffer, ...Buffer[]];
+  /** In a sealed farm, `keys` serve only the server's calls. */
+  readonly seal?: { readonly keys: PairKeys; readonly guard: LinkGuard } | undefined;
   /** Called for each connection that is not accepted. */
   readonly refuse: (reason: string, from: string, detail: string) => void;
   readonly log: Log;
@@ -69,6 +71,11 @@ export const baseTlsOptions = {
   allowHalfOpen: true,
 } as const;
 
+/** Only the pre-shared key authenticates a peer. TLS lets a server ignore it, and show any valid certificate instead. */
+export function refuseCertificate(_host: string, { raw }: { readonly raw?: Buffer }): Error | undefined {
+  return raw === undefined ? undefined : new Error('it shows a certificate instead of the key');
+}
+
 /** Listens on this node's address. Throws `FarmError` `link.port`. */
 export async function startLink(options: LinkOptions): Promise<RunningLink> {
   const link = new TlsLink(options);
@@ -87,7 +94,8 @@ class TlsLink implements RunningLink {
   private readonly tlsServer: Server;
   private readonly calls: LinkCalls;
   private readonly handlers = new Map<string, Handler>();
-  private readonly sockets = new Set<Socket>();
+  /** Each socket's peer. */
+  private readonly sockets = new Map<Socket, number>();
   private readonly incomingByNode = new Map<number, number>();
   /** The node whose key each handshake uses. */
   private readonly identities = new WeakMap<TLSSocket, number>();
@@ -108,7 +116,11 @@ class TlsLink implements RunningLink {
     this.calls = new LinkCalls(this, {
       timeoutMs: this.timeoutMs,
       addressOf: (node) => options.map().addresses.get(node),
+      check: (from, name, body) => this.guardOf(from)?.checkIncoming('call', name, from, body),
       onError: (name, error) => options.log('error', 'link.fault', { call: name, error: errorMessage(error) }),
+    });
+    options.seal?.keys.onEnded((node) => {
+      for (const [socket, peer] of this.sockets) if (peer === node) socket.destroy();
     });
   }
 
@@ -129,6 +141,7 @@ class TlsLink implements RunningLink {
   async open(node: number, purpose: string, header: unknown): Promise<Duplex> {
     const openingFrame = encodeFrame({ purpose, header });
     if (this.phase === 'closed') throw new FarmError('link.down', 'the agent of this node is ending');
+    this.guardOf(node)?.checkOutgoing('stream', purpose);
     const stream = node === this.self ? this.connectLoopback() : await this.connect(node);
     stream.write(openingFrame);
     await waitForAccept(stream, node, this.timeoutMs);
@@ -139,8 +152,9 @@ class TlsLink implements RunningLink {
     this.handlers.set(purpose, handler);
   }
 
-  call(node: number, name: string, body: unknown): Promise<unknown> {
-    return this.calls.call(node, name, body);
+  async call(node: number, name: string, body: unknown): Promise<unknown> {
+    this.guardOf(node)?.checkOutgoing('call', name);
+    return await this.calls.call(node, name, body);
   }
 
   answer(name: string, handler: RequestHandler): void {
@@ -151,7 +165,7 @@ class TlsLink implements RunningLink {
     if (this.phase === 'closed') return;
     this.phase = 'closed';
     this.calls.close();
-    for (const socket of this.sockets) socket.destroy();
+    for (const socket of this.sockets.keys()) socket.destroy();
     await new Promise<void>((resolve) => this.tcpServer.close(() => resolve()));
     this.tlsServer.close();
   }
@@ -192,7 +206,7 @@ class TlsLink implements RunningLink {
       socket.destroy();
       return;
     }
-    this.track(socket);
+    this.track(socket, from);
     this.incomingByNode.set(from, count + 1);
     socket.once('close', () => this.incomingByNode.set(from, (this.incomingByNode.get(from) ?? 1) - 1));
     this.tlsServer.emit('connection', socket);
@@ -201,7 +215,8 @@ class TlsLink implements RunningLink {
   /** Returns the pre-shared key for the peer's PSK identity, or null to fail the handshake. */
   private authenticate(socket: TLSSocket, text: string): Buffer | null {
     const identity = parseIdentity(text);
-    const key = pskForCaller(identity, this.self, this.peerOf(socket), this.options.keys());
+    const peer = this.peerOf(socket);
+    const key = pskForCaller(identity, this.self, peer, peer === undefined ? [] : this.keysFor(peer));
     if (key === undefined || identity === undefined) {
       const shown = text.replace(/[^\x20-\x7e]/g, '?').slice(0, 80);
       this.options.refuse('link.identity', socket.remoteAddress ?? '', `it says that it is "${shown}"`);
@@ -222,6 +237,12 @@ class TlsLink implements RunningLink {
         stream.end(
           encodeFailure(new FarmError('link.refused', `node ${this.self} takes no stream for ${purpose}`, hint)),
         );
+        return;
+      }
+      try {
+        await this.guardOf(from)?.checkIncoming('stream', purpose, from, header);
+      } catch (error) {
+        stream.end(encodeFailure(error));
         return;
       }
       stream.write(encodeFrame({ ok: true }));
@@ -245,7 +266,8 @@ class TlsLink implements RunningLink {
   private async connect(node: number): Promise<Duplex> {
     const address = this.options.map().addresses.get(node);
     if (address === undefined || isIP(address) === 0) throw unreachableError(node, 'the map does not have it');
-    const [key] = this.options.keys();
+    const [key] = this.keysFor(node);
+    if (key === undefined) throw unreachableError(node, 'the server has given no key for it');
     const credentials: PSKCallbackNegotation = {
       psk: linkKey(key),
       identity: formatIdentity({ from: this.self, to: node, key: keyName(key) }),
@@ -256,9 +278,9 @@ class TlsLink implements RunningLink {
       ciphers: this.suites.ciphers,
       ...tcp,
       pskCallback: () => credentials,
-      checkServerIdentity: () => undefined, // no certificate: the pre-shared key authenticates the peer
+      checkServerIdentity: refuseCertificate,
     });
-    this.track(socket);
+    this.track(socket, node);
     try {
       await once(socket, 'secureConnect', { signal: AbortSignal.timeout(this.timeoutMs) });
     } catch (error) {
@@ -280,8 +302,21 @@ class TlsLink implements RunningLink {
     return this.options.map().ids.get(address) ?? (address === this.options.server?.() ? serverId : undefined);
   }
 
-  private track(socket: Socket): void {
-    this.sockets.add(socket);
+  /** Returns the keys shared with a peer. Outgoing connections use the first. */
+  private keysFor(peer: number): readonly Buffer[] {
+    const { seal, keys } = this.options;
+    if (seal === undefined || peer === serverId) return keys();
+    const key = seal.keys.of(peer);
+    return key === undefined ? [] : [key];
+  }
+
+  /** This node and the server are trusted. */
+  private guardOf(peer: number): LinkGuard | undefined {
+    return peer === this.self || peer === serverId ? undefined : this.options.seal?.guard;
+  }
+
+  private track(socket: Socket, peer: number): void {
+    this.sockets.set(socket, peer);
     socket.once('close', () => this.sockets.delete(socket));
   }
 }

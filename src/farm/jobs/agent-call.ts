@@ -8,7 +8,7 @@ import { waitForAccept } from '../../cluster/link/calls.ts';
 import { firstFrame } from '../../cluster/link/first-frame.ts';
 import { encodeFrame } from '../../cluster/link/frames.ts';
 import { formatIdentity, keyName, serverId } from '../../cluster/link/identity.ts';
-import { baseTlsOptions, defaultLinkPort } from '../../cluster/link/tls-link.ts';
+import { baseTlsOptions, defaultLinkPort, refuseCertificate } from '../../cluster/link/tls-link.ts';
 import { readReplyFrame } from '../../cluster/messages/envelope.ts';
 import { type JobRequest, jobPurpose } from '../../cluster/messages/server/jobs.ts';
 import { type AgentPowerRequest, powerPurpose } from '../../cluster/messages/server/power.ts';
@@ -34,7 +34,7 @@ export async function callAgent(
     ...baseTlsOptions,
     ...tcp,
     pskCallback: () => credentials,
-    checkServerIdentity: () => undefined, // the agent authenticates by pre-shared key, not by certificate
+    checkServerIdentity: refuseCertificate,
   });
   try {
     await once(socket, 'secureConnect', { signal: AbortSignal.timeout(connectTimeoutMs) }).catch((error: unknown) => {

@@ -304,5 +304,7 @@ typedef struct {
 } Progress;
 
 int run_exec(const char *path);
-int run_home(pid_t pid, uint64_t start_ticks);
+// `user`: in a sealed farm, the only uid whose rights the other node may get.
+#define ANY_USER (-1L)
+int run_home(pid_t pid, uint64_t start_ticks, long user);
 int run_guest(const char *address, const char *home_address, bool traps_cpuid);

@@ -20,6 +20,7 @@ typedef struct {
 OriginalState original;
 bool is_recalling, is_link_lost;
 static Request request;
+static long sealed_user;
 static Progress progress;
 static bool has_left, has_returned;
 static char reason[sizeof failure];
@@ -92,6 +93,7 @@ static void depart(uint64_t start_ticks) {
   open_memory();
   read_regions();
   check_movable();
+  if (sealed_user != ANY_USER) check_rights(sealed_user);
   prepare_pages();
   Setup setup = describe_process();
   setup.is_mirrored = request.may_mirror;
@@ -105,6 +107,7 @@ static void depart(uint64_t start_ticks) {
       fail("it uses vector registers that the other CPU lacks");
     }
   }
+  if (sealed_user != ANY_USER) forbid_new_privileges();
   send_memory();
   EACH_THREAD(thread) {
     thread->context.cpu = first_cpu(thread);
@@ -255,8 +258,9 @@ static void stay(uint64_t start_ticks) {
   report("home");
 }
 
-int run_home(pid_t pid, uint64_t start_ticks) {
+int run_home(pid_t pid, uint64_t start_ticks, long user) {
   process_id = pid;
+  sealed_user = user;
   if (setjmp(on_failure) != 0) give_up();
   watch_signals();
   for (Events events = {.request = true};; events = wait_for_events(-1, 3600 * SECOND)) {

@@ -39,6 +39,10 @@ long spare_mappings(void);
 void read_regions(void);
 Setup describe_process(void);
 
+// confine.c
+void check_rights(long user);
+void forbid_new_privileges(void);
+
 // freeze.c
 void freeze(void);
 void release(void);

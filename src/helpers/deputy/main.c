@@ -2,12 +2,12 @@
 #include "deputy.h"
 
 int main(int count, char **arguments) {
-  if (count == 4 && strcmp(arguments[1], "home") == 0)
-    return run_home(atoi(arguments[2]), strtoull(arguments[3], NULL, 10));
+  if ((count == 4 || count == 5) && strcmp(arguments[1], "home") == 0)
+    return run_home(atoi(arguments[2]), strtoull(arguments[3], NULL, 10), count == 5 ? atol(arguments[4]) : ANY_USER);
   if (count == 5 && strcmp(arguments[1], "guest") == 0)
     return run_guest(arguments[2], arguments[3], strcmp(arguments[4], "trap-cpuid") == 0);
   if (count == 3 && strcmp(arguments[1], "exec") == 0) return run_exec(arguments[2]);
-  fputs("usage: farm-deputy home PID START_TIME\n"
+  fputs("usage: farm-deputy home PID START_TIME [UID]\n"
         "       farm-deputy guest ADDRESS HOME_ADDRESS trap-cpuid|keep-cpuid\n"
         "       farm-deputy exec FILE\n",
         stderr);

@@ -85,6 +85,15 @@ void write_status(const char *format, ...) {
   if (file == NULL || fclose(file) != 0 || rename("status.new", "status") != 0) perror("farm-deputy: status");
 }
 
+// A handler, unlike the signalfd, also ends a wait for a node that does not answer.
+static void cut_link(int signal) {
+  (void)signal;
+  int saved = errno;
+  if (link_socket >= 0) shutdown(link_socket, SHUT_RDWR);
+  errno = saved;
+}
+
+// SIGUSR1 cuts the connection, as if the other node were lost.
 void watch_signals(void) {
   sigset_t set;
   sigemptyset(&set);
@@ -93,6 +102,7 @@ void watch_signals(void) {
   sigaddset(&set, SIGURG);
   check(sigprocmask(SIG_SETMASK, &set, NULL), "sigprocmask");
   signal(SIGPIPE, SIG_IGN);
+  check(sigaction(SIGUSR1, &(struct sigaction){.sa_handler = cut_link, .sa_flags = SA_RESTART}, NULL), "sigaction");
   signals = check(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
 }
 

@@ -1,4 +1,5 @@
 // Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home.c).
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -9,6 +10,7 @@ import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { callNode } from '../../../cluster/link/link.ts';
 import { deputyKeyBytes, deputyProtocol, hostCall } from '../../../cluster/messages/adoption.ts';
+import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { instructionsOf } from '../criu/instructions.ts';
 import { jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
@@ -16,7 +18,7 @@ import { tickMs } from './computing.ts';
 import { isRunning, type ProcessId, signalProcess, startDeputyProgram } from './deputy-program.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
-import { blockersOf, isGraphical, isWrittenByOthers } from './refusals.ts';
+import { blockersOf, isGraphical, isWrittenByOthers, sealedBlockersOf } from './refusals.ts';
 import { type AdoptionRecord, type DeputyStatus, readDeputyStatus, readState, replaceFile } from './state-files.ts';
 
 const pollIntervalMs = 25;
@@ -72,6 +74,11 @@ export class AdoptedProcess {
   /** Returns its CPU time on all nodes. */
   usedMs({ ticks }: PlainProcess): number {
     return ticks * tickMs + this.record.awayMs + (this.status?.cpuMs ?? 0);
+  }
+
+  blockersOf(process: PlainProcess): readonly MigrationBlocker[] {
+    const blockers = blockersOf(process, this.record.deputy?.pid, this.options.jobs.of(process.pid) !== undefined);
+    return this.node.seal === undefined ? blockers : [...sealedBlockersOf(process), ...blockers];
   }
 
   /** Reads the deputy's status, and notices the end of a stay. */
@@ -132,7 +139,7 @@ export class AdoptedProcess {
     const process = this.read();
     if (process === undefined) throw new FarmError('process.changed', `process ${pid} has ended`);
     const job = this.options.jobs.of(pid);
-    const [blocker] = blockersOf(process, this.record.deputy?.pid, job !== undefined);
+    const [blocker] = this.blockersOf(process);
     if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
     const offer = offerOf(process);
     const maps = await readFile(`/proc/${pid}/maps`, 'latin1');
@@ -140,6 +147,7 @@ export class AdoptedProcess {
       throw new FarmError('process.immovable', 'it has a graphical interface', `migrate ${pid} NODE moves it anyway`);
     const { features } = this.node.versions;
     const [[uid = 0], [gid = 0]] = [process.uids, process.gids];
+    await this.node.seal?.logins.require(this.node.self, uid);
     const key = randomBytes(deputyKeyBytes).toString('hex');
     const { port } = await callNode(this.node.link, to, hostCall, {
       protocol: deputyProtocol,
@@ -153,7 +161,7 @@ export class AdoptedProcess {
     // The home frees a process's memory only if it is not mirrored.
     const mayMirror = offer.reason !== 'memory' && !isWrittenByOthers(maps);
     const request = [attempt, this.options.addressOf(to), port, key, awayMs, Number(mayMirror)];
-    await this.requestStay(request.join(' '), { attempt, node: to });
+    await this.requestStay(request.join(' '), { attempt, node: to }, uid);
     if (this.record.moves === moves)
       throw new FarmError('process.immovable', this.lastReason ?? 'its deputy has ended');
     this.node.log('info', 'adoption.done', {
@@ -166,14 +174,18 @@ export class AdoptedProcess {
   }
 
   /** Hands the request to the deputy, and waits until the process has left or the attempt has failed. */
-  private async requestStay(request: string, stay: Pick<AdoptionRecord, 'attempt' | 'node'>): Promise<void> {
+  private async requestStay(
+    request: string,
+    stay: Pick<AdoptionRecord, 'attempt' | 'node'>,
+    uid: number,
+  ): Promise<void> {
     replaceFile(this.directory, 'request', request);
     const { pid, start, deputy: follower } = this.record;
     // A deputy that follows the process at home takes the request, unless it is just exiting.
     const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
     signalProcess(follower, 'SIGURG');
     while (isWaiting() && isRunning(follower)) await delay(pollIntervalMs);
-    const args = ['home', String(pid), String(start)];
+    const args = ['home', String(pid), String(start), ...(this.node.seal === undefined ? [] : [String(uid)])];
     const deputy = isWaiting()
       ? startDeputyProgram(this.directory, args, ['ignore', 'ignore', 'inherit']).id
       : follower;

@@ -24,7 +24,8 @@ import { deputyProgram, missingProgramError, signalProcess } from './deputy-prog
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
 import type { PlainProcess } from './plain-process.ts';
-import { blockersOf, originOf } from './refusals.ts';
+import { originOf } from './refusals.ts';
+import type { Stay } from './revocation.ts';
 import { findRecords, readAdoptionRecord } from './state-files.ts';
 
 const scanIntervalMs = 2000;
@@ -179,6 +180,10 @@ export class Adoptions {
     return [...this.known.values()].filter(({ record }) => record.node !== undefined);
   }
 
+  stays(): readonly Stay[] {
+    return this.away().flatMap(({ record: { node, deputy } }) => (node === undefined ? [] : [{ node, deputy }]));
+  }
+
   find(id: JobId): AdoptedProcess | undefined {
     return [...this.known.values()].find((one) => one.id === id);
   }
@@ -274,8 +279,7 @@ export class Adoptions {
   }
 
   private blockersOf(one: AdoptedProcess, process: PlainProcess): readonly MigrationBlocker[] {
-    const isInJob = this.options.jobs.of(process.pid) !== undefined;
-    if (existsSync(deputyProgram())) return blockersOf(process, one.record.deputy?.pid, isInJob);
+    if (existsSync(deputyProgram())) return one.blockersOf(process);
     const { message, hint = '' } = missingProgramError();
     return [{ code: 'deputy', message, remedy: hint }];
   }

@@ -1,4 +1,5 @@
 // Hosts the copies of other nodes' adopted processes. Each has its own farm-deputy, which ends with the stay.
+
 import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Job } from '../../../cluster/balancing/job.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
+import { homeOf } from '../../../cluster/job-id.ts';
 import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import {
   deputyProtocol,
@@ -21,6 +23,7 @@ import { refusalText } from '../migration/refusals.ts';
 import { type Counters, countersOf } from './computing.ts';
 import { isRunning, signalProcess, startDeputyProgram, whyDeputyIsUnavailable } from './deputy-program.ts';
 import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
+import type { Stay } from './revocation.ts';
 import {
   findRecords,
   type GuestRecord,
@@ -80,6 +83,7 @@ export class Guests {
     serveCall(this.node.link, hostCall, async (from, request) => {
       const { offer } = request;
       if (offer.job.home !== from) throw new FarmError('job.home', `node ${from} offered another node's process`);
+      if (homeOf(offer.job.id) !== from) throw new FarmError('job.home', `node ${from} used another node's job id`);
       const unfit = this.whyUnfit(request);
       const refusal = verdict(from, offer);
       if (unfit !== undefined) throw new FarmError('migrate.refused', `node ${this.node.self} cannot run it: ${unfit}`);
@@ -90,6 +94,10 @@ export class Guests {
 
   count(): number {
     return this.all.size;
+  }
+
+  stays(): readonly Stay[] {
+    return [...this.all].map(({ job, deputy }) => ({ node: job.home, deputy }));
   }
 
   jobs(): readonly Job[] {

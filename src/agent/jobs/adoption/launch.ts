@@ -44,6 +44,8 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
   const { target, unfit } =
     run.place.kind === 'best' ? { target: options.place({ id }, run.options) } : await findNamedNode(node, run);
   if (unfit !== undefined) return selfContainedBecause(`node ${target} cannot run a copy of the program: ${unfit}`);
+  const [uid = 0] = uids;
+  if (target !== node.self && run.place.kind === 'one' && !run.force) await node.seal?.logins.require(node.self, uid);
   const [program, ...rest] = run.args;
   const args = [run.name ?? program, ...rest];
   const strings = [program, args.length, ...args, '', ...jobEnvironment(environment, id, run.portable)];
@@ -60,7 +62,6 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
     hint: run.options.hint,
     portable: run.portable,
   };
-  const [uid = 0] = uids;
   const file = options.jobs.add(job, uid, Buffer.from(`${strings.join('\0')}\0`, 'latin1'));
   if (run.options.locked) options.adoptions.lock(pid, true);
   node.log('info', 'job.started', { job: id, home: node.self, user: uid });

@@ -2,6 +2,7 @@
 // (helpers/deputy/inspect.c). See docs/jobs/adoption.md.
 
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
+import { isSystemUid } from '../../sealed/logins.ts';
 import { cpuMismatch, missingFeatures } from '../job/versions.ts';
 import type { PlainProcess } from './plain-process.ts';
 
@@ -58,6 +59,13 @@ export function blockersOf(
   if (realTimePolicies.includes(policy))
     return blocker('realtime', 'has a real-time scheduling policy', `chrt --other -p 0 ${pid}`);
   return [];
+}
+
+/** Returns why a sealed farm keeps a process at home. Its host could make any system call with its rights. */
+export function sealedBlockersOf({ name, pid, uids }: PlainProcess): readonly MigrationBlocker[] {
+  if (!uids.some(isSystemUid)) return [];
+  const message = `${name} (${pid}) belongs to root or a system user, whose processes stay at home in a sealed farm`;
+  return [{ code: 'sealed', message, remedy: 'run it as a user of farm.yaml' }];
 }
 
 /** Returns true if the process has loaded a GUI toolkit. `maps`: proc_pid_maps(5). */

@@ -12,6 +12,7 @@ import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts
 import type { Home } from '../home/home.ts';
 import type { HomeJob } from '../home/home-table.ts';
 import type { Hosting } from '../job/hosting.ts';
+import { sealedJobError } from '../job/sealed.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { runPeriodically } from '../job/this-node.ts';
 import { createCheckpointer } from './checkpointer.ts';
@@ -42,7 +43,7 @@ export function startCheckpoints(
   const { self, link, log } = node;
   const { table } = home;
   const isOwn = (id: JobId): boolean => table.jobs.has(id);
-  const mounted = lazyCheckpointMount(server);
+  const mounted = node.seal === undefined ? lazyCheckpointMount(server) : () => Promise.reject(sealedJobError());
   let isStoreUsed = false;
   const store = openCheckpointStore(() => {
     isStoreUsed = true;

@@ -7,6 +7,7 @@ import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
 import { startCall } from '../../../cluster/messages/jobs.ts';
 import type { Hosting } from '../job/hosting.ts';
+import { sealedJobError } from '../job/sealed.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { Caller } from './caller.ts';
 import type { HomeTable } from './home-table.ts';
@@ -44,7 +45,7 @@ export interface StartJobOptions {
 
 /** Tries each candidate node unless the agent is stopping. Throws the last node's `FarmError`. */
 export async function startDeputyJob(
-  { self, link, whyJobsStay }: ThisNode,
+  { self, link, seal, whyJobsStay }: ThisNode,
   deputy: NewDeputy,
   options: StartJobOptions,
   isStopping: () => boolean,
@@ -53,6 +54,7 @@ export async function startDeputyJob(
   const { caller } = deputy;
   if (caller.fault !== undefined) throw caller.fault;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
+  if (seal !== undefined) refuseCheckpoints(run);
   if (run.restore !== undefined)
     return await options.restore(run.restore, deputy, (spec, jobOptions) =>
       table.enter(spec, jobOptions, self, 'kept'),
@@ -77,6 +79,10 @@ export async function startDeputyJob(
       throw new FarmError(error.code, error.message, hint ?? error.hint, error);
     }
   }
+}
+
+function refuseCheckpoints({ restore, options }: MosrunCommand): void {
+  if (restore !== undefined || options.checkpoint !== undefined) throw sealedJobError();
 }
 
 /** Returns the nodes to try, in order. */

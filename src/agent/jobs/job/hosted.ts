@@ -49,6 +49,8 @@ export interface HostedJob {
   offeredFeatures?: readonly string[] | undefined;
   isOfferNarrow?: boolean;
   obstacles: readonly MigrationBlocker[];
+  /** If set, the job never leaves this node. */
+  permanentBlocker?: MigrationBlocker;
   blockersAt: number;
   /** Target of the migration in progress. */
   goingTo?: number | undefined;
@@ -258,7 +260,7 @@ export function recordFailedMigration(hosted: HostedJob, why: string, hadStarted
 export async function refreshBlockers(hosted: HostedJob, now: number): Promise<readonly MigrationBlocker[]> {
   hosted.blockersAt = now;
   try {
-    hosted.obstacles = await hosted.job.obstacles();
+    hosted.obstacles = hosted.permanentBlocker ? [hosted.permanentBlocker] : await hosted.job.obstacles();
     hosted.instructions = hosted.job.spec.portable ? undefined : await instructionsNow(hosted);
   } catch (error) {
     hosted.obstacles = [

@@ -1,5 +1,6 @@
 // The registry of jobs running on this node. All enter through `take`, whether started, migrated, restored or
 // recovered from the previous agent.
+
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { homeOf } from '../../../cluster/job-id.ts';
@@ -11,6 +12,7 @@ import type { JobPresence } from '../../../cluster/messages/jobs.ts';
 import { discardCall, startCall } from '../../../cluster/messages/jobs.ts';
 import type { HostedJob } from './hosted.ts';
 import { createHostedJob, saveJobMetadata } from './hosted.ts';
+import { sealedBlocker } from './sealed.ts';
 import type { ThisNode } from './this-node.ts';
 import type { Attach, JobEngine, RunningJob } from './types.ts';
 import { missingFeatures } from './versions.ts';
@@ -64,6 +66,7 @@ export class Hosting {
     const hosted = createHostedJob(job, this.attach(job, from), metadata, this.node.now());
     if (metadata.features !== undefined && missingFeatures(metadata.features, this.node.versions.features).length > 0)
       hosted.fewerFeatures = metadata.features;
+    if (this.node.seal !== undefined) hosted.permanentBlocker = sealedBlocker;
     this.running.set(job.spec.id, hosted);
     saveJobMetadata(hosted, this.node.now());
     if (this.isDetached) void this.leaveOne(hosted); // a migration outlasted the shutdown timeout

@@ -5,6 +5,7 @@ import type { Log } from '../../../base/log.ts';
 import type { Link } from '../../../cluster/link/link.ts';
 import type { Member } from '../../../cluster/members.ts';
 import type { Versions } from '../../../cluster/messages/job-metadata.ts';
+import type { NodeSeal } from '../../sealed/node-seal.ts';
 
 /** A node's state and incarnation according to gossip. */
 export type PeerState = Pick<Member, 'state' | 'incarnation' | 'since'>;
@@ -13,6 +14,8 @@ export interface ThisNode {
   readonly self: number;
   readonly link: Link;
   readonly versions: Versions;
+  /** Undefined in an unsealed farm. */
+  readonly seal?: NodeSeal | undefined;
   /** If set, why this home node's jobs cannot run elsewhere. */
   readonly whyJobsStay?: string | undefined;
   /** Returns undefined for a node not in the map. */

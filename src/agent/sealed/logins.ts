@@ -1,0 +1,57 @@
+// Asks the server who is logged in on a node. A node's own word never counts.
+import { FarmError } from '../../base/errors.ts';
+import { readJson } from '../../base/fields.ts';
+import { type Login, loginsPath, readLogins } from '../../cluster/messages/server/peers.ts';
+import type { AskServer } from './ask-server.ts';
+
+/** A login or logout takes up to this long to count. A shorter time costs the server more requests. */
+export const loginsCacheMs = 2000;
+
+/** Returns true for root, system accounts and `nobody`. */
+export function isSystemUid(uid: number): boolean {
+  return uid < 1000 || (uid > 60_000 && uid < 65_536);
+}
+
+interface CachedLogins {
+  /** Infinite while the request is pending. */
+  expiresAt: number;
+  readonly logins: Promise<readonly Login[]>;
+}
+
+export class Logins {
+  private readonly ask: AskServer;
+  private readonly now: () => number;
+  private readonly cached = new Map<number, CachedLogins>();
+
+  constructor(ask: AskServer, now = () => performance.now()) {
+    this.ask = ask;
+    this.now = now;
+  }
+
+  /** Throws `FarmError` `sealed.login` unless the user is logged in on the node, or `sealed.server`. */
+  async require(node: number, uid: number): Promise<Login> {
+    const login = isSystemUid(uid) ? undefined : (await this.on(node)).find((each) => each.uid === uid);
+    if (login !== undefined) return login;
+    throw new FarmError(
+      'sealed.login',
+      `the farm is sealed, and uid ${uid} is not a user who is logged in on node ${node}`,
+      'log in there as a user of farm.yaml',
+    );
+  }
+
+  /** Failures are cached too, so that a server that is down is not asked for every call. */
+  private on(node: number): Promise<readonly Login[]> {
+    const known = this.cached.get(node);
+    if (known !== undefined && this.now() < known.expiresAt) return known.logins;
+    const fresh: CachedLogins = {
+      expiresAt: Number.POSITIVE_INFINITY,
+      logins: this.ask(`${loginsPath}?id=${node}`)
+        .then((body) => readJson(body, readLogins).logins)
+        .finally(() => {
+          fresh.expiresAt = this.now() + loginsCacheMs;
+        }),
+    };
+    this.cached.set(node, fresh);
+    return fresh.logins;
+  }
+}

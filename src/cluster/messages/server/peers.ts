@@ -1,0 +1,27 @@
+// What an agent of a sealed farm asks the server about other nodes. See docs/decisions/pair-keys.md.
+import { integer, matchingText, text } from '../../../base/fields.ts';
+import { nodeId } from '../job-spec.ts';
+import { inner, listOf, objectSchema, optional } from '../schema.ts';
+
+/** Query: `known`, the stamp of the keys that the agent has. */
+export const pairKeysPath = '/agent/pair-keys';
+/** Query: `id`, the node whose users are wanted. */
+export const loginsPath = '/agent/logins';
+
+const maxEntries = 65_536;
+
+/** `keys`: one for each other node that has booted; absent if `stamp` is the one that the agent knows. */
+export const readPairKeys = objectSchema({
+  stamp: text,
+  keys: optional(
+    listOf(maxEntries, inner({ id: nodeId, key: (from, name) => matchingText(from, name, /^[0-9a-f]{64}$/) })),
+  ),
+});
+export type PairKeysReply = ReturnType<typeof readPairKeys>;
+
+/** `groups`: the user's supplementary groups in farm.yaml. */
+const readLogin = objectSchema({ uid: integer, gid: integer, groups: listOf(maxEntries, integer) });
+export type Login = ReturnType<typeof readLogin>;
+
+export const readLogins = objectSchema({ logins: listOf(maxEntries, inner(readLogin)) });
+export type LoginsReply = ReturnType<typeof readLogins>;
