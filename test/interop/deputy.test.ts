@@ -1,7 +1,7 @@
 // Moves self-checking programs of an ordinary user with the real deputy, compiled with sanitizers, on the host kernel.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -170,4 +170,45 @@ test('the copy has no privileges, descriptors or files, and ps shows the origina
   expect([readdirSync(`${copy}/fd`), readdirSync(`${copy}/map_files`)]).toEqual([[], []]);
   expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).toBe(commandLine);
   expect(await finish()).toEqual(right);
+});
+
+test('a cut stay ends without the other node, and a mirrored program goes on', async () => {
+  const { mover, finish } = await startScene('steps');
+  await mover.leave();
+  mover.guest?.kill('SIGSTOP');
+  expect(await mover.cut()).toMatchObject({ phase: 'home', isNodeLost: true });
+  expect(await finish()).toEqual(right);
+});
+
+test.each([
+  ['gets its privileges', undefined, 0],
+  ['gets no privileges in a sealed farm', 1000, 1000],
+])('a set-user-ID program started after a stay %s', async (_, user, uid) => {
+  const id = join(top, 'id');
+  copyFileSync('/usr/bin/id', id);
+  chmodSync(id, 0o4755);
+  chmodSync(top, 0o711);
+  const { mover, finish } = await startScene('set_user_id', id);
+  mover.user = user;
+  expect(await mover.leave()).toMatchObject({ hasLeft: true });
+  await mover.recall();
+  expect(await finish()).toEqual([`ready\n${uid}\nright\n`, 0, '']);
+});
+
+test.each([
+  ['has become another user', ['--reuid=1001', '--regid=1001']],
+  ['has a second gid', ['--reuid=1000', '--rgid=1000', '--egid=42']],
+  ['has a capability', ['--reuid=1000', '--regid=1000', '--inh-caps=+net_raw', '--ambient-caps=+net_raw']],
+  ['hides its memory from its user', ['--reuid=1000', '--regid=1000'], 'undumpable'],
+])('in a sealed farm, a program stays if it %s', async (_, rights, scene = 'identity') => {
+  const child = spawn('setpriv', [...rights, '--clear-groups', '/usr/bin/python3', '-c', scenes, scene], { cwd: '/' });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  await once(child.stdout, 'data');
+  const mover = new Mover(program, top, child.pid ?? 0);
+  mover.user = 1000;
+  const reason = 'it has more rights than its user, and the farm is sealed';
+  expect(await mover.leave()).toMatchObject({ phase: 'home', hasLeft: false, reason });
+  await mover.ended();
+  child.stdin.end();
+  expect(await once(child, 'exit')).toEqual([0, null]);
 });

@@ -1,6 +1,8 @@
 // Seeded cluster simulation on a virtual clock: real rules, with packet loss, delay and partitions.
+
 import { composeGossip } from '../../src/cluster/compose.ts';
 import { type NodeFacts, noFlags } from '../../src/cluster/entry.ts';
+import { composeFirstHand, firstHandStep } from '../../src/cluster/first-hand.ts';
 import { type Gossip, gossipBytes, maxGossipBytes } from '../../src/cluster/gossip.ts';
 import { type MemberChange, type MemberTable, newMemberTable, type Outgoing } from '../../src/cluster/members.ts';
 import { sampleLive, step } from '../../src/cluster/rounds.ts';
@@ -12,6 +14,7 @@ export interface SimulationOptions {
   readonly loss?: number;
   /** True if all nodes know each other at the start, as after minutes of running; otherwise they know only the map. */
   readonly settled?: boolean;
+  readonly sealed?: boolean;
 }
 
 interface SimulatedNode {
@@ -61,9 +64,13 @@ export class Simulation {
   private readonly ids: readonly number[];
   private readonly random: () => number;
   private readonly due = new Map<number, (() => void)[]>();
+  private readonly step: typeof step;
+  private readonly compose: typeof composeGossip;
   private starts = 1;
 
-  constructor({ nodes, seed, loss = 0, settled = true }: SimulationOptions) {
+  constructor({ nodes, seed, loss = 0, settled = true, sealed = false }: SimulationOptions) {
+    this.step = sealed ? firstHandStep : step;
+    this.compose = sealed ? composeFirstHand : composeGossip;
     this.random = seeded(seed);
     this.loss = loss;
     this.ids = Array.from({ length: nodes }, (_, i) => i + 1);
@@ -103,7 +110,7 @@ export class Simulation {
 
   private tick(node: SimulatedNode, table: MemberTable): void {
     if (!node.up || node.table !== table) return;
-    this.take(node, step(table, { kind: 'tick' }, this.now, this.random));
+    this.take(node, this.step(table, { kind: 'tick' }, this.now, this.random));
     this.schedule(this.now + interval, () => this.tick(node, table));
   }
 
@@ -112,7 +119,7 @@ export class Simulation {
     { send, changes }: { readonly send: readonly Outgoing[]; readonly changes: readonly MemberChange[] },
   ): void {
     for (const change of changes) this.events.push({ ...change, at: this.now, by: node.id });
-    for (const outgoing of send) this.send(node, composeGossip(node.table, outgoing, this.now));
+    for (const outgoing of send) this.send(node, this.compose(node.table, outgoing, this.now));
   }
 
   private send(node: SimulatedNode, gossip: Gossip): void {
@@ -125,7 +132,7 @@ export class Simulation {
     const { side } = node;
     this.schedule(this.now + 1 + Math.floor(this.random() * delayMax), () => {
       if (!to.up || to.side !== side || node.side !== side) return;
-      this.take(to, step(to.table, { kind: 'heard', gossip, from: gossip.sender }, this.now, this.random));
+      this.take(to, this.step(to.table, { kind: 'heard', gossip, from: gossip.sender }, this.now, this.random));
     });
   }
 
@@ -142,7 +149,7 @@ export class Simulation {
   leave(id: number): void {
     const node = this.node(id);
     for (const recipient of sampleLive(node.table, 8, this.random))
-      this.send(node, composeGossip(node.table, { kind: 'leave', recipient }, this.now));
+      this.send(node, this.compose(node.table, { kind: 'leave', recipient }, this.now));
     node.up = false;
   }
 

@@ -2,7 +2,9 @@
 // NFS. Prints events as JSON lines. Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE`
 // (does not wait), `show PID`.
 // Arguments: the node id, and `count`, `agents` and `visitSeconds` of NativeOptions.
+
 import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startGuestEviction } from '../../src/agent/jobs/guest-eviction.ts';
@@ -10,6 +12,7 @@ import { notReadyError, writeNoJobsReason } from '../../src/agent/jobs/home/no-j
 import { startMigration } from '../../src/agent/jobs/start.ts';
 import { startMembership } from '../../src/agent/membership/member.ts';
 import { ownFacts } from '../../src/agent/own-facts.ts';
+import { linkGuard } from '../../src/agent/sealed/link-guard.ts';
 import { openState } from '../../src/agent/settings/persistent-state.ts';
 import { ipv4 } from '../../src/base/addresses.ts';
 import { errorMessage } from '../../src/base/errors.ts';
@@ -17,6 +20,7 @@ import type { Log } from '../../src/base/log.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
 import { groupSampler } from './group-sampler.ts';
+import { sealOf } from './seal-server.ts';
 
 const [id = 1, count = 2, , visitSeconds = 0] = process.argv.slice(2).map(Number);
 const isBalancing = process.argv[4] === 'balancing';
@@ -35,11 +39,22 @@ const rule = isBalancing ? { hours: undefined, awayAfter: 1000 * visitSeconds } 
 const way = startGuestEviction({ rule, flags: () => flags, guests: () => guests(), tell: () => tell(), now, log });
 const own = ownFacts({ state, flags: way.flags, sampler, guests: () => guests(), version: '0', now });
 const refuse = (reason: string) => log('warn', 'refused', { reason });
+const readSeal = () => JSON.parse(readFileSync('/tmp/seal.json', 'utf8'));
+const seal = existsSync('/tmp/seal.json') ? sealOf(id, readSeal, log) : undefined;
+if (seal !== undefined) setInterval(() => void seal.keys.refresh(), 200);
 const { table, tell } = await startMembership({
   ...{ cluster: 'farm', port: 5428, interval: isBalancing ? 1000 : 200, self, incarnation: state.get().incarnation },
   ...{ map, keys, facts: isBalancing ? own.measure : own.facts, refuse, onChange() {}, log },
+  pairKeys: seal?.keys,
 });
-const link = await startLink({ self, map, keys, refuse, log });
+const link = await startLink({
+  self,
+  map,
+  keys,
+  refuse,
+  log,
+  seal: seal && { keys: seal.keys, guard: linkGuard(seal.logins) },
+});
 const migration = await startMigration({
   ...{ self, incarnation: state.get().incarnation, map, names: () => new Map(), keys, table, state, link, refuse, log },
   ...{
@@ -51,7 +66,7 @@ const migration = await startMigration({
     server: '127.0.0.1',
     homeLost: 'kill',
   },
-  ...{ adopt: 'all', eviction: way, tell, report() {} },
+  ...{ seal, adopt: 'all', eviction: way, tell, report() {} },
 });
 const { source } = migration;
 ({ guests } = migration);

@@ -1,5 +1,6 @@
 // Nodes built from namespaces and the image's root on the host kernel, so jobs migrate at native speed. Only root's
 // programs can migrate: for other users CRIU needs CAP_SYS_RESOURCE, which containers lack.
+
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -22,6 +23,7 @@ import { Cgroup, cgroupsTop } from '../../src/agent/jobs/criu/cgroup.ts';
 import { bundle, type Line } from '../interop/namespaces.ts';
 import { limitCpu } from './cpu-quota.ts';
 import { sharedImages, top } from './farm-under-test.ts';
+import type { SealState } from './seal-server.ts';
 
 export interface NativeOptions {
   /** A Debian root with criu, node and perl. Default: the boot test image. */
@@ -34,6 +36,8 @@ export interface NativeOptions {
    */
   readonly agents?: 'asked' | 'balancing' | 'none';
   readonly visitSeconds?: number;
+  /** Seals the nodes. Their server's state is then the file `seal.json` in `shared`. */
+  readonly seal?: SealState;
   /** The share of a host CPU that each node may use. Default: no limit. */
   readonly cpu?: number;
 }
@@ -87,6 +91,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     writeFileSync(join(shared, 'bin', name), readFileSync(join(top, 'src/agent/tools/mosrun')), { mode: 0o755 });
   await bundle(pathToFileURL(join(top, 'test/support/native-agent.ts')), join(shared, 'agent.mjs'));
   copyFileSync(join(top, 'dist/agent/farm-deputy'), join(shared, 'farm-deputy'));
+  if (options.seal !== undefined) writeFileSync(join(shared, 'seal.json'), JSON.stringify(options.seal));
   const groups = join(cgroupsTop(), `farm-native-${process.pid}`);
   const events: Line[] = [];
 

@@ -36,6 +36,8 @@ export class Mover {
   /** What the deputies have printed, such as a sanitizer's report. */
   errors = '';
   guest: ChildProcess | undefined;
+  /** As in a sealed farm, the uid that the process must have. */
+  user: number | undefined;
   private home: ChildProcess | undefined;
   private attempt = 0;
   private awayMs = 0;
@@ -77,7 +79,14 @@ export class Mover {
     while (isWaiting() && this.home?.kill('SIGURG')) await delay(5);
     if (isWaiting())
       this.home = this.spawn(
-        [...home.enter, this.program, 'home', String(this.pid), String(this.start)],
+        [
+          ...home.enter,
+          this.program,
+          'home',
+          String(this.pid),
+          String(this.start),
+          ...(this.user === undefined ? [] : [String(this.user)]),
+        ],
         this.directory,
       );
     return await this.until(() => true);
@@ -86,6 +95,12 @@ export class Mover {
   /** Calls the process home, unless its stay is over. */
   recall(): Promise<DeputyStatus> {
     if (this.status()?.phase === 'away') this.home?.kill('SIGTERM');
+    return this.ended();
+  }
+
+  /** Ends the stay without the other side's help. */
+  cut(): Promise<DeputyStatus> {
+    this.home?.kill('SIGUSR1');
     return this.ended();
   }
 

@@ -1,6 +1,6 @@
 """Self-checking programs for the deputy's tests. `scenes.py NAME` repeats that scene until its input ends."""
 import ctypes, errno, fcntl, hashlib, mmap, os, random, resource, select, signal, socket, sqlite3, struct, sys
-import tempfile, threading, time
+import subprocess, tempfile, threading, time
 
 libc = ctypes.CDLL(None, use_errno=True)
 libc.syscall.restype = ctypes.c_long
@@ -318,6 +318,19 @@ def steps():
             file.write(b"%d\n" % count)
         file.seek(0)
         assert file.read().split() == [b"%d" % step for step in range(1, count + 1)]
+
+
+def set_user_id():
+    """Runs a set-user-ID copy of id(1) after its stays."""
+    for _ in rounds():
+        pass
+    print(subprocess.check_output([sys.argv[2], "-u"], text=True), end="")
+
+
+def undumpable():
+    call(157, 4, 0)  # prctl(PR_SET_DUMPABLE)
+    for _ in rounds():
+        pass
 
 
 def loop():

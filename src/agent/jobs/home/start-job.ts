@@ -54,7 +54,7 @@ export async function startDeputyJob(
   const { caller } = deputy;
   if (caller.fault !== undefined) throw caller.fault;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
-  if (seal !== undefined) refuseCheckpoints(run);
+  refuseSealedCheckpoints(seal, run);
   if (run.restore !== undefined)
     return await options.restore(run.restore, deputy, (spec, jobOptions) =>
       table.enter(spec, jobOptions, self, 'kept'),
@@ -81,8 +81,8 @@ export async function startDeputyJob(
   }
 }
 
-function refuseCheckpoints({ restore, options }: MosrunCommand): void {
-  if (restore !== undefined || options.checkpoint !== undefined) throw sealedJobError();
+function refuseSealedCheckpoints(seal: ThisNode['seal'], { restore, options }: MosrunCommand): void {
+  if (seal !== undefined && (restore !== undefined || options.checkpoint !== undefined)) throw sealedJobError();
 }
 
 /** Returns the nodes to try, in order. */
