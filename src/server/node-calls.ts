@@ -1,5 +1,8 @@
 // Handles requests from nodes: boot key registration, boot stages, modules, peers, reports and command results. Forged
 // requests have no effect.
+import { loginsPath, pairKeysPath } from '../cluster/messages/server/peers.ts';
+import { onLogins, onPairKeys } from './sealed/peer-calls.ts';
+import type { LiveFarm } from '../farm/published/live.ts';
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
@@ -17,6 +20,7 @@ import { confirmBootKey } from './boot-key.ts';
 import type { NodePasswords } from './passwords/node-passwords.ts';
 
 export interface NodeCallParts {
+  readonly live: LiveFarm;
   readonly bootTracker: BootTracker;
   readonly actions: BootActions;
   readonly clock: Clock;
@@ -37,6 +41,8 @@ const nodeCalls: ReadonlyMap<string, NodeCall> = new Map<string, NodeCall>([
   ['/password/logout', ({ passwords, seal }, request, node) => passwords.logOut(request, node.name, seal)],
   ['/password/check', ({ passwords }, request, node) => passwords.check(request, node.name)],
   ['/password/change', ({ passwords }, request, node) => passwords.change(request, node.name)],
+  [pairKeysPath, onPairKeys],
+  [loginsPath, onLogins],
   [reportPath, onReport],
   [resultsPath, ({ bootTracker }, request, node) => bootTracker.takeResults(request, node)],
 ]);

@@ -29,7 +29,6 @@ import type { TunnelService } from './sealed/tunnel-service.ts';
 export interface RouteParts extends Omit<NodeCallParts, 'seal'> {
   /** Returns undefined unless the farm is sealed. */
   readonly tunnels: () => TunnelService | undefined;
-  readonly live: LiveFarm;
   readonly images: Images;
   readonly status: () => FarmStatus;
   readonly page: Page;
@@ -85,7 +84,7 @@ export function farmRoutes({
     const node = live.published.byAddress.get(client);
     if (node === undefined) return { kind: 'error', status: 403, message: `${client} is not a node of this farm` };
     if (isOutsideSeal(request) && !peersPath.test(request.path)) return sealedRefusal;
-    const parts = { bootTracker, actions, clock, passwords, release, seal: tunnels()?.seal };
+    const parts = { live, bootTracker, actions, clock, passwords, release, seal: tunnels()?.seal };
     return nodeCallAt(request.path)?.(parts, request, node);
   };
 

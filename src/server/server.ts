@@ -31,7 +31,6 @@ import { type FarmStatus, usesItsRoot } from '../farm/machines/status.ts';
 import { withProgress } from '../farm/machines/status-progress.ts';
 import { bootPlan, createDhcpCallbacks } from '../farm/planning.ts';
 import { LiveFarm, type Published } from '../farm/published/live.ts';
-import { nodesKey } from '../farm/published/values.ts';
 import { removePrivate } from '../farm/roots/private-directories.ts';
 import { readFarmInWorker } from '../farm/run-in-worker.ts';
 import type { Charge } from '../farm/users/handouts/quota-charges.ts';
@@ -325,14 +324,13 @@ class FarmServer implements Service {
       new Set(
         bootTracker.status().nodes.flatMap(({ name, stage }) => (stage === 'agent' || stage === 'up' ? [name] : [])),
       );
-    const key = nodesKey(live.key);
     const memberState: JobsOptions['memberState'] = (id) =>
       bootTracker.status().nodes.find((node) => node.id === id)?.cluster?.state;
     return {
       farm: () => live.published.farm,
       up,
       memberState,
-      ask: (node, request, timeoutMs) => callAgent(node, key, request, timeoutMs),
+      ask: (node, request, timeoutMs) => callAgent(node, { key: live.key, sealed: live.published.farm.sealed }, request, timeoutMs),
     };
   }
 

@@ -1,5 +1,6 @@
 // Tests the requests and reply handling of `farm job` over the real link.
 
+import { nodesKey } from '../../src/farm/published/values.ts';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +22,8 @@ import { findJob, type JobsOptions, onJobs } from '../../src/farm/jobs/jobs.ts';
 import { jobSpec } from '../support/fake-engine.ts';
 import { versions } from '../support/fake-node.ts';
 
-const key = Buffer.from('k'.repeat(64));
+const unsealed = { key: Buffer.from('k'.repeat(64)), sealed: false };
+const key = nodesKey(unsealed.key);
 const server = ipv4('127.0.78.100');
 const addresses = new Map([1, 2].map((id) => [id, ipv4(`127.0.78.${id}`)] as const));
 const map = { addresses, ids: new Map([...addresses].map(([id, address]) => [address, id] as const)) };
@@ -94,7 +96,7 @@ function options(up: readonly string[] = ['n1'], word: MemberState = 'dead'): Jo
     farm: () => farm,
     up: () => new Set(up),
     memberState: () => word,
-    ask: (to, request, timeout) => callAgent(to, key, request, timeout, port),
+    ask: (to, request, timeout) => callAgent(to, unsealed, request, timeout, port),
   };
 }
 
@@ -206,11 +208,11 @@ describe('farm job', () => {
 describe('the link', () => {
   test('accepts server requests only with the server’s address and key', async () => {
     const elsewhere = { ...node(1), network: { server: ipv4('127.0.78.101') } } as unknown as Node;
-    await expect(callAgent(elsewhere, key, { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({
+    await expect(callAgent(elsewhere, unsealed, { ask: 'list', from: 0 }, 1000, port)).rejects.toMatchObject({
       code: 'link.down',
     });
     await expect(
-      callAgent(node(1), Buffer.from('x'.repeat(64)), { ask: 'list', from: 0 }, 1000, port),
+      callAgent(node(1), { ...unsealed, key: Buffer.from('x'.repeat(64)) }, { ask: 'list', from: 0 }, 1000, port),
     ).rejects.toMatchObject({ code: 'link.down' });
     expect(refused).toContain('link.stranger');
     expect(refused).toContain('link.identity');

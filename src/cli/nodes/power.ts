@@ -6,7 +6,6 @@ import { loadFarm } from '../../farm/config/config.ts';
 import { macsOf } from '../../farm/config/farm.ts';
 import { readKey } from '../../farm/edit/key-file.ts';
 import { callAgent } from '../../farm/jobs/agent-call.ts';
-import { nodesKey } from '../../farm/published/values.ts';
 import { type PowerResult, runPowerCommand } from '../../power/power.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
@@ -38,14 +37,17 @@ export function powerCommand(): Command {
       const order = options.soft === true ? 'shutdown' : action;
       const directory = farmDirectory(command);
       const nodes = chosenNodes(options, sets)(loadFarm(directory));
-      const status = new Map((await fetchStatus(directory)).nodes.map((node) => [node.name, node]));
+      const { nodes: statuses, seal } = await fetchStatus(directory);
+      // A change of `sealed` in farm.yaml waits for this very command.
+      const sealed = seal?.isSealed === true;
+      const status = new Map(statuses.map((node) => [node.name, node]));
       const results = await runPowerCommand(nodes, order, directory, (node) => {
         const { mac: last, stage } = status.get(node.name) ?? {};
         return {
           macs: node.mac === undefined && last !== undefined ? [mac(last)] : macsOf(node),
           reports: stage === 'agent' || stage === 'up',
           runOnAgent: (program) =>
-            callAgent(node, nodesKey(readKey(directory)), { ask: 'power', program }, agentTimeoutMs),
+            callAgent(node, { key: readKey(directory), sealed }, { ask: 'power', program }, agentTimeoutMs),
         };
       });
       if (options.json === true) console.log(JSON.stringify(results, undefined, 2));

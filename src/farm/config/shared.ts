@@ -92,9 +92,9 @@ const checkpointsShared: SharedPath = {
   tags: false,
 };
 
-/** Returns the shared paths that nodes of this profile may mount. */
-export function mountable({ shared }: { readonly shared: readonly SharedPath[] }): readonly SharedPath[] {
-  return [...shared, checkpointsShared];
+/** Returns the shared paths that nodes of this profile may mount. A sealed farm has no checkpoints. */
+export function mountable({ shared }: { readonly shared: readonly SharedPath[] }, { sealed }: { readonly sealed: boolean }): readonly SharedPath[] {
+  return sealed ? shared : [...shared, checkpointsShared];
 }
 
 /** Returns the shared path containing `path`, if any, and the remainder. */

@@ -1,5 +1,6 @@
 // Validates parsed farm.yaml data and builds a Farm with defaults applied.
 
+import { sealedOpenmosixErrors } from './openmosix-setting.ts';
 import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
 import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../../base/validation-errors.ts';
@@ -71,6 +72,7 @@ export function validateFarm(
         '`sealed` and `batch` exclude each other: with the one munge key of Slurm, root on a node is root on all',
     });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
+  if (data.sealed) errors.push(...sealedOpenmosixErrors(nodes));
   if (errors.length > 0) return { issues: errors };
   const { tls, upload } = data;
   const pemPath = (given: string | undefined): string =>

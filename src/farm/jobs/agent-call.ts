@@ -1,5 +1,7 @@
 // Sends a request from the server to a node's agent over the cluster link (src/cluster/link/): TLS with the nodes'
 // pre-shared key.
+import { tunnelAddress } from '../../cluster/tunnel.ts';
+import { keyOfNode } from '../published/values.ts';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { errorMessage, FarmError } from '../../base/errors.ts';
@@ -17,19 +19,20 @@ import type { Node } from '../config/farm.ts';
 /** Includes the handshake, which takes a second on old machines under load. */
 const connectTimeoutMs = 10_000;
 
-/** Returns the agent's reply. Throws the agent's error, or `FarmError` `link.down`, `link.cut`. */
+/** `farm.key`: state/key. Returns the agent's reply. Throws the agent's error, or `FarmError` `link.down`, `link.cut`. */
 export async function callAgent(
   node: Pick<Node, 'id' | 'name' | 'address' | 'network'>,
-  key: Buffer,
+  farm: { readonly key: Buffer; readonly sealed: boolean },
   request: JobRequest | AgentPowerRequest,
   timeoutMs: number,
   port = defaultLinkPort,
 ): Promise<unknown> {
+  const key = keyOfNode(farm.key, farm, node);
   const credentials = {
     psk: linkKey(key),
     identity: formatIdentity({ from: serverId, to: node.id, key: keyName(key) }),
   };
-  const tcp = { host: node.address, port, localAddress: node.network.server };
+  const tcp = { host: node.address, port, localAddress: farm.sealed ? tunnelAddress : node.network.server };
   const socket = connect({
     ...baseTlsOptions,
     ...tcp,

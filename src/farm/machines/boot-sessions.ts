@@ -10,7 +10,7 @@ import { signReport } from '../../cluster/messages/server/signature.ts';
 import { stateDirectory } from '../config/directory.ts';
 import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
-import { nodesKey } from '../published/values.ts';
+import { keyOfNode } from '../published/values.ts';
 import { checkedEntry } from './journal-entry.ts';
 import { seesDhcpOf, stoppedAfterMs } from './overlay-access.ts';
 import { OverlayKeys } from './overlay-keys.ts';
@@ -49,7 +49,7 @@ export class BootSessions {
   private readonly clock: Clock;
   private readonly log: Log;
   private readonly journal: Journal<Session>;
-  private readonly clusterKey: Buffer;
+  private readonly live: LiveFarm;
   private readonly startedAt: number;
   private readonly sessions = new Map<string, Session>();
   private readonly nonces = new Map<string, string>();
@@ -60,7 +60,7 @@ export class BootSessions {
     this.environment = environment;
     this.clock = clock;
     this.log = log;
-    this.clusterKey = nodesKey(live.key);
+    this.live = live;
     this.startedAt = clock.now();
     const path = join(stateDirectory(live.directory), 'boot-sessions');
     const replay = (line: unknown): void => {
@@ -113,7 +113,8 @@ export class BootSessions {
   /** Verifies an agent's report and consumes its nonce. */
   verifyReport(node: Node, nonce: string, signature: string, body: Buffer): Verdict {
     const matches = (key: Buffer): boolean => isEqual(signReport(key, nonce, body), signature);
-    if (!matches(this.clusterKey) && !this.overlayKeys.of(node).some(matches)) return 'invalid';
+    const ownKey = keyOfNode(this.live.key, this.live.published.farm, node);
+    if (!matches(ownKey) && !this.overlayKeys.of(node).some(matches)) return 'invalid';
     if (nonce !== this.nonce(node)) return 'stale';
     this.nonces.delete(node.name);
     this.signedAt.set(node.name, this.clock.now());

@@ -17,7 +17,7 @@ import type { NfsEvent } from '../../nfs/exports.ts';
 import { lastPrivilegedPort } from '../../rpc/program.ts';
 import type { Node } from '../config/farm.ts';
 import type { LiveFarm } from '../published/live.ts';
-import { nodesKey } from '../published/values.ts';
+import { keyOfNode } from '../published/values.ts';
 import { BootModules } from './boot-modules.ts';
 import { type BootEnvironment, BootSessions } from './boot-sessions.ts';
 import { BootStateStore } from './boot-state-store.ts';
@@ -71,7 +71,6 @@ export class BootTracker {
   private readonly reports = new Map<string, AgentReport>();
   private readonly cluster = new ClusterView();
   private readonly instructions = new CommonInstructions();
-  private readonly orderKey: Buffer;
   private readonly lastNics: LastNics;
   private readonly hasLiveTunnel: BootEnvironment['hasLiveTunnel'];
 
@@ -85,8 +84,7 @@ export class BootTracker {
     this.sessions = new BootSessions(live, environment, clock, log);
     this.modules = new BootModules(live.directory, clock, log);
     this.peers = new PeerTracker(clock);
-    this.orderKey = commandKey(nodesKey(live.key));
-    this.orders = new CtlQueue(this.orderKey, clock.now());
+    this.orders = new CtlQueue(clock.now());
     this.lastNics = new LastNics(this.bootStateStore.all());
   }
 
@@ -222,14 +220,21 @@ export class BootTracker {
     const before = this.machineOf(node)?.stage;
     const tookJobs = this.reports.get(node.name)?.takesJobs === true;
     this.reports.set(node.name, report);
-    this.cluster.take(report.seen, this.clock.now());
+    // In a sealed farm, a node speaks only for itself.
+    const seen = this.live.published.farm.sealed ? report.seen.filter(({ id }) => id === node.id) : report.seen;
+    this.cluster.take(seen, this.clock.now());
     // A slow machine's first report may already say `up`.
     if (before === 'root') this.reached(address, 'agent', systemText(report));
     this.reached(address, report.stage, systemText(report));
     if (before !== report.stage)
       this.log('info', 'node.stage', { node: node.name, stage: report.stage, detail: report.system });
     if (report.takesJobs === true && !tookJobs) this.log('info', 'node.takes-jobs', { node: node.name });
-    return { kind: 'text', text: this.orders.body(node.id, report.incarnation) ?? `noted\n${this.commonFor(report)}` };
+    const commands = this.orders.body(node.id, report.incarnation, this.commandKeyOf(node));
+    return { kind: 'text', text: commands ?? `noted\n${this.commonFor(report)}` };
+  }
+
+  private commandKeyOf(node: Node): Buffer {
+    return commandKey(keyOfNode(this.live.key, this.live.published.farm, node));
   }
 
   /** Returns the reply line with the CPU features common to all job nodes; empty if the agent reported none. */
@@ -244,7 +249,7 @@ export class BootTracker {
     const incarnation = this.reports.get(node.name)?.incarnation ?? 0;
     const text = (body ?? Buffer.alloc(0)).toString();
     try {
-      this.orders.take(node.id, decodeResults(text, node.id, incarnation, [this.orderKey]));
+      this.orders.take(node.id, decodeResults(text, node.id, incarnation, [this.commandKeyOf(node)]));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.log('warn', 'order.bad-result', { node: node.name, code: error.code, reason: error.message });

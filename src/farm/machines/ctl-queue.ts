@@ -18,13 +18,11 @@ interface PendingCommand {
 }
 
 export class CtlQueue {
-  private readonly key: Buffer;
   private readonly waiting = new Map<number, PendingCommand[]>();
   private last = 0;
 
-  /** `key` signs commands. `now` seeds sequence numbers so that they increase across restarts. */
-  constructor(key: Buffer, now: number) {
-    this.key = key;
+  /** `now` seeds sequence numbers so that they increase across restarts. */
+  constructor(now: number) {
     this.last = now;
   }
 
@@ -51,7 +49,7 @@ export class CtlQueue {
   }
 
   /** Encodes any pending commands for a report reply. They are resent until answered, since replies get lost. */
-  body(node: number, incarnation: number): string | undefined {
+  body(node: number, incarnation: number, key: Buffer): string | undefined {
     const queue = this.waiting.get(node) ?? [];
     const commands = queue.map((waiting): CtlCommand => {
       if (waiting.given?.incarnation !== incarnation) {
@@ -60,7 +58,7 @@ export class CtlQueue {
       }
       return { node, incarnation, number: waiting.given.number, words: waiting.words };
     });
-    return commands.length === 0 ? undefined : encodeCommands(commands, this.key);
+    return commands.length === 0 ? undefined : encodeCommands(commands, key);
   }
 
   /** Resolves pending commands with the agent's results. */

@@ -114,6 +114,7 @@ function nodesValues(farm: Farm, key: Buffer, hostKey: (node: string) => HostKey
       machineId: machineId(key, node),
       sshHostKey: hostKey(node.name),
     };
+    if (farm.sealed) Object.assign(values, { key: keyOfNode(key, farm, node).toString('latin1') });
     return node.mac === undefined ? values : Object.assign(values, { mac: node.mac });
   });
 }
@@ -162,6 +163,12 @@ function agentKey(key: Buffer): Buffer {
 /** Returns the nodes' signing key as they read it from /etc/farm/key. */
 export function nodesKey(key: Buffer): Buffer {
   return Buffer.from(agentKey(key).toString('hex'), 'latin1');
+}
+
+/** Returns what a node reads from /etc/farm/key. In a sealed farm, no other node has it. */
+export function keyOfNode(key: Buffer, { sealed }: Pick<Farm, 'sealed'>, { name }: Pick<Node, 'name'>): Buffer {
+  if (!sealed) return nodesKey(key);
+  return Buffer.from(createHmac('sha256', key).update(`agent\0${name}`).digest('hex'), 'latin1');
 }
 
 /** Returns the munge key that authenticates Slurm messages. */

@@ -101,7 +101,7 @@ export class NodeViews implements NfsExports {
     if (node === undefined) return undefined;
     const [name = '', version = '', ...rest] = path.split('/').filter((part) => part !== '');
     const named = this.images.base(`${name}/${version}`) === undefined ? undefined : `${name}/${version}`;
-    const common = named === undefined ? findShared(mountable(node.profile), path) : undefined;
+    const common = named === undefined ? findShared(mountable(node.profile, this.live.published.farm), path) : undefined;
     // Check access first: opening the view could switch a running node's version.
     if (!acceptsSourcePort(common?.shared.access ?? node.profile.rootAccess, port)) return undefined;
     if (common !== undefined) {
@@ -147,7 +147,7 @@ export class NodeViews implements NfsExports {
     const node = this.live.published.byAddress.get(client);
     const [name = '', version = ''] = path.split('/').filter((part) => part !== '');
     if (node === undefined || this.images.base(`${name}/${version}`) !== undefined) return undefined;
-    return findShared(mountable(node.profile), path)?.shared.owner;
+    return findShared(mountable(node.profile, this.live.published.farm), path)?.shared.owner;
   }
 
   /** Returns true if `path` names an image version. */
@@ -156,7 +156,7 @@ export class NodeViews implements NfsExports {
   }
 
   private sharedView(node: Node, owner: number): ServedTree | undefined {
-    const shared = mountable(node.profile).find((each) => each.owner === owner);
+    const shared = mountable(node.profile, this.live.published.farm).find((each) => each.owner === owner);
     if (shared === undefined) return undefined;
     const { path, access } = shared;
     return { tree: this.sharedTree(node, shared), access, checkCaller: this.callerChecks?.of(node.name, path, access) };
@@ -234,7 +234,7 @@ export class NodeViews implements NfsExports {
     this.renewCallerChecks();
     this.images.replaceOverlay(published.overlay);
     for (const name of new Set([...this.open.keys(), ...this.work.busy])) this.enqueue(name, () => this.renew(name));
-    this.shared.keep(new Set(published.farm.profiles.flatMap((profile) => mountable(profile).map(({ path }) => path))));
+    this.shared.keep(new Set(published.farm.profiles.flatMap((profile) => mountable(profile, published.farm).map(({ path }) => path))));
   }
 
   /** Applies new overlays to a running node. Closes its view if it was removed or its address or id changed. */

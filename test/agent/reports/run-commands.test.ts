@@ -39,7 +39,7 @@ beforeAll(async () => {
   writeFileSync(join(place, 'info/self'), JSON.stringify({ ...hpcNode(3), gateways: 0, abroad: 0 }));
   writeFileSync(join(place, 'info/nodes'), `${JSON.stringify(hpcNode(3))}\n`);
   writeFileSync(join(place, 'admin/stay'), '0\n');
-  orders = new CtlQueue(key, 1000);
+  orders = new CtlQueue(1000);
   server = createServer((request, response) => {
     let body = '';
     request.setEncoding('utf8').on('data', (chunk: string) => {
@@ -83,7 +83,7 @@ describe('a command', () => {
     const whois = orders.submit(3, ['whois']);
     const stay = orders.submit(3, ['stay']);
     const bad = orders.submit(3, ['dance']);
-    const body = orders.body(3, incarnation)!;
+    const body = orders.body(3, incarnation, key)!;
     take(body);
     take(body);
     expect(await whois).toMatchObject({ kind: 'done', status: 0, out: 'This is openMosix #3, n3 at 10.11.0.13\n' });
@@ -95,7 +95,7 @@ describe('a command', () => {
     });
     expect(readFileSync(join(place, 'admin/stay'), 'utf8')).toBe('1\n');
     expect(posts).toBe(1);
-    expect(orders.body(3, incarnation)).toBeUndefined();
+    expect(orders.body(3, incarnation, key)).toBeUndefined();
   });
 
   test('from another farm is refused and logged, and a response without commands is ignored', () => {
@@ -110,25 +110,25 @@ describe('a command', () => {
 
 describe('the server', () => {
   test('resends a command with the same number until answered, and with a new one after an agent restart', () => {
-    const own = new CtlQueue(key, 5);
+    const own = new CtlQueue(5);
     void own.submit(3, ['stay'], 60_000);
-    const first = own.body(3, 1);
-    expect(own.body(3, 1)).toBe(first);
-    expect(own.body(3, 2)).not.toBe(first);
-    expect(own.body(4, 1)).toBeUndefined();
+    const first = own.body(3, 1, key);
+    expect(own.body(3, 1, key)).toBe(first);
+    expect(own.body(3, 2, key)).not.toBe(first);
+    expect(own.body(4, 1, key)).toBeUndefined();
     own.take(3, [{ number: 7, status: 0, out: '', complaint: '' }]);
-    expect(own.body(3, 2)).toBeUndefined();
+    expect(own.body(3, 2, key)).toBeUndefined();
   });
 
   test('times out on a silent node, and refuses a 17th command for one node', async () => {
     vi.useFakeTimers();
     try {
-      const own = new CtlQueue(key, 0);
+      const own = new CtlQueue(0);
       const waiting = Array.from({ length: 16 }, () => own.submit(3, ['stay'], 1000));
       expect(() => own.submit(3, ['stay'], 1000)).toThrow(expect.objectContaining({ code: 'orders.many' }));
       await vi.advanceTimersByTimeAsync(1000);
       expect(await Promise.all(waiting)).toEqual(waiting.map(() => ({ kind: 'silent' })));
-      expect(own.body(3, 1)).toBeUndefined();
+      expect(own.body(3, 1, key)).toBeUndefined();
     } finally {
       vi.useRealTimers();
     }
