@@ -1,23 +1,24 @@
 // Handles requests from nodes: boot key registration, boot stages, modules, peers, reports and command results. Forged
 // requests have no effect.
-import { loginsPath, pairKeysPath } from '../cluster/messages/server/peers.ts';
-import { onLogins, onPairKeys } from './sealed/peer-calls.ts';
-import type { LiveFarm } from '../farm/published/live.ts';
+
 import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { resultsPath } from '../cluster/messages/server/ctl-commands.ts';
+import { loginsPath, pairKeysPath } from '../cluster/messages/server/peers.ts';
 import { reportPath } from '../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, staleNonceStatus } from '../cluster/messages/server/signature.ts';
 import { tunnelAddress } from '../cluster/tunnel.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
+import type { LiveFarm } from '../farm/published/live.ts';
 import type { Seal } from '../farm/sealed/seal.ts';
 import { confirmBootKey } from './boot-key.ts';
 import type { NodePasswords } from './passwords/node-passwords.ts';
+import { onLogins, onPairKeys } from './sealed/peer-calls.ts';
 
 export interface NodeCallParts {
   readonly live: LiveFarm;

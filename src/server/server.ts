@@ -330,7 +330,8 @@ class FarmServer implements Service {
       farm: () => live.published.farm,
       up,
       memberState,
-      ask: (node, request, timeoutMs) => callAgent(node, { key: live.key, sealed: live.published.farm.sealed }, request, timeoutMs),
+      ask: (node, request, timeoutMs) =>
+        callAgent(node, { key: live.key, sealed: live.published.farm.sealed }, request, timeoutMs),
     };
   }
 

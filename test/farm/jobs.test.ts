@@ -1,6 +1,5 @@
 // Tests the requests and reply handling of `farm job` over the real link.
 
-import { nodesKey } from '../../src/farm/published/values.ts';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,6 +18,7 @@ import { sharedDirectory } from '../../src/farm/config/directory.ts';
 import type { Farm, Node } from '../../src/farm/config/farm.ts';
 import { callAgent } from '../../src/farm/jobs/agent-call.ts';
 import { findJob, type JobsOptions, onJobs } from '../../src/farm/jobs/jobs.ts';
+import { nodesKey } from '../../src/farm/published/values.ts';
 import { jobSpec } from '../support/fake-engine.ts';
 import { versions } from '../support/fake-node.ts';
 

@@ -93,7 +93,10 @@ const checkpointsShared: SharedPath = {
 };
 
 /** Returns the shared paths that nodes of this profile may mount. A sealed farm has no checkpoints. */
-export function mountable({ shared }: { readonly shared: readonly SharedPath[] }, { sealed }: { readonly sealed: boolean }): readonly SharedPath[] {
+export function mountable(
+  { shared }: { readonly shared: readonly SharedPath[] },
+  { sealed }: { readonly sealed: boolean },
+): readonly SharedPath[] {
   return sealed ? shared : [...shared, checkpointsShared];
 }
 

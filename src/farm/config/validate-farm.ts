@@ -1,6 +1,5 @@
 // Validates parsed farm.yaml data and builds a Farm with defaults applied.
 
-import { sealedOpenmosixErrors } from './openmosix-setting.ts';
 import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
 import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../../base/validation-errors.ts';
@@ -18,6 +17,7 @@ import {
 import { ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
 import { profileFor, resolveProfiles } from './inherit.ts';
+import { sealedOpenmosixErrors } from './openmosix-setting.ts';
 import { networkFinder } from './registry.ts';
 import {
   type FarmConfig,

@@ -1,7 +1,6 @@
 // Sends a request from the server to a node's agent over the cluster link (src/cluster/link/): TLS with the nodes'
 // pre-shared key.
-import { tunnelAddress } from '../../cluster/tunnel.ts';
-import { keyOfNode } from '../published/values.ts';
+
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { errorMessage, FarmError } from '../../base/errors.ts';
@@ -14,7 +13,9 @@ import { baseTlsOptions, defaultLinkPort, refuseCertificate } from '../../cluste
 import { readReplyFrame } from '../../cluster/messages/envelope.ts';
 import { type JobRequest, jobPurpose } from '../../cluster/messages/server/jobs.ts';
 import { type AgentPowerRequest, powerPurpose } from '../../cluster/messages/server/power.ts';
+import { tunnelAddress } from '../../cluster/tunnel.ts';
 import type { Node } from '../config/farm.ts';
+import { keyOfNode } from '../published/values.ts';
 
 /** Includes the handshake, which takes a second on old machines under load. */
 const connectTimeoutMs = 10_000;

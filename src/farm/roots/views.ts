@@ -101,7 +101,8 @@ export class NodeViews implements NfsExports {
     if (node === undefined) return undefined;
     const [name = '', version = '', ...rest] = path.split('/').filter((part) => part !== '');
     const named = this.images.base(`${name}/${version}`) === undefined ? undefined : `${name}/${version}`;
-    const common = named === undefined ? findShared(mountable(node.profile, this.live.published.farm), path) : undefined;
+    const common =
+      named === undefined ? findShared(mountable(node.profile, this.live.published.farm), path) : undefined;
     // Check access first: opening the view could switch a running node's version.
     if (!acceptsSourcePort(common?.shared.access ?? node.profile.rootAccess, port)) return undefined;
     if (common !== undefined) {
@@ -234,7 +235,9 @@ export class NodeViews implements NfsExports {
     this.renewCallerChecks();
     this.images.replaceOverlay(published.overlay);
     for (const name of new Set([...this.open.keys(), ...this.work.busy])) this.enqueue(name, () => this.renew(name));
-    this.shared.keep(new Set(published.farm.profiles.flatMap((profile) => mountable(profile, published.farm).map(({ path }) => path))));
+    this.shared.keep(
+      new Set(published.farm.profiles.flatMap((profile) => mountable(profile, published.farm).map(({ path }) => path))),
+    );
   }
 
   /** Applies new overlays to a running node. Closes its view if it was removed or its address or id changed. */
