@@ -239,10 +239,10 @@ async function start(options: MigrationOptions): Promise<Migration> {
   });
   const revokeStays = createStayRevoker((id) => options.seal?.keys.isRevoked(id) === true, node.now);
   const round = async (): Promise<void> => {
+    revokeStays([...plain.stays(), ...plainGuests.stays()]);
     findLost();
     tracker.recall();
     plain.refresh();
-    revokeStays([...plain.stays(), ...plainGuests.stays()]);
   };
   runPeriodically(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
 

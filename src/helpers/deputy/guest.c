@@ -158,7 +158,7 @@ static void finish_load(Thread *thread, const Message *message) {
 static void finish_trip(Thread *thread, const Message *message) {
   receive_context(thread, message);
   restore_vectors(thread);
-  progress.overhead_ns += MAX(clock_ns(CLOCK_MONOTONIC) - thread->since - thread->context.blocked_ns, 0);
+  progress.overhead_ns += MAX(clock_ns(CLOCK_MONOTONIC) - thread->since - MAX(thread->context.blocked_ns, 0), 0);
   proceed(thread);
 }
 

@@ -9,6 +9,7 @@
 // Seconds until a silent node counts as lost. A program that would die of it is worth a longer wait.
 #define MIRRORED_TIMEOUT 15
 #define UNMIRRORED_TIMEOUT 60
+#define MAX_JSON_INTEGER ((1UL << 53) - 1)
 
 // The file `request`, which the agent writes.
 typedef struct {
@@ -120,6 +121,16 @@ static void depart(uint64_t start_ticks) {
   report("away");
 }
 
+// The agent must be able to read these figures, whatever the other node sends.
+static void receive_progress(const Message *message) {
+  Progress sent;
+  payload(message, &sent, sizeof sent);
+  if (MIN(sent.cpu_ns, sent.overhead_ns) < 0 || sent.overhead_ns > INT64_MAX / 2 ||
+      MAX(sent.memory, sent.trips) > MAX_JSON_INTEGER)
+    fail("the other node reports impossible figures");
+  progress = sent;
+}
+
 static void handle_message(const Message *message) {
   switch (message->header.type) {
   case MSG_TRIP:
@@ -131,7 +142,7 @@ static void handle_message(const Message *message) {
     begin_trip(thread_of(message), message->header.value);
     break;
   case MSG_PROGRESS:
-    payload(message, &progress, sizeof progress);
+    receive_progress(message);
     if (is_cpu_timer_due(progress.cpu_ns)) recall("a timer of its CPU time is about to fire");
     report("away");
     break;
