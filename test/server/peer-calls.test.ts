@@ -53,7 +53,8 @@ async function start(sealed = true) {
   const parts = { live, actions, bootTracker, clock: systemClock, tunnels, page: { has: () => false } };
   const routes = farmRoutes(parts as unknown as RouteParts);
   const node = (id: number) => live.published.byName.get(`n${id}`)!;
-  const boot = (id: number, key: string) => seal.beginBoot(`n${id}`, { key, address: node(id).address }, null);
+  const boot = (id: number, key: string) =>
+    seal.beginBoot(`n${id}`, { key, address: node(id).address, secureBoot: false }, null);
   await Promise.all([boot(1, 'one'), boot(2, 'two')]);
 
   function call(id: number, target: string, more: Partial<HttpRequest> = {}) {
