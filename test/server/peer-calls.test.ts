@@ -51,7 +51,7 @@ async function start(sealed = true) {
   });
   const tunnels = () => (sealed ? { seal, answer: async () => undefined } : undefined);
   const parts = { live, actions, bootTracker, clock: systemClock, tunnels, page: { has: () => false } };
-  const routes = farmRoutes(parts as unknown as RouteParts);
+  const routes = farmRoutes({ ...parts, admits: async () => true } as unknown as RouteParts);
   const node = (id: number) => live.published.byName.get(`n${id}`)!;
   const boot = (id: number, key: string) =>
     seal.beginBoot(`n${id}`, { key, address: node(id).address, secureBoot: false }, null);
