@@ -48,6 +48,16 @@ packages:
   - librsvg2-common
   - fonts-dejavu-core
   - fonts-liberation
+  - fonts-wqy-microhei   # Chinese, Japanese and Korean; DejaVu has Arabic
+
+  # The screen lock. It runs as the user, who cannot read /etc/userdb/*.user-privileged: userdbd tells PAM the user's own hash.
+  - xfce4-screensaver
+  - systemd-userdbd
+
+  # For `printer` and `veyon` of farm.yaml. cups has the filters for printers that do not take PDF.
+  - cups
+  - veyon-service
+  - veyon-master
 
   # Everyday applications.
   - firefox-esr
@@ -59,6 +69,10 @@ packages:
   - mousepad
   - ristretto
   - galculator
+  - xarchiver
+  - thunar-archive-plugin
+  - unzip
+  - zip
 
   # Educational software: games for ages 2 to 10, painting, arithmetic, Python.
   - gcompris-qt
@@ -79,6 +93,37 @@ files:
           <property name="workspace_count" type="int" value="1"/>
         </property>
       </channel>
+
+  # The screen locks only when its user asks for it.
+  /etc/xdg/xfce4/xfconf/xfce-perchannel-xml/xfce4-screensaver.xml:
+    content: |
+      <?xml version="1.0" encoding="UTF-8"?>
+      <channel name="xfce4-screensaver" version="1.0">
+        <property name="saver" type="empty">
+          <property name="idle-activation" type="empty">
+            <property name="enabled" type="bool" value="false"/>
+          </property>
+        </property>
+      </channel>
+
+  # Debian 13's xarchiver puts its entry for the file manager's menu where Thunar does not look.
+  /usr/libexec/thunar-archive-plugin/xarchiver.tap: { link: /usr/lib/thunar-archive-plugin/xarchiver.tap }
+
+  # farm.yaml starts Veyon and CUPS. As Debian sets Veyon up, any user's password would open every screen.
+  /etc/systemd/system/veyon.service: { link: /dev/null }
+  /etc/systemd/system/multi-user.target.wants/veyon.service: { link: /dev/null }
+  /etc/systemd/system/multi-user.target.wants/cups.service: { link: /dev/null }
+  /etc/systemd/system/multi-user.target.wants/cups.path: { link: /dev/null }
+  /etc/systemd/system/sockets.target.wants/cups.socket: { link: /dev/null }
+  /etc/systemd/system/printer.target.wants/cups.service: { link: /dev/null }
+  /etc/modules-load.d/cups-filters.conf: { content: "" }
+
+  # Veyon's menu entry is for teachers, who get it from the server.
+  /usr/share/applications/veyon-master.desktop: { content: "[Desktop Entry]\nType=Application\nName=Veyon Master\nHidden=true\n" }
+
+  # CUPS brings a random key pair that nothing uses, and that would make every build differ.
+  /etc/ssl/private/ssl-cert-snakeoil.key: { content: "" }
+  /etc/ssl/certs/ssl-cert-snakeoil.pem: { content: "" }
 
   /etc/lightdm/lightdm-gtk-greeter.conf.d/farm.conf:
     content: |

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The panel that a new user gets: the menu, four programs, the open windows, the volume, the time, and logging out. -->
+<!-- The panel that a new user gets: the menu, four programs, the open windows, the volume, the time, locking, and logging out. -->
 <channel name="xfce4-panel" version="1.0">
   <property name="configver" type="int" value="2"/>
   <property name="panels" type="array">
@@ -50,6 +50,7 @@
     </property>
     <property name="plugin-10" type="string" value="actions">
       <property name="items" type="array">
+        <value type="string" value="+lock-screen"/>
         <value type="string" value="+logout"/>
         <value type="string" value="+shutdown"/>
       </property>
