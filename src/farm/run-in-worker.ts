@@ -25,6 +25,7 @@ const runners: Readonly<Record<keyof WorkerTasks, (task: Buffer) => Promise<Buff
   changePasswords: runInProcess,
   makeHomes: runInThread,
   arrangeFolders: runInThread,
+  arrangeVeyonKeys: runInThread,
   hashPasswords: runInThread,
   replaceFile: runInThread,
 };

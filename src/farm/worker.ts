@@ -10,6 +10,7 @@ import type { changePasswords } from './users/change-passwords.ts';
 import type { makeHomes } from './users/make-homes.ts';
 import type { hashPasswords } from './users/passwords.ts';
 import type { arrangeFolders } from './users/school-folders.ts';
+import type { arrangeVeyonKeys } from './users/veyon-keys.ts';
 
 export interface WorkerTasks {
   readonly readPackedFarm: typeof readPackedFarm;
@@ -17,6 +18,7 @@ export interface WorkerTasks {
   readonly changePasswords: typeof changePasswords;
   readonly makeHomes: typeof makeHomes;
   readonly arrangeFolders: typeof arrangeFolders;
+  readonly arrangeVeyonKeys: typeof arrangeVeyonKeys;
   readonly hashPasswords: typeof hashPasswords;
   readonly replaceFile: (file: { readonly path: string; readonly text: string }) => void;
 }
@@ -34,6 +36,8 @@ async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof Worker
       return (await import('./users/make-homes.ts')).makeHomes;
     case 'arrangeFolders':
       return (await import('./users/school-folders.ts')).arrangeFolders;
+    case 'arrangeVeyonKeys':
+      return (await import('./users/veyon-keys.ts')).arrangeVeyonKeys;
     case 'hashPasswords':
       return (await import('./users/passwords.ts')).hashPasswords;
     case 'replaceFile': {

@@ -1,5 +1,5 @@
-// Creates missing homes and class folders, and archives those of leavers and former years, in a worker thread, at
-// startup and on configuration changes.
+// Creates missing homes, class folders and teachers' keys, and archives the folders of leavers and former years, in a
+// worker thread, at startup and on configuration changes.
 import { existsSync } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { ipv4 } from '../base/addresses.ts';
@@ -7,6 +7,7 @@ import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { sharedDirectory } from '../farm/config/directory.ts';
 import { type Farm, serverName, tagClient } from '../farm/config/farm.ts';
+import { veyonKeysPath, veyonTeachers } from '../farm/config/users/classroom-setting.ts';
 import type { Images, ImageVersion } from '../farm/images/images.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import type { FollowedFarm } from '../farm/published/live.ts';
@@ -42,6 +43,7 @@ export class HomeWatch {
   /** Problems from the last check. */
   private logged: ReadonlySet<string> = new Set();
   private failedFolders: ReadonlySet<string> = new Set();
+  private keysError: string | undefined;
 
   constructor(live: FollowedFarm, images: Images, log: Log) {
     this.live = live;
@@ -79,6 +81,7 @@ export class HomeWatch {
       : wanted.map(({ user }) => ({ user, code: 'EPERM', error: 'this server may not give files to users' }));
     this.logProblems(failed, waiting);
     await this.arrangeFolders();
+    await this.arrangeVeyonKeys();
     if (waiting.length > 0 && !this.isClosed)
       this.timer = setTimeout(() => this.checks.schedule(), pollIntervalMs).unref();
   }
@@ -121,6 +124,20 @@ export class HomeWatch {
     for (const { path, error } of failed)
       if (!this.failedFolders.has(path)) this.log('error', 'folders.failed', { path, error, hint });
     this.failedFolders = new Set(failed.map(({ path }) => path));
+  }
+
+  private async arrangeVeyonKeys(): Promise<void> {
+    const { directory, published } = this.live;
+    const uids = veyonTeachers(published.farm).map(({ uid }) => uid);
+    // Without teachers, there is work only if keys are left.
+    if (this.isClosed || !existsSync(sharedDirectory(directory, uids.length > 0 ? homesPath : veyonKeysPath))) return;
+    const { made, removed, hasMore, error } = await runInWorker('arrangeVeyonKeys', { directory, uids });
+    if (made.length + removed.length > 0) this.log('info', 'veyon.keys', { made, removed });
+    const hint = canServeAllUsers() ? `move away what is in the way, ${retryHint}` : permissionHint;
+    if (error !== undefined && error !== this.keysError)
+      this.log('error', 'folders.failed', { path: veyonKeysPath, error, hint });
+    this.keysError = error;
+    if (hasMore) this.checks.schedule();
   }
 
   /** Logs each problem once, however many users it affects. */

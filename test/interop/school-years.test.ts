@@ -1,5 +1,6 @@
 // Goes through two school years by the commands of docs/nodes/classes.md, beside a running farm serve.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { createPublicKey } from 'node:crypto';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -151,6 +152,53 @@ it('the server neither follows a symlink nor replaces anything when it archives,
   await serve();
   await expect.poll(() => log, patiently).toMatch(/\/home\/ann.*folders.failed.*\n.*class-5c.*folders.failed/);
   expect([names(), existsSync(outside)]).toEqual(['ann classes', true]);
+});
+
+it('only teachers can read a key for Veyon, each their own, and it goes when they stop teaching', async () => {
+  const config = join(directory, 'farm.yaml');
+  const teachers = ['t1', 't2', 't3', 't4', 't5', 't6'];
+  const school = [
+    'veyon: true',
+    'groups: { class-5c: { gid: 70000, class: 5c } }',
+    'users:',
+    '  pupil: { uid: 1000, class: 5c }',
+    ...teachers.map((login, index) => `  ${login}: { uid: ${1001 + index}, teaches: [5c] }`),
+    '  away: { uid: 1009, teaches: [5c], locked: true }',
+  ];
+  const edit = (from: string, to: string): void =>
+    writeFileSync(config, readFileSync(config, 'utf8').replace(from, to));
+  const keys = (): readonly string[] => [names('.veyon-keys/public'), names('.veyon-keys/private')];
+  const privateKey = (login: string, uid: number): string => asUser(login, `cat .veyon-keys/private/${uid}/key`);
+  const publicKey = (uid: number): string => asUser('pupil', `cat .veyon-keys/public/${uid}/key`);
+  const publicPart = (pem: string): string =>
+    createPublicKey(pem).export({ type: 'spki', format: 'pem' }).toString().trim();
+  writeFileSync(config, `${school.join('\n')}\n`, { flag: 'a' });
+  await serve();
+  await expect.poll(() => log, { timeout: 120_000 }).toContain('"made":["1006"]');
+  expect(keys()).toEqual(Array(2).fill('1001 1002 1003 1004 1005 1006'));
+  const first = privateKey('t1', 1001);
+  expect(publicPart(first)).toBe(publicKey(1001));
+  expect([privateKey('pupil', 1001), privateKey('t2', 1001)]).toEqual(['refused', 'refused']);
+  expect(asUser('pupil', 'mkdir .veyon-keys/public/1000')).toBe('refused');
+
+  rmSync(homes('.veyon-keys/private/1003/key'));
+  edit('uid: 1002, teaches: [5c]', 'uid: 1002');
+  await expect.poll(() => log, patiently).toContain('"made":["1003"],"removed":["1002"]');
+  expect(keys()).toEqual(Array(2).fill('1001 1003 1004 1005 1006'));
+  expect([privateKey('t1', 1001), publicPart(privateKey('t3', 1003))]).toEqual([first, publicKey(1003)]);
+
+  edit('veyon: true', 'veyon: false');
+  await expect.poll(keys, patiently).toEqual(['', '']);
+}, 240_000);
+
+it('the server puts no key for Veyon into a directory that a user can change', async () => {
+  mkdirSync(homes('.veyon-keys'), { recursive: true });
+  chmodSync(homes('.veyon-keys'), 0o777);
+  const school = 'groups: { class-5c: { gid: 70000, class: 5c } }\nusers: { ann: { uid: 1001, teaches: [5c] } }\n';
+  writeFileSync(join(directory, 'farm.yaml'), `veyon: true\n${school}`, { flag: 'a' });
+  await serve();
+  await expect.poll(() => log, patiently).toMatch(/\/home\/\.veyon-keys.*not only root/);
+  expect(names('.veyon-keys')).toBe('');
 });
 
 it.each([

@@ -13,6 +13,8 @@ users:
   bob: { uid: 1002, group: students, home: /srv/bob, shell: /bin/sh }
 groups:
   students: { gid: 2000 }
+printer: ipp://10.11.0.5/ipp/print
+veyon: true
 networks:
   main:
     interface: eth1

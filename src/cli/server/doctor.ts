@@ -6,6 +6,7 @@ import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
+import { classroomFindings } from '../../farm/explain/doctor-classroom.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
 import { missingDeputyFinding, missingPackFinding, programFinding } from '../../farm/explain/doctor-programs.ts';
@@ -67,6 +68,7 @@ export function doctorCommand(): Command {
         ...ofNodes,
         ...homes,
         ...passwordFindings(farm, trial.files),
+        ...classroomFindings(farm),
         ...queue,
         ...backupFindings(directory, Date.now()),
       ];

@@ -186,6 +186,10 @@ export interface Farm {
   readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
   readonly classes: readonly SchoolClass[];
+  /** The IPP address to which nodes print. */
+  readonly printer: string | undefined;
+  /** True if teachers see and lock the nodes' screens. */
+  readonly veyon: boolean;
   /** Selects server accounts to replicate to all nodes. */
   readonly usersFromServer: ServerUsers | undefined;
   /** Default lease duration for networks without `lease_time`. */

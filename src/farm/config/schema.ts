@@ -26,6 +26,7 @@ import { macsSchema } from './macs-schema.ts';
 import { openmosixSchema } from './openmosix-setting.ts';
 import { maxDurationSeconds, parseDuration, parseSize } from './quantities.ts';
 import { serverUsersObjectSchema, serverUsersSchema } from './server-accounts.ts';
+import { printerSchema } from './users/classroom-setting.ts';
 import { varsSchema } from './vars.ts';
 
 function issue(context: z.RefinementCtx, expected: string): never {
@@ -296,6 +297,8 @@ export const farmSchema = z.strictObject({
     .transform((tags) => tags ?? {}),
   users: usersSchema,
   user_quota: userQuotaSchema.optional(),
+  printer: printerSchema.optional(),
+  veyon: z.boolean().default(false),
   groups: groupsSchema,
   users_from_server: serverUsersSchema.optional(),
   networks: z

@@ -29,6 +29,7 @@ import {
   type UnknownPolicyConfig,
 } from './schema.ts';
 import { sharedPathErrors } from './shared.ts';
+import { veyonErrors } from './users/classroom-setting.ts';
 import { varsLayers } from './vars.ts';
 
 /** By default, unknown machines are registered only during initial setup. */
@@ -53,7 +54,7 @@ export function validateFarm(
   if (orphans.length > 0) return { issues: orphans };
   const profileNames = profiles.map(({ name }) => name);
   for (const [path, unknown] of policies(data)) errors.push(...policyProfileErrors(path, unknown, profileNames));
-  errors.push(...sharedPathErrors(data.profiles));
+  errors.push(...sharedPathErrors(data.profiles), ...veyonErrors(data.veyon, profiles));
   const { users, groups, classes, issues: accountErrors } = accountsOf(data.users, data.groups);
   errors.push(...accountErrors);
   if (errors.length > 0) return { issues: errors };
@@ -100,6 +101,8 @@ export function validateFarm(
       userQuota: data.user_quota,
       groups,
       classes,
+      printer: data.printer,
+      veyon: data.veyon,
       usersFromServer: data.users_from_server,
       leaseSeconds: data.lease_time,
       unknown,

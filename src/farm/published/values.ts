@@ -8,6 +8,7 @@ import { type Farm, type FarmOption, fqdn, type Network, type Node, type Profile
 import { openmosixLines } from '../config/openmosix-setting.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
 import { mergeVars } from '../config/vars.ts';
+import { veyonValues } from './veyon-values.ts';
 
 /**
  * Missing values are omitted rather than empty, because templates test for them. `key` is the farm secret and `map` the
@@ -31,6 +32,8 @@ export function templateValues(
       addresses: [...new Set(farm.networks.map((network) => network.server))],
       nameServers: [...new Set(farm.networks.flatMap(({ nameServers }) => nameServers))],
       sshKeys: farm.sshKeys,
+      ...(farm.printer === undefined ? {} : { printer: farm.printer }),
+      ...(farm.veyon ? { veyon: veyonValues(farm) } : {}),
       map: map.trimEnd(),
       key: agentKey(key).toString('hex'),
       ...(farm.batch === undefined ? {} : { batch: { mungeKey: mungeKey(key) } }),

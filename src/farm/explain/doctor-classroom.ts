@@ -1,0 +1,40 @@
+// Checks for `farm doctor` that the nodes' images have the programs that `printer` and `veyon` need.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { imagesDirectory } from '../config/directory.ts';
+import type { Farm } from '../config/farm.ts';
+import { veyonTeachers } from '../config/users/classroom-setting.ts';
+import { imagesOf } from '../published/file-owners.ts';
+import type { Finding } from './finding.ts';
+
+const needs = [
+  { check: 'printer', program: 'usr/sbin/cupsd', packages: 'cups' },
+  { check: 'veyon', program: 'usr/bin/veyon-master', packages: 'veyon-service, veyon-master and lightdm' },
+] as const;
+
+/** One image with the program is enough: a farm may also have nodes without a desktop. */
+export function classroomFindings(farm: Farm): readonly Finding[] {
+  const roots = imagesOf(farm.nodes)
+    .map((image) => join(imagesDirectory(farm.directory), image, 'current', 'root'))
+    .filter((root) => existsSync(root));
+  const findings = needs
+    .filter(({ check }) => Boolean(farm[check]))
+    .filter(({ program }) => roots.length > 0 && !roots.some((root) => existsSync(join(root, program))))
+    .map(
+      ({ check, program, packages }): Finding => ({
+        check,
+        state: 'warn',
+        says: `no image of the nodes has /${program}`,
+        remedy: `farm image build classroom, or add ${packages} to your recipe`,
+      }),
+    );
+  if (farm.veyon && veyonTeachers(farm).length === 0) {
+    findings.push({
+      check: 'veyon',
+      state: 'warn',
+      says: 'nobody teaches a class, so nobody can see the screens',
+      remedy: 'farm user teach LOGIN CLASS',
+    });
+  }
+  return findings;
+}
