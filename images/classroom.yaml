@@ -106,8 +106,7 @@ files:
         </property>
       </channel>
 
-  # Debian 13's xarchiver puts its entry for the file manager's menu where Thunar does not look.
-  /usr/libexec/thunar-archive-plugin/xarchiver.tap: { link: /usr/lib/thunar-archive-plugin/xarchiver.tap }
+  /usr/libexec/thunar-archive-plugin/xarchiver.tap: { source: classroom/xarchiver.tap, mode: "0755" }
 
   # farm.yaml starts Veyon and CUPS. As Debian sets Veyon up, any user's password would open every screen.
   /etc/systemd/system/veyon.service: { link: /dev/null }
