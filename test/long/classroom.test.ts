@@ -1,81 +1,70 @@
-// Follows docs/getting-started/classroom.md verbatim, with the desktop: a user logs in on a 1 GB PC and opens the home
-// directory. Prints the figures for docs/benchmarks.md. UPDATE_GOLDEN=1 retakes the README screenshot.
-import { existsSync, readFileSync, statSync } from 'node:fs';
+// Follows docs/getting-started/classroom.md verbatim, and then a lesson on two PCs of 1 GB. Each test is a step, which
+// leaves teacher and pupil logged in. Prints the figures for docs/benchmarks.md. UPDATE_GOLDEN=1 retakes the README
+// screenshot.
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { farm, top } from '../support/farm-under-test.ts';
-import { lookAt, type Place, type Screen } from '../support/screen.ts';
+import { Desk, patiently } from '../support/desk.ts';
+import { top } from '../support/farm-under-test.ts';
+import { type PrintServer, printerAddress, startPrintServer } from '../support/print-server.ts';
+import type { Place } from '../support/screen.ts';
 import { followStartPage, type Room, typedPassword } from '../support/start-page.ts';
 
-const places = {
-  loginDialog: [478, 470],
-  panel: [900, 780],
-  /** The white mouse on the wallpaper. */
-  wallpaper: [920, 400],
-  filesButton: [144, 781],
-  filesWindow: [400, 440],
+const buttons = {
+  files: [144, 781],
+  veyonMonitoring: [58, 60],
+  veyonDemo: [138, 60],
+  veyonFullScreenDemo: [200, 101],
+  veyonLock: [214, 60],
 } as const satisfies Record<string, Place>;
 
 let room: Room;
-let screen: Screen;
+let printServer: PrintServer;
+let teacher: Desk;
+let pupil: Desk;
+let pupilPassword: string;
+
+const image = (): string => join(room.directory, 'images/classroom/current');
 
 beforeAll(async () => {
-  room = await followStartPage('classroom', { memoryMiB: 1024, screen: true });
-  await room.lab.power('n2', 'off'); // it would take half of the CPUs
-  screen = await lookAt(room.lab, 'n1');
+  const settings = `veyon: true\nprinter: ${printerAddress}\n`;
+  room = await followStartPage('classroom', { memoryMiB: 1024, screen: true }, settings);
+  printServer = await startPrintServer(room.lab, join(image(), 'root'));
+  teacher = await Desk.at(room, 'n1');
+  pupil = await Desk.at(room, 'n2');
+  pupilPassword = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1] ?? '';
 }, 3_600_000);
 
 afterAll(async () => {
-  await screen?.savePng(join(room.lab.directory, 'last.png'));
-  screen?.leave();
-  await room?.lab.down();
+  try {
+    for (const desk of [teacher, pupil]) await desk?.leave();
+  } finally {
+    await room?.lab.down();
+  }
 });
-
-/** Waits until the position turns white or light grey; the wallpapers are dark. */
-async function appears(place: keyof typeof places): Promise<void> {
-  await expect
-    .poll(() => screen.brightness(places[place]), { timeout: 400_000, interval: 2000, message: place })
-    .toBeGreaterThan(200);
-}
 
 /** Returns the megabytes that the server has sent to n1. */
 async function sent(): Promise<number> {
   return Math.round(Number(await room.lab.exec('cat', ['/sys/class/net/labtap0/statistics/tx_bytes'])) / 1e6);
 }
 
-it('lets a user log in to a desktop with the home from the server', async () => {
-  await appears('loginDialog');
+it('lets a teacher log in to a desktop with the home from the server', async () => {
+  await teacher.appears('loginDialog');
   const [booted, began] = [await sent(), Date.now()];
-  await screen.press([...'ann', 'tab']);
-  // The dialog clears the password field after checking the name, with no visible sign, so retry.
-  const home = join(room.directory, 'shared/home/ann');
-  for (let tries = 0; tries < 3 && !existsSync(join(home, '.Xauthority')); tries++) {
-    await delay(5000);
-    await screen.press([...typedPassword, 'ret']);
-    for (let second = 0; second < 60 && !existsSync(join(home, '.Xauthority')); second++) await delay(1000);
-  }
-  await appears('panel');
-  await appears('wallpaper');
+  await teacher.logIn('ann', typedPassword);
   const [loggedIn, seconds] = [await sent(), Math.round((Date.now() - began) / 1000)];
-  expect(statSync(join(home, '.config')).uid).toBe(statSync(home).uid);
+  expect(statSync(join(teacher.home, '.config')).uid).toBe(statSync(teacher.home).uid);
 
-  const said = farm(
-    room.directory,
-    'ssh',
-    'n1',
-    '--',
-    'cat /proc/meminfo; systemctl is-system-running || true; ps -u ann -o comm=',
-  );
+  const said = teacher.asRoot('cat /proc/meminfo; systemctl is-system-running || true; ps -u ann -o comm=');
   const mebibytes = (name: string): number => Math.round(Number(new RegExp(`${name}: +(\\d+)`).exec(said)?.[1]) / 1024);
-  expect(said).toMatch(/^n1: running$/m);
-  expect(said).toMatch(/^n1: xfwm4$/m);
+  expect(said).toMatch(/^running$/m);
+  expect(said).toMatch(/^xfwm4$/m);
   expect(mebibytes('SwapTotal')).toBeGreaterThan(0);
   expect(mebibytes('MemAvailable')).toBeGreaterThan(500);
-  const image = join(room.directory, 'images/classroom/current');
-  const { root } = JSON.parse(readFileSync(join(image, 'manifest.json'), 'utf8'));
+  const { root } = JSON.parse(readFileSync(join(image(), 'manifest.json'), 'utf8'));
   console.log(
-    `image: ${Math.round(root.bytes / 1e6)} MB, packed ${Math.round(statSync(join(image, 'root.squashfs')).size / 1e6)} MB`,
+    `image: ${Math.round(root.bytes / 1e6)} MB, packed ${Math.round(statSync(join(image(), 'root.squashfs')).size / 1e6)} MB`,
   );
   console.log(
     `sent to a PC: ${booted} MB until the login dialog, ${loggedIn - booted} MB for a first login, which took ${seconds} s`,
@@ -85,9 +74,75 @@ it('lets a user log in to a desktop with the home from the server', async () => 
   );
 });
 
+it('lets a pupil log in with the password on the slip', async () => {
+  await pupil.logIn('jmueller', pupilPassword);
+  expect(pupil.asRoot('ps -u jmueller -o comm=')).toMatch(/^xfwm4$/m);
+});
+
 it('opens the home directory with a click', async () => {
-  await screen.click(places.filesButton);
-  await appears('filesWindow');
-  await delay(15_000); // only for the screenshot: the icons appear after the window
-  if (process.env['UPDATE_GOLDEN'] === '1') await screen.savePng(join(top, 'docs', 'classroom.png'));
+  await teacher.screen.click(buttons.files);
+  await teacher.appears('filesWindow');
+  if (process.env['UPDATE_GOLDEN'] !== '1') return;
+  await delay(15_000); // the icons appear after the window
+  await teacher.screen.savePng(join(top, 'docs', 'classroom.png'));
+});
+
+it("shows the pupil's screen to the teacher", async () => {
+  teacher.open('veyon-master');
+  await teacher.appears('veyonWindow');
+  await teacher.disappears('watchedFilesWindow');
+  await teacher.appears('watchedPanel');
+  await teacher.appears('watchedWallpaper');
+  await pupil.screen.click(buttons.files);
+  await teacher.appears('watchedFilesWindow');
+  pupil.run('thunar --quit');
+  await teacher.disappears('watchedFilesWindow');
+});
+
+it("lets the teacher lock and unlock the pupil's screen", async () => {
+  await teacher.screen.click(buttons.veyonLock);
+  await pupil.disappears('panel');
+  await pupil.appears('padlock');
+  await teacher.screen.click(buttons.veyonLock);
+  await pupil.appears('panel');
+});
+
+it("shows the teacher's screen to the pupil", async () => {
+  await teacher.screen.click(buttons.veyonDemo);
+  await teacher.appears('veyonDemoMenu');
+  await teacher.screen.click(buttons.veyonFullScreenDemo);
+  await pupil.appears('veyonWindow');
+  await teacher.screen.click(buttons.veyonMonitoring);
+  await pupil.disappears('veyonWindow');
+});
+
+it("keeps the teacher's key from the pupil, and from root on the pupil's PC", () => {
+  const read = `cat /home/.veyon-keys/private/${statSync(teacher.home).uid}/key 2>&1 || true`;
+  expect(teacher.run(read)).toContain('BEGIN PRIVATE KEY');
+  expect(pupil.run(read)).toContain('Permission denied');
+  expect(pupil.asRoot(read)).toContain('Permission denied');
+  expect(pupil.run('veyon-cli feature start n1 ScreenLock 2>&1 || true')).toContain('Failed to initialize credentials');
+});
+
+it("prints the pupil's page on a CUPS server", async () => {
+  await expect.poll(() => pupil.run('lpstat -d'), patiently).toContain('destination: printer');
+  pupil.run('echo A tree has leaves. | lp');
+  await expect.poll(() => printServer.completedJobs(), patiently).toMatch(/^paper-1 +jmueller /);
+  expect(await printServer.printedText()).toContain('A tree has leaves.');
+});
+
+it("unlocks the pupil's own screen lock with the password", async () => {
+  pupil.run('xflock4');
+  await pupil.disappears('panel');
+  await pupil.screen.press(['shift']);
+  await pupil.appears('unlockDialog');
+  await pupil.type(pupilPassword, 'ret');
+  await pupil.appears('panel');
+});
+
+it('has ZIP files and fonts for Chinese and Arabic names', () => {
+  expect(pupil.run('touch 王伟 محمد && zip -qm names 王伟 محمد && unzip -q names -d names && ls names')).toBe(
+    'محمد\n王伟\n',
+  );
+  for (const language of ['zh-cn', 'ar']) expect(pupil.run(`fc-list :lang=${language} family`)).not.toBe('');
 });

@@ -4,7 +4,7 @@
 // image.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { ipv4, mac } from '../../src/base/addresses.ts';
@@ -53,11 +53,12 @@ ip link set eth1 down
 
 /**
  * Follows the guide with `image` instead of `classroom`. Throws at the first command that fails or whose output
- * differs.
+ * differs. `settings` are added to farm.yaml before the PCs boot.
  */
 export async function followStartPage(
   image: string,
   hardware: { readonly memoryMiB: number; readonly screen?: boolean },
+  settings = '',
 ): Promise<Room> {
   makeFarm('shared-image', image);
   const scratch = join(top, '.farm', 'start-test');
@@ -85,9 +86,11 @@ export async function followStartPage(
   try {
     await lab.exec('sh', ['-c', bareServer, 'sh', join(scratch, 'srv')]);
     const reader = new Reader(lab, scratch, image);
-    for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8')))
-      await reader.follow(step);
     const directory = join(scratch, 'srv', 'room');
+    for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'))) {
+      await reader.follow(step);
+      if (step.command.startsWith('farm init ')) appendFileSync(join(directory, 'farm.yaml'), settings);
+    }
     symlinkSync(lab.directory, join(directory, '.lab')); // lets farm ssh find the lab
     return { lab, directory, shown: reader.shown };
   } catch (error) {

@@ -1,0 +1,108 @@
+// A user at a classroom PC of a lab: logs in, looks at the screen, and runs commands in the desktop's session.
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { expect } from 'vitest';
+import { quoted } from '../../src/base/shell.ts';
+import { farm } from './farm-under-test.ts';
+import { lookAt, type Place, type Screen } from './screen.ts';
+import type { Room } from './start-page.ts';
+
+/** Positions that are white or light grey while their window is shown. The wallpapers are dark. */
+const landmarks = {
+  loginDialog: [478, 470],
+  panel: [900, 780],
+  /** The white mouse on the wallpaper. */
+  wallpaper: [920, 400],
+  filesWindow: [400, 440],
+  unlockDialog: [460, 340],
+  /** The padlock of a screen that the teacher has locked. */
+  padlock: [640, 480],
+  veyonWindow: [1100, 400],
+  veyonDemoMenu: [443, 135],
+  /** Places in Veyon's picture of the only other PC. */
+  watchedPanel: [400, 645],
+  watchedWallpaper: [645, 367],
+  watchedFilesWindow: [70, 400],
+} as const satisfies Record<string, Place>;
+type Landmark = keyof typeof landmarks;
+
+const minLightBrightness = 200;
+export const patiently = { timeout: 400_000, interval: 2000 };
+
+export class Desk {
+  readonly screen: Screen;
+  private readonly room: Room;
+  private readonly pc: string;
+  private user = 'nobody';
+
+  private constructor(room: Room, pc: string, screen: Screen) {
+    this.room = room;
+    this.pc = pc;
+    this.screen = screen;
+  }
+
+  /** After a PC was powered off, call this again. */
+  static async at(room: Room, pc: string): Promise<Desk> {
+    return new Desk(room, pc, await lookAt(room.lab, pc));
+  }
+
+  /** The user's home, as it is seen on the server. */
+  get home(): string {
+    return join(this.room.directory, 'shared/home', this.user);
+  }
+
+  async appears(landmark: Landmark): Promise<void> {
+    await expect.poll(() => this.isLight(landmark), { ...patiently, message: landmark }).toBe(true);
+  }
+
+  async disappears(landmark: Landmark): Promise<void> {
+    await expect.poll(() => this.isLight(landmark), { ...patiently, message: landmark }).toBe(false);
+  }
+
+  private async isLight(landmark: Landmark): Promise<boolean> {
+    return (await this.screen.brightness(landmarks[landmark])) > minLightBrightness;
+  }
+
+  /** Types small letters, digits and hyphens, and then presses `key`. */
+  async type(text: string, key: 'tab' | 'ret'): Promise<void> {
+    await this.screen.press([...[...text].map((character) => (character === '-' ? 'minus' : character)), key]);
+  }
+
+  /** Resolves when the desktop is drawn. */
+  async logIn(user: string, password: string): Promise<void> {
+    this.user = user;
+    await this.appears('loginDialog');
+    await this.type(user, 'tab');
+    // The dialog clears the password field after checking the name, with no visible sign, so retry.
+    for (let tries = 0; tries < 3 && (await this.isLight('loginDialog')); tries++) {
+      await delay(5000);
+      await this.type(password, 'ret');
+      for (let second = 0; second < 60 && (await this.isLight('loginDialog')); second++) await delay(1000);
+    }
+    await this.appears('panel');
+    await this.appears('wallpaper');
+  }
+
+  /** Runs a shell command as root, and returns its output. Throws if it fails. */
+  asRoot(line: string): string {
+    return farm(this.room.directory, 'ssh', this.pc, '--', line).replace(new RegExp(`^${this.pc}: `, 'gm'), '');
+  }
+
+  /** Runs a shell command in the user's home and desktop, and returns its output. Throws if it fails. */
+  run(line: string): string {
+    const session = 'LANG=C.UTF-8 DISPLAY=:0 DBUS_SESSION_BUS_ADDRESS=unix:path=/run/user/$(id -u)/bus';
+    const script = quoted(`cd && export ${session} && ${line}`);
+    return this.asRoot(`setpriv --reuid ${this.user} --regid ${this.user} --init-groups --reset-env sh -c ${script}`);
+  }
+
+  /** Starts a program of the desktop. */
+  open(program: string): void {
+    this.run(`setsid --fork ${program} </dev/null >/dev/null 2>&1`);
+  }
+
+  /** Keeps a picture of the screen in the lab's directory. */
+  async leave(): Promise<void> {
+    await this.screen.savePng(join(this.room.lab.directory, `${this.pc}.png`));
+    this.screen.leave();
+  }
+}
