@@ -140,6 +140,7 @@ class Reader {
     const switchOn = (pc: string) => () => this.lab.power(pc, 'on');
     const waiting = new Map<RegExp, () => unknown>([
       [/^Let the PCs .*\[y\/N\]/m, press('n\r')],
+      [/^Seal the farm.*\[y\/N\]/m, press('n\r')],
       [/^Give .*\[y\/N\]/m, press('y\r')],
       [/^Start .*\[y\/N\]/m, press('y\r')],
       [/^Password for \w+: /m, press(`${typedPassword}\r`)],
