@@ -1,4 +1,4 @@
-// Follows docs/getting-started/classroom.md verbatim, and then a lesson on two PCs of 1 GB. Each test is a step, which
+// Follows docs/getting-started/classroom.md verbatim, and then a lesson on two sealed PCs of 1 GB. Each test is a step, which
 // leaves teacher and pupil logged in. Prints the figures for docs/benchmarks.md. UPDATE_GOLDEN=1 retakes the README
 // screenshot.
 import { readFileSync, statSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Desk, patiently } from '../support/desk.ts';
-import { top } from '../support/farm-under-test.ts';
+import { farm, top } from '../support/farm-under-test.ts';
 import { type PrintServer, printerAddress, startPrintServer } from '../support/print-server.ts';
 import type { Place } from '../support/screen.ts';
 import { followStartPage, type Room, typedPassword } from '../support/start-page.ts';
@@ -29,7 +29,7 @@ const image = (): string => join(room.directory, 'images/classroom/current');
 
 beforeAll(async () => {
   const settings = `veyon: true\nprinter: ${printerAddress}\n`;
-  room = await followStartPage('classroom', { memoryMiB: 1024, screen: true }, settings);
+  room = await followStartPage('classroom', { memoryMiB: 1024, screen: true }, { settings, sealed: true });
   printServer = await startPrintServer(room.lab, join(image(), 'root'));
   teacher = await Desk.at(room, 'n1');
   pupil = await Desk.at(room, 'n2');
@@ -38,7 +38,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   try {
-    for (const desk of [teacher, pupil]) await desk?.leave();
+    for (const desk of new Set([teacher, pupil])) await desk?.leave();
   } finally {
     await room?.lab.down();
   }
@@ -77,6 +77,24 @@ it('lets a teacher log in to a desktop with the home from the server', async () 
 it('lets a pupil log in with the password on the slip', async () => {
   await pupil.logIn('jmueller', pupilPassword);
   expect(pupil.asRoot('ps -u jmueller -o comm=')).toMatch(/^xfwm4$/m);
+});
+
+it('hands a folder out and collects it', async () => {
+  teacher.run('mkdir trees && echo Draw a tree. >trees/task.txt');
+  expect(farm(room.directory, 'user', 'hand-out', 'ann', '7a', 'trees')).toContain('1 of 1 pupil');
+  await expect.poll(() => pupil.run('cat Handouts/ann/trees/task.txt || true'), patiently).toContain('Draw a tree.');
+  pupil.run('echo An oak. >Handouts/ann/trees/answer.txt');
+  farm(room.directory, 'user', 'collect', 'ann', '7a', 'trees');
+  const answer = 'cat Collected/class-7a/trees/jmueller/answer.txt || true';
+  await expect.poll(() => teacher.run(answer), patiently).toContain('An oak.');
+});
+
+it('lets the pupil change the password', () => {
+  const changed = 'oak-and-birch-7';
+  expect(pupil.run(`printf '%s\\n' ${pupilPassword} ${changed} ${changed} | passwd 2>&1`)).toContain(
+    'updated successfully',
+  );
+  pupilPassword = changed;
 });
 
 it('opens the home directory with a click', async () => {
@@ -145,4 +163,21 @@ it('has ZIP files and fonts for Chinese and Arabic names', () => {
     'محمد\n王伟\n',
   );
   for (const language of ['zh-cn', 'ar']) expect(pupil.run(`fc-list :lang=${language} family`)).not.toBe('');
+});
+
+it('opens Firefox at the next PC after the plug was pulled', async () => {
+  // Firefox writes this symlink, with its address and pid, once it has the lock on its profile.
+  const holder = 'find .mozilla .config/mozilla -name lock -type l -printf "%l\\n" 2>/dev/null; true';
+  pupil.open('firefox-esr');
+  await expect.poll(() => pupil.run(holder), patiently).toMatch(/:\+\d+/);
+  const before = pupil.run(holder);
+  pupil.screen.leave();
+  await room.lab.power('n2', 'off');
+
+  teacher.asRoot('loginctl terminate-user ann');
+  pupil = teacher;
+  await pupil.logIn('jmueller', pupilPassword);
+  pupil.open('firefox-esr');
+  await expect.poll(() => pupil.run(holder).replace(before, ''), patiently).toMatch(/:\+\d+/);
+  expect(farm(room.directory, 'status')).toContain('Sealed.');
 });

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
 import { mac } from '../../src/base/addresses.ts';
 import { tunnelAddress } from '../../src/cluster/tunnel.ts';
+import { hashPassword } from '../../src/farm/users/passwords.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { itInLongForm } from '../support/long-form.ts';
@@ -43,6 +44,7 @@ beforeAll(async () => {
     default: { console_login: true, shared },
     ram: { console_login: true, shared, root: 'ram' },
   });
+  text.set('users', { ann: { uid: 1001, password: hashPassword('secret-ann') } });
   text.set('nodes', {
     n1: { id: 1, mac: macs.n1, ip: '10.11.0.11' },
     n2: { id: 2, mac: macs.n2, ip: '10.11.0.12', profile: 'ram' },
@@ -81,6 +83,32 @@ describe('a sealed farm', () => {
     });
     expect(wire.includes('clearclear')).toBe(true);
     expect(wire.includes('top secret')).toBe(false);
+  });
+
+  it('opens a home on one node from login to logout, and to the user’s job on the other', async () => {
+    const asAnn = (line: string) => `setpriv --reuid ann --regid ann --init-groups sh -c '${line}' 2>&1`;
+    const read = `${asAnn('cat /home/ann/diary')} || true`;
+    const logIn = (line: string) =>
+      `cd /; echo secret-ann | setpriv --reuid nobody --regid nogroup --clear-groups su - ann -c '${line}'`;
+    await waitForNodes(
+      directory,
+      ['n1', 'n2'],
+      ({ agent }) => agent?.takesJobs === true && agent.counts.alive === 1,
+      180,
+    );
+    const wire = await captured(async () => {
+      await onConsole(lab, 'n1', logIn('echo dear diary >diary; setsid -f sleep 1000 >/dev/null 2>&1'));
+      const job = 'until [ -e /tmp/go ]; do :; done; tr a-z A-Z </home/ann/diary';
+      await onConsole(lab, 'n1', `(${asAnn(`mosrun -2 sh -c "${job}"`)} >/tmp/said &)`);
+      await onConsole(lab, 'n1', "until mps -e | grep -E ' 2 .* sh'; do sleep 1; done; touch /tmp/go", 180);
+      await onConsole(lab, 'n1', "until grep 'DEAR DIARY' /tmp/said; do sleep 1; done");
+    });
+    expect(['secret-ann', 'dear diary', '/tmp/go'].filter((text) => wire.includes(text))).toEqual([]);
+    expect(await onConsole(lab, 'n2', read)).toContain('Permission denied');
+    expect(await onConsole(lab, 'n2', `${asAnn('cat /mfs/1/home/ann/diary')} || true`)).not.toContain('dear diary');
+    await onConsole(lab, 'n1', 'pkill -u ann');
+    await expect.poll(() => readFileSync(lab.serveLog, 'utf8'), { timeout: 90_000 }).toContain('"user.logout"');
+    expect(await onConsole(lab, 'n1', `echo 3 >/proc/sys/vm/drop_caches; ${read}`)).toContain('Permission denied');
   });
 
   it('passes a lock from one node to a waiting one', async () => {

@@ -28,7 +28,7 @@ it('persists the interface address for ifupdown', async () => {
   expect(addresses.toString()).toMatch(/^eth1 +\w+ +10\.11\.0\.1\/24 *\n$/);
 });
 
-it('lets a pupil log in with the printed password, to a home directory that jobs on the other PC also see', async () => {
+it('lets a pupil log in with the printed password, use the home from a job on the other PC, and change the password', async () => {
   const password = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1];
   const hash = loadFarm(room.directory).users.find(({ name }) => name === 'jmueller')?.password ?? 'none';
   await expect
@@ -44,6 +44,13 @@ it('lets a pupil log in with the printed password, to a home directory that jobs
     await pupil.sees(/jmueller@n1:.*\$ /);
     pupil.type('cp /tmp/task.txt . && runon n2 sh -c "tr a-z A-Z <task.txt | tee answer.txt"; echo "ended with $?"');
     await pupil.sees(/DRAW A TREE\.\s+ended with 0/);
+    // The other PC has the old hash in its cache.
+    on('n2', 'getent shadow jmueller');
+    pupil.type(`printf '%s\\n' ${password} oak-and-birch oak-and-birch | passwd`);
+    await pupil.sees(/password updated successfully/);
+    const logIn =
+      'echo oak-and-birch | setpriv --reuid nobody --regid nogroup --clear-groups su jmueller -c whoami 2>&1';
+    expect(on('n2', logIn)).toMatch(/jmueller$/);
   } finally {
     pupil.leave();
   }

@@ -53,12 +53,12 @@ ip link set eth1 down
 
 /**
  * Follows the guide with `image` instead of `classroom`. Throws at the first command that fails or whose output
- * differs. `settings` are added to farm.yaml before the PCs boot.
+ * differs. `settings` are added to farm.yaml before the PCs boot. The farm is sealed only if `sealed` is set.
  */
 export async function followStartPage(
   image: string,
   hardware: { readonly memoryMiB: number; readonly screen?: boolean },
-  settings = '',
+  { settings = '', sealed = false } = {},
 ): Promise<Room> {
   makeFarm('shared-image', image);
   const scratch = join(top, '.farm', 'start-test');
@@ -85,7 +85,7 @@ export async function followStartPage(
   });
   try {
     await lab.exec('sh', ['-c', bareServer, 'sh', join(scratch, 'srv')]);
-    const reader = new Reader(lab, scratch, image);
+    const reader = new Reader(lab, scratch, image, sealed);
     const directory = join(scratch, 'srv', 'room');
     for (const step of documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'))) {
       await reader.follow(step);
@@ -104,9 +104,11 @@ class Reader {
   private readonly lab: Lab;
   private readonly scratch: string;
   private readonly image: string;
+  private readonly sealed: boolean;
   private cwd: string;
 
-  constructor(lab: Lab, scratch: string, image: string) {
+  constructor(lab: Lab, scratch: string, image: string, sealed: boolean) {
+    this.sealed = sealed;
     this.lab = lab;
     this.scratch = scratch;
     this.image = image;
@@ -140,7 +142,7 @@ class Reader {
     const switchOn = (pc: string) => () => this.lab.power(pc, 'on');
     const waiting = new Map<RegExp, () => unknown>([
       [/^Let the PCs .*\[y\/N\]/m, press('n\r')],
-      [/^Seal the farm.*\[y\/N\]/m, press('n\r')],
+      [/^Seal the farm.*\[y\/N\]/m, press(this.sealed ? 'y\r' : 'n\r')],
       [/^Give .*\[y\/N\]/m, press('y\r')],
       [/^Start .*\[y\/N\]/m, press('y\r')],
       [/^Password for \w+: /m, press(`${typedPassword}\r`)],
