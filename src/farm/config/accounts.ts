@@ -4,8 +4,8 @@ import { didYouMean, type ValidationIssue } from '../../base/validation-errors.t
 import type { AccountStatus } from './account-status.ts';
 import { parseSize } from './quantities.ts';
 import { publicKeyProblem } from './ssh-keys.ts';
-import { firstId, isReservedId, lastId } from './user-ids.ts';
 import { classesOf, classGroups, labelSchema, type SchoolClass, type SchoolRecord } from './users/classes.ts';
+import { firstId, isReservedId, lastId } from './users/user-ids.ts';
 
 /** The `users_from_server` setting: which server accounts are copied to nodes. */
 export interface ServerUsers {

@@ -5,7 +5,7 @@ import { shadowFields, shadowStatus } from './account-status.ts';
 import type { ServerUsers } from './accounts.ts';
 import { accountNameSchema, type Group, pathSchema, type UserAccount } from './accounts.ts';
 import type { Farm } from './farm.ts';
-import { firstId, isReservedId, lastId } from './user-ids.ts';
+import { firstId, isReservedId, lastId } from './users/user-ids.ts';
 
 const range = z.string({ error: 'expected numbers of users such as 1000-59999' }).transform((text, context) => {
   const [, first = '', last = ''] = /^(\d{1,10})-(\d{1,10})$/.exec(text) ?? [];

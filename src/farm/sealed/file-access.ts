@@ -2,7 +2,7 @@
 import type { Access, User } from '../../nfs/access.ts';
 import type { CallerCheck } from '../../nfs/exports.ts';
 import type { Farm } from '../config/farm.ts';
-import { isUserId } from '../config/user-ids.ts';
+import { isUserId } from '../config/users/user-ids.ts';
 import type { Logins } from './seal.ts';
 
 type Accounts = Pick<Farm, 'users' | 'groups'>;

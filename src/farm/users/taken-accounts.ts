@@ -2,8 +2,8 @@
 import type { Group, UserAccount } from '../config/accounts.ts';
 import type { Farm } from '../config/farm.ts';
 import { withAccounts } from '../config/server-account-files.ts';
-import { firstId } from '../config/user-ids.ts';
 import type { SchoolClass } from '../config/users/classes.ts';
+import { firstId } from '../config/users/user-ids.ts';
 import { imageAccounts } from '../published/file-owners.ts';
 import { archivedHomes } from './archive.ts';
 import { homesPath, orphanedHomes } from './homes.ts';
