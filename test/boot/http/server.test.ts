@@ -285,6 +285,7 @@ describe('a request over HTTP', () => {
         isEncrypted: false,
         method: 'POST',
         path: '/a b/c',
+        port: expect.any(Number),
         query: new URLSearchParams('x=1&y=/'),
         client: '127.0.0.1',
         body: Buffer.from('hello'),
