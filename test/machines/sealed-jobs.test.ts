@@ -13,9 +13,9 @@ beforeAll(async () => {
 afterAll(() => nodes?.end());
 
 /** `paused` prints its pid into `pid`, waits for the file `go`, and then prints its uid. */
-const prelude = /* bash */ `cd "$(mktemp -d)"; chmod 777 .
-paused='open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go"; print "$<\\n"'
-as() { uid=$1; shift; setpriv --reuid=$uid --regid=$uid --clear-groups "$@"; }
+const prelude = /* bash */ `cd "$(mktemp -d)" || exit; chmod 777 .
+export paused='open P, ">pid.new"; print P $$; close P; rename "pid.new", "pid"; select undef, undef, undef, 0.02 until -e "go"; print "$<\\n"'
+as() { uid=$1; shift; setpriv --reuid="$uid" --regid="$uid" --clear-groups "$@"; }
 waiting() { until [ -e pid ]; do sleep 0.02; done; cat pid; }
 `;
 const run = (script: string): Promise<string> => nodes.run(prelude + script);

@@ -26,7 +26,13 @@ const callers = {
 type Caller = keyof typeof callers;
 
 /** Returns who can read an object on a node where only ann is logged in. */
-function readers(sharedPath: string | undefined, uid: number, gid: number, mode: number, node = 'n1'): readonly string[] {
+function readers(
+  sharedPath: string | undefined,
+  uid: number,
+  gid: number,
+  mode: number,
+  node = 'n1',
+): readonly string[] {
   const check = new CallerChecks(farm, new Map([['n1', [1001]]])).of(node, sharedPath, access);
   const object = { kind: 'file', uid, gid, mode } as Attributes;
   return (Object.keys(callers) as Caller[]).filter((name) => {
@@ -43,7 +49,13 @@ describe('in a shared path', () => {
     ['a private file of an absent user', 1002, 1002, 0o660, []],
     ['a public file of an absent user', 1002, 1002, 0o644, anns],
     ['a private file of a removed user', 1003, 1003, 0o600, []],
-    ['the folder of a group with a logged-in member', 0, 2001, 0o070, ['ann', 'root', 'a daemon, with all groups', 'the agent']],
+    [
+      'the folder of a group with a logged-in member',
+      0,
+      2001,
+      0o070,
+      ['ann', 'root', 'a daemon, with all groups', 'the agent'],
+    ],
     ['the folder of another group', 0, 2002, 0o070, ['root']],
   ])('%s has exactly these readers', (_, uid, gid, mode, expected) => {
     expect(readers('/home', uid, gid, mode)).toEqual(expected);

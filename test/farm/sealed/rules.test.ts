@@ -6,7 +6,10 @@ import type { NodeSeal } from '../../../src/farm/machines/seal-status.ts';
 import { admit } from '../../../src/farm/sealed/admission.ts';
 
 const farmWith = (lines: string) =>
-  parseFarm(`name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, range: 10.11.0.11-10.11.0.99 } }\n${lines}\n`, '/farm');
+  parseFarm(
+    `name: lab\nnetworks: { main: { interface: eth1, address: 10.11.0.1/24, range: 10.11.0.11-10.11.0.99 } }\n${lines}\n`,
+    '/farm',
+  );
 
 describe('a machine that asks for a tunnel', () => {
   it.each([
@@ -28,8 +31,13 @@ it('farm.yaml with `sealed` and `batch` is refused, naming both', () => {
 });
 
 describe('farm doctor', () => {
-  const node = (id: number, seal: NodeSeal) => ({ name: `n${id}`, id, address: `10.11.0.${id}`, stage: 'up', seal }) as const;
-  const fine: SealFacts = { missingPackages: [], oldImages: [], status: { nodes: [node(1, { attested: true, secureBoot: true })] } };
+  const node = (id: number, seal: NodeSeal) =>
+    ({ name: `n${id}`, id, address: `10.11.0.${id}`, stage: 'up', seal }) as const;
+  const fine: SealFacts = {
+    missingPackages: [],
+    oldImages: [],
+    status: { nodes: [node(1, { attested: true, secureBoot: true })] },
+  };
 
   it('says nothing about an unsealed farm', () => {
     expect(sealFindings(farmWith(''), fine)).toEqual([]);
@@ -40,7 +48,11 @@ describe('farm doctor', () => {
   });
 
   it('names everything that is missing', () => {
-    const nodes = [node(1, { attested: false, secureBoot: false }), node(2, { attested: true, secureBoot: false }), node(3, {})];
+    const nodes = [
+      node(1, { attested: false, secureBoot: false }),
+      node(2, { attested: true, secureBoot: false }),
+      node(3, {}),
+    ];
     const facts = { missingPackages: ['wireguard-tools'], oldImages: ['classroom'], status: { nodes } };
     expect(sealFindings(farmWith('sealed: true\nunknown: register'), facts)).toMatchObject([
       { state: 'bad', remedy: 'apt-get install wireguard-tools' },
