@@ -1,6 +1,7 @@
 // Backs up a running farm: first the shared files, one by one, then a point-in-time copy of everything else.
 import { existsSync, lstatSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, systemCode, WireError } from '../base/errors.ts';
 import { type Fields, fields, integer, nonNegative, optionalField, readJson, text, texts } from '../base/fields.ts';
@@ -12,10 +13,12 @@ import {
   backupHolder,
   heldDirectory,
   sharedDirectory,
+  standbyStore,
+  standbySyncLock,
   stateDirectory,
 } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { takeLock } from '../farm/edit/config-lock.ts';
+import { lockHolder, takeLock } from '../farm/edit/config-lock.ts';
 import { holdJournals, holdOtherState, holdPath } from '../farm/roots/backup-hold.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';
 import { runOnServerOrLocally } from '../farm/roots/server-lock.ts';
@@ -43,6 +46,8 @@ export interface BackupOptions {
   readonly init: boolean;
   /** Stops expecting the disks recorded by earlier backups. */
   readonly forgetDisks: boolean;
+  /** A standby's copy does not count as a backup. */
+  readonly isForStandby?: boolean;
   readonly clock: Clock;
   readonly onProgress: OnProgress;
   readonly signal?: AbortSignal;
@@ -66,7 +71,7 @@ export interface BackupReport extends Stored, Pick<DiskSurvey, 'unmounted' | 'em
 }
 
 /** Directories in constant use by many nodes, too large for a point-in-time copy. */
-const sharedEntries: readonly string[] = ['images', 'shared', 'uploads'];
+export const sharedEntries: readonly string[] = ['images', 'shared', 'uploads'];
 
 /** Returns true if the path belongs to the files snapshot rather than the state snapshot. */
 export function isInFilesSnapshot(path: string): boolean {
@@ -76,12 +81,20 @@ export function isInFilesSnapshot(path: string): boolean {
 /** Inventory of the shared paths, which `farm restore` uses to keep their file handles valid. */
 export const seenFile = 'shared-objects';
 
+const syncPollMs = 500;
+
 /** Creates a backup, reusing data stored by interrupted runs. Throws `FarmError` `backup.*`, or the abort reason. */
 export async function backUp(options: BackupOptions): Promise<BackupReport> {
   const { farm, repository, signal } = options;
   const own = backupDirectory(farm.directory);
   makeOwnedDirectory(own, 0o700);
   const lock = join(own, 'lock');
+  // Syncs are so frequent that a nightly backup would often meet one.
+  while (lockHolder(standbySyncLock(farm.directory)) !== undefined) {
+    options.onProgress('wait for the sync of the standby');
+    await delay(syncPollMs);
+    signal?.throwIfAborted();
+  }
   const holder = takeLock(lock);
   if (holder !== undefined)
     throw new FarmError('backup.running', `${holder} is making a backup of this farm`, 'wait until it has finished');
@@ -108,11 +121,12 @@ export async function backUp(options: BackupOptions): Promise<BackupReport> {
     const id = moment.unread.length > 0 && !lacksFiles ? await tagIncomplete(options, moment.id, earlier) : moment.id;
     const parts = files === undefined ? [moment] : [files, moment];
     const unread = [...broken, ...parts.flatMap((part) => part.unread)];
-    recordBackup(
-      farm.directory,
-      { id, time: options.clock.now(), to: repository.location },
-      unread.length + unmounted.length === 0,
-    );
+    if (options.isForStandby !== true)
+      recordBackup(
+        farm.directory,
+        { id, time: options.clock.now(), to: repository.location },
+        unread.length + unmounted.length === 0,
+      );
     const sum = (of: (part: Stored) => number): number => parts.reduce((total, part) => total + of(part), 0);
     return {
       id,
@@ -194,7 +208,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
   const { directory } = options.farm;
   const held = heldDirectory(directory);
   const entries = readdirSync(directory).filter(
-    (entry) => !sharedEntries.includes(entry) && entry !== '.lab' && !entry.startsWith('farm.yaml.lock'),
+    (entry) => ![...sharedEntries, '.lab', standbyStore('')].includes(entry) && !entry.startsWith('farm.yaml.lock'),
   );
   const state = stateDirectory(directory);
   const own = backupDirectory(directory);
@@ -212,6 +226,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     // The batch queue recreates these at startup.
     ...['batch/bin', 'batch/run', 'state/batch/lock', 'state/batch/troubles.json'].map((path) => join(directory, path)),
     ...['cache', 'lock', 'holder', 'last', 'incomplete', 'places', disksFile].map((name) => join(own, name)),
+    standbySyncLock(directory),
   ];
   rmSync(held, { recursive: true, force: true });
   makeOwnedDirectory(held, 0o700); // the server stores journals here, and may run as another user

@@ -184,13 +184,13 @@ export function timeText(time: number): string {
 const noSpacePattern = /: (no space left on device|disk quota exceeded)/i;
 
 /**
- * Extracts a snapshot, or only `paths`, into `stage`; `to` is the final destination. Returns a message per damaged
- * file. Throws `restore.full`.
+ * Extracts a snapshot, or only `paths`, into `stage`; `to` is the final destination, and `flags` are for restic.
+ * Returns a message per damaged file. Throws `restore.full`.
  */
-async function unpack(
+export async function unpack(
   { repository, onProgress, signal }: RestoreSettings,
   id: string,
-  { stage, to }: { readonly stage: string; readonly to: string },
+  { stage, to, flags = [] }: { readonly stage: string; readonly to: string; readonly flags?: readonly string[] },
   step: string,
   paths: readonly string[] = [],
 ): Promise<readonly string[]> {
@@ -205,7 +205,7 @@ async function unpack(
   );
   const { text: help } = await restic(repository, ['restore', '--help'], { signal });
   const keepsHoles = help.includes('--sparse');
-  const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included];
+  const args = ['restore', id, '--json', '--target', stage, ...(keepsHoles ? ['--sparse'] : []), ...included, ...flags];
   const { stderrLines } = await restic(repository, args, { signal }, { stderr: /There were \d+ errors/ }).catch(
     (error: unknown) => {
       throw error instanceof FarmError && error.code === 'backup.full' ? full : error;

@@ -11,6 +11,7 @@ export function findFarmDirectory(explicit: string | undefined, environment: str
   if (named !== undefined && named !== '') {
     const directory = resolve(cwd, named);
     if (existsSync(join(directory, configFile))) return directory;
+    refuseStandby(directory);
     throw new FarmError(
       'farm.missing',
       `there is no ${configFile} in ${directory}`,
@@ -19,6 +20,7 @@ export function findFarmDirectory(explicit: string | undefined, environment: str
   }
   for (let at = resolve(cwd); ; at = dirname(at)) {
     if (existsSync(join(at, configFile))) return at;
+    refuseStandby(at);
     if (dirname(at) === at) break;
   }
   throw new FarmError(
@@ -26,6 +28,11 @@ export function findFarmDirectory(explicit: string | undefined, environment: str
     `no ${configFile} here or in any directory above`,
     'make a farm with: farm init, or name one with -C DIR or FARM_DIR',
   );
+}
+
+function refuseStandby(directory: string): void {
+  if (existsSync(standbyStore(directory)))
+    throw new FarmError('farm.missing', `${directory} is a standby`, 'see its copy with: farm standby status');
 }
 
 export function imagesDirectory(farm: string): string {
@@ -69,6 +76,16 @@ export function backupDirectory(farm: string): string {
 /** Lock held while a backup reads its point-in-time state. Released however the holder exits. */
 export function backupHolder(farm: string): string {
   return join(backupDirectory(farm), 'holder');
+}
+
+/** Lock held by `farm standby sync`. */
+export function standbySyncLock(farm: string): string {
+  return join(backupDirectory(farm), 'standby-lock');
+}
+
+/** On a standby, its copies of the farm. */
+export function standbyStore(farm: string): string {
+  return join(farm, '.standby');
 }
 
 /** Point-in-time journals for a backup, laid out as in `state/`. */
