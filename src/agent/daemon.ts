@@ -29,6 +29,7 @@ import { type Peers, startPeers } from './peers.ts';
 import { reportComposer } from './reports/own-report.ts';
 import { Reporter } from './reports/report.ts';
 import { createCommandRunner } from './reports/run-commands.ts';
+import { TakeOverWatch } from './reports/take-over-watch.ts';
 import { type NodeSeal, openNodeSeal } from './sealed/node-seal.ts';
 import { readNodeConfig } from './settings/openmosix-config.ts';
 import { openState } from './settings/persistent-state.ts';
@@ -82,6 +83,7 @@ export class Agent {
   private membership: Membership | undefined;
   private statusServer: Awaited<ReturnType<typeof serveStatus>> | undefined;
   private reporter: Reporter | undefined;
+  private takeOverWatch: TakeOverWatch | undefined;
   private stopMeasuringSpeed: (() => void) | undefined;
   private peersStarted: Promise<void> | undefined;
   private peers: Peers | undefined;
@@ -146,6 +148,7 @@ export class Agent {
     await Promise.all([
       this.membership?.stop(),
       this.discovery?.stop(),
+      this.takeOverWatch?.close(),
       this.reporter?.sendFinal(shutdownStepTimeoutMs),
       this.state.settled(shutdownStepTimeoutMs),
     ]);
@@ -270,7 +273,9 @@ export class Agent {
       log,
     });
     const applyCpuFeatures = sessionInstructions({ isAdopting: config.adopt !== 'off', log });
-    const onReply = (body: string): void => {
+    const onReply = (body: string, hasStandby: boolean): void => {
+      if (hasStandby) this.takeOverWatch ??= this.watchForTakeOver();
+      this.takeOverWatch?.reported(key.keys[0]);
       runCommands(body);
       void applyCpuFeatures(body);
     };
@@ -282,6 +287,15 @@ export class Agent {
       answered: onReply,
       log,
     });
+  }
+
+  /** A machine that farm has not booted does not depend on its state. */
+  private watchForTakeOver(): TakeOverWatch | undefined {
+    const { booted, serverPort: port, reportInterval: reportIntervalMs, sysrq: trigger } = this.settings;
+    const [, program] = process.argv;
+    if (booted.server === undefined || program === undefined || this.stopping.signal.aborted) return undefined;
+    const settings = { server: booted.server, port, reportIntervalMs, trigger };
+    return new TakeOverWatch(program, settings, this.log);
   }
 
   /** Starts the link, /mfs and migration. If that fails, the node remains a cluster member that runs no jobs. */

@@ -6,6 +6,7 @@ import { readJson } from '../base/fields.ts';
 import { Agent, agentVersion } from './daemon.ts';
 import { openAgentLog } from './log.ts';
 import { isFilesThread, serveFilesThread } from './mfs/files-thread.ts';
+import { isTakeOverThread, runTakeOverThread } from './reports/take-over-watch.ts';
 import { defaultSocketPath, readSettings, usage } from './settings/settings.ts';
 import { fetchAgentStatus, printStatus, readStatus } from './status.ts';
 
@@ -15,6 +16,7 @@ const configErrorStatus = 2;
 /** Calls `onStarted` once the daemon has started or failed to. */
 export function runAgentProgram(onStarted: () => void = () => {}): void {
   if (isFilesThread()) serveFilesThread();
+  else if (isTakeOverThread()) void runTakeOverThread();
   else main(process.argv.slice(2), onStarted).catch(fail);
 }
 

@@ -29,6 +29,7 @@ const commandLoaders: Readonly<Record<string, () => Promise<() => Command>>> = {
   backup: async () => (await import('./server/backup.ts')).backupCommand,
   restore: async () => (await import('./server/restore.ts')).restoreCommand,
   verify: async () => (await import('./server/verify.ts')).verifyCommand,
+  standby: async () => (await import('./server/standby.ts')).standbyCommand,
   'replace-keys': async () => (await import('./server/replace-keys.ts')).replaceKeysCommand,
   dhcp: async () => (await import('./server/dhcp.ts')).dhcpCommand,
   doctor: async () => (await import('./server/doctor.ts')).doctorCommand,

@@ -64,6 +64,11 @@ export function reportKey(farmKey: Buffer): Buffer {
   return derivedKey(farmKey, 'farm report');
 }
 
+/** Returns the key that signs the server's command to reboot after a take-over. */
+export function takeOverKey(farmKey: Buffer): Buffer {
+  return derivedKey(farmKey, 'farm take-over');
+}
+
 /** Returns the key that signs a sealed node's /mfs file handles. */
 export function mfsHandleKey(nodeKey: Buffer): Buffer {
   return derivedKey(nodeKey, 'farm mfs');

@@ -35,6 +35,8 @@ export interface DhcpServerOptions {
   readonly log: Log;
   /** Called for every decided request, after the reply (if any) is sent. */
   readonly observe?: (exchange: DhcpExchange, sourcePort: number) => void;
+  /** Requests are dropped while this returns true. */
+  readonly isPaused?: () => boolean;
   readonly clock: Clock;
 }
 
@@ -185,6 +187,7 @@ class DhcpServer {
   private listen(socket: Socket, port67: boolean): void {
     socket.on('message', (datagram, peer) => {
       this.log.count('received');
+      if (this.options.isPaused?.() === true) return;
       if (peer.port === 0) return this.log.count('garbage'); // no reply can be sent to port 0
       const admission = this.queue.admit(
         datagram,

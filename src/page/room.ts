@@ -128,11 +128,16 @@ export function isReporting(machine: Pick<Machine, 'stage'> | undefined): boolea
   return machine?.stage === 'agent' || machine?.stage === 'up';
 }
 
-export function findProblems({ nodes, faults = [], damagedImages = [] }: FarmStatus, now: number): readonly Problem[] {
+export function findProblems(
+  { nodes, faults = [], damagedImages = [], standby }: FarmStatus,
+  now: number,
+): readonly Problem[] {
   const images = damagedImages.map(
     ({ image, error, hint }): Problem => ({ check: `image ${image}`, state: 'bad', says: error, remedy: hint }),
   );
-  return [...images, ...nodeFindings(nodes, now), ...overlayFindings(faults)];
+  const ofStandby: readonly Problem[] =
+    standby === undefined ? [] : [{ check: 'standby', state: 'warn', says: standby.reason, remedy: standby.hint }];
+  return [...images, ...nodeFindings(nodes, now), ...overlayFindings(faults), ...ofStandby];
 }
 
 function byMessage(troubles: readonly Problem[]): readonly (readonly [string, Problem])[] {

@@ -10,12 +10,14 @@ import { resultsPath } from '../cluster/messages/server/ctl-commands.ts';
 import { loginsPath, pairKeysPath } from '../cluster/messages/server/peers.ts';
 import { reportPath } from '../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, staleNonceStatus } from '../cluster/messages/server/signature.ts';
+import { standbyHeader } from '../cluster/messages/server/take-over.ts';
 import { tunnelAddress } from '../cluster/tunnel.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { Seal } from '../farm/sealed/seal.ts';
+import { termFile } from '../standby/records.ts';
 import { confirmBootKey } from './boot-key.ts';
 import type { NodePasswords } from './passwords/node-passwords.ts';
 import { onLogins, onPairKeys } from './sealed/peer-calls.ts';
@@ -105,7 +107,11 @@ function onPeers({ bootTracker }: NodeCallParts, { path }: HttpRequest, node: No
   return { kind: 'text', text: `${[rank, ...peers].join('\n')}\n` };
 }
 
-function onReport({ bootTracker, actions, clock }: NodeCallParts, request: HttpRequest, node: Node): HttpResponse {
+function onReport(
+  { bootTracker, actions, clock, live }: NodeCallParts,
+  request: HttpRequest,
+  node: Node,
+): HttpResponse {
   const { sessions } = bootTracker;
   const { [signatureHeader]: signature, [nonceHeader]: nonce = '' } = request.headers;
   const body = request.body ?? Buffer.alloc(0);
@@ -127,5 +133,6 @@ function onReport({ bootTracker, actions, clock }: NodeCallParts, request: HttpR
   const report = verdict === 'valid' && answer.kind !== 'error' ? bootTracker.reportOf(node.name) : undefined;
   if (report !== undefined) actions.restoreIfNotBooted(node.name, report.uptime, clock.now());
   actions.note(node.name, 'running', clock.now());
-  return { ...answer, headers };
+  const hasStandby = termFile(live.directory).exists();
+  return { ...answer, headers: hasStandby ? { ...headers, [standbyHeader]: 'yes' } : headers };
 }

@@ -8,6 +8,7 @@ import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest, HttpRoutes } from '../boot/http/server.ts';
 import { menuRequest } from '../boot/search-order.ts';
 import { reportPath } from '../cluster/messages/server/report.ts';
+import { takeOverPath } from '../cluster/messages/server/take-over.ts';
 import { hostLabelPattern } from '../farm/config/farm.ts';
 import type { Images } from '../farm/images/images.ts';
 import { type JobsOptions, jobsPath, onJobs } from '../farm/jobs/jobs.ts';
@@ -25,6 +26,7 @@ import { ctlPath, onCtl } from './ctl.ts';
 import { type NodeCallParts, nodeCallAt, peersPath } from './node-calls.ts';
 import { nodeFile } from './node-files.ts';
 import type { TunnelService } from './sealed/tunnel-service.ts';
+import { onTakeOver } from './take-over-call.ts';
 
 export interface RouteParts extends Omit<NodeCallParts, 'seal'> {
   /** Returns undefined unless the farm is sealed. */
@@ -89,6 +91,8 @@ export function farmRoutes({
   };
 
   const file = async (request: HttpRequest, client: Ipv4): Promise<HttpResponse | undefined> => {
+    if (request.path === takeOverPath)
+      return onTakeOver(live, bootTracker.sessions, client, request.query, clock.now());
     const path = request.path.slice(1);
     const own = isOutsideSeal(request)
       ? undefined

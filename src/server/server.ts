@@ -4,6 +4,8 @@ import type { Ipv4 } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
+import { announceAddress } from '../base/network/announce.ts';
+import { localAddresses } from '../base/network/local-addresses.ts';
 import { neighbourMac } from '../base/network/neighbours.ts';
 import type { Service } from '../base/service.ts';
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
@@ -36,6 +38,9 @@ import { readFarmInWorker } from '../farm/run-in-worker.ts';
 import type { Charge } from '../farm/users/handouts/quota-charges.ts';
 import type { NfsEvent } from '../nfs/exports.ts';
 import type { Page, PageParts } from '../page/page-parts.ts';
+import { serverAddresses } from '../standby/addresses.ts';
+import { standbyFinding } from '../standby/findings.ts';
+import { termFile } from '../standby/records.ts';
 import { pacer } from '../tftp/pacer.ts';
 import type { OverlayFile } from '../tree/graft.ts';
 import { createBootDelivery, trackDhcpReplies } from './boot-delivery.ts';
@@ -68,6 +73,8 @@ export interface FarmServerOptions {
   readonly scriptTemplate: { readonly text: string; readonly origin: string };
   /** Arguments that are added to the kernel command line of all nodes. */
   readonly kernelArgs: readonly string[];
+  /** Returns true while the server must not answer on this NIC. */
+  readonly isMuted?: (nic: string) => boolean;
   readonly openPage: (parts: PageParts) => Page;
   readonly log: Log;
   readonly clock: Clock;
@@ -222,6 +229,7 @@ class FarmServer implements Service {
       tftpPacer,
       http: { chunks: new ChunkCache(clock), turns },
       downloadQueues: [],
+      isMuted: options.isMuted,
       log,
       clock,
     };
@@ -265,10 +273,25 @@ class FarmServer implements Service {
       this.services.push(gateway);
       await gateway.start();
     }
+    this.announceAddresses();
     live.watch();
     this.homeWatch.start();
     live.onPublish((published) => void this.prepareLeases(published));
     await imagesChecked;
+  }
+
+  /** Nodes may have another machine's MAC address for the server. With a standby, the guard decides when to announce. */
+  private announceAddresses(): void {
+    const { directory, log } = this.options;
+    if (termFile(directory).exists()) return;
+    const own = localAddresses();
+    for (const { nic, address } of serverAddresses(this.live.published.farm)) {
+      // DHCP alone also runs on a machine that does not have the address.
+      if (!own.some((each) => each.interface === nic && each.address === address)) continue;
+      const onError = (error: FarmError): void =>
+        log('debug', 'serve.unannounced', { interface: nic, reason: error.message });
+      this.services.push({ name: 'arp', sockets: [], close: announceAddress(nic, address, onError) });
+    }
   }
 
   /** Starts what only nodes may use: on every network, or in a sealed farm inside the tunnels. */
@@ -298,7 +321,10 @@ class FarmServer implements Service {
     const { damaged, misplaced } = this.imageWatch.faults;
     const waiting = new Set(this.shared.downloadQueues.flatMap((queue) => queue.waitingClients()));
     const status = withProgress(this.sealing.describe(this.bootTracker.status()), waiting, this.options.clock.now());
-    return { ...status, faults: [...this.live.faults, ...misplaced], damagedImages: damaged };
+    const finding = standbyFinding(this.options.directory, this.options.clock.now());
+    const standby =
+      finding === undefined || finding.state === 'ok' ? undefined : { reason: finding.says, hint: finding.remedy };
+    return { ...status, faults: [...this.live.faults, ...misplaced], damagedImages: damaged, standby };
   }
 
   /** A booting node has lost its lock state. */

@@ -47,6 +47,7 @@ export interface ServiceContext {
   readonly http: HttpShared;
   /** Each HTTP server adds the queue of its own network port. */
   readonly downloadQueues: DownloadQueue[];
+  readonly isMuted?: ((nic: string) => boolean) | undefined;
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -57,10 +58,20 @@ export interface ServiceContext {
 export type Starter = (network: Network, shared: ServiceContext) => Promise<Service | undefined>;
 
 export const starters: Readonly<Record<Exclude<ServiceName, 'nfs'> | 'ndp', Starter>> = {
-  dhcp: async (network, { live, callbacks, leases, observe, log, clock }) => {
+  dhcp: async (network, { live, callbacks, leases, observe, isMuted, log, clock }) => {
     const { server, link } = network;
     if (!listensForDhcp(network, live.published.farm.networks)) return undefined;
-    return startDhcpServer({ address: server, interface: link.interface, callbacks, leases, observe, log, clock });
+    const isPaused = (): boolean => isMuted?.(link.interface) === true;
+    return startDhcpServer({
+      address: server,
+      interface: link.interface,
+      callbacks,
+      leases,
+      observe,
+      isPaused,
+      log,
+      clock,
+    });
   },
   tftp: async ({ server }, { live, handOut, tftpPacer, log, clock }) => {
     const { tftp } = live.published.farm;

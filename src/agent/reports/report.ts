@@ -5,6 +5,7 @@ import type { Log } from '../../base/log.ts';
 import { maxCommandsBytes } from '../../cluster/messages/server/ctl-commands.ts';
 import { type AgentReport, reportPath } from '../../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, signReport, staleNonceStatus } from '../../cluster/messages/server/signature.ts';
+import { standbyHeader } from '../../cluster/messages/server/take-over.ts';
 
 const responseTimeoutMs = 3000;
 /** Backoff keeps 1,000 nodes from flooding a recovering server. */
@@ -20,8 +21,8 @@ export interface ReporterOptions {
   readonly report: () => AgentReport;
   /** Returns the cluster's key, which signs the reports. */
   readonly key: () => Buffer;
-  /** Receives each response body, which may contain commands. */
-  readonly answered?: (body: string) => void;
+  /** Receives each response body, which may contain commands, and whether the farm has a standby. */
+  readonly answered?: (body: string, hasStandby: boolean) => void;
   readonly log: Log;
 }
 
@@ -82,7 +83,7 @@ export class Reporter {
     if (response.status === staleNonceStatus) response = await post(this.options, response.nonce, timeout, signal);
     this.nonce = response.nonce;
     if (response.status < 200 || response.status >= 300) throw new Error(`the server answered ${response.status}`);
-    this.options.answered?.(response.text);
+    this.options.answered?.(response.text, response.hasStandby);
   }
 
   private schedule(delay: number): void {
@@ -122,6 +123,7 @@ interface ReportResponse {
   readonly status: number;
   readonly nonce: string;
   readonly text: string;
+  readonly hasStandby: boolean;
 }
 
 /**
@@ -162,7 +164,12 @@ function post(
         });
         response.on('error', reject);
         response.on('end', () =>
-          resolve({ status: response.statusCode ?? 0, nonce: String(response.headers[nonceHeader] ?? ''), text }),
+          resolve({
+            status: response.statusCode ?? 0,
+            nonce: String(response.headers[nonceHeader] ?? ''),
+            text,
+            hasStandby: standbyHeader in response.headers,
+          }),
         );
       },
     );

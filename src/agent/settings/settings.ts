@@ -21,6 +21,7 @@ const defaultStateDirectory = '/var/lib/farm/agent';
 const defaultConfigPath = '/etc/openmosix/openmosix.config';
 /** UDP discovery port, adjacent to the cluster port. */
 const defaultHelloPort = 5429;
+const defaultSysrq = '/proc/sysrq-trigger';
 const defaultHpcMount = '/hpc';
 /** Ample for boot.env (six lines) and openmosix.config. */
 const maxEnvFileBytes = 64 * 1024;
@@ -39,7 +40,12 @@ export interface Settings {
   /** From --address; must be in the map. */
   readonly address: Ipv4 | undefined;
   /** Interface and address that the boot used; udev may have renamed the interface since. */
-  readonly booted: { readonly interface: string | undefined; readonly address: Ipv4 | undefined };
+  readonly booted: {
+    readonly interface: string | undefined;
+    readonly address: Ipv4 | undefined;
+    /** The server's address outside any tunnel. */
+    readonly server?: string | undefined;
+  };
   readonly cluster: string;
   readonly clusterPort: number;
   /** Gossip interval in milliseconds. */
@@ -62,6 +68,8 @@ export interface Settings {
   };
   /** Where /hpc is mounted; undefined disables it. */
   readonly hpc: { readonly mountPoint: string; readonly port: number | undefined } | undefined;
+  /** The file through which the agent resets the machine. */
+  readonly sysrq: string;
   /** Host name of this node. */
   readonly name: string;
 }
@@ -90,6 +98,7 @@ export const usage = `Usage: farm-agent [options]                           run 
   --hello-port PORT        UDP port for discovery (${defaultHelloPort})
   --hpc DIRECTORY          mount point of the file API (${defaultHpcMount}); none disables it
   --hpc-port PORT          TCP port on 127.0.0.1 of the file system behind it
+  --sysrq FILE             resets a node that is newer than a standby's copy (${defaultSysrq})
 `;
 
 const options = {
@@ -114,6 +123,7 @@ const options = {
   'hello-port': { type: 'string', default: String(defaultHelloPort) },
   hpc: { type: 'string', default: defaultHpcMount },
   'hpc-port': { type: 'string' },
+  sysrq: { type: 'string', default: defaultSysrq },
 } as const;
 
 /**
@@ -157,7 +167,7 @@ export function readSettings(args: readonly string[]): Settings {
     isSealed,
     interface: values.interface,
     address: values.address === undefined ? undefined : ipv4(values.address),
-    booted: { interface: boot.get('FARM_INTERFACE'), address: parseIpv4(boot.get('FARM_ADDRESS') ?? '') },
+    booted: bootedFrom(boot),
     cluster,
     clusterPort: parsePositiveInteger('--cluster-port', values['cluster-port'], 65535),
     interval: parsePositiveInteger('--interval', values.interval, 3_600_000),
@@ -185,6 +195,7 @@ export function readSettings(args: readonly string[]): Settings {
                 ? undefined
                 : parsePositiveInteger('--hpc-port', values['hpc-port'], 65535),
           },
+    sysrq: values.sysrq,
     name: hostname(),
   };
 }
@@ -193,6 +204,14 @@ function discoveryMode(isSealed: boolean, isRequested: boolean, map: string | un
   if (isSealed) return 'never'; // it needs a key that all nodes share
   if (isRequested) return 'always';
   return map === undefined ? 'fallback' : 'never'; // an explicit --map must exist and be valid
+}
+
+function bootedFrom(boot: ReadonlyMap<string, string>): Settings['booted'] {
+  return {
+    interface: boot.get('FARM_INTERFACE'),
+    address: parseIpv4(boot.get('FARM_ADDRESS') ?? ''),
+    server: (boot.get('FARM_PUBLIC_SERVER') ?? boot.get('FARM_SERVER'))?.split(':')[0],
+  };
 }
 
 function parsePositiveInteger(name: string, text: string, max: number): number {

@@ -71,6 +71,13 @@ export function arpProbe(ownMac: Mac, address: Ipv4): Buffer {
   return frame;
 }
 
+/** Builds a request from and for `address`, which updates the ARP caches that have it. */
+export function arpAnnouncement(ownMac: Mac, address: Ipv4): Buffer {
+  const frame = arpProbe(ownMac, address);
+  ipv4Bytes(address).copy(frame, 28);
+  return frame;
+}
+
 /** Returns the sender of an ARP reply, or undefined for any other frame. */
 export function arpSender(frame: Buffer): { readonly address: Ipv4; readonly mac: Mac } | undefined {
   if (frame.length < frameBytes || !frame.subarray(14, 20).equals(arpHeader) || frame.readUInt16BE(20) !== 2)

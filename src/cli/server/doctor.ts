@@ -22,6 +22,7 @@ import { missingTunnelPackages } from '../../farm/sealed/wireguard.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
 import { passwordFindings } from '../../farm/users/password-findings.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
+import { standbyFinding } from '../../standby/findings.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
@@ -71,6 +72,7 @@ export function doctorCommand(): Command {
         ...classroomFindings(farm),
         ...queue,
         ...backupFindings(directory, Date.now()),
+        ...[standbyFinding(directory, Date.now()) ?? []].flat(),
       ];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {

@@ -2,7 +2,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
-import { type LogFormat, openLog } from '../../base/log.ts';
+import { type Log, type LogFormat, openLog } from '../../base/log.ts';
 import { passedSockets, registerPassedSockets, unclaimedSockets } from '../../base/network/passed-sockets.ts';
 import { notifyReady } from '../../base/notify.ts';
 import { loadFarm } from '../../farm/config/config.ts';
@@ -10,10 +10,13 @@ import { openPage } from '../../page/page.ts';
 import { RecentLog } from '../../page/recent-log.ts';
 import { startFarmServer } from '../../server/server.ts';
 import { type ServiceName, serviceNames } from '../../server/services.ts';
+import { ServerGuard } from '../../standby/guard.ts';
+import { termFile } from '../../standby/records.ts';
 import { spawnBatchServer } from '../batch/batch-process.ts';
 import { farmDirectory, numberArgument } from '../options.ts';
 import { builtinOverlay, commandPath, pageDirectory, scriptTemplate } from '../package.ts';
 import { programFiles } from '../program-files.ts';
+import { waitForAddresses } from './serve-addresses.ts';
 
 interface ServeOptions {
   readonly only: readonly ServiceName[];
@@ -22,6 +25,7 @@ interface ServeOptions {
   readonly kernelArgs?: string;
   readonly behindNginx?: number;
   readonly batch: boolean;
+  readonly waitForAddress?: boolean;
 }
 
 export function serveCommand(): Command {
@@ -40,6 +44,7 @@ export function serveCommand(): Command {
       numberArgument(1, 65_535),
     )
     .option('--no-batch', 'do not start the batch queue; run farm batch serve separately')
+    .option('--wait-for-address', "wait until this machine has the server's addresses, instead of failing")
     .option('-v, --verbose', 'enable debug logging')
     .action(async (options: ServeOptions, command: Command) => {
       const recentLog = new RecentLog();
@@ -51,48 +56,76 @@ export function serveCommand(): Command {
       const { NOTIFY_SOCKET, PATH } = process.env;
       for (const name of ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES', 'NOTIFY_SOCKET']) delete process.env[name];
       const directory = farmDirectory(command);
-      const hasQueue = options.batch && loadFarm(directory).batch !== undefined;
-      const server = await startFarmServer({
-        directory,
-        only: options.only,
-        behindProxy: options.behindNginx,
-        builtinOverlay,
-        programFiles: programFiles(),
-        scriptTemplate: scriptTemplate(),
-        kernelArgs: options.kernelArgs?.split(/\s+/).filter((arg) => arg !== '') ?? [],
-        openPage: (parts) =>
-          openPage(parts, { files: pageDirectory, command: commandPath, recentLog, log, clock: systemClock }),
-        log,
-        clock: systemClock,
-      });
-      const end = waitForShutdownSignal();
-      const unclaimed = unclaimedSockets();
-      if (unclaimed.length > 0)
-        log('warn', 'serve.sockets-untaken', {
-          sockets: unclaimed,
-          remedy: 'regenerate the units: farm unit --sockets',
-        });
-      log('info', 'serve.ready', { sockets: server.sockets, pid: process.pid });
-      await notifyReady({ NOTIFY_SOCKET, PATH }, `ready, on ${server.sockets.length} sockets`).catch(
-        async (error: unknown) => {
-          await server.close(); // otherwise it would keep serving and ignore signals
-          throw error;
-        },
-      );
-      const logOptions = ['--log-format', options.logFormat, ...(options.verbose === true ? ['--verbose'] : [])];
-      const stopQueue = hasQueue ? spawnBatchServer(directory, logOptions, log) : undefined;
-      const signal = await end;
-      log('info', 'serve.ending', { signal });
+      if (options.waitForAddress === true) await waitForAddresses(loadFarm(directory), log);
+      // With a standby, a signal must not leave a NIC muted.
+      const earlyEnd = termFile(directory).exists() ? waitForShutdownSignal() : undefined;
+      const guard = await ServerGuard.start(directory, log);
       try {
-        await stopQueue?.();
-        await server.close();
-      } catch (error) {
-        log('error', 'serve.ended', { error: errorMessage(error) });
-        process.exitCode = 2;
-        return;
+        await serve(options, { directory, log, recentLog, guard, earlyEnd, notify: { NOTIFY_SOCKET, PATH } });
+      } finally {
+        await guard.close();
       }
-      log('info', 'serve.ended');
     });
+}
+
+interface Started {
+  readonly directory: string;
+  readonly log: Log;
+  readonly recentLog: RecentLog;
+  readonly guard: ServerGuard;
+  readonly earlyEnd: Promise<NodeJS.Signals> | undefined;
+  /** The environment of systemd-notify. */
+  readonly notify: NodeJS.ProcessEnv;
+}
+
+async function serve(
+  options: ServeOptions,
+  { directory, log, recentLog, guard, earlyEnd, notify }: Started,
+): Promise<void> {
+  const hasQueue = options.batch && loadFarm(directory).batch !== undefined;
+  const server = await startFarmServer({
+    directory,
+    only: options.only,
+    behindProxy: options.behindNginx,
+    builtinOverlay,
+    programFiles: programFiles(),
+    scriptTemplate: scriptTemplate(),
+    kernelArgs: options.kernelArgs?.split(/\s+/).filter((arg) => arg !== '') ?? [],
+    isMuted: (nic) => guard.isMuted(nic),
+    openPage: (parts) =>
+      openPage(parts, { files: pageDirectory, command: commandPath, recentLog, log, clock: systemClock }),
+    log,
+    clock: systemClock,
+  });
+  const end = earlyEnd ?? waitForShutdownSignal();
+  const unclaimed = unclaimedSockets();
+  if (unclaimed.length > 0)
+    log('warn', 'serve.sockets-untaken', {
+      sockets: unclaimed,
+      remedy: 'regenerate the units: farm unit --sockets',
+    });
+  log('info', 'serve.ready', { sockets: server.sockets, pid: process.pid });
+  await notifyReady(notify, `ready, on ${server.sockets.length} sockets`).catch(async (error: unknown) => {
+    await server.close(); // otherwise it would keep serving and ignore signals
+    throw error;
+  });
+  const logOptions = ['--log-format', options.logFormat, ...(options.verbose === true ? ['--verbose'] : [])];
+  const stopQueue = hasQueue ? spawnBatchServer(directory, logOptions, log) : undefined;
+  const signal = await Promise.race([end, guard.ended]).catch(async (error: unknown) => {
+    await stopQueue?.();
+    await server.close();
+    throw error;
+  });
+  log('info', 'serve.ending', { signal });
+  try {
+    await stopQueue?.();
+    await server.close();
+  } catch (error) {
+    log('error', 'serve.ended', { error: errorMessage(error) });
+    process.exitCode = 2;
+    return;
+  }
+  log('info', 'serve.ended');
 }
 
 function parseServices(text: string): readonly ServiceName[] {

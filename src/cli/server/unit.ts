@@ -11,6 +11,7 @@ import { backupUnits } from '../../farm/systemd/backup-units.ts';
 import { socketUnits, type UnitFile } from '../../farm/systemd/socket-units.ts';
 import { unitText } from '../../farm/systemd/unit.ts';
 import { installUnits, unitsDirectory } from '../../farm/systemd/unit-install.ts';
+import { termFile } from '../../standby/records.ts';
 import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
 import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
@@ -56,7 +57,7 @@ export function unitCommand(): Command {
     });
 }
 
-function farmCommandLine(): readonly string[] {
+export function farmCommandLine(): readonly string[] {
   return [process.execPath, realpathSync(commandPath)];
 }
 
@@ -73,11 +74,12 @@ function serverUnits(farm: Farm, program: readonly string[], options: UnitOption
   if (user !== undefined && options.install === true) assertUserOwnsFarm(user, farm.directory);
   if (user !== undefined) assertUserHasAccess(user, program, farm.directory);
   const queue = farm.batch === undefined ? [] : [batchUnit(farm, program)];
+  const hasStandby = termFile(farm.directory).exists();
   const hasShadowGroup = /^shadow:/m.test(readFileSync('/etc/group', 'utf8'));
   return [
     {
       name: 'farm.service',
-      text: unitText(farm, { program, user, hasShadowGroup, sockets: sockets.map(({ name }) => name) }),
+      text: unitText(farm, { program, user, hasShadowGroup, hasStandby, sockets: sockets.map(({ name }) => name) }),
     },
     ...sockets,
     ...queue,

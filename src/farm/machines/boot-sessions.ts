@@ -110,6 +110,11 @@ export class BootSessions {
     return nonce;
   }
 
+  /** Returns the keys that the node's agent may have. */
+  keysOf(node: Node): readonly Buffer[] {
+    return [keyOfNode(this.live.key, this.live.published.farm, node), ...this.overlayKeys.of(node)];
+  }
+
   /** Verifies an agent's report and consumes its nonce. */
   verifyReport(node: Node, nonce: string, signature: string, body: Buffer): Verdict {
     const matches = (key: Buffer): boolean => isEqual(signReport(key, nonce, body), signature);

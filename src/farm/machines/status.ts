@@ -72,6 +72,8 @@ export interface FarmStatus {
   readonly faults?: readonly OverlayProblem[];
   /** Images that nodes cannot boot; absent if no server runs. */
   readonly damagedImages?: readonly DamagedImage[];
+  /** Only if a running server's standby needs attention. */
+  readonly standby?: { readonly reason: string; readonly hint: string | undefined } | undefined;
   /** Messages about skipped lines of `state/observed`; only when no server runs. */
   readonly damaged?: readonly string[];
 }

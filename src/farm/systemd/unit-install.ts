@@ -134,7 +134,7 @@ function write(units: readonly UnitFile[], directory: string): readonly string[]
   return units.map(({ name }) => join(directory, name));
 }
 
-function runSystemctl(args: readonly string[], hint: string): void {
+export function runSystemctl(args: readonly string[], hint: string): void {
   const { ok, output } = systemctl(args);
   if (!ok) throw new FarmError('unit.failed', `systemctl ${args.join(' ')} failed: ${output}`, hint);
 }

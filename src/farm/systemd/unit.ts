@@ -11,6 +11,8 @@ export interface UnitOptions {
   readonly sockets?: readonly string[];
   /** True if this machine has the group `shadow`. A unit that names a missing group does not start. */
   readonly hasShadowGroup?: boolean;
+  /** True if the farm has a standby, so that the server mutes NICs and moves addresses. */
+  readonly hasStandby?: boolean;
   /** URL shown by `systemctl status`. */
   readonly doc?: string;
 }
@@ -39,11 +41,11 @@ type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
 
 export function unitText(
   farm: UnitFarm,
-  { program, user, sockets = [], hasShadowGroup = false, doc }: UnitOptions,
+  { program, user, sockets = [], hasShadowGroup = false, hasStandby = false, doc }: UnitOptions,
 ): string {
   const { directory, name } = farm;
   const isSharing = farm.profiles.some(({ shared }) => shared.length > 0);
-  const capabilities = capabilitiesOf(farm, { user, hasSockets: sockets.length > 0, isSharing });
+  const capabilities = capabilitiesOf(farm, { user, hasSockets: sockets.length > 0, isSharing, hasStandby });
   const inTemporary = [directory, ...program].some((path) => /^\/(?:var\/)?tmp\//.test(path));
   // /etc/shadow is also needed to detect disabled accounts. The capabilities granted for shared paths already allow
   // reading it.
@@ -108,10 +110,16 @@ function capabilitiesOf(
     user,
     hasSockets,
     isSharing,
-  }: { readonly user: string | undefined; readonly hasSockets: boolean; readonly isSharing: boolean },
+    hasStandby,
+  }: {
+    readonly user: string | undefined;
+    readonly hasSockets: boolean;
+    readonly isSharing: boolean;
+    readonly hasStandby: boolean;
+  },
 ): readonly string[] {
   const all = [
-    ...(!hasSockets || farm.sealed === true ? networkCapabilities : rawSocketCapabilities),
+    ...(!hasSockets || farm.sealed === true || hasStandby ? networkCapabilities : rawSocketCapabilities),
     ...(user === undefined || isSharing ? fileCapabilities : []),
     ...(isRouter(farm) ? internetCapabilities : []),
     ...(isRouter(farm) && user === undefined ? resolverCapabilities : []),
