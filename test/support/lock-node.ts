@@ -1,7 +1,7 @@
 // A node as the lock server sees it, on an address of its own: lock manager, status monitor and port mapper.
 import type { Ipv4 } from '../../src/base/addresses.ts';
 import type { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
-import { silentLog } from '../../src/base/log.ts';
+import type { Log } from '../../src/base/log.ts';
 import type { Service } from '../../src/base/service.ts';
 import {
   readTestArguments,
@@ -27,6 +27,9 @@ import { mappingsOf } from '../../src/rpc/portmap/mappings.ts';
 import { portmap } from '../../src/rpc/portmap/program.ts';
 import { nullProcedure, type Procedure, type Program, type Transport, voidBody } from '../../src/rpc/program.ts';
 import { startRpcServer } from '../../src/rpc/server.ts';
+
+/** Not that of log.ts, whose pino cannot be bundled into a program for a namespace. */
+const silentLog: Log = () => {};
 
 const transports = ['tcp', 'udp'] as const;
 
