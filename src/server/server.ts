@@ -252,8 +252,7 @@ class FarmServer implements Service {
       this.options.only.includes(name === 'ndp' ? 'dhcp' : name),
     );
     const each = behindProxy === undefined ? wanted : wanted.filter((name) => name !== 'http');
-    // First, so that a sealed farm never answers without its seal.
-    await this.sealing.start();
+    await this.sealing.openTunnels();
     if (wanted.includes('http')) this.services.push(await startLocalPage(this.page, this.shared));
     for (const network of live.published.farm.networks) {
       if (network.link.kind !== 'direct') continue;
@@ -264,6 +263,7 @@ class FarmServer implements Service {
         else this.services.push(service);
       }
     }
+    await this.sealing.start();
     this.nicWatch = watchNics([...this.boundToNic.keys()], (nic) => this.renewDhcp(nic));
     if (behindProxy !== undefined && wanted.includes('http'))
       this.services.push(await startBehindProxy(behindProxy, this.shared));

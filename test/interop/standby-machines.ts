@@ -1,4 +1,5 @@
 // Servers on a switch, in namespaces: each has its own /srv, units and sshd, and a systemctl that only takes notes.
+
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -7,14 +8,16 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { vi } from 'vitest';
+import { isInstalled } from '../../src/base/processes.ts';
 import { ip, makeSpaces, removeNamespaces } from './namespaces.ts';
 
 export const project = fileURLToPath(new URL('../..', import.meta.url));
 export const patiently = { timeout: 45_000 };
 
-/** Returns the directory of a restic that restores in place, which Debian 12 lacks. */
+/** Returns the directory of a restic that restores in place, which Debian 12 lacks, if there is a way to get one. */
 export function recentRestic(): string {
   if (execFileSync('restic', ['restore', '--help']).includes('--overwrite')) return '/usr/bin';
+  if (!isInstalled('micromamba')) return '/usr/bin';
   const prefix = join(project, '.farm', 'restic');
   if (!existsSync(join(prefix, 'bin', 'restic')))
     execFileSync('micromamba', ['create', '-yq', '--prefix', prefix, '--channel', 'conda-forge', 'restic=0.18']);

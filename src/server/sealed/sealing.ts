@@ -36,9 +36,13 @@ export class Sealing implements Service {
     return this.services?.sockets ?? [];
   }
 
+  /** Call this before any service starts, so that a sealed farm never answers without its seal. */
+  async openTunnels(): Promise<void> {
+    if (this.options.live.published.farm.sealed) this.tunnels = await TunnelService.start(this.options);
+  }
+
   async start(): Promise<void> {
     const { live, startServices } = this.options;
-    if (live.published.farm.sealed) this.tunnels = await TunnelService.start(this.options);
     this.services = await startServices();
     live.onPublish(() => {
       this.tunnels?.followFarm();
