@@ -281,7 +281,9 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
     network.cable('two', 'down');
     expect(await one.run(documented('take-over'))).toMatch(/status 0$/);
     expect(await watch.ended).toBe(0);
-    await one.startUnit('farm.service').prints('standby.answering');
+    const successor = one.startUnit('farm.service');
+    await successor.prints('serve.ready');
+    await successor.prints('standby.answering');
     expect((await sealed.nfs().read(file, 0, 100)).data?.toString()).toBe('in the tunnel');
     // A node whose tunnel the copy lacks has to ask outside it.
     expect(await fromServer(spaces.n2, '/take-over?uptime=100&agent=99')).toMatch(/^reboot [0-9a-f]{64}/);

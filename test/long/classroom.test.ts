@@ -13,10 +13,10 @@ import { followStartPage, type Room, typedPassword } from '../support/start-page
 
 const buttons = {
   files: [144, 781],
-  veyonMonitoring: [58, 60],
-  veyonDemo: [138, 60],
-  veyonFullScreenDemo: [200, 101],
-  veyonLock: [214, 60],
+  veyonMonitoring: [58, 96],
+  veyonDemo: [138, 96],
+  veyonFullScreenDemo: [200, 137],
+  veyonLock: [214, 96],
 } as const satisfies Record<string, Place>;
 
 let room: Room;

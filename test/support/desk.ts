@@ -18,9 +18,9 @@ const landmarks = {
   /** The padlock of a screen that the teacher has locked. */
   padlock: [640, 480],
   veyonWindow: [1100, 400],
-  veyonDemoMenu: [443, 135],
+  veyonDemoMenu: [443, 171],
   /** Places in Veyon's picture of the only other PC. */
-  watchedPanel: [400, 645],
+  watchedPanel: [400, 680],
   watchedWallpaper: [645, 367],
   watchedFilesWindow: [70, 400],
 } as const satisfies Record<string, Place>;
