@@ -20,6 +20,8 @@ interface Lease {
   missedProbes: number;
   /** Ticks left until a client that was unreachable itself may take the locks of others. */
   recoveryTicks: number;
+  /** The values of `missedProbes` at the first and the last of a run of requests from clients without a lease. */
+  wanted?: { readonly first: number; readonly last: number } | undefined;
 }
 
 /** `doubtful`: it will soon be known whether the client is still there. */
@@ -29,6 +31,17 @@ export interface LeaseCallbacks {
   /** Returns true while the client holds or waits for a lock. */
   readonly hasLocks: (client: Ipv4) => boolean;
   readonly onExpired: () => void;
+}
+
+/**
+ * Records a request. Nobody probes a client without locks, so it proves its own network by repeating its request, as
+ * clients do every five seconds, while the holder misses a whole probe.
+ */
+function isWantedSteadily(lease: Lease): boolean {
+  const { wanted, missedProbes } = lease;
+  const first = wanted !== undefined && missedProbes - wanted.last <= 2 ? wanted.first : missedProbes;
+  lease.wanted = { first, last: missedProbes };
+  return missedProbes - first >= 2;
 }
 
 export class ClientLeases {
@@ -56,6 +69,7 @@ export class ClientLeases {
     if (lease === undefined) return;
     if (lease.missedProbes > 1) lease.recoveryTicks = probesPerLease + 1;
     lease.missedProbes = 0;
+    lease.wanted = undefined;
     lease.isRenewed = true;
   }
 
@@ -67,8 +81,9 @@ export class ClientLeases {
   stateOf(holder: Ipv4, rival: Ipv4): LeaseState {
     const lease = this.leases.get(holder);
     if (lease === undefined || !lease.answersProbes || lease.missedProbes === 0) return 'valid';
-    const { missedProbes = 0, recoveryTicks = 0 } = this.leases.get(rival) ?? {};
-    const isRivalSteady = missedProbes === 0 && recoveryTicks === 0;
+    const ofRival = this.leases.get(rival);
+    const isRivalSteady =
+      ofRival === undefined ? isWantedSteadily(lease) : ofRival.missedProbes === 0 && ofRival.recoveryTicks === 0;
     return lease.missedProbes >= probesPerLease && isRivalSteady ? 'expired' : 'doubtful';
   }
 

@@ -23,6 +23,12 @@ async function unplug(client: Ipv4, milliseconds = leaseMs): Promise<void> {
   await locks.timers.pass(milliseconds);
 }
 
+/** Repeats the other client's request as Linux does. */
+async function keepAsking(): Promise<string> {
+  for (let tries = 0; tries < 3 && locks.test(two, 1) === 'DENIED_GRACE_PERIOD'; tries++) await locks.timers.pass(5000);
+  return locks.lock(two, 1);
+}
+
 function isFenced(uid = pupil, file = 'file z'): boolean {
   const before = locks.uid;
   locks.uid = uid;
@@ -81,12 +87,20 @@ describe('a holder keeps its lock', () => {
     expect(await locks.lock(two, 1, { block: true })).toBe('BLOCKED');
   });
 
+  it('after a switch failed, against a request that has waited for it', async () => {
+    await unplug(one, 120_000);
+    expect(await locks.lock(two, 1)).toBe('DENIED_GRACE_PERIOD');
+    locks.reachability.delete(one);
+    expect(await keepAsking()).toBe('DENIED');
+    expect(isFenced()).toBe(false);
+  });
+
   it('if the fence cannot be written to disk', async () => {
     locks.lostDisk.isFull = true;
     await unplug(one);
-    expect(await locks.lock(two, 1)).toBe('DENIED');
+    expect(await keepAsking()).toBe('DENIED');
     expect(isFenced()).toBe(false);
-    expect(locks.events.map(({ event }) => event)).toEqual(['nlm.unkept']);
+    expect(new Set(locks.events.map(({ event }) => event))).toEqual(new Set(['nlm.unkept']));
   });
 });
 
@@ -96,8 +110,7 @@ describe('the lock of a client that is gone', () => {
     expect(locks.test(two, 1)).toBe('DENIED_GRACE_PERIOD');
     expect(await locks.lock(two, 1)).toBe('DENIED_GRACE_PERIOD');
     await locks.timers.pass(leaseMs - 20_000);
-    expect(locks.test(two, 1)).toBe('GRANTED');
-    expect(await locks.lock(two, 1)).toBe('GRANTED');
+    expect(await keepAsking()).toBe('GRANTED');
     expect(locks.events).toEqual([{ event: 'nlm.revoked', fields: { client: one, uid: pupil, locks: 1, for: two } }]);
   });
 
@@ -113,7 +126,7 @@ describe('the lock of a client that is gone', () => {
     locks.uid = other;
     await locks.lock(one, 3, fileC);
     await unplug(one);
-    expect(await locks.lock(two, 1)).toBe('GRANTED');
+    expect(await keepAsking()).toBe('GRANTED');
     locks.service.renew(one);
     expect(await locks.lock(two, 1, fileB)).toBe('GRANTED');
     expect(await locks.lock(two, 1, fileC)).toBe('DENIED');
@@ -136,7 +149,7 @@ describe('the lock of a client that is gone', () => {
 describe('a client that returns after losing a lock', () => {
   beforeEach(async () => {
     await unplug(one);
-    expect(await locks.lock(two, 1)).toBe('GRANTED');
+    expect(await keepAsking()).toBe('GRANTED');
     locks.reachability.delete(one);
   });
 
