@@ -1,6 +1,6 @@
 // End-to-end test: diskless QEMU machines boot from farm alone and form a cluster.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -171,6 +171,11 @@ describe('a node that is reset', () => {
     writeFileSync(join(directory, 'overlays/root', `${tagged}$$HOST=n1$$`), 'tagged\n');
     const [node] = await waitForNodes(directory, ['n1'], isUp, 60);
     const before = node?.bootedAt ?? 0;
+    // The restarted server knows n2's pack after its next announcement. Asking for another file puts n1 behind it.
+    const image = `/images/debian-13/${readlinkSync(join(directory, 'images/debian-13/current'))}`;
+    const peers = `peers() { exec 3<>/dev/tcp/10.11.0.1/80; printf "GET ${image}/$1.peers HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3; }`;
+    const wait = 'until peers root.squashfs >/dev/null; peers boot.pack | grep -q ^10.11.0.12; do sleep 3; done';
+    await onConsole(lab, 'n1', `bash -c '${peers}; ${wait}'`, 180);
     await lab.power('n1', 'reset');
     await waitForNodes(directory, ['n1'], (node) => isUp(node) && (node.bootedAt ?? 0) > before, bootSeconds);
     expect(

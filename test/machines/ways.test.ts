@@ -214,7 +214,10 @@ describe('a machine boots', () => {
   ])('via %s and %s, as described in docs/nodes/booting.md', async (...pair) => {
     const nodes = await powerOn(pair, hasRoot);
     for (const name of pair) await lab.power(name, 'off');
-    expect(nodes.map(({ detail }) => detail)).toEqual(pair.map(() => expect.stringContaining(`debian-13/${version}`)));
+    for (const { address } of nodes)
+      expect(logLines()).toContainEqual(
+        expect.objectContaining({ event: 'nfs.mount', client: address, path: `/debian-13/${version}` }),
+      );
     expect(pair.map((name) => [name, asked(name), given(name)])).toEqual(
       pair.map((name) => [name, ways[name]?.asks, ways[name]?.gets]),
     );
