@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { fetchStatus } from '../../src/cli/farm-status.ts';
 import { tunnelAddress } from '../../src/cluster/tunnel.ts';
+import { loadFarm } from '../../src/farm/config/config.ts';
+import { homeFindings } from '../../src/farm/users/home-findings.ts';
 import { hashPassword } from '../../src/farm/users/passwords.ts';
 import type { Nfs3Client } from '../support/nfs3-client.ts';
 import { SoftwareTpm } from '../support/software-tpm.ts';
@@ -213,6 +215,18 @@ describe('the administrator', () => {
     lab.configure(config(true, ['n1']));
     await expect.poll(peers).not.toContain(nodes.n2[1]);
     expect(peers()).toContain(nodes.n1[1]);
+  });
+
+  it('is told of a home that other users can read', async () => {
+    const doctor = JSON.stringify(homeFindings(loadFarm(lab.directory)));
+    expect(doctor).toContain('open to all users, and so to root on their nodes: /home/ann"');
+  });
+
+  it('flushes the routing rules, and nothing leaves the tunnel until they are back', async () => {
+    const onServer = (line: string) => ip('netns', 'exec', lab.space, 'sh', '-c', line).toString();
+    const send = `echo secret | socat -u STDIN UDP:${nodes.n1[1]}:9,bind=${tunnelAddress} 2>&1 && echo sent; true`;
+    expect(onServer(`ip rule delete table 51900; ${send}; ip rule`)).toMatch(/not permitted|lookup 51900/);
+    await expect.poll(() => onServer(send), { timeout: 50_000 }).toBe('sent\n');
   });
 
   it('deletes the interface by mistake, and it comes back', async () => {

@@ -92,6 +92,8 @@ const rootUseMs: Partial<Record<NodeStatus['stage'], number>> = {
   agent: Number.POSITIVE_INFINITY,
   up: Number.POSITIVE_INFINITY,
   leaving: 30_000,
+  // A switch may be restarting.
+  silent: 300_000,
 };
 
 /** Returns true if the node would hang without its server. */

@@ -67,6 +67,10 @@ export class Seal {
     return this.store([{ ...this.recordOf(node), logins: this.loginsOf(node).filter((each) => each !== uid) }]);
   }
 
+  async logOutAll(node: string): Promise<void> {
+    if (this.loginsOf(node).length > 0) await this.store([{ ...this.recordOf(node), logins: [] }]);
+  }
+
   /** Records the key of a new boot, which ends the node's logins. */
   beginBoot(node: string, tunnel: NonNullable<SealRecord['tunnel']>, tpm: string | null): Promise<void> {
     return this.store([{ node, tpm, tunnel, logins: [] }]);

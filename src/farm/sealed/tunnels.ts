@@ -19,8 +19,8 @@ const deadAfterMs = 8000;
 const wakeForMs = 200_000;
 const discardPort = 9;
 
-/** A firewall that is reloaded flushes all tables. */
-const filterIntervalMs = 30_000;
+/** A firewall that is reloaded flushes all tables, and systemd-networkd removes routing rules that are not its own. */
+const confineIntervalMs = 10_000;
 
 interface Traffic {
   readonly bytes: number;
@@ -35,7 +35,7 @@ export class Tunnels {
   private readonly waker = createSocket('udp4');
   private traffic = new Map<string, Traffic>();
   private polledAt = 0;
-  private filteredAt = performance.now();
+  private confinedAt = performance.now();
   /** Changes of the interface run one at a time. */
   private queue: Promise<unknown> = Promise.resolve();
   /** An update that has not started yet, which later callers share. */
@@ -88,7 +88,14 @@ export class Tunnels {
   }
 
   private async poll(): Promise<void> {
-    await this.enqueue(() => this.readTraffic().catch((error: unknown) => this.reopen(error)));
+    await this.enqueue(async () => {
+      if (this.isBroken) await this.reopen('the last attempt failed');
+      else
+        await this.readTraffic().then(
+          () => this.confine(),
+          (error: unknown) => this.reopen(error),
+        );
+    });
     if (!this.isClosed) this.timer = setTimeout(() => void this.poll(), pollIntervalMs);
   }
 
@@ -105,9 +112,14 @@ export class Tunnels {
     }
     this.traffic = traffic;
     this.polledAt = now;
-    if (now - this.filteredAt < filterIntervalMs) return;
-    this.filteredAt = now;
-    await this.link.filter();
+  }
+
+  private async confine(): Promise<void> {
+    if (performance.now() - this.confinedAt < confineIntervalMs) return;
+    this.confinedAt = performance.now();
+    await this.link
+      .confine()
+      .catch((error: unknown) => this.log('error', 'sealed.failed', { error: errorMessage(error) }));
   }
 
   private wake({ address }: TunnelPeer): void {

@@ -61,11 +61,8 @@ export class WireGuardInterface {
         `[Interface]\nPrivateKey = ${this.privateKey.toString('base64')}\nListenPort = ${tunnelPort}\n`,
       );
       await run('ip', ['link', 'set', this.name, 'up']);
-      await this.filter();
+      await this.confine();
       await run('ip', ['address', 'add', `${tunnelAddress}/32`, 'dev', this.name]);
-      await run('ip', ['route', 'replace', 'default', 'dev', this.name, 'table', routingTable]);
-      if ((await run('ip', ['rule', 'show', 'table', routingTable])).length === 0)
-        await run('ip', ['rule', 'add', 'from', tunnelAddress, 'table', routingTable]);
     } catch (error) {
       this.userspace?.kill();
       const hint =
@@ -76,15 +73,19 @@ export class WireGuardInterface {
     }
   }
 
-  /** Linux accepts packets for any of its addresses on any interface. */
-  async filter(): Promise<void> {
+  /** Keeps the tunnel's address in the tunnel: Linux would accept and send its packets on any interface. */
+  async confine(): Promise<void> {
     const rules = [
       `add table ${filterTable}`,
       `flush table ${filterTable}`,
       `add chain ${filterTable} input { type filter hook input priority 0; }`,
       `add rule ${filterTable} input ip daddr ${tunnelAddress} iifname != { "lo", "${this.name}" } drop`,
+      `add chain ${filterTable} output { type filter hook output priority 0; }`,
+      `add rule ${filterTable} output ip saddr ${tunnelAddress} oifname != { "lo", "${this.name}" } drop`,
     ];
     await run('nft', [rules.join('; ')]);
+    await run('ip', ['route', 'replace', 'default', 'dev', this.name, 'table', routingTable]);
+    if (!(await hasRoutingRule())) await run('ip', ['rule', 'add', 'from', tunnelAddress, 'table', routingTable]);
   }
 
   /** Makes these the only peers. The sessions of those that stay are kept. */
@@ -116,7 +117,7 @@ export class WireGuardInterface {
 
   async close(): Promise<void> {
     await this.removeLink();
-    await run('ip', ['rule', 'delete', 'from', tunnelAddress, 'table', routingTable]);
+    if (await hasRoutingRule()) await run('ip', ['rule', 'delete', 'from', tunnelAddress, 'table', routingTable]);
     await run('nft', [`add table ${filterTable}; delete table ${filterTable}`]);
   }
 
@@ -167,6 +168,10 @@ export class WireGuardInterface {
     this.userspace?.kill();
     this.userspace = undefined;
   }
+}
+
+async function hasRoutingRule(): Promise<boolean> {
+  return (await run('ip', ['rule', 'show', 'table', routingTable])).length > 0;
 }
 
 function base64(hex: string): string {

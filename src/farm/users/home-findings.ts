@@ -65,6 +65,11 @@ function presenceFindings(farm: Farm): readonly Finding[] {
     const remedy = 'farm serve makes them once the image is built; if it runs, its log says why it cannot';
     findings.push({ check, state: 'warn', says: `not made yet: ${listed(missing)}`, remedy });
   }
+  const open = farm.sealed ? homes.filter(({ stat }) => stat?.isDirectory() === true && (stat.mode & 0o005) !== 0) : [];
+  if (open.length > 0) {
+    const says = `open to all users, and so to root on their nodes: ${listed(open.map(({ user }) => user.home))}`;
+    findings.push({ check, state: 'warn', says, remedy: `chmod o= shared${open[0]?.user.home}` });
+  }
   const [first] = foreign;
   if (first !== undefined) {
     findings.push({

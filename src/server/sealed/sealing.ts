@@ -104,10 +104,9 @@ export class Sealing implements Service {
     await this.services?.close();
     this.services = undefined;
     await live.applySealed(sealed);
-    if (!live.published.farm.sealed) {
-      await this.tunnels?.close();
-      this.tunnels = undefined;
-    }
+    const unneeded = live.published.farm.sealed ? undefined : this.tunnels;
+    if (unneeded !== undefined) this.tunnels = undefined;
+    await unneeded?.close();
     this.services = await startServices();
     if (live.published.farm.sealed !== sealed)
       throw new FarmError('sealed.tunnel', 'farm.yaml cannot be loaded', 'the log above says why');

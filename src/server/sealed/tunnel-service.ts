@@ -118,6 +118,8 @@ export class TunnelService {
     const admission = admit({ node: name, enrolled, quotedBy, followsDhcp });
     if (admission.kind === 'refuse') return { reason: admission.reason, hint: admission.hint };
     const isTaken = admission.needsSilence && last !== undefined && !(await this.tunnels.diesSoon(last.key));
+    // NFS must have dropped the last boot's logins before the new key can reach it.
+    if (!isTaken && this.seal.keyOf(name) === last?.key) await this.seal.logOutAll(name);
     if (isTaken || this.seal.keyOf(name) !== last?.key) return { reason: `${name} is running on another machine` };
     if (this.isInUse(key)) return { reason: 'this key is in use' };
     this.dhcpAt.delete(name);
