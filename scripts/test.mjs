@@ -39,6 +39,7 @@ const parts = {
     'swtpm',
     ...sealedPackages,
     'systemd',
+    'tcpdump',
   ],
 };
 
