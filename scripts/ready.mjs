@@ -33,7 +33,7 @@ export const bootPackages = [
   'xorriso',
 ];
 
-/** What the server of a sealed farm runs. */
+/** Programs for the server of a sealed farm. */
 export const sealedPackages = ['nftables', 'wireguard-go', 'wireguard-tools'];
 
 /** Third-party clients for the interop tests. */

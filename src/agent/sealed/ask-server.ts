@@ -13,7 +13,7 @@ const maxPortAttempts = 20;
 const responseTimeoutMs = 5000;
 const maxResponseBytes = 8 * 2 ** 20;
 
-export function serverAsker(host: string, port: number): AskServer {
+export function serverClient(host: string, port: number): AskServer {
   return async (path) => {
     for (let attempt = 1; ; attempt++) {
       try {

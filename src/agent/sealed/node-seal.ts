@@ -1,6 +1,6 @@
-// What an agent of a sealed farm knows about its peers. An unsealed farm has none of it.
+// The pair keys and logins of an agent's peers, in a sealed farm.
 import type { Log } from '../../base/log.ts';
-import { serverAsker } from './ask-server.ts';
+import { serverClient } from './ask-server.ts';
 import { Logins } from './logins.ts';
 import { PairKeyCache } from './pair-key-cache.ts';
 
@@ -10,6 +10,6 @@ export interface NodeSeal {
 }
 
 export function openNodeSeal(server: string, port: number, log: Log): NodeSeal {
-  const ask = serverAsker(server, port);
+  const ask = serverClient(server, port);
   return { keys: new PairKeyCache(ask, log), logins: new Logins(ask) };
 }

@@ -12,7 +12,7 @@ const needs = [
   { check: 'veyon', program: 'usr/bin/veyon-master', packages: 'veyon-service, veyon-master and lightdm' },
 ] as const;
 
-/** One image with the program is enough: a farm may also have nodes without a desktop. */
+/** Returns the findings for `veyon` and `printer`. Not every image needs their programs: some nodes have no desktop. */
 export function classroomFindings(farm: Farm): readonly Finding[] {
   const roots = imagesOf(farm.nodes)
     .map((image) => join(imagesDirectory(farm.directory), image, 'current', 'root'))

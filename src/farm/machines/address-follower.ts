@@ -83,7 +83,7 @@ export class AddressFollower {
     const isPublished = [...batch].every(([name, address]) => live.published.byAddress.get(address)?.name === name);
     if (isPublished) return;
     if (!(await this.move(batch)) && batch.size > 1) {
-      // One unusable address must not hold up the others.
+      // Retry each node alone, so that an unusable address does not hold up the others.
       for (const entry of batch) await this.move(new Map([entry]));
     }
     await live.readNow();

@@ -1,4 +1,4 @@
-// What commands see of a sealed farm, and ask of it.
+// The status of a sealed farm and its nodes, and the path of the enroll request.
 
 /** The control socket's path for `farm node enroll`. */
 export const enrollPath = '/enroll';
@@ -11,7 +11,7 @@ export interface Refusal {
 export interface NodeSeal {
   /** True if the node proves each boot with its TPM; undefined until it is enrolled. */
   readonly attested?: boolean | undefined;
-  /** What the node said at its last boot. */
+  /** True if the node reported Secure Boot at its last boot. */
   readonly secureBoot?: boolean | undefined;
   /** Why the last machine that claimed to be this node got no tunnel, unless the node is running. */
   readonly refused?: Refusal | undefined;

@@ -45,7 +45,7 @@ const timestampSlackMs = 20;
 export class LiveFarm {
   readonly directory: string;
   readonly key: Buffer;
-  /** What farm.yaml says. The published farm keeps its `sealed` until `applySealed`. */
+  /** The value of `sealed` in farm.yaml. The published farm keeps its own until `applySealed`. */
   isSealedInFile = false;
   private sealed: boolean | undefined;
   private readonly options: LiveFarmOptions;

@@ -1,4 +1,4 @@
-// What the server of a sealed farm tells a node about the others. Pure. See docs/decisions/pair-keys.md.
+// Derives the pair keys and lists the logins that a sealed node gets for its peers. Pure. See docs/decisions/pair-keys.md.
 import { createHash, createHmac } from 'node:crypto';
 import type { Login, PairKeysReply } from '../../cluster/messages/server/peers.ts';
 import type { Farm } from '../config/farm.ts';

@@ -104,9 +104,12 @@ export class Sealing implements Service {
     await this.services?.close();
     this.services = undefined;
     await live.applySealed(sealed);
-    const unneeded = live.published.farm.sealed ? undefined : this.tunnels;
-    if (unneeded !== undefined) this.tunnels = undefined;
-    await unneeded?.close();
+    if (!live.published.farm.sealed) {
+      // Dropped first, so that a failed close is not repeated.
+      const { tunnels } = this;
+      this.tunnels = undefined;
+      await tunnels?.close();
+    }
     this.services = await startServices();
     if (live.published.farm.sealed !== sealed)
       throw new FarmError('sealed.tunnel', 'farm.yaml cannot be loaded', 'the log above says why');

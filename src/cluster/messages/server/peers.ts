@@ -1,4 +1,4 @@
-// What an agent of a sealed farm asks the server about other nodes. See docs/decisions/pair-keys.md.
+// Requests of sealed agents for pair keys and logins, and their replies. See docs/decisions/pair-keys.md.
 import { integer, matchingText, text } from '../../../base/fields.ts';
 import { nodeId } from '../job-spec.ts';
 import { inner, listOf, objectSchema, optional } from '../schema.ts';
