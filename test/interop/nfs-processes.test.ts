@@ -59,18 +59,24 @@ async function serve(): Promise<ChildProcess> {
   return child;
 }
 
-/** Lists the server's children. `ip netns exec` execs its program, so the pid is the server's. */
+/** Lists the server's NFS workers; it has other, short-lived children. `ip netns exec` keeps the pid. */
 function nfsProcesses(): readonly number[] {
   const parent = server?.pid;
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name) && parentOf(Number(name)) === parent)
-    .map(Number);
+    .map(Number)
+    .filter((pid) => procFile(pid, 'cmdline')?.includes('nfs-process.js'));
 }
 
 function parentOf(pid: number): number | undefined {
+  const text = procFile(pid, 'stat');
+  return text === undefined ? undefined : Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[1]);
+}
+
+/** Returns undefined if the process has ended. */
+function procFile(pid: number, name: string): string | undefined {
   try {
-    const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    return Number(text.slice(text.lastIndexOf(')') + 2).split(' ')[1]);
+    return readFileSync(`/proc/${pid}/${name}`, 'latin1');
   } catch {
     return undefined;
   }
