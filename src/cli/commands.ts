@@ -1,5 +1,4 @@
-// Lists farm's commands in --help order and loads them on demand. Loading all would dominate startup time
-// (docs/decisions/startup.md).
+// Loads farm's commands on demand. Loading all would dominate startup time (docs/decisions/startup.md).
 import type { Command } from 'commander';
 
 const commandLoaders: Readonly<Record<string, () => Promise<() => Command>>> = {
@@ -44,7 +43,7 @@ const commandLoaders: Readonly<Record<string, () => Promise<() => Command>>> = {
 
 export const commandNames: readonly string[] = Object.keys(commandLoaders);
 
-/** Loads the named commands, in --help order. */
+/** Loads the named commands. */
 export function loadCommands(names: readonly string[]): Promise<readonly Command[]> {
   const wanted = Object.entries(commandLoaders).filter(([name]) => names.includes(name));
   return Promise.all(wanted.map(async ([, load]) => (await load())()));

@@ -2,6 +2,7 @@
 import { Command, CommanderError } from 'commander';
 import { loadCommands, wantedCommands } from './commands.ts';
 import { exitStatus, failureJson, failureText } from './failure-text.ts';
+import { groupedHelp } from './help/command-list.ts';
 import { readOutlines, stubCommand } from './help/outline.ts';
 import { version } from './package.ts';
 
@@ -9,10 +10,7 @@ import { version } from './package.ts';
 async function farmProgram(): Promise<Command> {
   const program = new Command('farm')
     .description('Provision diskless PCs over the network and run them as one cluster.')
-    .option(
-      '-C, --directory <dir>',
-      'farm directory (default: $FARM_DIR, or search upwards from the current directory)',
-    )
+    .option('-C, --directory <dir>', 'farm directory (default: $FARM_DIR, or search upwards)')
     .version(version(), '-V, --version')
     .enablePositionalOptions()
     .showHelpAfterError('(farm --help shows all commands)')
@@ -26,7 +24,7 @@ async function farmProgram(): Promise<Command> {
       inheritSettings(loaded.find((command) => command.name() === outline.name) ?? stubCommand(outline), program),
     );
   }
-  return program;
+  return program.configureHelp(groupedHelp); // last, so that no command inherits it
 }
 
 /**

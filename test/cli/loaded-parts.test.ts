@@ -27,9 +27,9 @@ function loadedBy(entries: readonly string[]): readonly string[] {
 }
 
 it.each([
-  ['farm --version and farm --help', 7, []],
-  ['the Tab key', 14, ['src/cli/help/completion.ts']],
-  ['farm status, if the server answers,', 24, ['src/cli/nodes/status.ts']],
+  ['farm --version and farm --help', 8, []],
+  ['the Tab key', 15, ['src/cli/help/completion.ts']],
+  ['farm status, if the server answers,', 25, ['src/cli/nodes/status.ts']],
 ])('%s loads only commander and at most %i source files', (_, count, command) => {
   const files = loadedBy(['src/cli/main.ts', ...command]);
   const packages = new Set(files.flatMap((file) => /^node_modules\/([^/]+)/.exec(file)?.[1] ?? []));

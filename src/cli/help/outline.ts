@@ -6,7 +6,6 @@ import { outlinesFile, readProgramFile } from '../package.ts';
 /** Syntax of a command and its subcommands. */
 export interface Outline {
   readonly name: string;
-  readonly description: string;
   readonly arguments: readonly Parameter[];
   readonly options: readonly Parameter[];
   readonly commands: readonly Outline[];
@@ -24,7 +23,6 @@ const maxEntries = 1000;
 export function outlineOf(command: Command): Outline {
   return {
     name: command.name(),
-    description: command.description(),
     arguments: command.registeredArguments.map((argument) => ({
       text: argumentText(argument),
       choices: argument.argChoices,
@@ -49,7 +47,6 @@ function outlinesIn(from: Fields, name: string): readonly Outline[] {
     const command = fields(value, 'a command');
     return {
       name: text(command, 'name'),
-      description: text(command, 'description'),
       arguments: list(command, 'arguments', maxEntries, readParameter),
       options: list(command, 'options', maxEntries, readParameter),
       commands: outlinesIn(command, 'commands'),
@@ -67,7 +64,7 @@ function readParameter(value: unknown): Parameter {
 
 /** Builds a command without an action. */
 export function stubCommand(outline: Outline): Command {
-  const command = new Command(outline.name).description(outline.description);
+  const command = new Command(outline.name);
   for (const { text, choices } of outline.arguments)
     command.addArgument(choices === undefined ? new Argument(text) : new Argument(text).choices(choices));
   for (const { text, choices } of outline.options)

@@ -1,0 +1,21 @@
+// Tests the overview that `farm --help` prints.
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { commandNames } from '../../../src/cli/commands.ts';
+import { top } from '../../reference/logged.ts';
+
+const help = (...words: readonly string[]): string =>
+  execFileSync(process.execPath, [join(top, 'bin/farm'), ...words, '--help'], { encoding: 'utf8' });
+
+it('lists every command once, in at most 60 lines of 80 columns', () => {
+  const lines = help().trimEnd().split('\n');
+  const listed = lines.flatMap((line) => /^ {2}([a-z-]+) {2,}\S/.exec(line)?.[1] ?? []);
+  expect(listed.sort()).toEqual([...commandNames, 'help'].sort());
+  expect(lines.length).toBeLessThanOrEqual(60);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+});
+
+it('leaves the help of a command its own subcommands', () => {
+  expect(help('node')).toMatch(/^Commands:\n {2}list \[options\]/m);
+});
