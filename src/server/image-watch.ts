@@ -10,10 +10,11 @@ import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import { imagesOf } from '../farm/published/file-owners.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { runInWorker } from '../farm/run-in-worker.ts';
+import { partsFile, partsIndexFile } from '../image/boot/initramfs-parts.ts';
 import { squashfsFile } from '../image/manifest.ts';
 
 const pollIntervalMs = 2000;
-const watched = ['.', 'manifest.json', 'root.mtree', 'kernel', 'initramfs', squashfsFile];
+const watched = ['.', 'manifest.json', 'root.mtree', 'kernel', 'initramfs', partsFile, partsIndexFile, squashfsFile];
 const noProblems: ImageProblems = { damaged: [], misplaced: [] };
 
 export class ImageWatch {

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { makeImage } from '../support/made-image.ts';
 
 const command = join(fileURLToPath(new URL('../..', import.meta.url)), 'bin', 'farm');
 const directory = mkdtempSync(join(tmpdir(), 'farm-doctor-'));
@@ -120,4 +121,14 @@ it('distinguishes a missing cable from a missing address', () => {
   } finally {
     ip('-n', there, 'link', 'set', 'eth0', 'up');
   }
+});
+
+it('gives the command that adds a boot pack to an old image', async () => {
+  await makeImage(join(directory, 'images'), { name: 'debian-13', files: { 'etc/issue': 'old\n' } });
+  expect(doctor().findings).toContainEqual({
+    check: 'image debian-13',
+    state: 'warn',
+    says: expect.stringContaining('has no boot pack'),
+    remedy: expect.stringContaining('farm image build debian-13'),
+  });
 });

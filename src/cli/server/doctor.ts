@@ -9,11 +9,16 @@ import { diagnose } from '../../farm/explain/doctor.ts';
 import { classroomFindings } from '../../farm/explain/doctor-classroom.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
 import { nodeFindings } from '../../farm/explain/doctor-nodes.ts';
-import { missingDeputyFinding, missingPackFinding, programFinding } from '../../farm/explain/doctor-programs.ts';
+import {
+  missingDeputyFinding,
+  missingPackFinding,
+  oldImageFinding,
+  programFinding,
+} from '../../farm/explain/doctor-programs.ts';
 import { sealFindings } from '../../farm/explain/doctor-sealed.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
-import { Images } from '../../farm/images/images.ts';
+import { Images, type InitramfsFeature } from '../../farm/images/images.ts';
 import { storedImages } from '../../farm/images/stored-images.ts';
 import { internetFindings } from '../../farm/internet/doctor.ts';
 import { trialOverlay } from '../../farm/published/farm-overlay.ts';
@@ -51,7 +56,7 @@ export function doctorCommand(): Command {
       const findings = [
         programFinding(),
         ...(hasDeputyProgram() ? [] : [missingDeputyFinding]),
-        ...(packProgram() === undefined ? [missingPackFinding] : []),
+        ...(packProgram() === undefined ? [missingPackFinding] : imagesLacking(farm, 'usesPeers').map(oldImageFinding)),
         ...diagnose(farm, { ...facts, damagedImages: damaged }),
         ...(await internetFindings(farm, serving, facts.isRoot)),
         ...trial.warnings.map((says) => ({
@@ -63,7 +68,7 @@ export function doctorCommand(): Command {
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...sealFindings(farm, {
           missingPackages: farm.sealed ? await missingTunnelPackages() : [],
-          oldImages: farm.sealed ? imagesWithoutTunnel(farm) : [],
+          oldImages: farm.sealed ? imagesLacking(farm, 'opensTunnel') : [],
           status,
         }),
         ...ofNodes,
@@ -86,11 +91,11 @@ export function doctorCommand(): Command {
     });
 }
 
-function imagesWithoutTunnel({ directory, nodes, profiles }: Farm): readonly string[] {
+function imagesLacking({ directory, nodes, profiles }: Farm, feature: InitramfsFeature): readonly string[] {
   const images = new Images(directory, []);
   const names = new Set([...profiles.map(({ image }) => image), ...imagesOf(nodes)]);
   return [...names].filter((name) => {
     const version = images.current(name);
-    return version !== undefined && !images.opensTunnel(version);
+    return version !== undefined && !images.hasFeature(version, feature);
   });
 }

@@ -37,3 +37,12 @@ export function programFinding(has: (program: string) => boolean = isInstalled):
     remedy: `apt-get install ${missing.map(([, from]) => from).join(' ')}`,
   };
 }
+
+export function oldImageFinding(image: string): Finding {
+  return {
+    check: `image ${image}`,
+    state: 'warn',
+    says: 'has no boot pack, so its nodes boot more slowly and do not feed each other',
+    remedy: `farm image build ${image}, or import it again`,
+  };
+}

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { readPartsIndex } from '../../image/boot/initramfs-parts.ts';
 import { type DamagedImage, readManifest } from '../../image/manifest.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 import { imagesDirectory } from '../config/directory.ts';
@@ -55,7 +56,7 @@ export function imageFaults({ directory, names, overlay }: ImageCheck): ImagePro
   return { damaged, misplaced: [...misplaced.values()] };
 }
 
-/** Checks file sizes and the root.mtree checksum against the manifest. Throws `image.damaged`. */
+/** Checks file sizes and the root.mtree checksum against the manifest, and the initramfs parts. Throws `image.damaged`. */
 function checkFiles(directory: string, version: ImageVersion): void {
   const damage = (what: string) => new FarmError('image.damaged', `image ${version} is damaged: ${what}`);
   const manifest = readManifest(directory);
@@ -69,4 +70,5 @@ function checkFiles(directory: string, version: ImageVersion): void {
     if (name === 'root.mtree' && createHash('sha256').update(readFileSync(path)).digest('hex') !== sha256)
       throw damage(`${name} has been changed`);
   }
+  readPartsIndex(directory);
 }

@@ -1,6 +1,7 @@
 // Knows which image versions have a boot pack, piece lists and initramfs parts, and joins partial initramfs files.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { FarmError } from '../../base/errors.ts';
 import { joinInitramfs, leafModules, type PartsIndex, readPartsIndex } from '../../image/boot/initramfs-parts.ts';
 import { piecesSuffix } from '../../image/boot/pieces.ts';
 import { imagesDirectory } from '../config/directory.ts';
@@ -52,8 +53,13 @@ export class ImageParts {
   }
 
   private index(version: ImageVersion): PartsIndex | undefined {
-    const index = this.indexes.get(version) ?? readPartsIndex(join(this.directory, version));
-    if (index !== undefined) this.indexes.set(version, index);
-    return index;
+    try {
+      const index = this.indexes.get(version) ?? readPartsIndex(join(this.directory, version));
+      if (index !== undefined) this.indexes.set(version, index);
+      return index;
+    } catch (error) {
+      if (!(error instanceof FarmError)) throw error;
+      return undefined; // the whole initramfs boots too, and `imageFaults` reports the damage
+    }
   }
 }

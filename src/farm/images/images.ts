@@ -18,6 +18,9 @@ import { manifestOf, storedVersion } from './stored-images.ts';
 /** An image name and version, such as `debian-13/4f2a90cc1b7e`. Private trees record it and nodes mount it. */
 export type ImageVersion = string;
 
+/** Keys of the manifest that older images lack. */
+export type InitramfsFeature = 'usesPeers' | 'opensTunnel';
+
 /** Also prevents path traversal. */
 const versionPattern = /^[a-z0-9][a-z0-9._-]*\/[0-9a-f]{12}$/;
 
@@ -70,8 +73,8 @@ export class Images {
     );
   }
 
-  opensTunnel(version: ImageVersion): boolean {
-    return readManifest(join(this.directory, version))?.initramfs?.opensTunnel === true;
+  hasFeature(version: ImageVersion, feature: InitramfsFeature): boolean {
+    return readManifest(join(this.directory, version))?.initramfs?.[feature] === true;
   }
 
   /** Replaces the overlays for subsequent lookups. */

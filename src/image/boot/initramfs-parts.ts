@@ -1,6 +1,16 @@
 // Splits an initramfs into a base and an archive for each driver, and joins those that one node needs. The kernel
 // unpacks compressed archives that follow each other (early-userspace/buffer-format.rst).
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
@@ -33,11 +43,16 @@ export type PartsIndex = z.infer<typeof indexSchema>;
 export function readPartsIndex(directory: string): PartsIndex | undefined {
   const path = join(directory, partsIndexFile);
   if (!existsSync(path)) return undefined;
+  let index: PartsIndex;
   try {
-    return indexSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
+    index = indexSchema.parse(JSON.parse(readFileSync(path, 'utf8')));
   } catch (error) {
     throw damaged(path, error);
   }
+  const size = [index.base, ...Object.values(index.modules)].reduce((sum, { bytes }) => sum + bytes, 0);
+  const parts = join(directory, partsFile);
+  if (statSync(parts, { throwIfNoEntry: false })?.size !== size) throw damaged(parts);
+  return index;
 }
 
 function damaged(path: string, cause?: unknown): FarmError {

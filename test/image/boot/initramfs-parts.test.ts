@@ -1,11 +1,11 @@
 // Splits an initramfs and joins the parts for a node, as the server does.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ImageParts } from '../../../src/farm/images/image-parts.ts';
-import { splitInitramfs } from '../../../src/image/boot/initramfs-parts.ts';
+import { readPartsIndex, splitInitramfs } from '../../../src/image/boot/initramfs-parts.ts';
 import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../../../src/image/formats/cpio.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-parts-'));
@@ -67,3 +67,12 @@ test.each(['initramfs-r8169-e1000', 'initramfs-e1000-e1000', 'initramfs--', 'ini
   '%s, which no menu names, does not exist',
   (name) => expect(parts.partialInitramfs(version, name)).toBeUndefined(),
 );
+
+test.each(['initramfs.json', 'initramfs.parts'])('with a truncated %s, nodes get the whole initramfs', (name) => {
+  const damaged = `${name}/0123456789ab` as const;
+  const directory = join(top, 'images', damaged);
+  cpSync(join(top, 'images', version), directory, { recursive: true });
+  truncateSync(join(directory, name), 20);
+  expect(parts.partialName(damaged, ['e1000'])).toBeUndefined();
+  expect(() => readPartsIndex(directory)).toThrow(`${name} is damaged`);
+});
