@@ -144,7 +144,8 @@ export class Machine {
     const answer = await this.curl(`${serverAddress}/tunnel`, '--data', [key, quote ?? []].flat().join(' '));
     if (answer !== 'registered') return answer;
     spawn('ip', ['netns', 'exec', this.space, 'wireguard-go', '--foreground', this.space], { stdio: 'ignore' });
-    await vi.waitFor(() => this.run('wg', ['show', this.space]), patiently);
+    // wg would delete the socket if it came between bind and listen.
+    await vi.waitFor(() => this.run('sh', ['-c', `ss -lx | grep -q /wireguard/${this.space}.sock`]), patiently);
     const peer = `peer ${serverKey} endpoint ${serverAddress}:${tunnelPort} allowed-ips ${tunnelAddress} persistent-keepalive 2`;
     await this.run(
       'sh',

@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, createHmac, createPrivateKey, createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { isInstalled, ProgramError, run } from '../../base/processes.ts';
@@ -39,11 +40,13 @@ export class WireGuardInterface {
   /** In hex. */
   readonly publicKey: string;
   private readonly privateKey: Buffer;
+  private readonly socketPath: string;
   private userspace: ChildProcess | undefined;
 
   constructor(farmDirectory: string, farmKey: Buffer) {
     // wireguard-go's sockets are named after the interface, and are shared by all network namespaces.
     this.name = `farm-${createHash('sha256').update(farmDirectory).digest('hex').slice(0, 8)}`;
+    this.socketPath = `/run/wireguard/${this.name}.sock`;
     this.privateKey = createHmac('sha256', farmKey).update('wireguard').digest();
     const key = createPrivateKey({ key: Buffer.concat([pkcs8Header, this.privateKey]), format: 'der', type: 'pkcs8' });
     this.publicKey = createPublicKey(key).export({ format: 'der', type: 'spki' }).subarray(-32).toString('hex');
@@ -148,7 +151,8 @@ export class WireGuardInterface {
       stderr = errorMessage(error);
     });
     const deadline = performance.now() + userspaceTimeoutMs;
-    while (!(await succeeds('wg', ['show', this.name, 'listen-port']))) {
+    // wg would delete a socket that is bound but does not listen yet, taking it for that of a killed process.
+    while (!(await isListening(this.socketPath))) {
       if (child.exitCode !== null || performance.now() > deadline)
         throw new Error(
           `wireguard-go did not start: ${stderr.trim() || 'can it open /dev/net/tun and /run/wireguard?'}`,
@@ -161,7 +165,7 @@ export class WireGuardInterface {
   private async removeLink(): Promise<void> {
     if (await succeeds('ip', ['link', 'show', this.name])) await run('ip', ['link', 'delete', this.name]);
     const deadline = performance.now() + userspaceTimeoutMs;
-    while (existsSync(`/run/wireguard/${this.name}.sock`) && performance.now() < deadline) {
+    while (existsSync(this.socketPath) && performance.now() < deadline) {
       await succeeds('wg', ['show', this.name, 'listen-port']); // removes the socket of a killed process
       await delay(20);
     }
@@ -172,6 +176,16 @@ export class WireGuardInterface {
 
 async function hasRoutingRule(): Promise<boolean> {
   return (await run('ip', ['rule', 'show', 'table', routingTable])).length > 0;
+}
+
+function isListening(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(path, () => {
+      socket.destroy();
+      resolve(true);
+    });
+    socket.on('error', () => resolve(false));
+  });
 }
 
 function base64(hex: string): string {
