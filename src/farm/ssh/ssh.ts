@@ -22,8 +22,8 @@ export type NodeCall = (node: Pick<Node, 'name' | 'address'>) => {
 /** ssh(1)'s exit status on connection failure. The remote command may return it too. */
 export const unreachable = 255;
 
-/** The first connection starts sshd, which takes many seconds on a busy or emulated node. */
-const timeoutOptions = ['-o', 'ConnectTimeout=60', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=3'];
+/** The first login starts sshd and the user's systemd, which takes a minute on a busy or emulated node. */
+const timeoutOptions = ['-o', 'ConnectTimeout=60', '-o', 'ServerAliveInterval=10', '-o', 'ServerAliveCountMax=9'];
 
 const usualKeys = ['~/.ssh/id_ed25519', '~/.ssh/id_ecdsa', '~/.ssh/id_rsa'];
 

@@ -61,7 +61,7 @@ describe('farm ssh', () => {
           '-o',
           'ServerAliveInterval=10',
           '-o',
-          'ServerAliveCountMax=3',
+          'ServerAliveCountMax=9',
           '-l',
           'root',
           '--',
