@@ -11,6 +11,8 @@ const logins =
   /\/(?:(?:serial-|console-|container-)?getty|sshd?|dropbear|lightdm|[gsx]dm3?|sddm|lxdm|greetd|xrdp(?:-sesman)?)(?:@[^/]*)?\.service$/;
 /** Cgroups of desktop components under a user's service manager: systemd.special(7). */
 const desktop = /\/user@\d+\.service\/(?:init\.scope|session\.slice|background\.slice)/;
+/** A user's services, such as those that D-Bus activates. Desktops name applications `app-`, systemd-run `run-`. */
+const userService = /\/user@\d+\.service\/(?:.*\/)?(?!app-|run-)[^/]*\.service$/;
 /** Cgroups managed by farm or Slurm, or outside the agent's cgroup namespace: cgroup_namespaces(7). */
 const placed = /\/(?:\.\.|farm-jobs|farm-agent\.service|farm-deputies|[^/]*slurm[^/]*)(?:\/|$)/;
 
@@ -27,6 +29,7 @@ export function originOf({
   pid,
 }: Pick<PlainProcess, 'cgroup' | 'hasLogin' | 'parent' | 'pid'>): Origin {
   if (pid <= 2 || parent === 2 || placed.test(cgroup) || desktop.test(cgroup)) return 'system';
+  if (userService.test(cgroup)) return 'service';
   if (cgroup.startsWith('/user.slice/') || logins.test(cgroup)) return 'session';
   if (hasLogin && !cgroup.startsWith('/system.slice/')) return 'session';
   return parent === 1 ? 'system' : 'service';
