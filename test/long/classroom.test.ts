@@ -144,7 +144,8 @@ it("keeps the teacher's key from the pupil, and from root on the pupil's PC", ()
 
 it("prints the pupil's page on a CUPS server", async () => {
   await expect.poll(() => pupil.run('lpstat -d'), patiently).toContain('destination: printer');
-  pupil.run('echo A tree has leaves. | lp');
+  // CUPS would set plain text in a font from which pdftotext cannot read it back.
+  pupil.run("echo '%!PS\n/Courier 12 selectfont 72 720 moveto (A tree has leaves.) show showpage' | lp");
   await expect.poll(() => printServer.completedJobs(), patiently).toMatch(/^paper-1 +jmueller /);
   expect(await printServer.printedText()).toContain('A tree has leaves.');
 });
@@ -165,9 +166,12 @@ it('has ZIP files and fonts for Chinese and Arabic names', () => {
   for (const language of ['zh-cn', 'ar']) expect(pupil.run(`fc-list :lang=${language} family`)).not.toBe('');
 });
 
-it('opens Firefox at the next PC after the plug was pulled', async () => {
+it('opens Firefox and LibreOffice at the next PC after the plug was pulled', async () => {
   // Firefox writes this symlink, with its address and pid, once it has the lock on its profile.
   const holder = 'find .mozilla .config/mozilla -name lock -type l -printf "%l\\n" 2>/dev/null; true';
+  const officeHolder = 'cat .config/libreoffice/4/.lock 2>/dev/null; true';
+  pupil.open('libreoffice');
+  await expect.poll(() => pupil.run(officeHolder), patiently).toContain('Host=n2');
   pupil.open('firefox-esr');
   await expect.poll(() => pupil.run(holder), patiently).toMatch(/:\+\d+/);
   const before = pupil.run(holder);
@@ -179,5 +183,7 @@ it('opens Firefox at the next PC after the plug was pulled', async () => {
   await pupil.logIn('jmueller', pupilPassword);
   pupil.open('firefox-esr');
   await expect.poll(() => pupil.run(holder).replace(before, ''), patiently).toMatch(/:\+\d+/);
+  pupil.open('libreoffice');
+  await expect.poll(() => pupil.run(officeHolder), patiently).toContain('Host=n1');
   expect(farm(room.directory, 'status')).toContain('Sealed.');
-});
+}, 1_200_000);
