@@ -8,7 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { callNode } from '../../../cluster/link/link.ts';
+import { callNode, isUnknownCall } from '../../../cluster/link/link.ts';
 import { deputyKeyBytes, deputyProtocol, hostCall } from '../../../cluster/messages/adoption.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { instructionsOf } from '../criu/instructions.ts';
@@ -156,6 +156,9 @@ export class AdoptedProcess {
       homeFeatures: features,
       neededFeatures: job?.portable ? [] : ((await instructionsOf([pid])) ?? features),
       identity: { pid, uid, gid, command: process.name, moves: moves + 1, used: this.usedMs(process) },
+    }).catch((error: unknown) => {
+      if (!isUnknownCall(error)) throw error;
+      throw new FarmError('link.refused', `node ${to} runs an older agent`, 'reboot it to upgrade it', error);
     });
     const attempt = this.record.attempt + 1;
     // The home frees a process's memory only if it is not mirrored.
