@@ -7,16 +7,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { readGuestStatus, readState } from '../../src/agent/jobs/adoption/state-files.ts';
 import { Mover } from '../support/deputy/moves.ts';
+import { compileDeputy } from '../support/deputy/program.ts';
 
 const top = mkdtempSync(join(tmpdir(), 'farm-deputy-'));
 const program = join(top, 'farm-deputy');
 const scenes = readFileSync(new URL('../support/deputy/scenes.py', import.meta.url), 'utf8');
 
-beforeAll(async () => {
-  const { compileC } = await import(join(import.meta.dirname, '../../scripts/compile-c.mjs'));
-  const flags = ['-O1', '-g', '-Werror', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
-  expect(compileC('deputy', program, flags)).toBeUndefined();
-});
+beforeAll(() => compileDeputy(program));
 afterAll(() => rmSync(top, { recursive: true }));
 
 async function startScene(...words: readonly string[]) {

@@ -178,3 +178,49 @@ Range input_buffer(const Registers *call) {
   bool reads = number == SYS_read || number == SYS_pread64 || (number == SYS_recvfrom && !(call->r10 & MSG_TRUNC));
   return reads && count > 0 ? (Range){call->rsi, call->rsi + count} : (Range){0};
 }
+
+bool is_file_write(const Registers *call) { return call->orig_rax == SYS_write || call->orig_rax == SYS_pwrite64; }
+
+// Returns true for a call that the other node can make on a delegated file.
+bool is_file_transfer(const Registers *call) {
+  return call->orig_rax == SYS_read || call->orig_rax == SYS_pread64 || is_file_write(call);
+}
+
+// Of the descriptor in the first argument, among the calls that keep delegations.
+bool may_move_position(const Registers *call) {
+  long number = call->orig_rax;
+  return number == SYS_read || number == SYS_write || number == SYS_readv || number == SYS_writev ||
+         number == SYS_lseek;
+}
+
+// Returns true for the common calls that change neither the process's rights, nor the flags, locks or sharing of a
+// descriptor. close(2) ends only its own delegation.
+bool keeps_delegations(const Registers *call) {
+  switch (call->orig_rax) {
+  case SYS_open:
+  case SYS_openat:
+  case SYS_close:
+  case SYS_fstat:
+  case SYS_newfstatat:
+  case SYS_statx:
+  case SYS_fadvise64:
+  case SYS_sendto:
+  case SYS_recvfrom:
+  case SYS_poll:
+  case SYS_ppoll:
+  case SYS_select:
+  case SYS_pselect6:
+  case SYS_futex:
+  case SYS_nanosleep:
+  case SYS_clock_nanosleep:
+  case SYS_clock_gettime:
+  case SYS_getrusage:
+  case SYS_madvise:
+  case SYS_rt_sigaction:
+  case SYS_rt_sigprocmask:
+  case SYS_rt_sigreturn:
+    return true;
+  default:
+    return is_file_transfer(call) || may_move_position(call);
+  }
+}

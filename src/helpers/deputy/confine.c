@@ -9,14 +9,14 @@
 #define HARMLESS_CAPABILITIES (1ULL << CAP_WAKE_ALARM)
 #define DUMPABLE_BY_USER 1
 
-static const char *status_field(const Thread *thread, const char *name) {
+const char *status_field(const Thread *thread, const char *name) {
   const char *found = strstr(read_proc(thread->tid, "status"), name);
   if (found == NULL) fail("its rights cannot be read");
   return found + strlen(name);
 }
 
 // Returns the real, effective, saved and file system id, or -1 if they differ.
-static long only_id(const Thread *thread, const char *name) {
+long only_id(const Thread *thread, const char *name) {
   long ids[4];
   if (sscanf(status_field(thread, name), "%ld %ld %ld %ld", ids, ids + 1, ids + 2, ids + 3) != 4) return -1;
   return ids[0] == ids[1] && ids[0] == ids[2] && ids[0] == ids[3] ? ids[0] : -1;

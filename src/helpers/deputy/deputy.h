@@ -16,6 +16,7 @@
 #include <sys/ptrace.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/user.h>
@@ -98,6 +99,12 @@ typedef enum {
   MSG_PAGES,   // memory contents at `address`
   MSG_CHANGES, // changed bytes of lent pages
   MSG_MAP,     // system call number and six arguments that repeat a change of the memory map
+  // From home to guest, if the agents have agreed on delegations. `address`: a descriptor of the original.
+  MSG_DELEGATE, // Delegation
+  MSG_REVOKE,
+  MSG_POSITION, // `value`: the position after a trip
+  // In reply.
+  MSG_USED, // FileUse; `value`: the position
 } MessageType;
 
 typedef enum {
@@ -279,6 +286,32 @@ bool is_memory_call(const Registers *call);
 const char *why_call_needs_home(const Registers *call);
 Range output_buffer(const Registers *call);
 Range input_buffer(const Registers *call);
+bool is_file_write(const Registers *call);
+bool is_file_transfer(const Registers *call);
+bool may_move_position(const Registers *call);
+bool keeps_delegations(const Registers *call);
+
+// delegation.c
+
+// Higher descriptors are never delegated.
+#define MAX_DELEGATED 256
+#define MAX_GROUPS 64
+
+typedef struct {
+  uint32_t uid, gid, group_count, groups[MAX_GROUPS];
+} Credentials;
+
+typedef struct {
+  uint64_t device, inode, size;
+  struct timespec modified, changed;
+  uint32_t mode, uid, gid;
+} Attributes;
+
+void become_user(const Credentials *user);
+void become_root(void);
+bool read_attributes(int directory, const char *path, int flags, Attributes *attributes);
+bool has_same_permissions(const Attributes *one, const Attributes *other);
+bool is_same_version(const Attributes *one, const Attributes *other);
 
 // Payloads
 
@@ -303,8 +336,23 @@ typedef struct {
   uint64_t memory, trips;
 } Progress;
 
+// An open file of the original, which the other node may read and write itself.
+typedef struct {
+  Attributes attributes;
+  Credentials user;
+  int64_t position;
+  int32_t node;    // N for a file in /mfs/N, else 0
+  uint32_t access; // O_RDONLY, O_WRONLY or O_RDWR
+  char path[1024]; // on the other node
+} Delegation;
+
+typedef struct {
+  uint64_t bytes;
+  uint32_t has_written, has_filled_lent_pages;
+} FileUse;
+
 int run_exec(const char *path);
 // `user`: in a sealed farm, the only uid whose rights the other node may get.
 #define ANY_USER (-1L)
 int run_home(pid_t pid, uint64_t start_ticks, long user);
-int run_guest(const char *address, const char *home_address, bool traps_cpuid);
+int run_guest(const char *address, const char *home_address, bool traps_cpuid, bool takes_files);

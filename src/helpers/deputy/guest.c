@@ -14,16 +14,19 @@
 
 Setup setup;
 static Progress progress;
-static bool is_recalled;
+static bool is_recalled, may_take_files;
 static int port;
-static int64_t last_trip;
+static int64_t last_trip, file_ns;
 
 static void report(void) {
-  write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu}\n", port, process_id,
-               progress.cpu_ns / MILLISECOND, progress.overhead_ns / MILLISECOND, progress.memory);
+  write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
+               "\"dataNode\":%d,\"dataBytes\":%lu,\"linkBytes\":%lu}\n",
+               port, process_id, progress.cpu_ns / MILLISECOND, progress.overhead_ns / MILLISECOND, progress.memory,
+               data_node, data_bytes, link_bytes);
 }
 
 static void send_progress(void) {
+  report_files();
   progress.cpu_ns = clock_ns(PROCESS_CPU_CLOCK(process_id));
   progress.memory = 1024 * proc_field(process_id, "status", "\nRssAnon:");
   link_send((Header){.type = MSG_PROGRESS, .size = sizeof progress}, &progress);
@@ -48,8 +51,18 @@ static void start_trip(Thread *thread, TripKind kind) {
   thread->is_signalled = false;
   if (reads_cpu_clock(registers)) measure_cpu(thread);
   save_vectors(thread);
+  report_files();
   send_written_memory(kind == TRIP_CALL ? registers : &(Registers){.orig_rax = -1});
   send_context(MSG_TRIP, thread, kind);
+}
+
+// At home, the program would spend as long on the file, so that is no overhead.
+static bool answer_from_file(Registers *call) {
+  if (!is_file_transfer(call)) return false;
+  int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+  if (!answer_file_call(call)) return false;
+  file_ns += clock_ns(CLOCK_THREAD_CPUTIME_ID) - began;
+  return true;
 }
 
 // Decides what a stopped thread does next, from the registers in its context.
@@ -60,7 +73,7 @@ static void proceed(Thread *thread) {
   } else if (thread->is_signalled) {
     start_trip(thread, TRIP_SIGNAL);
   } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers) &&
-             !answer_memory_call(thread, registers)) {
+             !answer_memory_call(thread, registers) && !answer_from_file(registers)) {
     start_trip(thread, TRIP_CALL);
   } else if (is_in_call(registers)) {
     Registers call = with_local_deadline(thread, *registers);
@@ -184,6 +197,11 @@ static void handle_message(const Message *message) {
     return lend(header->address, header->value);
   case MSG_FORGET:
     return forget_twins(header->address, header->value);
+  case MSG_DELEGATE:
+  case MSG_REVOKE:
+  case MSG_POSITION:
+    if (!may_take_files) fail("this node takes no files");
+    return handle_file_message(message);
   case MSG_SIGNAL:
     thread_of(message)->is_signalled = true;
     return interrupt(thread_of(message));
@@ -274,12 +292,13 @@ static void checkpoint_if_due(int64_t now) {
 static void handle_stops(bool asks_kernel) {
   Stop stop;
   Thread *thread;
-  // Bounded, so that a thread which keeps reading the clock cannot keep the link waiting.
-  for (int count = 0; count < 100; count++) {
+  // Bounded, so that a thread which keeps reading the clock or a file cannot keep the link waiting.
+  for (int64_t deadline = clock_ns(CLOCK_MONOTONIC) + MILLISECOND; clock_ns(CLOCK_MONOTONIC) < deadline;) {
     if ((thread = next_stop(&stop, asks_kernel)) == NULL) return;
-    int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+    int64_t began = clock_ns(CLOCK_THREAD_CPUTIME_ID) - file_ns;
     handle_stop(thread, stop);
-    if (thread->state != TRAVELLING) progress.overhead_ns += 2 * (clock_ns(CLOCK_THREAD_CPUTIME_ID) - began);
+    int64_t ended = clock_ns(CLOCK_THREAD_CPUTIME_ID) - file_ns;
+    if (thread->state != TRAVELLING) progress.overhead_ns += 2 * (ended - began);
   }
   raise(SIGCHLD);
 }
@@ -318,8 +337,9 @@ static void send_home(void) {
 }
 
 // The key arrives on standard input, and the port is printed on standard output.
-int run_guest(const char *address, const char *home_address, bool traps_cpuid) {
+int run_guest(const char *address, const char *home_address, bool traps_cpuid, bool takes_files) {
   static bool is_connected;
+  may_take_files = takes_files;
   if (setjmp(on_failure) == 0) {
     watch_signals();
     accept_home(address, home_address);

@@ -18,6 +18,7 @@ void map_regions(void);
 Thread *create_thread(void);
 
 // local.c
+extern int64_t clocks_received_at;
 void receive_clocks(const Message *message);
 bool answer_call(const Thread *thread, Registers *call);
 Registers with_local_deadline(const Thread *thread, Registers call);
@@ -27,10 +28,19 @@ bool emulate_instruction(const Thread *thread, Registers *registers);
 extern int64_t memory_allowance;
 bool answer_memory_call(const Thread *thread, Registers *call);
 
+// files.c
+// Bytes of delegated files in /mfs, and the node of the latest.
+extern uint64_t data_bytes;
+extern int data_node;
+void handle_file_message(const Message *message);
+bool answer_file_call(Registers *call);
+void report_files(void);
+
 // lend.c
 void start_tracking(void);
 void repeat_memory_call(const Thread *thread, const Message *message);
 bool is_checkpoint_affordable(void);
+bool charge_mirroring(uint64_t bytes);
 void send_written_memory(const Registers *call);
 void lend(uint64_t start, uint64_t size);
 void return_memory(void);

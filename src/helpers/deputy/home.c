@@ -28,10 +28,12 @@ static char reason[sizeof failure];
 
 static void report(const char *phase) {
   write_status("{\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"isNodeLost\":%s,"
-               "\"isFollowed\":%s,\"isMirrored\":%s,\"cpuMs\":%lld,\"overheadMs\":%lld,\"trips\":%lu,\"memory\":%lu}\n",
+               "\"isFollowed\":%s,\"isMirrored\":%s,\"cpuMs\":%lld,\"overheadMs\":%lld,\"trips\":%lu,\"memory\":%lu,"
+               "\"delegatedBytes\":%lu}\n",
                request.attempt, phase, has_left ? "true" : "false", reason, is_link_lost ? "true" : "false",
                must_stay_attached() ? "true" : "false", is_mirrored ? "true" : "false", progress.cpu_ns / MILLISECOND,
-               (progress.overhead_ns + fetch_ns) / MILLISECOND, progress.trips, progress.memory);
+               (progress.overhead_ns + fetch_ns) / MILLISECOND, progress.trips, progress.memory,
+               MIN(delegated_bytes, MAX_JSON_INTEGER));
 }
 
 void recall(const char *why) {
@@ -60,6 +62,7 @@ static bool take_request(void) {
   if (file == NULL) return false;
   int count = fscanf(file, "%d %15s %d %128s %ld %d", &request.attempt, request.address, &request.port, request.key,
                      &request.away_ms, &request.may_mirror);
+  read_common_directories(file);
   fclose(file);
   unlink("request");
   return count == 6;
@@ -149,6 +152,9 @@ static void handle_message(const Message *message) {
   case MSG_MAP:
     follow_memory_call(message);
     break;
+  case MSG_USED:
+    follow_file_use(message);
+    break;
   case MSG_EVICT:
     recall(message->header.value == EVICT_CALL ? "it made a system call that only works at home"
                                                : "the other node evicted it");
@@ -202,6 +208,7 @@ static void serve(void) {
     handle_stops(events.child);
     int64_t now = clock_ns(CLOCK_MONOTONIC);
     if (now >= tick) {
+      notice_neighbours();
       send_clocks();
       tick = now + TICK;
     }
@@ -246,7 +253,7 @@ static void stay(uint64_t start_ticks) {
   progress = (Progress){0};
   is_recalling = is_link_lost = is_mirrored = has_left = has_returned = false;
   reason[0] = '\0';
-  fetch_ns = 0;
+  fetch_ns = delegated_bytes = 0;
   if (setjmp(on_failure) == 0) {
     depart(start_ticks);
     serve();
@@ -261,6 +268,7 @@ static void stay(uint64_t start_ticks) {
     end_trips();
   }
   link_close();
+  end_delegations();
   EACH_THREAD(thread) unpark(thread);
   close_if_open(&userfault);
   advance_cpu_timers(progress.cpu_ns);

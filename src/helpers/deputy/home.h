@@ -39,7 +39,28 @@ long spare_mappings(void);
 void read_regions(void);
 Setup describe_process(void);
 
+// neighbours.c
+typedef struct {
+  int64_t position;
+  uint64_t flags, inode;
+  bool is_locked;
+} Descriptor;
+bool describe_descriptor(pid_t pid, int number, Descriptor *descriptor);
+bool describe_file(pid_t pid, int number, int flags, Attributes *attributes);
+bool has_neighbour(int number, const Descriptor *descriptor, uint64_t device);
+
+// delegate.c
+extern uint64_t delegated_bytes; // read and written by the other node in this stay
+void read_common_directories(FILE *request);
+bool delegate_for(const Registers *call);
+void follow_file_use(const Message *message);
+void update_delegations(const Registers *call);
+void notice_neighbours(void);
+void end_delegations(void);
+
 // confine.c
+const char *status_field(const Thread *thread, const char *name);
+long only_id(const Thread *thread, const char *name);
 void check_rights(long user);
 void forbid_new_privileges(void);
 
@@ -62,6 +83,7 @@ void prepare_pages(void);
 void send_memory(void);
 void handle_page_message(const Message *message);
 void serve_faults(void);
+void give_back_soon(void);
 void return_changes(const Thread *thread, const Registers *call);
 void follow_memory_call(const Message *message);
 void make_memory_call(Thread *thread);

@@ -56,14 +56,9 @@ static const char *why_descriptor_stays(const char *link) {
 
 // The copy would not see the change. The name stands in for the device number, which fdinfo lacks.
 bool can_change_mapped_file(int descriptor) {
-  char path[64], info[256] = {0};
-  snprintf(path, sizeof path, "/proc/%d/fdinfo/%d", process_id, descriptor);
-  int file = open(path, O_RDONLY | O_CLOEXEC);
-  bool is_open = read(file, info, sizeof info - 1) > 0; // another thread may have closed it
-  close_if_open(&file);
-  uint64_t flags, inode;
-  if (!is_open || sscanf(info, "pos: %*d flags: %lo mnt_id: %*d ino: %lu", &flags, &inode) != 2) return false;
-  return (flags & O_ACCMODE) != O_RDONLY && is_mapped_privately(inode) &&
+  Descriptor file;
+  if (!describe_descriptor(process_id, descriptor, &file)) return false; // another thread may have closed it
+  return (file.flags & O_ACCMODE) != O_RDONLY && is_mapped_privately(file.inode) &&
          strstr(read_proc(process_id, "maps"), descriptor_name(descriptor)) != NULL;
 }
 

@@ -13,7 +13,7 @@
 static bool is_mirrored = true;
 static int64_t credit_ns = MAX_CREDIT, credited_cpu_ns;
 
-// Ends the tracking of writes on both sides.
+// Ends the tracking of writes on both sides. The home knows it before a delegated file is used, since a trip follows.
 static void unmirror(void) {
   is_mirrored = false;
   close_if_open(&userfault);
@@ -81,6 +81,12 @@ bool is_checkpoint_affordable(void) {
   if (!is_mirrored || thread_count > 1) return false;
   int64_t cost = cost_of_written(PAGES_WRITTEN, &ranges, &count);
   return 2 * cost <= credit_ns;
+}
+
+// Counts bytes that cross the network only for the sake of mirroring. Returns false if that has ended.
+bool charge_mirroring(uint64_t bytes) {
+  if (is_mirrored) credit_ns -= NS_PER_BYTE * (int64_t)bytes;
+  return is_mirrored;
 }
 
 // Returns false if the pages are too many. Other threads would keep writing, so only a single one is mirrored.

@@ -18,6 +18,7 @@
 // A later deadline means forever on either node, and would overflow in nanoseconds.
 #define MAX_DEADLINE_SECONDS (1LL << 32)
 
+int64_t clocks_received_at;
 static Clocks sample;
 static int64_t base_home, base_here, realtime_offset, boottime_offset;
 
@@ -33,6 +34,7 @@ static void update_offset(int64_t *offset, int64_t seen) {
 // A sample is as old as its journey, so the one that gives the latest time is the best.
 void receive_clocks(const Message *message) {
   payload(message, &sample, sizeof sample);
+  clocks_received_at = clock_ns(CLOCK_MONOTONIC);
   update_offset(&realtime_offset, sample.realtime - sample.monotonic);
   update_offset(&boottime_offset, sample.boottime - sample.monotonic);
   if (base_here != 0 && sample.monotonic <= home_monotonic()) return;

@@ -18,7 +18,7 @@ int64_t fetch_ns;
 static int64_t fetching_since;
 static int fault_reporter = -1; // the userfaultfd that replaces the one for tracking writes
 static uint64_t program_break;
-static bool has_locked_memory;
+static bool has_locked_memory, must_give_back;
 static int64_t next_allowance;
 static Range command_line; // stays lent, for ps(1)
 
@@ -256,6 +256,9 @@ static void give_back(const Thread *thread, Range written) {
   }
 }
 
+// The copy keeps filling lent pages from a file, and every trip would carry them.
+void give_back_soon(void) { must_give_back = true; }
+
 // Sends what a trip has written. `call`: its finished system call.
 void return_changes(const Thread *thread, const Registers *call) {
   if (is_mirrored) {
@@ -269,8 +272,9 @@ void return_changes(const Thread *thread, const Registers *call) {
   Range input = input_buffer(call), output = output_buffer(call);
   size_t pages = MIN(input.end - input.start + output.end - output.start, MEGABYTE) / PAGE;
   bulk_pages = MAX(pages, bulk_pages * 7 / 8);
-  if (twin_count > MAX_KEPT_PAGES + 4 * bulk_pages) give_back(thread, input);
+  if (must_give_back || twin_count > MAX_KEPT_PAGES + 4 * bulk_pages) give_back(thread, input);
   else send_changes(input);
+  must_give_back = false;
 }
 
 static void watch_new_memory(const Thread *thread, uint64_t start, uint64_t size) {

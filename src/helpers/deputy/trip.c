@@ -37,6 +37,7 @@ static bool has_pending_signal(const Thread *thread) {
 static void send_resume(Thread *thread) {
   thread->state = IDLE;
   thread->since = clock_ns(CLOCK_MONOTONIC);
+  notice_neighbours();
   send_clocks();
   send_context(MSG_RESUME, thread, 0);
 }
@@ -82,7 +83,8 @@ void begin_trip(Thread *thread, TripKind kind) {
   context->blocked_ns = 0;
   const char *reason = kind == TRIP_CALL ? why_trip_needs_home(&context->registers) : NULL;
   if (reason != NULL) recall(reason);
-  if (is_recalling && kind != TRIP_VDSO) {
+  bool is_delegated = !is_recalling && kind == TRIP_CALL && delegate_for(&context->registers);
+  if (is_delegated || (is_recalling && kind != TRIP_VDSO)) {
     return_changes(thread, &(Registers){.orig_rax = -1});
     return send_resume(thread);
   }
@@ -118,6 +120,7 @@ static void end_call(Thread *thread) {
   context->registers = repeatable(get_registers(thread));
   context->blocked_ns = clock_ns(CLOCK_MONOTONIC) - thread->since;
   add_away_time(thread, &context->registers, context->thread_cpu_ns, context->process_cpu_ns);
+  update_delegations(&context->registers);
   if (has_opened_for_writing(&context->registers) && can_change_mapped_file(context->registers.rax))
     recall("it opened a file for writing that it has mapped privately");
   // Runtimes signal their own threads to collect garbage, and wait for them.

@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import {
   type DeputyStatus,
   readDeputyStatus,
+  readGuestStatus,
   readState,
   replaceFile,
 } from '../../../src/agent/jobs/adoption/state-files.ts';
@@ -38,6 +39,10 @@ export class Mover {
   guest: ChildProcess | undefined;
   /** As in a sealed farm, the uid that the process must have. */
   user: number | undefined;
+  /** The end of the request, which lets the guest take files: `MFS HOME GUEST IMAGE SHARED...`. */
+  delegation: readonly (string | number)[] = [];
+  /** Set to false for a guest in a sealed farm. */
+  takesFiles = true;
   private home: ChildProcess | undefined;
   private attempt = 0;
   private awayMs = 0;
@@ -60,8 +65,9 @@ export class Mover {
   async leave({ mayMirror = true, key = '' } = {}): Promise<DeputyStatus> {
     const { home, guest } = this.network;
     const realKey = randomBytes(64).toString('hex');
+    const options = ['keep-cpuid', ...(this.takesFiles ? ['take-files'] : [])];
     this.guest = this.spawn(
-      [...guest.enter, ...otherClock, this.program, 'guest', guest.address, home.address, 'keep-cpuid'],
+      [...guest.enter, ...otherClock, this.program, 'guest', guest.address, home.address, ...options],
       join(this.directory, 'guest'),
     );
     this.guest.stdin?.end(realKey);
@@ -73,6 +79,7 @@ export class Mover {
       key || realKey,
       this.awayMs,
       Number(mayMirror),
+      ...this.delegation,
     ];
     replaceFile(this.directory, 'request', request.join(' '));
     const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
@@ -120,6 +127,14 @@ export class Mover {
       if (hasExited) throw new Error(`the deputy has exited: ${JSON.stringify(status)} ${this.errors}`);
       await delay(5);
     }
+  }
+
+  /** Returns the bytes between the two sides, by the guest's next report. */
+  async linkBytes(): Promise<number> {
+    const read = () => readState(join(this.directory, 'guest'), 'status', readGuestStatus)?.linkBytes ?? 0;
+    const before = read();
+    while (read() === before && this.guest?.exitCode === null) await delay(5);
+    return read();
   }
 
   private status(): DeputyStatus | undefined {

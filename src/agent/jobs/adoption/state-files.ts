@@ -60,6 +60,8 @@ export const readDeputyStatus = objectSchema({
   overheadMs: nonNegative,
   trips: nonNegative,
   memory: nonNegative,
+  /** Read and written by the other node itself. An older deputy omits it. */
+  delegatedBytes: optional(nonNegative),
 });
 export type DeputyStatus = ReturnType<typeof readDeputyStatus>;
 
@@ -78,6 +80,10 @@ export const readGuestStatus = objectSchema({
   cpuMs: nonNegative,
   overheadMs: nonNegative,
   memory: nonNegative,
+  /** Bytes of delegated files in /mfs, the node of the latest, and bytes to and from home. An older deputy omits them. */
+  dataBytes: optional(nonNegative),
+  dataNode: optional(integer),
+  linkBytes: optional(nonNegative),
 });
 export type GuestStatus = ReturnType<typeof readGuestStatus>;
 
