@@ -20,8 +20,16 @@ function pidsBelow(path: string): readonly number[] {
   }
 }
 
+/** The nodes share one interface. */
+const loopbackBytes = (): number => Number(/lo: *(\d+)/.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1]);
+
 export function groupSampler(): Sampler {
-  const look = (at: number) => ({ at, all: readCgroupCpuUsage(top).used, own: ownCpuUsage().used });
+  const look = (at: number) => ({
+    at,
+    all: readCgroupCpuUsage(top).used,
+    own: ownCpuUsage().used,
+    bytes: loopbackBytes(),
+  });
   let last = look(performance.now());
   let load = noLoad;
   let work: CpuActivity = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
@@ -31,7 +39,7 @@ export function groupSampler(): Sampler {
     sample(at, speed) {
       const before = last;
       last = look(at);
-      const part = (name: 'all' | 'own'): number => (last[name] - before[name]) / Math.max(1, at - before.at);
+      const part = (name: 'all' | 'own' | 'bytes'): number => (last[name] - before[name]) / Math.max(1, at - before.at);
       const running = pidsBelow(top).filter((pid) => pid !== process.pid && statOf(pid)?.state === 'R').length;
       work = {
         runnable: Math.max(running, part('all')),
@@ -47,7 +55,7 @@ export function groupSampler(): Sampler {
           pressure: { cpu: 0, memory: 0, io: 0 },
         },
         memory: { total, free, usable: usableMemory(total, free), swapTotal: 0, swapFree: 0 },
-        rates: { networkIn: 0, networkOut: 0, diskRead: 0, diskWrite: 0 },
+        rates: { networkIn: 1000 * part('bytes'), networkOut: 0, diskRead: 0, diskWrite: 0 },
       };
     },
   };

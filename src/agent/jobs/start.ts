@@ -187,6 +187,10 @@ async function start(options: MigrationOptions): Promise<Migration> {
   const jobs = new MosrunJobs(join(runDirectory, 'ordinary'));
   const plain = new Adoptions(node, {
     which: options.adopt,
+    networkRate() {
+      const { networkIn = 0, networkOut = 0 } = options.measures()?.rates ?? {};
+      return networkIn + networkOut;
+    },
     jobs,
     directory: join(runDirectory, 'originals'),
     addressOf,

@@ -20,7 +20,7 @@ export interface Job {
   /** Bytes dirtied per second, in whole pages. */
   readonly dirtyRate: number;
   readonly traffic: Traffic;
-  /** CPU time on all nodes, in milliseconds. */
+  /** CPU time on all nodes, and time spent waiting for files in /mfs, in milliseconds. */
   readonly used: number;
   /** When the job started or arrived here, in milliseconds on the local clock. */
   readonly since: number;

@@ -7,7 +7,7 @@ import { defineCall } from './envelope.ts';
 import { readJobOffer } from './moves.ts';
 import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from './schema.ts';
 
-/** Version of the messages between the two sides of farm-deputy. Raise it with every change of deputy.h. */
+/** Version of the messages between the two sides of farm-deputy. Raise it with every incompatible change of deputy.h. */
 export const deputyProtocol = 1;
 /** One key of 32 bytes for each direction. */
 export const deputyKeyBytes = 64;
@@ -48,8 +48,23 @@ const readHostRequest = objectSchema({
 });
 export type HostRequest = ReturnType<typeof readHostRequest>;
 
-/** Asks a node to host the copy of a process. The reply is the TCP port on which it awaits the deputy. */
-export const hostCall = defineCall('adoption.host', readHostRequest, objectSchema({ port: integerIn(1, 65535) }));
+export const maxCommonDirectories = 16;
+/** `source`: `SERVER:PATH` for a shared path, `/NAME/VERSION` for an image. */
+const readCommonDirectory = objectSchema({ path: textUpTo(255), source: textUpTo(255) });
+export type CommonDirectory = ReturnType<typeof readCommonDirectory>;
+
+/**
+ * Asks a node to host the copy of a process. `port`: the TCP port on which it awaits the deputy. `directories`: those
+ * that other nodes may have too; absent if the node takes no delegated files, since it is sealed or older.
+ */
+export const hostCall = defineCall(
+  'adoption.host',
+  readHostRequest,
+  objectSchema({
+    port: integerIn(1, 65535),
+    directories: optional(listOf(maxCommonDirectories, inner(readCommonDirectory))),
+  }),
+);
 
 /** The host's balancer asks the home to move a process. `locked`: its user has forbidden that. */
 export const moveOnCall = defineCall(

@@ -14,6 +14,7 @@ import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { instructionsOf } from '../criu/instructions.ts';
 import { jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
+import { delegationWords, ownDirectories } from './common-files.ts';
 import { tickMs } from './computing.ts';
 import { isRunning, type ProcessId, signalProcess, startDeputyProgram } from './deputy-program.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
@@ -49,6 +50,8 @@ export class AdoptedProcess {
   /** Why it came home, or did not leave. */
   lastReason: string | undefined;
   backoffUntil = 0;
+  /** True if its latest stay began on the node whose files it was using. */
+  hasLeftForFiles = false;
   /** The overhead of its last stay per CPU time, and when that ended. */
   traffic = { ratio: 0, at: 0 };
 
@@ -149,7 +152,7 @@ export class AdoptedProcess {
     const [[uid = 0], [gid = 0]] = [process.uids, process.gids];
     await this.node.seal?.logins.require(this.node.self, uid);
     const key = randomBytes(deputyKeyBytes).toString('hex');
-    const { port } = await callNode(this.node.link, to, hostCall, {
+    const { port, directories } = await callNode(this.node.link, to, hostCall, {
       protocol: deputyProtocol,
       offer,
       key,
@@ -164,6 +167,11 @@ export class AdoptedProcess {
     // The home frees a process's memory only if it is not mirrored.
     const mayMirror = offer.reason !== 'memory' && !isWrittenByOthers(maps);
     const request = [attempt, this.options.addressOf(to), port, key, awayMs, Number(mayMirror)];
+    if (directories !== undefined && this.node.seal === undefined) {
+      const home = { id: this.node.self, directories: ownDirectories(this.node.versions.image) };
+      request.push(...delegationWords(home, { id: to, directories }));
+    }
+    this.hasLeftForFiles = offer.job.traffic.node === to;
     await this.requestStay(request.join(' '), { attempt, node: to }, uid);
     if (this.record.moves === moves)
       throw new FarmError('process.immovable', this.lastReason ?? 'its deputy has ended');

@@ -19,7 +19,7 @@ import { statOf } from '../criu/processes.ts';
 import { commandOf, jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { AdoptedProcess, type AdoptedProcessOptions } from './adopted-process.ts';
-import { type Computing, scanProcesses } from './computing.ts';
+import { type Computing, minBusyCpus, scanProcesses } from './computing.ts';
 import { deputyProgram, missingProgramError, signalProcess } from './deputy-program.ts';
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
@@ -33,9 +33,13 @@ const scanIntervalMs = 2000;
 const minSteadyMs = 3000;
 /** A program that was slow on another node may have entered a different phase by then. */
 const trafficHalfLifeMs = 120_000;
+/** Below this rate, in bytes per second, no process is busy with another node's files. */
+const minNetworkRate = 500_000;
 
 export interface AdoptionsOptions extends AdoptedProcessOptions {
   readonly which: AdoptMode;
+  /** Returns this node's network traffic, in bytes per second. */
+  readonly networkRate: () => number;
 }
 
 /** The balancer's part in a move. */
@@ -107,12 +111,14 @@ export class Adoptions {
     }
   }
 
-  /** Rescans if due, and returns the CPU-bound processes at home. `isBusy`: plain processes are using CPU time. */
-  candidates(isBusy: boolean): readonly Job[] {
+  /** Rescans if due, and returns the busy processes at home. `isComputing`: plain processes are using CPU time. */
+  candidates(isComputing: boolean): readonly Job[] {
     const now = this.node.now();
+    const mayDelegate = this.node.seal === undefined;
+    const isBusy = isComputing || (mayDelegate && this.options.networkRate() >= minNetworkRate);
     if (!isBusy || (this.options.which === 'off' && this.options.jobs.all().length === 0)) this.computing = new Map();
     else if (now - this.scannedAt >= scanIntervalMs) {
-      this.computing = scanProcesses(this.computing, now - this.scannedAt);
+      this.computing = scanProcesses(this.computing, now - this.scannedAt, mayDelegate ? this.node.self : undefined);
       this.scannedAt = now;
     }
     return [...this.computing].flatMap(([pid, { steady }]) => {
@@ -294,10 +300,16 @@ export class Adoptions {
     return [`it has not been computing for ${minSteadyMs / 1000} s; looked at every ${scanIntervalMs / 1000} s`];
   }
 
-  private notesOf({ status, lastReason }: AdoptedProcess): readonly string[] {
-    if (status === undefined) return lastReason === undefined ? [] : [lastReason];
-    const { cpuMs, trips, overheadMs, isMirrored } = status;
+  private notesOf({ record, status, lastReason, hasLeftForFiles }: AdoptedProcess): readonly string[] {
+    if (status === undefined) {
+      const data = this.computing.get(record.pid)?.data;
+      const waits = data && `it spends ${Math.round(100 * data.ratio)} % of its time on files in /mfs/${data.node}`;
+      return [lastReason, waits].filter((note) => note !== undefined);
+    }
+    const { cpuMs, trips, overheadMs, isMirrored, delegatedBytes = 0 } = status;
     return [
+      ...(hasLeftForFiles ? [`it went there for its files in /mfs/${record.node}`] : []),
+      ...(delegatedBytes > 0 ? [`it has read and written ${Math.ceil(delegatedBytes / 1e6)} MB without trips`] : []),
       `there it has computed for ${cpuMs} ms, and made ${trips} trips home; being away has cost it ${overheadMs} ms`,
       isMirrored ? 'if that node fails, it goes on at home' : 'if that node fails, it is killed',
     ];
@@ -307,20 +319,26 @@ export class Adoptions {
     const { self, now } = this.node;
     const { ratio, at } = one.traffic;
     const { hint, allowed } = this.options.jobs.of(process.pid) ?? {};
+    const { cpu = 0, data, steady = 0 } = this.computing.get(process.pid) ?? {};
+    const trips = { node: self, ratio: hintedRatio(ratio * 2 ** ((at - now()) / trafficHalfLifeMs), hint) };
+    const traffic = data !== undefined && data.ratio > trips.ratio && hint !== 'cpu' ? data : trips;
+    // One that mostly waits would only get slower on any other node.
+    const isWaiting = data !== undefined && cpu < minBusyCpus;
+    const nodes = isWaiting ? [traffic.node].filter((node) => allowed?.includes(node) ?? true) : allowed;
     return {
       id: one.id,
       home: self,
-      cpu: this.computing.get(process.pid)?.cpu || (this.demands.get(one) ?? 0),
+      cpu: cpu || (this.demands.get(one) ?? 0),
       memory: process.memory,
       dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
-      traffic: { node: self, ratio: hintedRatio(ratio * 2 ** ((at - now()) / trafficHalfLifeMs), hint) },
-      used: one.usedMs(process),
+      traffic,
+      used: one.usedMs(process) + steady * (data?.ratio ?? 0),
       since: Number.NEGATIVE_INFINITY,
       moves: one.record.moves,
       left: [],
       locked: this.locks.has(process.pid),
       cantMove: [],
-      allowed: allowed && new Set(allowed),
+      allowed: nodes && new Set(nodes),
       recalled: false,
     };
   }

@@ -1,7 +1,8 @@
-// Finds plain processes that have been CPU-bound for some seconds and so may be worth migrating. See proc_pid_stat(5)
-// and sched-stats.rst.
-import { parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
-import { numbersIn } from './plain-process.ts';
+// Finds plain processes that have been computing, or waiting for another node's files, for some seconds and so may be
+// worth migrating. See proc_pid_stat(5) and sched-stats.rst.
+import type { Traffic } from '../../../cluster/balancing/job.ts';
+import { numbersIn, parseProcessStat, readTextOrEmpty } from '../criu/processes.ts';
+import { type FileCounters, fileTraffic, readFileCounters } from '../migration/file-traffic.ts';
 
 /** The counters of a process at one moment, for all its threads. Times are in milliseconds. */
 export interface Counters {
@@ -9,19 +10,22 @@ export interface Counters {
   readonly used: number;
   /** Time spent waiting for a CPU, by the threads that still exist. */
   readonly waited: number;
+  readonly transfers?: FileCounters | undefined;
 }
 
 export interface Computing extends Counters {
   /** Demand in CPUs. */
   readonly cpu: number;
-  /** How long it has been continuously CPU-bound, in milliseconds. */
+  /** With the other node whose files it waits for. */
+  readonly data: Traffic | undefined;
+  /** How long it has been continuously busy, in milliseconds. */
   readonly steady: number;
 }
 
 /** Milliseconds per clock tick in /proc (USER_HZ). */
 export const tickMs = 10;
 /** Minimum demand, in CPUs, to count as busy. */
-const minBusyCpus = 0.5;
+export const minBusyCpus = 0.5;
 
 /** Returns undefined if the process has ended. Reads its threads only if it has used CPU time since `before`. */
 export function countersOf(pid: number, before?: Counters): Counters | undefined {
@@ -36,18 +40,39 @@ export function countersOf(pid: number, before?: Counters): Counters | undefined
 }
 
 /** Computes a process's activity over the last `elapsed` milliseconds. Pure. */
-export function computed(before: Computing | undefined, now: Counters, elapsed: number): Computing {
-  if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, steady: 0 };
+export function computed(before: Computing | undefined, now: Counters, elapsed: number, self?: number): Computing {
+  if (before?.start !== now.start || elapsed <= 0) return { ...now, cpu: 0, data: undefined, steady: 0 };
   const cpu = (now.used - before.used + Math.max(0, now.waited - before.waited)) / elapsed;
-  return { ...now, cpu, steady: cpu >= minBusyCpus ? before.steady + elapsed : 0 };
+  const interval = { self: self ?? 0, elapsedMs: elapsed, usedMs: now.used - before.used, needsDelegation: true };
+  const traffic = before.transfers && now.transfers && fileTraffic(before.transfers, now.transfers, interval);
+  const data = traffic?.node === self ? undefined : traffic;
+  return { ...now, cpu, data, steady: cpu + (data?.ratio ?? 0) >= minBusyCpus ? before.steady + elapsed : 0 };
 }
 
-/** Returns the activity of all processes since `before`, which is `elapsed` milliseconds old. */
-export function scanProcesses(before: ReadonlyMap<number, Computing>, elapsed: number): ReadonlyMap<number, Computing> {
+/**
+ * Returns the activity of all processes since `before`, which is `elapsed` milliseconds old. `self`: this node, if its
+ * processes can go to their files.
+ */
+export function scanProcesses(
+  before: ReadonlyMap<number, Computing>,
+  elapsed: number,
+  self: number | undefined,
+): ReadonlyMap<number, Computing> {
   const all = new Map<number, Computing>();
   for (const pid of numbersIn('/proc')) {
-    const counters = countersOf(pid, before.get(pid));
-    if (counters !== undefined) all.set(pid, computed(before.get(pid), counters, elapsed));
+    const last = before.get(pid);
+    const counters = countersOf(pid, last);
+    if (counters === undefined) continue;
+    const isIdle = counters === last && last.data === undefined;
+    const transfers = self === undefined || isIdle ? last?.transfers : transfersOf(pid, last?.transfers);
+    all.set(pid, computed(last, { ...counters, transfers }, elapsed, self));
   }
   return all;
+}
+
+/** No file is delegated to a process with threads. */
+function transfersOf(pid: number, before: FileCounters | undefined): FileCounters {
+  const counters = readFileCounters(pid, before);
+  const hasThreads = counters.files.size > 0 && numbersIn(`/proc/${pid}/task`).length > 1;
+  return hasThreads ? { ...counters, files: new Map() } : counters;
 }

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
-import type { Job } from '../../../cluster/balancing/job.ts';
+import type { Job, Traffic } from '../../../cluster/balancing/job.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import { homeOf } from '../../../cluster/job-id.ts';
@@ -19,7 +19,9 @@ import {
 } from '../../../cluster/messages/adoption.ts';
 import type { HpcGuest } from '../../hpc/job-files.ts';
 import type { ThisNode } from '../job/this-node.ts';
+import { trafficRatio } from '../migration/file-traffic.ts';
 import { refusalText } from '../migration/refusals.ts';
+import { ownDirectories } from './common-files.ts';
 import { type Counters, countersOf } from './computing.ts';
 import { isRunning, signalProcess, startDeputyProgram, whyDeputyIsUnavailable } from './deputy-program.ts';
 import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
@@ -57,6 +59,8 @@ interface Guest extends GuestRecord {
   cpu: number;
   /** Fraction of its time that it waits for trips. */
   waits: number;
+  /** With the node whose files it uses without trips. */
+  data: Traffic;
   askedAt: number;
   isLocked: boolean;
 }
@@ -88,7 +92,8 @@ export class Guests {
       const refusal = verdict(from, offer);
       if (unfit !== undefined) throw new FarmError('migrate.refused', `node ${this.node.self} cannot run it: ${unfit}`);
       if (refusal !== undefined) throw new FarmError('migrate.refused', refusalText(this.node.self, refusal));
-      return { port: await this.start(request) };
+      const directories = this.takesFiles() ? ownDirectories(this.node.versions.image) : undefined;
+      return { port: await this.start(request), directories };
     });
   }
 
@@ -102,13 +107,13 @@ export class Guests {
 
   jobs(): readonly Job[] {
     const now = this.node.now();
-    return [...this.all].map(({ job, identity, since, status, cpu, waits, askedAt, isLocked }) => ({
+    return [...this.all].map(({ job, identity, since, status, cpu, waits, data, askedAt, isLocked }) => ({
       id: job.id,
       home: job.home,
       cpu,
       memory: status.memory || job.memory,
       dirtyRate: 0,
-      traffic: { node: job.home, ratio: waits },
+      traffic: data.ratio > waits ? data : { node: job.home, ratio: waits },
       used: identity.used + status.cpuMs,
       since,
       moves: identity.moves,
@@ -152,6 +157,7 @@ export class Guests {
       const waiting = (guest.counters.waited - old.waited) / elapsed;
       guest.cpu += smoothing * (working + waiting - guest.cpu);
       guest.waits += smoothing * (Math.min(1, (guest.status.overheadMs - before.overheadMs) / elapsed) - guest.waits);
+      guest.data = this.nextDataTraffic(guest, before, elapsed, working * elapsed);
       total.working += working;
       total.waiting += waiting;
     }
@@ -176,6 +182,22 @@ export class Guests {
     return true;
   }
 
+  /** In a sealed farm, this node must not open its files for whichever user another node names. */
+  private takesFiles(): boolean {
+    return this.node.seal === undefined;
+  }
+
+  private nextDataTraffic({ status, data }: Guest, before: GuestStatus, elapsedMs: number, usedMs: number): Traffic {
+    const node = status.dataNode || data.node;
+    const ratio = trafficRatio({
+      nodeBytes: (status.dataBytes ?? 0) - (before.dataBytes ?? 0),
+      otherBytes: (status.linkBytes ?? 0) - (before.linkBytes ?? 0),
+      elapsedMs,
+      usedMs: node === this.node.self ? undefined : usedMs,
+    });
+    return { node, ratio: data.ratio + smoothing * (ratio - data.ratio) };
+  }
+
   private whyUnfit({ protocol, homeFeatures, neededFeatures }: HostRequirements): string | undefined {
     const { kernel, features } = this.node.versions;
     const unavailable = whyDeputyIsUnavailable(kernel);
@@ -192,6 +214,7 @@ export class Guests {
     mkdirSync(directory, { mode: 0o700 });
     const cpuid = trapsCpuid(this.node.versions.features) ? 'trap-cpuid' : 'keep-cpuid';
     const args = ['guest', addressOf(this.node.self) ?? '', addressOf(job.home) ?? '', cpuid];
+    if (this.takesFiles()) args.push('take-files');
     let started: ReturnType<typeof startDeputyProgram>;
     try {
       started = startDeputyProgram(directory, args, 'pipe');
@@ -208,6 +231,7 @@ export class Guests {
   }
 
   private add(record: GuestRecord): Guest {
+    const { home, traffic } = record.offer.job;
     const guest = {
       ...record,
       job: record.offer.job,
@@ -217,6 +241,7 @@ export class Guests {
       counters: undefined,
       cpu: record.offer.job.cpu,
       waits: 0,
+      data: traffic.node === home ? { node: this.node.self, ratio: 0 } : traffic,
       askedAt: Number.NEGATIVE_INFINITY,
       isLocked: false,
     };

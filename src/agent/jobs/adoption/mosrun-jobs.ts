@@ -2,9 +2,9 @@
 // of its mosrun apply to each of them. The records are in /run, for the next agent.
 import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readTextOrEmpty, statOf } from '../criu/processes.ts';
+import { numbersIn, readTextOrEmpty, statOf } from '../criu/processes.ts';
 import { isRunning } from './deputy-program.ts';
-import { ancestorsOf, numbersIn } from './plain-process.ts';
+import { ancestorsOf } from './plain-process.ts';
 import { findRecords, type MosrunJob, readMosrunJob, replaceFile } from './state-files.ts';
 
 /** Users can open the file that is theirs, but list nothing. */

@@ -1,9 +1,15 @@
 // Reads /proc for a plain process, which is one outside any self-contained job. Reads are synchronous, since these
 // files never block on a disk or server.
 
-import { readdirSync, readlinkSync } from 'node:fs';
-import { systemCode } from '../../../base/errors.ts';
-import { type ProcessStat, parseMemory, parseProcessStat, readTextOrEmpty, statOf } from '../criu/processes.ts';
+import { readlinkSync } from 'node:fs';
+import {
+  ifExists,
+  type ProcessStat,
+  parseMemory,
+  parseProcessStat,
+  readTextOrEmpty,
+  statOf,
+} from '../criu/processes.ts';
 
 export interface PlainProcess extends ProcessStat {
   readonly name: string;
@@ -51,21 +57,6 @@ export function ancestorsOf(pid: number): readonly number[] {
   return parent > 1 ? [parent, ...ancestorsOf(parent)] : [];
 }
 
-/** Returns the numeric entries of a /proc directory: processes or threads. */
-export function numbersIn(directory: string): readonly number[] {
-  return (ifExists(() => readdirSync(directory)) ?? []).filter((name) => /^\d+$/.test(name)).map(Number);
-}
-
 function namespaceOf(pid: number | 'self', kind: string): string | undefined {
   return ifExists(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
-}
-
-/** Returns undefined if the process has exited, or the entry is missing or inaccessible. */
-function ifExists<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'].includes(systemCode(error) ?? '')) return undefined;
-    throw error;
-  }
 }

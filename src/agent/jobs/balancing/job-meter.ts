@@ -2,13 +2,17 @@
 
 import { errorMessage } from '../../../base/errors.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
+import { treeStats } from '../criu/processes.ts';
 import { type HostedJob, recordUsageSample, refreshBlockers } from '../job/hosted.ts';
 import type { ThisNode } from '../job/this-node.ts';
+import { type FileCounters, fileTraffic, readFileCounters } from '../migration/file-traffic.ts';
 import { callMeter } from './nfs-waits.ts';
 
 const jobsPerRound = 8;
 /** Migration blockers are rechecked at this age, one job per round, and always before a migration. */
 const maxBlockerAgeMs = 10_000;
+/** Weight of the latest sample in a job's traffic with /mfs. */
+const dataSmoothing = 0.3;
 
 /** A new job is due at once but sorts after overdue ones, so that new jobs cannot starve them. */
 const blockersCheckedAt = ({ blockersAt, since }: HostedJob): number => Math.max(blockersAt, since - maxBlockerAgeMs);
@@ -25,6 +29,7 @@ export function jobMeter(
   callTimes: () => ReadonlyMap<number, number>,
 ): (contention: number) => Promise<Work | undefined> {
   const callsSince = callMeter(callTimes);
+  const transfers = new WeakMap<HostedJob, ReadonlyMap<number, FileCounters>>();
   let lastRound = now();
 
   /** Returns the fraction of time a job waited for NFS, split evenly among the jobs of its home node. */
@@ -32,6 +37,22 @@ export function jobMeter(
     const { home } = job.spec;
     if (home === self) return undefined;
     return (calls?.get(home) ?? 0) / [...jobs.values()].filter((other) => other.job.spec.home === home).length;
+  }
+
+  /** The process with the most traffic stands for the job. */
+  function measureData(hosted: HostedJob, elapsedMs: number, usedMs: number): void {
+    const before = transfers.get(hosted);
+    const all = new Map(treeStats(hosted.job.pid).map(({ pid }) => [pid, readFileCounters(pid, before?.get(pid))]));
+    transfers.set(hosted, all);
+    const interval = { self, elapsedMs, usedMs, needsDelegation: false };
+    const [most] = [...all]
+      .flatMap(([pid, counters]) => fileTraffic(before?.get(pid) ?? counters, counters, interval) ?? [])
+      .sort((one, other) => other.ratio - one.ratio);
+    const node = most?.node ?? hosted.data?.node;
+    if (node === undefined) return;
+    const [old, sample] = [hosted.data?.node === node ? hosted.data.ratio : 0, most?.ratio ?? 0];
+    const waitedMs = (hosted.data?.waitedMs ?? 0) + (node === self ? 0 : sample * elapsedMs);
+    hosted.data = { node, ratio: old + dataSmoothing * (sample - old), waitedMs };
   }
 
   async function measure(
@@ -44,6 +65,7 @@ export function jobMeter(
     hosted.work = { working: 0, waiting: 0, at: lastRound };
     try {
       recordUsageSample(hosted, await hosted.job.usage(), elapsed, contention, calls);
+      measureData(hosted, elapsed, hosted.usedHere - usedHere);
       hosted.work = {
         working: (hosted.usedHere - usedHere) / elapsed,
         waiting: (hosted.waitedHere - waitedHere) / elapsed,

@@ -1,7 +1,7 @@
 // Reads a job's processes from /proc and selects the recipients of a signal. See proc_pid_stat(5), proc_pid_status(5).
 
-import { readFileSync } from 'node:fs';
-import { unlessGone } from '../../../base/errors.ts';
+import { readdirSync, readFileSync } from 'node:fs';
+import { systemCode, unlessGone } from '../../../base/errors.ts';
 
 export interface ProcessStat {
   readonly pid: number;
@@ -130,4 +130,19 @@ function oldest(processes: readonly ProcessStat[]): ProcessStat | undefined {
  */
 export function readTextOrEmpty(path: string): string {
   return unlessGone(() => readFileSync(path, 'utf8')) ?? '';
+}
+
+/** Returns the numeric entries of a /proc directory: processes or threads. */
+export function numbersIn(directory: string): readonly number[] {
+  return (ifExists(() => readdirSync(directory)) ?? []).filter((name) => /^\d+$/.test(name)).map(Number);
+}
+
+/** Returns undefined if the process has exited, or the entry is missing or inaccessible. */
+export function ifExists<Value>(read: () => Value): Value | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'].includes(systemCode(error) ?? '')) return undefined;
+    throw error;
+  }
 }

@@ -2,7 +2,7 @@
 // node.
 
 import { errorMessage, FarmError } from '../../../base/errors.ts';
-import { decayed, decayFactors, hintedRatio, type Job } from '../../../cluster/balancing/job.ts';
+import { decayed, decayFactors, hintedRatio, type Job, type Traffic } from '../../../cluster/balancing/job.ts';
 import { type JobMetadata, maxNodeHistory } from '../../../cluster/messages/job-metadata.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { usesXsave } from '../../../cluster/xsave.ts';
@@ -37,6 +37,8 @@ export interface HostedJob {
    * Smoothed fraction of time spent in NFS calls to the home node when last remote; 1 for a process doing nothing else.
    */
   calls: number;
+  /** Smoothed traffic with the node whose files in /mfs it uses, and the time that it has waited for them here. */
+  data?: Traffic & { readonly waitedMs: number };
   readonly moves: number;
   left: readonly { readonly node: number; readonly at: number }[];
   wishes: JobMetadata['wishes'];
@@ -186,6 +188,8 @@ const callsDecayPerSecond = 0.998;
 export function toBalancerJob(hosted: HostedJob, now: number): Job {
   const { job, cpu, memory, dirtyRate, calls, since, moves, left, wishes: jobOptions, recalled } = hosted;
   const { id, home } = job.spec;
+  const { waitedMs = 0, ...data } = hosted.data ?? { node: home, ratio: 0 };
+  const toHome = { node: home, ratio: hintedRatio(calls, jobOptions.hint) };
   return {
     id,
     home,
@@ -197,8 +201,8 @@ export function toBalancerJob(hosted: HostedJob, now: number): Job {
     left,
     recalled,
     locked: jobOptions.locked,
-    traffic: { node: home, ratio: hintedRatio(calls, jobOptions.hint) },
-    used: hosted.usedBefore + hosted.usedHere,
+    traffic: data.ratio > toHome.ratio && jobOptions.hint !== 'cpu' ? data : toHome,
+    used: hosted.usedBefore + hosted.usedHere + waitedMs,
     cantMove: [...hosted.obstacles.map(({ message }) => message), ...backoffReasons(hosted, now)],
     allowed: jobOptions.allowed === undefined ? undefined : new Set(jobOptions.allowed),
   };
