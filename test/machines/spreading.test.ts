@@ -43,6 +43,18 @@ until (-e "/run/enough") {
   my $sum = 0; $sum += $_ for 1 .. 20000;
 }
 print "right\\n";`,
+  // Copies files, and says where each was read and written. Changing that much memory ends mirroring.
+  '/usr/local/bin/gather': /* perl */ `#!/usr/bin/perl
+sub at_home { open(my $io, "<", "/proc/self/io") or die; local $/; <$io> =~ /rchar: (\\d+)\\s+wchar: (\\d+)/; $1 + $2 }
+sub where { my $before = at_home(); $_[0]->() >= 2e6 or die "short: $!"; at_home() - $before < 1e6 ? "guest" : "home" }
+open(my $target, ">", shift) or die "open: $!";
+select undef, undef, undef, 0.2 until -e "/run/enough";
+my $memory = "x" x (2e7 + @ARGV);
+for my $name (@ARGV) {
+  open(my $source, "<", $name) or die "$name: $!";
+  my $data;
+  print where(sub { sysread $source, $data, 2e6 }), " ", where(sub { syswrite $target, $data }), "\\n";
+}`,
   '/usr/local/bin/press-a-key': /* perl */ `#!/usr/bin/perl
 my ($keyboard) = map { "/dev/input/$_" } qx(cat /proc/bus/input/devices) =~ /\\bkbd\\b.*\\b(event\\d+)/;
 open(my $device, ">", $keyboard) or die "no keyboard: $!";
@@ -113,6 +125,37 @@ test('a program in a mode 700 home directory closed to root migrates, and writes
     'of 1000\n',
   ]);
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
+});
+
+test('a program that reads a file of another node goes there, and obeys `mosctl nomfs`', async () => {
+  await three.on('n3', 'truncate -s 100G /tmp/holes');
+  await n1('sha256sum /mfs/3/tmp/holes 2> /run/said & P=$!');
+  await expect
+    .poll(() => n1('why $P'), patiently)
+    .toMatch(/runs on node 3 .*it went there for its files in \/mfs\/3\nit has read and written \d+ MB without trips/s);
+  await three.on('n3', 'mosctl nomfs');
+  const said = await n1('wait $P; cat /run/said');
+  await three.on('n3', 'mosctl mfs; rm /tmp/holes');
+  expect(said).toBe('sha256sum: /mfs/3/tmp/holes: Permission denied');
+});
+
+itInLongForm('a self-contained job goes to the node whose file it reads', async () => {
+  await three.on('n3', 'truncate -s 100G /tmp/holes');
+  await n1('mosrun --self-contained cksum /mfs/3/tmp/holes & P=$!');
+  await expect.poll(() => n1('sleep 2; cat /hpc/jobs/$P/where; true'), patiently).toBe('3');
+  await n1('kill $P; wait $P; rm /mfs/3/tmp/holes');
+});
+
+test('a guest uses the image, a shared path and /mfs where it runs', async () => {
+  const ada = 'setpriv --reuid=1000 --regid=1000 --clear-groups';
+  const sources = '/usr/bin/perl /home/ada/data /mfs/2/tmp/data /mfs/3/tmp/data';
+  await three.onAll('head -c 2000000 /dev/urandom > /tmp/data');
+  await n1(`${ada} cp /tmp/data /home/ada; rm -f /run/enough`);
+  await n1(`${ada} gather /mfs/3/tmp/all ${sources} > /run/said 2>&1 & P=$!`);
+  await n1('until [ -e /mfs/3/tmp/all ]; do sleep 1; done; migrate $P n3; touch /run/enough; wait $P', 300);
+  expect((await n1('cat /run/said')).split('\n')).toEqual(Array(4).fill('guest guest'));
+  expect(await n1(`${ada} head -qc 2000000 ${sources} | cmp - /mfs/3/tmp/all && echo equal`)).toBe('equal');
+  await three.onAll('rm -f /tmp/data /tmp/all');
 });
 
 test("a program's clocks and cycle counter never go back, although the nodes' differ", async () => {

@@ -17,6 +17,7 @@ export function ownDirectories(
   const root = mounts.findLast(({ at }) => at === '/');
   const shared = mounts
     .filter(({ type, device, source }) => type === 'nfs' && device !== root?.device && !source.startsWith('127.'))
+    .filter(({ at }) => !at.startsWith('/mfs/'))
     .map(({ at, source }) => ({ path: at, source }));
   return [...(image === '' ? [] : [{ path: imageDirectory, source: image }]), ...shared]
     .filter(({ path, source }) => word.test(path) && word.test(source))
