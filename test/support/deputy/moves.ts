@@ -40,7 +40,7 @@ export class Mover {
   /** As in a sealed farm, the uid that the process must have. */
   user: number | undefined;
   /** The end of the request, which lets the guest take files: `MFS HOME GUEST IMAGE SHARED...`. */
-  delegation: readonly (string | number)[] = [];
+  delegation: readonly (string | number)[] = ['/mfs', 1, 2, '-'];
   /** Set to false for a guest in a sealed farm. */
   takesFiles = true;
   private home: ChildProcess | undefined;
