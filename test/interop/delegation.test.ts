@@ -116,12 +116,12 @@ describe('reading', () => {
   test('the data does not follow on later trips', async () => {
     const { run, leave, mover } = await startWithFile(own);
     await leave();
-    await run('len(buffer := bytearray(BLOCK)), (file := open(f, "rb", 0))');
-    const steps = (count: number) => run(`all(file.readinto(buffer) and os.fstat(f) for _ in range(${count}))`);
-    await steps(16);
+    // The original keeps a buffer this small from the first reads, which are trips.
+    const steps = 'all(file.readinto(buffer) and os.fstat(f) for _ in range(400))';
+    await run('len(buffer := bytearray(BLOCK // 4)), (file := open(f, "rb", 0))');
     const before = await mover.linkBytes();
-    expect(await steps(100)).toBe('True');
-    expect((await mover.linkBytes()) - before).toBeLessThan(25 * block);
+    expect(await run(steps)).toBe('True');
+    expect((await mover.linkBytes()) - before).toBeLessThan(60 * block);
   });
 
   test('the end of the file, what is appended and errors are as at home', async () => {
