@@ -146,7 +146,7 @@ itInLongForm('a self-contained job goes to the node whose file it reads', async 
   await n1('kill $P; wait $P; rm /mfs/3/tmp/holes');
 });
 
-test('a guest uses the image, a shared path and /mfs where it runs', async () => {
+itInLongForm('a guest uses the image, a shared path and /mfs where it runs', async () => {
   const ada = 'setpriv --reuid=1000 --regid=1000 --clear-groups';
   const sources = '/usr/bin/perl /home/ada/data /mfs/2/tmp/data /mfs/3/tmp/data';
   await three.onAll('head -c 2000000 /dev/urandom > /tmp/data');

@@ -55,8 +55,8 @@ export class Adoptions {
   private readonly options: AdoptionsOptions;
   private readonly locks: Locks;
   private computing: ReadonlyMap<number, Computing> = new Map();
-  /** The demand of each process when it last left. */
-  private readonly demands = new WeakMap<AdoptedProcess, number>();
+  /** What each process was doing when it last left. */
+  private readonly demands = new WeakMap<AdoptedProcess, Computing>();
   private readonly placement: JobPlacement;
   private scannedAt = Number.NEGATIVE_INFINITY;
   private placer: Placer | undefined;
@@ -144,9 +144,9 @@ export class Adoptions {
       if (one === undefined) throw new FarmError('job.unknown', `job ${id} has ended`);
       if (placer === undefined) throw new FarmError('process.immovable', 'the agent is starting or stopping');
       await one.move(to, (process) => {
-        const job = this.jobOf(one, process);
-        this.demands.set(one, job.cpu);
-        return placer.offerOf(job, reason);
+        const activity = this.activityOf(one);
+        if (activity !== undefined) this.demands.set(one, activity);
+        return placer.offerOf(this.jobOf(one, process), reason);
       });
       this.computing = new Map([...this.computing].filter(([pid]) => pid !== one.record.pid));
       return undefined;
@@ -227,7 +227,7 @@ export class Adoptions {
       moves: record.moves,
       goingTo,
       locked: this.locks.has(pid),
-      cpu: (status === undefined ? this.computing.get(pid)?.cpu : this.demands.get(one)) ?? 0,
+      cpu: (status === undefined ? this.computing.get(pid) : this.demands.get(one))?.cpu ?? 0,
       memory: status?.memory || process.memory,
       used: one.usedMs(process),
       obstacles,
@@ -315,11 +315,17 @@ export class Adoptions {
     ];
   }
 
+  /** A process that only passes through its home has not been measured here again. */
+  private activityOf(one: AdoptedProcess): Computing | undefined {
+    const measured = this.computing.get(one.record.pid);
+    return measured?.cpu || measured?.data ? measured : this.demands.get(one);
+  }
+
   private jobOf(one: AdoptedProcess, process: PlainProcess): Job {
     const { self, now } = this.node;
     const { ratio, at } = one.traffic;
     const { hint, allowed } = this.options.jobs.of(process.pid) ?? {};
-    const { cpu = 0, data, steady = 0 } = this.computing.get(process.pid) ?? {};
+    const { cpu = 0, data, steady = 0 } = this.activityOf(one) ?? {};
     const trips = { node: self, ratio: hintedRatio(ratio * 2 ** ((at - now()) / trafficHalfLifeMs), hint) };
     const traffic = data !== undefined && data.ratio > trips.ratio && hint !== 'cpu' ? data : trips;
     // One that mostly waits would only get slower on any other node.
@@ -328,7 +334,7 @@ export class Adoptions {
     return {
       id: one.id,
       home: self,
-      cpu: cpu || (this.demands.get(one) ?? 0),
+      cpu,
       memory: process.memory,
       dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
       traffic,
