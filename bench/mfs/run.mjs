@@ -1,7 +1,7 @@
 // npm run bench:mfs: compares /mfs between two agents with nfs-ganesha on the same files, in network and mount
 // namespaces of their own. Prints the best of the rounds, in milliseconds. Needs root, and the Debian packages
 // nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2.
-//   [--rounds 5] [--only own,mfs,ganesha] [--flags FLAGS] [--profile DIRECTORY] [--smoke]; --smoke is one round with fewer files
+//   [--rounds 5] [--only mfs,ganesha] [--flags FLAGS] [--profile DIRECTORY] [--smoke]; --smoke is one round with fewer files
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ const { values: options } = parseArgs({
     rounds: { type: 'string', default: '3' },
     profile: { type: 'string' },
     flags: { type: 'string', default: '--max-semi-space-size=1 --single-threaded' },
-    only: { type: 'string', default: 'own,mfs,ganesha' },
+    only: { type: 'string', default: 'mfs,ganesha' },
     smoke: { type: 'boolean', default: false },
   },
 });
@@ -55,13 +55,13 @@ async function compare() {
       execFileSync(String(program), args);
     const load = await bundle('mfs/load');
     const node = await bundle('../test/support/mfs-node');
-    for (const self of [1, 2]) fill(file(`top${self}/home/u`));
+    mkdirSync(file('top1'));
+    fill(file('top2/home/u'));
     const only = options.only.split(',');
     for (const self of [1, 2]) closers.push(await startNode(node, self, folder));
     const servers = [];
-    const mfs = { port: 4681, mountPort: 4681, path: '/mfs' };
-    if (only.includes('own')) servers.push({ name: 'own', ...mfs, below: '1/home/u' });
-    if (only.includes('mfs')) servers.push({ name: 'mfs', ...mfs, below: '2/home/u' });
+    if (only.includes('mfs'))
+      servers.push({ name: 'mfs', port: 4681, mountPort: 4681, path: '/mfs', below: '2/home/u' });
     if (only.includes('ganesha')) {
       const ganesha = await startGanesha(folder, file('top2'));
       closers.push(ganesha.close);
