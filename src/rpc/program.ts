@@ -103,6 +103,7 @@ export function encodeReplySafely(
   writer: ByteWriter,
   reply: Reply,
 ): Tail | undefined {
+  if (reply.kind === 'relayed') return { bytes: reply.message };
   const start = writer.length;
   try {
     encodeReply(writer, reply);

@@ -15,7 +15,7 @@ const restartDelayMs = 1000;
 const idleTimeoutMs = 300_000;
 
 type WorkerRequest = { readonly number: number } & (
-  | { readonly from: Ipv4; readonly message: Uint8Array }
+  | { readonly from: Ipv4; readonly message: Uint8Array<ArrayBuffer> }
   | { readonly away: boolean }
   | { readonly handle: Uint8Array }
 );
@@ -35,17 +35,30 @@ export function isFilesThread(): boolean {
   return !isMainThread && typeof workerData === 'object' && workerData !== null && workerData.marker === marker;
 }
 
+/** Returns the bytes in memory of their own. Posting a view would copy all that lies under it, such as Node's pool. */
+function copyOf(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
+/** Avoids a copy if `bytes`, which the caller gives up, are too large for Node's pool and fill their memory. */
+function transferable(bytes: Buffer): Uint8Array<ArrayBuffer> {
+  const { buffer, length } = bytes;
+  const isWhole = length > Buffer.poolSize && length === buffer.byteLength && buffer instanceof ArrayBuffer;
+  return isWhole ? new Uint8Array(buffer) : copyOf(bytes);
+}
+
 export function serveFilesThread(): void {
   const port = parentPort;
   if (port === null) throw new Error('not in a thread');
-  const { node, top, state, handleSecret } = workerData;
-  const files = openLocalFiles({ node, top, state, handleSecret }, (level, event, fields) =>
+  const options: LocalFilesOptions = workerData;
+  const files = openLocalFiles(options, (level, event, fields) =>
     port.postMessage({ log: [level, event, fields] } satisfies WorkerReply),
   );
   const reply = (number: number, bytes: Buffer) => {
-    // Copy first, because pooled Buffer memory cannot be transferred.
-    const copy = Uint8Array.prototype.slice.call(bytes);
-    port.postMessage({ number, reply: copy } satisfies WorkerReply, [copy.buffer]);
+    const own = transferable(bytes);
+    port.postMessage({ number, reply: own } satisfies WorkerReply, [own.buffer]);
   };
   const answer = async (request: WorkerRequest): Promise<Buffer> => {
     if ('away' in request) return files.root(request.away);
@@ -70,7 +83,7 @@ export function serveFilesThread(): void {
 
 /**
  * Serves this node's files from an on-demand thread, which exits after `idleMs` without a call. `program` is the entry
- * script, which must check `isFilesThread`. Calls that the thread cannot answer reject with `FarmError` `mfs.fault`.
+ * script, which calls `serveFilesThread`. Calls that the thread cannot answer reject with `FarmError` `mfs.fault`.
  */
 export class ThreadedFiles implements LocalFiles {
   private readonly program: string | URL;
@@ -93,7 +106,7 @@ export class ThreadedFiles implements LocalFiles {
   }
 
   answer(from: Ipv4, message: Buffer): Promise<Buffer> {
-    return this.request((asked) => ({ number: asked, from, message }));
+    return this.request((asked) => ({ number: asked, from, message: copyOf(message) }));
   }
 
   root(away: boolean): Promise<Buffer> {
@@ -199,7 +212,8 @@ function openThread(
     ask(request) {
       number = (number + 1) >>> 0;
       const asked = new Promise<Buffer>((settle, refuse) => waiting.set(number, { settle, refuse }));
-      worker.postMessage(request(number));
+      const posted = request(number);
+      worker.postMessage(posted, 'message' in posted ? [posted.message.buffer] : []);
       return asked;
     },
     async end() {
