@@ -62,21 +62,28 @@ await build({
 });
 // `farm image build` creates the startup snapshot of the agent and tools from this bundle. Some Node.js modules cannot
 // be loaded while building a snapshot, so they are loaded lazily.
-const later = ['child_process', 'dgram', 'dns/promises', 'http', 'net', 'readline', 'tls', 'worker_threads'].map(
-  (name) => `node:${name}`,
-);
-const loader = `const requireNow = require;
-require = (name) => ${JSON.stringify(later)}.includes(name)
-  ? new Proxy({}, { get: (_, key) => process.getBuiltinModule(name)[key] })
+const later = ['child_process', 'dgram', 'dns/promises', 'http', 'net', 'readline', 'tls', 'worker_threads'];
+const lazily = (/** @type {string[]} */ names, /** @type {string} */ load) => `const requireNow = require;
+require = (name) => ${JSON.stringify(names.map((name) => `node:${name}`))}.includes(name)
+  ? new Proxy({}, { get: (_, key) => ${load}(name)[key] })
   : requireNow(name);`;
 await build({
   ...common,
   format: 'cjs',
   target: 'node20',
   minify: true,
-  banner: { js: loader },
+  banner: { js: lazily(later, 'process.getBuiltinModule') },
   entryPoints: [join(top, 'src/agent/snapshot.ts')],
   outfile: join(top, 'dist/agent/farm-snapshot.cjs'),
+});
+// The files thread starts while a user waits, so it loads neither the ES module loader nor modules that it rarely needs.
+await build({
+  ...common,
+  format: 'cjs',
+  minify: true,
+  banner: { js: lazily(['child_process', 'net', 'readline', 'v8'], 'requireNow') },
+  entryPoints: [join(top, 'src/agent/mfs/thread-main.ts')],
+  outfile: join(top, 'dist/agent/farm-files.cjs'),
 });
 copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
 const missing = compileC('deputy', join(top, 'dist/agent/farm-deputy'));

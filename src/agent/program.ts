@@ -15,6 +15,7 @@ const configErrorStatus = 2;
 
 /** Calls `onStarted` once the daemon has started or failed to. */
 export function runAgentProgram(onStarted: () => void = () => {}): void {
+  // An older agent that is still running starts its files thread from this file.
   if (isFilesThread()) serveFilesThread();
   else if (isTakeOverThread()) void runTakeOverThread();
   else main(process.argv.slice(2), onStarted).catch(fail);

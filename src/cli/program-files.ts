@@ -29,7 +29,8 @@ export function programFiles(): readonly OverlayFile[] {
       };
     });
   const names = [...links('start', toolNames), ...links('mosrun', mosrunNames)];
-  const programs = ['farm-agent.mjs', 'farm-tools.mjs', 'mosrun', ...(hasDeputyProgram() ? [deputyName] : [])];
+  const scripts = ['farm-agent.mjs', 'farm-files.cjs', 'farm-tools.mjs', 'mosrun'];
+  const programs = [...scripts, ...(hasDeputyProgram() ? [deputyName] : [])];
   return [...programs.map((name) => ({ ...common, ...bundled(name) })), ...names];
 }
 

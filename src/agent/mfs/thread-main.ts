@@ -1,0 +1,4 @@
+// Entry point of the files thread. It has a bundle of its own, since a thread cannot start from the agent's snapshot.
+import { serveFilesThread } from './files-thread.ts';
+
+serveFilesThread();
