@@ -59,6 +59,8 @@ async function commands({ on }: ThreeNodes, rounds: number): Promise<void> {
     console.log(`| \`${line}\` | ${await timed(line)} | ${await timed(`FARM_HPC=/hpc ${line}`)} |`);
   const once = async (line: string): Promise<string> => Number(await on('n1', `timed 0 '${line}'`, 300)).toFixed(2);
   console.log(`| the first move between two nodes, of \`sleep\` | ${await once('migrate $JOB n3')} | |`);
+  await on('n1', 'migrate $JOB home', 300);
+  console.log(`| the same move again | ${await once('migrate $JOB n3')} | |`);
   console.log(`| that job home and back, two moves | ${await timed('migrate $JOB home && migrate $JOB n3')} | |`);
   await on('n1', 'migrate $JOB home', 300);
   for (const line of others) console.log(`| \`${line}\` | ${await timed(line)} | |`);

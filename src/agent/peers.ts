@@ -2,6 +2,7 @@
 
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { parseIpv4 } from '../base/addresses.ts';
 import { errorMessage, FarmError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
@@ -17,7 +18,10 @@ import { type Migration, type MigrationOptions, startMigration } from './jobs/st
 import { mfsMountPoint, startMfs } from './mfs/server.ts';
 import { linkGuard } from './sealed/link-guard.ts';
 
-export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'image'> {
+/** Beside the agent's own file. */
+const filesThreadScript = 'farm-files.cjs';
+
+export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' | 'locate' | 'wakeFiles' | 'image'> {
   /** Path of this program's file. */
   readonly program: string | undefined;
   /** /mfs name and attribute cache time, in seconds. */
@@ -48,8 +52,8 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
   });
   servePowerRequests(link, (program) => run(program, []), log);
   let migration: Migration | undefined;
-  const members = () =>
-    [...map().addresses.keys()].map((id) => {
+  const members = (only?: number) =>
+    (only === undefined ? [...map().addresses.keys()] : [only].filter((id) => map().addresses.has(id))).map((id) => {
       const member = table.members.get(id);
       const isUp = id === self.id || member?.state === 'alive' || member?.state === 'suspect';
       const isLost = member !== undefined && isGivenUp(member, performance.now());
@@ -64,7 +68,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     mountPoint: mfsMountPoint,
     cacheSeconds: mfsCache,
     seal: seal && { logins: seal.logins, handleSecret: mfsHandleKey(keys()[0]).toString('hex') },
-    program,
+    program: program === undefined ? undefined : join(dirname(program), filesThreadScript),
   }).catch((error: unknown) => {
     log('error', 'mfs.absent', { reason: errorMessage(error) });
     return undefined;
@@ -86,7 +90,8 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
   if (mfs !== undefined && roots !== undefined) {
     try {
       const image = bootedImage(await readFile('/proc/self/mountinfo', 'utf8'));
-      migration = await startMigration({ ...options, link, rootOf: roots.rootOf, locate: mfs.locate, image });
+      const files = { rootOf: roots.rootOf, locate: mfs.locate, wakeFiles: () => mfs.wake(self.id) };
+      migration = await startMigration({ ...options, ...files, link, image });
     } catch (error) {
       log('warn', 'migration.absent', {
         reason: errorMessage(error),

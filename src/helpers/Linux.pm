@@ -40,6 +40,8 @@ sub EINTR() { 4 }
 sub EBADF() { 9 }
 sub EAGAIN() { 11 }
 sub EACCES() { 13 }
+sub ENOTDIR() { 20 }
+sub EINVAL() { 22 }
 sub EROFS() { 30 }
 sub ENODATA() { 61 }
 sub EOPNOTSUPP() { 95 }
@@ -70,7 +72,22 @@ sub MS_NOEXEC() { 8 }
 sub MS_BIND() { 0x1000 }
 sub MS_REC() { 0x4000 }
 sub MS_PRIVATE() { 0x40000 }
+sub MS_SLAVE() { 0x80000 }
 sub MNT_DETACH() { 2 }
+
+# open_tree(2), mount_setattr(2), move_mount(2), openat2(2), setns(2)
+sub SYS_mount_setattr() { 442 }
+sub SYS_move_mount() { 429 }
+sub SYS_open_tree() { 428 }
+sub SYS_openat2() { 437 }
+sub SYS_setns() { (308, 346, 268, -1)[ARCH] }
+sub AT_FDCWD() { -100 }
+sub AT_RECURSIVE() { 0x8000 }
+sub OPEN_TREE_CLONE() { 1 }
+sub MOUNT_ATTR_NOSUID() { 2 }
+sub MOUNT_ATTR_NODEV() { 4 }
+sub MOVE_MOUNT_F_EMPTY_PATH() { 4 }
+sub RESOLVE_NO_SYMLINKS() { 4 }
 
 # open(2), flock(2), fcntl(2)
 sub O_RDWR() { 2 }

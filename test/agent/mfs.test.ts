@@ -1,5 +1,6 @@
 // Tests /mfs with two nodes in one process over real sockets, including refusals, outages and restarts.
 import {
+  existsSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -168,6 +169,29 @@ describe('/mfs', () => {
       ({ name }) => name === 'f',
     );
     expect(listed?.id).toBe(attributes[4]?.id);
+  });
+});
+
+describe('the files of this node', () => {
+  test('its lookup opens no tree, yet gives the handle and the current attributes of the root', async () => {
+    const { client, scratch, top } = environment;
+    const root = await node(1);
+    expect(existsSync(join(scratch, 'numbers1'))).toBe(false);
+    writeFileSync(join(scratch, 'node1', 'f'), '');
+    const file = (await client.lookup(root, 'f')).handle ?? root;
+    expect((await client.lookup(top, '1')).object).toEqual((await client.getattr(root)).attributes);
+    expect((await client.getattr(file)).attributes?.size).toBe(0);
+  });
+
+  test('the next agent gives the same handle, or the kernel would drop the paths of open files', async () => {
+    const root = await node(1);
+    await environment.client.getattr(root);
+    await environment.services.shift()?.close();
+    const next = await environment.start(1);
+    environment.services.push(next);
+    const wire = await tcpExchange(next.port);
+    environment.wires.push(wire);
+    expect((await new Nfs3Client(wire.exchange, me).lookup(environment.top, '1')).handle).toEqual(root);
   });
 });
 

@@ -36,7 +36,7 @@ interface Traces {
 
 const look = `echo left $(ls /sys/fs/cgroup/farm-jobs /sys/fs/cgroup/farm-jobs/criu /run/farm-agent/jobs /run/farm-agent/deputies /run/farm-agent/homes 2> /dev/null | grep '^[0-9]') \
 $(cat /sys/fs/cgroup/farm-jobs/holders/cgroup.procs | tr '\\n' ' ') $(pgrep -l 'criu|mosrun|farm-job' | tr '\\n' ' ')
-echo mounts $(grep -v /run/farm-agent/roots/ /proc/self/mountinfo | cut -d' ' -f5 | sort | tr '\\n' ' ')
+echo mounts $(grep -v -e /run/farm-agent/roots/ -e ' /mfs/' /proc/self/mountinfo | cut -d' ' -f5 | sort | tr '\\n' ' ')
 p=$(systemctl show -P MainPID farm-agent); echo descriptors $(ls -l /proc/$p/fd | grep -cE -- '-> (socket|pipe|anon_inode|/run/|/sys/|/proc/|/dev/)'); 
 echo kinds $(ls -l /proc/$p/fd | sed -n 's/.*-> //p' | sed -E 's/:\\[[0-9]+\\]//; s/[0-9]+(-[0-9]+)*/N/g' | sort | uniq -c | sort -rn | head -n 40 | tr '\\n' ';') connections $(ss -Htn | awk '{ print $1, $4, $5 }' | sed -E 's/:[0-9]{5}$//; s/:[0-9]{5} / /' | sort | uniq -c | tr '\\n' ';')
 echo memory $(awk '/^VmRSS/ { print $2 }' /proc/$p/status)`;

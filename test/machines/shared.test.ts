@@ -79,7 +79,7 @@ describe('two nodes with the same shared paths', () => {
         await onConsole(
           lab,
           name,
-          'findmnt -nro TARGET -t nfs | sort | grep -vx -e / -e /hpc -e /mfs | xargs; systemctl is-active remote-fs.target rpc-statd | xargs',
+          'findmnt -nro TARGET -t nfs | sort | grep -vx -e / -e /hpc -e "/mfs.*" | xargs; systemctl is-active remote-fs.target rpc-statd | xargs',
         ),
       ).toBe('/home /opt /srv/data\nactive active');
     }

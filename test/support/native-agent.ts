@@ -62,6 +62,7 @@ const migration = await startMigration({
     measures: own.measures,
     rootOf: async () => '/',
     locate: async () => undefined,
+    wakeFiles: async () => {},
     image: '',
     server: '127.0.0.1',
     homeLost: 'kill',

@@ -45,6 +45,7 @@ import { rootsDirectory } from './criu/root.ts';
 import type { GuestEviction } from './guest-eviction.ts';
 import { jobMounts } from './home/caller.ts';
 import { Deputies, deputiesDirectory } from './home/deputies.ts';
+import { createFilesWaker } from './home/files-waker.ts';
 import { openHome } from './home/home.ts';
 import { trackJobs } from './home/job-tracker.ts';
 import { createLostJobDetector, isGone } from './home/lost-jobs.ts';
@@ -94,6 +95,8 @@ export interface MigrationOptions {
   readonly link: Link;
   readonly rootOf: RootOf;
   readonly locate: HomeLocksOptions['locate'];
+  /** Starts the thread that serves this node's files, or keeps it from exiting. */
+  readonly wakeFiles: () => Promise<unknown>;
   /** The farm's image that this node has booted; empty if it has none. */
   readonly image: string;
   /** The server that stores checkpoints. */
@@ -242,11 +245,13 @@ async function start(options: MigrationOptions): Promise<Migration> {
     nodeLost: checkpoints.restoreOrphans,
   });
   const revokeStays = createStayRevoker((id) => options.seal?.keys.isRevoked(id) === true, node.now);
+  const keepFilesReady = createFilesWaker(options.wakeFiles, log);
   const round = async (): Promise<void> => {
     revokeStays([...plain.stays(), ...plainGuests.stays()]);
     findLost();
     tracker.recall();
     plain.refresh();
+    if (options.seal === undefined && options.map().addresses.size > 1) keepFilesReady(home.table.jobs.values());
   };
   runPeriodically(node, 1000, round, (reason) => log('error', 'move.round', { reason }));
 
@@ -364,7 +369,9 @@ function machineOf({ measures, state, sampler, eviction }: MigrationOptions): Ma
 
 /** Returns the mounts of this node that a job sees. */
 function mountsOf(image: string): readonly string[] {
-  const mounts = jobMounts(readFileSync('/proc/self/mountinfo', 'utf8'), nodeLocalPaths);
+  const all = jobMounts(readFileSync('/proc/self/mountinfo', 'utf8'), nodeLocalPaths);
+  // The node's own tree there would be the wrong one after a migration.
+  const mounts = all.filter((path) => !path.startsWith(`${mfsMountPoint}/`));
   return image === '' || mounts.includes(programsDirectory) ? mounts : [programsDirectory, ...mounts];
 }
 

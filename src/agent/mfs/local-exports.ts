@@ -26,6 +26,8 @@ export interface LocalFilesOptions {
   readonly state: string;
   /** Signs file handles in a sealed farm, where a peer must not reach a file without passing its directories. */
   readonly handleSecret?: string | undefined;
+  /** Generation of the root's tree, if it is new (own-root.ts). */
+  readonly topGeneration?: number | undefined;
   /** Overrides proc_pid_mountinfo(5) in tests. */
   readonly mountinfo?: () => string;
 }
@@ -144,7 +146,7 @@ export class LocalExports implements NfsExports {
 
   private treeOf(area: ExportedMount): Tree | undefined {
     if (area.tree !== undefined || area.failed) return area.tree;
-    const { clock, log, state } = this.options;
+    const { clock, log, state, topGeneration } = this.options;
     const { at, content, unborn } = area.shown;
     if (content === 'nothing')
       area.tree = new LiveTree({ kind: 'directory', names: () => [], child: () => undefined }, emptyGeneration, clock);
@@ -156,6 +158,7 @@ export class LocalExports implements NfsExports {
         area.disk = openDiskTree({
           directory: at,
           state: join(state, String(area.mount)),
+          firstGeneration: area.mount === topMount ? topGeneration : undefined,
           clock,
           log,
           unborn,

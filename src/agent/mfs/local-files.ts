@@ -36,6 +36,10 @@ const maxCachedReplies = 4096;
  */
 export const handleKey = Buffer.from('farm mfs');
 
+export function signingKey({ handleSecret }: LocalFilesOptions): Buffer {
+  return handleSecret === undefined ? handleKey : Buffer.from(handleSecret);
+}
+
 /** NFSv2 file ids are too small for multiple trees. */
 export function onlyNfsVersion3(programs: readonly Program[]): readonly Program[] {
   return programs.map((program) =>
@@ -47,7 +51,7 @@ export function onlyNfsVersion3(programs: readonly Program[]): readonly Program[
 
 export function openLocalFiles(options: LocalFilesOptions, log: Log): LocalFiles {
   const files = new LocalExports({ ...options, clock: systemClock, log });
-  const key = options.handleSecret === undefined ? handleKey : Buffer.from(options.handleSecret);
+  const key = signingKey(options);
   const handles = new FileHandles(key);
   const programs = onlyNfsVersion3(nfsPrograms({ exports: files, key, log })).filter(
     ({ number }) => number === nfsProgram,

@@ -1,5 +1,6 @@
 // Serves and mounts /mfs on this node, and serves this node's files to the other nodes. docs/jobs/mfs.md
 
+import { join } from 'node:path';
 import { type Ipv4, ipv4, ipv4FromNumber } from '../../base/addresses.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
@@ -26,6 +27,8 @@ import { handleKey, type LocalFiles, onlyNfsVersion3, openLocalFiles } from './l
 import { type MfsMember, mfsDirectory } from './mfs-directory.ts';
 import { mfsOptions } from './mount-options.ts';
 import { createNodeRelay } from './node-relay.ts';
+import { OwnRoot } from './own-root.ts';
+import { OwnTree } from './own-tree.ts';
 import { mfsFsid, ownerOf } from './owners.ts';
 import { RemoteFiles, serveCalls } from './remote-files.ts';
 import { limitToLogin } from './sealed-calls.ts';
@@ -55,8 +58,8 @@ const limits = { inFlight: 64, outputBytes: 2 * 1024 * 1024, recordBytes: defaul
 interface MfsOptions {
   readonly self: number;
   readonly link: Link;
-  /** Returns all nodes of the map, including this one. Called on each lookup. */
-  readonly members: () => readonly MfsMember[];
+  /** Returns all nodes of the map, including this one. Called for each call with `only`, to which it may keep. */
+  readonly members: (only?: number) => readonly MfsMember[];
   /** Returns true if this node does not share its files. Checked on each call. */
   readonly nomfs: () => boolean;
   /** In a sealed farm, peers act only as the users who are logged in there. */
@@ -68,9 +71,7 @@ interface MfsOptions {
   readonly cacheSeconds?: number;
   /** Port of the NFS server on 127.0.0.1; 0 takes any free one. Default 4662. */
   readonly port?: number;
-  /**
-   * Entry file for the worker thread; it must call `serveFilesThread` if `isFilesThread`. If absent, no thread is used.
-   */
+  /** Entry file for the worker thread; it must call `serveFilesThread`. If absent, no thread is used. */
   readonly program?: string | URL | undefined;
   /** Directory that other nodes see as this node's root. Default `/`. */
   readonly top?: string;
@@ -96,12 +97,10 @@ export interface MfsService extends Service {
 /** Shares files between this node and its peers. Throws `FarmError` `port.taken` and other bind errors. */
 export async function startMfs(options: MfsOptions): Promise<MfsService> {
   const { self, link, members, log, mountPoint } = options;
-  const settings = {
-    node: self,
-    top: options.top ?? '/',
-    state: options.state ?? defaultState,
-    handleSecret: options.seal?.handleSecret,
-  };
+  const { top = '/', state = defaultState } = options;
+  const place = { node: self, top, state, handleSecret: options.seal?.handleSecret };
+  const ownRoot = new OwnRoot(place);
+  const settings = { ...place, topGeneration: ownRoot.generation };
   const files =
     options.program === undefined ? openLocalFiles(settings, log) : new ThreadedFiles(options.program, settings, log);
   link.serve(filesPurpose, (from, header, stream) => {
@@ -109,6 +108,7 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
     serveCalls(stream, (message) => servePeerCall(files, options, from, away, message));
   });
   const peers = createPeerClients(options);
+  const rootOf = (node: number, away: boolean) => (node === self ? files.root(away) : peers.root(node, away));
   const tree = new LiveTree(mfsDirectory(self, members), layoutGeneration, systemClock);
   const plain = { tree, access: openAccess, joined: mfsFsid };
   // Treat node names as mount points, so that READDIRPLUS omits their handles. Only the relayed LOOKUP returns the
@@ -129,8 +129,8 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
     passOn: createNodeRelay({
       forward: (node, away, message) =>
         node === self ? files.answer(loopback, message) : peers.ask(node, away, message),
-      root: (node, away) => (node === self ? files.root(away) : peers.root(node, away)),
-      isKnown: (node) => members().some(({ id }) => id === node),
+      root: (node, away) => (node === self && !away ? ownRoot.lookUp() : rootOf(node, away)),
+      isKnown: (node) => members(node).some(({ id }) => id === node),
       writeTop: (writer) =>
         writePostAttributes(writer, {
           fsid: { owner: topOwner, generation: layoutGeneration, joined: mfsFsid },
@@ -163,8 +163,10 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
           options: mfsOptions(options.cacheSeconds ?? 0),
           log,
         });
+  const ownTree = mountPoint === undefined ? undefined : new OwnTree({ top, at: join(mountPoint, String(self)), log });
   let closing: Promise<void> | undefined;
   const close = async () => {
+    await ownTree?.close();
     // Unmount while the NFS server can still reply.
     await mount?.end();
     // Close NFS before its links, so that pending calls are retransmitted to the next agent instead of failing.
@@ -176,7 +178,7 @@ export async function startMfs(options: MfsOptions): Promise<MfsService> {
     ...nfs,
     nfs: parts,
     locate: (handle) => files.locate(handle),
-    wake: (node) => (node === self ? files.root(true) : peers.root(node, true)),
+    wake: (node) => rootOf(node, true),
     close() {
       closing ??= close();
       return closing;
@@ -195,7 +197,7 @@ function createPeerClients({ link, members, timeoutMs: given }: MfsOptions): Pee
   const { mfs, away: jobTimeoutMs, silence } = { ...defaultTimeoutsMs, ...given };
   const clients = new Map<string, RemoteFiles>();
   const ask = (node: number, away: boolean, message: Buffer): Promise<Buffer> => {
-    const member = members().find(({ id }) => id === node);
+    const member = members(node).find(({ id }) => id === node);
     const name = `${node} ${away}`;
     // Jobs wait until their home node is declared lost, since its agent may be restarting. Other /mfs accesses fail at
     // once.

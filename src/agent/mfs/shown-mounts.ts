@@ -18,6 +18,8 @@ interface Mount {
   readonly source: string;
   /** Options of the file system, `rw,addr=10.11.0.1`. */
   readonly options: string;
+  /** Mounts below it propagate to its copies (mount_namespaces(7)). */
+  readonly isShared: boolean;
 }
 
 /** A mount as peers see it. Pseudo file systems (proc, sysfs) appear as empty directories. */
@@ -35,6 +37,7 @@ export interface ShownMount {
   readonly acls: AclSource | 'none';
   /** Changes when something else is mounted there. */
   readonly stamp: string;
+  readonly isShared: boolean;
 }
 
 /** Other types are kernel views (proc, sysfs, cgroup2), may hang on a helper (fuse, autofs), or are untested. */
@@ -90,6 +93,7 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
         type,
         source: unescapePath(source ?? ''),
         options: options ?? '',
+        isShared: before.includes(' shared:'),
       },
     ];
   });
@@ -189,8 +193,14 @@ function traitsOf({
   root,
   type,
   options,
-}: Mount): Pick<ShownMount, 'unborn' | 'hasOneKindOfLock' | 'stamp'> {
+  isShared,
+}: Mount): Pick<ShownMount, 'unborn' | 'hasOneKindOfLock' | 'stamp' | 'isShared'> {
   const hasOneKindOfLock =
     type === 'nfs' && options.split(',').includes('local_lock=none') && !options.split(',').includes('nolock');
-  return { unborn: stableInodeFsTypes.includes(type), hasOneKindOfLock, stamp: `${id} ${device} ${type} ${root}` };
+  return {
+    unborn: stableInodeFsTypes.includes(type),
+    hasOneKindOfLock,
+    stamp: `${id} ${device} ${type} ${root}`,
+    isShared,
+  };
 }

@@ -6,7 +6,7 @@ import { systemCode } from '../../base/errors.ts';
 import type { Journal } from '../../base/journal/journal.ts';
 import { makeOwnedDirectory } from '../../base/owner.ts';
 import type { Steps } from '../../base/steps.ts';
-import { openingCheckedJournal } from '../checked-journal.ts';
+import { openingCheckedJournal, readCheckedJournal } from '../checked-journal.ts';
 import { type Kind, type ObjectId, TreeError } from '../tree.ts';
 import { type Entry, readEntry, serializeTimes } from './journal-entry.ts';
 import { NumberedObjects, rootId } from './numbered-objects.ts';
@@ -39,6 +39,12 @@ export function idJournalPath(state: string): string {
   return join(state, 'ids');
 }
 
+/** Returns the generation of the tree whose journal is in `state`, without replaying it; undefined if there is none. */
+export function storedGeneration(state: string): number | undefined {
+  const [first] = readCheckedJournal(idJournalPath(state), readEntry);
+  return first !== undefined && 'start' in first ? first.start.generation : undefined;
+}
+
 export class ObjectNumbers {
   private state: NumberedObjects;
   private readonly journal: Journal<Entry>;
@@ -64,7 +70,11 @@ export class ObjectNumbers {
   static *opening(
     directory: string,
     root: Identity,
-    options: { readonly replaced: () => void; readonly failed: (error: unknown) => void },
+    options: {
+      readonly replaced: () => void;
+      readonly failed: (error: unknown) => void;
+      readonly firstGeneration?: number | undefined;
+    },
   ): Steps<ObjectNumbers> {
     makeOwnedDirectory(directory, 0o700);
     const state = new NumberedObjects();
@@ -78,16 +88,16 @@ export class ObjectNumbers {
     const known = numbers.known(rootId);
     if (known?.identity !== root) {
       if (known !== undefined) options.replaced();
-      numbers.reset(root);
+      numbers.reset(root, known === undefined ? options.firstGeneration : undefined);
     } else {
       journal.append({ closed: false, ...state.series.begin(state.next) });
     }
     return numbers;
   }
 
-  private reset(root: Identity): void {
+  private reset(root: Identity, generation = randomBytes(4).readUInt32BE(0)): void {
     this.state = new NumberedObjects();
-    this.state.replay({ start: { generation: randomBytes(4).readUInt32BE(0), root } });
+    this.state.replay({ start: { generation, root } });
     this.journal.compact(this.state.snapshot());
     this.compactedSize = this.journal.size;
   }

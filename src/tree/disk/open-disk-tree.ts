@@ -20,6 +20,8 @@ interface DiskTreeOptions {
   readonly directory: string;
   /** Directory for the id journal, outside the tree. Created if missing. */
   readonly state: string;
+  /** Generation of a tree that has no journal yet. Default: random. */
+  readonly firstGeneration?: number | undefined;
   readonly clock: Clock;
   readonly log?: Log;
   /** Mount points are listed, but other operations on them fail with ACCES. */
@@ -96,6 +98,7 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
       );
     }
     const numbers = yield* ObjectNumbers.opening(options.state, identityOf(stat), {
+      firstGeneration: options.firstGeneration,
       replaced: () => log?.('warn', 'tree.replaced', { directory }),
       failed: (error) => log?.('error', 'tree.journal', { directory, error: errorMessage(error) }),
     });

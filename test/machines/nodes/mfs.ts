@@ -49,9 +49,38 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       ).toBe('2\nn2');
       expect(
         await n1(
-          'ls -la /test-mfs/2/ /test-mfs/2/dev > /dev/null && echo listed; grep -c " /test-mfs" /proc/self/mountinfo',
+          'ls -la /test-mfs/2/ /test-mfs/2/dev > /dev/null && echo listed; grep -c " /test-mfs/2" /proc/self/mountinfo; true',
         ),
-      ).toBe('listed\n1');
+      ).toBe('listed\n0');
+    });
+
+    it("is the node's real tree under its own number, without pseudo file systems or /mfs itself", async () => {
+      expect(await n1('echo own > /mfs/1/tmp/own; [ /tmp/own -ef /mfs/1/tmp/own ] && cat /tmp/own')).toBe('own');
+      expect(await n1('find /mfs/1/proc /mfs/1/sys /mfs/1/dev /mfs/1/hpc /mfs/1/mfs | wc -l')).toBe('5');
+    });
+
+    it('shows a self-contained job the same files under both numbers before and after it migrates', async () => {
+      await n1('echo 1 > /tmp/which');
+      await n2('echo 2 > /tmp/which');
+      const wait = 'until [ -e /tmp/moved ]; do sleep 1; done';
+      const job = `exec 7< /mfs/1/tmp/which; : > /tmp/opened; ${wait}; cat - /mfs/2/tmp/which /mfs/here/tmp/which <&7`;
+      await n1(`mosrun -L --self-contained sh -c '${job}' > /tmp/seen 2>&1 < /dev/null & JOB=$!`);
+      await n1('until [ -e /tmp/opened ]; do sleep 1; done; migrate $JOB n2 && : > /tmp/moved');
+      expect(await n1('until [ $(wc -l < /tmp/seen) -ge 3 ]; do sleep 1; done; cat /tmp/seen')).toBe('1\n2\n2');
+    });
+
+    it('needs one call for each step of a path, and still sees changes of directories at once', async () => {
+      await n2('mkdir -p /tmp/steps/a/b; echo old > /tmp/steps/a/b/f');
+      const getattrs = `$(awk '/^device/ { is = $5 == "/test-mfs" } is && $1 == "GETATTR:" { print $2 }' /proc/self/mountstats)`;
+      const stat = 'stat -c %s /test-mfs/2/tmp/steps/a/b/f';
+      // One for the file, and one for /mfs itself if its second has passed.
+      expect(Number(await n1(`B=${getattrs}; ${stat} > /dev/null; echo $((${getattrs} - B))`))).toBeLessThan(4);
+      // n1 reaches its own files through the agent in a bind mount, as jobs do, and changes them directly in between.
+      const view = '/mnt/1/tmp/steps';
+      const look = `echo $(ls ${view}; stat -c %h ${view}; cat ${view}/a/f; cd ${view}/a; ls)`;
+      await n1('mount --bind /test-mfs /mnt; mkdir -p /tmp/steps/a; echo old > /tmp/steps/a/f');
+      const change = 'mv /tmp/steps/a /tmp/steps/b; mkdir /tmp/steps/a; echo new | tee /tmp/steps/a/g > /tmp/steps/a/f';
+      expect(await n1(`${look}; ${change}; ${look}; umount /mnt`)).toBe('a 3 old f\na b 4 new f g');
     });
 
     it('shows each node’s writes to the other on the next call', async () => {
@@ -153,7 +182,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
     it('is unmounted when no job needs it', async () => {
       await n1('umount /run/test-mfs/roots/2/dev');
       await n1(order('sweep'));
-      expect(await n1('grep -c test-mfs/roots /proc/self/mountinfo; ls -A /run/test-mfs/roots')).toBe('0');
+      expect(await n1('grep -c " /run/test-mfs/roots" /proc/self/mountinfo; ls -A /run/test-mfs/roots')).toBe('0');
     });
   });
 
