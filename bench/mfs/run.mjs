@@ -2,6 +2,7 @@
 // namespaces of their own. Prints the best of the rounds, in milliseconds. Needs root, and the Debian packages
 // nfs-ganesha, nfs-ganesha-vfs, rpcbind and iproute2.
 //   [--rounds 5] [--only mfs,ganesha] [--flags FLAGS] [--profile DIRECTORY] [--smoke]; --smoke is one round with fewer files
+// --lab counts the calls of `ls -l` on emulated nodes instead.
 import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,13 +18,17 @@ const { values: options } = parseArgs({
     profile: { type: 'string' },
     flags: { type: 'string', default: '--max-semi-space-size=1 --single-threaded' },
     only: { type: 'string', default: 'mfs,ganesha' },
+    lab: { type: 'boolean', default: false },
     smoke: { type: 'boolean', default: false },
   },
 });
 if (options.smoke) options.rounds = '1';
 /** Time limit for one round, in seconds. */
 const roundTimeoutSeconds = 180;
-if (process.env['FARM_BENCH_INSIDE'] === undefined) {
+if (options.lab) {
+  const { bench } = /** @type {typeof import('./lab.ts')} */ (await import(await bundle('mfs/lab')));
+  await within(1200, 'the lab', bench());
+} else if (process.env['FARM_BENCH_INSIDE'] === undefined) {
   const inside = [
     '--net',
     '--mount',
