@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe } from 'vitest';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
-import { mfsScripts, mfsWorks } from './nodes/mfs.ts';
+import { mfsScripts, mfsWorks, ownTreeWorks } from './nodes/mfs.ts';
 
 let three: ThreeNodes;
 
@@ -15,5 +15,7 @@ beforeAll(async () => {
 }, 1_500_000);
 
 afterAll(() => three?.end());
+
+describe("the agent's /mfs", () => ownTreeWorks(() => three));
 
 describe('/mfs', () => mfsWorks(() => three));

@@ -30,6 +30,27 @@ const order = (line: string) =>
 /** Keyed by path relative to a node's root. */
 export const mfsScripts = { 'root/mfs-1.sh': starting(1, 2), 'root/mfs-2.sh': starting(2, 1) };
 
+/** Must run before `mfsWorks`, whose mounts a job could not take along. */
+export function ownTreeWorks(nodes: () => ThreeNodes): void {
+  const n1 = (line: string) => nodes().on('n1', line);
+  const n2 = (line: string) => nodes().on('n2', line);
+
+  it("is the node's real tree under its own number, without pseudo file systems or /mfs itself", async () => {
+    expect(await n1('echo own > /mfs/1/tmp/own; [ /tmp/own -ef /mfs/1/tmp/own ] && cat /tmp/own')).toBe('own');
+    expect(await n1('find /mfs/1/proc /mfs/1/sys /mfs/1/dev /mfs/1/hpc /mfs/1/mfs | wc -l')).toBe('5');
+  });
+
+  it('shows a self-contained job the same files under both numbers before and after it migrates', async () => {
+    await n1('echo 1 > /tmp/which');
+    await n2('echo 2 > /tmp/which');
+    const wait = 'until [ -e /tmp/moved ]; do sleep 1; done';
+    const job = `exec 7< /mfs/1/tmp/which; : > /tmp/opened; ${wait}; cat - /mfs/2/tmp/which /mfs/here/tmp/which <&7`;
+    await n1(`mosrun -L --self-contained sh -c '${job}' > /tmp/seen 2>&1 < /dev/null & JOB=$!`);
+    await n1('until [ -e /tmp/opened ]; do sleep 1; done; migrate $JOB n2 && : > /tmp/moved');
+    expect(await n1('until [ $(wc -l < /tmp/seen) -ge 3 ]; do sleep 1; done; cat /tmp/seen')).toBe('1\n2\n2');
+  });
+}
+
 export function mfsWorks(nodes: () => ThreeNodes): void {
   const n1 = (line: string) => nodes().on('n1', line);
   const n2 = (line: string) => nodes().on('n2', line);
@@ -52,21 +73,6 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
           'ls -la /test-mfs/2/ /test-mfs/2/dev > /dev/null && echo listed; grep -c " /test-mfs/2" /proc/self/mountinfo; true',
         ),
       ).toBe('listed\n0');
-    });
-
-    it("is the node's real tree under its own number, without pseudo file systems or /mfs itself", async () => {
-      expect(await n1('echo own > /mfs/1/tmp/own; [ /tmp/own -ef /mfs/1/tmp/own ] && cat /tmp/own')).toBe('own');
-      expect(await n1('find /mfs/1/proc /mfs/1/sys /mfs/1/dev /mfs/1/hpc /mfs/1/mfs | wc -l')).toBe('5');
-    });
-
-    it('shows a self-contained job the same files under both numbers before and after it migrates', async () => {
-      await n1('echo 1 > /tmp/which');
-      await n2('echo 2 > /tmp/which');
-      const wait = 'until [ -e /tmp/moved ]; do sleep 1; done';
-      const job = `exec 7< /mfs/1/tmp/which; : > /tmp/opened; ${wait}; cat - /mfs/2/tmp/which /mfs/here/tmp/which <&7`;
-      await n1(`mosrun -L --self-contained sh -c '${job}' > /tmp/seen 2>&1 < /dev/null & JOB=$!`);
-      await n1('until [ -e /tmp/opened ]; do sleep 1; done; migrate $JOB n2 && : > /tmp/moved');
-      expect(await n1('until [ $(wc -l < /tmp/seen) -ge 3 ]; do sleep 1; done; cat /tmp/seen')).toBe('1\n2\n2');
     });
 
     it('needs one call for each step of a path, and still sees changes of directories at once', async () => {
