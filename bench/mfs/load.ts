@@ -17,10 +17,11 @@ const parts = (below ?? '').split('/').filter((part) => part !== '');
 const pieceBytes = 131_072;
 const window = 16;
 
-/** Walks a path as with `lookupcache=none`. */
+/** Walks a path as with `noac,lookupcache=none`: GETATTR on each directory, then LOOKUP. */
 async function walk(from: Buffer, names: readonly string[]): Promise<Buffer> {
   let at = from;
   for (const name of names) {
+    await client.getattr(at);
     const { handle } = await client.lookup(at, name);
     if (handle === undefined) throw new Error(`no ${names.join('/')}`);
     at = handle;

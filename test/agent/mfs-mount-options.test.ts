@@ -4,10 +4,9 @@ import { maxMfsCacheSeconds, mfsOptions } from '../../src/agent/mfs/mount-option
 import { readNodeConfig } from '../../src/agent/settings/openmosix-config.ts';
 import { openmosixLines, openmosixSchema } from '../../src/farm/config/openmosix-setting.ts';
 
-test('by default /mfs caches neither names, nor writes, nor the attributes of files', () => {
-  const options = mfsOptions(0).split(',');
-  expect(options).toEqual(expect.arrayContaining(['sync', 'lookupcache=none', 'acregmin=0', 'acregmax=0']));
-  expect(options).not.toContain('nocto');
+test('/mfs caches nothing by default', () => {
+  expect(mfsOptions(0)).toMatch(/,noac,lookupcache=none,nordirplus,/);
+  expect(mfsOptions(0)).not.toMatch(/ac(?:reg|dir)m/);
 });
 
 test('MFSCACHE caches names, attributes and listings, but never negative lookups or writes', () => {

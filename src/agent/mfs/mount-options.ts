@@ -16,19 +16,14 @@ export const maxMfsCacheSeconds = 60;
 export const hpcMountOptions = `${common},noac,lookupcache=none,soft,timeo=30,retrans=1,nosuid,noexec`;
 
 /**
- * Caches neither names nor the attributes of files. Those of directories are kept, or each step of a path would begin
- * with a GETATTR. They are current all the same: each LOOKUP returns them, and opendir(3) asks for them.
- */
-const uncached = 'lookupcache=none,nordirplus,acregmin=0,acregmax=0,acdirmin=1,acdirmax=1';
-
-/**
- * With `seconds` > 0, positive lookups and attributes are cached that long; open(2) still revalidates. Writes are always
- * synchronous. The agent returns EIO after 15 s; `soft` covers a dead agent.
+ * With `seconds` = 0, nothing is cached and writes are synchronous (`noac` implies `sync`). Otherwise positive lookups,
+ * attributes and listings are cached that long, saving up to two calls per name; open(2) still revalidates and writes
+ * stay synchronous. The agent returns EIO after 15 s; `soft` covers a dead agent.
  */
 export function mfsOptions(seconds: number): string {
   const times = ['acregmin', 'acregmax', 'acdirmin', 'acdirmax'].map((name) => `${name}=${seconds}`);
-  const caching = seconds === 0 ? uncached : `lookupcache=positive,${times.join(',')}`;
-  return `${common},${transferSizes},sync,${caching},soft,timeo=300,retrans=1,nosuid`;
+  const caching = seconds === 0 ? 'noac,lookupcache=none,nordirplus' : `sync,lookupcache=positive,${times.join(',')}`;
+  return `${common},${transferSizes},${caching},soft,timeo=300,retrans=1,nosuid`;
 }
 
 /**

@@ -75,18 +75,14 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
       ).toBe('listed\n0');
     });
 
-    it('needs one call for each step of a path, and still sees changes of directories at once', async () => {
-      await n2('mkdir -p /tmp/steps/a/b; echo old > /tmp/steps/a/b/f');
-      const getattrs = `$(awk '/^device/ { is = $5 == "/test-mfs" } is && $1 == "GETATTR:" { print $2 }' /proc/self/mountstats)`;
-      const stat = 'stat -c %s /test-mfs/2/tmp/steps/a/b/f';
-      // One for the file, and one for /mfs itself if its second has passed.
-      expect(Number(await n1(`B=${getattrs}; ${stat} > /dev/null; echo $((${getattrs} - B))`))).toBeLessThan(4);
+    it('sees changes of directories at once, even of one that is open', async () => {
       // n1 reaches its own files through the agent in a bind mount, as jobs do, and changes them directly in between.
       const view = '/mnt/1/tmp/steps';
       const look = `echo $(ls ${view}; stat -c %h ${view}; cat ${view}/a/f; cd ${view}/a; ls)`;
       await n1('mount --bind /test-mfs /mnt; mkdir -p /tmp/steps/a; echo old > /tmp/steps/a/f');
       const change = 'mv /tmp/steps/a /tmp/steps/b; mkdir /tmp/steps/a; echo new | tee /tmp/steps/a/g > /tmp/steps/a/f';
-      expect(await n1(`${look}; ${change}; ${look}; umount /mnt`)).toBe('a 3 old f\na b 4 new f g');
+      expect(await n1(`${look}; ${change}; ${look}`)).toBe('a 3 old f\na b 4 new f g');
+      expect(await n1(`(cd ${view}; stat -c %h .; mkdir /tmp/steps/c; stat -c %h .); umount /mnt`)).toBe('4\n5');
     });
 
     it('shows each node’s writes to the other on the next call', async () => {
