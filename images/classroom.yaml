@@ -20,9 +20,6 @@ packages:
   - pulseaudio
   - pavucontrol
 
-  # Swap in compressed memory: a PC of 1 GB has no disk to swap to.
-  - systemd-zram-generator
-
   # Login, and permission to power off the PC.
   - lightdm
   - lightdm-gtk-greeter

@@ -33,6 +33,9 @@ packages:
   - systemd-timesyncd   # takes the time from the server
   - netbase      # mount.nfs looks tcp up in its /etc/protocols
   - openssh-server   # for farm ssh and farm cp
+  - nbd-client   # these three for `swap` of farm.yaml (docs/nodes/memory.md)
+  - dmsetup
+  - nbdkit
 
 # Unpacked, not installed: a node boots with farm's initramfs, not with one built by the package's scripts. Others are linux-image-cloud-amd64,
 # smaller, for virtual machines; linux-image-rt-amd64; or a version, such as linux-image-6.12.90+deb13-amd64.

@@ -39,6 +39,7 @@ const suggests = [
   'nginx-light | nginx',
   'busybox-static',
   'uidmap',
+  'nbdkit',
   'wireguard-tools',
   'nftables',
   'dnsmasq-base',
@@ -162,11 +163,12 @@ async function service(root, share) {
     await import(join(share, 'dist/farm/systemd/unit.js'))
   );
   // farm.yaml is unknown at packaging time, so the unit must allow for shared paths, where nodes create device files,
-  // and for `internet`.
+  // and for `internet` and `swap`.
   const any = {
     directory: farmDirectory,
     name: farmDirectory,
     profiles: [{ shared: ['/'] }],
+    swap: { zram: true, server: 1, peers: 0 },
     networks: [{ internet: { hasResolver: true } }],
     usersFromServer: undefined,
   };

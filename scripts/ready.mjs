@@ -58,6 +58,8 @@ export const interopPackages = [
   'ipmitool',
   'openipmi',
   'tcpdump',
+  'nbdkit',
+  'qemu-utils',
   'systemd',
   'nginx-light',
   'ndisc6',

@@ -34,6 +34,7 @@ const parts = {
     'curl',
     'isc-dhcp-relay',
     'ifupdown',
+    'nbdkit',
     'openssh-client',
     'socat',
     'swtpm',

@@ -122,6 +122,7 @@ export class Agent {
       flags: this.userPriority.flags,
       sampler: this.sampler,
       guests,
+      advertise: (memory) => this.peers?.swap?.lender?.advertise(memory),
       version: agentVersion,
       now,
     });
@@ -134,6 +135,14 @@ export class Agent {
     migration.reconsiderGuests();
     if (migration.guests() + migration.movableGuests() > 0) await this.userPriority.evacuate(migration.movableGuests);
     await migration.killLockHolders();
+  }
+
+  /** If the machine is shutting down, waits until other nodes have moved their pages away. */
+  async recallLentMemory(): Promise<void> {
+    const swap = this.peers?.swap;
+    if (swap?.lender === undefined || !(await isStopping())) return;
+    swap.borrower.stopBorrowing();
+    await swap.lender.recall();
   }
 
   /** Leaves the cluster, saves the state of job streams for the next agent, and stops within a few seconds. */

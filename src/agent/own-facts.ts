@@ -10,6 +10,8 @@ export interface OwnFactsOptions {
   readonly sampler: Sampler;
   /** Returns the number of guest jobs. */
   readonly guests: () => number;
+  /** Adjusts the memory figures for what the node lends. */
+  readonly advertise?: (memory: Measures['memory']) => Measures['memory'] | undefined;
   readonly version: string;
   readonly now: () => number;
 }
@@ -23,7 +25,7 @@ export interface OwnFacts {
   measures(): Measures | undefined;
 }
 
-export function ownFacts({ state, flags, sampler, guests, version, now }: OwnFactsOptions): OwnFacts {
+export function ownFacts({ state, flags, sampler, guests, advertise, version, now }: OwnFactsOptions): OwnFacts {
   let measures: Measures | undefined;
 
   function facts(): NodeFacts {
@@ -35,7 +37,8 @@ export function ownFacts({ state, flags, sampler, guests, version, now }: OwnFac
     facts,
     measures: () => measures,
     measure() {
-      measures = flags().quiet ? undefined : sampler.sample(now(), state.get().speed?.value ?? 1);
+      const sample = flags().quiet ? undefined : sampler.sample(now(), state.get().speed?.value ?? 1);
+      measures = sample && { ...sample, memory: advertise?.(sample.memory) ?? sample.memory };
       return facts();
     },
   };

@@ -17,6 +17,7 @@ import { servePowerRequests } from './jobs/server-requests.ts';
 import { type Migration, type MigrationOptions, startMigration } from './jobs/start.ts';
 import { mfsMountPoint, startMfs } from './mfs/server.ts';
 import { linkGuard } from './sealed/link-guard.ts';
+import { type NetworkSwap, startNetworkSwap } from './swap/network-swap.ts';
 
 /** Beside the agent's own file. */
 const filesThreadScript = 'farm-files.cjs';
@@ -31,6 +32,7 @@ export interface PeersOptions extends Omit<MigrationOptions, 'link' | 'rootOf' |
 export interface Peers {
   /** Undefined if migration is unavailable. */
   readonly migration: Migration | undefined;
+  readonly swap: NetworkSwap | undefined;
   close(): Promise<void>;
 }
 
@@ -51,6 +53,7 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     seal: seal && { keys: seal.keys, guard: linkGuard(seal.logins) },
   });
   servePowerRequests(link, (program) => run(program, []), log);
+  const swap = startNetworkSwap({ server, link, table, map, log });
   let migration: Migration | undefined;
   const members = (only?: number) =>
     (only === undefined ? [...map().addresses.keys()] : [only].filter((id) => map().addresses.has(id))).map((id) => {
@@ -103,7 +106,9 @@ export async function startPeers({ program, mfsCache, ...options }: PeersOptions
     get migration() {
       return migration;
     },
+    swap,
     async close() {
+      swap?.borrower.close();
       await migration?.close();
       await roots?.close();
       await rootsServer?.close();

@@ -46,7 +46,7 @@ async function runDaemon(args: readonly string[], onStarted: () => void): Promis
   for (;;) {
     const agent = await Agent.start(readSettings(args), log).finally(onStarted);
     const failure = await Promise.race([stopped, agent.failed]);
-    if (failure === undefined) await agent.evacuateGuests();
+    if (failure === undefined) await Promise.all([agent.evacuateGuests(), agent.recallLentMemory()]);
     await agent.stop();
     if (failure === undefined) break;
     if (failure.code !== 'agent.restart') throw failure;

@@ -1,9 +1,12 @@
 // Encodes and decodes a node's facts about itself as they travel from member to member; the layout is farm's own.
 // openMosix called this an entry of its information vector.
 //
-//   id u16 | incarnation u64 | refutation u16 | beat u32 | age u32, ms | flags u8 (bits 0-5: the admin flags in their order, bit 7: measured)
+//   id u16 | incarnation u64 | refutation u16 | beat u32 | age u32, ms | flags u8 (bits 0-5: the admin flags in their order, bit 6: lends, bit 7: measured)
 //   guests u16 | version 3 x u8 | speed u32 | cpus u16
 //   measured only: load u32 | utilization u16, 1/10,000 | memory 5 x u32, in 4096-byte pages | rates 4 x u32, in 16 bytes a second | pressure 3 x u16, 1/100 %
+//
+// Older agents refuse a longer entry, so that of a lender has its lent MiB in the lowest bytes of the two disk rates.
+// They ignore bit 6, and see rates that are off by at most 4 kB a second.
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
 import { maxNodeId } from './map/map.ts';
@@ -50,6 +53,8 @@ export interface Measures {
     readonly usable: number;
     readonly swapTotal: number;
     readonly swapFree: number;
+    /** Holds swapped pages of other nodes. Undefined on a node that does not lend. */
+    readonly lent?: number | undefined;
   };
   /** Bytes per second. */
   readonly rates: {
@@ -92,10 +97,12 @@ export interface Entry {
   readonly facts: NodeFacts;
 }
 
+const lendsBit = 0x40;
 const measuredBit = 0x80;
 const u16Max = 0xffff;
 const u32Max = 0xffffffff;
 const pageBytes = 4096;
+const mebibyte = 2 ** 20;
 const rateUnit = 16;
 const bareBytes = 32;
 const measuresBytes = 48;
@@ -113,7 +120,8 @@ export function writeEntry(writer: ByteWriter, entry: Entry): void {
   writer.u16(Math.min(entry.refutation, u16Max));
   writer.u32(entry.beat);
   writer.u32(clampToUint(entry.age, u32Max));
-  writer.u8(flagBits(facts.flags) | (facts.measures === undefined ? 0 : measuredBit));
+  const lends = facts.measures?.memory.lent === undefined ? 0 : lendsBit;
+  writer.u8(flagBits(facts.flags) | lends | (facts.measures === undefined ? 0 : measuredBit));
   writer.u16(clampToUint(facts.guests, u16Max));
   for (const part of versionParts(facts.version)) writer.u8(part);
   writer.u32(clampToUint(facts.speed, u32Max));
@@ -128,7 +136,14 @@ function writeMeasures(writer: ByteWriter, { load, utilization, memory, rates, p
   for (const bytes of [total, free, usable, swapTotal, swapFree])
     writer.u32(Math.min(Math.floor(bytes / pageBytes), u32Max));
   const { networkIn, networkOut, diskRead, diskWrite } = rates;
-  for (const rate of [networkIn, networkOut, diskRead, diskWrite]) writer.u32(clampToUint(rate / rateUnit, u32Max));
+  const units = (rate: number) => clampToUint(rate / rateUnit, u32Max);
+  const lentMiB = clampToUint((memory.lent ?? 0) / mebibyte, u16Max);
+  const withByte = (rate: number, byte: number) =>
+    memory.lent === undefined ? units(rate) : withoutLowestByte(units(rate)) + byte;
+  writer.u32(units(networkIn));
+  writer.u32(units(networkOut));
+  writer.u32(withByte(diskRead, lentMiB >> 8));
+  writer.u32(withByte(diskWrite, lentMiB & 0xff));
   for (const percent of [pressure.cpu, pressure.memory, pressure.io]) writer.u16(clampToUint(percent * 100, u16Max));
 }
 
@@ -147,7 +162,8 @@ export function readEntry(reader: ByteReader): Entry {
   const cpus = reader.u16();
   if (cpus === 0) throw new WireError('entry.cpus', at, `node ${id} has no CPUs`);
   if (speed === 0) throw new WireError('entry.speed', at - 4, `node ${id} without speed`);
-  const measures = (bits & measuredBit) === 0 ? undefined : readMeasures(reader);
+  const plain = (bits & measuredBit) === 0 ? undefined : readMeasures(reader);
+  const measures = plain === undefined || (bits & lendsBit) === 0 ? plain : withLentMemory(plain);
   return {
     id,
     incarnation,
@@ -171,6 +187,19 @@ function readMeasures(reader: ByteReader): Measures {
   const rates = { networkIn: rate(), networkOut: rate(), diskRead: rate(), diskWrite: rate() };
   const percent = () => reader.u16() / 100;
   return { load, utilization, memory, rates, pressure: { cpu: percent(), memory: percent(), io: percent() } };
+}
+
+function withLentMemory({ memory, rates, ...others }: Measures): Measures {
+  const [read, write] = [rates.diskRead / rateUnit, rates.diskWrite / rateUnit];
+  return {
+    ...others,
+    memory: { ...memory, lent: (((read & 0xff) << 8) | (write & 0xff)) * mebibyte },
+    rates: { ...rates, diskRead: withoutLowestByte(read) * rateUnit, diskWrite: withoutLowestByte(write) * rateUnit },
+  };
+}
+
+function withoutLowestByte(value: number): number {
+  return value - (value & 0xff);
 }
 
 export function readId(reader: ByteReader): number {

@@ -1,4 +1,5 @@
 // Draws mosmon's screen: a bar for each node, as lines of text for any size of terminal. openMosix mosmon(1).
+import type { Measures } from './entry.ts';
 import { isPresumedUp, type NodeCondition, utilizability } from './status-bits.ts';
 
 export interface MonitorNode {
@@ -9,11 +10,11 @@ export interface MonitorNode {
   readonly speed: number;
   readonly cpus: number;
   /** Bytes of memory. */
-  readonly memory: { readonly total: number; readonly free: number; readonly usable: number };
+  readonly memory: Measures['memory'];
   readonly pressure: { readonly memory: number };
 }
 
-export type Metric = 'load' | 'log' | 'speed' | 'memory' | 'raw' | 'util';
+export type Metric = 'load' | 'log' | 'speed' | 'memory' | 'raw' | 'swap' | 'util';
 export type Layout = 'wide' | 'vertical' | 'tight' | 'auto';
 
 export interface MonitorView {
@@ -50,6 +51,7 @@ const titles: Readonly<Record<Metric, string>> = {
   speed: 'SPEED, CPUs',
   memory: 'MEMORY MB',
   raw: 'RAW MEM MB',
+  swap: 'SWAPPED #, LENT + MB',
   util: 'UTIL %',
 };
 
@@ -59,6 +61,7 @@ export const helpLines: readonly string[] = [
   ' l  load: 1 is one fully used standard CPU     L  the same, logarithmic',
   ' s  speed (10000 is the standard), with the number of CPUs',
   ' m  memory a guest may take: used #, free +     r  memory as Linux counts it',
+  ' n  network RAM: swapped out #, lent to other nodes +',
   ' u  utilizability: percent of time not spent waiting for memory',
   '',
   ' w  wide       v  numbers upright       V  upright and tight       a  what fits',
@@ -133,6 +136,7 @@ function shownValue(node: MonitorNode, metric: Metric): number {
   const { memory } = node;
   if (metric === 'speed') return node.speed;
   if (metric === 'memory' || metric === 'raw') return memory.total / mebibyte;
+  if (metric === 'swap') return (memory.swapTotal - memory.swapFree + (memory.lent ?? 0)) / mebibyte;
   if (metric === 'util') return utilizability(node);
   return node.load / 100;
 }
@@ -163,11 +167,11 @@ function bar(node: MonitorNode, metric: Metric, top: number, height: number): Co
   if (!isPresumedUp(node.status))
     return { ...common, cells: [...(node.status === 'left' ? 'LEFT' : 'DEAD')].reverse().join('') };
   const filled = Math.round(axisFraction(value, top, metric) * height);
-  if (metric === 'memory' || metric === 'raw') {
-    const free = Math.round(
-      axisFraction((metric === 'raw' ? node.memory.free : node.memory.usable) / mebibyte, top, metric) * height,
-    );
-    return { ...common, cells: '#'.repeat(Math.max(0, filled - free)) + '+'.repeat(Math.min(free, filled)) };
+  if (metric === 'memory' || metric === 'raw' || metric === 'swap') {
+    const { usable, free, lent = 0 } = node.memory;
+    const upperBytes = { memory: usable, raw: free, swap: lent }[metric];
+    const upper = Math.round(axisFraction(upperBytes / mebibyte, top, metric) * height);
+    return { ...common, cells: '#'.repeat(Math.max(0, filled - upper)) + '+'.repeat(Math.min(upper, filled)) };
   }
   const cells = filled === 0 && value > 0 ? '.' : '#'.repeat(filled);
   if (metric !== 'speed' || node.cpus === 1) return { ...common, cells };
@@ -222,6 +226,7 @@ const metricKeys: Readonly<Record<string, Metric>> = {
   s: 'speed',
   m: 'memory',
   r: 'raw',
+  n: 'swap',
   u: 'util',
 };
 const layoutKeys: Readonly<Record<string, Layout>> = { w: 'wide', v: 'vertical', V: 'tight', a: 'auto' };

@@ -168,7 +168,7 @@ function machineOf(node: NodeStatus, now: number): Machine {
 export function measuresOf(node: NodeStatus): Machine['measures'] {
   const { cpus = 1, measures } = (isReporting(node) ? node.cluster?.facts : undefined) ?? {};
   if (measures === undefined) return undefined;
-  const { total, free } = measures.memory;
+  const { total, free, swapTotal, swapFree, lent = 0 } = measures.memory;
   const memoryUsed = total === 0 ? 0 : hundredths(Math.max(0, 1 - free / total));
   return {
     cpus,
@@ -176,6 +176,8 @@ export function measuresOf(node: NodeStatus): Machine['measures'] {
     load: Math.round(measures.load) / 100,
     memory: total,
     memoryUsed,
+    swapped: swapTotal - swapFree,
+    lent,
   };
 }
 

@@ -29,6 +29,8 @@ const machineSchema = z.object({
       load: z.number().describe('1 is one busy standard CPU'),
       memory: z.number().describe('bytes'),
       memoryUsed: z.number().describe('fraction of memory in use, 0 to 1'),
+      swapped: z.number().describe('bytes of swap in use'),
+      lent: z.number().describe('bytes of memory that hold pages of other nodes'),
     })
     .optional(),
 });

@@ -62,6 +62,7 @@ import {
   startLocalPage,
   startTunnelHttp,
 } from './services.ts';
+import { SwapExports } from './swap-exports.ts';
 
 export interface FarmServerOptions {
   readonly directory: string;
@@ -306,9 +307,11 @@ class FarmServer implements Service {
       this.nfs = undefined;
     };
     try {
-      if (only.includes('nfs'))
-        for (const address of sealed ? [tunnelAddress] : direct)
-          started.push(await (await this.nfsProcesses()).serve(address));
+      if (only.includes('nfs')) {
+        const addresses = sealed ? [tunnelAddress] : direct;
+        for (const address of addresses) started.push(await (await this.nfsProcesses()).serve(address));
+        started.push(new SwapExports(this.live, addresses, this.options.log));
+      }
       if (sealed && only.includes('http')) started.push(await startTunnelHttp(this.shared));
     } catch (error) {
       await close();

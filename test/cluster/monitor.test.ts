@@ -34,6 +34,12 @@ const screens: readonly (readonly [
   ['speed', fourNodes(), { metric: 'speed' }, paper],
   ['memory', fourNodes(), { metric: 'memory' }, paper],
   ['raw memory', fourNodes(), { metric: 'raw' }, paper],
+  [
+    'network RAM',
+    [...fourNodes(), hpcNode(6, { memory: { ...hpcNode(6).memory, lent: 100 * 2 ** 20 } })],
+    { metric: 'swap' },
+    paper,
+  ],
   ['utilizability', fourNodes(), { metric: 'util' }, paper],
   ['thirty nodes: the numbers stand upright', many(30), {}, paper],
   ['a hundred nodes: tight, and as many as fit', many(100), { totals: true }, paper],

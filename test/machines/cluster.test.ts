@@ -1,9 +1,13 @@
-// Tests a masterless cluster of three machines: discovery, failure, departure and consistent load reports.
+// Tests a masterless cluster of three machines: discovery, failure, departure, consistent load reports
+// and swap on peers.
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { itInLongForm } from '../support/long-form.ts';
+import { checkedOutput, MemoryChecker, waitForSwap } from '../support/memory-nodes.ts';
 import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 
 const bootSeconds = 300;
@@ -30,10 +34,13 @@ async function pollUntil(machine: string, line: string, wanted: RegExp, seconds:
 
 beforeAll(async () => {
   ({ lab, directory } = await resumeNodes('cluster-test', ciNodeOptions));
+  appendFileSync(join(directory, 'farm.yaml'), 'swap: { peers: 16m }\n');
   const settings = (id: number) => `printf 'AUTODISC=1\\nMYOMID=${id}\\n' > /etc/openmosix/openmosix.config`;
   // Stop all agents before restarting any, so that none learns of n3 from another.
   for (const [index, name] of ['n1', 'n2', 'n3'].entries())
     await on(name, `systemctl stop farm-agent; ${settings(index + 1)}; sync`);
+  const reload = 'until [ -e /etc/systemd/system/farm-lend.socket ]; do sleep 1; done; systemctl daemon-reload';
+  await Promise.all(lab.machines.map((name) => on(name, reload)));
   for (const name of ['n1', 'n2']) await on(name, 'systemctl start farm-agent');
 });
 
@@ -85,6 +92,8 @@ describe('a load', () => {
 });
 
 describe('a departing node', () => {
+  let checker: MemoryChecker;
+
   it('is marked as left as soon as it announces it', async () => {
     await on('n3', 'systemctl stop farm-agent');
     await pollUntil('n1', 'mosctl isup 3 2>&1', /^(?!yes)/, 15);
@@ -92,13 +101,27 @@ describe('a departing node', () => {
     await pollUntil('n1', 'mosctl isup 3', /^yes$/, 40);
   });
 
+  it('has lent its memory, as another node sees', async () => {
+    checker = new MemoryChecker(lab, 'n1');
+    await waitForSwap(lab, 'n1', 16);
+    await on('n1', 'swapoff /dev/zram0');
+    await checker.fill(8);
+    expect(await checker.swapOut()).toBeGreaterThan(7);
+    await pollUntil('n3', `grep '"id":2,' /hpc/info/nodes`, /"lent":\d{7}/, 30);
+  });
+
   it('is the only one declared dead, within the documented time, when its power fails', async () => {
     await lab.power('n2', 'off');
+    await checker.startCheck();
     const took = await pollUntil('n1', 'mosctl isup 2', /^no$/, deathSeconds);
     console.log(`n1 knew that n2 is dead ${took.toFixed(0)} s after its power failed`);
     await pollUntil('n3', 'mosctl isup 2', /^no$/, deathSeconds);
     expect(await on('n1', 'mosctl isup 3')).toBe('yes');
     expect(await on('n3', 'mosctl isup 1')).toBe('yes');
+  });
+
+  it('takes no page with it', async () => {
+    expect(await checker.check()).toBe(checkedOutput);
   });
 
   itInLongForm('is a member again when it comes back', async () => {

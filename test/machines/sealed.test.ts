@@ -10,6 +10,7 @@ import { hashPassword } from '../../src/farm/users/passwords.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { itInLongForm } from '../support/long-form.ts';
+import { checkedOutput, MemoryChecker, waitForSwap } from '../support/memory-nodes.ts';
 
 /** Two emulated machines share two cores with the server. */
 const bootSeconds = 400;
@@ -40,6 +41,7 @@ beforeAll(async () => {
   const text = parseDocument(readFileSync(config, 'utf8'));
   const shared = ['/home', { path: '/srv', squash: 'none' }];
   text.set('sealed', true);
+  text.set('swap', { server: '64m' });
   text.set('profiles', {
     default: { console_login: true, shared },
     ram: { console_login: true, shared, root: 'ram' },
@@ -120,11 +122,17 @@ describe('a sealed farm', () => {
     await onConsole(lab, 'n2', 'until [ -e /run/got ]; do sleep 0.2; done');
   });
 
-  it('keeps its tunnels when the server is killed', async () => {
+  it('keeps its tunnels and its swap when the server is killed', async () => {
+    const checker = new MemoryChecker(lab, 'n1');
+    await waitForSwap(lab, 'n1', 64);
+    await onConsole(lab, 'n1', 'swapoff /dev/zram0');
+    await checker.fill(8);
+    expect(await checker.swapOut()).toBeGreaterThan(7);
     await lab.killServe('SIGKILL');
     await lab.restartServe();
     await onConsole(lab, 'n1', 'echo one >/srv/after; sync');
     expect(await onConsole(lab, 'n2', 'cat /srv/after')).toBe('one');
+    expect(await checker.check()).toBe(checkedOutput);
   });
 
   itInLongForm('keeps a tunnel through rekeying after the node’s clock is set back', async () => {

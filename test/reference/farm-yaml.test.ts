@@ -14,6 +14,7 @@ const places: Readonly<Record<string, readonly [heading: string, row?: string]>>
   tftp: ['Top level', 'tftp'],
   nfs: ['Top level', 'nfs'],
   upload: ['Top level', 'upload'],
+  swap: ['Top level', 'swap'],
   page: ['Top level', 'page'],
   'tags.*': ['vars'],
   backup: ['Top level', 'backup'],

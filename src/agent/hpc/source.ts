@@ -22,6 +22,7 @@ export interface HpcNode {
     readonly usable: number;
     readonly swapTotal: number;
     readonly swapFree: number;
+    readonly lent?: number | undefined;
   };
   /** Network and disk throughput, in bytes per second. */
   readonly rates: {

@@ -4,7 +4,7 @@ import { watch } from '../../cluster/monitor-terminal.ts';
 import { allNodes, findNode, selfNode } from './hpc.ts';
 import { exitOk, type Tool, toolUsageError } from './tool.ts';
 
-export const usage = 'mosmon [-w|-v|-V|-a] [-s|-m|-r|-u|-l|-L] [-d] [-t] [-h] [+NODE]';
+export const usage = 'mosmon [-w|-v|-V|-a] [-s|-m|-r|-n|-u|-l|-L] [-d] [-t] [-h] [+NODE]';
 
 export const mosmon: Tool = async (args, { hpc, out }) => {
   const view = viewOf(args, (name) => findNode(allNodes(hpc), name).id);
@@ -22,7 +22,7 @@ export function viewOf(args: readonly string[], idOf: (name: string) => number):
   let view = defaultMonitorView;
   for (const arg of args) {
     const [, node] = /^\+(.+)$/.exec(arg) ?? [];
-    const letters = /^-([wvVasmrulLdthH]+)$/.exec(arg)?.[1] ?? '';
+    const letters = /^-([wvVasmrnulLdthH]+)$/.exec(arg)?.[1] ?? '';
     if (node !== undefined) view = { ...view, from: /^\d{1,5}$/.test(node) ? Number(node) : idOf(node) };
     else if (letters === '') throw toolUsageError(`"${arg}" is not an option of mosmon`, usage);
     for (const letter of letters) {

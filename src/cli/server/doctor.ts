@@ -16,6 +16,7 @@ import {
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
 import { sealFindings } from '../../farm/explain/doctor-sealed.ts';
+import { swapFindings } from '../../farm/explain/doctor-swap.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { Images, type InitramfsFeature } from '../../farm/images/images.ts';
@@ -75,6 +76,7 @@ export function doctorCommand(): Command {
         ...homes,
         ...passwordFindings(farm, trial.files),
         ...classroomFindings(farm),
+        ...swapFindings(farm),
         ...queue,
         ...backupFindings(directory, Date.now()),
         ...[standbyFinding(directory, Date.now()) ?? []].flat(),

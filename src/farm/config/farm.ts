@@ -186,6 +186,8 @@ export interface Farm {
   readonly userQuota: number | undefined;
   readonly groups: readonly Group[];
   readonly classes: readonly SchoolClass[];
+  /** `server` and `peers` are bytes per node; 0 is off. */
+  readonly swap: { readonly zram: boolean; readonly server: number; readonly peers: number };
   /** The IPP address to which nodes print. */
   readonly printer: string | undefined;
   /** True if teachers see and lock the nodes' screens. */

@@ -258,6 +258,15 @@ const tftpSchema = z.strictObject({
 });
 const nfsSchema = z.strictObject({ processes: z.int().min(1).max(nfsProcessesMax).optional() });
 const uploadSchema = z.strictObject({ limit: sizeSchema.default(1024 ** 3), replace: z.boolean().default(true) });
+const swapSizeSchema = sizeSchema.refine(
+  (bytes) => bytes >= 16 * 1024 ** 2 && bytes % 1024 ** 2 === 0,
+  'expected whole megabytes, at least 16m',
+);
+const swapSchema = z.strictObject({
+  zram: z.boolean().default(true),
+  server: swapSizeSchema.optional(),
+  peers: swapSizeSchema.optional(),
+});
 
 /** An entry of `tags:`. Declaring a tag is optional. */
 const tagSettingsSchema = z.strictObject({ vars: varsSchema.optional() });
@@ -285,6 +294,7 @@ export const farmSchema = z.strictObject({
   tftp: tftpSchema.default({ single_port: false }),
   nfs: nfsSchema.default({}),
   upload: uploadSchema.optional(),
+  swap: swapSchema.default({ zram: true }),
   backup: backupSchema,
   batch: batchSchema.optional(),
   sealed: z.boolean().default(false),
@@ -322,6 +332,7 @@ export const schemasByPath: Readonly<Record<string, z.ZodObject>> = {
   tftp: tftpSchema,
   nfs: nfsSchema,
   upload: uploadSchema,
+  swap: swapSchema,
   'tags.*': tagSettingsSchema,
   ...backupSchemasByPath,
   batch: batchObjectSchema,

@@ -72,6 +72,11 @@ export function validateFarm(
       message:
         '`sealed` and `batch` exclude each other: with the one munge key of Slurm, root on a node is root on all',
     });
+  if (data.sealed && data.swap.peers !== undefined)
+    errors.push({
+      path: ['sealed'],
+      message: '`sealed` and `swap.peers` exclude each other: root on a lender could damage the memory of other nodes',
+    });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
   if (data.sealed) errors.push(...sealedOpenmosixErrors(nodes));
   if (errors.length > 0) return { issues: errors };
@@ -101,6 +106,7 @@ export function validateFarm(
       userQuota: data.user_quota,
       groups,
       classes,
+      swap: { zram: data.swap.zram, server: data.swap.server ?? 0, peers: data.swap.peers ?? 0 },
       printer: data.printer,
       veyon: data.veyon,
       usersFromServer: data.users_from_server,

@@ -52,4 +52,4 @@ export function monitorNode(id: number, report: MemberReport | undefined, report
   };
 }
 
-const noMemory = { total: 0, free: 0, usable: 0 };
+const noMemory = { total: 0, free: 0, usable: 0, swapTotal: 0, swapFree: 0 };

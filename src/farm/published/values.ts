@@ -32,6 +32,7 @@ export function templateValues(
       addresses: [...new Set(farm.networks.map((network) => network.server))],
       nameServers: [...new Set(farm.networks.flatMap(({ nameServers }) => nameServers))],
       sshKeys: farm.sshKeys,
+      swap: { ...farm.swap, network: farm.swap.server + farm.swap.peers > 0 },
       ...(farm.printer === undefined ? {} : { printer: farm.printer }),
       ...(farm.veyon ? { veyon: veyonValues(farm) } : {}),
       map: map.trimEnd(),

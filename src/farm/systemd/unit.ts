@@ -34,7 +34,7 @@ const resolverCapabilities = ['CAP_SETUID', 'CAP_SETGID', 'CAP_KILL'];
 
 /** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
-  Partial<Pick<Farm, 'batch' | 'sealed'>> & {
+  Partial<Pick<Farm, 'batch' | 'sealed' | 'swap'>> & {
     readonly profiles: readonly { readonly shared: readonly unknown[] }[];
     readonly networks?: readonly Pick<Network, 'internet'>[];
   };
@@ -68,6 +68,8 @@ export function unitText(
     ...(sockets.length === 0 ? [] : [`Sockets=${sockets.join(' ')}`]),
     'Restart=always',
     'RestartSec=2',
+    // The nodes' swap must outlive the server. All its other children exit with it.
+    ...((farm.swap?.server ?? 0) > 0 ? ['KillMode=process', 'Environment=FARM_KILL_MODE=process'] : []),
     'LimitNOFILE=65536',
     ...(user === undefined ? [] : [`User=${escapeSpecifiers(user)}`, `AmbientCapabilities=${capabilities.join(' ')}`]),
     // Members of the group shadow may read the password hashes: Debian's base-passwd.

@@ -28,7 +28,8 @@ static void report(void) {
 static void send_progress(void) {
   report_files();
   progress.cpu_ns = clock_ns(PROCESS_CPU_CLOCK(process_id));
-  progress.memory = 1024 * proc_field(process_id, "status", "\nRssAnon:");
+  progress.memory =
+      1024 * (proc_field(process_id, "status", "\nRssAnon:") + proc_field(process_id, "status", "\nVmSwap:"));
   link_send((Header){.type = MSG_PROGRESS, .size = sizeof progress}, &progress);
   report();
 }

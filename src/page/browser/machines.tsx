@@ -80,6 +80,8 @@ function Facts({ machine, use, isBrief }: FactsProps) {
     Address: [address, mac, `id ${id}`].filter(Boolean).join(', '),
     CPU: measures && `${pluralize(measures.cpus, 'CPU')}, ${percent(measures.busy)} busy, load ${measures.load}`,
     Memory: measures && `${formatBytes(measures.memory)}, ${percent(measures.memoryUsed)} used`,
+    Swapped: measures?.swapped && formatBytes(measures.swapped),
+    Lent: measures?.lent && formatBytes(measures.lent),
     Flags: flags.join(', '),
     Image: use?.image,
     Boot: stages

@@ -34,6 +34,7 @@ export function readMeasures(value: unknown): Measures {
       usable: nonNegative(memory, 'usable'),
       swapTotal: nonNegative(memory, 'swapTotal'),
       swapFree: nonNegative(memory, 'swapFree'),
+      ...(memory.get('lent') === undefined ? {} : { lent: nonNegative(memory, 'lent') }),
     },
     rates: {
       networkIn: nonNegative(rates, 'networkIn'),

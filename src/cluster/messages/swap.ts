@@ -1,0 +1,9 @@
+// Network swap: the port on which the server and lending nodes speak NBD, and the request for a node's memory.
+import { defineCall, readNothing } from './envelope.ts';
+import { integerIn, objectSchema } from './schema.ts';
+
+/** As in templates/root/usr/lib/farm/swap and farm-lend.socket. */
+export const nbdPort = 10809;
+
+/** The caller's next connection to `nbdPort` gets an empty export of this size. */
+export const borrowCall = defineCall('swap.borrow', objectSchema({ bytes: integerIn(1) }), readNothing);

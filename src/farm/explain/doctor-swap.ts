@@ -1,0 +1,24 @@
+// Checks for `farm doctor` that the server and the nodes' images have the programs that `swap` needs.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isInstalled } from '../../base/processes.ts';
+import { imagesDirectory } from '../config/directory.ts';
+import type { Farm } from '../config/farm.ts';
+import { imagesOf } from '../published/file-owners.ts';
+import type { Finding } from './finding.ts';
+
+export function swapFindings({ swap, directory, nodes }: Farm): readonly Finding[] {
+  if (swap.server === 0 && swap.peers === 0) return [];
+  const check = 'swap';
+  const programs = ['usr/sbin/nbd-client', 'usr/sbin/dmsetup', ...(swap.peers > 0 ? ['usr/bin/nbdkit'] : [])];
+  const findings = imagesOf(nodes).flatMap((image): Finding[] => {
+    const root = join(imagesDirectory(directory), image, 'current', 'root');
+    const missing = programs.find((program) => !existsSync(join(root, program)));
+    if (!existsSync(root) || missing === undefined) return [];
+    const remedy = 'build it again, with nbd-client, dmsetup and nbdkit in its recipe';
+    return [{ check, state: 'warn', says: `image ${image} has no /${missing}`, remedy }];
+  });
+  if (swap.server > 0 && !isInstalled('nbdkit'))
+    findings.push({ check, state: 'bad', says: 'nbdkit is not installed', remedy: 'apt-get install nbdkit' });
+  return findings;
+}

@@ -1,0 +1,106 @@
+// Network swap on emulated PCs: 1.2 GB on 512 MB, and lenders that need their memory, shut down or lose power.
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Lab } from '../../src/lab/lab.ts';
+import { onConsole } from '../support/farm-under-test.ts';
+import { bootMemoryNodes, checkedOutput, MemoryChecker, waitForSwap } from '../support/memory-nodes.ts';
+
+const longMs = 3_000_000;
+const patiently = { timeout: 900_000, interval: 3000 };
+
+let lab: Lab;
+let checker: MemoryChecker;
+const n1 = (line: string) => onConsole(lab, 'n1', line, 600);
+const agentLog = () => n1('journalctl -u farm-agent -o cat | grep swap');
+const stateOf = async (node: string) => (await lab.status()).machines.find(({ name }) => name === node)?.state;
+
+/** Returns the nodes that hold a replica of n1's areas. */
+async function lenders(): Promise<readonly string[]> {
+  const records = await n1('cat /run/farm-swap/*/* 2>/dev/null; true');
+  return [...new Set([...records.matchAll(/10\.11\.0\.1(\d)/g)].map(([, id]) => `n${id}`))];
+}
+
+function withNodes(swap: object, swapMiB: number, memoriesMiB: readonly number[]): void {
+  beforeAll(async () => {
+    lab = await bootMemoryNodes(swap, memoriesMiB);
+    checker = new MemoryChecker(lab, 'n1');
+    await waitForSwap(lab, 'n1', swapMiB);
+  });
+  afterAll(() => lab?.down());
+}
+
+describe('with the server', { timeout: longMs }, () => {
+  withNodes({ server: '1280m' }, 1280, [512]);
+
+  it('1.2 GB fit on 512 MB, and outlast a killed server', async () => {
+    await checker.fill(1200);
+    await checker.startCheck();
+    await lab.killServe('SIGKILL');
+    await lab.restartServe();
+    expect(await checker.check()).toBe(checkedOutput);
+  });
+
+  it('a program whose pages are lost gets SIGBUS, and the node gets new swap', async () => {
+    await n1('swapoff /dev/zram0');
+    await checker.fill(30);
+    expect(await checker.swapOut()).toBeGreaterThan(25);
+    // The lab has a PID namespace of its own.
+    await lab.exec('pkill', ['-KILL', '-x', 'nbdkit']);
+    await expect.poll(agentLog, patiently).toMatch(/swap\.lost[\s\S]*swap\.borrowed/);
+    expect(await checker.check()).toMatch(/^filled\n(Bus error.*\n)?status 135$/);
+  });
+});
+
+describe('with large peers', { timeout: longMs }, () => {
+  withNodes({ peers: '1280m' }, 1280, [512, 3072, 3072]);
+
+  it('1.2 GB fit on 512 MB, and outlast a pulled plug', async () => {
+    await checker.fill(1200);
+    await checker.startCheck();
+    await lab.power('n2', 'off');
+    expect(await checker.check()).toBe(checkedOutput);
+  });
+});
+
+describe('with small peers', { timeout: longMs }, () => {
+  withNodes({ zram: false, peers: '64m' }, 64, [512, 512, 512, 512]);
+
+  /** Swaps a program out, and waits until its pages have left a lender to which `event` happens. */
+  async function leavesLender(event: (lender: string) => Promise<unknown>): Promise<string> {
+    await waitForSwap(lab, 'n1', 64);
+    await checker.fill(30);
+    expect(await checker.swapOut()).toBeGreaterThan(25);
+    const [lender = ''] = await lenders();
+    await event(lender);
+    await expect.poll(lenders, patiently).not.toContain(lender);
+    expect(await checker.check()).toBe(checkedOutput);
+    return lender;
+  }
+
+  it.each(['mosrun -L', 'mosrun -L --self-contained'])('swapped pages migrate with %s', async (launcher) => {
+    await checker.fill(30, launcher);
+    expect(await checker.swapOut()).toBeGreaterThan(25);
+    await n1('P=$(ls /hpc/jobs); migrate $P 2; until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done');
+    expect(await checker.check()).toBe(checkedOutput);
+  });
+
+  it('a lender whose user needs the memory gets it back', async () => {
+    const lender = await leavesLender((node) => new MemoryChecker(lab, node).fill(250));
+    expect(await new MemoryChecker(lab, lender).check()).toBe(checkedOutput);
+    expect(await agentLog()).toContain('recalled');
+  });
+
+  it('a lender that shuts down gives the pages back first', async () => {
+    const lender = await leavesLender((node) => onConsole(lab, node, '(sleep 1; poweroff) &'));
+    await expect.poll(() => stateOf(lender), patiently).toBe('off');
+    expect((await agentLog()).match(/swap\.returned.*/g)?.at(-1)).toContain('recalled');
+  });
+
+  it('a borrower shuts down although both its lenders have lost power', async () => {
+    await waitForSwap(lab, 'n1', 64);
+    await checker.fill(30);
+    expect(await checker.swapOut()).toBeGreaterThan(25);
+    for (const lender of await lenders()) await lab.power(lender, 'off');
+    await n1('(sleep 1; poweroff) &');
+    await expect.poll(() => stateOf('n1'), patiently).toBe('off');
+  });
+});
