@@ -53,6 +53,7 @@ export function slurmFiles(farm: Farm, nodes: readonly Node[], known: KnownHardw
   render('cgroup.conf', [
     ['ConstrainCores', 'yes'],
     ['ConstrainRAMSpace', 'yes'],
+    ['ConstrainSwapSpace', 'yes'],
   ]);
   return files;
 }

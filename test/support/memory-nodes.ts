@@ -60,13 +60,13 @@ export class MemoryChecker {
 
 /** Resolves when the node has this much network swap, less the areas' headers. */
 export async function waitForSwap(lab: Lab, node: string, megabytes: number): Promise<void> {
-  const hasEnough = `awk '/^.dev.dm-/ { sum += $3 } END { exit sum < ${megabytes - 1} * 1024 }' /proc/swaps`;
+  const hasEnough = `awk '/^.dev.mapper/ { sum += $3 } END { exit sum < ${megabytes - 1} * 1024 }' /proc/swaps`;
   await onConsole(lab, node, `until ${hasEnough}; do sleep 1; done`, 400);
 }
 
 /** Boots n1, n2 and so on with this much memory, in a farm with this `swap`. */
 export async function bootMemoryNodes(swap: object, memoriesMiB: readonly number[]): Promise<Lab> {
-  const directory = makeFarm('memory-test');
+  const directory = makeFarm(`memory-test-${memoriesMiB.join('-')}`);
   const machines = memoriesMiB.map((memoryMiB, index) => ({
     name: `n${index + 1}`,
     mac: mac(`52:54:00:5a:00:0${index + 1}`),

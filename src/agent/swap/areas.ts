@@ -51,10 +51,10 @@ function kindOf(name: string): Area['kind'] {
 
 /** Returns the size and use of the swap on mapped devices, by their names: proc_swaps(5). */
 function readUsages(): ReadonlyMap<string, NonNullable<Area['usage']>> {
-  const rows = readFileSync('/proc/swaps', 'latin1').matchAll(/^\/dev\/(dm-\d+)\s+\w+\s+(\d+)\s+(\d+)/gm);
+  const rows = readFileSync('/proc/swaps', 'latin1').matchAll(/^\/dev\/mapper\/(\S+)\s+\w+\s+(\d+)\s+(\d+)/gm);
   return new Map(
-    [...rows].map(([, device, sizeKib, usedKib]) => [
-      readFileSync(`/sys/block/${device}/dm/name`, 'latin1').trim(),
+    [...rows].map(([, name = '', sizeKib, usedKib]) => [
+      name,
       { bytes: 1024 * Number(sizeKib), usedBytes: 1024 * Number(usedKib) },
     ]),
   );

@@ -49,16 +49,13 @@ export class Borrower {
 
   private async follow(): Promise<void> {
     while (!this.isClosed) {
-      let hasChanged = false;
-      await this.attempt(['this node'], async () => {
-        hasChanged = await this.step();
-      });
-      if (!hasChanged) await delay(pollMs, undefined, { ref: false });
+      await this.attempt(['this node'], () => this.step());
+      await delay(pollMs, undefined, { ref: false });
     }
   }
 
-  /** Attaches or detaches at most one area, and returns true if it has. */
-  private async step(): Promise<boolean> {
+  /** Attaches or detaches at most one area. */
+  private async step(): Promise<void> {
     const { peers, log } = this.options;
     const areas = await listAreas();
     const situation = {
@@ -69,17 +66,18 @@ export class Borrower {
     const returns = areasToReturn(situation).filter(({ area }) => this.isDue(area.name));
     // An area with pages needs its replacement first.
     const next = returns.find(({ area, reason }) => reason === 'lost' || !area.usage?.usedBytes);
-    if (next === undefined && this.mayBorrow && (await this.borrow(situation))) return true;
+    if (next === undefined && this.mayBorrow && (await this.borrow(situation))) return;
     const { area, reason } = next ?? returns[0] ?? {};
-    if (area === undefined) return false;
+    if (area === undefined) return;
     const bytes = area.usage?.usedBytes ?? 0;
     if (reason === 'lost' && bytes > 0) log('error', 'swap.lost', { area: area.name, bytes });
-    return await this.attempt([area.name], async () => {
+    await this.attempt([area.name], async () => {
       await detachArea(area.name);
       if (reason !== 'incomplete') log('info', 'swap.returned', { area: area.name, reason, bytes });
     });
   }
 
+  /** Returns true if it has attached an area. */
   private async borrow(situation: Situation): Promise<boolean> {
     const { server, peersBytes, link } = this.options;
     const lacksServer = server !== undefined && !situation.areas.some(({ kind }) => kind === 'server');
