@@ -79,19 +79,20 @@ describe('with small peers', { timeout: longMs }, () => {
   it.each(['mosrun -L', 'mosrun -L --self-contained'])('swapped pages migrate with %s', async (launcher) => {
     await checker.fill(30, launcher);
     expect(await checker.swapOut()).toBeGreaterThan(25);
-    await n1('P=$(ls /hpc/jobs); migrate $P 2; until [ "$(cat /hpc/jobs/$P/where)" = 2 ]; do sleep 1; done');
+    await n1('migrate $(pgrep -f "^perl /run/checker") 2');
+    await expect.poll(() => n1('cat /hpc/jobs/*/where'), { timeout: 90_000 }).toMatch(/^2$/m);
     expect(await checker.check()).toBe(checkedOutput);
   });
 
   it('a lender whose user needs the memory gets it back', async () => {
-    const lender = await leavesLender((node) => new MemoryChecker(lab, node).fill(250));
+    const lender = await leavesLender((node) => new MemoryChecker(lab, node).fill(340));
     expect(await new MemoryChecker(lab, lender).check()).toBe(checkedOutput);
     expect(await agentLog()).toContain('recalled');
   });
 
   it('a lender that shuts down gives the pages back first', async () => {
     const lender = await leavesLender((node) => onConsole(lab, node, '(sleep 1; poweroff) &'));
-    await expect.poll(() => stateOf(lender), patiently).toBe('off');
+    await expect.poll(() => stateOf(lender), patiently).toBe('stopped');
     expect((await agentLog()).match(/swap\.returned.*/g)?.at(-1)).toContain('recalled');
   });
 
@@ -101,6 +102,6 @@ describe('with small peers', { timeout: longMs }, () => {
     expect(await checker.swapOut()).toBeGreaterThan(25);
     for (const lender of await lenders()) await lab.power(lender, 'off');
     await n1('(sleep 1; poweroff) &');
-    await expect.poll(() => stateOf('n1'), patiently).toBe('off');
+    await expect.poll(() => stateOf('n1'), patiently).toBe('stopped');
   });
 });

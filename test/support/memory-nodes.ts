@@ -43,9 +43,10 @@ export class MemoryChecker {
 
   /** Pushes the program's memory out to swap, and returns the megabytes that are there. */
   async swapOut(): Promise<number> {
+    const find = "P=$(pgrep -f '^perl /run/checker'); C=$(cut -d / -f 2 /proc/$P/cgroup)";
     // The kernel reports an error for reclaiming less than was asked.
-    const bytes = await this.on(`echo 1G 2>/dev/null >${cgroup}/memory.reclaim; cat ${cgroup}/memory.swap.current`);
-    return Number(bytes) / 2 ** 20;
+    const reclaim = 'echo 1G 2>/dev/null >/sys/fs/cgroup/$C/memory.reclaim';
+    return Number(await this.on(`${find}; ${reclaim}; awk '/^VmSwap/ { print $2 / 1024 }' /proc/$P/status`));
   }
 
   async startCheck(): Promise<void> {
