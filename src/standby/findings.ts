@@ -1,7 +1,7 @@
 // Checks the age of the standby's copy, for `farm doctor` and the web UI.
 import { FarmError } from '../base/errors.ts';
 import type { Finding } from '../farm/explain/finding.ts';
-import { standbyFile, supersededError, supersededFile } from './records.ts';
+import { refuseIfSuperseded, standbyFile } from './records.ts';
 
 /** The timer of `farm standby init` waits five minutes between two syncs; warn after three missed ones. */
 const maxCopyAgeMs = 20 * 60_000;
@@ -11,7 +11,7 @@ const check = 'standby';
 /** Returns undefined for a farm without a standby. The texts name no host, since anybody can read the status. */
 export function standbyFinding(farm: string, now: number): Finding | undefined {
   try {
-    if (supersededFile(farm).read() !== undefined) throw supersededError();
+    refuseIfSuperseded(farm);
     const standby = standbyFile(farm).read();
     if (standby === undefined) return undefined;
     const { host, copyTime, otherVersion } = standby;

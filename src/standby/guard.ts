@@ -64,15 +64,16 @@ export class ServerGuard {
   }
 
   private async tick(isFirst: boolean): Promise<void> {
+    const superseded = supersededFile(this.directory);
     if (this.nics === undefined) {
       // `farm standby init` may run at any time.
       const term = termFile(this.directory).read();
       if (term === undefined) return;
       this.nics = this.guardNics(term);
       // A second server on this machine is about to be refused, and must not disturb the first.
-      if (isFirst && !(await isServed(this.directory))) await Promise.all(this.nics.map((nic) => nic.mute()));
+      if (isFirst && !superseded.exists() && !(await isServed(this.directory)))
+        await Promise.all(this.nics.map((nic) => nic.mute()));
     }
-    const superseded = supersededFile(this.directory);
     if (this.higherTerm !== undefined || superseded.read() !== undefined) {
       await dropAddresses(this.addresses).finally(() => {
         if (this.higherTerm !== undefined) superseded.write({ term: this.higherTerm });

@@ -104,6 +104,11 @@ export function supersededFile(farm: string): RecordFile<{ readonly term: number
   return new RecordFile(recordPath(farm, 'superseded'), (from) => ({ term: integer(from, 'term') }));
 }
 
+/** Throws `standby.superseded` if another machine has taken the farm over. */
+export function refuseIfSuperseded(farm: string): void {
+  if (supersededFile(farm).read() !== undefined) throw supersededError();
+}
+
 export function supersededError(): FarmError {
   return new FarmError(
     'standby.superseded',

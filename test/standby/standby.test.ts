@@ -1,4 +1,5 @@
 // The rules of a standby that need no second machine. test/interop/standby.test.ts has two.
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,8 +10,9 @@ import { decodeClaim, encodeClaim } from '../../src/standby/claim.ts';
 import { standbyFinding } from '../../src/standby/findings.ts';
 import { isNewerThanCopy } from '../../src/standby/newer-nodes.ts';
 import { receive } from '../../src/standby/receive.ts';
-import { passwordFile, standbyFile, termFile, writePrivateFile } from '../../src/standby/records.ts';
+import { passwordFile, standbyFile, supersededFile, termFile, writePrivateFile } from '../../src/standby/records.ts';
 import { StandbyStore } from '../../src/standby/store.ts';
+import { whileServer } from '../../src/standby/while-server.ts';
 
 const minute = 60_000;
 const newDirectory = (): string => mkdtempSync(join(tmpdir(), 'standby-'));
@@ -71,4 +73,13 @@ describe('a machine that is asked to be the standby', () => {
     expect(await prepare(farm, 'ours', 4)).toEqual({ role: 'server', term: 5 });
     expect(readdirSync(farm)).toEqual(['farm.yaml', 'state']);
   });
+});
+
+it('a service beside the server stops when another machine takes over', async () => {
+  const farm = newDirectory();
+  const running = whileServer(farm, new AbortController().signal, async (signal) => {
+    supersededFile(farm).write({ term: 2 });
+    await once(signal, 'abort');
+  });
+  await expect(running).rejects.toMatchObject({ code: 'standby.superseded' });
 });

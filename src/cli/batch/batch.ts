@@ -12,6 +12,7 @@ import type { BatchPowerRequest } from '../../batch/sleep.ts';
 import { requireBatch } from '../../farm/config/batch-setting.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
+import { whileServer } from '../../standby/while-server.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { chosenNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
@@ -49,13 +50,10 @@ function batchServe(): Command {
           ]);
         };
         const log = openLog(logFormat, process.stdout, verbose === true ? 'debug' : 'info');
-        await serveBatch({
-          directory,
-          status: () => fetchStatus(directory),
-          power,
-          log,
-          signal: interrupts.signal,
-        }).finally(interrupts.close);
+        const status = () => fetchStatus(directory);
+        await whileServer(directory, interrupts.signal, (signal) =>
+          serveBatch({ directory, status, power, log, signal }),
+        ).finally(interrupts.close);
       },
     );
 }
