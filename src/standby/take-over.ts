@@ -14,6 +14,7 @@ import { replaceFile } from '../farm/edit/edit-config.ts';
 import { MonitoredRecord, readMonitoredEntry } from '../nlm/monitored.ts';
 import { openCheckedJournal } from '../tree/checked-journal.ts';
 import { carrierOf, onOwnNics, type ServerAddress, serverAddresses } from './addresses.ts';
+import { removeFormerLocks } from './former-locks.ts';
 import { standbyFile, supersededFile, termFile } from './records.ts';
 import { type Copy, StandbyStore } from './store.ts';
 
@@ -39,6 +40,7 @@ export async function takeOver(directory: string, clock: Clock): Promise<number 
   await useOwnNics(copy);
   // An interrupted take-over may have moved the state already, after preparing it.
   if (existsSync(stateDirectory(copy))) {
+    removeFormerLocks(copy);
     await beginTerm(loadFarm(copy), takenAs, time, clock);
     const { uid, gid } = statSync(stateDirectory(copy));
     chownSync(directory, uid, gid); // the user that ran the server

@@ -10,6 +10,7 @@ import { openPage } from '../../page/page.ts';
 import { RecentLog } from '../../page/recent-log.ts';
 import { startFarmServer } from '../../server/server.ts';
 import { type ServiceName, serviceNames } from '../../server/services.ts';
+import { removeFormerLocks } from '../../standby/former-locks.ts';
 import { ServerGuard } from '../../standby/guard.ts';
 import { termFile } from '../../standby/records.ts';
 import { spawnBatchServer } from '../batch/batch-process.ts';
@@ -56,7 +57,10 @@ export function serveCommand(): Command {
       const { NOTIFY_SOCKET, PATH } = process.env;
       for (const name of ['LISTEN_PID', 'LISTEN_FDS', 'LISTEN_FDNAMES', 'NOTIFY_SOCKET']) delete process.env[name];
       const directory = farmDirectory(command);
-      if (options.waitForAddress === true) await waitForAddresses(loadFarm(directory), log);
+      if (options.waitForAddress === true) {
+        await waitForAddresses(loadFarm(directory), log);
+        removeFormerLocks(directory);
+      }
       // With a standby, a signal must not leave a NIC muted.
       const earlyEnd = termFile(directory).exists() ? waitForShutdownSignal() : undefined;
       const guard = await ServerGuard.start(directory, log);

@@ -1,8 +1,10 @@
 // The farm.yaml lock: a symlink naming its holder, so that stale locks can be detected.
 import { lstatSync, readFileSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { listDirectory } from '../../base/list-directory.ts';
 import { processStartTime } from '../../base/process-start.ts';
 
 /** Longer than any edit of a large farm. */
@@ -10,6 +12,8 @@ const lockTimeoutMs = 10_000;
 const retryIntervalMs = 20;
 /** An unreadable lock is taken over after this long. Version 0.1.0 creates an empty file before writing its pid. */
 const unreadableLockTimeoutMs = 500;
+/** Host, pid, its start time and the boot id. Version 0.1.0 uses a regular file containing only the pid. */
+const holderPattern = /^(?:(\S*) )?(\d+)(?: (\d+) (\S+))?$/;
 
 /**
  * Runs `change` under the lock `path`, waiting asynchronously. `change` is synchronous, so a process never meets its
@@ -70,6 +74,16 @@ export function lockHolder(path: string): string | undefined {
   return text === undefined ? undefined : runningHolder(path, text, true);
 }
 
+/** Removes the locks in `directory` that other machines hold. Only for a disk that no other machine has mounted. */
+export function removeForeignLocks(directory: string): void {
+  for (const name of listDirectory(directory).filter((each) => /(?:lock|holder)$/.test(each))) {
+    const path = join(directory, name);
+    if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) continue;
+    const [, host = hostname()] = holderPattern.exec(lockText(path) ?? '') ?? [];
+    if (host !== hostname()) rmSync(path, { force: true });
+  }
+}
+
 /** Returns the lock's content; undefined if just released. */
 function lockText(path: string): string | undefined {
   try {
@@ -84,8 +98,7 @@ const someCommand = 'another farm command';
 
 /** Describes the holder named in `text`; undefined if it has exited. */
 function runningHolder(path: string, text: string, isUnreadableStale: boolean): string | undefined {
-  // Version 0.1.0 uses a regular file containing only the pid.
-  const [, host = hostname(), number, start, boot] = /^(?:(\S*) )?(\d+)(?: (\d+) (\S+))?$/.exec(text) ?? [];
+  const [, host = hostname(), number, start, boot] = holderPattern.exec(text) ?? [];
   if (number === undefined) return isUnreadableStale ? undefined : someCommand;
   if (host !== hostname()) return `a farm command on ${host} (pid ${number})`;
   const pid = Number(number);
