@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { isInstalled, ProgramError, run } from '../../base/processes.ts';
 import { tunnelAddress, tunnelPort } from '../../cluster/tunnel.ts';
+import { cidrText, type Network } from '../config/farm.ts';
 
 /** The programs that a sealed server runs, with their Debian packages. */
 const packagesByProgram = { ip: 'iproute2', wg: 'wireguard-tools', nft: 'nftables' } as const;
@@ -41,9 +42,11 @@ export class WireGuardInterface {
   readonly publicKey: string;
   private readonly privateKey: Buffer;
   private readonly socketPath: string;
+  private readonly networks: () => readonly Network[];
   private userspace: ChildProcess | undefined;
 
-  constructor(farmDirectory: string, farmKey: Buffer) {
+  constructor(farmDirectory: string, farmKey: Buffer, networks: () => readonly Network[]) {
+    this.networks = networks;
     // wireguard-go's sockets are named after the interface, and are shared by all network namespaces.
     this.name = `farm-${createHash('sha256').update(farmDirectory).digest('hex').slice(0, 8)}`;
     this.socketPath = `/run/wireguard/${this.name}.sock`;
@@ -85,6 +88,11 @@ export class WireGuardInterface {
       `add rule ${filterTable} input ip daddr ${tunnelAddress} iifname != { "lo", "${this.name}" } drop`,
       `add chain ${filterTable} output { type filter hook output priority 0; }`,
       `add rule ${filterTable} output ip saddr ${tunnelAddress} oifname != { "lo", "${this.name}" } drop`,
+      // A node sends to where the last handshake came from, and only the server's address moves to a second server.
+      ...this.networks().map(
+        ({ subnet, server }) =>
+          `add rule ${filterTable} output udp sport ${tunnelPort} ip daddr ${cidrText(subnet)} ip saddr != ${server} ip saddr set ${server}`,
+      ),
     ];
     await run('nft', [rules.join('; ')]);
     await run('ip', ['route', 'replace', 'default', 'dev', this.name, 'table', routingTable]);

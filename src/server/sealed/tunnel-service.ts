@@ -41,7 +41,7 @@ export class TunnelService {
     const { live, applyLogins, log } = options;
     this.options = options;
     this.seal = new Seal(live, applyLogins);
-    this.link = new WireGuardInterface(live.directory, live.key);
+    this.link = new WireGuardInterface(live.directory, live.key, () => live.published.farm.networks);
     const peers = () => live.published.farm.nodes.flatMap(({ name }) => this.seal.recordOf(name).tunnel ?? []);
     this.tunnels = new Tunnels(this.link, peers, log);
   }
