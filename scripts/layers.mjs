@@ -37,7 +37,7 @@ const levels = [
   ['farm/users'],
   ['farm'],
   ['backup', 'batch', 'page'],
-  ['page/api', 'page/browser', 'standby'],
+  ['page/api', 'page/browser', 'standby', 'ha'],
   ['page/page.ts'],
   ['server'],
   ['cli'],

@@ -1,17 +1,19 @@
 // Generates the systemd unit for `farm batch serve`. It is separate because farm.service may not mount images.
 import type { Farm } from '../farm/config/farm.ts';
 import type { UnitFile } from '../farm/systemd/socket-units.ts';
-import { escapeSpecifiers, quoteExecArgument } from '../farm/systemd/unit.ts';
+import { escapeSpecifiers, installSection, quoteExecArgument } from '../farm/systemd/unit.ts';
 
 /** `program`: farm's executable and leading arguments. */
-export function batchUnit({ directory, name }: Pick<Farm, 'directory' | 'name'>, program: readonly string[]): UnitFile {
+export function batchUnit(farm: Pick<Farm, 'directory' | 'name' | 'ha'>, program: readonly string[]): UnitFile {
+  const { directory, name } = farm;
   const lines = [
     '# Made by: farm unit',
     '[Unit]',
     `Description=farm ${escapeSpecifiers(name)}: the batch queue`,
     `AssertPathExists=${escapeSpecifiers(directory)}/farm.yaml`,
     'Wants=network-online.target',
-    'After=network-online.target',
+    // The server of a farm with a standby first finds out whether it still is the server.
+    'After=network-online.target farm.service',
     '',
     '[Service]',
     `ExecStart=${[...program, '-C', directory, 'batch', 'serve'].map(quoteExecArgument).join(' ')}`,
@@ -20,9 +22,7 @@ export function batchUnit({ directory, name }: Pick<Farm, 'directory' | 'name'>,
     'Restart=always',
     'RestartSec=2',
     'LimitNOFILE=65536',
-    '',
-    '[Install]',
-    'WantedBy=multi-user.target',
+    ...installSection(farm),
   ];
   return { name: 'farm-batch.service', text: `${lines.join('\n')}\n` };
 }

@@ -15,7 +15,15 @@ import { takeLock } from '../farm/edit/config-lock.ts';
 import type { OnProgress } from '../image/progress.ts';
 import { serverAddresses } from './addresses.ts';
 import { type Reply, type Request, replySchema } from './messages.ts';
-import { passwordFile, standbyFile, supersededError, supersededFile, termFile, writePrivateFile } from './records.ts';
+import {
+  passwordFile,
+  refuseIfSuperseded,
+  standbyFile,
+  supersededError,
+  supersededFile,
+  termFile,
+  writePrivateFile,
+} from './records.ts';
 import { readPassword, repositoryPath, StandbyStore } from './store.ts';
 
 export interface SyncOptions {
@@ -38,7 +46,13 @@ const sshOptions = ['BatchMode=yes', 'ConnectTimeout=15', 'ServerAliveInterval=1
 
 /** Makes a machine the standby, still without a copy. Returns notes for the administrator. */
 export async function prepareStandby(options: SyncOptions, place: Place): Promise<readonly string[]> {
-  const { directory } = options.farm;
+  const { directory, ha } = options.farm;
+  if (ha !== undefined)
+    throw new FarmError(
+      'standby.ha',
+      'with `ha`, Pacemaker decides which machine serves',
+      'for a third copy: farm backup',
+    );
   if (readPassword(passwordFile(directory)) === undefined)
     writePrivateFile(passwordFile(directory), randomBytes(32).toString('hex'));
   const { addresses, notes } = await ask(options, place, { step: 'prepare', ageMs: 0 });
@@ -96,8 +110,7 @@ async function ask(
   { host, directory }: Place,
   step: Pick<Request, 'step' | 'backup' | 'ageMs'>,
 ): Promise<Extract<Reply, { role: 'standby' }>> {
-  const superseded = supersededFile(farm.directory);
-  if (superseded.read() !== undefined) throw supersededError();
+  refuseIfSuperseded(farm.directory);
   const input = JSON.stringify({
     ...step,
     password: readPassword(passwordFile(farm.directory)),
@@ -116,6 +129,6 @@ async function ask(
   if (reply === undefined)
     throw new FarmError('standby.remote', `${host} gives an unknown answer`, 'install one version of farm on both');
   if (reply.role === 'standby') return reply;
-  superseded.write({ term: reply.term });
+  supersededFile(farm.directory).write({ term: reply.term });
   throw supersededError();
 }

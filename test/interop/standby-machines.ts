@@ -149,15 +149,16 @@ export class Server {
     ];
     const script = /* sh */ `mount -t tmpfs -o mode=755 none /run && mkdir -m 755 /run/sshd &&
       mount --bind "$1/passwd" /etc/passwd && mount --bind "$1/ssh" /etc/ssh/ssh_config.d &&
-      mount --bind "$2" /srv && mount --bind "$3" /etc/systemd/system && shift 3 &&
+      mount --bind "$2" /srv && mount --bind "$3" /etc/systemd/system && hostname "$4" && shift 4 &&
       exec /usr/sbin/sshd -D -e -f /dev/null "$@"`;
-    const args = [top, this.disk, this.units, ...settings.flatMap((setting) => ['-o', setting])];
+    const args = [top, this.disk, this.units, this.name, ...settings.flatMap((setting) => ['-o', setting])];
     this.sshd = new Running('ip', [
       'netns',
       'exec',
       this.space,
       'unshare',
       '--mount',
+      '--uts',
       'sh',
       '-c',
       script,
@@ -168,7 +169,7 @@ export class Server {
   }
 
   start(command: string): Running {
-    const enter = ['--target', String(this.sshd?.child.pid), '--net', '--mount'];
+    const enter = ['--target', String(this.sshd?.child.pid), '--net', '--mount', '--uts'];
     return new Running('nsenter', [...enter, 'sh', '-c', `exec ${command}`], { PATH: this.path });
   }
 

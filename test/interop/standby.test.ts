@@ -23,7 +23,9 @@ import { patiently, project, Running, recentRestic, Server, Switch, startNode } 
 const isRoot = process.getuid?.() === 0;
 if (!isRoot && process.env['CI'] !== undefined) throw new Error('the tests of a standby need root');
 
-const chapter = documentedCommands(readFileSync(join(project, 'docs/server/second-server.md'), 'utf8'));
+const page = readFileSync(join(project, 'docs/server/second-server.md'), 'utf8');
+/** test/long/failover.test.ts runs the commands of that section. */
+const chapter = documentedCommands(page.replace(/^## Automatic failover$.*?^(?=## )/ms, ''));
 const typed = new Set<string>();
 
 /** Returns the chapter's command that ends so. */
@@ -252,6 +254,11 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
     expect(one.addresses()).toEqual(['10.11.0.2']);
     expect(serverMacOf(spaces.n1)).toBe(two.mac());
     expect(await one.run(documented('sync'))).toMatch(/not the server any more.*status 2$/s);
+  });
+
+  it('lets the old server neither make backups nor run the queue', async () => {
+    for (const command of ['backup --to /srv/backups', 'batch serve'])
+      expect(await one.run(`farm -C /srv/lab ${command}`)).toMatch(/not the server any more.*status 2$/s);
   });
 
   it('makes the old server the standby of a sealed farm, and keeps what it had', async () => {

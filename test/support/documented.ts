@@ -10,9 +10,9 @@ export interface Documented {
 }
 
 /** Recognises commands in blocks without prompts. */
-const programs = /^(?:farm|npm|git|cd|ip|systemctl|nginx|useradd|chown|apt-get|mkdir|echo|install)\b/;
+const usualPrograms = /^(?:farm|npm|git|cd|ip|systemctl|nginx|useradd|chown|apt-get|mkdir|echo|install)\b/;
 
-export function documentedCommands(page: string): readonly Documented[] {
+export function documentedCommands(page: string, programs = usualPrograms): readonly Documented[] {
   return blocks(page).flatMap(({ first, lines }) => {
     const starts = lines.flatMap((line, index) =>
       /^[$#] \S/.test(line) && !/^# /.test(line.replace(/^# farm\b/, '')) ? [index] : [],

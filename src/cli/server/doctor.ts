@@ -17,6 +17,7 @@ import {
 } from '../../farm/explain/doctor-programs.ts';
 import { sealFindings } from '../../farm/explain/doctor-sealed.ts';
 import { swapFindings } from '../../farm/explain/doctor-swap.ts';
+import type { Finding } from '../../farm/explain/finding.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imageFaults } from '../../farm/images/image-faults.ts';
 import { Images, type InitramfsFeature } from '../../farm/images/images.ts';
@@ -27,6 +28,8 @@ import { imagesOf } from '../../farm/published/file-owners.ts';
 import { missingTunnelPackages } from '../../farm/sealed/wireguard.ts';
 import { homeFindings } from '../../farm/users/home-findings.ts';
 import { passwordFindings } from '../../farm/users/password-findings.ts';
+import { gatherHaFacts } from '../../ha/facts.ts';
+import { haFindings } from '../../ha/findings.ts';
 import { packProgram } from '../../image/boot/boot-pack.ts';
 import { standbyFinding } from '../../standby/findings.ts';
 import { fetchStatus } from '../farm-status.ts';
@@ -34,6 +37,7 @@ import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
 import { hasDeputyProgram } from '../program-files.ts';
 import { table } from '../text.ts';
+import { farmCommandLine } from './unit.ts';
 
 const marks = { ok: 'ok', warn: 'warn', bad: 'BAD' } as const;
 
@@ -80,6 +84,7 @@ export function doctorCommand(): Command {
         ...queue,
         ...backupFindings(directory, Date.now()),
         ...[standbyFinding(directory, Date.now()) ?? []].flat(),
+        ...(await pairFindings(farm)),
       ];
       if (options.json === true) console.log(JSON.stringify(findings, undefined, 2));
       else {
@@ -91,6 +96,10 @@ export function doctorCommand(): Command {
       }
       if (findings.some(({ state }) => state === 'bad')) process.exitCode = 1;
     });
+}
+
+async function pairFindings(farm: Farm): Promise<readonly Finding[]> {
+  return farm.ha === undefined ? [] : haFindings(await gatherHaFacts(farm, farm.ha, farmCommandLine()));
 }
 
 function imagesLacking({ directory, nodes, profiles }: Farm, feature: InitramfsFeature): readonly string[] {

@@ -15,11 +15,13 @@ import { termFile } from '../../standby/records.ts';
 import { farmDirectory } from '../options.ts';
 import { commandPath } from '../package.ts';
 import { firstInaccessible, lookUpUserIds } from '../path-access.ts';
+import { writeHaFiles } from './unit-ha.ts';
 
 interface UnitOptions {
   readonly user?: string;
   readonly sockets?: boolean;
   readonly backup?: boolean;
+  readonly ha?: boolean;
   readonly out?: string;
   readonly install?: boolean;
 }
@@ -39,22 +41,35 @@ export function unitCommand(): Command {
     .addOption(
       new Option('--backup', 'generate a daily backup timer and service instead').conflicts(['user', 'sockets']),
     )
+    .addOption(
+      new Option('--ha', 'write the files for the two servers of `ha` in farm.yaml; needs --out').conflicts([
+        'user',
+        'sockets',
+        'backup',
+        'install',
+      ]),
+    )
     .option('--out <dir>', 'write the units to this directory, e.g. /etc/systemd/system')
     .option('--install', `install the units in ${unitsDirectory}, then enable and start them`)
     .action(async (options: UnitOptions, command: Command) => {
       const farm = loadFarm(realpathSync(farmDirectory(command)));
       const program = farmCommandLine();
       const units = options.backup === true ? backupUnits(farm, program) : serverUnits(farm, program, options);
-      if (options.install === true) {
+      if (options.ha === true) writeHaFiles(farm, units, options.out);
+      else if (options.install === true) {
         await install(farm, units, options);
         if (options.backup !== true) console.log('next: farm status, farm log --follow');
-      } else if (options.out !== undefined) {
-        mkdirSync(options.out, { recursive: true });
-        for (const unit of units) writeFileSync(join(options.out, unit.name), unit.text);
-        for (const { name } of units) console.log(join(options.out, name));
-      } else if (units.length === 1) process.stdout.write(units[0]?.text ?? '');
-      else process.stdout.write(units.map((unit) => `# ${unit.name}\n${unit.text}`).join('\n'));
+      } else writeOrPrint(units, options.out);
     });
+}
+
+function writeOrPrint(units: readonly UnitFile[], out: string | undefined): void {
+  if (out !== undefined) {
+    mkdirSync(out, { recursive: true });
+    for (const unit of units) writeFileSync(join(out, unit.name), unit.text);
+    for (const { name } of units) console.log(join(out, name));
+  } else if (units.length === 1) process.stdout.write(units[0]?.text ?? '');
+  else process.stdout.write(units.map((unit) => `# ${unit.name}\n${unit.text}`).join('\n'));
 }
 
 export function farmCommandLine(): readonly string[] {
@@ -86,7 +101,13 @@ function serverUnits(farm: Farm, program: readonly string[], options: UnitOption
   ];
 }
 
-async function install({ directory }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
+async function install({ directory, ha }: Farm, units: readonly UnitFile[], options: UnitOptions): Promise<void> {
+  if (ha !== undefined && options.backup !== true)
+    throw new FarmError(
+      'unit.ha',
+      'with `ha`, Pacemaker starts the server',
+      'farm unit --ha --out DIR; for a single server, remove `ha`',
+    );
   const { paths, started, without } = await installUnits(directory, units, options.out ?? unitsDirectory);
   for (const path of paths) console.log(path);
   for (const { name, why } of without) process.stderr.write(`${name} did not start; continuing without it: ${why}\n`);

@@ -44,6 +44,26 @@ export type UnknownPolicy =
       readonly scope: string;
     };
 
+/** One of the two servers of `ha`. */
+export interface HaServer {
+  readonly name: string;
+  /** Its own addresses, on the nodes' network and on the cable between the servers. */
+  readonly ip: Ipv4;
+  readonly link: Ipv4;
+  readonly disk: string;
+  /** Its NICs, by network. */
+  readonly interfaces: Readonly<Record<string, string>>;
+  /** How the other server switches it off. Without this, its watchdog resets it. */
+  readonly fence?: { readonly agent: string; readonly options: Readonly<Record<string, string>> } | undefined;
+}
+
+export interface HaSetting {
+  readonly storage: 'drbd' | 'shared';
+  /** The machine that runs corosync-qnetd. */
+  readonly vote: Ipv4;
+  readonly servers: readonly HaServer[];
+}
+
 /** How the server reaches a network. */
 export type NetworkLink =
   | { readonly kind: 'direct'; readonly interface: string }
@@ -176,6 +196,8 @@ export interface Farm {
   readonly batch: BatchSetting | undefined;
   /** True if nodes reach the server only through tunnels, and have no secrets of other nodes or absent users. */
   readonly sealed: boolean;
+  /** Undefined unless two servers run the farm under Pacemaker. */
+  readonly ha?: HaSetting | undefined;
   /** Bytes that private trees leave free on the server's disk. */
   readonly reserve: number;
   /** Public keys authorized for root on nodes, in authorized_keys format. */

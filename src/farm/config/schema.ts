@@ -20,6 +20,7 @@ import {
   nfsProcessesMax,
   type RelayPort,
 } from './farm.ts';
+import { haSchema, haSchemasByPath, nicSchema } from './ha/ha-setting.ts';
 import { parseClientId, parseRelayId, parseUuid } from './identifiers.ts';
 import { kernelArgsSchema } from './kernel-args.ts';
 import { macsSchema } from './macs-schema.ts';
@@ -139,10 +140,7 @@ const unknownSchema = z
   });
 
 const networkSchema = z.strictObject({
-  interface: z
-    .string()
-    .regex(/^[^\s/:]{1,15}$/, 'expected the name of a network interface, at most 15 characters')
-    .optional(),
+  interface: nicSchema.optional(),
   via: z.string().optional(),
   address: cidrSchema,
   range: rangeSchema.optional(),
@@ -296,6 +294,7 @@ export const farmSchema = z.strictObject({
   upload: uploadSchema.optional(),
   swap: swapSchema.default({ zram: true }),
   backup: backupSchema,
+  ha: haSchema.optional(),
   batch: batchSchema.optional(),
   sealed: z.boolean().default(false),
   reserve: z.union([z.literal(0), sizeSchema]).default(512 * 1024 ** 2),
@@ -335,6 +334,7 @@ export const schemasByPath: Readonly<Record<string, z.ZodObject>> = {
   swap: swapSchema,
   'tags.*': tagSettingsSchema,
   ...backupSchemasByPath,
+  ...haSchemasByPath,
   batch: batchObjectSchema,
   'users.*': userSchema,
   'groups.*': groupSchema,

@@ -1,5 +1,6 @@
 // Validates parsed farm.yaml data and builds a Farm with defaults applied.
 
+import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { networkAddress } from '../../base/addresses.ts';
 import { describeZodIssue, toValidationIssues, type ValidationIssue } from '../../base/validation-errors.ts';
@@ -16,6 +17,7 @@ import {
 } from './consistency.ts';
 import { ownCertificate } from './directory.ts';
 import { type Farm, type Network, type Node, type Profile, serverName, type UnknownPolicy } from './farm.ts';
+import { haErrors, nicOfServer, withAllNics } from './ha/ha-setting.ts';
 import { profileFor, resolveProfiles } from './inherit.ts';
 import { sealedOpenmosixErrors } from './openmosix-setting.ts';
 import { networkFinder } from './registry.ts';
@@ -78,6 +80,7 @@ export function validateFarm(
       message: '`sealed` and `swap.peers` exclude each other: root on a lender could damage the memory of other nodes',
     });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
+  if (data.ha !== undefined) errors.push(...haErrors(data.ha, networks, nodes));
   if (data.sealed) errors.push(...sealedOpenmosixErrors(nodes));
   if (errors.length > 0) return { issues: errors };
   const { tls, upload } = data;
@@ -98,6 +101,7 @@ export function validateFarm(
       nfs: { processes: data.nfs.processes },
       upload: upload === undefined ? undefined : { limitBytes: upload.limit, replace: upload.replace },
       backup: { ...data.backup, passwordFile: resolve(directory, data.backup.passwordFile) },
+      ha: data.ha && withAllNics(data.ha, data.networks),
       batch: data.batch,
       sealed: data.sealed,
       reserve: data.reserve,
@@ -145,7 +149,7 @@ function networkOf(
   profiles: readonly Profile[],
 ): Network {
   const via = text.via === undefined ? undefined : textOf(farm.networks, text.via);
-  const nic = via?.interface ?? text.interface;
+  const nic = nicOfServer(farm.ha, hostname(), text.via ?? name) ?? (via ?? text).interface;
   if (nic === undefined) throw new Error(`network ${name} has no link`);
   const server = (via ?? text).address.address;
   const hasResolver = text.internet && text.name_servers.length === 0;

@@ -34,7 +34,7 @@ const resolverCapabilities = ['CAP_SETUID', 'CAP_SETGID', 'CAP_KILL'];
 
 /** The farm settings that affect its unit. Profiles matter only in whether they share paths. */
 type UnitFarm = Pick<Farm, 'directory' | 'name' | 'usersFromServer'> &
-  Partial<Pick<Farm, 'batch' | 'sealed' | 'swap'>> & {
+  Partial<Pick<Farm, 'batch' | 'sealed' | 'swap' | 'ha'>> & {
     readonly profiles: readonly { readonly shared: readonly unknown[] }[];
     readonly networks?: readonly Pick<Network, 'internet'>[];
   };
@@ -51,6 +51,10 @@ export function unitText(
   // reading it.
   const readsShadow =
     farm.usersFromServer !== undefined && (farm.usersFromServer.passwords || (hasShadowGroup && !isSharing));
+  const flags = [
+    ...(farm.batch === undefined ? [] : ['--no-batch']),
+    ...(farm.ha === undefined ? [] : ['--wait-for-address']),
+  ];
   const lines = [
     '# Made by: farm unit',
     '[Unit]',
@@ -64,7 +68,7 @@ export function unitText(
     // Readiness is reported by systemd-notify, a separate process.
     'Type=notify',
     'NotifyAccess=all',
-    `ExecStart=${[...program, '-C', directory, 'serve', ...(farm.batch === undefined ? [] : ['--no-batch'])].map(quoteExecArgument).join(' ')}`,
+    `ExecStart=${[...program, '-C', directory, 'serve', ...flags].map(quoteExecArgument).join(' ')}`,
     ...(sockets.length === 0 ? [] : [`Sockets=${sockets.join(' ')}`]),
     'Restart=always',
     'RestartSec=2',
@@ -95,11 +99,14 @@ export function unitText(
     'RestrictRealtime=yes',
     'LockPersonality=yes',
     'SystemCallArchitectures=native',
-    '',
-    '[Install]',
-    'WantedBy=multi-user.target',
+    ...installSection(farm),
   ];
   return `${lines.join('\n')}\n`;
+}
+
+/** With `ha`, only Pacemaker may start a service. */
+export function installSection({ ha }: Pick<Farm, 'ha'>): readonly string[] {
+  return ha === undefined ? ['', '[Install]', 'WantedBy=multi-user.target'] : [];
 }
 
 function isRouter({ networks = [] }: UnitFarm): boolean {

@@ -1,0 +1,29 @@
+// farm unit --ha: writes the files that put the farm under Pacemaker.
+import { mkdirSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { dirname, join } from 'node:path';
+import { FarmError } from '../../base/errors.ts';
+import type { Farm } from '../../farm/config/farm.ts';
+import { replaceFile } from '../../farm/edit/edit-config.ts';
+import { readKey } from '../../farm/edit/key-file.ts';
+import type { UnitFile } from '../../farm/systemd/socket-units.ts';
+import { haFiles } from '../../ha/files.ts';
+import { termFile } from '../../standby/records.ts';
+
+/** Throws `unit.ha`. */
+export function writeHaFiles(farm: Farm, units: readonly UnitFile[], out: string | undefined): void {
+  const { ha, directory } = farm;
+  const refusal = (message: string, hint: string): FarmError => new FarmError('unit.ha', message, hint);
+  if (ha === undefined) throw refusal('farm.yaml has no `ha`', 'docs/server/second-server.md has an example');
+  if (out === undefined) throw refusal('the files hold secrets, and are not printed', 'add --out DIR');
+  if (!ha.servers.some(({ name }) => name === hostname()))
+    throw refusal(`this machine, ${hostname()}, is not in \`ha.servers\``, 'name the servers as uname -n does');
+  // Its guard would move the address and mute NICs behind Pacemaker's back.
+  if (termFile(directory).exists())
+    throw refusal('this farm has had a standby', 'run farm standby forget, and delete state/standby');
+  for (const { path, content, isSecret } of haFiles(farm, ha, readKey(directory), units)) {
+    mkdirSync(dirname(join(out, path)), { recursive: true });
+    replaceFile(join(out, path), content, isSecret === true ? 0o600 : 0o644);
+    console.log(join(out, path));
+  }
+}
