@@ -108,14 +108,36 @@ export function asFile(object: OpenObject): OpenObject {
   return object;
 }
 
-/** Records a directory change, in case the server crashes before replying. */
-export function recordCompleted({ state, caller }: Request): void {
-  state.doneCalls?.record(caller);
+interface Entry {
+  readonly parent: OpenObject;
+  readonly name: string;
+  /** Before the change. */
+  readonly exists: boolean;
 }
 
-/** If true, the call is a retransmission, and finding its change already applied is not an error. */
-export function completedBeforeRestart({ state, caller }: Request): boolean {
-  return state.doneCalls?.has(caller) === true;
+function entryKey({ fsid, id }: OpenObject, name: string): string {
+  return `${fsid.owner} ${id} ${name}`;
+}
+
+/** Records a directory change that is about to be made, in case the server crashes before replying. */
+export function recordChange({ state, caller }: Request, ...entries: readonly Entry[]): void {
+  state.doneCalls?.record(caller);
+  for (const { parent, name, exists } of entries) state.doneCalls?.noteEntry(entryKey(parent, name), exists);
+}
+
+/** Returns true if the call is a retransmission, and has itself created the entry that it finds. */
+export function createdBeforeRestart({ state, caller }: Request, parent: OpenObject, name: string): boolean {
+  return state.doneCalls?.has(caller) === true && (state.doneCalls.existedAtStart(entryKey(parent, name)) ?? true);
+}
+
+/** Returns true if the call is a retransmission, and has removed the entry already. */
+export function removedBeforeRestart(
+  { state, caller }: Request,
+  parent: OpenObject,
+  name: string,
+  exists: () => boolean,
+): boolean {
+  return state.doneCalls?.has(caller) === true && !(state.doneCalls.existedAtStart(entryKey(parent, name)) ?? exists());
 }
 
 export function refuseUnless(allowed: boolean, otherwise: ErrorStatus = 'ACCES'): void {

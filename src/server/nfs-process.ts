@@ -6,6 +6,7 @@ import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { runCooperatively } from '../base/steps.ts';
 import { nfsDoneCalls } from '../farm/config/directory.ts';
+import { nfsProcessesMax } from '../farm/config/farm.ts';
 import { indexFarm } from '../farm/config/registry.ts';
 import { firstSharedOwner } from '../farm/config/shared.ts';
 import { Images } from '../farm/images/images.ts';
@@ -80,7 +81,12 @@ async function start({
   views.setLogins(logins);
   const observe = (event: NfsEvent) =>
     sendToParent({ kind: 'observed', event, begins: event.kind === 'mounted' && views.isBootMount(event.path) });
-  const doneCalls = new CompletedCalls(nfsDoneCalls(directory, index), log);
+  const ring = nfsDoneCalls(directory, index);
+  const rings = Array.from({ length: nfsProcessesMax }, (_, each) => nfsDoneCalls(directory, each));
+  const doneCalls = new CompletedCalls(ring, log, {
+    isSynced: served.farm.ha !== undefined,
+    others: rings.filter((path) => path !== ring),
+  });
   const locks = index === sharedProcess ? openFarmLocks(farm, Buffer.from(key), views, log) : undefined;
   const exports = locks === undefined ? views : withLeases(views, locks);
   const programs = nfsPrograms({ exports, key: handleKey(Buffer.from(key)), doneCalls, log, observe });

@@ -64,6 +64,49 @@ test.each<[string, (environment: Environment) => Promise<{ status: number }>, nu
   expect((await call(environment)).status).toBe(refusal);
 });
 
+/** Returns the status of a retransmission, after another client has made its own call to the new server. */
+async function retransmittedAfterOther(
+  call: (client: Nfs3Client, root: Buffer) => Promise<{ status: number }>,
+  other: typeof call,
+  crash: 'loses the change' | 'keeps the change',
+) {
+  const [tree, lost] = [new MemoryTree(), new MemoryTree()];
+  for (const { client, root } of [nfsFixture(tree), nfsFixture(lost)]) await client.mkdir(root, 'd');
+  const { root } = nfsFixture(tree);
+  const client = new Nfs3Client(async (message) => {
+    await nfsFixture(crash === 'loses the change' ? lost : tree, undefined, open()).exchange(message);
+    const next = nfsFixture(tree, undefined, open());
+    await next.client.lookup(root, 'd'); // so that its next call has another xid
+    expect((await other(next.client, root)).status).toBe(nfs.OK);
+    return next.exchange(message);
+  });
+  return { status: (await call(client, root)).status, tree, root };
+}
+
+test('two clients do not both succeed with one MKDIR or RENAME, if the crash has lost the first', async () => {
+  const mkdir = (client: Nfs3Client, root: Buffer) => client.mkdir(root, 'lock');
+  expect((await retransmittedAfterOther(mkdir, mkdir, 'loses the change')).status).toBe(nfs.EXIST);
+  const claim = (name: string) => (client: Nfs3Client, root: Buffer) => client.rename(root, 'd', root, name);
+  expect((await retransmittedAfterOther(claim('mine'), claim('yours'), 'loses the change')).status).toBe(nfs.NOENT);
+});
+
+test('a retransmitted RMDIR spares the directory that another client has made since', async () => {
+  const { status, tree, root } = await retransmittedAfterOther(
+    (client, at) => client.rmdir(at, 'd'),
+    (client, at) => client.mkdir(at, 'd'),
+    'keeps the change',
+  );
+  expect([status, (await nfsFixture(tree).client.lookup(root, 'd')).status]).toEqual([nfs.OK, nfs.OK]);
+});
+
+test('a process knows the calls of the others, since the next server may have fewer', () => {
+  const call = { client: loopback, callKey: '1/2/3' };
+  open().record(call);
+  const next = new CompletedCalls(`${path}-0`, silentLog, { isSynced: true, others: [path, `${path}-2`] });
+  opened.push(next);
+  expect(next.has(call)).toBe(true);
+});
+
 test('the file stays small, and each server continues after the newest line', () => {
   const call = (xid: number) => ({ client: loopback, callKey: `${xid}/120/4294967295` });
   const first = open();

@@ -4,13 +4,13 @@ import { initialAttributes, mayModifyDirectory, permits } from '../access.ts';
 import {
   asDirectory,
   attributesOf,
-  completedBeforeRestart,
+  createdBeforeRestart,
   entryName,
   handleOf,
   modify,
   type OpenObject,
   type Request,
-  recordCompleted,
+  recordChange,
   refuseUnless,
 } from '../request.ts';
 import { Refusal } from '../status.ts';
@@ -32,7 +32,7 @@ export function create(request: Request, { directory: handle, name, how }: Creat
       return handleAndAttributes(request, parent, createExclusively(request, parent, name, existing, how.verifier));
     if (existing === undefined)
       return handleAndAttributes(request, parent, createObject(request, parent, name, { kind: 'file' }, how.change));
-    if (completedBeforeRestart(request)) return handleAndAttributes(request, parent, existing);
+    if (createdBeforeRestart(request, parent, name)) return handleAndAttributes(request, parent, existing);
     refuseUnless(how.mode === 'unchecked', 'EXIST');
     const { attributes } = attributesOf(parent, existing);
     if (how.opensSpecial && specialKinds.includes(attributes.kind)) {
@@ -84,7 +84,7 @@ function createAt(
     const parent = asDirectory(object);
     const existing = lookupEntry(parent, entryName(name, 'EXIST'));
     if (existing !== undefined) {
-      refuseUnless(completedBeforeRestart(request), 'EXIST');
+      refuseUnless(createdBeforeRestart(request, parent, name), 'EXIST');
       return handleAndAttributes(request, parent, existing);
     }
     const { object: kind, change } = wanted(parent);
@@ -102,9 +102,8 @@ function createObject(
   refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
   const change = initialAttributes(parent.attributes, parent.user, object.kind, requested);
   refuseUnless((change.size ?? 0) <= request.limits.fileSizeMax, 'FBIG');
-  const id = parent.tree.create(parent.id, name, object, change);
-  recordCompleted(request);
-  return id;
+  recordChange(request, { parent, name, exists: false });
+  return parent.tree.create(parent.id, name, object, change);
 }
 
 function handleAndAttributes(request: Request, parent: OpenObject, id: ObjectId) {

@@ -5,14 +5,15 @@ import type { FileAttributes, Wcc } from '../attributes.ts';
 import {
   asDirectory,
   attributesOf,
-  completedBeforeRestart,
+  createdBeforeRestart,
   entryName,
   modify,
   type OpenObject,
   openForWrite,
   type Request,
-  recordCompleted,
+  recordChange,
   refuseUnless,
+  removedBeforeRestart,
   statusFor,
   waitForDisk,
   wccOf,
@@ -26,8 +27,8 @@ export function remove(request: Request, { directory: handle, name }: DirOpArgs)
     const parent = asDirectory(object);
     if (isRetransmittedRemove(request, parent, name)) return {};
     checkMayDelete(parent, entryName(name, 'INVAL'));
+    recordChange(request, { parent, name, exists: true });
     parent.tree.remove(parent.id, name);
-    recordCompleted(request);
     return {};
   });
 }
@@ -37,14 +38,14 @@ export function rmdir(request: Request, { directory: handle, name }: DirOpArgs):
     const parent = asDirectory(object);
     if (isRetransmittedRemove(request, parent, name)) return {};
     checkMayDelete(parent, entryName(name, 'INVAL'));
+    recordChange(request, { parent, name, exists: true });
     parent.tree.removeDirectory(parent.id, name);
-    recordCompleted(request);
     return {};
   });
 }
 
 function isRetransmittedRemove(request: Request, parent: OpenObject, name: string): boolean {
-  return completedBeforeRestart(request) && lookupEntry(parent, entryName(name, 'INVAL')) === undefined;
+  return removedBeforeRestart(request, parent, name, () => lookupEntry(parent, entryName(name, 'INVAL')) !== undefined);
 }
 
 /**
@@ -84,8 +85,12 @@ function move(request: Request, from: OpenObject, name: string, to: OpenObject, 
   if (replaced !== undefined) refuseUnless(mayRemove(to.attributes, to.tree.attributes(replaced), to.user), 'PERM');
   // Moving a directory rewrites its `..`, which needs write permission.
   if (object.kind === 'directory' && from.id !== to.id) refuseUnless(permits(object, from.user, 'write'));
+  recordChange(
+    request,
+    { parent: from, name, exists: true },
+    { parent: to, name: newName, exists: replaced !== undefined },
+  );
   from.tree.rename(from.id, name, to.id, newName);
-  recordCompleted(request);
 }
 
 function sameView({ fsid: one }: OpenObject, { fsid: other }: OpenObject): boolean {
@@ -112,9 +117,9 @@ function addLink(request: Request, object: OpenObject, parent: OpenObject, name:
   refuseUnless(sameView(object, parent), 'XDEV');
   refuseUnless(object.attributes.kind !== 'directory', 'ISDIR');
   const existing = lookupEntry(parent, entryName(name, 'EXIST'));
-  if (existing === object.id && completedBeforeRestart(request)) return;
+  if (existing === object.id && createdBeforeRestart(request, parent, name)) return;
   refuseUnless(existing === undefined, 'EXIST');
   refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
+  recordChange(request, { parent, name, exists: false });
   parent.tree.link(object.id, parent.id, name);
-  recordCompleted(request);
 }
