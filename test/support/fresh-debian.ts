@@ -42,8 +42,9 @@ function packages(): readonly string[] {
   ];
 }
 
-function freshRoot(): string {
-  const root = join(top, '.farm', 'fresh-debian');
+/** Returns a Debian 13 root in `.farm/NAME`, which is built once. `hooks` are options of mmdebstrap. */
+export function debianRoot(name: string, included: readonly string[], hooks: readonly string[] = []): string {
+  const root = join(top, '.farm', name);
   if (existsSync(root)) return root;
   const lists = [
     '/etc/apt/sources.list',
@@ -59,8 +60,8 @@ function freshRoot(): string {
     '--quiet',
     '--variant=apt',
     ...quick,
-    '--customize-hook=chroot "$1" systemctl disable rpcbind.service rpcbind.socket',
-    `--include=${packages().join()}`,
+    ...hooks,
+    `--include=${included.join()}`,
     'trixie',
     `${root}.new`,
     ...sourceLines('debian', 'trixie', mirror, [], undefined),
@@ -107,7 +108,9 @@ exec "$@"`;
 
 /** With `systemd`, boots systemd in an empty private network; otherwise shares the host's network. */
 export async function startFreshServer({ systemd = false } = {}): Promise<FreshServer> {
-  const root = freshRoot();
+  const root = debianRoot('fresh-debian', packages(), [
+    '--customize-hook=chroot "$1" systemctl disable rpcbind.service rpcbind.socket',
+  ]);
   const scratch = mkdtempSync(join(top, '.farm', 'server-'));
   const [srv, cache] = [join(scratch, 'srv'), join(homedir(), '.npm')];
   const group = new Cgroup(join(cgroupsTop(), `farm-fresh-${process.pid}`));
