@@ -16,7 +16,10 @@ export function standbyFinding(farm: string, now: number): Finding | undefined {
     if (standby === undefined) return undefined;
     const { host, copyTime, otherVersion } = standby;
     if (host === undefined)
-      return warning('there has been no standby since the take-over', 'farm standby init HOST, or farm standby forget');
+      return warning(
+        'there has been no standby since the take-over or restore',
+        'farm standby init HOST, or farm standby forget',
+      );
     if (copyTime === undefined) return warning('the standby has no copy yet', 'farm standby sync');
     const says = `the standby's copy is of ${new Date(copyTime).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
     if (now - copyTime > maxCopyAgeMs)

@@ -16,7 +16,7 @@ export interface Term {
 }
 
 export interface Standby {
-  /** As ssh(1) takes it; absent after a take-over, until a new standby is made. */
+  /** As ssh(1) takes it; absent after a take-over or a restore, until a new standby is made. */
   readonly host?: string | undefined;
   readonly directory: string;
   /** Its own addresses on the nodes' networks. */
@@ -95,6 +95,13 @@ export function standbyFile(farm: string): RecordFile<Standby> {
     otherVersion: optionalField(from, 'otherVersion', text),
     copyTime: optionalField(from, 'copyTime', integer),
   }));
+}
+
+/** Stops the syncs until the next `farm standby init`, and returns the host that they went to. */
+export function detachStandby(farm: string): string | undefined {
+  const standby = standbyFile(farm).read();
+  if (standby !== undefined) standbyFile(farm).write({ ...standby, host: undefined, copyTime: undefined });
+  return standby?.host;
 }
 
 const maxPathLength = 4096;

@@ -15,7 +15,7 @@ import { MonitoredRecord, readMonitoredEntry } from '../nlm/monitored.ts';
 import { openCheckedJournal } from '../tree/checked-journal.ts';
 import { carrierOf, onOwnNics, type ServerAddress, serverAddresses } from './addresses.ts';
 import { removeFormerLocks } from './former-locks.ts';
-import { standbyFile, supersededFile, termFile } from './records.ts';
+import { detachStandby, standbyFile, supersededFile, termFile } from './records.ts';
 import { type Copy, StandbyStore } from './store.ts';
 
 /** Each takes half a second. */
@@ -114,8 +114,7 @@ async function useOwnNics(copy: string): Promise<void> {
 async function beginTerm(farm: Farm, number: number, copyTime: number, clock: Clock): Promise<void> {
   const { directory } = farm;
   await expectReclaims(farm, clock);
-  const standby = standbyFile(directory).read();
-  if (standby !== undefined) standbyFile(directory).write({ ...standby, host: undefined, copyTime: undefined });
+  detachStandby(directory);
   termFile(directory).write({ number, takeOver: { time: Math.round(clock.now()), copyTime } });
   supersededFile(directory).remove();
 }

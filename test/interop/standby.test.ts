@@ -194,6 +194,13 @@ describe.skipIf(!isRoot)('a second server', { timeout: 240_000 }, () => {
     expect(readFileSync(copied('left'), 'utf8')).toBe('right');
   });
 
+  it('does not let a restored backup replace the copy', async () => {
+    expect(await one.run('farm -C /srv/lab backup --to /srv/backups')).toMatch(/status 0$/);
+    const from = '--from /srv/backups --password-file /srv/lab/state/backup-password';
+    expect(await one.run(`farm restore ${from} --to /srv/restored`)).toContain('two is no longer synced');
+    expect(await one.run('farm -C /srv/restored standby sync')).toMatch(/has no standby.*status 2$/s);
+  });
+
   it('refuses to take over while the server answers, or without a link', async () => {
     expect(await two.run(documented('take-over'))).toMatch(new RegExp(`still answers: ${one.mac()}.*status 2$`, 's'));
     network.cable('two', 'down');

@@ -16,6 +16,7 @@ import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { hostLabelPattern } from '../../farm/config/farm.ts';
+import { detachStandby } from '../../standby/records.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
@@ -89,7 +90,15 @@ async function restoreWhole({ from, to, at, farm, passwordFile }: RestoreOptions
   const repository =
     here === undefined ? standaloneRepository(from ?? '', passwordFile) : repositoryOf(here, undefined, passwordFile);
   const destination = resolve(to);
-  await runRestore(destination, repository, farm ?? here?.name, at, (context) => restoreFarm(context, destination));
+  let standby: string | undefined;
+  await runRestore(destination, repository, farm ?? here?.name, at, async (context) => {
+    const errors = await restoreFarm(context, destination);
+    // The timer would replace the standby's copy, which is probably the later one.
+    standby = detachStandby(destination);
+    return errors;
+  });
+  if (standby !== undefined)
+    console.log(printable(`${standby} is no longer synced, and may have later files: run farm standby status there`));
   console.log(`start its server with: farm -C ${destination} serve`);
 }
 
