@@ -107,8 +107,14 @@ function drbdConf({ servers }: HaSetting, secret: Buffer): string {
   );
   return text(
     section(`resource ${drbdResource}`, [
-      // Linux takes connections to the link's address on any NIC, also from the nodes.
-      ...section('net', ['protocol C;', 'cram-hmac-alg sha256;', `shared-secret "${secret.toString('hex')}";`]),
+      ...section('net', [
+        'protocol C;',
+        // In tenths of a second. A busy server misses the default of half a second, which stops all writes.
+        `ping-timeout ${tokenSeconds * 10};`,
+        // Linux takes connections to the link's address on any NIC, also from the nodes.
+        'cram-hmac-alg sha256;',
+        `shared-secret "${secret.toString('hex')}";`,
+      ]),
       ...section('disk', ['fencing resource-and-stonith;', 'on-io-error detach;']),
       ...section('handlers', [
         `fence-peer "/bin/bash /${fencePeerPath}";`,
