@@ -79,6 +79,11 @@ export function validateFarm(
       path: ['sealed'],
       message: '`sealed` and `swap.peers` exclude each other: root on a lender could damage the memory of other nodes',
     });
+  if (data.ha !== undefined && data.swap.server !== undefined)
+    errors.push({
+      path: ['ha'],
+      message: '`ha` and `swap.server` exclude each other: a failover would lose the swapped pages; use `swap.peers`',
+    });
   const nodes = nodesOf(data, plain, networks, profiles, errors);
   if (data.ha !== undefined) errors.push(...haErrors(data.ha, networks, nodes));
   if (data.sealed) errors.push(...sealedOpenmosixErrors(nodes));

@@ -40,3 +40,8 @@ it.each([
 ])('refuses %s changed to %s', (from, to, message) => {
   expect(() => parseFarm(text.replace(from, to), '/srv/lab')).toThrow(message);
 });
+
+it('refuses swap on the server, which would not move with the farm', () => {
+  expect(() => parseFarm(`swap: { server: 1g }\n${text}`, '/srv/lab')).toThrow('`ha` and `swap.server` exclude');
+  expect(parseFarm(`swap: { peers: 1g }\n${text}`, '/srv/lab').swap.peers).toBe(2 ** 30);
+});
