@@ -68,22 +68,7 @@ export function validateFarm(
   errors.push(...overlapErrors(networks), ...farmPolicyErrors(data, networks));
   if (data.tls?.port === data.http_port)
     errors.push({ path: ['tls', 'port'], message: `${data.http_port} is \`http_port\` already` });
-  if (data.sealed && data.batch !== undefined)
-    errors.push({
-      path: ['sealed'],
-      message:
-        '`sealed` and `batch` exclude each other: with the one munge key of Slurm, root on a node is root on all',
-    });
-  if (data.sealed && data.swap.peers !== undefined)
-    errors.push({
-      path: ['sealed'],
-      message: '`sealed` and `swap.peers` exclude each other: root on a lender could damage the memory of other nodes',
-    });
-  if (data.ha !== undefined && data.swap.server !== undefined)
-    errors.push({
-      path: ['ha'],
-      message: '`ha` and `swap.server` exclude each other: a failover would lose the swapped pages; use `swap.peers`',
-    });
+  errors.push(...exclusionErrors(data));
   const nodes = nodesOf(data, plain, networks, profiles, errors);
   if (data.ha !== undefined) errors.push(...haErrors(data.ha, networks, nodes));
   if (data.sealed) errors.push(...sealedOpenmosixErrors(nodes));
@@ -225,4 +210,20 @@ function nodesOf(
     });
   }
   return nodes.sort((a, b) => a.id - b.id);
+}
+
+/** Returns an error for each pair of features that cannot work together. */
+function exclusionErrors({ sealed, batch, swap, ha }: FarmConfig): readonly ValidationIssue[] {
+  const exclude = (key: string, other: string, reason: string): ValidationIssue => ({
+    path: [key],
+    message: `\`${key}\` and \`${other}\` exclude each other: ${reason}`,
+  });
+  const errors: ValidationIssue[] = [];
+  if (sealed && batch !== undefined)
+    errors.push(exclude('sealed', 'batch', 'with the one munge key of Slurm, root on a node is root on all'));
+  if (sealed && swap.peers !== undefined)
+    errors.push(exclude('sealed', 'swap.peers', 'root on a lender could damage the memory of other nodes'));
+  if (ha !== undefined && swap.server !== undefined)
+    errors.push(exclude('ha', 'swap.server', 'a failover would lose the swapped pages; use `swap.peers`'));
+  return errors;
 }
