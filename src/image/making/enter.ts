@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { FarmError } from '../../base/errors.ts';
 import { shellProgram } from '../../base/shell.ts';
-import enterImage from '../../helpers/image-enter.sh' with { type: 'text' };
-import packImage from '../../helpers/image-pack.sh' with { type: 'text' };
+import enterImage from '../../helpers/image/enter.sh' with { type: 'text' };
+import packImage from '../../helpers/image/pack.sh' with { type: 'text' };
 import { readProgramTar } from '../root/root-source.ts';
 
 /** Workspace for running commands on one version, sequentially. */

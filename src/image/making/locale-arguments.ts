@@ -1,7 +1,7 @@
 // mmdebstrap(1) arguments that install and validate a recipe's language, keyboard and time zone.
 
 import { shellProgram } from '../../base/shell.ts';
-import localeHook from '../../helpers/image-locale.sh' with { type: 'text' };
+import localeHook from '../../helpers/image/locale.sh' with { type: 'text' };
 import { languageNames, localeName, translationPackages } from '../locale.ts';
 import type { Recipe } from '../recipe.ts';
 

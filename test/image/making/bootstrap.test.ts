@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import hook from '../../../src/helpers/image-unpack-kernel.sh' with { type: 'text' };
+import hook from '../../../src/helpers/image/unpack-kernel.sh' with { type: 'text' };
 import { stagingDirectoryName } from '../../../src/image/making/bootstrap.ts';
 
 const release = '6.12.1-amd64';
