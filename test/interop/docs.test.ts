@@ -35,6 +35,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
   [/^farm nginx --out/, 'writes into /etc: test/interop/http-nginx.test.ts'],
   [/^farm (-C \S+ )?(backup|restore|verify|unit --backup|serve)\b/, 'needs another disk: test/interop/backup.test.ts'],
   [/^farm -C \S+ standby\b/, 'needs two machines: test/interop/standby.test.ts'],
+  [/^farm -C \S+ (unit --ha|doctor)\b/, 'needs two servers: test/long/failover.test.ts'],
   [/^farm private (diff|wipe) n1/, 'needs what a node has written: test/interop/private-sync.test.ts'],
   [/^(systemctl|nginx|useradd|chown|apt-get|ip|journalctl)\b/, 'not ours'],
 ];

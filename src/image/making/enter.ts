@@ -34,7 +34,7 @@ const jobControlScript = /* sh */ `set -m; setpriv ${dieWithParentArgs.join(' ')
 /** A line or two from mount(8). */
 const maxErrorLength = 2000;
 
-/** What image-enter.sh writes once the image is mounted. */
+/** The line that enter.sh writes once the image is mounted. */
 const enteredMark = 'farm-image-entered';
 
 /** Creates the workspace in `work`, which must not exist. Throws `image.privilege`, `image.no-ram-root`. */
