@@ -264,9 +264,9 @@ describe('a root in memory', () => {
       await onConsole(
         lab,
         'ram',
-        'cat /usr/bin/* > /root/all && test -s /root/all && ls -d /usr/share/zoneinfo/Europe | wc -l && grep -c overlay /proc/mounts',
+        'cat /usr/bin/* > /root/all && test -s /root/all && ls -d /usr/share/zoneinfo/Europe | wc -l && findmnt -nro FSTYPE /',
       ),
-    ).toBe('1\n1');
+    ).toBe('1\noverlay');
     await lab.restartServe();
     await far(['ram'], (node) => isUp(node) && (node.lastSeen ?? 0) > before, 120);
     await lab.power('ram', 'off');
