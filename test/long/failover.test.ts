@@ -36,7 +36,7 @@ interface Cut {
 
 /** Waits in a loop on the server, since a login costs it seconds. */
 async function notices(server: Server, test: string): Promise<void> {
-  await server.ssh(`until ${test}; do sleep 5; done`);
+  await until(`${server.name} has: ${test}`, () => server.succeeds(`until ${test}; do sleep 5; done`));
 }
 
 const isAlone = 'grep -q cs:WFConnection /proc/drbd';
