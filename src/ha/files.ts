@@ -115,7 +115,13 @@ function drbdConf({ servers }: HaSetting, secret: Buffer): string {
         'cram-hmac-alg sha256;',
         `shared-secret "${secret.toString('hex')}";`,
       ]),
-      ...section('disk', ['fencing resource-and-stonith;', 'on-io-error detach;']),
+      ...section('disk', [
+        'fencing resource-and-stonith;',
+        'on-io-error detach;',
+        // While nodes write, DRBD would catch up at 250 KiB/s, and nothing can take over until it has.
+        'c-min-rate 20M;',
+        'c-fill-target 1M;',
+      ]),
       ...section('handlers', [
         `fence-peer "/bin/bash /${fencePeerPath}";`,
         'after-resync-target "/usr/lib/drbd/crm-unfence-peer.sh";',
