@@ -12,7 +12,7 @@ import type { Farm, HaSetting } from '../farm/config/farm.ts';
 import { readServerAccounts } from '../farm/config/server-account-files.ts';
 import { drbdResource } from './cib.ts';
 
-/** What a program printed, or why it failed. */
+/** A program's output, or why it failed. */
 export type Output = { readonly text: string } | { readonly error: string };
 
 export interface HaFacts {
@@ -32,7 +32,7 @@ export interface HaFacts {
 export type PeerFacts = { readonly name: string } & (
   | { readonly error: string }
   | {
-      /** By how much its clock differs at least, given the time that the question took. */
+      /** The least offset of its clock, given the time that the request took. */
       readonly skewMs: number;
       /** What is not the same there as here. */
       readonly differences: readonly string[];

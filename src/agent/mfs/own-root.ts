@@ -15,7 +15,7 @@ import { signingKey } from './local-files.ts';
 import { mfsFsid, ownerNumber, topMount } from './owners.ts';
 
 export class OwnRoot {
-  /** Of the root's tree. The thread must be given it, since it may not have opened that tree since the boot. */
+  /** The root tree's generation. The thread needs it, since it may not have opened that tree since the boot. */
   readonly generation: number;
   private readonly top: string;
   private readonly owner: number;

@@ -3,7 +3,7 @@ import type { Ipv4 } from '../../base/addresses.ts';
 import type { NodeFacts } from '../../cluster/entry.ts';
 import type { MemberState } from '../../cluster/members.ts';
 
-/** One copy of an area, on the server or on a node. */
+/** A copy of an area, on the server or on a node. */
 export interface Replica {
   readonly lender: Ipv4;
   /** False once its connection has ended, or its mirror has dropped it. */

@@ -44,7 +44,7 @@ export type UnknownPolicy =
       readonly scope: string;
     };
 
-/** One of the two servers of `ha`. */
+/** A server of `ha`. */
 export interface HaServer {
   readonly name: string;
   /** Its own addresses, on the nodes' network and on the cable between the servers. */

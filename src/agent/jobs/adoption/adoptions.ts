@@ -55,7 +55,7 @@ export class Adoptions {
   private readonly options: AdoptionsOptions;
   private readonly locks: Locks;
   private computing: ReadonlyMap<number, Computing> = new Map();
-  /** What each process was doing when it last left. */
+  /** Each process's activity when it last left. */
   private readonly demands = new WeakMap<AdoptedProcess, Computing>();
   private readonly placement: JobPlacement;
   private scannedAt = Number.NEGATIVE_INFINITY;
@@ -328,7 +328,7 @@ export class Adoptions {
     const { cpu = 0, data, steady = 0 } = this.activityOf(one) ?? {};
     const trips = { node: self, ratio: hintedRatio(ratio * 2 ** ((at - now()) / trafficHalfLifeMs), hint) };
     const traffic = data !== undefined && data.ratio > trips.ratio && hint !== 'cpu' ? data : trips;
-    // One that mostly waits would only get slower on any other node.
+    // A process that mostly waits would only get slower on any other node.
     const isWaiting = data !== undefined && cpu < minBusyCpus;
     const nodes = isWaiting ? [traffic.node].filter((node) => allowed?.includes(node) ?? true) : allowed;
     return {

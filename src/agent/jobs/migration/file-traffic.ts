@@ -24,7 +24,7 @@ export interface FileCounters {
   readonly files: ReadonlyMap<string, OpenFile>;
 }
 
-/** What a process has done in an interval. */
+/** A process's activity in an interval. */
 export interface Transfers {
   /** Bytes of one node's files, and all others, which would cross the network if it ran on that node. */
   readonly nodeBytes: number;
