@@ -34,7 +34,7 @@ export type PeerFacts = { readonly name: string } & (
   | {
       /** The least offset of its clock, given the time that the request took. */
       readonly skewMs: number;
-      /** What is not the same there as here. */
+      /** The differences between that server and this one. */
       readonly differences: readonly string[];
     }
 );
