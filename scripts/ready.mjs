@@ -33,6 +33,9 @@ export const bootPackages = [
   'xorriso',
 ];
 
+/** Programs that the unit tests start. */
+export const unitPackages = ['busybox-static', 'libarchive-tools', 'squashfs-tools'];
+
 /** Programs for the server of a sealed farm. */
 export const sealedPackages = ['nftables', 'wireguard-go', 'wireguard-tools'];
 

@@ -1,6 +1,6 @@
 // Runs the static checks and the named parts of the test suite (default: unit), then prints the slowest test files.
 import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,14 +16,15 @@ import {
   releasedPackages,
   sealedPackages,
   top,
+  unitPackages,
 } from './ready.mjs';
 import { note, readTimes, timesTable } from './test-times.mjs';
 
 /** The selectable parts of the suite, with the Debian packages that each needs. */
 const parts = {
-  unit: [],
-  node22: [],
-  node24: [],
+  unit: unitPackages,
+  node22: unitPackages,
+  node24: unitPackages,
   released: releasedPackages,
   bench: [...benchPackages, ...pagePackages],
   interop: [...interopPackages, ...pagePackages],
@@ -55,12 +56,15 @@ if (unknown.length > 0) {
 const folder = mkdtempSync(join(tmpdir(), 'farm-test-'));
 const times = join(folder, 'times');
 writeFileSync(times, '');
+const failures = join(folder, 'failures');
+writeFileSync(failures, '');
 /** @type {Set<import('node:child_process').ChildProcess>} */
 const running = new Set();
 /** The command lines that have failed. @type {string[]} */
 const failed = [];
 process.on('exit', () => {
   process.stdout.write(timesTable(readTimes(times), Date.now()));
+  if (failed.length > 0) console.log(`\nFailed:\n${failed.join('\n')}\n\n${readFileSync(failures, 'utf8')}`);
   rmSync(folder, { recursive: true });
 });
 for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) {
@@ -96,6 +100,7 @@ for (const major of [22, 24]) {
     'unit',
     '--maxWorkers',
     '2',
+    ...reporters('test-failures.mjs'),
   ]);
 }
 exitIfFailed();
@@ -119,9 +124,7 @@ exitIfFailed();
 
 /** Ends the run after a failure. Call it only while no program is running. */
 function exitIfFailed() {
-  if (failed.length === 0) return;
-  console.error(`\nFailed:\n${failed.join('\n')}`);
-  process.exit(1);
+  if (failed.length > 0) process.exit(1);
 }
 
 /** Builds the image that the boot tests share, unless it exists. */
@@ -135,7 +138,6 @@ async function buildImage() {
 
 /** Runs the tests of one project. @param {string} project @param {string[]} more */
 async function vitest(project, ...more) {
-  const reporter = fileURLToPath(new URL('test-times.mjs', import.meta.url));
   await runStreaming([
     'npx',
     '--no-install',
@@ -144,11 +146,14 @@ async function vitest(project, ...more) {
     '--project',
     project,
     ...more,
-    '--reporter',
-    'default',
-    '--reporter',
-    reporter,
+    ...reporters('test-failures.mjs', 'test-times.mjs'),
   ]);
+}
+
+/** Returns Vitest's options for its default reporter and those in scripts/. @param {string[]} names */
+function reporters(...names) {
+  const paths = names.map((name) => fileURLToPath(new URL(name, import.meta.url)));
+  return ['default', ...paths].flatMap((reporter) => ['--reporter', reporter]);
 }
 
 /**
@@ -194,7 +199,7 @@ function runToExit(
   /** @type {(text: string) => void} */ hear,
 ) {
   return new Promise((resolve, reject) => {
-    const env = { ...process.env, FARM_TEST_TIMES: times };
+    const env = { ...process.env, FARM_TEST_TIMES: times, FARM_TEST_FAILURES: failures };
     const child = spawn(program, args, { cwd: top, stdio: ['ignore', output, output], env, detached: true });
     running.add(child);
     for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);
