@@ -17,6 +17,10 @@ export async function attachArea(kind: Area['kind'], lenders: readonly Ipv4[]): 
   return name;
 }
 
+export async function dropReplica(area: string, index: number): Promise<void> {
+  await run(script, ['drop', area, String(index)]);
+}
+
 /** Takes as long as moving the area's pages. */
 export async function detachArea(name: string): Promise<void> {
   await run(script, ['detach', name]);

@@ -8,8 +8,15 @@ import type { Log } from '../../base/log.ts';
 import { callNode, type Link } from '../../cluster/link/link.ts';
 import { borrowCall } from '../../cluster/messages/swap.ts';
 import { parseMemory } from '../machine/proc.ts';
-import { attachArea, detachArea, listAreas } from './areas.ts';
-import { type Area, areasToReturn, missingAreaBytes, possibleLenders, type Situation } from './rules.ts';
+import { attachArea, detachArea, dropReplica, listAreas } from './areas.ts';
+import {
+  type Area,
+  areasToReturn,
+  missingAreaBytes,
+  possibleLenders,
+  replicasToDrop,
+  type Situation,
+} from './rules.ts';
 
 const pollMs = 2000;
 /** A lender or an area is left alone this long after a failure. */
@@ -54,7 +61,7 @@ export class Borrower {
     }
   }
 
-  /** Attaches or detaches at most one area. */
+  /** Drops dead lenders, or attaches or detaches at most one area. */
   private async step(): Promise<void> {
     const { peers, log } = this.options;
     const areas = await listAreas();
@@ -63,6 +70,9 @@ export class Borrower {
       peers: peers(),
       availableBytes: parseMemory(readFileSync('/proc/meminfo', 'latin1')).free,
     };
+    const drops = replicasToDrop(situation).filter(({ area }) => this.isDue(area.name));
+    for (const { area, index } of drops) await this.attempt([area.name], () => dropReplica(area.name, index));
+    if (drops.length > 0) return;
     const returns = areasToReturn(situation).filter(({ area }) => this.isDue(area.name));
     // An area with pages needs its replacement first.
     const next = returns.find(({ area, reason }) => reason === 'lost' || !area.usage?.usedBytes);

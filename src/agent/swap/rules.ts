@@ -64,6 +64,20 @@ export function possibleLenders(situation: Situation, bytes: number): readonly (
   });
 }
 
+/**
+ * Returns the replicas on dead lenders that their mirrors can do without. The kernel would wait for each in turn, as
+ * programs touch its area.
+ */
+export function replicasToDrop({
+  areas,
+  peers,
+}: Situation): readonly { readonly area: Area; readonly index: number }[] {
+  return areas.flatMap((area) => {
+    const states = area.replicas.map(({ lender, isUsable }) => (isUsable ? peers.get(lender)?.state : undefined));
+    return states.includes('dead') && states.includes('alive') ? [{ area, index: states.indexOf('dead') }] : [];
+  });
+}
+
 /** Returns the areas that should go and whose pages can be moved now. */
 export function areasToReturn(situation: Situation): readonly { readonly area: Area; readonly reason: ReturnReason }[] {
   const room = freeBytes(healthyAreas(situation)) + situation.availableBytes / 2;

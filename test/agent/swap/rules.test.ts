@@ -6,6 +6,7 @@ import {
   missingAreaBytes,
   type Peer,
   possibleLenders,
+  replicasToDrop,
   type Situation,
 } from '../../../src/agent/swap/rules.ts';
 import { ipv4 } from '../../../src/base/addresses.ts';
@@ -64,6 +65,18 @@ describe('borrowing', () => {
 
   it('counts what the node may still write to its own areas', () => {
     expect(lenderIds(situation([area(0), area(0), area(0)], [peer(2), peer(3), peer(4)]))).toEqual([4]);
+  });
+});
+
+describe('dropping', () => {
+  it.each<readonly [string, Situation, readonly number[]]>([
+    ['drops a dead lender from all its mirrors', situation([area(9), area(0, [], [3, 2])], [peer(2), dead(3)]), [1, 0]],
+    ['does so once', situation([area(9, [3])], [peer(2), dead(3)]), []],
+    ['keeps a suspect lender', situation([area(9)], [peer(2), { ...peer(3), state: 'suspect' }]), []],
+    ['keeps the only good replica', situation([area(9, [2])], [peer(2), dead(3)]), []],
+    ['keeps both while both are out of reach', situation([area(9)], [dead(2), dead(3)]), []],
+  ])('%s', (_name, now, expected) => {
+    expect(replicasToDrop(now).map(({ index }) => index)).toEqual(expected);
   });
 });
 
