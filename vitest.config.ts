@@ -10,7 +10,7 @@ const plugins = [
       /\.(pl|pm|sh)$/.test(path) ? `export default ${JSON.stringify(text)};` : undefined,
   },
 ];
-const setupFiles = ['test/support/bounded-processes.ts'];
+const setupFiles = ['test/support/bounded-processes.ts', 'test/support/property-seed.ts'];
 /** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
@@ -30,6 +30,7 @@ export default defineConfig({
           include: ['test/**/*.test.ts'],
           exclude: ['test/interop/**', 'test/machines/**', 'test/long/**'],
           globalSetup: ['test/support/temporary-directory.ts'],
+          setupFiles: ['test/support/property-seed.ts'],
           expect,
           testTimeout: 20_000,
           isolate: false, // half the CPU time; a file leaves no global of its process changed
