@@ -39,7 +39,7 @@ async function measure({ swap, memoriesMiB, prepare }: Side, megabytes: number):
   const lab = await bootMemoryNodes(swap, memoriesMiB);
   try {
     await prepare?.(lab);
-    const checker = new MemoryChecker(lab, 'n1');
+    const checker = MemoryChecker.of(lab, 'n1');
     const began = performance.now();
     await checker.fill(megabytes);
     const filled = performance.now();

@@ -22,7 +22,7 @@ async function lenders(): Promise<readonly string[]> {
 function withNodes(swap: object, swapMiB: number, memoriesMiB: readonly number[]): void {
   beforeAll(async () => {
     lab = await bootMemoryNodes(swap, memoriesMiB);
-    checker = new MemoryChecker(lab, 'n1');
+    checker = MemoryChecker.of(lab, 'n1');
     await waitForSwap(lab, 'n1', swapMiB);
   });
   afterAll(() => lab?.down());
@@ -85,8 +85,8 @@ describe('with small peers', { timeout: longMs }, () => {
   });
 
   it('a lender whose user needs the memory gets it back', async () => {
-    const lender = await leavesLender((node) => new MemoryChecker(lab, node).fill(340));
-    expect(await new MemoryChecker(lab, lender).check()).toBe(checkedOutput);
+    const lender = await leavesLender((node) => MemoryChecker.of(lab, node).fill(340));
+    expect(await MemoryChecker.of(lab, lender).check()).toBe(checkedOutput);
     expect(await agentLog()).toContain('recalled');
   });
 

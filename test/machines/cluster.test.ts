@@ -102,7 +102,7 @@ describe('a departing node', () => {
   });
 
   it('has lent its memory, as another node sees', async () => {
-    checker = new MemoryChecker(lab, 'n1');
+    checker = MemoryChecker.of(lab, 'n1');
     await waitForSwap(lab, 'n1', 16);
     await on('n1', 'swapoff /dev/zram0');
     await checker.fill(8);

@@ -123,7 +123,7 @@ describe('a sealed farm', () => {
   });
 
   it('keeps its tunnels and its swap when the server is killed', async () => {
-    const checker = new MemoryChecker(lab, 'n1');
+    const checker = MemoryChecker.of(lab, 'n1');
     await waitForSwap(lab, 'n1', 64);
     await onConsole(lab, 'n1', 'swapoff /dev/zram0');
     await checker.fill(8);

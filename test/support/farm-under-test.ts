@@ -46,6 +46,15 @@ export function makeFarm(name: string, image = 'debian-13'): string {
   mkdirSync(sharedImages, { recursive: true });
   symlinkSync(sharedImages, join(directory, 'images'));
   if (!existsSync(join(sharedImages, image, 'current'))) farm(directory, 'image', 'build', image);
+  prepareForTests(directory, image);
+  return directory;
+}
+
+/** Replaces bash, which redraws its output, by a shell without prompt, echo, line editing or kernel messages. */
+export const plainShellProfile = "stty -echo\ndmesg -n 1\nexport PS1=''\necho shell ready\nexec sh\n";
+
+/** Changes what `farm init` has written: root logs in on the consoles, and nothing is shared or migrates. */
+export function prepareForTests(directory: string, image = 'debian-13'): void {
   const config = join(directory, 'farm.yaml');
   // Shared paths are opt-in: machines boot faster without them, and some images cannot mount them.
   const text = readFileSync(config, 'utf8')
@@ -54,22 +63,23 @@ export function makeFarm(name: string, image = 'debian-13'): string {
   writeFileSync(config, text.replace('    # console_login: true', '    console_login: true'));
   // Load-generating loops must stay on their node.
   writeFileSync(config, readFileSync(config, 'utf8').replace(/^ {4}openmosix: .*\n/m, ''));
-  // Replace bash, which redraws its output, by a shell without prompt, echo, line editing or kernel messages.
   const root = join(directory, 'overlays', 'root', 'root');
   mkdirSync(root, { recursive: true });
-  writeFileSync(join(root, '.bash_profile'), "stty -echo\ndmesg -n 1\nexport PS1=''\nexec sh\n");
-  return directory;
+  writeFileSync(join(root, '.bash_profile'), plainShellProfile);
 }
 
 /** On busy hosts udev can exceed systemd's 90 s to find the serial port, leaving no console login. */
 export const kernelArgs: string = `${labKernelArgs} systemd.default_device_timeout_sec=600`;
 
 /** Returns the built programs that a lab runs. */
-export function programsOf(directory: string): { readonly serve: LabOptions['serve']; readonly supervisor: string } {
+export function programsOf(
+  directory: string,
+  program = command,
+): { readonly serve: LabOptions['serve']; readonly supervisor: string } {
   return {
     serve: {
       command: process.execPath,
-      args: [command, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', kernelArgs],
+      args: [program, '-C', directory, 'serve', '--log-format', 'json', '--kernel-args', kernelArgs],
     },
     supervisor,
   };
@@ -83,11 +93,14 @@ export async function labOf(
     machines,
     powerOn,
     tpm = false,
+    program,
   }: {
     readonly memoryMiB?: number;
     readonly machines?: LabOptions['machines'];
     readonly powerOn?: boolean;
     readonly tpm?: boolean;
+    /** Another `farm` to serve with. */
+    readonly program?: string;
   } = {},
 ): Promise<Lab> {
   const { nodes, networks } = loadFarm(directory);
@@ -102,7 +115,7 @@ export async function labOf(
       nodes.flatMap(({ name, mac }) =>
         mac === undefined ? [] : [{ name, mac, memoryMiB, tpm, firmware: 'bios' as const }],
       ),
-    ...programsOf(directory),
+    ...programsOf(directory, program),
     ...(powerOn === undefined ? {} : { powerOn }),
   });
 }

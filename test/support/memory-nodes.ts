@@ -27,10 +27,15 @@ const bootSeconds = 500;
 
 /** A self-checking program on one node. */
 export class MemoryChecker {
-  private readonly on: (line: string, seconds?: number) => Promise<string>;
+  private readonly on: (line: string) => Promise<string>;
 
-  constructor(lab: Lab, node: string) {
-    this.on = (line, seconds = 1500) => onConsole(lab, node, line, seconds);
+  static of(lab: Lab, node: string): MemoryChecker {
+    return new MemoryChecker((line) => onConsole(lab, node, line, 1500));
+  }
+
+  /** `on` runs a line in the node's root shell. */
+  constructor(on: (line: string) => Promise<string>) {
+    this.on = on;
   }
 
   /** Resolves when the program has filled its memory, or has ended. `launcher` precedes its command line. */
