@@ -1,6 +1,7 @@
 // Logs one line per event to stderr, with sd-daemon(3) priorities under systemd. Avoids base/log.ts, whose pino
 // dependency would triple the bundle size.
 import type { Level, Log } from '../base/log.ts';
+import { logValue } from '../base/printable.ts';
 
 /** RFC 5424 6.2.1 severities, as journald reads them at the start of a line. */
 const priorities: Readonly<Record<Level, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
@@ -10,13 +11,8 @@ export function openAgentLog(out: NodeJS.WritableStream, prefixed: boolean): Log
   return (level, event, fields) => {
     if (level === 'debug') return;
     const pairs = Object.entries(fields ?? {}).flatMap(([key, value]) =>
-      value === undefined ? [] : [`${key}=${printable(value)}`],
+      value === undefined ? [] : [`${key}=${logValue(value)}`],
     );
     out.write(`${prefixed ? `<${priorities[level]}>` : ''}${[event, ...pairs].join(' ')}\n`);
   };
-}
-
-function printable(value: unknown): string {
-  const text = typeof value === 'string' ? value : JSON.stringify(value);
-  return text === '' || /[\s"=]/.test(text) ? JSON.stringify(text) : text;
 }

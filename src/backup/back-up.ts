@@ -5,7 +5,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../base/clock.ts';
 import { FarmError, systemCode, WireError } from '../base/errors.ts';
 import { type Fields, fields, integer, nonNegative, optionalField, readJson, text, texts } from '../base/fields.ts';
-import { makeOwnedDirectory } from '../base/owner.ts';
+import { makeOwnedDirectory } from '../base/files/owner.ts';
+import { isWithin } from '../base/files/paths.ts';
 import { checkpointsPath } from '../cluster/messages/server/jobs.ts';
 import {
   allSharedDirectory,
@@ -27,7 +28,7 @@ import { type DiskSurvey, disksFile, isSameDirectory, noteDisks, surveyDisks } f
 import { compareInventories, objectsBelow, readInventory, writeInventory } from './file-inventory.ts';
 import { type Frozen, freeze, thaw } from './frozen-paths.ts';
 import { recordBackup, usedRepositories } from './last-backup.ts';
-import { isWithin, type Link, linksOf, targetsBelow } from './linked-parts.ts';
+import { type Link, linksOf, targetsBelow } from './linked-parts.ts';
 import {
   filesOfTag,
   filesTag,

@@ -17,8 +17,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, unlessGone } from '../base/errors.ts';
+import { isWithin } from '../base/files/paths.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { isWithin, outerSharedPaths } from './linked-parts.ts';
+import { outerSharedPaths } from './linked-parts.ts';
 
 /** O_PATH of open(2), which Node.js does not export. Needs no read permission. */
 const pathOnly = 0o10000000;

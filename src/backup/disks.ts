@@ -3,11 +3,12 @@ import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { FarmError, systemCode, unlessGone, WireError } from '../base/errors.ts';
 import { fields, list, readJson, text } from '../base/fields.ts';
+import { isWithin } from '../base/files/paths.ts';
 import { backupDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
 import { identityOf } from '../tree/disk/object.ts';
 import { writeNote } from './last-backup.ts';
-import { isWithin, type Link, outerSharedPaths } from './linked-parts.ts';
+import { type Link, outerSharedPaths } from './linked-parts.ts';
 
 /** File in state/backup with the `DiskRecords` of the previous backup. */
 export const disksFile = 'disks';

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { WireError } from '../base/errors.ts';
 import { fields, integer, readJson, text } from '../base/fields.ts';
-import { chownToDirectoryOwner } from '../base/owner.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
 import { allSharedDirectory, backupDirectory } from '../farm/config/directory.ts';
 import type { Finding } from '../farm/explain/finding.ts';
 import { privateTrees } from '../farm/roots/private-directories.ts';

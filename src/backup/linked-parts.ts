@@ -2,6 +2,7 @@
 // store only the symlinks.
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isWithin } from '../base/files/paths.ts';
 import type { Farm } from '../farm/config/farm.ts';
 
 /** A symlink that points outside the farm directory. */
@@ -23,11 +24,6 @@ type Layout = Pick<Farm, 'directory' | 'profiles'>;
 const movable = /^(batch|state|state\/private(\/[^/]+)?|(images|overlays|shared|uploads)(\/[^/]+)?)$/;
 /** Directories searched for symlinks, in addition to the ancestors of shared paths. */
 const searched: readonly string[] = ['images', 'overlays', 'shared', 'state', 'state/private', 'uploads'];
-
-/** Returns true if `path` is `directory` or lies below it. No symlink is resolved. */
-export function isWithin(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(join(directory, '/'));
-}
 
 /** Returns the farm-relative shared paths, excluding nested ones. */
 export function outerSharedPaths({ profiles }: Layout): readonly string[] {

@@ -4,10 +4,10 @@ import { existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { type Fields, fields, list, optionalField, readJson, text, texts } from '../base/fields.ts';
-import { chownToDirectoryOwner } from '../base/owner.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
+import { isWithin } from '../base/files/paths.ts';
 import { backupDirectory } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { isWithin } from './linked-parts.ts';
 import { isMissing, type Repository, restic } from './restic.ts';
 
 /** Prefixes of restic's remote backends. */

@@ -2,7 +2,7 @@
 import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
-import { listDirectory } from '../base/list-directory.ts';
+import { listDirectory } from '../base/files/list-directory.ts';
 import {
   allSharedDirectory,
   backupDirectory,

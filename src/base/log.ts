@@ -1,5 +1,6 @@
 // Structured logging: an event name (`dhcp.offer`) with fields. docs/reference/events.md lists the events.
 import { pino } from 'pino';
+import { logValue } from './printable.ts';
 
 export type Level = 'debug' | 'info' | 'warn' | 'error';
 export type Fields = Readonly<Record<string, unknown>>;
@@ -38,13 +39,11 @@ export function prettyLine(at: number, level: Level, event: string, fields: Fiel
   const time = new Date(at).toTimeString().slice(0, 8);
   const text = Object.entries(fields)
     .filter(([, value]) => value !== undefined)
-    .map(([key, value]) => `${key}=${printable(value)}`)
+    .map(([key, value]) => `${key}=${logValue(joinWords(value))}`)
     .join(' ');
   return `${time} ${mark}${event.padEnd(16)} ${text}`.trimEnd().concat('\n');
 }
 
-function printable(value: unknown): string {
-  const plain = Array.isArray(value) && value.every((item) => typeof item === 'string') ? value.join(', ') : value;
-  const text = typeof plain === 'string' ? plain : (JSON.stringify(plain) ?? String(plain));
-  return text === '' || /[\s"=\p{Cc}]/u.test(text) ? JSON.stringify(text) : text;
+function joinWords(value: unknown): unknown {
+  return Array.isArray(value) && value.every((item) => typeof item === 'string') ? value.join(', ') : value;
 }

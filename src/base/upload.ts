@@ -4,8 +4,8 @@ import { constants } from 'node:fs';
 import { type FileHandle, link, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { FarmError, systemCode } from './errors.ts';
+import { makeOwnedDirectory } from './files/owner.ts';
 import { syncDirectoryAsync } from './journal/journal.ts';
-import { makeOwnedDirectory } from './owner.ts';
 
 export interface UploadDirectory {
   /** Created with mode 0700 if missing. */

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { errorMessage, FarmError, WireError } from '../base/errors.ts';
 import { fields, list, nonNegative, oneOf, optionalField, readJson, text } from '../base/fields.ts';
+import { replaceFile } from '../base/files/replace-file.ts';
 import type { Log } from '../base/log.ts';
-import { replaceFile } from '../farm/edit/edit-config.ts';
 
 export interface Failure {
   readonly step: string;

@@ -44,11 +44,6 @@ export function decodedPath(path: string): string {
   return Buffer.from(path, 'latin1').toString();
 }
 
-/** Replaces control and bidirectional formatting characters. */
-export function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Cf}]/gu, '?');
-}
-
 /** Formats an overlay error, the fallback that nodes get, and the hint. */
 export function formatOverlayError({ error, hint, kept }: OverlayProblem): string {
   return `  ${error}\n    nodes get ${kept}${hint === undefined ? '' : `; ${hint}`}\n`;

@@ -9,9 +9,9 @@
 //
 // Replay protection needs no clock: `echo` is the recipient's incarnation, which changes on every start, and
 // `sequence` increases with each datagram within the sender's incarnation.
-import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { WireError } from '../base/errors.ts';
+import { hmac, isSameSecret } from '../base/secrets.ts';
 import { type Entry, entryBytes, readEntry, readId, readSafeInteger, writeEntry } from './entry.ts';
 
 /** Fits one Ethernet frame with IP, UDP and tunnel headers, so it is never fragmented. */
@@ -162,11 +162,11 @@ export function openDatagram(bytes: Buffer, expectedMagic: number, expectedVersi
 /** Returns true if the HMAC at the end of `bytes` was made with one of `keys`. */
 export function hasValidHmac(bytes: Buffer, keys: readonly Buffer[]): boolean {
   const [body, mac] = [bytes.subarray(0, bytes.length - macBytes), bytes.subarray(bytes.length - macBytes)];
-  return keys.some((key) => timingSafeEqual(computeHmac(body, key), mac));
+  return keys.some((key) => isSameSecret(computeHmac(body, key), mac));
 }
 
 export function computeHmac(bytes: Buffer, key: Buffer): Buffer {
-  return createHmac('sha256', key).update(bytes).digest().subarray(0, macBytes);
+  return hmac(key, bytes).subarray(0, macBytes);
 }
 
 export function readCluster(reader: ByteReader): string {

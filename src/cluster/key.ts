@@ -1,6 +1,6 @@
 // Reads the farm key, the secret that server and nodes share, and derives a key from it for each purpose.
-import { createHmac } from 'node:crypto';
 import { FarmError } from '../base/errors.ts';
+import { hmac } from '../base/secrets.ts';
 
 /** 32 hex digits are 128 bits, the minimum for HMAC-SHA256. */
 const minKeyLength = 32;
@@ -34,7 +34,7 @@ const derived = new WeakMap<Buffer, Map<string, Buffer>>();
 /** Derives a 32-byte key per purpose, so that a signature for one purpose is invalid for any other. */
 function derivedKey(farmKey: Buffer, purpose: string): Buffer {
   const known = derived.get(farmKey) ?? new Map<string, Buffer>();
-  const key = known.get(purpose) ?? createHmac('sha256', farmKey).update(purpose).digest();
+  const key = known.get(purpose) ?? hmac(farmKey, purpose);
   derived.set(farmKey, known.set(purpose, key));
   return key;
 }

@@ -2,7 +2,7 @@
 import { chmodSync, lstatSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
-import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/owner.ts';
+import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/files/owner.ts';
 import { didYouMean } from '../base/validation-errors.ts';
 import { templateSuffix } from '../overlay/render.ts';
 import { overlayPathError } from '../tree/tags/overlay-path.ts';

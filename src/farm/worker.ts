@@ -41,7 +41,7 @@ async function taskOf(name: keyof WorkerTasks): Promise<WorkerTasks[keyof Worker
     case 'hashPasswords':
       return (await import('./users/passwords.ts')).hashPasswords;
     case 'replaceFile': {
-      const { replaceFile } = await import('./edit/edit-config.ts');
+      const { replaceFile } = await import('../base/files/replace-file.ts');
       return ({ path, text }: Parameters<WorkerTasks['replaceFile']>[0]) => replaceFile(path, text, 0o644);
     }
   }

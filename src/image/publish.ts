@@ -13,8 +13,8 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
+import { makeOwnedDirectory } from '../base/files/owner.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
-import { makeOwnedDirectory } from '../base/owner.ts';
 import { processStartTime } from '../base/process-start.ts';
 import { run } from '../base/processes.ts';
 import { isSnapshotName } from './agent-snapshot.ts';

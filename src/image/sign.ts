@@ -3,7 +3,7 @@ import { createPrivateKey, createPublicKey, createSign, generateKeyPairSync, typ
 import { createReadStream, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
-import { chownToDirectoryOwner } from '../base/owner.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
 
 /** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
 const modulusBits = 3072;

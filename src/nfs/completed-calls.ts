@@ -3,8 +3,8 @@
 import { closeSync, constants, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { errorMessage } from '../base/errors.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
 import type { Log } from '../base/log.ts';
-import { chownToDirectoryOwner } from '../base/owner.ts';
 import type { Caller } from '../rpc/program.ts';
 
 /** Exceeds the number of calls that can be waiting for the disk. */

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemCode } from '../base/errors.ts';
-import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/owner.ts';
+import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/files/owner.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
 
 export interface Login {

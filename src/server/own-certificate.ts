@@ -2,12 +2,12 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { errorMessage, systemCode } from '../base/errors.ts';
+import { chownToDirectoryOwner } from '../base/files/owner.ts';
+import { replaceFile } from '../base/files/replace-file.ts';
 import type { Log } from '../base/log.ts';
-import { chownToDirectoryOwner } from '../base/owner.ts';
 import { run } from '../base/processes.ts';
 import { ownCertificate } from '../farm/config/directory.ts';
 import type { Farm } from '../farm/config/farm.ts';
-import { replaceFile } from '../farm/edit/edit-config.ts';
 
 /** The maximum that Apple systems accept. */
 const validDays = 825;

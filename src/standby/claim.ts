@@ -1,7 +1,7 @@
 // The Ethernet broadcast by which a server with a standby states its term. It needs no IP address, which two servers
 // would share.
-import { createHmac, timingSafeEqual } from 'node:crypto';
 import { type Mac, macBytes } from '../base/addresses.ts';
+import { hmac, isSameSecret } from '../base/secrets.ts';
 
 /** Local Experimental EtherType 1 of IEEE 802. */
 export const claimEtherType = 0x88b5;
@@ -13,7 +13,7 @@ const signatureOffset = 22;
 const frameBytes = 54;
 
 function signatureOf(frame: Buffer, key: Buffer): Buffer {
-  return createHmac('sha256', key).update('farm claim').update(frame.subarray(termOffset, signatureOffset)).digest();
+  return hmac(key, 'farm claim', frame.subarray(termOffset, signatureOffset));
 }
 
 export function encodeClaim(sender: Mac, term: number, key: Buffer): Buffer {
@@ -28,6 +28,6 @@ export function encodeClaim(sender: Mac, term: number, key: Buffer): Buffer {
 /** Returns the term; undefined unless the frame was signed with `key`. A replay says nothing that is not true. */
 export function decodeClaim(frame: Buffer, key: Buffer): number | undefined {
   if (frame.length < frameBytes) return undefined;
-  if (!timingSafeEqual(signatureOf(frame, key), frame.subarray(signatureOffset, frameBytes))) return undefined;
+  if (!isSameSecret(signatureOf(frame, key), frame.subarray(signatureOffset, frameBytes))) return undefined;
   return Number(frame.readBigUInt64BE(termOffset));
 }

@@ -7,7 +7,7 @@ import { restoresInPlace, updateCopy } from '../backup/update-copy.ts';
 import { inNetwork } from '../base/addresses.ts';
 import type { Clock } from '../base/clock.ts';
 import { FarmError } from '../base/errors.ts';
-import { makeDirectory } from '../base/make-directory.ts';
+import { makeDirectory } from '../base/files/make-directory.ts';
 import { cidrText } from '../farm/config/farm.ts';
 import { takeLock } from '../farm/edit/config-lock.ts';
 import { isServed } from '../farm/edit/control-client.ts';

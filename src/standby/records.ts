@@ -3,9 +3,9 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, WireError } from '../base/errors.ts';
 import { type Fields, fields, integer, optionalField, readJson, text, texts } from '../base/fields.ts';
-import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/owner.ts';
+import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/files/owner.ts';
+import { replaceFile } from '../base/files/replace-file.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
-import { replaceFile } from '../farm/edit/edit-config.ts';
 
 /** One machine's time as the server. Times are in milliseconds since the epoch. */
 export interface Term {

@@ -6,7 +6,7 @@ import { type BackupReport, backUp } from '../backup/back-up.ts';
 import type { Clock } from '../base/clock.ts';
 import { FarmError } from '../base/errors.ts';
 import { readJson } from '../base/fields.ts';
-import { makeOwnedDirectory } from '../base/owner.ts';
+import { makeOwnedDirectory } from '../base/files/owner.ts';
 import { ProgramError, run } from '../base/processes.ts';
 import { quoted } from '../base/shell.ts';
 import { backupDirectory, standbySyncLock } from '../farm/config/directory.ts';

@@ -1,7 +1,7 @@
 // The files that TFTP transfers read: bytes in memory, or a file on the disk below one directory.
 import { type FileHandle, opendir } from 'node:fs/promises';
 import { systemCode } from '../base/errors.ts';
-import { openBelow } from '../base/open-below.ts';
+import { openBelow } from '../base/files/open-below.ts';
 
 /** A file open for one transfer. */
 export interface OpenTftpFile {

@@ -14,3 +14,9 @@ test.each([
   log('info', 'member.alive');
   expect(out.read()).toBe(expected);
 });
+
+test("a program's name cannot send escape sequences to the reader's terminal", () => {
+  const out = new PassThrough().setEncoding('utf8');
+  openAgentLog(out, false)('info', 'job.started', { command: 'a\x1b[2J' });
+  expect(out.read()).toBe('job.started command="a\\u001b[2J"\n');
+});

@@ -1,8 +1,8 @@
 // Serves /hpc by NFS on 127.0.0.1 and mounts it on this node, so that every program can read and write its files.
-import { createHmac } from 'node:crypto';
 import { type Ipv4, ipv4 } from '../../base/addresses.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { hmac } from '../../base/secrets.ts';
 import type { Service } from '../../base/service.ts';
 import { openAccess } from '../../nfs/access.ts';
 import type { NfsExports } from '../../nfs/exports.ts';
@@ -69,7 +69,7 @@ export async function startHpc(source: HpcSource, options: HpcOptions): Promise<
     address: loopback,
     port: options.port ?? defaultHpcPort,
     transports: ['tcp'],
-    programs: nfsPrograms({ exports, key: createHmac('sha256', options.key).update('farm hpc').digest(), log }),
+    programs: nfsPrograms({ exports, key: hmac(options.key, 'farm hpc'), log }),
     privileged: options.privileged ?? true,
     replies: new ReplyCache(clock),
     log,

@@ -1,4 +1,5 @@
 // Selects the mounts of this node that other nodes see through /mfs, from the text of proc_pid_mountinfo(5).
+import { isBelow } from '../../base/files/paths.ts';
 import { type Access, openAccess } from '../../nfs/access.ts';
 import type { AclSource } from '../../tree/disk/disk-acls.ts';
 import type { SharedPaths } from './shared-paths.ts';
@@ -102,10 +103,6 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
 /** Decodes the octal escapes for space, tab, newline and backslash in a proc_pid_mountinfo(5) path. */
 function unescapePath(text: string): string {
   return text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
-}
-
-function isBelow(path: string, above: string): boolean {
-  return path.startsWith(above === '/' ? '/' : `${above}/`) && path !== above;
 }
 
 /** Leaves out mounts that are hidden because something else is mounted over them. */

@@ -17,7 +17,7 @@ import {
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { errorMessage, FarmError } from '../errors.ts';
-import { chownToDirectoryOwner } from '../owner.ts';
+import { chownToDirectoryOwner } from '../files/owner.ts';
 import { runCooperatively, runToCompletion, type Steps } from '../steps.ts';
 import { readJournalChunks } from './chunks.ts';
 import {

@@ -1,14 +1,14 @@
 // Determines the client address behind an nginx reverse proxy. Forwarding headers are trusted only with the secret from
 // the generated configuration.
-import { createHmac, timingSafeEqual } from 'node:crypto';
 import { type Ipv4, ipv4FromPeer, parseIpv4 } from '../../base/addresses.ts';
+import { hmac, isSameSecret } from '../../base/secrets.ts';
 
 /** Carries the secret. nginx sets it on every proxied request, overwriting the client's value. */
 export const proxyHeader = 'X-Farm-Proxy';
 
 /** Derives the proxy secret, so that the nginx configuration does not reveal the farm key. */
 export function proxySecret(farmKey: Buffer): string {
-  return createHmac('sha256', farmKey).update('http proxy').digest('hex');
+  return hmac(farmKey, 'http proxy').toString('hex');
 }
 
 export type RequestOrigin =
@@ -32,7 +32,7 @@ export function originOf(
     secret === undefined ||
     typeof presentedSecret !== 'string' ||
     !isLoopback(client) ||
-    !constantTimeEquals(presentedSecret, secret)
+    !isSameSecret(presentedSecret, secret)
   )
     return { kind: 'peer', client };
   const forwarded = headers['x-forwarded-for'];
@@ -43,9 +43,4 @@ export function originOf(
 /** Tests for 127.0.0.0/8. */
 export function isLoopback(address: Ipv4 | undefined): boolean {
   return address?.startsWith('127.') === true;
-}
-
-function constantTimeEquals(a: string, b: string): boolean {
-  const [left, right] = [Buffer.from(a), Buffer.from(b)];
-  return left.length === right.length && timingSafeEqual(left, right);
 }

@@ -4,9 +4,9 @@ import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { chownToDirectoryOwner } from '../../base/files/owner.ts';
 import { roomBacklog } from '../../base/network/backlog.ts';
 import { claimPassedSocket } from '../../base/network/passed-sockets.ts';
-import { chownToDirectoryOwner } from '../../base/owner.ts';
 
 /** Port 0 picks a free port. A unix socket gets mode 0600 and replaces a stale one. */
 export type HttpEndpoint = { readonly address: Ipv4; readonly port: number } | { readonly socketPath: string };

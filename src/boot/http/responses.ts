@@ -2,7 +2,7 @@
 // (edk2#9920).
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { openBelow } from '../../base/open-below.ts';
+import { openBelow } from '../../base/files/open-below.ts';
 import { type ChunkCache, chunkBytes } from './chunk-cache.ts';
 import { maxUnqueuedBytes, type QueuedDownload } from './download-queue.ts';
 import { type EventSource, sendEvents } from './events.ts';

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { errorMessage, FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import { run } from '../../base/processes.ts';
 import { shellWord } from '../../batch/commands.ts';
 import { sbatchArguments } from '../../batch/jsdl.ts';
@@ -10,7 +11,6 @@ import { batchPaths } from '../../batch/paths.ts';
 import { requireBatch } from '../../farm/config/batch-setting.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { farmDirectory } from '../options.ts';
-import { printable } from '../text.ts';
 
 export function jobSubmit(): Command {
   return new Command('submit')

@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import { overlayDirectory } from '../../farm/config/directory.ts';
 import type { NodeFile } from '../../farm/explain/node-file.ts';
 import { type OverlayTarget, writeOverlayFile } from '../../farm/own-overlay.ts';
@@ -9,7 +10,6 @@ import { changesOf, type Takeable } from '../../farm/take-files.ts';
 import { farmDirectory } from '../options.ts';
 import { builtinOverlay } from '../package.ts';
 import { promptYesNo } from '../prompt.ts';
-import { printable } from '../text.ts';
 import { unifiedDiff } from './overlay-content.ts';
 import { nodeOption, openFarm, profileOption } from './overlay-edit.ts';
 

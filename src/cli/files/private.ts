@@ -4,6 +4,7 @@ import type { Ipv4 } from '../../base/addresses.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { silentLog } from '../../base/log.ts';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { privateDirectory } from '../../farm/config/directory.ts';
 import { type Farm, tagClient } from '../../farm/config/farm.ts';
@@ -23,7 +24,7 @@ import { builtinOverlay } from '../package.ts';
 import { programFiles } from '../program-files.ts';
 import { promptYesNo } from '../prompt.ts';
 import { assertNotRunning } from '../running-nodes.ts';
-import { decodedPath, printable, sizeText, table } from '../text.ts';
+import { decodedPath, sizeText, table } from '../text.ts';
 
 export function privateCommand(): Command {
   const list = withExclude(new Command('list').description("show the size and base image of each node's private tree"))

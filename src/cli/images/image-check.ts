@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { FarmError, WireError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import {
   findImage,
   findVersion,
@@ -16,7 +17,7 @@ import type { OnProgress } from '../../image/progress.ts';
 import { type FileMismatch, verifyVersion } from '../../image/verify.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
-import { decodedPath, printable, table } from '../text.ts';
+import { decodedPath, table } from '../text.ts';
 
 export function imageVerify(): Command {
   return new Command('verify')

@@ -1,6 +1,7 @@
 // farm cp: copies files to nodes, or from nodes into one directory per node.
 import { mkdirSync, readdirSync, rmdirSync } from 'node:fs';
 import { Command } from 'commander';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { copyCall, nodeDirectory, readCopy } from '../../farm/ssh/copy-files.ts';
 import { type KnownHosts, withKnownHosts } from '../../farm/ssh/known-hosts.ts';
@@ -8,7 +9,6 @@ import { withNodeAccess } from '../../farm/ssh/reach.ts';
 import { foldOutputs, type NodeOutput, runOnNodes, type SshLine, unreachable } from '../../farm/ssh/ssh.ts';
 import { chosenNodes, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
-import { printable } from '../text.ts';
 import {
   assertKeyLogin,
   type SshCommonOptions,

@@ -3,6 +3,7 @@ import { constants } from 'node:os';
 import { basename } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import type { JobListed } from '../../cluster/messages/server/jobs.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import type { Farm } from '../../farm/config/farm.ts';
@@ -22,7 +23,7 @@ import {
 } from '../../farm/jobs/jobs.ts';
 import { jobSubmit } from '../batch/submit.ts';
 import { farmDirectory } from '../options.ts';
-import { formatDuration, printable, table } from '../text.ts';
+import { formatDuration, table } from '../text.ts';
 
 const exitError = 2;
 const idArgument = 'job ID or unique prefix, e.g. 3-1042';

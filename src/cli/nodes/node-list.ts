@@ -1,5 +1,6 @@
 // farm node list and show: the machines in farm.yaml, and where each of their values comes from.
 import { Command } from 'commander';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { identityText, macsOf, type Node } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
@@ -8,7 +9,7 @@ import { openmosixLines } from '../../farm/config/openmosix-setting.ts';
 import { mergeVars } from '../../farm/config/vars.ts';
 import { chosenNodes, chosenOrAllNodes, type ExcludeOption, nodesArgument, withExclude } from '../node-sets.ts';
 import { farmDirectory } from '../options.ts';
-import { printable, table } from '../text.ts';
+import { table } from '../text.ts';
 
 interface ListOptions extends ExcludeOption {
   readonly json?: boolean;

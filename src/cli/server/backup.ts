@@ -6,12 +6,13 @@ import { backupsIn, makePassword, repositoryOf, snapshots } from '../../backup/r
 import { timeText } from '../../backup/restore.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { refuseIfSuperseded } from '../../standby/records.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
-import { printable, sizeText, table } from '../text.ts';
+import { sizeText, table } from '../text.ts';
 
 const toOption = [
   '--to <place>',

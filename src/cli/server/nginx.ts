@@ -1,7 +1,7 @@
 // farm nginx: prints the configuration that lets nginx take over the farm's HTTP port.
-import { renameSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command } from 'commander';
+import { replaceFileUnsynced } from '../../base/files/replace-file.ts';
 import { openLog } from '../../base/log.ts';
 import { proxySecret } from '../../boot/http/forwarded.ts';
 import { nginxConfiguration } from '../../boot/http/nginx.ts';
@@ -27,9 +27,7 @@ export function nginxCommand(): Command {
         process.stdout.write(text);
         return;
       }
-      const tempPath = `${options.out}.new`;
-      writeFileSync(tempPath, text, { mode: 0o600 });
-      renameSync(tempPath, options.out);
+      replaceFileUnsynced(options.out, text);
       for (const line of nextSteps(directory, options.out, options.backend)) console.log(line);
     });
 }

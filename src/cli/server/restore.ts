@@ -14,6 +14,8 @@ import {
 } from '../../backup/restore.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
+import { isBelow } from '../../base/files/paths.ts';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { hostLabelPattern } from '../../farm/config/farm.ts';
 import { detachStandby } from '../../standby/records.ts';
@@ -21,7 +23,6 @@ import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
 import { assertNotRunning } from '../running-nodes.ts';
-import { printable } from '../text.ts';
 
 interface RestoreOptions {
   readonly from?: string;
@@ -158,7 +159,7 @@ function standaloneRepository(from: string, passwordFile: string | undefined): R
  */
 function pathInFarm(directory: string, path: string): string {
   const inner = path.startsWith('/')
-    ? isBelow(directory, path)
+    ? isBelow(path, directory)
       ? relative(directory, path)
       : join('shared', path)
     : join(path);
@@ -168,8 +169,4 @@ function pathInFarm(directory: string, path: string): string {
     `${path} is not in the farm directory`,
     'write it as nodes see it, such as /home/ann, or from there, such as overlays/root',
   );
-}
-
-function isBelow(directory: string, path: string): boolean {
-  return path.startsWith(`${directory}/`);
 }

@@ -4,11 +4,12 @@ import { join, resolve } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Command, InvalidArgumentError } from 'commander';
-import { isWithin } from '../../backup/linked-parts.ts';
 import { timeText } from '../../backup/restore.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError, unlessGone } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
+import { isWithin } from '../../base/files/paths.ts';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { standbyStore } from '../../farm/config/directory.ts';
 import { cidrText, type Farm } from '../../farm/config/farm.ts';
@@ -27,7 +28,7 @@ import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { version } from '../package.ts';
 import { openProgress } from '../progress.ts';
-import { formatDuration, printable, sizeText } from '../text.ts';
+import { formatDuration, sizeText } from '../text.ts';
 import { farmCommandLine, installService } from './unit.ts';
 
 interface Target {

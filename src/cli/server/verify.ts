@@ -4,11 +4,11 @@ import { repositoryOf } from '../../backup/repository.ts';
 import { timeText } from '../../backup/restore.ts';
 import { type DamagedFile, verify } from '../../backup/verify.ts';
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
 import { openProgress } from '../progress.ts';
-import { printable } from '../text.ts';
 
 export function verifyCommand(): Command {
   return new Command('verify')

@@ -1,7 +1,8 @@
 // Prints what a list changes about existing users: who moved, was renamed, returned or left.
+import { printable } from '../../base/printable.ts';
 import { someNames } from '../../farm/users/login-names.ts';
 import type { UsersPlan } from '../../farm/users/plan-users.ts';
-import { printable, table } from '../text.ts';
+import { table } from '../text.ts';
 import { printNotice } from './user-output.ts';
 
 interface Difference {

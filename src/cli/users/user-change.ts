@@ -1,6 +1,7 @@
 // farm user list, passwd and remove.
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import type { UserAccount } from '../../farm/config/accounts.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { withAccounts } from '../../farm/config/server-account-files.ts';
@@ -10,7 +11,7 @@ import { sharedHomes } from '../../farm/users/homes.ts';
 import type { Secret } from '../../farm/users/person.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
-import { printable, table } from '../text.ts';
+import { table } from '../text.ts';
 import { hashSecrets } from './hash-secrets.ts';
 import { choosePassword, type PasswordOptions, withPasswordOptions } from './password-choice.ts';
 import { jsonOption, printJson, printNotice, printSlips, userJson, usersNamed } from './user-output.ts';

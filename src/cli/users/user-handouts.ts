@@ -1,6 +1,7 @@
 // farm user hand-out, collect and handouts.
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { parseSize } from '../../farm/config/quantities.ts';
 import { runAsServerHint } from '../../farm/edit/control-client.ts';
@@ -12,7 +13,7 @@ import { QuotaCharges } from '../../farm/users/handouts/quota-charges.ts';
 import type { PupilReport, Report } from '../../farm/users/handouts/report.ts';
 import { canServeAllUsers } from '../../tree/disk/open-disk-tree.ts';
 import { farmDirectory } from '../options.ts';
-import { printable, table } from '../text.ts';
+import { table } from '../text.ts';
 import { jsonOption, printJson, printNotice } from './user-output.ts';
 
 interface Options {

@@ -1,12 +1,13 @@
 // Prints users as a table, as JSON or as password slips.
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { printable } from '../../base/printable.ts';
 import type { UserAccount } from '../../farm/config/accounts.ts';
 import { configFile } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { countOf } from '../../farm/users/count.ts';
 import { unsharedProfiles } from '../../farm/users/home-findings.ts';
-import { printable, table } from '../text.ts';
+import { table } from '../text.ts';
 
 export const jsonOption = ['--json', 'output as JSON'] as const;
 

@@ -1,5 +1,6 @@
 // farm user classes, teach and undo-year.
 import { Command } from 'commander';
+import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
 import { classKey } from '../../farm/config/users/classes.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
@@ -10,7 +11,7 @@ import { classNamed } from '../../farm/users/teaching.ts';
 import { undoYear } from '../../farm/users/undo-year.ts';
 import { dryRunOption, printConfigDiff } from '../dry-run.ts';
 import { farmDirectory } from '../options.ts';
-import { printable, table } from '../text.ts';
+import { table } from '../text.ts';
 import type { ChangeOptions } from './user-change.ts';
 import { jsonOption, printJson, printNotice, today, userJson, usersNamed } from './user-output.ts';
 

@@ -1,5 +1,5 @@
 // The TLS PSK identity (RFC 8446 4.2.11), which names both nodes of a connection. It is sent in cleartext.
-import { createHmac } from 'node:crypto';
+import { hmac } from '../../base/secrets.ts';
 import { linkKey } from '../key.ts';
 import { maxNodeId } from '../map/map.ts';
 
@@ -28,7 +28,7 @@ export function parseIdentity(text: string): LinkIdentity | undefined {
 
 /** Returns an identifier that reveals nothing about the key. */
 export function keyName(farmKey: Buffer): string {
-  return createHmac('sha256', linkKey(farmKey)).update('name').digest('hex').slice(0, 16);
+  return hmac(linkKey(farmKey), 'name').toString('hex').slice(0, 16);
 }
 
 /**

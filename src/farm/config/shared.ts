@@ -1,5 +1,6 @@
 // Validates shared paths (directories common to several nodes) and assigns their file handle owners.
 import { createHash } from 'node:crypto';
+import { isWithin } from '../../base/files/paths.ts';
 import type { ValidationIssue } from '../../base/validation-errors.ts';
 import { checkpointsPath } from '../../cluster/messages/server/jobs.ts';
 import { type Access, overflowId } from '../../nfs/access.ts';
@@ -62,16 +63,12 @@ export function sharedPathProblem(path: string): string | undefined {
   }
   if (path.length > pathMax || names.some((name) => name.length > nameMax))
     return `expected at most ${pathMax} characters, ${nameMax} between two /`;
-  if (isWithin(exempt, path)) return undefined;
+  if (isWithin(path, exempt)) return undefined;
   for (const [other, why] of Object.entries(unshareablePaths)) {
-    if (isWithin(other, path)) return `${path} cannot be shared: ${why}`;
-    if (isWithin(path, other)) return `${path} cannot be shared: ${other} is in it, and ${why}`;
+    if (isWithin(path, other)) return `${path} cannot be shared: ${why}`;
+    if (isWithin(other, path)) return `${path} cannot be shared: ${other} is in it, and ${why}`;
   }
   return undefined;
-}
-
-function isWithin(outer: string, inner: string): boolean {
-  return inner === outer || inner.startsWith(`${outer}/`);
 }
 
 /** The lowest file handle owner for shared trees. Private trees use 16-bit node ids. */
@@ -109,7 +106,7 @@ export function findShared(
     .split('/')
     .filter((name) => name !== '' && name !== '.')
     .join('/')}`;
-  const found = shared.find((each) => isWithin(each.path, normal));
+  const found = shared.find((each) => isWithin(normal, each.path));
   return found === undefined ? undefined : { shared: found, within: normal.slice(found.path.length + 1) };
 }
 
@@ -124,10 +121,10 @@ export function sharedPathErrors(
     for (const [index, { path }] of shared.entries()) {
       const addError = (message: string) => errors.push({ path: ['profiles', profile, 'shared', index], message });
       const nested = seen.find(
-        (other) => other.path !== path && (isWithin(other.path, path) || isWithin(path, other.path)),
+        (other) => other.path !== path && (isWithin(path, other.path) || isWithin(other.path, path)),
       );
       const owner = owners.get(sharedOwner(path)) ?? path;
-      if (isWithin(path, checkpointsPath) || isWithin(checkpointsPath, path)) {
+      if (isWithin(checkpointsPath, path) || isWithin(path, checkpointsPath)) {
         addError(`${path} cannot be shared: ${checkpointsPath} is the farm's own, for checkpoints of jobs`);
       } else if (seen.some((other) => other.profile === profile && other.path === path))
         addError(`${path} is here twice`);

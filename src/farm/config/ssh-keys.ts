@@ -1,5 +1,6 @@
 // Generates SSH host keys and validates user keys: OpenSSH's PROTOCOL.key, RFC 4253 6.6, RFC 8709.
-import { createHmac, createPrivateKey, createPublicKey } from 'node:crypto';
+import { createPrivateKey, createPublicKey } from 'node:crypto';
+import { hmac } from '../../base/secrets.ts';
 
 export interface HostKey {
   /** The text of /etc/ssh/ssh_host_ed25519_key, without the last line break. */
@@ -18,7 +19,7 @@ const lineLength = 70;
 
 /** Derives a host key seed from the farm secret, one-way. Keyed by node name, like known_hosts. */
 export function hostKeySeed(secret: Buffer, node: string): Buffer {
-  return createHmac('sha256', secret).update(`ssh host key\0${node}`).digest();
+  return hmac(secret, `ssh host key\0${node}`);
 }
 
 /** Derives the 32-byte Ed25519 public key from a seed. */
@@ -34,7 +35,7 @@ export function hostKeyText(seed: Buffer, point: Buffer): HostKey {
   for (const at of points) file.set(point, at);
   file.set(seed, seedAt);
   // Two equal check integers verify decryption; without a cipher they need not be random.
-  const check = createHmac('sha256', seed).update('check').digest();
+  const check = hmac(seed, 'check');
   for (const at of [secretAt, secretAt + 4]) file.set(check.subarray(0, 4), at);
   const text = file.toString('base64');
   let lines = '';

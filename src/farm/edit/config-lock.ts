@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { listDirectory } from '../../base/list-directory.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import { processStartTime } from '../../base/process-start.ts';
 
 /** Longer than any edit of a large farm. */

@@ -1,22 +1,8 @@
 // Edits farm.yaml atomically under a lock, validating first and preserving concurrent manual edits.
-import {
-  closeSync,
-  existsSync,
-  fchmodSync,
-  fchownSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  type Stats,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, join } from 'node:path';
-import { FarmError, systemCode } from '../../base/errors.ts';
-import { syncDirectory } from '../../base/journal/journal.ts';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { FarmError } from '../../base/errors.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import { decodeLossless, encodeLossless } from '../../base/lossless-text.ts';
 import { parseFarm } from '../config/config.ts';
 import { configFile } from '../config/directory.ts';
@@ -57,37 +43,4 @@ export async function editConfig(
     throw new FarmError('config.busy', `${path} keeps changing`, 'another process is editing it; try again');
   };
   return dryRun ? change() : underLock(`${path}.lock`, change);
-}
-
-/** Replaces a file atomically, preserving owner, mode and symlinks to it. A new file gets `mode`. */
-export function replaceFile(path: string, content: string | Buffer, mode = 0o666): void {
-  const target = existsSync(path) ? realpathSync(path) : path;
-  const before = statSync(target, { throwIfNoEntry: false });
-  const tempPath = `${target}.new`;
-  try {
-    const fd = openSync(tempPath, 'w', before === undefined ? mode : 0o600);
-    try {
-      if (before !== undefined) copyOwnerAndMode(fd, before);
-      // writeSync would not fail on a short write.
-      writeFileSync(fd, content);
-      fsyncSync(fd);
-    } finally {
-      closeSync(fd);
-    }
-    renameSync(tempPath, target);
-  } catch (error) {
-    rmSync(tempPath, { force: true });
-    throw error;
-  }
-  syncDirectory(dirname(target));
-}
-
-function copyOwnerAndMode(fd: number, { uid, gid, mode }: Stats): void {
-  try {
-    fchownSync(fd, uid, gid);
-  } catch (error) {
-    // A user with only group access cannot chown, and becomes the owner.
-    if (systemCode(error) !== 'EPERM') throw error;
-  }
-  fchmodSync(fd, mode & 0o777);
 }

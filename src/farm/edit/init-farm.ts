@@ -13,11 +13,11 @@ import {
   prefixMask,
 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
-import { makeDirectory } from '../../base/make-directory.ts';
+import { makeDirectory } from '../../base/files/make-directory.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import { parseFarm } from '../config/config.ts';
 import { configFile, imagesDirectory, overlayDirectory, stateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
-import { replaceFile } from './edit-config.ts';
 import { makeKey } from './key-file.ts';
 import { newLoginKey } from './login-key.ts';
 import { yamlScalarText } from './nodes-text.ts';

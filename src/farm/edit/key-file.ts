@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { runAsServerHint } from './control-client.ts';
-import { replaceFile } from './edit-config.ts';
 
 /** The text of the file: 32 bytes in hex. */
 const keyPattern = /^[0-9a-f]{64}$/;

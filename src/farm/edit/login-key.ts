@@ -2,9 +2,9 @@
 // in farm.yaml.
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { hostKeyText, publicPoint } from '../config/ssh-keys.ts';
-import { replaceFile } from './edit-config.ts';
 
 export function loginKeyFile(directory: string): string {
   return join(stateDirectory(directory), 'ssh-key');

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import {
   imageNamePattern,
   isPackageName,
@@ -12,7 +13,6 @@ import {
   recipeNames,
 } from '../../image/recipe.ts';
 import { configFile } from '../config/directory.ts';
-import { replaceFile } from '../edit/edit-config.ts';
 
 /** Resolves a name to a user recipe's path. Built-in names and anything else are returned unchanged. */
 export function recipeIn(directory: string, word: string): string {

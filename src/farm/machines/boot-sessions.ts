@@ -1,11 +1,12 @@
 // Verifies nodes' signed reports, and tracks which nodes have sent one since booting. Persisted in state/boot-sessions.
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import { Journal } from '../../base/journal/journal.ts';
 import type { Log } from '../../base/log.ts';
+import { hmac, isSameSecret } from '../../base/secrets.ts';
 import { signReport } from '../../cluster/messages/server/signature.ts';
 import { stateDirectory } from '../config/directory.ts';
 import type { Node } from '../config/farm.ts';
@@ -117,7 +118,7 @@ export class BootSessions {
 
   /** Verifies an agent's report and consumes its nonce. */
   verifyReport(node: Node, nonce: string, signature: string, body: Buffer): Verdict {
-    const matches = (key: Buffer): boolean => isEqual(signReport(key, nonce, body), signature);
+    const matches = (key: Buffer): boolean => isSameSecret(signReport(key, nonce, body), signature);
     const ownKey = keyOfNode(this.live.key, this.live.published.farm, node);
     if (!matches(ownKey) && !this.overlayKeys.of(node).some(matches)) return 'invalid';
     if (nonce !== this.nonce(node)) return 'stale';
@@ -133,8 +134,7 @@ export class BootSessions {
     const field = (name: string): string => query.get(name) ?? '';
     if (session?.boot === undefined) return 'invalid';
     const message = ['uptime', 'stage', 'detail'].map(field).join('&');
-    if (!isEqual(createHmac('sha256', session.boot.key).update(message).digest('hex'), field('signature')))
-      return 'invalid';
+    if (!isSameSecret(hmac(session.boot.key, message).toString('hex'), field('signature'))) return 'invalid';
     const uptime = Number(field('uptime'));
     if (!Number.isFinite(uptime) || uptime <= session.boot.uptime) return 'stale';
     this.signedAt.set(node.name, this.clock.now());
@@ -168,9 +168,4 @@ export class BootSessions {
   private logFailure(error: unknown): void {
     this.log('error', 'node.session-lost', { error: errorMessage(error) });
   }
-}
-
-function isEqual(expected: string, given: string): boolean {
-  const [left, right] = [Buffer.from(expected), Buffer.from(given)];
-  return left.length === right.length && timingSafeEqual(left, right);
 }

@@ -24,7 +24,7 @@ import {
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { makeDirectory } from '../../base/make-directory.ts';
+import { makeDirectory } from '../../base/files/make-directory.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 
 /** Name of the manifest, which has a line for each written file: mode, SHA-256 of the content or link, and path. */

@@ -1,6 +1,6 @@
 // Builds the overlay template context. See docs/reference/templates.md.
-import { createHmac } from 'node:crypto';
 import { type Ipv4, ipv4FromNumber, type Mac } from '../../base/addresses.ts';
+import { hmac } from '../../base/secrets.ts';
 import { tunnelAddress } from '../../cluster/tunnel.ts';
 import type { RenderContext } from '../../overlay/render.ts';
 import type { UserAccount } from '../config/accounts.ts';
@@ -153,15 +153,14 @@ export function ntpServers(options: readonly (readonly FarmOption[])[]): readonl
 
 /** Derives machine-id(5) from the MAC address or name. It differs between farms and does not reveal the hardware. */
 function machineId(key: Buffer, node: Node): string {
-  return createHmac('sha256', key)
-    .update(`machine-id\0${node.mac ?? node.name}`)
-    .digest('hex')
+  return hmac(key, `machine-id\0${node.mac ?? node.name}`)
+    .toString('hex')
     .slice(0, 32);
 }
 
 /** Returns the secret that all nodes share. It is derived, so that no node has the key of the server's file handles. */
 function agentKey(key: Buffer): Buffer {
-  return createHmac('sha256', key).update('agent').digest();
+  return hmac(key, 'agent');
 }
 
 /** Returns the nodes' signing key as they read it from /etc/farm/key. */
@@ -172,10 +171,10 @@ export function nodesKey(key: Buffer): Buffer {
 /** Returns what a node reads from /etc/farm/key. In a sealed farm, no other node has it. */
 export function keyOfNode(key: Buffer, { sealed }: Pick<Farm, 'sealed'>, { name }: Pick<Node, 'name'>): Buffer {
   if (!sealed) return nodesKey(key);
-  return Buffer.from(createHmac('sha256', key).update(`agent\0${name}`).digest('hex'), 'latin1');
+  return Buffer.from(hmac(key, `agent\0${name}`).toString('hex'), 'latin1');
 }
 
 /** Returns the munge key that authenticates Slurm messages. */
 export function mungeKey(key: Buffer): string {
-  return createHmac('sha256', key).update('munge').digest('hex');
+  return hmac(key, 'munge').toString('hex');
 }

@@ -3,8 +3,8 @@
 import { chownSync, constants, copyFileSync, linkSync, lstatSync, readdirSync, rmSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
-import { listDirectory } from '../../base/list-directory.ts';
-import { makeOwnedDirectory } from '../../base/owner.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
+import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import { backupHolder, heldDirectory, stateDirectory } from '../config/directory.ts';
 import { lockHolder } from '../edit/config-lock.ts';
 

@@ -1,7 +1,7 @@
 // Derives the key of NFS file handles from the farm's secret.
-import { createHmac } from 'node:crypto';
+import { hmac } from '../../base/secrets.ts';
 
 /** Returns the key that signs NFS file handles. */
 export function handleKey(key: Buffer): Buffer {
-  return createHmac('sha256', key).update('nfs handles').digest();
+  return hmac(key, 'nfs handles');
 }

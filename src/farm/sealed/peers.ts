@@ -1,5 +1,6 @@
 // Derives the pair keys and lists the logins that a sealed node gets for its peers. Pure. See docs/decisions/pair-keys.md.
-import { createHash, createHmac } from 'node:crypto';
+import { createHash } from 'node:crypto';
+import { hmac } from '../../base/secrets.ts';
 import type { Login, PairKeysReply } from '../../cluster/messages/server/peers.ts';
 import type { Farm } from '../config/farm.ts';
 
@@ -19,9 +20,7 @@ export function pairKeysOf(secret: Buffer, own: Boot, boots: readonly Boot[], kn
 
 function pairKey(secret: Buffer, one: Boot, other: Boot): string {
   const pair = one.id < other.id ? [one, other] : [other, one];
-  return createHmac('sha256', secret)
-    .update(['pair', ...pair.map(bootText)].join('\0'))
-    .digest('hex');
+  return hmac(secret, ['pair', ...pair.map(bootText)].join('\0')).toString('hex');
 }
 
 const bootText = ({ id, key }: Boot): string => `${id} ${key}`;

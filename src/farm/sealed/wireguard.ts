@@ -1,11 +1,12 @@
 // The server's WireGuard interface, with its route and the filter that keeps other interfaces from its address.
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createHash, createHmac, createPrivateKey, createPublicKey } from 'node:crypto';
+import { createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import { isInstalled, ProgramError, run } from '../../base/processes.ts';
+import { hmac } from '../../base/secrets.ts';
 import { tunnelAddress, tunnelPort } from '../../cluster/tunnel.ts';
 import { cidrText, type Network } from '../config/farm.ts';
 
@@ -50,7 +51,7 @@ export class WireGuardInterface {
     // wireguard-go's sockets are named after the interface, and are shared by all network namespaces.
     this.name = `farm-${createHash('sha256').update(farmDirectory).digest('hex').slice(0, 8)}`;
     this.socketPath = `/run/wireguard/${this.name}.sock`;
-    this.privateKey = createHmac('sha256', farmKey).update('wireguard').digest();
+    this.privateKey = hmac(farmKey, 'wireguard');
     const key = createPrivateKey({ key: Buffer.concat([pkcs8Header, this.privateKey]), format: 'der', type: 'pkcs8' });
     this.publicKey = createPublicKey(key).export({ format: 'der', type: 'spki' }).subarray(-32).toString('hex');
   }

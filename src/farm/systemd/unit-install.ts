@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
-import { makeDirectory } from '../../base/make-directory.ts';
+import { makeDirectory } from '../../base/files/make-directory.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import { isServed } from '../edit/control-client.ts';
-import { replaceFile } from '../edit/edit-config.ts';
 import type { UnitFile } from './socket-units.ts';
 import { escapeSpecifiers } from './unit.ts';
 

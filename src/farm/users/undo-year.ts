@@ -3,11 +3,12 @@ import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { FarmError, unlessGone } from '../../base/errors.ts';
+import { replaceFile } from '../../base/files/replace-file.ts';
 import type { UserAccount } from '../config/accounts.ts';
 import { parseFarm } from '../config/config.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { setGids } from '../edit/classes-text.ts';
-import { type EditedConfig, editConfig, replaceFile } from '../edit/edit-config.ts';
+import { type EditedConfig, editConfig } from '../edit/edit-config.ts';
 import { changeUsers, type UserChange } from '../edit/users-text.ts';
 import type { UsersPlan } from './plan-users.ts';
 

@@ -3,7 +3,7 @@
 import { createHash, type KeyObject } from 'node:crypto';
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { makeWorldReadable } from '../../base/owner.ts';
+import { makeWorldReadable } from '../../base/files/owner.ts';
 import { writeBootPack } from '../boot/boot-pack.ts';
 import { partsFile, partsIndexFile, splitInitramfs } from '../boot/initramfs-parts.ts';
 import { loaderContents } from '../boot/loader-packages.ts';

@@ -3,7 +3,7 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../base/errors.ts';
-import { makeWorldReadable } from '../../base/owner.ts';
+import { makeWorldReadable } from '../../base/files/owner.ts';
 import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import buildSnapshot from '../../helpers/agent-snapshot.sh' with { type: 'text' };

@@ -2,7 +2,7 @@
 import { linkSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
-import { chownToDirectoryOwner } from '../../base/owner.ts';
+import { chownToDirectoryOwner } from '../../base/files/owner.ts';
 
 /** Not a valid image name, so it can share the images directory. */
 export const blobStoreName = '.blobs';

@@ -1,6 +1,6 @@
 // A ticket shows that a node has just been given a user's password, and lets it set another. It is signed together with
 // the password's hash, so any change of the password ends it.
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { hmac, isSameSecret } from '../../base/secrets.ts';
 
 /** Less than templates/root/usr/lib/farm/report-logouts holds a login that waits for a new password. */
 const lifetimeMs = 600_000;
@@ -17,11 +17,10 @@ export function makeTicket(key: Buffer, subject: TicketSubject, now: number): st
 
 export function isValidTicket(key: Buffer, subject: TicketSubject, now: number, ticket: string): boolean {
   const expires = Number.parseInt(ticket, 10);
-  const [given, expected] = [Buffer.from(ticket), Buffer.from(signed(key, subject, expires))];
-  return expires > now && given.length === expected.length && timingSafeEqual(given, expected);
+  return expires > now && isSameSecret(ticket, signed(key, subject, expires));
 }
 
 function signed(key: Buffer, { node, user, hash }: TicketSubject, expires: number): string {
   const text = ['password-ticket', node, user, hash, expires].join('\0');
-  return `${expires}.${createHmac('sha256', key).update(text).digest('hex')}`;
+  return `${expires}.${hmac(key, text).toString('hex')}`;
 }

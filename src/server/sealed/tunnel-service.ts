@@ -1,8 +1,9 @@
 // Admits nodes to the tunnels of a sealed farm. These are the only requests that a node sends outside its tunnel.
-import { createHash, createHmac, randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { hmac } from '../../base/secrets.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import type { Node } from '../../farm/config/farm.ts';
@@ -151,7 +152,7 @@ export class TunnelService {
   /** Depends on the current key, so a quote is good for one boot. Nobody can spoil a nonce by asking for another. */
   private nonce({ name }: Node, at: number): string {
     const input = `${name} ${this.seal.keyOf(name)} ${Math.floor(at / periodMs)}`;
-    return createHmac('sha256', this.nonceKey).update(input).digest('hex');
+    return hmac(this.nonceKey, input).toString('hex');
   }
 
   /** A refused machine retries, so each reason is logged once. */

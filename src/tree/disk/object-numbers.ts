@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { systemCode } from '../../base/errors.ts';
+import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import type { Journal } from '../../base/journal/journal.ts';
-import { makeOwnedDirectory } from '../../base/owner.ts';
 import type { Steps } from '../../base/steps.ts';
 import { openingCheckedJournal, readCheckedJournal } from '../checked-journal.ts';
 import { type Kind, type ObjectId, TreeError } from '../tree.ts';

@@ -10,7 +10,7 @@ import {
   readDeputyStatus,
   readGuestStatus,
   readState,
-  replaceFile,
+  writeState,
 } from '../../../src/agent/jobs/adoption/state-files.ts';
 import { statOf } from '../../../src/agent/jobs/criu/processes.ts';
 
@@ -81,7 +81,7 @@ export class Mover {
       Number(mayMirror),
       ...this.delegation,
     ];
-    replaceFile(this.directory, 'request', request.join(' '));
+    writeState(this.directory, 'request', request.join(' '));
     const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
     while (isWaiting() && this.home?.kill('SIGURG')) await delay(5);
     if (isWaiting())

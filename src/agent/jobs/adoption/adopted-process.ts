@@ -20,7 +20,7 @@ import { isRunning, type ProcessId, signalProcess, startDeputyProgram } from './
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import { blockersOf, isGraphical, isWrittenByOthers, sealedBlockersOf } from './refusals.ts';
-import { type AdoptionRecord, type DeputyStatus, readDeputyStatus, readState, replaceFile } from './state-files.ts';
+import { type AdoptionRecord, type DeputyStatus, readDeputyStatus, readState, writeState } from './state-files.ts';
 
 const pollIntervalMs = 25;
 /** A return waits for calls that cannot be interrupted, as on a file server that is down. */
@@ -190,7 +190,7 @@ export class AdoptedProcess {
     stay: Pick<AdoptionRecord, 'attempt' | 'node'>,
     uid: number,
   ): Promise<void> {
-    replaceFile(this.directory, 'request', request);
+    writeState(this.directory, 'request', request);
     const { pid, start, deputy: follower } = this.record;
     // A deputy that follows the process at home takes the request, unless it is just exiting.
     const isWaiting = (): boolean => existsSync(join(this.directory, 'request'));
@@ -241,6 +241,6 @@ export class AdoptedProcess {
 
   private save(changes: Partial<AdoptionRecord>): void {
     this.record = { ...this.record, ...changes };
-    replaceFile(this.directory, 'record', JSON.stringify(this.record));
+    writeState(this.directory, 'record', JSON.stringify(this.record));
   }
 }

@@ -33,7 +33,7 @@ import {
   readGuestRecord,
   readGuestStatus,
   readState,
-  replaceFile,
+  writeState,
 } from './state-files.ts';
 
 /** Weight of the latest second in a guest's demand and traffic. */
@@ -224,7 +224,7 @@ export class Guests {
     }
     const { child, id: deputy } = started;
     const guest = this.add({ name, offer, identity, deputy });
-    replaceFile(directory, 'record', JSON.stringify({ name, offer, identity, deputy }));
+    writeState(directory, 'record', JSON.stringify({ name, offer, identity, deputy }));
     child.once('exit', () => this.remove(guest));
     this.options.onChange();
     return await exchangeKeyForPort(child, key);

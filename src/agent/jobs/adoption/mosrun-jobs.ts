@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { numbersIn, readTextOrEmpty, statOf } from '../criu/processes.ts';
 import { isRunning } from './deputy-program.ts';
 import { ancestorsOf } from './plain-process.ts';
-import { findRecords, type MosrunJob, readMosrunJob, replaceFile } from './state-files.ts';
+import { findRecords, type MosrunJob, readMosrunJob, writeState } from './state-files.ts';
 
 /** Users can open the file that is theirs, but list nothing. */
 const directoryMode = 0o711;
@@ -75,7 +75,7 @@ export class MosrunJobs {
 
   private save(job: MosrunJob): void {
     this.jobs.set(job.pid, job);
-    replaceFile(this.directoryOf(job.pid), 'record', JSON.stringify(job));
+    writeState(this.directoryOf(job.pid), 'record', JSON.stringify(job));
   }
 
   private directoryOf(pid: number): string {

@@ -1,7 +1,8 @@
 // The files in /run that describe jobs and stays. The agent writes `record`, for the next agent, and farm-deputy `status`.
-import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { flag, integer, nonNegative, readJson, text } from '../../../base/fields.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { maxNodeId } from '../../../cluster/map/map.ts';
 import { readGuestIdentity } from '../../../cluster/messages/adoption.ts';
 import { readJobOffer } from '../../../cluster/messages/moves.ts';
@@ -93,10 +94,9 @@ export function readState<State>(directory: string, name: string, read: (value: 
   return json === '' ? undefined : readJson(json, read);
 }
 
-export function replaceFile(directory: string, name: string, contents: string): void {
+export function writeState(directory: string, name: string, contents: string): void {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  writeFileSync(join(directory, `${name}.next`), contents, { mode: 0o600 });
-  renameSync(join(directory, `${name}.next`), join(directory, name));
+  replaceFileUnsynced(join(directory, name), contents);
 }
 
 /** Returns the records that an earlier agent has left in the subdirectories of `directory`. */

@@ -2,10 +2,11 @@
 
 import { join } from 'node:path';
 import { flag, integer, nonNegative, text } from '../../../base/fields.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { readSpec } from '../../../cluster/messages/job-spec.ts';
 import { rootAddress } from '../../../cluster/messages/locks.ts';
 import { enumOf, inner, integerIn, objectSchema, optional } from '../../../cluster/messages/schema.ts';
-import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
+import { readJsonIfExists } from '../job/state-file.ts';
 import type { JobSlot } from './job-resources.ts';
 
 const dumpMetadataFields = {
@@ -51,7 +52,7 @@ export function writeRecord(
   stage: JobRecord['stage'],
   to?: number,
 ): void {
-  replaceFile(
+  replaceFileUnsynced(
     join(directory, recordName),
     JSON.stringify({ stage, spec, pid, holder, pipes, cpuTime, to } satisfies JobRecord),
   );

@@ -19,9 +19,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, systemCode } from '../../../base/errors.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import type { Log } from '../../../base/log.ts';
 import { statOf } from '../criu/processes.ts';
-import { replaceFile } from '../job/state-file.ts';
 
 /** inotify does not report every change to a deputy. */
 const pollIntervalMs = 1000;
@@ -90,7 +90,7 @@ export function watchDeputies(
 /** Writes the file `agent`, and returns a function that removes it. */
 export function announceAgent(directory: string): () => void {
   const file = join(directory, 'agent');
-  replaceFile(file, `${process.pid} ${statOf('self')?.start}\n`, 0o644);
+  replaceFileUnsynced(file, `${process.pid} ${statOf('self')?.start}\n`, 0o644);
   return () => rmSync(file, { force: true });
 }
 

@@ -5,6 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { fields, integer, readJson, text } from '../../../base/fields.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { isJobId } from '../../../cluster/job-id.ts';
 import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
@@ -18,7 +19,7 @@ import type { CheckpointSummary } from '../../../cluster/messages/server/jobs.ts
 import { readCheckpointSummary, readJobState } from '../../../cluster/messages/server/jobs.ts';
 import type { HomeStreamsState } from '../job/saved-streams.ts';
 import { readHomeStreams } from '../job/saved-streams.ts';
-import { consumeHandoverFile, replaceFile, saveHandoverFile } from '../job/state-file.ts';
+import { consumeHandoverFile, saveHandoverFile } from '../job/state-file.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import type { MigrationRequest } from './requests.ts';
 import { isOfSameProcess } from './specification.ts';
@@ -85,7 +86,7 @@ export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, direc
     const { spec, options, node, moves, state, began, since, checkpoint } = Object.assign(job, changes);
     if (changes.node !== undefined) markSeen(job);
     if (jobs.get(spec.id) === job)
-      replaceFile(
+      replaceFileUnsynced(
         join(directory, spec.id),
         JSON.stringify({ spec, options, node, moves, state, began, since, checkpoint }),
       );
@@ -143,7 +144,7 @@ export function openHomeTable({ now, log }: Pick<ThisNode, 'now' | 'log'>, direc
       }
       exits.set(id, last);
       try {
-        replaceFile(join(directory, id), JSON.stringify(last));
+        replaceFileUnsynced(join(directory, id), JSON.stringify(last));
       } catch (error) {
         // The old record remains, so the next agent treats the job as lost rather than rerunning it.
         log('warn', 'job.unkept', { job: id, reason: errorMessage(error) });

@@ -4,8 +4,8 @@
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { statOf } from '../criu/processes.ts';
-import { replaceFile } from '../job/state-file.ts';
 
 const defaultFile = '/run/farm-agent/no-jobs';
 
@@ -22,7 +22,7 @@ export function writeNoJobsReason(error: unknown, file = defaultFile): void {
   const reason = errorMessage(error).replaceAll(/\s*\n\s*/g, ' ');
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
-    replaceFile(
+    replaceFileUnsynced(
       file,
       `${process.pid} ${statOf('self')?.start}\n${reason}\n${hint ?? 'journalctl -u farm-agent says more'}\n`,
       0o644,

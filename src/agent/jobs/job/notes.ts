@@ -3,6 +3,7 @@
 
 import { join } from 'node:path';
 import { systemCode } from '../../../base/errors.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import {
   type JobMetadata,
   readJobMetadata,
@@ -10,7 +11,7 @@ import {
   type StreamPositions,
 } from '../../../cluster/messages/job-metadata.ts';
 import { readSavedStreams, type SavedStreams } from './saved-streams.ts';
-import { consumeHandoverFile, ifParsable, readJsonIfExists, replaceFile, saveHandoverFile } from './state-file.ts';
+import { consumeHandoverFile, ifParsable, readJsonIfExists, saveHandoverFile } from './state-file.ts';
 
 const saveIntervalMs = 1000;
 
@@ -66,7 +67,7 @@ export function jobNotes(directory: string): JobNotes {
 
 function write(path: string, value: object): void {
   try {
-    replaceFile(path, JSON.stringify(value));
+    replaceFileUnsynced(path, JSON.stringify(value));
   } catch (error) {
     // The job has exited, or the tmpfs is full; the next agent then relies on older data and the home node.
     if (!['ENOENT', 'ENOSPC'].includes(systemCode(error) ?? '')) throw error;

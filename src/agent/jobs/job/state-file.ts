@@ -1,20 +1,10 @@
 // Persists values on a tmpfs for this node's next agent.
 
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { deserialize, serialize } from 'node:v8';
 import { unlessGone, WireError } from '../../../base/errors.ts';
 import { fields, readJson } from '../../../base/fields.ts';
-
-/** Writes a file atomically. Throws system errors. */
-export function replaceFile(path: string, content: string | Buffer, mode = 0o600): void {
-  try {
-    writeFileSync(`${path}.new`, content, { mode });
-    renameSync(`${path}.new`, path);
-  } catch (error) {
-    rmSync(`${path}.new`, { force: true }); // free the space for later writes
-    throw error;
-  }
-}
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 
 /** Parses a JSON file with `read`. Throws system errors or `WireError` `shape`. */
 export function readJsonIfExists<Value>(path: string, read: (value: unknown) => Value): Value | undefined {
@@ -26,7 +16,7 @@ const format = 1;
 
 /** Saves a value, which may contain buffers, at clean shutdown. Throws system errors. */
 export function saveHandoverFile(path: string, value: object): void {
-  replaceFile(path, serialize({ format, value }));
+  replaceFileUnsynced(path, serialize({ format, value }));
 }
 
 /**

@@ -4,6 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import type { Log } from '../../../base/log.ts';
 import {
   type LockHandover,
@@ -14,7 +15,7 @@ import {
 import { handleFileId } from '../../../nfs/handles.ts';
 import { extentOf, type Range, rangeOf, rangesWithin } from '../../../nlm/byte-ranges.ts';
 import type { LocatedFile } from '../../mfs/local-exports.ts';
-import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
+import { readJsonIfExists } from '../job/state-file.ts';
 import {
   applyLockRequest,
   conflictIn,
@@ -106,7 +107,7 @@ export class HomeLocks {
   }
 
   private save(next: readonly LockedFile[]): void {
-    replaceFile(this.statePath, JSON.stringify(stringifyBigInts({ files: next })));
+    replaceFileUnsynced(this.statePath, JSON.stringify(stringifyBigInts({ files: next })));
     this.files = next;
   }
 

@@ -2,9 +2,10 @@
 
 import { join } from 'node:path';
 import { integer } from '../../../base/fields.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { maxLocksPerHome } from '../../../cluster/messages/locks.ts';
 import { anything, inner, listOf, objectSchema } from '../../../cluster/messages/schema.ts';
-import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
+import { readJsonIfExists } from '../job/state-file.ts';
 import { createKeyedQueue } from './queues.ts';
 
 const readPendingUnlocks = objectSchema({
@@ -25,7 +26,7 @@ export function openPendingUnlocks(directory: string): PendingUnlocks {
   let owed = readJsonIfExists(file, readPendingUnlocks)?.owed ?? [];
   const record = (next: typeof owed): void => {
     owed = next.slice(-maxLocksPerHome);
-    replaceFile(file, JSON.stringify({ owed }));
+    replaceFileUnsynced(file, JSON.stringify({ owed }));
   };
   return {
     add: (home, question) => record([...owed, { home, question }]),

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { Ipv4 } from '../../../base/addresses.ts';
 import { errorMessage } from '../../../base/errors.ts';
 import { integer } from '../../../base/fields.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import type { Log } from '../../../base/log.ts';
 import { objectSchema } from '../../../cluster/messages/schema.ts';
 import { writeTestArguments } from '../../../nlm/arguments.ts';
@@ -20,7 +21,7 @@ import { readString } from '../../../rpc/xdr.ts';
 import { rootOptions } from '../../mfs/mount-options.ts';
 import { rootsPath } from '../../mfs/node-relay.ts';
 import type { MfsService } from '../../mfs/server.ts';
-import { readJsonIfExists, replaceFile } from '../job/state-file.ts';
+import { readJsonIfExists } from '../job/state-file.ts';
 import { lockManager, type ManagerOptions } from './lock-manager.ts';
 import { hasNetwork, mountIn, openSockets, type Sockets } from './private-network.ts';
 
@@ -47,7 +48,7 @@ export async function startRootsServer({ directory, nfs, wake, ...options }: Roo
     ...nfs.programs,
     manager.program,
     statusMonitor,
-    portMapper((port) => replaceFile(portFile, JSON.stringify({ port }))),
+    portMapper((port) => replaceFileUnsynced(portFile, JSON.stringify({ port }))),
   ];
   const acceptor = openAcceptor({ ...nfs, name: 'roots', programs, log });
 

@@ -1,9 +1,9 @@
 // `farm ctl` commands and their results, both signed with the farm key. Commands travel in the response to a node's
 // report; results return by POST. Each command carries the node id, agent incarnation and an increasing number that is
 // accepted once, which prevents replays without synchronized clocks.
-import { createHmac, timingSafeEqual } from 'node:crypto';
 import { WireError } from '../../../base/errors.ts';
 import { fields, integer, list, malformed, readJson, text, texts } from '../../../base/fields.ts';
+import { hmac, isSameSecret } from '../../../base/secrets.ts';
 import { maxNodeId } from '../../map/map.ts';
 
 /** HTTP endpoint for results. */
@@ -157,11 +157,11 @@ function signJson(purpose: string, value: unknown, key: Buffer): string {
 function verifySigned(purpose: string, signedText: string, keys: readonly Buffer[]): string {
   const [, hex = '', json = ''] = /^([0-9a-f]{64}) ([\s\S]*)$/.exec(signedText) ?? [];
   const given = Buffer.from(hex, 'hex');
-  const isValid = given.length === 32 && keys.some((key) => timingSafeEqual(signature(purpose, json, key), given));
+  const isValid = keys.some((key) => isSameSecret(signature(purpose, json, key), given));
   if (!isValid) throw new WireError('order.signature', 0, 'not signed with the key of this farm');
   return json;
 }
 
 function signature(purpose: string, json: string, key: Buffer): Buffer {
-  return createHmac('sha256', key).update(`${purpose}\0${json}`).digest();
+  return hmac(key, `${purpose}\0${json}`);
 }

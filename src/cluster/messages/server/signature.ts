@@ -1,5 +1,5 @@
 // Signatures of an agent's reports. Each covers a nonce that the server accepts once, so a report cannot be replayed.
-import { createHmac } from 'node:crypto';
+import { hmac } from '../../../base/secrets.ts';
 import { reportKey } from '../../key.ts';
 
 /** Request header with the signature, in hex. */
@@ -12,5 +12,5 @@ export const nonceHeader = 'x-farm-nonce';
 export const staleNonceStatus = 428;
 
 export function signReport(clusterKey: Buffer, nonce: string, body: Buffer): string {
-  return createHmac('sha256', reportKey(clusterKey)).update(`${nonce}\n`).update(body).digest('hex');
+  return hmac(reportKey(clusterKey), `${nonce}\n`, body).toString('hex');
 }

@@ -1,6 +1,6 @@
 // How an agent learns that a standby has taken over from a copy that is older than the node's boot. The call goes
 // outside the tunnel of a sealed farm, whose key the copy lacks.
-import { createHmac } from 'node:crypto';
+import { hmac } from '../../../base/secrets.ts';
 import { takeOverKey } from '../../key.ts';
 
 /** Takes `nonce`, `uptime` and `agent` (its running time), both in seconds. Answers `continue`, or `reboot SIGNATURE...`. */
@@ -10,5 +10,5 @@ export const takeOverPath = '/take-over';
 export const standbyHeader = 'x-farm-standby';
 
 export function signReboot(clusterKey: Buffer, query: URLSearchParams): string {
-  return createHmac('sha256', takeOverKey(clusterKey)).update(query.toString()).digest('hex');
+  return hmac(takeOverKey(clusterKey), query.toString()).toString('hex');
 }

@@ -1,6 +1,6 @@
 // Lists a directory that may not exist.
 import { readdirSync } from 'node:fs';
-import { systemCode } from './errors.ts';
+import { systemCode } from '../errors.ts';
 
 /** Returns the names in a directory, or none if it does not exist. */
 export function listDirectory(directory: string): readonly string[] {

@@ -2,7 +2,8 @@
 import type { Stats } from 'node:fs';
 import { constants } from 'node:fs';
 import { type FileHandle, open, readlink, realpath } from 'node:fs/promises';
-import { FarmError, systemCode } from './errors.ts';
+import { FarmError, systemCode } from '../errors.ts';
+import { isBelow } from './paths.ts';
 
 const notFoundCodes: readonly (string | undefined)[] = ['ENOENT', 'ENOTDIR', 'ELOOP', 'ENAMETOOLONG', 'ENXIO'];
 
@@ -19,13 +20,13 @@ export async function openBelow(
   try {
     const root = await realpath(directory);
     const real = await realpath(`${root}/${path}`);
-    if (!isBelow(root, real)) return undefined; // check first: opening a device can have side effects
+    if (!isBelow(real, root)) return undefined; // check first: opening a device can have side effects
     // O_NONBLOCK: opening a FIFO must not wait for its writer.
     handle = await open(real, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW);
     const stats = await handle.stat();
     // A path component may have been swapped for a symlink since the check, so ask the kernel which file was opened
     // (proc(5)).
-    if (stats.isFile() && isBelow(root, await readlink(`/proc/self/fd/${handle.fd}`))) {
+    if (stats.isFile() && isBelow(await readlink(`/proc/self/fd/${handle.fd}`), root)) {
       const opened = { handle, stats };
       handle = undefined;
       return opened;
@@ -46,8 +47,4 @@ export async function openBelow(
   } finally {
     await handle?.close();
   }
-}
-
-function isBelow(root: string, path: string): boolean {
-  return path.startsWith(root === '/' ? root : `${root}/`);
 }

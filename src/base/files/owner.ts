@@ -1,7 +1,7 @@
 // Chowns files written by root to the farm directory's owner, so a server running as that user can read them.
 import { chmodSync, existsSync, lchownSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { systemCode } from './errors.ts';
+import { systemCode } from '../errors.ts';
 
 /** Does nothing unless running as root. */
 export function chownToDirectoryOwner(path: string, directory: string): void {

@@ -1,0 +1,62 @@
+// Replaces files atomically: readers see the old or the new content. Throws system errors.
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  fsyncSync,
+  openSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
+import { systemCode } from '../errors.ts';
+import { syncDirectory } from '../journal/journal.ts';
+
+/** Syncs to disk, and preserves owner, mode and symlinks to it. A new file gets `mode`. */
+export function replaceFile(path: string, content: string | Buffer, mode = 0o666): void {
+  const target = existsSync(path) ? realpathSync(path) : path;
+  const before = statSync(target, { throwIfNoEntry: false });
+  const tempPath = `${target}.new`;
+  try {
+    const fd = openSync(tempPath, 'w', before === undefined ? mode : 0o600);
+    try {
+      if (before !== undefined) copyOwnerAndMode(fd, before);
+      // writeSync would not fail on a short write.
+      writeFileSync(fd, content);
+      fsyncSync(fd);
+    } finally {
+      closeSync(fd);
+    }
+    renameSync(tempPath, target);
+  } catch (error) {
+    rmSync(tempPath, { force: true });
+    throw error;
+  }
+  syncDirectory(dirname(target));
+}
+
+function copyOwnerAndMode(fd: number, { uid, gid, mode }: Stats): void {
+  try {
+    fchownSync(fd, uid, gid);
+  } catch (error) {
+    // A user with only group access cannot chown, and becomes the owner.
+    if (systemCode(error) !== 'EPERM') throw error;
+  }
+  fchmodSync(fd, mode & 0o777);
+}
+
+/** For files that need not outlast a power cut, as on a tmpfs. The file always gets `mode`. */
+export function replaceFileUnsynced(path: string, content: string | Buffer, mode = 0o600): void {
+  try {
+    writeFileSync(`${path}.new`, content, { mode });
+    renameSync(`${path}.new`, path);
+  } catch (error) {
+    rmSync(`${path}.new`, { force: true }); // free the space for later writes
+    throw error;
+  }
+}
