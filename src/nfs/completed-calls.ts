@@ -74,24 +74,28 @@ export class CompletedCalls {
 
   /** Never throws: a full disk must not keep a node from deleting files. */
   record({ client, callKey }: Call): void {
-    if (callKey === undefined || this.file === undefined) return;
-    try {
-      writeSync(
-        this.file,
-        `${`${this.next} ${client} ${callKey}`.padEnd(lineBytes - 1)}\n`,
-        (this.next % ringLines) * lineBytes,
-        'latin1',
-      );
-      this.next += 1;
-      this.isFailing = false;
-    } catch (error) {
-      this.failed(error);
-    }
+    if (callKey !== undefined && this.writeLine(this.next, `${this.next} ${client} ${callKey}`)) this.next += 1;
+  }
+
+  /** Removes the call that was just recorded, whose change has failed. Its retransmission must not report success. */
+  retract({ callKey }: Call): void {
+    if (callKey !== undefined && !this.isFailing && this.writeLine(this.next - 1, '')) this.next -= 1;
   }
 
   close(): void {
     if (this.file !== undefined) closeSync(this.file);
     this.file = undefined;
+  }
+
+  private writeLine(number: number, text: string): boolean {
+    if (this.file === undefined) return false;
+    try {
+      writeSync(this.file, `${text.padEnd(lineBytes - 1)}\n`, (number % ringLines) * lineBytes, 'latin1');
+      this.isFailing = false;
+    } catch (error) {
+      this.failed(error);
+    }
+    return !this.isFailing;
   }
 
   private failed(error: unknown): void {

@@ -119,10 +119,20 @@ function entryKey({ fsid, id }: OpenObject, name: string): string {
   return `${fsid.owner} ${id} ${name}`;
 }
 
-/** Records a directory change that is about to be made, in case the server crashes before replying. */
-export function recordChange({ state, caller }: Request, ...entries: readonly Entry[]): void {
+/** Records a directory change before making it, in case the server crashes before replying. */
+export function changeEntries<Result>(
+  { state, caller }: Request,
+  entries: readonly Entry[],
+  change: () => Result,
+): Result {
   state.doneCalls?.record(caller);
   for (const { parent, name, exists } of entries) state.doneCalls?.noteEntry(entryKey(parent, name), exists);
+  try {
+    return change();
+  } catch (error) {
+    state.doneCalls?.retract(caller);
+    throw error;
+  }
 }
 
 /** Returns true if the call is a retransmission, and has itself created the entry that it finds. */

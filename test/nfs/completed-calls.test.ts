@@ -99,6 +99,20 @@ test('a retransmitted RMDIR spares the directory that another client has made si
   expect([status, (await nfsFixture(tree).client.lookup(root, 'd')).status]).toEqual([nfs.OK, nfs.OK]);
 });
 
+test('an RMDIR that has failed does not succeed when retransmitted, after another client has removed the directory', async () => {
+  const tree = new MemoryTree();
+  const { client: other, root } = nfsFixture(tree);
+  const directory = (await other.mkdir(root, 'd')).handle!;
+  await other.create(directory, 'f');
+  const client = new Nfs3Client(async (message) => {
+    await nfsFixture(tree, undefined, open()).exchange(message);
+    await other.remove(directory, 'f');
+    expect((await other.rmdir(root, 'd')).status).toBe(nfs.OK);
+    return nfsFixture(tree, undefined, open()).exchange(message);
+  });
+  expect((await client.rmdir(root, 'd')).status).toBe(nfs.NOENT);
+});
+
 test('a process knows the calls of the others, since the next server may have fewer', () => {
   const call = { client: loopback, callKey: '1/2/3' };
   open().record(call);

@@ -4,13 +4,13 @@ import { initialAttributes, mayModifyDirectory, permits } from '../access.ts';
 import {
   asDirectory,
   attributesOf,
+  changeEntries,
   createdBeforeRestart,
   entryName,
   handleOf,
   modify,
   type OpenObject,
   type Request,
-  recordChange,
   refuseUnless,
 } from '../request.ts';
 import { Refusal } from '../status.ts';
@@ -102,8 +102,9 @@ function createObject(
   refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
   const change = initialAttributes(parent.attributes, parent.user, object.kind, requested);
   refuseUnless((change.size ?? 0) <= request.limits.fileSizeMax, 'FBIG');
-  recordChange(request, { parent, name, exists: false });
-  return parent.tree.create(parent.id, name, object, change);
+  return changeEntries(request, [{ parent, name, exists: false }], () =>
+    parent.tree.create(parent.id, name, object, change),
+  );
 }
 
 function handleAndAttributes(request: Request, parent: OpenObject, id: ObjectId) {

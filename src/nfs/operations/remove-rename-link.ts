@@ -5,13 +5,13 @@ import type { FileAttributes, Wcc } from '../attributes.ts';
 import {
   asDirectory,
   attributesOf,
+  changeEntries,
   createdBeforeRestart,
   entryName,
   modify,
   type OpenObject,
   openForWrite,
   type Request,
-  recordChange,
   refuseUnless,
   removedBeforeRestart,
   statusFor,
@@ -27,8 +27,7 @@ export function remove(request: Request, { directory: handle, name }: DirOpArgs)
     const parent = asDirectory(object);
     if (isRetransmittedRemove(request, parent, name)) return {};
     checkMayDelete(parent, entryName(name, 'INVAL'));
-    recordChange(request, { parent, name, exists: true });
-    parent.tree.remove(parent.id, name);
+    changeEntries(request, [{ parent, name, exists: true }], () => parent.tree.remove(parent.id, name));
     return {};
   });
 }
@@ -38,8 +37,7 @@ export function rmdir(request: Request, { directory: handle, name }: DirOpArgs):
     const parent = asDirectory(object);
     if (isRetransmittedRemove(request, parent, name)) return {};
     checkMayDelete(parent, entryName(name, 'INVAL'));
-    recordChange(request, { parent, name, exists: true });
-    parent.tree.removeDirectory(parent.id, name);
+    changeEntries(request, [{ parent, name, exists: true }], () => parent.tree.removeDirectory(parent.id, name));
     return {};
   });
 }
@@ -85,12 +83,14 @@ function move(request: Request, from: OpenObject, name: string, to: OpenObject, 
   if (replaced !== undefined) refuseUnless(mayRemove(to.attributes, to.tree.attributes(replaced), to.user), 'PERM');
   // Moving a directory rewrites its `..`, which needs write permission.
   if (object.kind === 'directory' && from.id !== to.id) refuseUnless(permits(object, from.user, 'write'));
-  recordChange(
+  changeEntries(
     request,
-    { parent: from, name, exists: true },
-    { parent: to, name: newName, exists: replaced !== undefined },
+    [
+      { parent: from, name, exists: true },
+      { parent: to, name: newName, exists: replaced !== undefined },
+    ],
+    () => from.tree.rename(from.id, name, to.id, newName),
   );
-  from.tree.rename(from.id, name, to.id, newName);
 }
 
 function sameView({ fsid: one }: OpenObject, { fsid: other }: OpenObject): boolean {
@@ -120,6 +120,5 @@ function addLink(request: Request, object: OpenObject, parent: OpenObject, name:
   if (existing === object.id && createdBeforeRestart(request, parent, name)) return;
   refuseUnless(existing === undefined, 'EXIST');
   refuseUnless(mayModifyDirectory(parent.attributes, parent.user));
-  recordChange(request, { parent, name, exists: false });
-  parent.tree.link(object.id, parent.id, name);
+  changeEntries(request, [{ parent, name, exists: false }], () => parent.tree.link(object.id, parent.id, name));
 }
