@@ -1,17 +1,28 @@
 // npm run bench:deputy: the same program at home and away, with the two sides of farm-deputy in network namespaces that
 // a link of 1 Gbit/s joins. Needs root, iproute2 and python3.
 //
-// Options: --rounds 5; --smoke is one round with a hundredth of the work
+// Options: --rounds 5; --smoke is one round with a hundredth of the work; --programs times ffmpeg, xz, a compiler,
+// Java, Go and Node.js instead
 import { parseArgs } from 'node:util';
 import { ready } from '../../scripts/ready.mjs';
 import { within } from '../smoke.mjs';
 
 const { values } = parseArgs({
-  options: { rounds: { type: 'string', default: '5' }, smoke: { type: 'boolean', default: false } },
+  options: {
+    rounds: { type: 'string', default: '5' },
+    smoke: { type: 'boolean', default: false },
+    programs: { type: 'boolean', default: false },
+  },
 });
-ready(['iproute2', 'python3']);
+const programPackages = ['default-jdk-headless', 'ffmpeg', 'g++', 'golang-go', 'xz-utils'];
+ready(['iproute2', ...(values.programs ? programPackages : ['python3'])]);
 // Imported late, since esbuild may only just have been installed.
 const { bundle } = await import('../bundle.mjs');
-const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('deputy/bench')));
 const rounds = values.smoke ? 1 : Number(values.rounds);
-await within(120 * rounds, 'the deputy', bench(rounds, values.smoke ? 0.01 : 1));
+if (values.programs) {
+  const { bench } = /** @type {typeof import('./programs.ts')} */ (await import(await bundle('deputy/programs')));
+  await within(600 * rounds, 'the programs', bench(rounds));
+} else {
+  const { bench } = /** @type {typeof import('./bench.ts')} */ (await import(await bundle('deputy/bench')));
+  await within(120 * rounds, 'the deputy', bench(rounds, values.smoke ? 0.01 : 1));
+}

@@ -1,0 +1,89 @@
+// Times real programs at home and away, and checks that they print the same.
+import { execFileSync, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { agentDirectory } from '../../src/cli/package.ts';
+import { Mover, type Network } from '../../test/support/deputy/moves.ts';
+import { withGigabitLink } from './link.ts';
+
+const sources = join(agentDirectory, '../../bench/deputy/sources');
+
+/** A program is sent away after this time at home, and again whenever it has come back. */
+const homeMs = 1000;
+
+/** Compiles what the programs need into `top`, and returns their command lines. */
+function prepare(top: string): Readonly<Record<string, string>> {
+  execFileSync('javac', ['-d', top, join(sources, 'Trees.java')]);
+  execFileSync('go', ['build', '-o', join(top, 'trees'), join(sources, 'trees.go')]);
+  writeFileSync(join(top, 'data'), readFileSync(process.execPath).subarray(0, 30e6));
+  const compiler = String(execFileSync('g++', ['-print-prog-name=cc1plus'])).trim();
+  return {
+    'ffmpeg, H.264': 'ffmpeg -nostdin -v error -f lavfi -i testsrc2=d=20:s=1280x720 -c:v libx264 -f h264 -',
+    xz: `xz -c ${top}/data`,
+    'g++ (cc1plus)': `${compiler} -quiet -imultiarch x86_64-linux-gnu -D_GNU_SOURCE -O2 ${sources}/patterns.cc -o -`,
+    Java: `java -cp ${top} Trees`,
+    Go: `${top}/trees`,
+    'Node.js': `${process.execPath} ${sources}/trees.mjs`,
+  };
+}
+
+async function measure(command: string, isSentAway: boolean, top: string, network: Network) {
+  const [program = '', ...args] = [...network.home.enter, ...command.split(' ')];
+  const began = performance.now();
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const hash = createHash('sha256');
+  child.stdout.on('data', (chunk) => hash.update(chunk));
+  const ended = once(child, 'close').then(([status]) => ({ status, seconds: (performance.now() - began) / 1000 }));
+  const mover = new Mover(join(agentDirectory, 'farm-deputy'), top, child.pid ?? 0, network);
+  const stays = { awayMs: 0, trips: 0, reasons: new Set<string>() };
+  while (isSentAway && (await Promise.race([ended, delay(homeMs)])) === undefined) {
+    await mover.leave();
+    const leftAt = performance.now();
+    const { trips, reason } = await mover.ended();
+    stays.awayMs += performance.now() - leftAt;
+    stays.trips += trips;
+    stays.reasons.add(reason);
+  }
+  const { status, seconds } = await ended;
+  if (status !== 0) throw new Error(`${command} has ended with ${status}`);
+  return { seconds, digest: hash.digest('hex'), ...stays };
+}
+
+async function printTable(rounds: number, top: string, network: Network): Promise<void> {
+  console.log('| program | at home, s | moved, s | slower | time away | trips | came home because |');
+  console.log('|---|---:|---:|---:|---:|---:|---|');
+  for (const [name, command] of Object.entries(prepare(top))) {
+    const pairs = [];
+    for (let round = 0; round < rounds; round++) {
+      const home = await measure(command, false, top, network);
+      const away = await measure(command, true, top, network);
+      if (home.digest !== away.digest) throw new Error(`${name} has printed something else away`);
+      pairs.push({ home, away, ratio: away.seconds / home.seconds });
+    }
+    const median = pairs.toSorted((one, other) => one.ratio - other.ratio)[rounds >> 1];
+    if (median === undefined) throw new Error('--rounds must be at least 1');
+    const { home, away, ratio } = median;
+    const cells = [
+      home.seconds.toFixed(1),
+      away.seconds.toFixed(1),
+      `${Math.round(100 * (ratio - 1))} %`,
+      `${Math.round(away.awayMs / 10 / away.seconds)} %`,
+      away.trips,
+      [...away.reasons].join('; '),
+    ];
+    console.log(`| ${[name, ...cells].join(' | ')} |`);
+  }
+}
+
+export async function bench(rounds: number): Promise<void> {
+  const top = mkdtempSync(join(tmpdir(), 'farm-deputy-bench-'));
+  try {
+    await withGigabitLink((network) => printTable(rounds, top, network));
+  } finally {
+    rmSync(top, { recursive: true });
+  }
+}
