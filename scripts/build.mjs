@@ -1,10 +1,11 @@
 // Compiles src/ to dist/ and bundles the node agent into one file. Run by `npm run build` and, through `prepare`, by
 // `npm install`.
-import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { compileC, librariesNotice } from './compile-c.mjs';
+import { packMosrun } from './pack-mosrun.mjs';
 import { noticesOf } from './production-packages.mjs';
 
 const top = fileURLToPath(new URL('..', import.meta.url));
@@ -85,7 +86,8 @@ await build({
   entryPoints: [join(top, 'src/agent/mfs/thread-main.ts')],
   outfile: join(top, 'dist/agent/farm-files.cjs'),
 });
-copyFileSync(join(top, 'src/agent/tools/mosrun'), join(top, 'dist/agent/mosrun'));
+const mosrun = packMosrun(readFileSync(join(top, 'src/agent/tools/mosrun'), 'latin1'));
+writeFileSync(join(top, 'dist/agent/mosrun'), mosrun, { encoding: 'latin1', mode: 0o755 });
 const missing = compileC('deputy', join(top, 'dist/agent/farm-deputy'));
 if (missing !== undefined) console.warn(`farm: without farm-deputy, only self-contained jobs migrate: ${missing}`);
 mkdirSync(join(top, 'dist/initramfs'));

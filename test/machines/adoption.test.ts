@@ -51,6 +51,13 @@ describe('an adopted program', { timeout: limit }, () => {
     expect(said).toBe('done\ngot USR1\ngot NUM40\nstatus 139\n');
   });
 
+  test('outlasts an upgrade that overwrites farm-deputy in place', async () => {
+    const said = await run(`perl -e '${pause} exit 7' & moved 2
+      cp /tmp/farm-deputy kept; shred -z -n 0 /tmp/farm-deputy && echo overwritten
+      touch go; wait $P; echo status $?; cat kept > /tmp/farm-deputy`);
+    expect(said).toBe('done\noverwritten\nstatus 7\n');
+  });
+
   test('can be killed', async () => {
     expect(await run(`perl -e '${pause}' & moved 2; kill -KILL $P; wait $P 2>/dev/null; echo status $?`)).toBe(
       'done\nstatus 137\n',

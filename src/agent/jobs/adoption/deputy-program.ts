@@ -1,9 +1,10 @@
 // Starts farm-deputy (helpers/deputy/). Both of its sides run outside the agent's cgroup and keep
 // their state in /run, so they outlive the agent, and the next one finds them.
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode } from '../../../base/errors.ts';
+import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { cgroupsTop } from '../criu/cgroup.ts';
 import { statOf } from '../criu/processes.ts';
 
@@ -30,6 +31,18 @@ export function whyDeputyIsUnavailable(kernel: string): string | undefined {
   return isOlder ? `has a kernel older than Linux ${minKernel.join('.')}` : undefined;
 }
 
+const copyPath = '/run/farm-agent/farm-deputy';
+let isCopied = false;
+
+/** An upgrade of the server changes the program in the NFS root in place, which would crash running deputies. */
+function stableProgram(): string {
+  if (isCopied) return copyPath;
+  mkdirSync(dirname(copyPath), { recursive: true });
+  replaceFileUnsynced(copyPath, readFileSync(deputyProgram()), 0o755);
+  isCopied = true;
+  return copyPath;
+}
+
 const enterCgroup = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
 
 /** Throws `FarmError` `deputy.missing`. */
@@ -41,7 +54,7 @@ export function startDeputyProgram(
   if (!existsSync(deputyProgram())) throw missingProgramError();
   const cgroup = join(cgroupsTop(), 'farm-deputies');
   mkdirSync(cgroup, { recursive: true });
-  const child = spawn('sh', ['-c', enterCgroup, cgroup, deputyProgram(), ...args], {
+  const child = spawn('sh', ['-c', enterCgroup, cgroup, stableProgram(), ...args], {
     cwd: directory,
     stdio,
     detached: true,
