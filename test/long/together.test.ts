@@ -45,7 +45,8 @@ function secureBootArguments(variables: string): readonly string[] {
     ...['-machine', 'q35,smm=on', '-global', 'driver=cfi.pflash01,property=secure,value=on'],
     ...['-drive', 'if=pflash,unit=0,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.ms.fd'],
     ...['-drive', `if=pflash,unit=1,format=raw,file=${variables}`],
-    ...['-device', 'virtio-rng-pci'],
+    // EDK2's own PXE client needs random numbers. QEMU's iPXE ROM would take its place.
+    ...['-device', 'virtio-rng-pci', '-global', 'virtio-net-pci.romfile='],
   ];
 }
 

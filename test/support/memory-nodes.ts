@@ -41,8 +41,10 @@ export class MemoryChecker {
   /** Resolves when the program has filled its memory, or has ended. `launcher` precedes its command line. */
   async fill(megabytes: number, launcher = ''): Promise<void> {
     await this.on(`echo ${Buffer.from(checker).toString('base64')} | base64 -d >/run/checker; mkdir -p ${cgroup}`);
-    const program = `echo 0 >${cgroup}/cgroup.procs; ${launcher} perl /run/checker ${megabytes}; echo status $?`;
-    await this.on(`rm -f /run/check; : >/run/checked; (sh -c '${program}' </dev/null >>/run/checked 2>&1 &)`);
+    const program = `echo 0 >${cgroup}/cgroup.procs; exec ${launcher} perl /run/checker ${megabytes}`;
+    // Its parent and its output stay outside the cgroup, whose pages may get lost.
+    const reported = `{ sh -c '${program}'; echo status $?; } </dev/null 2>&1 | cat >>/run/checked`;
+    await this.on(`rm -f /run/check; : >/run/checked; (${reported} &)`);
     await this.on('until [ -s /run/checked ]; do sleep 0.5; done');
   }
 
