@@ -53,11 +53,13 @@ async function measure(command: string, isSentAway: boolean, top: string, networ
   return { seconds, digest: hash.digest('hex'), ...stays };
 }
 
+type Run = Awaited<ReturnType<typeof measure>>;
+
 async function printTable(rounds: number, top: string, network: Network): Promise<void> {
   console.log('| program | at home, s | moved, s | slower | time away | trips | came home because |');
   console.log('|---|---:|---:|---:|---:|---:|---|');
   for (const [name, command] of Object.entries(prepare(top))) {
-    const pairs = [];
+    const pairs: { home: Run; away: Run; ratio: number }[] = [];
     for (let round = 0; round < rounds; round++) {
       const home = await measure(command, false, top, network);
       const away = await measure(command, true, top, network);
