@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
-const base = fileURLToPath(new URL('../../src/base', import.meta.url));
+const base = fileURLToPath(new URL('../../src/base/files', import.meta.url));
 let top: string;
 let directory: string;
 
