@@ -390,6 +390,8 @@ describe('when an agent stops', () => {
       'touch starts; until [ -e turns ]; do sleep 0.1; done; cksum',
       'seq 1 300000 > longer; exec < longer',
     );
+    // The job can start before mosrun has started its three relays.
+    await expect.poll(() => sh(`pgrep -c -P ${pid} -x cat`)).toBe('3\n[0]');
     process.kill(pid, 'SIGSTOP');
     await withoutAgent(() => {});
     await taken(pid);
