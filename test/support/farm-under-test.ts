@@ -51,7 +51,7 @@ export function makeFarm(name: string, image = 'debian-13'): string {
 }
 
 /** Replaces bash, which redraws its output, by a shell without prompt, echo, line editing or kernel messages. */
-export const plainShellProfile = "stty -echo\ndmesg -n 1\nexport PS1=''\necho shell ready\nexec sh\n";
+export const plainShellProfile = "stty -echo\ndmesg -n 1\nexport PS1=''\nexec sh\n";
 
 /** Changes what `farm init` has written: root logs in on the consoles, and nothing is shared or migrates. */
 export function prepareForTests(directory: string, image = 'debian-13'): void {

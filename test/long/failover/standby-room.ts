@@ -42,7 +42,7 @@ export class StandbyRoom {
     for (const name of ['one', 'two']) network.forward(name);
     one.put('farm.yaml', farmYaml);
     one.put('state/key', `${'5a'.repeat(32)}\n`);
-    one.put('overlays/root/root/.bash_profile', plainShellProfile);
+    one.put('overlays/root/root/.bash_profile', plainShellProfile.replace('exec sh', 'echo shell ready\nexec sh'));
     const version = readlinkSync(join(sharedImages, image, 'current'));
     mkdirSync(one.at(`images/${image}`), { recursive: true });
     execFileSync('cp', ['-a', join(sharedImages, image, version), one.at(`images/${image}`)]);
