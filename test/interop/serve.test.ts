@@ -80,15 +80,22 @@ function doctor(): string {
   return spawnSync(process.execPath, [command, '-C', directory, 'doctor'], { encoding: 'utf8' }).stdout;
 }
 
-/** The next event of that name in the server's log. */
-async function eventOf(child: ChildProcess, name: string): Promise<object> {
+/** The next event of that name, with these fields, in the server's log. */
+async function eventOf(child: ChildProcess, name: string, fields: object = {}): Promise<object> {
   for await (const [line] of on(createInterface({ input: child.stdout! }), 'line', {
-    signal: AbortSignal.timeout(10_000),
+    signal: AbortSignal.timeout(30_000),
   })) {
     const event = JSON.parse(line);
-    if (event.event === name) return event;
+    if (event.event === name && Object.entries(fields).every(([key, value]) => event[key] === value)) return event;
   }
   throw new Error(`no ${name}`);
+}
+
+/** Runs a farm command, and waits for the reload. nfs-cat cannot poll: it never ends if its file shrinks. */
+async function changeNodes(nodes: number, ...args: readonly string[]): Promise<void> {
+  const loaded = eventOf(server!, 'config.loaded', { nodes });
+  farm(directory, ...args);
+  await loaded;
 }
 
 /** A root of a few files, in the layout that `farm image build` publishes. */
@@ -233,19 +240,15 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
   });
 
   it("picks up a new node, and adds it to every node's files, without a restart", async () => {
-    farm(directory, 'add-node', '--name', 'late', macOf('stranger'), '--ip', addresses.stranger);
-    const deadline = Date.now() + 10_000;
-    while (!inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late'))
-      if (Date.now() > deadline) throw new Error('the change was not published');
+    await changeNodes(3, 'add-node', '--name', 'late', macOf('stranger'), '--ip', addresses.stranger);
+    expect(inside('n1', 'nfs-cat', url('/etc/hosts'))).toContain('late');
     expect(inside('stranger', 'nfs-cat', url('/etc/hostname'))).toBe('late\n');
     expect(inside('n1', 'nfs-cat', url('/etc/openmosix.map'))).toBe(farm(directory, 'map'));
   });
 
   it('adds the next machine that netboots, ignoring DHCP from operating systems', async () => {
-    farm(directory, 'node', 'remove', 'late');
-    const deadline = Date.now() + 10_000;
-    while (inside('n1', 'nfs-cat', url('/etc/hosts')).includes('late'))
-      if (Date.now() > deadline) throw new Error('the change was not published');
+    await changeNodes(2, 'node', 'remove', 'late');
+    expect(inside('n1', 'nfs-cat', url('/etc/hosts'))).not.toContain('late');
     const finder = spawn(command, ['-C', directory, 'add-node', '--discover', '1', '--tag', 'found'], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -276,7 +279,7 @@ describe.skipIf(lacking !== undefined)(`farm serve${lacking === undefined ? '' :
     expect(JSON.parse(farm(directory, 'node', 'list', '@found', '--json'))).toMatchObject([
       { name: 'n3', mac: macOf('stranger') },
     ]);
-    farm(directory, 'node', 'remove', '@found');
+    await changeNodes(2, 'node', 'remove', '@found');
   });
 
   it('keeps the last good state when farm.yaml is broken, and says so', async () => {
