@@ -82,6 +82,8 @@ export class Borrower {
     const bytes = area.usage?.usedBytes ?? 0;
     if (reason === 'lost' && bytes > 0) log('error', 'swap.lost', { area: area.name, bytes });
     await this.attempt([area.name], async () => {
+      // Linux leaves requests that were in flight on a broken connection pending, and swapoff would wait for them.
+      if (reason === 'lost') for (const index of area.replicas.keys()) await dropReplica(area.name, index);
       await detachArea(area.name);
       if (reason !== 'incomplete') log('info', 'swap.returned', { area: area.name, reason, bytes });
     });

@@ -1,12 +1,18 @@
 """A pool whose workers write into the home directory until /tmp/enough exists."""
+import errno
 import os
 from multiprocessing import Pool
 
 
 def work(number):
     total = sum(i * i % 7 for i in range(700_000))
-    with open(f"rounds/{number}", "w") as file:
-        file.write(f"{total}\n")
+    try:
+        with open(f"rounds/{number}", "w") as file:
+            file.write(f"{total}\n")
+    except OSError as error:
+        # A standby lacks the files that are newer than its copy.
+        if error.errno != errno.ESTALE:
+            raise
     return total
 
 
