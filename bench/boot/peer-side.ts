@@ -1,4 +1,5 @@
 // The peers' side of the boot benchmark: a typical dnsmasq and nfs-ganesha setup with a writable root per node.
+
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { networkAddress } from '../../src/base/addresses.ts';
@@ -8,6 +9,7 @@ import { kernelCommandLine } from '../../src/boot/plan.ts';
 import { imagesDirectory } from '../../src/farm/config/directory.ts';
 import { type Node, tagClient } from '../../src/farm/config/farm.ts';
 import { labKernelArgs } from '../../src/lab/lab.ts';
+import { ganeshaConf } from '../ganesha.ts';
 import { writeRoot } from './peer-root.ts';
 import type { BenchFarm, Side } from './sides.ts';
 
@@ -70,7 +72,7 @@ export function peerSide(farm: BenchFarm, directory: string, how: Delivery, prog
         machines: nodes.map((node) => ({ name: node.name, id: node.id, address: node.address })),
       };
       writeFileSync(settings.dnsmasq, dnsmasqConf(farm, nodes, directory, files));
-      writeFileSync(settings.ganesha, ganeshaConf(roots));
+      writeFileSync(settings.ganesha, ganeshaConf({ path: roots, access: 'RW', mountPort }));
       writeFileSync(settingsFile, JSON.stringify(settings));
     },
   };
@@ -121,28 +123,4 @@ function dnsmasqConf({ farm, network }: BenchFarm, nodes: readonly Node[], direc
     ]),
   ];
   return `${lines.join('\n')}\n`;
-}
-
-function ganeshaConf(roots: string): string {
-  return `NFS_CORE_PARAM {
-  Protocols = 3;
-  Enable_NLM = false;
-  Enable_RQUOTA = false;
-  Enable_UDP = false;
-  NFS_Port = 2049;
-  MNT_Port = ${mountPort};
-}
-NFS_KRB5 { Active_krb5 = false; }
-EXPORT {
-  Export_Id = 1;
-  Path = ${roots};
-  Pseudo = /roots;
-  Access_Type = RW;
-  Squash = no_root_squash;
-  SecType = sys;
-  Protocols = 3;
-  Transports = TCP;
-  FSAL { Name = VFS; }
-}
-`;
 }

@@ -135,30 +135,11 @@ export async function startFarm(
 
 /** Starts nfs-ganesha, which needs rpcbind to start. */
 export async function startGanesha(directory, root) {
+  const { ganeshaConf } = await import(await bundle('ganesha'));
   const configuration = join(directory, 'ganesha.conf');
   writeFileSync(
     configuration,
-    `NFS_CORE_PARAM {
-  Protocols = 3;
-  Enable_NLM = false;
-  Enable_RQUOTA = false;
-  Enable_UDP = false;
-  NFS_Port = ${ports.ganesha};
-  MNT_Port = ${ports.ganeshaMount};
-}
-NFS_KRB5 { Active_krb5 = false; }
-EXPORT {
-  Export_Id = 1;
-  Path = ${root};
-  Pseudo = /root;
-  Access_Type = RW;
-  Squash = no_root_squash;
-  SecType = sys;
-  Protocols = 3;
-  Transports = TCP;
-  FSAL { Name = VFS; }
-}
-`,
+    ganeshaConf({ path: root, access: 'RW', port: ports.ganesha, mountPort: ports.ganeshaMount }),
   );
   const log = join(directory, 'ganesha.log');
   const args = ['-F', '-f', configuration, '-p', join(directory, 'ganesha.pid'), '-L', 'STDOUT', '-N', 'NIV_EVENT'];

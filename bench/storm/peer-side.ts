@@ -1,4 +1,5 @@
 // The peers' side: dnsmasq, nginx and nfs-ganesha, tuned for a full room. All PCs share one read-only root.
+
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { networkAddress } from '../../src/base/addresses.ts';
@@ -10,6 +11,7 @@ import { tagClient } from '../../src/farm/config/farm.ts';
 import { Images } from '../../src/farm/images/images.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
 import { writeRoot } from '../boot/peer-root.ts';
+import { ganeshaConf } from '../ganesha.ts';
 import { type Image, loaderFile } from './image.ts';
 import { type Host, nic, prefix, serverAddress } from './network.ts';
 import { type Side, type SideParts, startProgram } from './side.ts';
@@ -32,7 +34,7 @@ export async function peerSide({ farmDirectory, work, logDirectory, image, netwo
   writeFileSync(at('files/boot.ipxe'), menu(at('root')));
   writeFileSync(at('dnsmasq.conf'), dnsmasqConf(at('files'), network.pcs));
   writeFileSync(at('nginx.conf'), nginxConf(directory));
-  writeFileSync(at('ganesha.conf'), ganeshaConf(at('root')));
+  writeFileSync(at('ganesha.conf'), ganeshaConf({ path: at('root'), access: 'RO', mountPort, maxConnections }));
   // dnsmasq sends router advertisements only on an interface that has an address in their prefix.
   await server.namespace.batch('ip', [`address add ${ipv6Prefix}1/64 dev ${nic} nodad`]);
   const start = (words: readonly string[], ready: RegExp): Promise<void> =>
@@ -121,30 +123,6 @@ http {
     listen 80 backlog=${maxConnections};
     root ${directory}/files;
   }
-}
-`;
-}
-
-function ganeshaConf(root: string): string {
-  return `NFS_CORE_PARAM {
-  Protocols = 3;
-  Enable_NLM = false;
-  Enable_RQUOTA = false;
-  Enable_UDP = false;
-  MNT_Port = ${mountPort};
-  RPC_Max_Connections = ${maxConnections};
-}
-NFS_KRB5 { Active_krb5 = false; }
-EXPORT {
-  Export_Id = 1;
-  Path = ${root};
-  Pseudo = /root;
-  Access_Type = RO;
-  Squash = no_root_squash;
-  SecType = sys;
-  Protocols = 3;
-  Transports = TCP;
-  FSAL { Name = VFS; }
 }
 `;
 }
