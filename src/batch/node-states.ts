@@ -2,7 +2,7 @@
 // merely slow or restarting.
 import type { Hardware } from '../cluster/messages/server/facts.ts';
 import type { BatchSetting } from '../farm/config/batch-setting.ts';
-import type { NodeStatus } from '../farm/machines/status.ts';
+import { isReporting, type NodeStatus } from '../farm/machines/status.ts';
 import { describeHardwareLoss } from './known-hardware.ts';
 
 /** A node as Slurm reports it. */
@@ -73,10 +73,6 @@ export function isRoutineReason(reason: string): boolean {
     reason === inUseReason ||
     (['off', 'leaving', 'kernel'] as const).some((stage) => reason === `${reasonPrefix}${absenceReason({ stage })}`)
   );
-}
-
-export function isReporting({ stage }: NodeStatus): boolean {
-  return stage === 'agent' || stage === 'up';
 }
 
 function absenceReason({ stage }: Pick<NodeStatus, 'stage'>): string {

@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expandNames } from '../farm/config/host-range.ts';
 import type { NodeStatus } from '../farm/machines/status.ts';
-import { isReporting } from './node-states.ts';
+import { isReporting } from '../farm/machines/status.ts';
 import { readFiles } from './sync-files.ts';
 
 export interface BatchPowerRequest {

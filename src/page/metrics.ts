@@ -1,7 +1,8 @@
 // Renders /metrics in the Prometheus text format and conventions. Exposes nothing beyond /status.
 import { bootStages } from '../farm/machines/observed.ts';
 import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
-import { findProblems, isReporting } from './room.ts';
+import { isReporting } from '../farm/machines/status.ts';
+import { findProblems } from './room.ts';
 
 export const metricsType = 'text/plain; version=0.0.4; charset=utf-8';
 

@@ -6,6 +6,7 @@ import type { Log } from '../base/log.ts';
 import { fullBudget } from '../base/log-budget.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
+import { isReporting } from '../farm/machines/status.ts';
 import { handleApiRequest } from './api/dispatch.ts';
 import { type Api, apiPath } from './api/operation.ts';
 import { Audiences } from './audiences.ts';
@@ -16,7 +17,6 @@ import type { Page, PageParts } from './page-parts.ts';
 import { Passwords } from './passwords.ts';
 import { PlanFile } from './plan-file.ts';
 import type { RecentLog } from './recent-log.ts';
-import { isReporting } from './room.ts';
 import { Tokens } from './tokens.ts';
 
 export interface PageOptions {

@@ -5,7 +5,7 @@ import type { UserAccount } from '../farm/config/accounts.ts';
 import type { Farm, Node } from '../farm/config/farm.ts';
 import { overlayFindings } from '../farm/explain/doctor.ts';
 import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
-import type { FarmStatus, NodeStatus } from '../farm/machines/status.ts';
+import { type FarmStatus, isReporting, type NodeStatus } from '../farm/machines/status.ts';
 import { isAway } from '../farm/machines/status-progress.ts';
 import { classOf, teaches } from '../farm/users/teaching.ts';
 import type { Plan } from './plan.ts';
@@ -122,10 +122,6 @@ export function roomJson({ machines, strangers: unknownMachines, troubles, place
     uses: plain(uses),
     jobs: plain(jobs),
   };
-}
-
-export function isReporting(machine: Pick<Machine, 'stage'> | undefined): boolean {
-  return machine?.stage === 'agent' || machine?.stage === 'up';
 }
 
 export function findProblems(

@@ -3,9 +3,8 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type Ipv4, ipv4FromPeer } from '../base/addresses.ts';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
-import { roomBacklog } from '../base/network/backlog.ts';
 import { openUdp } from '../base/network/datagrams.ts';
-import { claimPassedSocket } from '../base/network/passed-sockets.ts';
+import { listenTcp } from '../base/network/listen-tcp.ts';
 import type { Service } from '../base/service.ts';
 import { Connection } from './connection.ts';
 import { DatagramServer } from './datagrams.ts';
@@ -98,7 +97,7 @@ async function start(options: RpcServerOptions): Promise<RpcService> {
     }
   } catch (error) {
     await close();
-    throw bindError(error, name, address, options.port);
+    throw error;
   }
   return { name, port, sockets, close };
 }
@@ -220,14 +219,10 @@ function connectionLimitReason(
 
 /** Starts listening and returns the port. */
 export function listen(server: Server, address: Ipv4, port: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    const fd = claimPassedSocket({ transport: 'tcp', address, port });
-    server.listen(fd === undefined ? { port, host: address } : { fd }, roomBacklog, () => {
-      server.off('error', reject);
-      const bound = server.address();
-      resolve(typeof bound === 'object' && bound !== null ? bound.port : port);
-    });
+  return listenTcp(server, address, port).catch((error: unknown) => {
+    throw systemCode(error) === 'port.failed'
+      ? new FarmError('port.unusable', errorMessage(error), undefined, error)
+      : error;
   });
 }
 
@@ -256,35 +251,4 @@ async function closeDatagrams(datagrams: DatagramServer, limits: RpcLimits): Pro
   });
   clearTimeout(closeTimer);
   await datagrams.close();
-}
-
-/** Returns the `FarmError` that explains why a socket could not be opened. */
-export function bindError(error: unknown, name: string, address: Ipv4, port: number): unknown {
-  if (error instanceof FarmError) return error;
-  const code = systemCode(error);
-  const where = `${name} cannot listen on ${address} port ${port}`;
-  if (code === 'EADDRINUSE')
-    return new FarmError(
-      'port.taken',
-      `${where}: another program has it`,
-      `find it with: ss -lnp 'sport = :${port}'`,
-      error,
-    );
-  if (code === 'EACCES')
-    return new FarmError(
-      'port.privilege',
-      `${where}: not permitted`,
-      'ports below 1024 need root, or CAP_NET_BIND_SERVICE',
-      error,
-    );
-  if (code === 'EADDRNOTAVAIL')
-    return new FarmError(
-      'address.absent',
-      `${where}: it is not an address of this machine`,
-      'list them with: ip -br address',
-      error,
-    );
-  return code === undefined
-    ? error
-    : new FarmError('port.unusable', `${where}: ${errorMessage(error)}`, undefined, error);
 }

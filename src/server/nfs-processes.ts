@@ -21,7 +21,7 @@ import { nfsPort, nfsVersions } from '../nfs/server.ts';
 import { mappingsOf } from '../rpc/portmap/mappings.ts';
 import { startPortmap } from '../rpc/portmap/server.ts';
 import type { Peer } from '../rpc/program.ts';
-import { bindError, listen, serveDatagrams } from '../rpc/server.ts';
+import { listen, serveDatagrams } from '../rpc/server.ts';
 import { type MountObserver, NfsWorker } from './nfs-worker.ts';
 
 /** Time for the NFS processes of a killed `farm serve` to exit. */
@@ -108,7 +108,7 @@ export class NfsProcesses {
       sockets.push(...udp.sockets, ...mapper.sockets);
     } catch (error) {
       await close();
-      throw bindError(error, 'nfs', address, nfsPort);
+      throw error;
     }
     return { name: 'nfs', sockets, close };
   }

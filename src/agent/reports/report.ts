@@ -1,7 +1,7 @@
 // Reports this node's state to the server after each change and as a heartbeat. Backs off while the server is down.
-import { request } from 'node:http';
-import { errorMessage, systemCode } from '../../base/errors.ts';
+import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { acceptedText, requestText, type TextResponse } from '../../base/network/http-request.ts';
 import { maxCommandsBytes } from '../../cluster/messages/server/ctl-commands.ts';
 import { type AgentReport, reportPath } from '../../cluster/messages/server/report.ts';
 import { nonceHeader, signatureHeader, signReport, staleNonceStatus } from '../../cluster/messages/server/signature.ts';
@@ -80,10 +80,10 @@ export class Reporter {
    */
   private async deliver(timeout: number, signal: AbortSignal | undefined): Promise<void> {
     let response = await post(this.options, this.nonce, timeout, signal);
-    if (response.status === staleNonceStatus) response = await post(this.options, response.nonce, timeout, signal);
-    this.nonce = response.nonce;
-    if (response.status < 200 || response.status >= 300) throw new Error(`the server answered ${response.status}`);
-    this.options.answered?.(response.text, response.hasStandby);
+    if (response.status === staleNonceStatus) response = await post(this.options, nonceOf(response), timeout, signal);
+    this.nonce = nonceOf(response);
+    const text = acceptedText(response);
+    this.options.answered?.(text, standbyHeader in response.headers);
   }
 
   private schedule(delay: number): void {
@@ -119,63 +119,30 @@ export class Reporter {
   }
 }
 
-interface ReportResponse {
-  readonly status: number;
-  readonly nonce: string;
-  readonly text: string;
-  readonly hasStandby: boolean;
+function post(
+  { server, port, key, report }: ReporterOptions,
+  nonce: string,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+): Promise<TextResponse> {
+  const body = Buffer.from(JSON.stringify(report()));
+  return requestText({
+    host: server,
+    port,
+    method: 'POST',
+    path: reportPath,
+    headers: {
+      'content-type': 'application/json',
+      [nonceHeader]: nonce,
+      [signatureHeader]: signReport(key(), nonce, body),
+    },
+    body,
+    timeoutMs,
+    maxResponseLength: maxCommandsBytes,
+    signal,
+  });
 }
 
-/**
- * Posts a signed report on a new connection: 200 connects a second cost the server less than 1,000 persistent
- * connections.
- */
-function post(
-  options: ReporterOptions,
-  nonce: string,
-  timeout: number,
-  signal: AbortSignal | undefined,
-): Promise<ReportResponse> {
-  const body = Buffer.from(JSON.stringify(options.report()));
-  const headers = {
-    'content-type': 'application/json',
-    'content-length': body.length,
-    [nonceHeader]: nonce,
-    [signatureHeader]: signReport(options.key(), nonce, body),
-  };
-  const limit = AbortSignal.timeout(timeout);
-  const either = signal === undefined ? limit : AbortSignal.any([limit, signal]);
-  return new Promise((resolve, reject) => {
-    const call = request(
-      {
-        host: options.server,
-        port: options.port,
-        path: reportPath,
-        method: 'POST',
-        headers,
-        agent: false,
-        signal: either,
-      },
-      (response) => {
-        let text = '';
-        response.setEncoding('utf8').on('data', (chunk: string) => {
-          text += chunk;
-          if (text.length > maxCommandsBytes) response.destroy(new Error('the response is too long'));
-        });
-        response.on('error', reject);
-        response.on('end', () =>
-          resolve({
-            status: response.statusCode ?? 0,
-            nonce: String(response.headers[nonceHeader] ?? ''),
-            text,
-            hasStandby: standbyHeader in response.headers,
-          }),
-        );
-      },
-    );
-    call.on('error', (error) =>
-      reject(systemCode(error) === 'ABORT_ERR' ? new Error(`no answer within ${timeout} ms`) : error),
-    );
-    call.end(body);
-  });
+function nonceOf({ headers }: TextResponse): string {
+  return String(headers[nonceHeader] ?? '');
 }

@@ -1,9 +1,9 @@
 // Runs the mosctl commands that the server returns in report responses, and posts the results.
 import { execFile } from 'node:child_process';
-import { request } from 'node:http';
 import { dirname, join } from 'node:path';
 import { errorMessage, WireError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { acceptedText, requestText } from '../../base/network/http-request.ts';
 import { commandKey } from '../../cluster/key.ts';
 import {
   acceptCommands,
@@ -17,7 +17,7 @@ import {
 
 /** Only `expel` can take this long, and remote callers do not wait for it. */
 const commandTimeoutMs = 30_000;
-const responseTimeoutMs = 3000;
+const limits = { timeoutMs: 3000, maxResponseLength: 1000 };
 const killedStatus = 2;
 
 export interface CommandRunnerOptions {
@@ -96,20 +96,7 @@ function snapshotFlags(): readonly string[] {
   return at < 0 ? [] : process.execArgv.slice(at, at + 2);
 }
 
-function post({ server, port }: CommandRunnerOptions, body: string): Promise<void> {
-  const headers = { 'content-type': 'text/plain', 'content-length': Buffer.byteLength(body) };
-  return new Promise((resolve, reject) => {
-    const signal = AbortSignal.timeout(responseTimeoutMs);
-    const call = request(
-      { host: server, port, path: resultsPath, method: 'POST', headers, agent: false, signal },
-      (response) => {
-        response.resume();
-        response.on('error', reject);
-        if (response.statusCode === 200) resolve();
-        else reject(new Error(`the server answered ${response.statusCode}`));
-      },
-    );
-    call.on('error', reject);
-    call.end(body);
-  });
+async function post({ server, port }: CommandRunnerOptions, body: string): Promise<void> {
+  const headers = { 'content-type': 'text/plain' };
+  acceptedText(await requestText({ host: server, port, method: 'POST', path: resultsPath, headers, body, ...limits }));
 }

@@ -2,12 +2,12 @@
 // thread may hang on the root, and uses sysrq, because no program can be started from a stale one.
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { get } from 'node:http';
 import { uptime } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { requestText } from '../../base/network/http-request.ts';
 import { signReboot, takeOverPath } from '../../cluster/messages/server/take-over.ts';
 
 export interface TakeOverWatchSettings {
@@ -19,8 +19,7 @@ export interface TakeOverWatchSettings {
   readonly trigger: string;
 }
 
-const responseTimeoutMs = 3000;
-const maxResponseLength = 1000;
+const limits = { timeoutMs: 3000, maxResponseLength: 1000 };
 /** Lets local disks be written. */
 const syncMs = 1000;
 
@@ -83,17 +82,8 @@ export async function runTakeOverThread(): Promise<void> {
 
 /** Returns undefined while no server answers. */
 function ask({ server, port }: TakeOverWatchSettings, query: URLSearchParams): Promise<string | undefined> {
-  const signal = AbortSignal.timeout(responseTimeoutMs);
-  return new Promise((resolve) => {
-    const call = get({ host: server, port, path: `${takeOverPath}?${query}`, agent: false, signal }, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > maxResponseLength) response.destroy();
-      });
-      response.on('error', () => resolve(undefined));
-      response.on('close', () => resolve(response.complete ? text : undefined));
-    });
-    call.on('error', () => resolve(undefined));
-  });
+  return requestText({ host: server, port, path: `${takeOverPath}?${query}`, ...limits }).then(
+    ({ text }) => text,
+    () => undefined,
+  );
 }

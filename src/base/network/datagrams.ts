@@ -8,6 +8,7 @@ import probePort from '../../helpers/udp-probe-port.pl' with { type: 'text' };
 import type { Ipv4 } from '../addresses.ts';
 import { errorMessage, FarmError, systemCode } from '../errors.ts';
 import { perlProgram } from '../perl.ts';
+import { bindError } from './bind-error.ts';
 import { interfaceNameError } from './interface-name.ts';
 import { claimPassedSocket } from './passed-sockets.ts';
 
@@ -55,7 +56,7 @@ export async function openUdp(options: UdpOptions): Promise<Socket> {
   } catch (error) {
     socket.close();
     const code = systemCode(error);
-    throw error instanceof FarmError || code === undefined ? error : bindError(options, code, error);
+    throw error instanceof FarmError || code === undefined ? error : udpError(options, code, error);
   }
 }
 
@@ -83,7 +84,7 @@ async function adoptUdp(fd: number, options: UdpOptions): Promise<Socket> {
   } catch (error) {
     socket.close();
     const code = systemCode(error);
-    throw code === undefined ? error : bindError(options, code, error);
+    throw code === undefined ? error : udpError(options, code, error);
   }
   if (broadcast === true) socket.setBroadcast(true);
   if (socket.getRecvBufferSize() < receiveBuffer) socket.setRecvBufferSize(receiveBuffer);
@@ -141,36 +142,9 @@ async function runPerlHelper(
   if (code === 'ENODEV') {
     throw new FarmError('interface.absent', `there is no network interface ${name}`, 'list them with: ip -br link');
   }
-  throw bindError(options, code ?? `perl exited with ${status}`);
+  throw udpError(options, code ?? `perl exited with ${status}`);
 }
 
-function bindError(options: UdpOptions, code: string, cause?: unknown): FarmError {
-  const { address, port, interface: name } = options;
-  const where = `UDP port ${port}${name === undefined ? ` of ${address}` : ` on ${name}`}`;
-  switch (code) {
-    case 'EADDRINUSE':
-      return new FarmError(
-        'port.taken',
-        `${where} is used by another program`,
-        `find it with: ss -lunp 'sport = :${port}'`,
-        cause,
-      );
-    case 'EACCES':
-    case 'EPERM':
-      return new FarmError(
-        'port.privilege',
-        `${where} may not be opened by this user`,
-        'run as root, or in a systemd unit with AmbientCapabilities=CAP_NET_BIND_SERVICE CAP_NET_RAW',
-        cause,
-      );
-    case 'EADDRNOTAVAIL':
-      return new FarmError(
-        'address.absent',
-        `${where}: this machine does not have the address ${address}`,
-        'list its addresses with: ip -br address',
-        cause,
-      );
-    default:
-      return new FarmError('interface.bind', `${where} cannot be opened: ${code}`, undefined, cause);
-  }
+function udpError(options: UdpOptions, reason: string, cause?: unknown): FarmError {
+  return bindError({ ...options, transport: 'UDP' }, reason, cause);
 }

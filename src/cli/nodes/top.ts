@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import { defaultMonitorView } from '../../cluster/monitor.ts';
 import { watch } from '../../cluster/monitor-terminal.ts';
 import { monitorNode } from '../../farm/machines/cluster-view.ts';
-import type { NodeStatus } from '../../farm/machines/status.ts';
+import { isReporting } from '../../farm/machines/status.ts';
 import { fetchStatus } from '../farm-status.ts';
 import { farmDirectory } from '../options.ts';
 
@@ -21,8 +21,4 @@ export function topCommand(): Command {
         output: process.stdout,
       });
     });
-}
-
-function isReporting({ stage }: NodeStatus): boolean {
-  return stage === 'agent' || stage === 'up';
 }

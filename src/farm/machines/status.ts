@@ -202,3 +202,8 @@ function summary(report: AgentReport | undefined): AgentSummary | undefined {
     loggedIn: people?.length,
   };
 }
+
+/** Returns true while the node's agent sends reports. */
+export function isReporting(node: Pick<NodeStatus, 'stage'> | undefined): boolean {
+  return node?.stage === 'agent' || node?.stage === 'up';
+}

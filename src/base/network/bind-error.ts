@@ -1,0 +1,46 @@
+// Explains why a TCP or UDP port cannot be opened.
+import type { Ipv4 } from '../addresses.ts';
+import { FarmError } from '../errors.ts';
+
+export interface WantedPort {
+  readonly transport: 'TCP' | 'UDP';
+  readonly address: Ipv4;
+  readonly port: number;
+  readonly interface?: string | undefined;
+}
+
+/** `reason` is a system error code, or else a description. */
+export function bindError(wanted: WantedPort, reason: string, cause?: unknown): FarmError {
+  const { transport, address, port, interface: nic } = wanted;
+  const where = `${transport} port ${port} ${nic === undefined ? `of ${address}` : `on ${nic}`}`;
+  switch (reason) {
+    case 'EADDRINUSE':
+      return new FarmError(
+        'port.taken',
+        `${where} is used by another program`,
+        `find it with: ss ${transport === 'TCP' ? '-ltnp' : '-lunp'} 'sport = :${port}'`,
+        cause,
+      );
+    case 'EACCES':
+    case 'EPERM':
+      return new FarmError(
+        'port.privilege',
+        `${where} may not be opened by this user`,
+        'run as root, or in a systemd unit with AmbientCapabilities=CAP_NET_BIND_SERVICE CAP_NET_RAW',
+        cause,
+      );
+    case 'EADDRNOTAVAIL':
+      return new FarmError(
+        'address.absent',
+        `${where}: this machine does not have the address ${address}`,
+        'list its addresses with: ip -br address',
+        cause,
+      );
+    default: {
+      const message = `${where} cannot be opened: ${reason}`;
+      return transport === 'TCP'
+        ? new FarmError('port.failed', message, undefined, cause)
+        : new FarmError('interface.bind', message, undefined, cause);
+    }
+  }
+}
