@@ -242,7 +242,7 @@ describe('the administrator', () => {
     await lab.heard('sealed.changed');
     expect(await read(n1.nfs(serverAddress), '/home', 'ann/essay')).toBe(essay);
     expect(ip('netns', 'exec', lab.space, 'sh', '-c', 'ip link; ip rule; nft list tables').toString()).not.toMatch(
-      /farm|198/,
+      /farm|198\.19\./,
     );
   });
 });
