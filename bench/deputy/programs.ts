@@ -39,10 +39,12 @@ async function measure(command: string, isSentAway: boolean, top: string, networ
   child.stdout.on('data', (chunk) => hash.update(chunk));
   const ended = once(child, 'close').then(([status]) => ({ status, seconds: (performance.now() - began) / 1000 }));
   const mover = new Mover(join(agentDirectory, 'farm-deputy'), top, child.pid ?? 0, network);
-  const stays = { awayMs: 0, trips: 0, reasons: new Set<string>() };
+  const stays = { leavingMs: 0, awayMs: 0, trips: 0, reasons: new Set<string>() };
   while (isSentAway && (await Promise.race([ended, delay(homeMs)])) === undefined) {
+    const frozenAt = performance.now();
     await mover.leave();
     const leftAt = performance.now();
+    stays.leavingMs += leftAt - frozenAt;
     const { trips, reason } = await mover.ended();
     stays.awayMs += performance.now() - leftAt;
     stays.trips += trips;
@@ -56,8 +58,8 @@ async function measure(command: string, isSentAway: boolean, top: string, networ
 type Run = Awaited<ReturnType<typeof measure>>;
 
 async function printTable(rounds: number, top: string, network: Network): Promise<void> {
-  console.log('| program | at home, s | moved, s | slower | time away | trips | came home because |');
-  console.log('|---|---:|---:|---:|---:|---:|---|');
+  console.log('| program | at home, s | moved, s | slower | leaving, s | time away | trips | came home because |');
+  console.log('|---|---:|---:|---:|---:|---:|---:|---|');
   for (const [name, command] of Object.entries(prepare(top))) {
     const pairs: { home: Run; away: Run; ratio: number }[] = [];
     for (let round = 0; round < rounds; round++) {
@@ -73,6 +75,7 @@ async function printTable(rounds: number, top: string, network: Network): Promis
       home.seconds.toFixed(1),
       away.seconds.toFixed(1),
       `${Math.round(100 * (ratio - 1))} %`,
+      (away.leavingMs / 1000).toFixed(1),
       `${Math.round(away.awayMs / 10 / away.seconds)} %`,
       away.trips,
       [...away.reasons].join('; '),
