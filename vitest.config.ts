@@ -15,11 +15,13 @@ const setupFiles = ['test/support/bounded-processes.ts', 'test/support/property-
 const expect = { poll: { timeout: 15_000 } };
 const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{cluster,farm,nodes,page,sealed,shared,start}.test.ts'];
+const clusters = ['test/machines/{cluster,farm,mfs,nodes,page,sealed,shared,start}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */
-const alone = ['test/machines/{mfs,spreading}.test.ts'];
+const alone = ['test/machines/spreading.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
-const shortened = ['test/machines/{batch,cluster,image,installs,nodes,sealed,shared,spreading}.test.ts'];
+const shortened = [
+  'test/machines/{batch,cluster,image,installs,mfs,nfs,nodes,page,sealed,shared,spreading,start}.test.ts',
+];
 
 export default defineConfig({
   test: {

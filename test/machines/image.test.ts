@@ -209,14 +209,14 @@ describe('the initramfs', () => {
     await machine.until(/farm: eth\d has 10\.0\.2\.15/);
   });
 
-  test('tries every NIC if the boot NIC is missing, and says so', async () => {
+  itInLongForm('tries every NIC if the boot NIC is missing, and says so', async () => {
     machine = new Machine('BOOTIF=01-52-54-00-00-00-99 farm.root=10.0.2.2:/none quiet', ['virtio-net-pci']);
     await machine.until(/waiting for a network card with address 52:54:00:00:00:99/);
     await machine.until(/no card with a link has the address 52:54:00:00:00:99 of BOOTIF; every card is tried now/);
     await machine.until(/farm: eth0 has 10\.0\.2\.15/);
   });
 
-  test('waits indefinitely if there is no NIC, and says so', async () => {
+  itInLongForm('waits indefinitely if there is no NIC, and says so', async () => {
     machine = new Machine('farm.root=10.0.2.2:/none farm.console_login quiet', []);
     await machine.until(/waiting for a network card/);
     await machine.until(/no network card has a link; cards: /);

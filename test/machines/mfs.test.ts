@@ -1,4 +1,4 @@
-// Tests /mfs on real kernels. It runs alone, because a busy host would use up the time limit for a dead node's EIO.
+// Tests /mfs on real kernels.
 import { afterAll, beforeAll, describe } from 'vitest';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ip, makeSpaces, removeNamespaces } from '../interop/namespaces.ts';
 import { command, farm, makeFarm } from '../support/farm-under-test.ts';
 import { Guest } from '../support/guest.ts';
+import { itInLongForm } from '../support/long-form.ts';
 
 const space = `nfsboot${process.pid % 10_000}`;
 const mac = '52:54:00:dd:00:01';
@@ -180,7 +181,7 @@ describe.each([3, 2])('the Linux NFSv%i client', (version) => {
     expect(await guest.run(`mkdir ${own} && cd ${own}; ${lines}\ncd /; rm -r ${own}`)).toBe(says);
   });
 
-  it('only stalls while the server is killed', async () => {
+  itInLongForm('only stalls while the server is killed', async () => {
     const from = '/usr/lib/x86_64-linux-gnu/perl-base';
     // Print cp's errors last, where a failure report shows them.
     const copied = guest.run(`cp -av ${from} ${root}/root/${version} 2> /errors; cat /errors; echo copied`, 120);

@@ -205,7 +205,7 @@ describe("a node's lock", () => {
     await onConsole(lab, 'n2', 'umount /mnt; rm -f /run/got; flock /home/lock touch /run/got & sleep 1');
   });
 
-  it('survives a server kill and restart', async () => {
+  itInLongForm('survives a server kill and restart', async () => {
     await lab.killServe('SIGKILL');
     await lab.restartServe();
     const { reclaimed } = await untilLogged('nlm.grace-over', graceSeconds);

@@ -185,22 +185,25 @@ itInLongForm('a large job is pre-copied while it runs', async () => {
   expect(await n1(logged, 120)).toMatch(/ rounds=[1-5] /);
 });
 
-test('a node expels its guests before shutdown, and releases the locks of those that cannot migrate', async () => {
-  const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
-  expect(await n1(`. /root/locks.sh; begin /tmp mosrun --self-contained -L -j3; ${mapped}; go 2 2>&1`)).toMatch(
-    /^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s,
-  );
-  await n1(
-    'rm -f /run/enough; loop > /run/loop.1 7>&- 8<&- & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock',
-    300,
-  );
-  expect(await n1('cat /hpc/jobs/$P/where')).toBe('3');
-  await three.on('n3', '(sleep 1; systemctl poweroff) &');
-  await expect.poll(() => n1('sleep 1; cat /hpc/jobs/$P/where'), patiently).not.toBe('3');
-  expect(await n1('touch /run/enough; wait $P; echo $?; cat /run/loop.1')).toBe('0\n2100000');
-  expect(
+itInLongForm(
+  'a node expels its guests before shutdown, and releases the locks of those that cannot migrate',
+  async () => {
+    const mapped = `ask 'range(TRY, WRITE, 0, 1) and syscall 9, 0, 4096, 1, 1, fileno L, 0'`;
+    expect(await n1(`. /root/locks.sh; begin /tmp mosrun --self-contained -L -j3; ${mapped}; go 2 2>&1`)).toMatch(
+      /^yes\n.*holds a lock on .*cannot be handed over.*\n3$/s,
+    );
     await n1(
-      'until [ $(part 0) = free ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -c locks.freed; true',
-    ),
-  ).toBe('0');
-});
+      'rm -f /run/enough; loop > /run/loop.1 7>&- 8<&- & P=$!; sleep 2; migrate $P n3; echo 1 > /hpc/jobs/$P/lock',
+      300,
+    );
+    expect(await n1('cat /hpc/jobs/$P/where')).toBe('3');
+    await three.on('n3', '(sleep 1; systemctl poweroff) &');
+    await expect.poll(() => n1('sleep 1; cat /hpc/jobs/$P/where'), patiently).not.toBe('3');
+    expect(await n1('touch /run/enough; wait $P; echo $?; cat /run/loop.1')).toBe('0\n2100000');
+    expect(
+      await n1(
+        'until [ $(part 0) = free ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -c locks.freed; true',
+      ),
+    ).toBe('0');
+  },
+);

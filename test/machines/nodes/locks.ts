@@ -66,7 +66,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
       );
     });
 
-    it("locks ranges, sees a third node's locks, and stops waiting on a signal", async () => {
+    itInLongForm("locks ranges, sees a third node's locks, and stops waiting on a signal", async () => {
       expect(
         await n1(
           `begin ${place} mosrun -L -j2; ask 'range(TRY, WRITE, 10, 10)'; ask 'range(TRY, FREE, 12, 2)'; part 9; part 10; part 12; part 19`,

@@ -1,5 +1,6 @@
 // Tests /mfs between two real nodes over the link, including one node's root used as the root of programs on the other.
 import { beforeAll, describe, expect, it } from 'vitest';
+import { itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** Uses other paths and ports than the node's own agent. Commands arrive through a FIFO. */
@@ -189,7 +190,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
   });
 
   describe('a node whose agent is killed', () => {
-    it('gives EIO in bounded time, and recovers with the next agent', async () => {
+    itInLongForm('gives EIO in bounded time, and recovers with the next agent', async () => {
       await n2('echo kept > /tmp/kept');
       await n1('exec 8< /test-mfs/2/tmp/kept');
       await n2('kill -9 $(cat /run/test-mfs/pid)');

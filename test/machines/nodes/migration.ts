@@ -46,11 +46,11 @@ export function migrationWorks(nodes: () => ThreeNodes): void {
       await movedAsItCounts('sleep 0.1');
     });
 
-    it('migrates a shell that constantly spawns programs, and so is mostly in vfork', async () => {
+    itInLongForm('migrates a shell that constantly spawns programs, and so is mostly in vfork', async () => {
       await movedAsItCounts('/bin/true');
     });
 
-    it('carries unread input along, even across a restart of the target agent', async () => {
+    itInLongForm('carries unread input along, even across a restart of the target agent', async () => {
       // More than a shell reads at once, so the rest stays in a pipe without a writer.
       const line = 'echo %d # %0100d\\n';
       const wait = 'until [ -e /run/enough ]; do sleep 0.2; done';
