@@ -10,6 +10,7 @@ import { loadFarm } from '../../src/farm/config/config.ts';
 import type { NodeStatus } from '../../src/farm/machines/status.ts';
 import { waitForText } from '../../src/lab/follow.ts';
 import { type Lab, type LabOptions, labKernelArgs, startLab } from '../../src/lab/lab.ts';
+import { consoleLog } from '../../src/lab/lab-files.ts';
 
 export const top: string = fileURLToPath(new URL('../..', import.meta.url));
 export const command: string = join(top, 'bin', 'farm');
@@ -120,7 +121,7 @@ export async function labOf(
   });
 }
 
-/** Polls `farm status` until `test` holds for all named nodes. If `signal` aborts, the error shows their stages. */
+/** Polls `farm status` until `test` holds for all named nodes. The error shows their stages and consoles. */
 export async function waitForNodes(
   directory: string,
   names: readonly string[],
@@ -131,12 +132,19 @@ export async function waitForNodes(
   for (;;) {
     const nodes = (await fetchStatus(directory)).nodes.filter(({ name }) => names.includes(name));
     if (nodes.length === names.length && nodes.every(test)) return nodes;
-    if (Date.now() > end)
-      throw new Error(
-        `after ${seconds} s: ${JSON.stringify(nodes.map(({ name, stage, detail }) => ({ name, stage, detail })))}`,
-      );
+    if (Date.now() > end) {
+      const stages = JSON.stringify(nodes.map(({ name, stage, detail }) => ({ name, stage, detail })));
+      const consoles = nodes.filter((node) => !test(node)).map(({ name }) => consoleTail(directory, name));
+      throw new Error([`after ${seconds} s: ${stages}`, ...consoles].join('\n'));
+    }
     await delay(500);
   }
+}
+
+/** The next test's farm replaces the log. */
+function consoleTail(directory: string, name: string): string {
+  const log = consoleLog(join(directory, '.lab'), name);
+  return `${name}: ${existsSync(log) ? readFileSync(log, 'latin1').slice(-3000) : 'no console log'}`;
 }
 
 let marks = 0;
