@@ -26,7 +26,9 @@ export function bindError(wanted: WantedPort, reason: string, cause?: unknown): 
       return new FarmError(
         'port.privilege',
         `${where} may not be opened by this user`,
-        'run as root, or in a systemd unit with AmbientCapabilities=CAP_NET_BIND_SERVICE CAP_NET_RAW',
+        transport === 'TCP'
+          ? 'run as root or with CAP_NET_BIND_SERVICE, or choose a port above 1023'
+          : 'run as root, or in a systemd unit with AmbientCapabilities=CAP_NET_BIND_SERVICE CAP_NET_RAW',
         cause,
       );
     case 'EADDRNOTAVAIL':
