@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,20 +21,30 @@
 
 static struct packed_file files[MAX_FILES];
 
-// Decompresses stdin, for fopencookie(3). A pack that was cut short just ends.
-static ssize_t decompress(void *context, char *bytes, size_t room) {
+// Decompresses the next bytes of stdin. Returns false if the pack ends before, as one that was cut short does.
+static bool unpack(ZSTD_DCtx *pack, void *bytes, size_t length) {
   static uint8_t compressed[128 << 10];
   static ZSTD_inBuffer input = {compressed, 0, 0};
-  ZSTD_outBuffer output = {bytes, room, 0};
+  ZSTD_outBuffer output = {bytes, length, 0};
   for (;;) {
-    size_t result = ZSTD_decompressStream(context, &output, &input);
+    size_t result = ZSTD_decompressStream(pack, &output, &input);
     if (ZSTD_isError(result)) fail("the boot pack is damaged: %s", ZSTD_getErrorName(result));
-    if (output.pos > 0) return output.pos;
+    if (output.pos == length) return true;
     if (input.pos < input.size) continue;
     ssize_t got = read(STDIN_FILENO, compressed, sizeof compressed);
-    if (got <= 0) return got;
+    if (got <= 0) return false;
     input = (ZSTD_inBuffer){compressed, got, 0};
   }
+}
+
+// Reads a line without its newline. Returns false if it is incomplete or too long.
+static bool unpack_line(ZSTD_DCtx *pack, char *line, size_t room) {
+  for (size_t at = 0; at < room && unpack(pack, line + at, 1); at++) {
+    if (line[at] != '\n') continue;
+    line[at] = '\0';
+    return true;
+  }
+  return false;
 }
 
 // The file is the image's own if it has its number, size and times. An overlay has another number, and a change by
@@ -47,20 +58,19 @@ static struct packed_file open_unchanged(int root, const char *path, uint64_t id
 }
 
 // Opens the files of the index, as far as they fit into `room` bytes. Returns their number.
-static int open_files(FILE *pack, const char *root_path, uint64_t room) {
+static int open_files(ZSTD_DCtx *pack, const char *root_path, uint64_t room) {
   int root = open(root_path, O_PATH | O_DIRECTORY), count = 0;
   if (root < 0) fail("cannot open %s: %m", root_path);
   char line[PATH_MAX + 128];
   uint64_t total = 0;
-  while (fgets(line, sizeof line, pack) != NULL) {
-    if (line[0] == '\n') return count;
+  while (unpack_line(pack, line, sizeof line)) {
+    if (line[0] == '\0') return count;
     uint64_t id, size;
     struct timespec time;
     int path_at;
     if (count == MAX_FILES ||
         sscanf(line, "%" SCNu64 " %" SCNu64 " %ld %ld %n", &id, &size, &time.tv_sec, &time.tv_nsec, &path_at) != 4)
       break;
-    line[strcspn(line, "\n")] = '\0';
     total += size;
     if (total <= room) files[count++] = open_unchanged(root, line + path_at, id, size, time);
   }
@@ -68,11 +78,11 @@ static int open_files(FILE *pack, const char *root_path, uint64_t room) {
 }
 
 // Adds the bytes that it loads to `loaded`. Returns false at the end of the pack, or if the kernel stops reading.
-static bool load_file(FILE *pack, struct nfs_reads *reads, struct packed_file file, uint64_t *loaded) {
+static bool load_file(ZSTD_DCtx *pack, struct nfs_reads *reads, struct packed_file file, uint64_t *loaded) {
   static uint8_t range[RANGE_BYTES];
   for (uint64_t offset = 0; offset < file.size; offset += RANGE_BYTES) {
     size_t length = MIN(RANGE_BYTES, file.size - offset);
-    if (fread(range, 1, length, pack) != length) return false;
+    if (!unpack(pack, range, length)) return false;
     if (file.fd < 0) continue;
     if (!load_range(reads, &file, offset, range, length)) {
       say("the kernel does not read from the boot pack: %m");
@@ -111,9 +121,9 @@ int preload(const char *root, int port, const char *dstaddr) {
   fclose(address);
   struct rlimit descriptors = {MAX_FILES + 16, MAX_FILES + 16};
   if (setrlimit(RLIMIT_NOFILE, &descriptors) < 0) fail("cannot raise the limit of open files: %m");
-  FILE *pack = fopencookie(ZSTD_createDCtx(), "r", (cookie_io_functions_t){.read = decompress});
-  if (pack == NULL || setvbuf(pack, NULL, _IOFBF, 128 << 10) != 0) fail("no memory for the boot pack");
-  ungetc(getc(pack), pack); // waits for the download, whose memory is not available
+  ZSTD_DCtx *pack = ZSTD_createDCtx();
+  if (pack == NULL) fail("no memory for the boot pack");
+  wait_for(STDIN_FILENO, POLLIN, INT_MAX); // waits for the download, whose memory is not available
   int count = open_files(pack, root, available_memory() / 5 * 3);
   struct nfs_reads reads = {.listener = listen_tcp(htonl(INADDR_LOOPBACK), port), .connection = -1};
   set_destination(dstaddr, "127.0.0.1");
@@ -121,6 +131,7 @@ int preload(const char *root, int port, const char *dstaddr) {
   int done = 0, replaced = 0;
   for (; done < count && load_file(pack, &reads, files[done], &loaded); done++) replaced += files[done].fd < 0;
   set_destination(dstaddr, server);
+  ZSTD_freeDCtx(pack);
   say("boot.pack: %d files with %.1f MB are in the cache, %d others are the node's own", done - replaced, loaded / 1e6,
       replaced);
   return 0;
