@@ -58,6 +58,14 @@ const times = join(folder, 'times');
 writeFileSync(times, '');
 const failures = join(folder, 'failures');
 writeFileSync(failures, '');
+// With NODE_EXTRA_CA_CERTS, Node.js parses all certificates at each start, which triples its time. Only npm needs them.
+const { NODE_EXTRA_CA_CERTS, ...inherited } = process.env;
+const env = {
+  ...inherited,
+  FARM_TEST_TIMES: times,
+  FARM_TEST_FAILURES: failures,
+  FARM_TEST_CA_CERTS: NODE_EXTRA_CA_CERTS,
+};
 /** @type {Set<import('node:child_process').ChildProcess>} */
 const running = new Set();
 /** The command lines that have failed. @type {string[]} */
@@ -199,7 +207,6 @@ function runToExit(
   /** @type {(text: string) => void} */ hear,
 ) {
   return new Promise((resolve, reject) => {
-    const env = { ...process.env, FARM_TEST_TIMES: times, FARM_TEST_FAILURES: failures };
     const child = spawn(program, args, { cwd: top, stdio: ['ignore', output, output], env, detached: true });
     running.add(child);
     for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { registryCertificates } from '../support/certificates.ts';
 
 const source = fileURLToPath(new URL('../..', import.meta.url));
 const top = realpathSync(mkdtempSync(join(tmpdir(), 'farm-npm-')));
@@ -38,7 +39,7 @@ beforeAll(() => {
     '--omit=dev',
     join(top, packed),
   ];
-  execFileSync('npm', arguments_, { cwd: top, stdio: 'pipe' });
+  execFileSync('npm', arguments_, { cwd: top, stdio: 'pipe', env: { ...process.env, ...registryCertificates } });
 });
 
 describe('installed by npm', () => {

@@ -4,6 +4,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { registryCertificates } from '../support/certificates.ts';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
 import { itInLongForm } from '../support/long-form.ts';
@@ -74,7 +75,12 @@ test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a running
   const cwd = join(scratch, way.replaceAll(' ', '-'));
   mkdirSync(cwd);
   execFileSync('cp', ['-al', packages, cwd]);
-  const env = { ...process.env, npm_config_prefix: cwd, PATH: `${cwd}/bin:${process.env['PATH']}` };
+  const env = {
+    ...process.env,
+    ...registryCertificates,
+    npm_config_prefix: cwd,
+    PATH: `${cwd}/bin:${process.env['PATH']}`,
+  };
   const { stdout } = await promisify(execFile)(
     'sh',
     ['-ec', `${install}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${startLab}\nfarm lab status`],

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Cgroup, cgroupsTop } from '../../src/agent/jobs/criu/cgroup.ts';
 import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
+import { registryCertificates } from './certificates.ts';
 import { documentedCommands } from './documented.ts';
 import { top } from './farm-under-test.ts';
 
@@ -116,12 +117,12 @@ export async function startFreshServer({ systemd = false } = {}): Promise<FreshS
   const group = new Cgroup(join(cgroupsTop(), `farm-fresh-${process.pid}`));
   for (const path of [srv, cache, group.path]) mkdirSync(path, { recursive: true });
   const spaces = ['--mount', '--pid', '--uts', '--ipc', '--cgroup', ...(systemd ? ['--net'] : [])];
-  const { NODE_EXTRA_CA_CERTS, npm_config_registry } = process.env;
+  const { npm_config_registry } = process.env;
   const env = {
     PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
     HOME: '/root',
     container: 'farm-test',
-    NODE_EXTRA_CA_CERTS,
+    ...registryCertificates,
     npm_config_registry,
   };
   const first = [
