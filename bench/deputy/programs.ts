@@ -58,7 +58,7 @@ async function measure(command: string, isSentAway: boolean, top: string, networ
 type Run = Awaited<ReturnType<typeof measure>>;
 
 async function printTable(rounds: number, top: string, network: Network): Promise<void> {
-  console.log('| program | at home, s | moved, s | slower | leaving, s | time away | trips | came home because |');
+  console.log('| program | at home, s | leaving, s | the rest, s | slower | time away | trips | came home because |');
   console.log('|---|---:|---:|---:|---:|---:|---:|---|');
   for (const [name, command] of Object.entries(prepare(top))) {
     const pairs: { home: Run; away: Run; ratio: number }[] = [];
@@ -66,16 +66,16 @@ async function printTable(rounds: number, top: string, network: Network): Promis
       const home = await measure(command, false, top, network);
       const away = await measure(command, true, top, network);
       if (home.digest !== away.digest) throw new Error(`${name} has printed something else away`);
-      pairs.push({ home, away, ratio: away.seconds / home.seconds });
+      pairs.push({ home, away, ratio: (away.seconds - away.leavingMs / 1000) / home.seconds });
     }
     const median = pairs.toSorted((one, other) => one.ratio - other.ratio)[rounds >> 1];
     if (median === undefined) throw new Error('--rounds must be at least 1');
     const { home, away, ratio } = median;
     const cells = [
       home.seconds.toFixed(1),
-      away.seconds.toFixed(1),
-      `${Math.round(100 * (ratio - 1))} %`,
       (away.leavingMs / 1000).toFixed(1),
+      (ratio * home.seconds).toFixed(1),
+      `${Math.round(100 * (ratio - 1))} %`,
       `${Math.round(away.awayMs / 10 / away.seconds)} %`,
       away.trips,
       [...away.reasons].join('; '),

@@ -1,5 +1,5 @@
 // Moves self-checking programs of an ordinary user with the real deputy, compiled with sanitizers, on the host kernel.
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,8 +16,10 @@ const scenes = readFileSync(new URL('../support/deputy/scenes.py', import.meta.u
 beforeAll(() => compileDeputy(program));
 afterAll(() => rmSync(top, { recursive: true }));
 
-async function startScene(...words: readonly string[]) {
-  const child = spawn('/usr/bin/python3', ['-c', scenes, ...words], { uid: 1000, gid: 1000, cwd: '/', env: {} });
+const startScene = (...words: readonly string[]) => start('/usr/bin/python3', '-c', scenes, ...words);
+
+async function start(command: string, ...args: readonly string[]) {
+  const child = spawn(command, args, { uid: 1000, gid: 1000, cwd: '/', env: {} });
   onTestFinished(() => void child.kill('SIGKILL'));
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
@@ -35,6 +37,9 @@ async function startScene(...words: readonly string[]) {
   return { mover, finish, child, pid: child.pid ?? 0 };
 }
 
+const copyOf = ({ guest }: Mover): string =>
+  `/proc/${readState(`/proc/${guest?.pid}/cwd`, 'status', readGuestStatus)?.pid}`;
+
 const right = ['ready\nright\n', 0, ''];
 const scenesThatSpread = [
   'sockets',
@@ -43,6 +48,7 @@ const scenesThatSpread = [
   'shared_memory',
   'signals',
   'clocks',
+  'vdso',
   'memory',
   'mappings',
   'memory_limit',
@@ -75,6 +81,41 @@ test('anonymous memory calls need no trips', async () => {
   expect(status.trips - trips).toBeLessThan(1000);
 });
 
+test('a move may begin in the middle of a call that needs no trip', async () => {
+  const busyCalls = join(top, 'busy-calls');
+  execFileSync('gcc', ['-O2', '-o', busyCalls, join(import.meta.dirname, '../support/deputy/busy-calls.c')]);
+  chmodSync(top, 0o711);
+  const { mover, finish } = await start(busyCalls);
+  const trips: number[] = [];
+  for (let stay = 0; stay < 8; stay++) {
+    await mover.leave();
+    await mover.until(({ phase, cpuMs }) => phase !== 'away' || cpuMs > 50);
+    const status = await mover.recall();
+    expect(status).toMatchObject({ phase: 'home', reason: 'it was called home' });
+    trips.push(status.trips);
+  }
+  // A thread that leaves inside the vDSO makes a trip for each instruction.
+  expect(trips.filter((count) => count < 50).length).toBeGreaterThan(5);
+  expect(await finish()).toEqual(right);
+});
+
+test('private futexes and the clock do not stop the copy', async () => {
+  const { mover, finish, child } = await startScene('calls_without_stops');
+  await mover.leave();
+  child.stdin.write('\n');
+  await once(child.stdout, 'data');
+  const switches = /^voluntary_ctxt_switches:\s*(\d+)/m.exec(readFileSync(`${copyOf(mover)}/status`, 'utf8'))?.[1];
+  expect(Number(switches)).toBeLessThan(5000);
+  expect(await finish()).toEqual(['ready\ncalled\nright\n', 0, '']);
+});
+
+test("the copy cannot make a system call by the tracer's instruction", async () => {
+  const { mover, finish } = await startScene('gadget');
+  await mover.leave({ mayMirror: false });
+  expect(await finish()).toEqual(['ready\n', 'SIGKILL', '']);
+  expect((await mover.ended()).reason).toContain('it made a system call that the copy may not make');
+});
+
 test.each(['write', 'writev', 'sendmsg', 'sendfile'])(
   'neither an ignored signal nor a move shortens %s',
   async (call) => {
@@ -97,6 +138,7 @@ test.each(['write', 'writev', 'sendmsg', 'sendfile'])(
 test.each([
   ['mapped_file before', 'it can write to a file that it has mapped privately'],
   ['mapped_file after', 'it opened a file for writing that it has mapped privately'],
+  ['absent_futexes', 'it made a system call that only works at home'],
   ['blocked_trap', 'a blocked SIGTRAP is pending'],
 ])('%s: the program runs at home, since %s', async (scene, reason) => {
   const { mover, finish } = await startScene(...scene.split(' '));
@@ -162,9 +204,13 @@ test('the copy has no privileges, descriptors or files, and ps shows the origina
   const commandLine = readFileSync(`/proc/${pid}/cmdline`, 'utf8');
   await mover.leave({ mayMirror: false });
   await mover.until(({ isMirrored, trips }) => !isMirrored && trips > 2);
-  const copy = `/proc/${readState(`/proc/${mover.guest?.pid}/cwd`, 'status', readGuestStatus)?.pid}`;
+  const copy = copyOf(mover);
   expect(readFileSync(`${copy}/status`, 'utf8')).toMatch(/Uid:\t65534\t.*CapEff:\t0+\n.*Seccomp:\t2/s);
-  expect([readdirSync(`${copy}/fd`), readdirSync(`${copy}/map_files`)]).toEqual([[], []]);
+  expect(readdirSync(`${copy}/fd`)).toEqual([]);
+  // The clocks' offsets are in shared anonymous memory.
+  expect(readFileSync(`${copy}/maps`, 'utf8').match(/.*\/.*/g)).toEqual([
+    expect.stringMatching(/ r--s .* \/dev\/zero/),
+  ]);
   expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8')).toBe(commandLine);
   expect(await finish()).toEqual(right);
 });

@@ -3,49 +3,19 @@
 
 #include <asm/prctl.h>
 #include <grp.h>
-#include <linux/audit.h>
-#include <linux/filter.h>
 #include <linux/rseq.h>
-#include <linux/seccomp.h>
 #include <sched.h>
-#include <stddef.h>
 #include <sys/prctl.h>
 
 #define NOBODY 65534
 // The node's own programs should survive a shortage of memory.
 #define OOM_SCORE_ADJUSTMENT "500"
+#define COPY_TRACE_OPTIONS (PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE | PTRACE_O_TRACESECCOMP | PTRACE_O_EXITKILL)
 
-#define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
-#define ALLOW(name) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_##name, 0, 1), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)
-
-// The tracer lets the program make only futex calls. The filter is a second barrier, and allows what the tracer
-// injects.
-static void install_filter(void) {
-  struct sock_filter filter[] = {
-      LOAD(arch),
-      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AUDIT_ARCH_X86_64, 1, 0),
-      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
-      LOAD(nr),
-      ALLOW(futex),
-      ALLOW(mmap),
-      ALLOW(munmap),
-      ALLOW(mprotect),
-      ALLOW(mremap),
-      ALLOW(madvise),
-      ALLOW(mlock2),
-      ALLOW(clone),
-      ALLOW(rseq),
-      ALLOW(close),
-      ALLOW(pause),
-      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_TRAP),
-  };
-  check(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "PR_SET_NO_NEW_PRIVS");
-  check(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){COUNT(filter), filter}), "seccomp");
-}
-
-// Runs in the child. It leaves a userfaultfd as descriptor 0, and closes `errors` when it is ready.
+// Runs in the child. It leaves a userfaultfd as descriptor 0, and stops with SIGSYS when it is ready.
 static _Noreturn void become_copy(int errors, bool traps_cpuid) {
   if (setjmp(on_failure) != 0) _exit(write(errors, failure, strlen(failure)) < 0 ? 2 : 1);
+  check(read(errors, &(char){0}, 1), "the wait for the tracer");
   check(write(open_proc(getpid(), "oom_score_adj", O_WRONLY), OOM_SCORE_ADJUSTMENT, 3), "oom_score_adj");
   check(close_range(0, errors - 1, 0), "close_range");
   check(close_range(errors + 1, ~0U, 0), "close_range");
@@ -55,7 +25,9 @@ static _Noreturn void become_copy(int errors, bool traps_cpuid) {
   check(setpriority(PRIO_PROCESS, 0, MAX(setup.nice, 0)), "setpriority");
   check(setrlimit(RLIMIT_STACK, &(struct rlimit){setup.stack_limit, setup.stack_limit}), "setrlimit");
   int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE;
-  check((long)mmap((void *)GADGET_PAGE, GADGET_END - GADGET_PAGE, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
+  check((long)mmap((void *)DEADLINES, GADGET_END - DEADLINES, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
+  check(mprotect((void *)CLOCK_OFFSETS, PAGE, PROT_READ), "mprotect");
+  check((long)mmap((void *)GADGET_PAGE, PAGE, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
   memcpy((void *)GADGET_PAGE, "\x0f\x05", 2);
   check(mprotect((void *)GADGET_PAGE, PAGE, PROT_READ | PROT_EXEC), "mprotect");
   check(setgroups(0, NULL), "setgroups");
@@ -66,8 +38,10 @@ static _Noreturn void become_copy(int errors, bool traps_cpuid) {
   check(prctl(PR_SET_NAME, "farm-guest"), "PR_SET_NAME");
   check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "PR_SET_TSC");
   if (traps_cpuid) check(syscall(SYS_arch_prctl, ARCH_SET_CPUID, 0), "ARCH_SET_CPUID");
-  install_filter();
-  close(errors);
+  sigset_t none;
+  sigemptyset(&none);
+  check(sigprocmask(SIG_SETMASK, &none, NULL), "sigprocmask");
+  install_filters();
   for (;;) pause();
 }
 
@@ -75,21 +49,27 @@ static _Noreturn void become_copy(int errors, bool traps_cpuid) {
 void create_copy(bool traps_cpuid) {
   int errors[2];
   char error[sizeof failure] = {0};
-  check(pipe(errors), "pipe");
+  check(socketpair(AF_UNIX, SOCK_STREAM, 0, errors), "socketpair");
   process_id = check(fork(), "fork");
   if (process_id == 0) become_copy(errors[1], traps_cpuid);
   close(errors[1]);
-  if (read(errors[0], error, sizeof error - 1) != 0) fail("%s", error);
-  close(errors[0]);
   Thread *first = add_thread(process_id);
-  trace(first, PTRACE_SEIZE, 0, PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE | PTRACE_O_EXITKILL);
-  trace(first, PTRACE_INTERRUPT, 0, 0);
-  wait_for_stop(first);
+  trace(first, PTRACE_SEIZE, 0, COPY_TRACE_OPTIONS);
+  check(shutdown(errors[0], SHUT_WR), "shutdown");
+  int status;
+  wait_for_thread(process_id, &status, 0);
+  if (recv(errors[0], error, sizeof error - 1, MSG_DONTWAIT) > 0) fail("%s", error);
+  // Another process of the same user could stop it before it has its filters.
+  siginfo_t info;
+  trace(first, PTRACE_GETSIGINFO, 0, (uint64_t)&info);
+  if (!is_filtered_call(&info)) fail("the copy got signal %d", info.si_signo);
+  close(errors[0]);
   gadget = GADGET_PAGE;
   open_memory();
   userfault = check(take_descriptor(0), "pidfd_getfd");
   enable_userfault(userfault, true);
   MUST_INJECT(first, close, 0);
+  MUST_INJECT(first, close, errors[1]);
   struct __ptrace_rseq_configuration area;
   trace(first, PTRACE_GET_RSEQ_CONFIGURATION, sizeof area, (uint64_t)&area);
   if (area.rseq_abi_pointer != 0)

@@ -41,10 +41,11 @@
 
 // Interval of progress reports and clock samples.
 #define TICK (250 * MILLISECOND)
-// The copy's only own memory: a page with a `syscall` instruction, and a timespec for each thread. Linux places no
-// mapping near this address.
+// The copy's only own memory: a page with a `syscall` instruction and clock.S, one that it shares with its tracer, and
+// a timespec for each thread. Linux places no mapping near this address.
 #define GADGET_PAGE 0x6ffa00000000UL
-#define DEADLINES (GADGET_PAGE + PAGE)
+#define CLOCK_OFFSETS (GADGET_PAGE + PAGE)
+#define DEADLINES (CLOCK_OFFSETS + PAGE)
 #define GADGET_END (DEADLINES + MAX_THREADS * sizeof(struct timespec))
 
 // system.c
@@ -158,11 +159,12 @@ typedef struct {
 
 typedef enum {
   STOP_NONE,
-  STOP_ENTRY,  // before a system call
-  STOP_EXIT,   // after a system call
-  STOP_TRAP,   // PTRACE_INTERRUPT, or the notification of SIGCONT
-  STOP_GROUP,  // job control
-  STOP_SIGNAL, // before the delivery of `signal`
+  STOP_ENTRY,   // before a system call
+  STOP_EXIT,    // after a system call
+  STOP_TRAP,    // PTRACE_INTERRUPT, or the notification of SIGCONT
+  STOP_GROUP,   // job control
+  STOP_SIGNAL,  // before the delivery of `signal`
+  STOP_SECCOMP, // before a system call that a filter leaves to the tracer
   STOP_CLONE,
   STOP_EXEC,
   STOP_GONE,

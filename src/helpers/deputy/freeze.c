@@ -6,6 +6,9 @@
 
 // A process that keeps starting threads is tried again later.
 #define MAX_FREEZE_ROUNDS 100
+// A thread that does nothing but read the clock is outside the vDSO at about every tenth stop.
+#define MAX_VDSO_ROUNDS 200
+#define VDSO_ROUND_US 100
 
 bool must_stay_attached(void) {
   EACH_THREAD(thread) {
@@ -108,6 +111,32 @@ static void stop_known_threads(void) {
   }
 }
 
+static Range find_vdso(void) {
+  Range vdso = {0};
+  const char *maps = read_proc(process_id, "maps"), *line = strstr(maps, " [vdso]\n");
+  if (line == NULL) return vdso;
+  while (line > maps && line[-1] != '\n') line--;
+  sscanf(line, "%lx-%lx", &vdso.start, &vdso.end);
+  return vdso;
+}
+
+// The vDSO starts again if the clock has ticked meanwhile, so with a trip for each instruction it may never finish.
+static void stop_outside_vdso(void) {
+  Range vdso = find_vdso();
+  for (int round = 0; stop_known_threads(), round < MAX_VDSO_ROUNDS && !saw_group_stop; round++) {
+    bool is_inside = false;
+    EACH_THREAD(thread) {
+      uint64_t address = get_registers(thread).rip;
+      if (address < vdso.start || address >= vdso.end) continue;
+      is_inside = true;
+      thread->state = RUNNING;
+      resume(thread, PTRACE_SYSCALL, 0);
+    }
+    if (!is_inside) return;
+    usleep(VDSO_ROUND_US);
+  }
+}
+
 // Stops all threads and saves their registers. From then on the process dies with the tracer, until `release`.
 void freeze(void) {
   if (thread_count == 0) {
@@ -116,7 +145,7 @@ void freeze(void) {
   }
   saw_group_stop = false;
   int rounds = 0;
-  for (seize_new_threads(); stop_known_threads(), seize_new_threads() > 0;)
+  for (seize_new_threads(); stop_outside_vdso(), seize_new_threads() > 0;)
     if (++rounds == MAX_FREEZE_ROUNDS) break;
   stop_known_threads();
   EACH_THREAD(thread) {

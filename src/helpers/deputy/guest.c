@@ -2,6 +2,7 @@
 #include "guest.h"
 
 #include <arpa/inet.h>
+#include <linux/audit.h>
 
 // A port is taken only until the home has connected, so these limit the simultaneous arrivals.
 #define FIRST_PORT 4670
@@ -11,6 +12,7 @@
 #define HOME_TIMEOUT 90
 // A program that makes no system calls updates its original this often, which limits the work that a lost node costs.
 #define CHECKPOINT_INTERVAL (10 * SECOND)
+#define FORBIDDEN_CALL "it made a system call that the copy may not make"
 
 Setup setup;
 static Progress progress;
@@ -80,11 +82,13 @@ static void proceed(Thread *thread) {
     Registers call = with_local_deadline(thread, *registers);
     thread->state = WAITING;
     aim_at_call(thread, SYS_futex, (uint64_t[6]){call.rdi, call.rsi, call.rdx, call.r10, call.r8, call.r9});
-    trace(thread, PTRACE_SYSCALL, 0, 0);
+    trace(thread, PTRACE_CONT, 0, 0);
+  } else if (is_inside_vdso(registers->rip)) {
+    start_trip(thread, TRIP_INSTRUCTION);
   } else {
     thread->state = COMPUTING;
     set_registers(thread, rewound(*registers));
-    trace(thread, PTRACE_SYSEMU, 0, 0);
+    trace(thread, PTRACE_CONT, 0, 0);
   }
 }
 
@@ -97,22 +101,6 @@ static bool is_unloaded_file(uint64_t address) {
          !copy_from_process(address, &byte, 1);
 }
 
-// The original tries a faulting instruction: it works there, or faults there too.
-static void handle_signal(Thread *thread, int signal) {
-  Registers *registers = &thread->context.registers;
-  siginfo_t info;
-  trace(thread, PTRACE_GETSIGINFO, 0, (uint64_t)&info);
-  if (info.si_code <= 0) return proceed(thread); // sent by a process of this node
-  if (signal == SIGSYS) fail("it made a system call that the copy may not make");
-  if (signal == SIGTRAP && info.si_code == SI_KERNEL) registers->rip--; // int3
-  if (is_recalled) return proceed(thread);
-  if (signal == SIGSEGV && emulate_instruction(thread, registers))
-    return (long)registers->orig_rax < 0 ? proceed(thread) : start_trip(thread, TRIP_VDSO);
-  if (signal != SIGSEGV || !is_unloaded_file((uint64_t)info.si_addr)) return start_trip(thread, TRIP_INSTRUCTION);
-  travel(thread);
-  link_send((Header){.type = MSG_LOAD, .thread = thread - threads, .address = (uint64_t)info.si_addr}, NULL);
-}
-
 // Holds the thread until the program has come home, where it executes the same instruction again.
 static void leave_call_to_home(Thread *thread) {
   Registers *registers = &thread->context.registers;
@@ -123,6 +111,32 @@ static void leave_call_to_home(Thread *thread) {
   evict(EVICT_CALL);
 }
 
+static void handle_call(Thread *thread, const siginfo_t *info) {
+  Registers *registers = &thread->context.registers;
+  // The kernel has already returned from a function of the vsyscall page.
+  if ((uint64_t)info->si_call_addr >= USER_TOP) fail(FORBIDDEN_CALL);
+  registers->rax = -ERESTARTNOINTR;
+  if (info->si_arch != AUDIT_ARCH_X86_64 || (long)registers->orig_rax < 0) leave_call_to_home(thread);
+  else proceed(thread);
+}
+
+// The original tries a faulting instruction: it works there, or faults there too.
+static void handle_signal(Thread *thread, int signal) {
+  Registers *registers = &thread->context.registers;
+  siginfo_t info;
+  trace(thread, PTRACE_GETSIGINFO, 0, (uint64_t)&info);
+  if (is_filtered_call(&info)) return handle_call(thread, &info);
+  if (signal == SIGSYS) fail("the copy got a SIGSYS, which may hide a system call");
+  if (info.si_code <= 0) return proceed(thread);                        // sent by a process of this node
+  if (signal == SIGTRAP && info.si_code == SI_KERNEL) registers->rip--; // int3
+  if (is_recalled) return proceed(thread);
+  if (signal == SIGSEGV && emulate_instruction(thread, registers))
+    return (long)registers->orig_rax < 0 ? proceed(thread) : start_trip(thread, TRIP_VDSO);
+  if (signal != SIGSEGV || !is_unloaded_file((uint64_t)info.si_addr)) return start_trip(thread, TRIP_INSTRUCTION);
+  travel(thread);
+  link_send((Header){.type = MSG_LOAD, .thread = thread - threads, .address = (uint64_t)info.si_addr}, NULL);
+}
+
 // The context keeps the call as the program made it, and only gets the result.
 static void handle_futex_stop(Thread *thread, Stop stop) {
   Registers *call = &thread->context.registers;
@@ -131,8 +145,8 @@ static void handle_futex_stop(Thread *thread, Stop stop) {
     *call = repeatable(*call);
     if ((long)call->rax == -EFAULT) leave_call_to_home(thread); // its timeout may lie in a file that is not loaded
     else proceed(thread);
-  } else if (stop.kind == STOP_ENTRY || stop.kind == STOP_EXIT) { // the exit of the skipped call comes first
-    if (stop.kind == STOP_ENTRY) thread->state = IN_FUTEX;
+  } else if (stop.kind == STOP_SECCOMP) {
+    thread->state = IN_FUTEX;
     // Every stop consumes a pending interrupt.
     if (is_recalled || thread->is_signalled) trace(thread, PTRACE_INTERRUPT, 0, 0);
     trace(thread, PTRACE_SYSCALL, 0, 0);
@@ -141,13 +155,20 @@ static void handle_futex_stop(Thread *thread, Stop stop) {
   }
 }
 
+static bool has_pending_signal(const Thread *thread) {
+  siginfo_t info;
+  struct __ptrace_peeksiginfo_args first = {.nr = 1};
+  return trace(thread, PTRACE_PEEKSIGINFO, (uint64_t)&first, (uint64_t)&info) > 0;
+}
+
 static void handle_stop(Thread *thread, Stop stop) {
   if (thread->state != COMPUTING) return handle_futex_stop(thread, stop);
-  Registers *registers = &thread->context.registers;
-  *registers = get_registers(thread);
-  if (stop.kind == STOP_ENTRY) registers->rax = -ERESTARTNOINTR;
-  if (stop.kind == STOP_ENTRY && (stop.is_foreign || (long)registers->orig_rax < 0)) leave_call_to_home(thread);
-  else if (stop.kind == STOP_SIGNAL) handle_signal(thread, stop.signal);
+  if (stop.kind == STOP_SECCOMP) fail(FORBIDDEN_CALL);
+  // An interrupt is reported before a pending SIGSYS, whose call would seem to be finished.
+  if (stop.kind != STOP_SIGNAL && has_pending_signal(thread)) return (void)trace(thread, PTRACE_CONT, 0, 0);
+  thread->context.registers = repeatable(get_registers(thread));
+  rewind_clock_code(&thread->context.registers);
+  if (stop.kind == STOP_SIGNAL) handle_signal(thread, stop.signal);
   else proceed(thread);
 }
 
@@ -248,14 +269,15 @@ static void accept_home(const char *own_address, const char *home_address) {
 
 static void build_copy(bool traps_cpuid) {
   bool has_first_thread = false;
+  share_clock_offsets();
   for (Message message = link_wait(); message.header.type != MSG_START; message = link_wait()) {
     if (message.header.type == MSG_SETUP) {
       payload(&message, &setup, sizeof setup);
       components = own_components() & setup.components;
-      create_copy(traps_cpuid);
     } else if (message.header.type == MSG_REGIONS) {
       region_count = message.header.size / sizeof(Region);
       payload(&message, regions = resize(NULL, region_count * sizeof(Region)), region_count * sizeof(Region));
+      create_copy(traps_cpuid);
       map_regions();
       link_send((Header){.type = MSG_READY, .value = components}, NULL);
     } else if (message.header.type == MSG_PAGES) {
@@ -270,6 +292,7 @@ static void build_copy(bool traps_cpuid) {
       handle_message(&message);
     }
   }
+  install_vdso();
   link_send((Header){.type = MSG_READY, .value = components}, NULL);
   start_tracking();
 }
@@ -283,6 +306,8 @@ static bool are_all_held(void) {
 
 static void checkpoint_if_due(int64_t now) {
   if (now < last_trip + CHECKPOINT_INTERVAL || threads->state != COMPUTING) return;
+  // An interrupt would restart the timeout of a futex.
+  if (strstr(read_proc(process_id, "status"), "\nState:\tR") == NULL) return;
   last_trip = now;
   if (!is_checkpoint_affordable()) return;
   threads->is_signalled = true;

@@ -1,12 +1,13 @@
 // Declarations of the guest side, which traces the copy.
 #pragma once
+#include "clock.h"
 #include "deputy.h"
 
 typedef enum {
   HELD,       // stopped, before the start or for the way home
-  COMPUTING,  // runs, and stops instead of making any system call
+  COMPUTING,  // runs, or waits in a futex call that the filters allow
   TRAVELLING, // stopped while the original makes its trip, or sends part of a file
-  WAITING,    // about to make a futex call here
+  WAITING,    // about to make a futex call for which it has stopped
   IN_FUTEX,
 } GuestState;
 
@@ -17,8 +18,19 @@ void create_copy(bool traps_cpuid);
 void map_regions(void);
 Thread *create_thread(void);
 
+// filter.c
+void install_filters(void);
+bool is_filtered_call(const siginfo_t *info);
+
+// vdso.c
+uint64_t clock_call_address(void);
+void install_vdso(void);
+bool is_inside_vdso(uint64_t address);
+void rewind_clock_code(Registers *registers);
+
 // local.c
 extern int64_t clocks_received_at;
+void share_clock_offsets(void);
 void receive_clocks(const Message *message);
 bool answer_call(const Thread *thread, Registers *call);
 Registers with_local_deadline(const Thread *thread, Registers call);

@@ -32,6 +32,9 @@ enum { IS_WP_ALLOWED = 1, IS_WRITTEN = 2, IS_FILE = 4, IS_PRESENT = 8, IS_SWAPPE
 #define IS_THREAD_CLOCK(clock) (((clock)&4) != 0)
 #define PID_OF_CLOCK(clock) (~((clock) >> 3))
 
+// The si_code of a SIGSYS from a filter: SYS_SECCOMP in seccomp(2).
+enum { SI_SECCOMP = 1 };
+
 enum { NR_FCHMODAT2 = 452 };
 #define SYSCALL_INSTRUCTION_BYTES 2
 #define TRAP_FLAG 0x100ULL

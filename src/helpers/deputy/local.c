@@ -1,15 +1,12 @@
 // Answers on this node what does not depend on it: ids, random bytes, and the time by the home's clocks.
 //
-// The copy has no vDSO and may not read the TSC, so every way of reading a clock stops the thread.
+// The copy may not read the TSC, so reading a clock stops the thread, unless clock.S can answer.
 #include "guest.h"
 
 #include <linux/futex.h>
 #include <sys/random.h>
 #include <sys/time.h>
 
-// Between samples, the estimate runs slower than this node's clock by this fraction. It exceeds the error of any
-// crystal, so a program never sees a time that its home has not reached.
-#define DRIFT_DIVISOR 1024
 // The longest scheduler tick, by which the coarse clocks lag.
 #define COARSE_LAG (10 * MILLISECOND)
 // A smaller decrease of an offset is a delay in taking the sample. A larger one means that the clock was set.
@@ -20,26 +17,35 @@
 
 int64_t clocks_received_at;
 static Clocks sample;
-static int64_t base_home, base_here, realtime_offset, boottime_offset;
+static int64_t monotonic_offset, realtime_offset, boottime_offset;
+// For clock.S, by clock id. Zero leaves a clock to the tracer.
+static _Atomic int64_t *const shared_offsets = (_Atomic int64_t *)CLOCK_OFFSETS;
 
-static int64_t home_monotonic(void) {
-  int64_t elapsed = clock_ns(CLOCK_MONOTONIC) - base_here;
-  return base_home + elapsed - elapsed / DRIFT_DIVISOR;
+// The copy inherits this page.
+void share_clock_offsets(void) {
+  int flags = MAP_SHARED | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE;
+  check((long)mmap((void *)CLOCK_OFFSETS, PAGE, PROT_READ | PROT_WRITE, flags, -1, 0), "mmap");
 }
 
+static int64_t slowed(int64_t ns) { return ns - (ns >> DRIFT_SHIFT); }
+
+static int64_t home_monotonic(void) { return slowed(clock_ns(CLOCK_MONOTONIC)) + monotonic_offset; }
+
 static void update_offset(int64_t *offset, int64_t seen) {
-  if (base_here == 0 || seen > *offset || seen < *offset - MIN_CLOCK_STEP) *offset = seen;
+  if (clocks_received_at == 0 || seen > *offset || seen < *offset - MIN_CLOCK_STEP) *offset = seen;
 }
 
 // A sample is as old as its journey, so the one that gives the latest time is the best.
 void receive_clocks(const Message *message) {
   payload(message, &sample, sizeof sample);
-  clocks_received_at = clock_ns(CLOCK_MONOTONIC);
+  int64_t now = clock_ns(CLOCK_MONOTONIC), seen = sample.monotonic - slowed(now);
+  if (clocks_received_at == 0 || seen > monotonic_offset) monotonic_offset = seen;
   update_offset(&realtime_offset, sample.realtime - sample.monotonic);
   update_offset(&boottime_offset, sample.boottime - sample.monotonic);
-  if (base_here != 0 && sample.monotonic <= home_monotonic()) return;
-  base_home = sample.monotonic;
-  base_here = clock_ns(CLOCK_MONOTONIC);
+  clocks_received_at = now;
+  shared_offsets[CLOCK_MONOTONIC] = monotonic_offset;
+  shared_offsets[CLOCK_REALTIME] = monotonic_offset + realtime_offset;
+  shared_offsets[CLOCK_BOOTTIME] = monotonic_offset + boottime_offset;
 }
 
 // Returns -1 for a clock that only the original can read.
@@ -75,7 +81,7 @@ Registers with_local_deadline(const Thread *thread, Registers call) {
     return call;
   int64_t now = home_clock(call.rsi & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC);
   int64_t left = MAX(deadline.tv_sec * SECOND + deadline.tv_nsec - now, 0);
-  int64_t local = clock_ns(CLOCK_MONOTONIC) + left + left / (DRIFT_DIVISOR - 1);
+  int64_t local = clock_ns(CLOCK_MONOTONIC) + left + left / ((1 << DRIFT_SHIFT) - 1);
   call.rsi &= ~(uint64_t)FUTEX_CLOCK_REALTIME;
   call.r10 = DEADLINES + (thread - threads) * sizeof deadline;
   write_memory(call.r10, &(struct timespec){local / SECOND, local % SECOND}, sizeof deadline);
@@ -112,8 +118,6 @@ static long result_of(const Thread *thread, long number, const Registers *call) 
     return setup.pid;
   case SYS_gettid:
     return thread->home_tid;
-  case SYS_sched_yield: // the stop has yielded
-    return 0;
   default:
     return -1;
   }

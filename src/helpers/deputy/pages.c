@@ -93,9 +93,10 @@ void prepare_pages(void) {
 }
 
 void send_memory(void) {
+  const Region *vdso = region_at(gadget);
   for (const Region *region = regions; region < regions + region_count; region++) {
     const Range *ranges = &(Range){region->start, region->end};
-    size_t count = region->kind == REGION_DATA;
+    size_t count = region->kind == REGION_DATA || region == vdso;
     if (region->kind == REGION_ANONYMOUS) count = scan_pages(PAGES_PRESENT, region->start, region->end, &ranges);
     send_pages(ranges, count, false);
     if (count > 0) link_flush();

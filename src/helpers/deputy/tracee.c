@@ -48,6 +48,7 @@ Stop classify_stop(pid_t tid, int status) {
     if (ptrace(PTRACE_GET_SYSCALL_INFO, tid, sizeof call, &call) < 0) return (Stop){.kind = STOP_NONE};
     return (Stop){call.op == PTRACE_SYSCALL_INFO_ENTRY ? STOP_ENTRY : STOP_EXIT, 0, call.arch != AUDIT_ARCH_X86_64};
   }
+  if (event == PTRACE_EVENT_SECCOMP) return (Stop){.kind = STOP_SECCOMP};
   if (event == PTRACE_EVENT_CLONE) return (Stop){.kind = STOP_CLONE};
   if (event == PTRACE_EVENT_EXEC) return (Stop){.kind = STOP_EXEC};
   if (event == 0) return (Stop){.kind = STOP_SIGNAL, .signal = signal};

@@ -6,7 +6,8 @@ libc = ctypes.CDLL(None, use_errno=True)
 libc.syscall.restype = ctypes.c_long
 MMAP, MPROTECT, MUNMAP, MREMAP, MADVISE = 9, 10, 11, 25, 28
 PAGE, READ_WRITE, ANONYMOUS, MAP_FIXED, MREMAP_MAYMOVE = 4096, 3, 0x22, 0x10, 1
-UNUSED_ADDRESS = 1 << 44
+FUTEX, WAIT_PRIVATE, WAKE_PRIVATE = 202, 128, 129
+UNUSED_ADDRESS, GADGET_PAGE = 1 << 44, 0x6FFA00000000
 
 
 def call(*numbers):
@@ -113,6 +114,52 @@ def clocks():
         now = [clock() for clock in read]
         assert all(new >= old - 1e-6 for new, old in zip(now, last)), (now, last)
         last = now
+
+
+def vdso():
+    """Reads the vDSO's symbols, and calls a function that the deputy does not know."""
+    resolution = time.clock_getres(time.CLOCK_MONOTONIC)
+    library, now = ctypes.CDLL("linux-vdso.so.1"), (ctypes.c_long * 2)()
+    for _ in rounds():
+        assert library["__vdso_clock_gettime"](time.CLOCK_REALTIME, now) == 0 and 0 <= time.time() - now[0] < 60
+        assert library["__vdso_clock_gettime"](1000, now) == -errno.EINVAL
+        assert time.clock_getres(time.CLOCK_MONOTONIC) == resolution
+
+
+def absent_futexes():
+    """Uses a private futex in shared memory, and a timeout in a file that the copy has not loaded."""
+    shared, word = mmap.mmap(-1, PAGE), ctypes.c_int(0)
+    with tempfile.NamedTemporaryFile(buffering=0) as file:
+        file.write(struct.pack("qq", 0, 1000))
+        timeout = call(MMAP, 0, PAGE, mmap.PROT_READ, mmap.MAP_PRIVATE, os.open(file.name, os.O_RDONLY), 0)
+    for _ in rounds():
+        pass
+    first = ctypes.addressof(ctypes.c_int.from_buffer(shared))
+    for address in (first, first + PAGE - 4):
+        assert call(FUTEX, address, WAIT_PRIVATE, 1, 0) == -errno.EAGAIN
+    assert call(FUTEX, ctypes.addressof(word), WAIT_PRIVATE, 0, timeout) == -errno.ETIMEDOUT
+
+
+def calls_without_stops():
+    """Makes 60,000 calls for each line of its input."""
+    word = ctypes.c_int(0)
+    print("ready", flush=True)
+    for _ in sys.stdin:
+        for _ in range(20_000):
+            assert call(FUTEX, ctypes.addressof(word), WAKE_PRIVATE, 1, 0) == 0
+            assert call(FUTEX, ctypes.addressof(word), WAIT_PRIVATE, 1, 0) == -errno.EAGAIN
+            time.monotonic()
+        print("called", flush=True)
+
+
+def gadget():
+    """Jumps to the instruction by which the tracer makes system calls in the copy."""
+    code = mmap.mmap(-1, PAGE, mmap.MAP_PRIVATE, READ_WRITE | mmap.PROT_EXEC)
+    code.write(b"\x89\xf8\xff\xe6")  # mov %edi, %eax; jmp *%rsi
+    jump = ctypes.CFUNCTYPE(None, ctypes.c_long, ctypes.c_long)(ctypes.addressof(ctypes.c_int.from_buffer(code)))
+    for _ in rounds():
+        pass
+    jump(MMAP, GADGET_PAGE)
 
 
 def cpu_timer():
