@@ -14,7 +14,7 @@ import {
 import { basename, join } from 'node:path';
 import { run } from '../../src/base/processes.ts';
 import { packedPaths } from '../../src/image/boot/boot-pack.ts';
-import { type PartsIndex, partsIndexFile } from '../../src/image/boot/initramfs-parts.ts';
+import { partsFile, partsIndexFile, readPartsIndex } from '../../src/image/boot/initramfs-parts.ts';
 import { pieceList, piecesSuffix } from '../../src/image/boot/pieces.ts';
 import { bootPackFile, type ImageManifest, readManifest } from '../../src/image/manifest.ts';
 
@@ -52,7 +52,7 @@ export async function scaledImage(from: string, to: string, scale: number): Prom
   mkdirSync(join(directory, 'root'));
   await run('mount', ['--bind', '-o', 'ro', join(source, 'root'), join(directory, 'root')]);
   for (const name of [loaderFile, 'kernel', 'initramfs']) shrink(join(directory, name), scale);
-  shrinkParts(join(directory, partsIndexFile), scale);
+  shrinkParts(directory, scale);
   const pack = await shrinkPack(join(directory, bootPackFile), scale);
   rewriteManifest(directory, manifest);
   return { version, directory, kernelRelease: manifest.kernel.release, pack };
@@ -70,12 +70,20 @@ function describe(file: string): { readonly sha256: string; readonly size: numbe
   return { sha256: createHash('sha256').update(content).digest('hex'), size: content.length };
 }
 
-/** The server joins a node's initramfs from the ranges that this index names. Older images have none. */
-function shrinkParts(indexFile: string, scale: number): void {
-  if (!existsSync(indexFile)) return;
-  const index: PartsIndex = JSON.parse(readFileSync(indexFile, 'utf8'));
-  const scaled = JSON.stringify(index, (key, value) => (key === 'bytes' ? Math.ceil(value / scale) : value));
-  writeFileSync(indexFile, scaled);
+/** The server joins a node's initramfs from the ranges that the index names. Older images have none. */
+function shrinkParts(directory: string, scale: number): void {
+  const index = readPartsIndex(directory);
+  if (index === undefined) return;
+  let size = 0;
+  for (const part of [index.base, ...Object.values(index.modules)]) {
+    part.offset = size;
+    part.bytes = Math.ceil(part.bytes / scale);
+    size += part.bytes;
+  }
+  truncateSync(join(directory, partsFile), size);
+  writeFileSync(join(directory, partsIndexFile), JSON.stringify(index));
+  // Throws if the server would reject the parts, and send the whole initramfs instead.
+  readPartsIndex(directory);
 }
 
 /** Returns undefined for an older image, which has no pack. */

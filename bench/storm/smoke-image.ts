@@ -21,7 +21,7 @@ export async function makeSmokeImage(images: string, recording: readonly Call[])
   const directory = join(images, imageName, await makeImage(images, { name: imageName, files }));
   for (const name of [loaderFile, 'kernel', 'initramfs', partsFile])
     writeFileSync(join(directory, name), randomBytes(bootFileBytes));
-  const bytes = bootFileBytes / 4;
+  const bytes = bootFileBytes / 2;
   const index: PartsIndex = {
     base: { offset: 0, bytes },
     modules: { [nicModule]: { offset: bytes, bytes, needs: [] } },
