@@ -25,20 +25,24 @@ mkdir "results" or die "mkdir: $!";
 open(my $result, ">", "results/one") or die "open: $!"; print $result "of $<\\n"; close $result or die;
 print "ended\\n";
 exit 3;`,
-  // The machine code stores the result of RDTSC in $cycles.
+  // The machine code stores the result of RDTSC in $cycles, and the time of day by the vDSO in $day.
   '/usr/local/bin/clocks': /* perl */ `#!/usr/bin/perl
 require DynaLoader;
-my $cycles = "\\0" x 8;
-my $code = "\\x0f\\x31\\x48\\xb9" . pack("p", $cycles) . "\\x89\\x01\\x89\\x51\\x04\\xc3";
+my ($cycles, $day) = map { "\\0" x $_ } 8, 16;
+my $clock_gettime = DynaLoader::dl_find_symbol(DynaLoader::dl_load_file("libc.so.6"), "clock_gettime") or die;
+my $code = "\\x0f\\x31\\x48\\xb9" . pack("p", $cycles) . "\\x89\\x01\\x89\\x51\\x04";
+$code .= "\\x31\\xff\\x48\\xbe" . pack("p", $day) . "\\x48\\xb8" . pack("Q", $clock_gettime) . "\\xff\\xe0";
 my $page = syscall(9, 0, 4096, 7, 0x22, -1, 0);
 pipe(my $from, my $to); syswrite($to, $code); syscall(0, fileno($from), $page, length $code);
-DynaLoader::dl_install_xsub("main::rdtsc", $page);
-sub clock { my $time = "\\0" x 16; syscall(228, 0 + shift, $time) == 0 or die; my ($s, $ns) = unpack("qq", $time); $s * 1000000000 + $ns }
+DynaLoader::dl_install_xsub("main::sample", $page);
+sub nanoseconds { my ($s, $ns) = unpack("qq", shift); $s * 1000000000 + $ns }
+sub clock { my $time = "\\0" x 16; syscall(228, 0 + shift, $time) == 0 or die; nanoseconds($time) }
 my @last = (0) x 5;
 until (-e "/run/enough") {
-  rdtsc();
+  sample();
   my @now = (unpack("Q", $cycles), time, map { clock($_) } 0, 1, 7);
   $now[$_] >= $last[$_] && $now[$_] > 0 or die "clock $_ went from $last[$_] to $now[$_]" for 0 .. 4;
+  $last[2] <= nanoseconds($day) && nanoseconds($day) <= $now[2] or die "the vDSO has another time";
   @last = @now;
   my $sum = 0; $sum += $_ for 1 .. 20000;
 }
