@@ -30,7 +30,7 @@ export function compileC(program, output, flags = ['-O2', '-static', '-s']) {
   const packages = names.map((name) => `lib${name}-dev`).join(' ');
   if (probe.status !== 0) return `run "apt-get install gcc libc6-dev ${packages}" and install farm again`;
   const cwd = fileURLToPath(new URL(`../src/helpers/${program}`, import.meta.url));
-  const files = readdirSync(cwd).filter((name) => /\.[cS]$/.test(name));
+  const files = readdirSync(cwd, { recursive: true, encoding: 'utf8' }).filter((name) => /\.[cS]$/.test(name));
   const words = ['-std=gnu11', '-D_GNU_SOURCE', '-Wall', '-Wextra', ...flags, '-o', output, ...files.sort()];
   const { status } = spawnSync(compiler, [...words, ...names.map((name) => `-l${name}`)], { cwd, stdio: 'inherit' });
   return status === 0 ? undefined : `${compiler} failed; it needs the headers of Debian 12 or newer`;

@@ -1,4 +1,4 @@
-// Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home.c).
+// Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home/home.c).
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// Finds the directories that two nodes see alike, whose files a deputy may delegate (helpers/deputy/delegate.c).
+// Finds the directories that two nodes see alike, whose files a deputy may delegate (helpers/deputy/home/delegate.c).
 import { type CommonDirectory, maxCommonDirectories } from '../../../cluster/messages/adoption.ts';
 import { parseMounts } from '../../mfs/shown-mounts.ts';
 import { readTextOrEmpty } from '../criu/processes.ts';

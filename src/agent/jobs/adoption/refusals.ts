@@ -1,5 +1,5 @@
 // Decides which plain processes stay at home. Pure. The deputy checks the rest once the process is frozen
-// (helpers/deputy/inspect.c). See docs/jobs/adoption.md.
+// (helpers/deputy/home/inspect.c). See docs/jobs/adoption.md.
 
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { isSystemUid } from '../../sealed/logins.ts';

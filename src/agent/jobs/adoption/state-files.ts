@@ -44,7 +44,7 @@ export const readMosrunJob = objectSchema({
 });
 export type MosrunJob = ReturnType<typeof readMosrunJob>;
 
-/** Written by helpers/deputy/home.c. */
+/** Written by helpers/deputy/home/home.c. */
 export const readDeputyStatus = objectSchema({
   attempt: integer,
   /** `lost`: the deputy had to kill the process. */
@@ -75,7 +75,7 @@ export const readGuestRecord = objectSchema({
 });
 export type GuestRecord = ReturnType<typeof readGuestRecord>;
 
-/** Written by helpers/deputy/guest.c. `pid`: the copy, or 0 while there is none. */
+/** Written by helpers/deputy/guest/guest.c. `pid`: the copy, or 0 while there is none. */
 export const readGuestStatus = objectSchema({
   pid: integer,
   cpuMs: nonNegative,

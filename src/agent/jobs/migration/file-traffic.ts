@@ -13,7 +13,7 @@ const minBytes = 256 * 1024;
 export interface OpenFile {
   readonly node: number;
   readonly position: number;
-  /** False if a guest would have to use it at home. The deputy checks the rest (helpers/deputy/delegate.c). */
+  /** False if a guest would have to use it at home. The deputy checks the rest (helpers/deputy/home/delegate.c). */
   readonly isDelegable: boolean;
 }
 

@@ -1,6 +1,6 @@
 // Declarations of the home side, which traces the original process.
 #pragma once
-#include "deputy.h"
+#include "../deputy.h"
 
 typedef enum {
   RUNNING,    // runs the program's own code at home

@@ -1,7 +1,7 @@
 // Declarations of the guest side, which traces the copy.
 #pragma once
+#include "../deputy.h"
 #include "clock.h"
-#include "deputy.h"
 
 typedef enum {
   HELD,       // stopped, before the start or for the way home

@@ -1,5 +1,5 @@
-// The copy's seccomp(2) filters. Its threads wait, wake each other and read the clock without a stop. Every other
-// system call raises SIGSYS, which the tracer intercepts.
+// The copy's seccomp(2) filters. Its threads yield, wait, wake each other and read the clock without a stop. Every
+// other system call raises SIGSYS, which the tracer intercepts.
 #include "guest.h"
 
 #include <linux/audit.h>
