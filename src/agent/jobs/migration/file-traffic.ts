@@ -1,10 +1,10 @@
 // Measures how much of a process's time goes to one node's files in /mfs, by the positions of its descriptors. See
-// proc_pid_io(5) and proc_pid_fdinfo(5). None of these files waits for a file server.
+// proc_pid_io(5), proc_pid_fdinfo(5) and sched-stats.rst. None of these files waits for a file server.
 import { constants, readlinkSync } from 'node:fs';
 import type { Traffic } from '../../../cluster/balancing/job.ts';
-import { ifExists, numbersIn, readTextOrEmpty } from '../criu/processes.ts';
+import { ifExists, numbersIn, readTextOrEmpty, statOf } from '../criu/processes.ts';
 
-/** A transfer is assumed to be at least this fast, so a process that sleeps between small reads is not waiting. */
+/** The transfers of a process that sleeps are assumed to be at least this fast, so its sleep is not taken for them. */
 const slowestBytesPerMs = 2000;
 const maxRatio = 0.95;
 /** The descriptors of a process that has transferred less since the last sample are not examined. */
@@ -22,6 +22,8 @@ export interface FileCounters {
   readonly bytes: number;
   /** The files in /mfs, by descriptor and path. */
   readonly files: ReadonlyMap<string, OpenFile>;
+  /** Its time on a CPU or in a run queue. Undefined if it sleeps, or uses no such file. */
+  readonly runnableMs?: number | undefined;
 }
 
 /** A process's activity in an interval. */
@@ -32,11 +34,15 @@ export interface Transfers {
   readonly elapsedMs: number;
   /** The CPU time that it has used. Omitted on that node, where the transfers leave it no time to wait. */
   readonly usedMs?: number | undefined;
+  /** The time that it has waited for I/O, if that is known. */
+  readonly blockedMs?: number | undefined;
 }
 
 /** Returns the fraction of its time that a process would save by running next to the files. */
-export function trafficRatio({ nodeBytes, otherBytes, elapsedMs, usedMs = 0 }: Transfers): number {
-  const waitedMs = Math.min(elapsedMs - usedMs, (nodeBytes - otherBytes) / slowestBytesPerMs);
+export function trafficRatio({ nodeBytes, otherBytes, elapsedMs, usedMs = 0, blockedMs = 0 }: Transfers): number {
+  if (nodeBytes <= otherBytes) return 0;
+  const bytesPerMs = Math.min(slowestBytesPerMs, (nodeBytes + otherBytes) / blockedMs);
+  const waitedMs = Math.min(elapsedMs - usedMs, (nodeBytes - otherBytes) / bytesPerMs);
   return waitedMs > 0 ? Math.min(maxRatio, waitedMs / elapsedMs) : 0;
 }
 
@@ -45,7 +51,16 @@ export function readFileCounters(pid: number, before: FileCounters | undefined):
   const [, read = 0, written = 0] = /^rchar: (\d+)\nwchar: (\d+)/.exec(io) ?? [];
   const bytes = Number(read) + Number(written);
   const isBusy = before !== undefined && bytes - before.bytes >= minBytes;
-  return { bytes, files: new Map(isBusy ? numbersIn(`/proc/${pid}/fd`).flatMap((each) => openFile(pid, each)) : []) };
+  const files = new Map(isBusy ? numbersIn(`/proc/${pid}/fd`).flatMap((each) => openFile(pid, each)) : []);
+  return { bytes, files, runnableMs: files.size > 0 ? readRunnableMs(pid) : undefined };
+}
+
+/** A process that waits for NFS is in state D; one that waits for a timer or a pipe is in S. */
+function readRunnableMs(pid: number): number | undefined {
+  const state = statOf(pid)?.state;
+  if (state !== 'R' && state !== 'D') return undefined;
+  const times = /^(\d+) (\d+)/.exec(readTextOrEmpty(`/proc/${pid}/schedstat`));
+  return times === null ? undefined : (Number(times[1]) + Number(times[2])) / 1e6;
 }
 
 function openFile(pid: number, descriptor: number): [string, OpenFile][] {
@@ -78,6 +93,9 @@ export function fileTraffic(before: FileCounters, now: FileCounters, interval: I
   const all = now.bytes - before.bytes;
   const nodeBytes = Math.min(moved, all); // a seek transfers nothing
   const usedMs = node === interval.self ? undefined : interval.usedMs;
-  const ratio = trafficRatio({ nodeBytes, otherBytes: all - nodeBytes, elapsedMs: interval.elapsedMs, usedMs });
+  const { elapsedMs } = interval;
+  const isAwake = before.runnableMs !== undefined && now.runnableMs !== undefined;
+  const blockedMs = isAwake ? Math.max(0, elapsedMs - (now.runnableMs - before.runnableMs)) : undefined;
+  const ratio = trafficRatio({ nodeBytes, otherBytes: all - nodeBytes, elapsedMs, usedMs, blockedMs });
   return ratio > 0 ? { node, ratio } : undefined;
 }

@@ -31,6 +31,15 @@ describe("a process's traffic", () => {
     expect(fileTraffic(before, now, interval)).toEqual(expected);
   });
 
+  test.each([
+    ['is all its waiting if it never sleeps', 5400, 0.8],
+    ['excludes the time in which it waits for a CPU', 7000, 0.1],
+    ['is small once it is found asleep', undefined, 0.1],
+  ])('over a slow link %s', (_, runnableMs, ratio) => {
+    const now = { ...counters(100.4, [3, 100.4]), runnableMs };
+    expect(fileTraffic({ ...before, runnableMs: 5000 }, now, interval)).toEqual({ node: 3, ratio });
+  });
+
   test('of a self-contained job counts any file, and holds it on the node that has it', () => {
     const there = { self: 3, elapsedMs: 2000, usedMs: 2000, needsDelegation: false };
     expect(fileTraffic(before, counters(500, [3, 500, false]), there)).toEqual({ node: 3, ratio: 0.95 });
