@@ -163,8 +163,10 @@ export async function onConsole(lab: Lab, machine: string, line: string, seconds
   try {
     // A login in progress drops type-ahead, so retry until the shell responds. The marker is typed in halves so that
     // its echo does not match.
-    const knock = setInterval(() => socket.write(`echo '${mark}'-'ready'\r`), 1000);
-    const ready = await waitForText(log, new RegExp(`${mark}-ready`), end).finally(() => clearInterval(knock));
+    const probe = () => socket.write(`echo '${mark}'-'ready'\r`);
+    probe();
+    const retries = setInterval(probe, 1000);
+    const ready = await waitForText(log, new RegExp(`${mark}-ready`), end).finally(() => clearInterval(retries));
     if (ready === undefined) throw failed();
     socket.write(`echo '${mark}'-'begin'; { ${line}\n }; echo '${mark}'-'end' $?\r`);
     if ((await waitForText(log, new RegExp(`${mark}-begin\\r?\\n`), end)) === undefined) throw failed();
