@@ -13,15 +13,15 @@ const plugins = [
 const setupFiles = ['test/support/bounded-processes.ts', 'test/support/property-seed.ts'];
 /** Vitest gives `expect.poll` one second, which a busy machine does not keep. A poll that succeeds ends at once. */
 const expect = { poll: { timeout: 15_000 } };
-const machines = { setupFiles, expect, testTimeout: 600_000, hookTimeout: 900_000 };
+/** Failures print a node's whole answer, since it takes minutes to get another. */
+const chaiConfig = { truncateThreshold: 2000 };
+const machines = { setupFiles, expect, chaiConfig, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{cluster,farm,mfs,nodes,page,sealed,shared,start}.test.ts'];
+const clusters = ['test/machines/{farm,mfs,nodes,page,sealed,start}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */
 const alone = ['test/machines/spreading.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
-const shortened = [
-  'test/machines/{batch,cluster,image,installs,mfs,nfs,nodes,page,sealed,shared,spreading,start}.test.ts',
-];
+const shortened = ['test/machines/{farm,image,installs,mfs,nfs,nodes,page,sealed,spreading,start,ways}.test.ts'];
 
 export default defineConfig({
   test: {

@@ -9,6 +9,7 @@ import { loadFarm } from '../../src/farm/config/config.ts';
 import type { FarmStatus } from '../../src/farm/machines/status.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { describeInLongForm } from '../support/long-form.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
 /** Three emulated machines share two cores with the server. A single boot takes a third of this. */
@@ -161,7 +162,7 @@ describe('the server is killed', () => {
   });
 });
 
-describe('a node that is reset', () => {
+describeInLongForm('a node that is reset', () => {
   const [packed, tagged] = ['/usr/sbin/rpcbind', '/usr/sbin/sm-notify'];
 
   it('finds its private tree as it left it', async () => {

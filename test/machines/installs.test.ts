@@ -7,7 +7,7 @@ import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { registryCertificates } from '../support/certificates.ts';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
-import { itInLongForm } from '../support/long-form.ts';
+import { isLong, itInLongForm } from '../support/long-form.ts';
 import { serviceWorks } from './installs/service.ts';
 
 const scratch = join(top, '.farm', 'installs-test');
@@ -56,7 +56,7 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
   return server;
 }
 
-test.each(Object.entries(ways).slice(0, 2))(
+test.each(Object.entries(ways).slice(0, isLong ? 2 : 1))(
   'on a fresh Debian 13, %s leads to a booted PC',
   { timeout: 900_000 },
   async (_, install) => {

@@ -103,11 +103,6 @@ test('six loops typed at a console spread over three nodes, yield to a user, and
   await expect.poll(places, patiently).not.toContain('2');
   console.log(`the guests had left n2 ${Math.round((Date.now() - pressed) / 1000)} s after a key was pressed there`);
   expect(await n1('touch /run/enough; wait $LOOPS; cat /run/loop.* | uniq -c', 300)).toBe('6 2100000');
-  await three.on(
-    'n2',
-    'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done; journalctl -u farm-agent -o cat | grep -q person.left',
-    180,
-  );
 }, 1_200_000);
 
 test('`why` reports the blocker of any process, and `migrate` refuses a daemon', async () => {
@@ -135,12 +130,20 @@ test('a program that reads a file of another node goes there, and obeys `mosctl 
   await three.on('n3', 'truncate -s 100G /tmp/holes');
   await n1('sha256sum /mfs/3/tmp/holes 2> /run/said & P=$!');
   await expect
-    .poll(() => n1('why $P'), patiently)
+    .poll(() => n1('sleep 2; why $P'), patiently)
     .toMatch(/runs on node 3 .*it went there for its files in \/mfs\/3\nit has read and written \d+ MB without trips/s);
   await three.on('n3', 'mosctl nomfs');
   const said = await n1('wait $P; cat /run/said');
   await three.on('n3', 'mosctl mfs; rm /tmp/holes');
   expect(said).toBe('sha256sum: /mfs/3/tmp/holes: Permission denied');
+});
+
+// The tests in between use n3, while n2 waits its minute.
+test('a node takes guests again once its user has left', async () => {
+  const unblocked = 'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done';
+  expect(await three.on('n2', `${unblocked}; journalctl -u farm-agent -o cat | grep ^person`, 180)).toContain(
+    'person.left',
+  );
 });
 
 itInLongForm('a self-contained job goes to the node whose file it reads', async () => {

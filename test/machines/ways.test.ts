@@ -14,6 +14,7 @@ import { followFile } from '../../src/lab/follow.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import type { MachineOptions } from '../../src/lab/lab-plan.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { describeInLongForm, isLong, itInLongForm } from '../support/long-form.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
 /** Two emulated machines share two cores with the server; UEFI's own network boot alone may take half a minute. */
@@ -207,28 +208,27 @@ afterAll(async () => {
 });
 
 describe('a machine boots', () => {
-  it.each([
-    ['virtio', 'uefi'],
-    ['uefi-http', 'pxelinux'],
-    ['grub', 'shim'],
-  ])('via %s and %s, as described in docs/nodes/booting.md', async (...pair) => {
-    const nodes = await powerOn(pair, hasRoot);
-    for (const name of pair) await lab.power(name, 'off');
+  const oneOfEachLoader = [['uefi', 'pxelinux'], ['shim']];
+  const groups = [...oneOfEachLoader, ...(isLong ? [['uefi-http', 'grub'], ['virtio']] : [])];
+
+  it.each(groups.map((group) => [group]))('via %j, as described in docs/nodes/booting.md', async (group) => {
+    const nodes = await powerOn(group, hasRoot);
+    for (const name of group) await lab.power(name, 'off');
     for (const { address } of nodes)
       expect(logLines()).toContainEqual(
         expect.objectContaining({ event: 'nfs.mount', client: address, path: `/debian-13/${version}` }),
       );
-    expect(pair.map((name) => [name, asked(name), given(name)])).toEqual(
-      pair.map((name) => [name, ways[name]?.asks, ways[name]?.gets]),
+    expect(group.map((name) => [name, asked(name), given(name)])).toEqual(
+      group.map((name) => [name, ways[name]?.asks, ways[name]?.gets]),
     );
   });
 
-  it('with the whole initramfs if its partial one has failed, which the server logs', () => {
+  itInLongForm('with the whole initramfs if its partial one has failed, which the server logs', () => {
     expect(logLines().filter(({ event }) => event === 'initramfs.whole')).toMatchObject([{ node: 'virtio' }]);
   });
 });
 
-describe('a root in memory', () => {
+describeInLongForm('a root in memory', () => {
   const isUp = ({ stage }: NodeStatus): boolean => stage === 'up';
 
   it('is refused if corrupt, with the reason on the console and in farm status, and boots once repaired', async () => {
@@ -274,7 +274,7 @@ describe('a root in memory', () => {
   });
 });
 
-describe('a one-shot boot action', () => {
+describeInLongForm('a one-shot boot action', () => {
   it('survives a server kill and runs exactly once', async () => {
     farm(directory, 'boot', 'virtio', 'shell', '--once');
     await lab.killServe('SIGKILL');

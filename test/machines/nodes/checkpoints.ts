@@ -38,35 +38,43 @@ export function checkpointsWork(nodes: () => ThreeNodes): void {
   }
 
   describe('a job with checkpoints', () => {
-    it('resumes from the last one when its node is powered off, with its lock and no duplicate output', async () => {
-      expect(
-        await n1(
-          `mosrun -A 30 -2 flock /run/counting ${counting} > /run/count & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; ${whereFile}; echo there`,
-          240,
-        ),
-      ).toBe('there');
-      const job = await eventually(
-        () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 2),
-        60,
-        'the job runs on n2',
-      );
-      expect(farm(nodes().directory, 'job', 'checkpoint', job.id)).toMatch(/^job 1-\d+-\d+: checkpoint 1, \d/);
-      expect(farm(nodes().directory, 'job', 'show', job.id)).toMatch(/checkpoint +number 1, \d+ s ago, .* made on n2/);
-      // Output since the checkpoint will be repeated and must be dropped.
-      const before = Number(await n1('sleep 5; wc -l < /run/count'));
-      expect(before).toBeGreaterThan(3);
-      await nodes().lab.power('n2', 'off');
-      // The job is listed on its next node as `starting` while criu restores it and takes its lock.
-      const runsAgain = () =>
-        jobs().jobs.find(({ id, node, state }) => id === job.id && node !== 2 && state === 'running');
-      const again = await eventually(runsAgain, lostSeconds, 'it runs on another node');
-      expect(again.home).toBe(1);
-      expect(await n1('flock -n /run/counting echo free || echo held')).toBe('held');
-      const countsOn = 'N=$(wc -l < /run/count); until [ $(wc -l < /run/count) -gt $((N + 5)) ]; do sleep 1; done';
-      expect(await n1(`${countsOn}; touch /run/counted; wait $P; echo $?; rm /run/counted`, 600)).toBe('0');
-      expect(await n1('seq $(wc -l < /run/count) | cmp - /run/count && flock -n /run/counting echo same')).toBe('same');
-      expect(jobs()).toMatchObject({ jobs: [], left: [] });
-    }, 1200_000);
+    itInLongForm(
+      'resumes from the last one when its node is powered off, with its lock and no duplicate output',
+      async () => {
+        expect(
+          await n1(
+            `mosrun -A 30 -2 flock /run/counting ${counting} > /run/count & P=$!; until [ -e /hpc/jobs/$P/where ]; do sleep 1; done; ${whereFile}; echo there`,
+            240,
+          ),
+        ).toBe('there');
+        const job = await eventually(
+          () => jobs().jobs.find(({ state, node }) => state === 'running' && node === 2),
+          60,
+          'the job runs on n2',
+        );
+        expect(farm(nodes().directory, 'job', 'checkpoint', job.id)).toMatch(/^job 1-\d+-\d+: checkpoint 1, \d/);
+        expect(farm(nodes().directory, 'job', 'show', job.id)).toMatch(
+          /checkpoint +number 1, \d+ s ago, .* made on n2/,
+        );
+        // Output since the checkpoint will be repeated and must be dropped.
+        const before = Number(await n1('sleep 5; wc -l < /run/count'));
+        expect(before).toBeGreaterThan(3);
+        await nodes().lab.power('n2', 'off');
+        // The job is listed on its next node as `starting` while criu restores it and takes its lock.
+        const runsAgain = () =>
+          jobs().jobs.find(({ id, node, state }) => id === job.id && node !== 2 && state === 'running');
+        const again = await eventually(runsAgain, lostSeconds, 'it runs on another node');
+        expect(again.home).toBe(1);
+        expect(await n1('flock -n /run/counting echo free || echo held')).toBe('held');
+        const countsOn = 'N=$(wc -l < /run/count); until [ $(wc -l < /run/count) -gt $((N + 5)) ]; do sleep 1; done';
+        expect(await n1(`${countsOn}; touch /run/counted; wait $P; echo $?; rm /run/counted`, 600)).toBe('0');
+        expect(await n1('seq $(wc -l < /run/count) | cmp - /run/count && flock -n /run/counting echo same')).toBe(
+          'same',
+        );
+        expect(jobs()).toMatchObject({ jobs: [], left: [] });
+      },
+      1200_000,
+    );
 
     it('rolls back on request although one of its files has grown, and can be killed from the server', async () => {
       await n1(

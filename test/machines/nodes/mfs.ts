@@ -1,6 +1,6 @@
 // Tests /mfs between two real nodes over the link, including one node's root used as the root of programs on the other.
 import { beforeAll, describe, expect, it } from 'vitest';
-import { itInLongForm } from '../../support/long-form.ts';
+import { describeInLongForm, itInLongForm } from '../../support/long-form.ts';
 import type { ThreeNodes } from '../../support/three-nodes.ts';
 
 /** Uses other paths and ports than the node's own agent. Commands arrive through a FIFO. */
@@ -158,7 +158,7 @@ export function mfsWorks(nodes: () => ThreeNodes): void {
     });
   });
 
-  describe("another node's tree as a root", () => {
+  describeInLongForm("another node's tree as a root", () => {
     it('can run programs, which see their home node', async () => {
       await n1(order('root 2'));
       expect(await n1('cat /run/test-mfs/out')).toMatch(/"at":"\/run\/test-mfs\/roots\/2"/);

@@ -9,7 +9,6 @@ import { parseDocument } from 'yaml';
 import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { command, farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
-import { itInLongForm } from '../support/long-form.ts';
 
 /** Two emulated machines share two cores with the server. A single boot takes a third of this. */
 const bootSeconds = 300;
@@ -205,7 +204,7 @@ describe("a node's lock", () => {
     await onConsole(lab, 'n2', 'umount /mnt; rm -f /run/got; flock /home/lock touch /run/got & sleep 1');
   });
 
-  itInLongForm('survives a server kill and restart', async () => {
+  it('survives a server kill and restart', async () => {
     await lab.killServe('SIGKILL');
     await lab.restartServe();
     const { reclaimed } = await untilLogged('nlm.grace-over', graceSeconds);
@@ -213,7 +212,7 @@ describe("a node's lock", () => {
     expect(await onConsole(lab, 'n2', `${attempt}; ls /run/got 2>&1 | grep -c cannot`)).toBe('held\n1');
   });
 
-  itInLongForm('passes to a waiter when the node reboots', async () => {
+  it('passes to a waiter when the node reboots', async () => {
     await lab.power('n1', 'reset');
     await untilLogged('nlm.freed', bootSeconds);
     expect(logged('nlm.freed').at(-1)).toMatchObject({ client: '10.11.0.11', locks: 1, why: 'it boots' });

@@ -6,7 +6,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Lab } from '../../src/lab/lab.ts';
 import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
-import { itInLongForm } from '../support/long-form.ts';
 import { checkedOutput, MemoryChecker, waitForSwap } from '../support/memory-nodes.ts';
 import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 
@@ -124,7 +123,7 @@ describe('a departing node', () => {
     expect(await checker.check()).toBe(checkedOutput);
   });
 
-  itInLongForm('is a member again when it comes back', async () => {
+  it('is a member again when it comes back', async () => {
     await lab.power('n2', 'on');
     await pollUntil('n1', 'mosctl isup 2', /^yes$/, bootSeconds);
   });

@@ -1,5 +1,5 @@
 // Tests `batch: slurm` on booted machines with no manual Slurm configuration: two nodes join, a third is added, and a
-// job resumes from a checkpoint. The short form boots one node.
+// job resumes from a checkpoint.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -7,13 +7,12 @@ import { mac } from '../../src/base/addresses.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { asUser, countedOutput, countingJob } from '../support/batch-jobs.ts';
 import { command, farm, labOf, onConsole, waitForNodes } from '../support/farm-under-test.ts';
-import { isLong, itInLongForm } from '../support/long-form.ts';
 import { asAnn, makeBatchFarm } from '../support/native-queue.ts';
 
 const bootSeconds = 300;
 const timeout = { timeout: bootSeconds * 1000, interval: 1000 };
 const third = mac('52:54:00:ba:00:03');
-const booted = isLong ? ['n1', 'n2'] : ['n1'];
+const booted = ['n1', 'n2'];
 
 let directory: string;
 let home: string;
@@ -21,7 +20,7 @@ let lab: Lab;
 
 const ann = async (line: string): Promise<string> =>
   (await lab.exec('sh', asAnn(directory, line), { signal: AbortSignal.timeout(timeout.timeout) })).toString().trim();
-const states = () => ann(`sinfo -h -N -p all ${isLong ? '' : '-n n1'} -o '%N %T' | xargs`);
+const states = () => ann("sinfo -h -N -p all -o '%N %T' | xargs");
 
 beforeAll(async () => {
   directory = makeBatchFarm('batch-test');
@@ -57,7 +56,7 @@ describe('a farm with `batch: slurm`', () => {
     );
   });
 
-  itInLongForm('runs ten sbatch tasks while a third node is added and boots', async () => {
+  it('runs ten sbatch tasks while a third node is added and boots', async () => {
     await ann("sbatch --array=1-10 --output=task-%a --wrap 'echo $((SLURM_ARRAY_TASK_ID * 2))'");
     farm(directory, 'add-node', third, '--tag', 'late');
     await expect.poll(() => ann("sinfo -h -p late -o '%N %E'"), timeout).toBe('n3 farm: has never booted');
@@ -69,14 +68,14 @@ describe('a farm with `batch: slurm`', () => {
     );
   });
 
-  itInLongForm("runs a job submitted from a node on the third node, through its tag's partition", async () => {
+  it("runs a job submitted from a node on the third node, through its tag's partition", async () => {
     await expect.poll(states, timeout).toBe('n1 idle n2 idle n3 idle');
     expect(
       await onConsole(lab, 'n1', "runuser -u ann -- sh -c 'cd && srun -Q -p late hostname' </dev/null", bootSeconds),
     ).toBe('n3');
   });
 
-  itInLongForm('resumes a requeued job from its checkpoint on another node', async () => {
+  it('resumes a requeued job from its checkpoint on another node', async () => {
     writeFileSync(join(home, 'count'), countingJob);
     const job = await ann('sbatch --parsable --exclude=n[2-3] --output=counted count');
     const counted = (): string =>
