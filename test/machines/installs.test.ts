@@ -7,7 +7,7 @@ import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { registryCertificates } from '../support/certificates.ts';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
-import { isLong, itInLongForm } from '../support/long-form.ts';
+import { itInLongForm } from '../support/long-form.ts';
 import { serviceWorks } from './installs/service.ts';
 
 const scratch = join(top, '.farm', 'installs-test');
@@ -56,15 +56,16 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
   return server;
 }
 
-test.each(Object.entries(ways).slice(0, isLong ? 2 : 1))(
-  'on a fresh Debian 13, %s leads to a booted PC',
-  { timeout: 900_000 },
-  async (_, install) => {
-    const { run, srv } = await freshWithPackages();
-    expect(await run(`${install}\n${startLab}\n${boot}`)).toMatch(isUp);
-    execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
-  },
-);
+async function bootsOnFreshDebian(way: keyof typeof ways): Promise<void> {
+  const { run, srv } = await freshWithPackages();
+  expect(await run(`${ways[way]}\n${startLab}\n${boot}`)).toMatch(isUp);
+  execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
+}
+
+describe('on a fresh Debian 13, a PC boots after installing', { timeout: 900_000 }, () => {
+  test('the Debian package', () => bootsOnFreshDebian('the Debian package'));
+  itInLongForm('the tarball', () => bootsOnFreshDebian('the tarball'));
+});
 
 itInLongForm('on a fresh Debian 13, a git URL leads to a running server', async () => {
   const { run } = await freshWithPackages();

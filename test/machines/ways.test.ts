@@ -14,7 +14,7 @@ import { followFile } from '../../src/lab/follow.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import type { MachineOptions } from '../../src/lab/lab-plan.ts';
 import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
-import { describeInLongForm, isLong, itInLongForm } from '../support/long-form.ts';
+import { describeInLongForm, itInLongForm } from '../support/long-form.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
 /** Two emulated machines share two cores with the server; UEFI's own network boot alone may take half a minute. */
@@ -208,10 +208,7 @@ afterAll(async () => {
 });
 
 describe('a machine boots', () => {
-  const oneOfEachLoader = [['uefi', 'pxelinux'], ['shim']];
-  const groups = [...oneOfEachLoader, ...(isLong ? [['uefi-http', 'grub'], ['virtio']] : [])];
-
-  it.each(groups.map((group) => [group]))('via %j, as described in docs/nodes/booting.md', async (group) => {
+  async function bootsAsDescribed(group: readonly string[]): Promise<void> {
     const nodes = await powerOn(group, hasRoot);
     for (const name of group) await lab.power(name, 'off');
     for (const { address } of nodes)
@@ -221,7 +218,12 @@ describe('a machine boots', () => {
     expect(group.map((name) => [name, asked(name), given(name)])).toEqual(
       group.map((name) => [name, ways[name]?.asks, ways[name]?.gets]),
     );
-  });
+  }
+
+  it('via UEFI and PXELINUX', () => bootsAsDescribed(['uefi', 'pxelinux']));
+  it('via shim', () => bootsAsDescribed(['shim']));
+  itInLongForm('via UEFI HTTP and GRUB', () => bootsAsDescribed(['uefi-http', 'grub']));
+  itInLongForm('via a replaced NIC', () => bootsAsDescribed(['virtio']));
 
   itInLongForm('with the whole initramfs if its partial one has failed, which the server logs', () => {
     expect(logLines().filter(({ event }) => event === 'initramfs.whole')).toMatchObject([{ node: 'virtio' }]);
