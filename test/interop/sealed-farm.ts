@@ -179,6 +179,8 @@ export class Machine {
 
   /** Cuts the power. */
   unplug(): void {
+    // A connection that is closing keeps a deleted namespace alive, and its NIC would go on answering.
+    ip('-n', this.space, 'link', 'delete', 'eth0');
     removeNamespaces([this.space]);
     this.forgetNeighbours();
   }
