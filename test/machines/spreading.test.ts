@@ -126,6 +126,14 @@ test('a program in a mode 700 home directory closed to root migrates, and writes
   expect(statSync(join(home, 'results', 'one'))).toMatchObject({ uid: 1000, gid: 1000 });
 });
 
+// The tests in between use n3, while n2 waits its minute.
+test('a node takes guests again once its user has left', async () => {
+  const unblocked = 'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done';
+  expect(await three.on('n2', `${unblocked}; journalctl -u farm-agent -o cat | grep ^person`, 180)).toContain(
+    'person.left',
+  );
+});
+
 test('a program that reads a file of another node goes there, and obeys `mosctl nomfs`', async () => {
   await three.on('n3', 'truncate -s 100G /tmp/holes');
   await n1('sha256sum /mfs/3/tmp/holes 2> /run/said & P=$!');
@@ -136,14 +144,6 @@ test('a program that reads a file of another node goes there, and obeys `mosctl 
   const said = await n1('wait $P; cat /run/said');
   await three.on('n3', 'mosctl mfs; rm /tmp/holes');
   expect(said).toBe('sha256sum: /mfs/3/tmp/holes: Permission denied');
-});
-
-// The tests in between use n3, while n2 waits its minute.
-test('a node takes guests again once its user has left', async () => {
-  const unblocked = 'until [ "$(cat /hpc/admin/block)" = 0 ]; do sleep 1; done';
-  expect(await three.on('n2', `${unblocked}; journalctl -u farm-agent -o cat | grep ^person`, 180)).toContain(
-    'person.left',
-  );
 });
 
 itInLongForm('a self-contained job goes to the node whose file it reads', async () => {

@@ -19,7 +19,7 @@ import {
 } from '../../../cluster/messages/adoption.ts';
 import type { HpcGuest } from '../../hpc/job-files.ts';
 import type { ThisNode } from '../job/this-node.ts';
-import { trafficRatio } from '../migration/file-traffic.ts';
+import { type Transfers, trafficRatio } from '../migration/file-traffic.ts';
 import { refusalText } from '../migration/refusals.ts';
 import { ownDirectories } from './common-files.ts';
 import { type Counters, countersOf } from './computing.ts';
@@ -190,8 +190,7 @@ export class Guests {
   private nextDataTraffic({ status, data }: Guest, before: GuestStatus, elapsedMs: number, usedMs: number): Traffic {
     const node = status.dataNode || data.node;
     const ratio = trafficRatio({
-      nodeBytes: (status.dataBytes ?? 0) - (before.dataBytes ?? 0),
-      otherBytes: (status.linkBytes ?? 0) - (before.linkBytes ?? 0),
+      ...transfersBetween(before, status),
       elapsedMs,
       usedMs: node === this.node.self ? undefined : usedMs,
     });
@@ -254,6 +253,12 @@ export class Guests {
     rmSync(guest.directory, { recursive: true, force: true });
     this.options.onChange();
   }
+}
+
+/** Returns what a guest has transferred between two reports of its deputy. */
+export function transfersBetween(before: GuestStatus, now: GuestStatus): Omit<Transfers, 'elapsedMs'> {
+  const growth = (counter: keyof GuestStatus): number => (now[counter] ?? 0) - (before[counter] ?? 0);
+  return { nodeBytes: growth('dataBytes'), otherBytes: growth('linkBytes'), blockedMs: growth('dataMs') };
 }
 
 /** Closes the pipes afterwards, since the deputy may outlive the agent. Rejects with its message if it exits. */

@@ -81,8 +81,12 @@ export const readGuestStatus = objectSchema({
   cpuMs: nonNegative,
   overheadMs: nonNegative,
   memory: nonNegative,
-  /** Bytes of delegated files in /mfs, the node of the latest, and bytes to and from home. An older deputy omits them. */
+  /**
+   * Bytes of delegated files in /mfs, the time that they took, the node of the latest, and bytes to and from home. An
+   * older deputy omits them.
+   */
   dataBytes: optional(nonNegative),
+  dataMs: optional(nonNegative),
   dataNode: optional(integer),
   linkBytes: optional(nonNegative),
 });

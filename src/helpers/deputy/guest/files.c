@@ -18,6 +18,7 @@ typedef struct {
 } File;
 
 uint64_t data_bytes;
+int64_t data_ns;
 int data_node;
 // By the original's descriptor.
 static File *files[MAX_DELEGATED];
@@ -143,7 +144,8 @@ bool answer_file_call(Registers *call) {
   if (offset < 0 || offset > INT64_MAX - (int64_t)call->rdx) return false;
   // A mirrored original would repeat what happens here if this node failed. The data crosses the network twice instead.
   uint64_t size = is_file_write(call) ? call->rdx : MIN(call->rdx, delegation->attributes.size);
-  if (charge_mirroring(2 * size) || clock_ns(CLOCK_MONOTONIC) - clocks_received_at > MAX_SILENCE) return false;
+  int64_t began = clock_ns(CLOCK_MONOTONIC);
+  if (charge_mirroring(2 * size) || began - clocks_received_at > MAX_SILENCE) return false;
   ssize_t count = transfer(file, call, offset);
   if (count < 0) forget(call->rdi);
   if (count <= 0) return false;
@@ -152,6 +154,7 @@ bool answer_file_call(Registers *call) {
   if (delegation->node != 0) {
     data_node = delegation->node;
     data_bytes += count;
+    data_ns += clock_ns(CLOCK_MONOTONIC) - began;
   }
   call->rax = count;
   call->orig_rax = -1;

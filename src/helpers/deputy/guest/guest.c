@@ -22,9 +22,9 @@ static int64_t last_trip, file_ns;
 
 static void report(void) {
   write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
-               "\"dataNode\":%d,\"dataBytes\":%lu,\"linkBytes\":%lu}\n",
+               "\"dataNode\":%d,\"dataBytes\":%lu,\"dataMs\":%lld,\"linkBytes\":%lu}\n",
                port, process_id, progress.cpu_ns / MILLISECOND, progress.overhead_ns / MILLISECOND, progress.memory,
-               data_node, data_bytes, link_bytes);
+               data_node, data_bytes, data_ns / MILLISECOND, link_bytes);
 }
 
 static void send_progress(void) {

@@ -41,8 +41,9 @@ extern int64_t memory_allowance;
 bool answer_memory_call(const Thread *thread, Registers *call);
 
 // files.c
-// Bytes of delegated files in /mfs, and the node of the latest.
+// Bytes of delegated files in /mfs, the time that they took, and the node of the latest.
 extern uint64_t data_bytes;
+extern int64_t data_ns;
 extern int data_node;
 void handle_file_message(const Message *message);
 bool answer_file_call(Registers *call);

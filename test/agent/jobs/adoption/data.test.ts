@@ -2,7 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { delegationWords, ownDirectories } from '../../../../src/agent/jobs/adoption/common-files.ts';
 import { computed } from '../../../../src/agent/jobs/adoption/computing.ts';
-import { type FileCounters, fileTraffic } from '../../../../src/agent/jobs/migration/file-traffic.ts';
+import { transfersBetween } from '../../../../src/agent/jobs/adoption/guests.ts';
+import { type FileCounters, fileTraffic, trafficRatio } from '../../../../src/agent/jobs/migration/file-traffic.ts';
 
 const megabyte = 1e6;
 
@@ -38,6 +39,16 @@ describe("a process's traffic", () => {
   ])('over a slow link %s', (_, runnableMs, ratio) => {
     const now = { ...counters(100.4, [3, 100.4]), runnableMs };
     expect(fileTraffic({ ...before, runnableMs: 5000 }, now, interval)).toEqual({ node: 3, ratio });
+  });
+
+  test.each([
+    ['is the time that its transfers take over a slow link', 1600, 0.8],
+    ['is small if they are quick', 10, 0.1],
+    ['is small if its deputy does not time them', undefined, 0.1],
+  ])('as a guest %s', (_, dataMs, ratio) => {
+    const idle = { pid: 7, cpuMs: 0, overheadMs: 0, memory: 0 };
+    const transfers = transfersBetween(idle, { ...idle, dataBytes: 0.4 * megabyte, dataMs });
+    expect(trafficRatio({ ...transfers, ...interval })).toBe(ratio);
   });
 
   test('of a self-contained job counts any file, and holds it on the node that has it', () => {
