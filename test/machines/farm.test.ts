@@ -4,17 +4,15 @@ import { existsSync, mkdirSync, readFileSync, readlinkSync, writeFileSync } from
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { mac } from '../../src/base/addresses.ts';
-import { loadFarm } from '../../src/farm/config/config.ts';
-import type { FarmStatus } from '../../src/farm/machines/status.ts';
+import { fetchStatus } from '../../src/cli/farm-status.ts';
 import type { Lab } from '../../src/lab/lab.ts';
-import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { farm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
 import { describeInLongForm } from '../support/long-form.ts';
+import { ciNodeOptions, resumeNodes } from '../support/saved-nodes.ts';
 import { expectForgeryIgnored } from './forgery.ts';
 
 /** Three emulated machines share two cores with the server. A single boot takes a third of this. */
 const bootSeconds = 300;
-const unknownMachine = '52:54:00:fe:00:99';
 
 let directory: string;
 let lab: Lab;
@@ -24,23 +22,14 @@ function isUp({ stage, agent }: { stage: string; agent?: { counts: { alive: numb
 }
 
 beforeAll(async () => {
-  directory = makeFarm('boot-test');
-  farm(directory, 'add-node', '52-54-00-AA-00-01', '525400aa0002');
-  const { nodes } = loadFarm(directory);
-  const machines = [
-    ...nodes.map(({ name, mac: address }) => ({ name, mac: address! })),
-    { name: 'stranger', mac: mac(unknownMachine) },
-  ];
-  lab = await labOf(directory, {
-    machines: machines.map((machine) => ({ ...machine, memoryMiB: 512, firmware: 'bios' as const })),
-  });
+  ({ lab, directory } = await resumeNodes('boot-test', ciNodeOptions));
 });
 
 afterAll(async () => {
   await lab?.down();
 });
 
-describe('two diskless machines with 512 MB each', () => {
+describe('diskless machines', () => {
   it('boot by PXE to a cluster, each with its own name, address and id', async () => {
     const nodes = await waitForNodes(directory, ['n1', 'n2'], isUp, bootSeconds);
     expect(nodes.map(({ agent, address }) => [agent?.hostname, agent?.id, address])).toEqual([
@@ -115,18 +104,26 @@ describe('two diskless machines with 512 MB each', () => {
 });
 
 describe('an unknown machine', () => {
+  const unknownMachine = '52:54:00:aa:02:03';
+
   it('gets no address, and is shown with the command that adds it', async () => {
-    const { unknown }: FarmStatus = JSON.parse(farm(directory, 'status', '--json'));
-    expect(unknown.map((machine) => machine.mac)).toEqual([unknownMachine]);
+    const patiently = { timeout: bootSeconds * 1000, interval: 500 };
+    await lab.power('n3', 'off');
+    farm(directory, 'node', 'remove', 'n3');
+    await expect.poll(async () => (await fetchStatus(directory)).nodes.length, patiently).toBe(2);
+    await lab.power('n3', 'on');
+    const answers = () => readFileSync(lab.serveLog, 'utf8').match(/(?<="event":"dhcp\.)(ignore|offer|ack)/g);
+    await expect.poll(answers, patiently).not.toBeNull();
+    expect(new Set(answers())).toEqual(new Set(['ignore']));
+    expect(JSON.parse(farm(directory, 'status', '--json'))).toMatchObject({ unknown: [{ mac: unknownMachine }] });
     expect(farm(directory, 'status')).toContain(`farm add-node ${unknownMachine}`);
-    const log = readFileSync(lab.serveLog, 'utf8');
-    expect(log).not.toMatch(new RegExp(`"mac":"${unknownMachine}"[^\\n]*"event":"dhcp\\.(offer|ack)"`));
   });
 
   it('boots once it is added, with nothing restarted', async () => {
-    expect(farm(directory, 'add-node', unknownMachine)).toContain('n3');
-    await waitForNodes(directory, ['n3'], ({ stage }) => stage !== 'off' && stage !== 'dhcp', bootSeconds);
-    await lab.power('stranger', 'off');
+    // The name n3 stays with the removed node's private tree.
+    expect(farm(directory, 'add-node', unknownMachine)).toMatch(/^n4 /);
+    await waitForNodes(directory, ['n4'], ({ stage }) => stage !== 'off' && stage !== 'dhcp', bootSeconds);
+    await lab.power('n3', 'off');
   });
 });
 

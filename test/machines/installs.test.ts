@@ -1,10 +1,11 @@
 // Tests the three ways to install farm outside a checkout, on a fresh Debian 13 and on this machine, and the service.
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { registryCertificates } from '../support/certificates.ts';
+import { documentedCommands } from '../support/documented.ts';
 import { top } from '../support/farm-under-test.ts';
 import { type FreshServer, startFreshServer } from '../support/fresh-debian.ts';
 import { itInLongForm } from '../support/long-form.ts';
@@ -13,8 +14,9 @@ import { serviceWorks } from './installs/service.ts';
 const scratch = join(top, '.farm', 'installs-test');
 const packages = join(scratch, 'packages');
 const npm = 'npm install --global --prefer-offline --no-audit --no-fund --silent';
+const apt = 'DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends';
 const ways = {
-  'the Debian package': 'apt-get install -y -qq --no-install-recommends ./packages/farm_*.deb > apt.log',
+  'the Debian package': `${apt} ./packages/farm_*.deb > apt.log`,
   'the tarball': `${npm} ./packages/farm-*.tgz`,
   'a git URL': `${npm} "git+file://$PWD/packages/farm.git"`,
 };
@@ -56,20 +58,27 @@ async function freshWithPackages(options?: { readonly systemd: boolean }): Promi
   return server;
 }
 
-async function bootsOnFreshDebian(way: keyof typeof ways): Promise<void> {
+/** Returns a command that installs what docs/getting-started/classroom.md names or assumes. */
+function installTools(): string {
+  const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
+  const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1] ?? []);
+  return `apt-get update -qq && ${apt} npm git ${named.join(' ')} > apt.log`;
+}
+
+async function bootsOnFreshDebian(install: string): Promise<void> {
   const { run, srv } = await freshWithPackages();
-  expect(await run(`${ways[way]}\n${startLab}\n${boot}`)).toMatch(isUp);
+  expect(await run(`${install}\n${startLab}\n${boot}`)).toMatch(isUp);
   execFileSync('cp', ['-an', join(srv, 'room/images/minimal'), packages]);
 }
 
 describe('on a fresh Debian 13, a PC boots after installing', { timeout: 900_000 }, () => {
-  test('the Debian package', () => bootsOnFreshDebian('the Debian package'));
-  itInLongForm('the tarball', () => bootsOnFreshDebian('the tarball'));
+  test('the Debian package', () => bootsOnFreshDebian(ways['the Debian package']));
+  itInLongForm('the tarball', () => bootsOnFreshDebian(`${installTools()}\n${ways['the tarball']}`));
 });
 
 itInLongForm('on a fresh Debian 13, a git URL leads to a running server', async () => {
   const { run } = await freshWithPackages();
-  expect(await run(`${ways['a git URL']}\n${startLab}\nfarm lab status`)).toMatch(isServing);
+  expect(await run(`${installTools()}\n${ways['a git URL']}\n${startLab}\nfarm lab status`)).toMatch(isServing);
 });
 
 test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a running server', async (way, install) => {

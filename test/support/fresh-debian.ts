@@ -8,7 +8,6 @@ import { promisify } from 'node:util';
 import { Cgroup, cgroupsTop } from '../../src/agent/jobs/criu/cgroup.ts';
 import { hostMirror, sourceLines } from '../../src/image/mirror.ts';
 import { registryCertificates } from './certificates.ts';
-import { documentedCommands } from './documented.ts';
 import { top } from './farm-under-test.ts';
 
 export interface FreshServer {
@@ -19,29 +18,12 @@ export interface FreshServer {
   end(): Promise<void>;
 }
 
-/**
- * The packages that docs/getting-started/classroom.md installs or assumes, plus those for a lab, the `minimal` image,
- * the batch queue and the service tests.
- */
-function packages(): readonly string[] {
-  const page = documentedCommands(readFileSync(join(top, 'docs/getting-started/classroom.md'), 'utf8'));
-  const named = page.flatMap(({ command }) => /^apt-get install (.*)/.exec(command)?.[1]?.split(' ') ?? []);
-  return [
-    ...named,
-    'nodejs',
-    'npm',
-    'git',
-    'systemd-sysv',
-    'udev',
-    'dbus',
-    'qemu-system-x86',
-    'ipxe-qemu',
-    'kmod',
-    'libnss-systemd',
-    'procps',
-    'rpcbind',
-  ];
-}
+/** What the Debian package needs to build the `minimal` image, run a lab, and be a service with the batch queue. */
+const packages = [
+  ...['nodejs', 'iproute2', 'mmdebstrap', 'squashfs-tools', 'xz-utils', 'zstd', 'kmod', 'openssh-client'],
+  ...['qemu-system-x86', 'ipxe-qemu'],
+  ...['systemd-sysv', 'udev', 'dbus', 'libnss-systemd', 'procps', 'rpcbind'],
+];
 
 /** Returns a Debian 13 root in `.farm/NAME`, which is built once. `hooks` are options of mmdebstrap. */
 export function debianRoot(name: string, included: readonly string[], hooks: readonly string[] = []): string {
@@ -109,7 +91,7 @@ exec "$@"`;
 
 /** With `systemd`, boots systemd in an empty private network; otherwise shares the host's network. */
 export async function startFreshServer({ systemd = false } = {}): Promise<FreshServer> {
-  const root = debianRoot('fresh-debian', packages(), [
+  const root = debianRoot('fresh-debian', packages, [
     '--customize-hook=chroot "$1" systemctl disable rpcbind.service rpcbind.socket',
   ]);
   const scratch = mkdtempSync(join(top, '.farm', 'server-'));

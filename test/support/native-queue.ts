@@ -31,12 +31,16 @@ import { command, farm, makeFarm, top } from './farm-under-test.ts';
 
 const ann = { name: 'ann', uid: 21_001 } as const;
 
-/**
- * Creates a farm with `batch: slurm`, user ann, a shared /home and nodes n1 and n2. Its image, with Slurm and
- * `packages`, is cached for later runs.
- */
-export function makeBatchFarm(name: string, packages: readonly string[] = []): string {
-  const batchImages = join(top, '.farm', ['batch-images', ...packages].join('+'));
+export interface BatchImage {
+  /** In addition to Slurm and those of the default image. */
+  readonly packages?: readonly string[];
+  /** False if no PC will boot it. It then has few drivers, and is built sooner. */
+  readonly boots?: boolean;
+}
+
+/** Creates a farm with `batch: slurm`, user ann, a shared /home and nodes n1 and n2. Its image is kept for later runs. */
+export function makeBatchFarm(name: string, { packages = [], boots = true }: BatchImage = {}): string {
+  const batchImages = join(top, '.farm', [boots ? 'batch-images' : 'batch-roots', ...packages].join('+'));
   const directory = makeFarm(name);
   rmSync(join(directory, 'images'));
   mkdirSync(batchImages, { recursive: true });
@@ -47,6 +51,10 @@ export function makeBatchFarm(name: string, packages: readonly string[] = []): s
   farm(directory, 'add-node', '52:54:00:ba:00:01', '52:54:00:ba:00:02');
   const recipe = parseDocument(readFileSync(join(top, 'images', 'debian-13.yaml'), 'utf8'));
   for (const each of packages) recipe.addIn(['packages'], each);
+  if (!boots) {
+    recipe.set('kernel', 'linux-image-cloud-amd64');
+    recipe.set('modules', ['nfs']);
+  }
   writeFileSync(join(directory, 'debian-13.yaml'), String(recipe));
   if (!existsSync(join(batchImages, 'debian-13', 'current')))
     farm(directory, 'image', 'build', join(directory, 'debian-13.yaml'));
@@ -92,7 +100,7 @@ export class NativeQueue {
   private server: ChildProcess | undefined;
 
   constructor(name: string, packages: readonly string[] = [], hasThird = false) {
-    this.directory = makeBatchFarm(name, packages);
+    this.directory = makeBatchFarm(name, { packages, boots: false });
     this.names = hasThird ? ['n1', 'n2', 'n3'] : ['n1', 'n2'];
     if (hasThird) farm(this.directory, 'add-node', '52:54:00:ba:00:03');
     this.log = join(this.directory, 'serve.log');

@@ -6,7 +6,6 @@ import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { dragTo, expectNotice, openBrowser, type PageBrowser, press, tile } from '../support/browser.ts';
 import { farm, top, waitForNodes } from '../support/farm-under-test.ts';
-import { itInLongForm } from '../support/long-form.ts';
 import { ciNodeOptions } from '../support/saved-nodes.ts';
 import { startThreeNodes, type ThreeNodes } from '../support/three-nodes.ts';
 
@@ -76,7 +75,7 @@ it('drags a running counter from n1 to n2 and back, with no number lost or repea
   expect(await three.on('n1', `touch /run/enough; wait $P; echo status $?; ${counted}`)).toBe('status 0\neach once');
 });
 
-itInLongForm('detects an unplugged cable, as farm doctor does, and its reconnection', async () => {
+it('detects an unplugged cable, as farm doctor does, and its reconnection', async () => {
   await cable('down');
   await tile(page, 'n2', 'silent, needs attention').waitFor();
   await page
@@ -89,7 +88,7 @@ itInLongForm('detects an unplugged cable, as farm doctor does, and its reconnect
   await tile(page, 'n2', 'n2, up').waitFor();
 });
 
-itInLongForm('shuts a machine down, powers it on, and registers it again once it is unknown', async () => {
+it('shuts a machine down, powers it on, and registers it again once it is unknown', async () => {
   const state = async () => (await three.lab.status()).machines.find(({ name }) => name === 'n3')?.state;
   await tile(page, 'n3', 'n3, up').waitFor();
   await press(page, 'n3', 'Shut down');
