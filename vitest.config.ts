@@ -17,11 +17,11 @@ const expect = { poll: { timeout: 15_000 } };
 const chaiConfig = { truncateThreshold: 2000 };
 const machines = { setupFiles, expect, chaiConfig, testTimeout: 600_000, hookTimeout: 900_000 };
 /** Boot tests with several full nodes. scripts/test.mjs runs one of them at a time, beside one of the other files. */
-const clusters = ['test/machines/{farm,mfs,nodes,sealed,start}.test.ts'];
+const clusters = ['test/machines/{farm,mfs,nodes,sealed}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */
 const alone = ['test/machines/spreading.test.ts'];
 /** Boot tests that CI runs in a short form (test/support/long-form.ts). */
-const shortened = ['test/machines/{farm,image,installs,mfs,nfs,nodes,sealed,spreading,start,ways}.test.ts'];
+const shortened = ['test/machines/{farm,image,installs,mfs,nfs,nodes,sealed,spreading,ways}.test.ts'];
 
 export default defineConfig({
   test: {

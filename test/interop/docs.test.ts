@@ -42,7 +42,7 @@ const elsewhere: readonly (readonly [RegExp, string])[] = [
 
 /** Pages that assume an existing farm instead of creating one. */
 const prepared = /^(nodes|images)\/|^server\/(service|https)\.md$/;
-/** test/machines/start.test.ts follows the classroom guide. */
+/** test/long/start.test.ts follows the classroom guide. */
 const excluded = /^(reference|decisions)\/|\/classroom\.md$/;
 const files = readdirSync(join(top, 'docs'), { recursive: true, encoding: 'utf8' });
 const pages = ['README.md', ...files.filter((name) => name.endsWith('.md') && !excluded.test(name))];

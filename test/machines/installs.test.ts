@@ -81,7 +81,7 @@ itInLongForm('on a fresh Debian 13, a git URL leads to a running server', async 
   expect(await run(`${installTools()}\n${ways['a git URL']}\n${startLab}\nfarm lab status`)).toMatch(isServing);
 });
 
-test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a running server', async (way, install) => {
+async function servesOnThisMachine(way: keyof typeof ways): Promise<void> {
   const cwd = join(scratch, way.replaceAll(' ', '-'));
   mkdirSync(cwd);
   execFileSync('cp', ['-al', packages, cwd]);
@@ -93,10 +93,15 @@ test.each(Object.entries(ways).slice(1))('on this machine, %s leads to a running
   };
   const { stdout } = await promisify(execFile)(
     'sh',
-    ['-ec', `${install}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${startLab}\nfarm lab status`],
+    ['-ec', `${ways[way]}\n[ "$(command -v farm)" = "$PWD/bin/farm" ]\n${startLab}\nfarm lab status`],
     { cwd, env },
   );
   expect(stdout).toMatch(isServing);
+}
+
+describe('on this machine, a server runs after installing', () => {
+  test('the tarball', () => servesOnThisMachine('the tarball'));
+  itInLongForm('a git URL', () => servesOnThisMachine('a git URL'));
 });
 
 test('under systemd, farm init --yes configures the interface and starts the service', async () => {

@@ -83,7 +83,7 @@ export function locksHold(nodes: () => ThreeNodes): void {
       );
     });
 
-    it('migrates with an flock acquired at home, and a waiter gets it only after release', async () => {
+    itInLongForm('migrates with an flock acquired at home, and a waiter gets it only after release', async () => {
       expect(
         await n1(
           `begin ${place} mosrun -L -h; ask 'flock L, 2'; rival; go 2; go 3; go 1; won; ask 'flock L, 8'; rival_ends; won`,

@@ -41,7 +41,7 @@ export function ownTreeWorks(nodes: () => ThreeNodes): void {
     expect(await n1('find /mfs/1/proc /mfs/1/sys /mfs/1/dev /mfs/1/hpc /mfs/1/mfs | wc -l')).toBe('5');
   });
 
-  it('shows a self-contained job the same files under both numbers before and after it migrates', async () => {
+  itInLongForm('shows a self-contained job the same files under both numbers after it migrates', async () => {
     await n1('echo 1 > /tmp/which');
     await n2('echo 2 > /tmp/which');
     const wait = 'until [ -e /tmp/moved ]; do sleep 1; done';

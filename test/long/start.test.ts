@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import { farm, waitForNodes } from '../support/farm-under-test.ts';
-import { itInLongForm } from '../support/long-form.ts';
 import { followStartPage, pcs, type Room } from '../support/start-page.ts';
 import { sitAt } from '../support/user-at-console.ts';
 
@@ -69,7 +68,7 @@ it('knows the link speed of the PCs', async () => {
   expect(nodes.map(({ agent }) => agent?.linkSpeed)).toEqual([1000, 1000]);
 });
 
-itInLongForm('reports a PC that cannot mount /home, and the PC retries until it can', async () => {
+it('reports a PC that cannot mount /home, and the PC retries until it can', async () => {
   on(
     'n2',
     'systemctl stop home.mount && mount --bind /bin/false /usr/sbin/mount.nfs && ! systemctl restart remote-fs.target 2>/dev/null',
