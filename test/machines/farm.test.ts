@@ -160,11 +160,11 @@ describe('the server is killed', () => {
 });
 
 describeInLongForm('a node that is reset', () => {
-  const [packed, tagged] = ['/usr/sbin/rpcbind', '/usr/sbin/sm-notify'];
+  const [packed, tagged] = ['/usr/sbin/criu', '/usr/sbin/sm-notify'];
 
   it('finds its private tree as it left it', async () => {
     // Of a file in the boot pack, this changes neither size nor mtime.
-    await onConsole(lab, 'n1', `printf XY | dd of=${packed} conv=notrunc && touch -r /usr/bin/bash ${packed}; sync`);
+    await onConsole(lab, 'n1', `printf XY | dd of=${packed} conv=notrunc && touch -r /usr/bin/bash ${packed} && sync`);
     mkdirSync(dirname(join(directory, 'overlays/root', tagged)), { recursive: true });
     writeFileSync(join(directory, 'overlays/root', `${tagged}$$HOST=n1$$`), 'tagged\n');
     const [node] = await waitForNodes(directory, ['n1'], isUp, 60);
