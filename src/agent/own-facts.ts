@@ -1,5 +1,6 @@
 // Maintains the facts that this node gossips: load, speed, flags and guest count.
 import type { AdminFlags, Measures, NodeFacts } from '../cluster/entry.ts';
+import { standardSpeed } from '../cluster/load.ts';
 import type { Sampler } from './machine/sample.ts';
 import type { AgentState } from './settings/persistent-state.ts';
 
@@ -30,6 +31,7 @@ export function ownFacts({ state, flags, sampler, guests, advertise, version, no
 
   function facts(): NodeFacts {
     const { speed } = state.get();
+    // The lowest speed keeps jobs away until the real one is measured.
     return { flags: flags(), guests: guests(), version, speed: speed?.value ?? 1, cpus: sampler.cpus(), measures };
   }
 
@@ -37,7 +39,7 @@ export function ownFacts({ state, flags, sampler, guests, advertise, version, no
     facts,
     measures: () => measures,
     measure() {
-      const sample = flags().quiet ? undefined : sampler.sample(now(), state.get().speed?.value ?? 1);
+      const sample = flags().quiet ? undefined : sampler.sample(now(), state.get().speed?.value ?? standardSpeed);
       measures = sample && { ...sample, memory: advertise?.(sample.memory) ?? sample.memory };
       return facts();
     },
