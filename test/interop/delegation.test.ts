@@ -113,6 +113,15 @@ describe('reading', () => {
     expect(await transfer('digest(f, 99)', 32)).toEqual([blocks(96, 128), 'home']);
   });
 
+  test('the guest reports the node, bytes and time of transfers in /mfs', async () => {
+    const { run, leave, mover } = await startWithFile(third);
+    await leave();
+    expect(await run('sum(len(os.pread(f, BLOCK, 0)) for _ in range(2000))')).toBe(String(2000 * block));
+    const { delegatedBytes } = await mover.recall();
+    expect(mover.guestStatus()).toMatchObject({ dataNode: 2, dataBytes: delegatedBytes });
+    expect(mover.guestStatus()?.dataMs).toBeGreaterThan(0);
+  });
+
   test('the data does not follow on later trips', async () => {
     const { run, leave, mover } = await startWithFile(own);
     await leave();

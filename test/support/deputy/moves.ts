@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   type DeputyStatus,
+  type GuestStatus,
   readDeputyStatus,
   readGuestStatus,
   readState,
@@ -131,10 +132,14 @@ export class Mover {
 
   /** Returns the bytes between the two sides, by the guest's next report. */
   async linkBytes(): Promise<number> {
-    const read = () => readState(join(this.directory, 'guest'), 'status', readGuestStatus)?.linkBytes ?? 0;
+    const read = () => this.guestStatus()?.linkBytes ?? 0;
     const before = read();
     while (read() === before && this.guest?.exitCode === null) await delay(5);
     return read();
+  }
+
+  guestStatus(): GuestStatus | undefined {
+    return readState(join(this.directory, 'guest'), 'status', readGuestStatus);
   }
 
   private status(): DeputyStatus | undefined {
