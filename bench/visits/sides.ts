@@ -18,6 +18,7 @@ export async function farmSide(): Promise<Side> {
       const fault = nodes.events.find(({ event }) => event === 'move.round');
       if (fault !== undefined) throw new Error(`an agent cannot balance: ${JSON.stringify(fault)}`);
       console.error(`farm: ${count('adoption.done')} moves, ${count('adoption.failed')} failed`);
+      for (const each of nodes.events) if (each.event === 'adoption.failed') console.error(JSON.stringify(each));
     },
     seat: (node, isThere) => nodes.run(isThere ? 'mkdir -p /run/user/1000' : 'rmdir /run/user/1000', node),
     cpuTime: () => nodes.cpuTime(1) + nodes.cpuTime(2) + nodes.cpuTime(3),
