@@ -128,7 +128,7 @@ class Reader {
       const { screen, status } = await this.type(command);
       this.shown += screen;
       if (status !== 0 || (output !== undefined && !isShown(output, screen)))
-        throw new Error(`start.md:${line}: ${command}\n${screen}(status ${status})`);
+        throw new Error(`classroom.md:${line}: ${command}\n${screen}(status ${status})`);
     }
   }
 
