@@ -36,8 +36,8 @@ const flagPropagationSeconds = 60;
 const idleTimeoutSeconds = 150;
 /** Mean runnable processes on an idle node (agent, systemd). A CPU-bound program counts as 1. */
 const maxIdleLoad = 0.8;
-/** Polling adds load, so keep it infrequent. */
-const pollIntervalMs = 5000;
+/** A poll raises the reported load, which needs this long to fall to an eighth. */
+const pollIntervalMs = 16_000;
 /** The `speed` at which one CPU-bound process produces a load of 100. */
 const standardSpeed = 10_000;
 /** The `status` flag of a node that accepts no guests. */
