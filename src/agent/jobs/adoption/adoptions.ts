@@ -20,10 +20,10 @@ import { commandOf, jobIdOf } from '../home/specification.ts';
 import type { ThisNode } from '../job/this-node.ts';
 import { AdoptedProcess, type AdoptedProcessOptions } from './adopted-process.ts';
 import { type Computing, minBusyCpus, scanProcesses } from './computing.ts';
-import { deputyProgram, missingProgramError, signalProcess } from './deputy-program.ts';
+import { deputyProgram, isRunning, missingProgramError, signalProcess } from './deputy-program.ts';
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
-import type { PlainProcess } from './plain-process.ts';
+import { type PlainProcess, readSession } from './plain-process.ts';
 import { originOf } from './refusals.ts';
 import type { Stay } from './revocation.ts';
 import { findRecords, readAdoptionRecord } from './state-files.ts';
@@ -103,7 +103,7 @@ export class Adoptions {
       this.options.onChange();
     }
     for (const [pid, one] of this.known) {
-      const hasEnded = one.read() === undefined;
+      const hasEnded = !isRunning(one.record);
       one.refresh();
       if (!hasEnded || one.record.node !== undefined || one.goingTo !== undefined) continue;
       one.forget();
@@ -122,7 +122,7 @@ export class Adoptions {
       this.scannedAt = now;
     }
     return [...this.computing].flatMap(([pid, { steady }]) => {
-      const one = steady < minSteadyMs ? undefined : this.track(pid);
+      const one = steady < minSteadyMs || this.isUntrackedDaemon(pid) ? undefined : this.track(pid);
       const process = one?.read();
       if (one === undefined || process === undefined || one.record.node !== undefined) return [];
       const isFree = this.blockersOf(one, process).length === 0 && this.holdsOf(one, process).length === 0;
@@ -270,6 +270,12 @@ export class Adoptions {
 
   private isAway(pid: number): boolean {
     return this.known.get(pid)?.record.node !== undefined;
+  }
+
+  /** On an overloaded node, daemons wait for the CPU and so look busy. Tracking them would add to the overload. */
+  private isUntrackedDaemon(pid: number): boolean {
+    const stat = this.known.has(pid) ? undefined : statOf(pid);
+    return stat !== undefined && originOf({ ...stat, ...readSession(pid) }) === 'system' && !this.options.jobs.of(pid);
   }
 
   /** Returns undefined if the process has ended, or adoption is off and no mosrun has started it. */
