@@ -9,8 +9,12 @@ import { type FileCounters, fileTraffic, readFileCounters } from '../migration/f
 import { callMeter } from './nfs-waits.ts';
 
 const jobsPerRound = 8;
+/** A slow node measures fewer jobs, since the agent gets the CPU before them. */
+const maxSamplingMs = 50;
 /** Migration blockers are rechecked at this age, one job per round, and always before a migration. */
 const maxBlockerAgeMs = 10_000;
+/** The fraction of time that these rechecks may take. */
+const blockerCheckBudget = 0.05;
 /** Weight of the latest sample in a job's traffic with /mfs. */
 const dataSmoothing = 0.3;
 
@@ -31,6 +35,7 @@ export function jobMeter(
   const callsSince = callMeter(callTimes);
   const transfers = new WeakMap<HostedJob, ReadonlyMap<number, FileCounters>>();
   let lastRound = now();
+  let nextBlockerCheck = now();
 
   /** Returns the fraction of time a job waited for NFS, split evenly among the jobs of its home node. */
   function callsOf({ job }: HostedJob, calls: ReadonlyMap<number, number> | undefined): number | undefined {
@@ -77,26 +82,28 @@ export function jobMeter(
     }
   }
 
+  async function recheckBlockers(all: readonly HostedJob[]): Promise<void> {
+    const began = now();
+    const [stale] = all
+      .filter(({ blockersAt, goingTo }) => goingTo === undefined && began - blockersAt >= maxBlockerAgeMs)
+      .sort((one, other) => blockersCheckedAt(one) - blockersCheckedAt(other));
+    if (stale === undefined) return;
+    await refreshBlockers(stale, began);
+    nextBlockerCheck = began + Math.min(maxBlockerAgeMs, (now() - began) / blockerCheckBudget);
+  }
+
   return async (contention) => {
     const elapsed = now() - lastRound;
     lastRound = now();
     const all = [...jobs.values()];
     const calls = all.some(({ job }) => job.spec.home !== self) ? callsSince(elapsed) : undefined;
     const due = all.toSorted((one, other) => (one.work?.at ?? -1) - (other.work?.at ?? -1)).slice(0, jobsPerRound);
-    await Promise.all(
-      due.map((hosted) =>
-        measure(
-          hosted,
-          Math.max(elapsed, lastRound - (hosted.work?.at ?? hosted.since)),
-          contention,
-          callsOf(hosted, calls),
-        ),
-      ),
-    );
-    const [stale] = all
-      .filter(({ blockersAt, goingTo }) => goingTo === undefined && now() - blockersAt >= maxBlockerAgeMs)
-      .sort((one, other) => blockersCheckedAt(one) - blockersCheckedAt(other));
-    if (stale !== undefined) await refreshBlockers(stale, now());
+    for (const hosted of due) {
+      const sinceSample = Math.max(elapsed, lastRound - (hosted.work?.at ?? hosted.since));
+      await measure(hosted, sinceSample, contention, callsOf(hosted, calls));
+      if (now() - lastRound >= maxSamplingMs) break;
+    }
+    if (now() >= nextBlockerCheck) await recheckBlockers(all);
     const sum = (name: keyof Work): number => all.reduce((total, hosted) => total + (hosted.work?.[name] ?? 0), 0);
     return elapsed > 0 ? { working: sum('working'), waiting: sum('waiting') } : undefined;
   };
