@@ -18,6 +18,12 @@ afterAll(() => rmSync(top, { recursive: true }));
 
 const startScene = (...words: readonly string[]) => start('/usr/bin/python3', '-c', scenes, ...words);
 
+function startC(name: string, ...args: readonly string[]) {
+  execFileSync('gcc', ['-O2', '-o', join(top, name), join(import.meta.dirname, `../support/deputy/${name}.c`)]);
+  chmodSync(top, 0o711);
+  return start(join(top, name), ...args);
+}
+
 async function start(command: string, ...args: readonly string[]) {
   const child = spawn(command, args, { uid: 1000, gid: 1000, cwd: '/', env: {} });
   onTestFinished(() => void child.kill('SIGKILL'));
@@ -82,10 +88,7 @@ test('anonymous memory calls need no trips', async () => {
 });
 
 test('a move may begin in the middle of a call that needs no trip', async () => {
-  const busyCalls = join(top, 'busy-calls');
-  execFileSync('gcc', ['-O2', '-o', busyCalls, join(import.meta.dirname, '../support/deputy/busy-calls.c')]);
-  chmodSync(top, 0o711);
-  const { mover, finish } = await start(busyCalls);
+  const { mover, finish } = await startC('busy-calls');
   const trips: number[] = [];
   for (let stay = 0; stay < 8; stay++) {
     await mover.leave();
@@ -97,6 +100,31 @@ test('a move may begin in the middle of a call that needs no trip', async () => 
   // A thread that leaves inside the vDSO makes a trip for each instruction.
   expect(trips.filter((count) => count < 50).length).toBeGreaterThan(5);
   expect(await finish()).toEqual(right);
+});
+
+test('threads exit away, and so does a process with shared memory', async () => {
+  const { mover, finish, child, pid } = await startC('exits', 'join');
+  async function joinHalf(): Promise<number> {
+    expect(await mover.leave()).toMatchObject({ phase: 'away' });
+    child.stdin.write('\n');
+    await once(child.stdout, 'data');
+    return readdirSync(`/proc/${pid}/task`).length;
+  }
+  expect(await joinHalf()).toBe(9);
+  expect(await mover.recall()).toMatchObject({ reason: 'it was called home', isFollowed: true });
+  expect(await joinHalf()).toBe(1);
+  expect(await finish()).toEqual(['ready\njoined\njoined\nright\n', 0, '']);
+  expect(await mover.ended()).toMatchObject({ phase: 'ended' });
+});
+
+test.each([
+  ['thread', 'its main thread ended, or one that holds a robust mutex'],
+  ['process', 'it ended'],
+])('a %s that exits with a robust mutex comes home to release it', async (what, reason) => {
+  const { mover, finish } = await startC('exits', what);
+  await mover.leave();
+  expect(await finish()).toEqual(right);
+  expect(await mover.ended()).toMatchObject({ hasLeft: true, phase: 'home', reason });
 });
 
 test('private futexes and the clock do not stop the copy', async () => {

@@ -85,9 +85,9 @@ const char *why_call_needs_home(const Registers *call) {
   case SYS_execve:
   case SYS_execveat:
     return "it executed another program";
-  case SYS_exit:
-    return "one of its threads ended";
-  case SYS_exit_group: // the kernel releases robust mutexes by a list in private memory
+  case SYS_exit: // see guest/exit.c for these two
+    return "its main thread ended, or one that holds a robust mutex";
+  case SYS_exit_group:
     return "it ended";
   case SYS_madvise:
     return is_harmless_advice(call->rdx) ? NULL : memory;
@@ -133,6 +133,8 @@ const char *why_call_needs_home(const Registers *call) {
   case SYS_arch_prctl:
   case SYS_modify_ldt:
   case SYS_set_thread_area:
+  case SYS_set_tid_address:
+  case SYS_set_robust_list:
   case SYS_personality:
   case SYS_iopl:
   case SYS_ioperm:

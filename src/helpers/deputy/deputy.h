@@ -37,7 +37,7 @@
 #define MAX(a, b) ((a) > (b) ? (a) : (b))
 #define PAGE_DOWN(address) ((address) & ~(PAGE - 1))
 #define PAGE_UP(address) PAGE_DOWN((address) + PAGE - 1)
-#define EACH_THREAD(name) for (Thread *name = threads; name < threads + thread_count; name++)
+#define EACH_THREAD(name) for (Thread *name = threads; name < threads + thread_count; name = next_thread(name))
 
 // Interval of progress reports and clock samples.
 #define TICK (250 * MILLISECOND)
@@ -85,6 +85,7 @@ typedef enum {
   MSG_FORGET,  // home no longer has `value` bytes at `address`
   MSG_SIGNAL,  // a signal is pending, so the thread must make a trip
   MSG_RECALL,  // asks for all threads and memory
+  MSG_EXITED,  // the trip has ended the thread
   // From guest to home.
   MSG_READY,    // `value`: the XSAVE components that both CPUs have
   MSG_FAILED,   // error message
@@ -113,6 +114,7 @@ typedef enum {
   TRIP_VDSO, // the call in orig_rax replaces a vDSO function, from which the registers have returned already
   TRIP_INSTRUCTION,
   TRIP_SIGNAL,
+  TRIP_EXIT, // exit(2) or exit_group(2), for which the original needs no further memory
 } TripKind;
 typedef enum { EVICT_REQUESTED, EVICT_CALL } EvictReason;
 
@@ -151,6 +153,7 @@ typedef struct {
   Registers registers;
   int64_t thread_cpu_ns, process_cpu_ns; // CPU time of the copy; only set for calls that read a CPU clock
   int64_t blocked_ns;                    // time that the call took at home
+  uint64_t robust_list, tid_address;     // what the kernel reads and clears when the thread exits, or 0
   uint64_t components;                   // XSAVE components in `vectors`, packed after the FXSAVE area
   uint32_t cpu;                          // the home's CPU on which the thread seems to run
   uint32_t vectors_size;
@@ -177,7 +180,7 @@ typedef struct {
 } Stop;
 
 typedef struct {
-  pid_t tid;
+  pid_t tid; // 0 if the thread has exited in this stay
   int state; // HomeState or GuestState
   Context context;
   bool is_signalled; // a trip for a pending signal has been requested
@@ -200,6 +203,7 @@ extern uint64_t components; // XSAVE components that are transferred
 extern bool saw_group_stop, has_ended;
 
 Thread *add_thread(pid_t tid);
+Thread *next_thread(Thread *thread);
 Thread *find_thread(pid_t tid);
 Thread *thread_of(const Message *message);
 long trace(const Thread *thread, int request, uint64_t address, uint64_t data);

@@ -20,6 +20,12 @@ Thread *add_thread(pid_t tid) {
   return &threads[thread_count++];
 }
 
+Thread *next_thread(Thread *thread) {
+  do thread++;
+  while (thread < threads + thread_count && thread->tid == 0);
+  return thread;
+}
+
 Thread *find_thread(pid_t tid) {
   EACH_THREAD(thread) {
     if (thread->tid == tid) return thread;
@@ -29,8 +35,9 @@ Thread *find_thread(pid_t tid) {
 
 // Both sides keep the threads in the same order, and messages name them by index.
 Thread *thread_of(const Message *message) {
-  if (message->header.thread >= thread_count) fail("a message names an unknown thread");
-  return &threads[message->header.thread];
+  uint32_t index = message->header.thread;
+  if (index >= thread_count || threads[index].tid == 0) fail("a message names an unknown thread");
+  return &threads[index];
 }
 
 long trace(const Thread *thread, int request, uint64_t address, uint64_t data) {

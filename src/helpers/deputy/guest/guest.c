@@ -56,6 +56,7 @@ static void start_trip(Thread *thread, TripKind kind) {
   save_vectors(thread);
   report_files();
   send_written_memory(kind == TRIP_CALL ? registers : &(Registers){.orig_rax = -1});
+  if (kind == TRIP_EXIT) lend_tid_address(thread);
   send_context(MSG_TRIP, thread, kind);
 }
 
@@ -77,7 +78,7 @@ static void proceed(Thread *thread) {
     start_trip(thread, TRIP_SIGNAL);
   } else if (is_in_call(registers) && !is_local_futex(registers) && !answer_call(thread, registers) &&
              !answer_memory_call(thread, registers) && !answer_from_file(registers)) {
-    start_trip(thread, TRIP_CALL);
+    start_trip(thread, can_exit_alone(thread) ? TRIP_EXIT : TRIP_CALL);
   } else if (is_in_call(registers)) {
     Registers call = with_local_deadline(thread, *registers);
     thread->state = WAITING;
@@ -204,6 +205,9 @@ static void handle_message(const Message *message) {
     return receive_clocks(message);
   case MSG_RESUME:
     return finish_trip(returning_thread(message), message);
+  case MSG_EXITED: // the copy's thread stays stopped
+    returning_thread(message)->tid = 0;
+    return;
   case MSG_LOADED:
     return finish_load(returning_thread(message), message);
   case MSG_MAP:
@@ -339,7 +343,12 @@ static void serve(void) {
     if (events.link) link_read();
     while (link_next(&message)) handle_message(&message);
     handle_stops(events.child);
-    if (is_recalled && are_all_held()) return;
+    if (is_recalled && are_all_held()) {
+      Thread *exiting = find_group_exit();
+      if (exiting == NULL) return;
+      send_progress();
+      start_trip(exiting, TRIP_EXIT);
+    }
     int64_t now = clock_ns(CLOCK_MONOTONIC);
     if (now >= tick) {
       send_progress();

@@ -40,6 +40,11 @@ bool emulate_instruction(const Thread *thread, Registers *registers);
 extern int64_t memory_allowance;
 bool answer_memory_call(const Thread *thread, Registers *call);
 
+// exit.c
+bool can_exit_alone(const Thread *thread);
+void lend_tid_address(const Thread *thread);
+Thread *find_group_exit(void);
+
 // files.c
 // Bytes of delegated files in /mfs, the time that they took, and the node of the latest.
 extern uint64_t data_bytes;

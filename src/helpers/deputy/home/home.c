@@ -269,6 +269,7 @@ static void stay(uint64_t start_ticks) {
   }
   link_close();
   end_delegations();
+  forget_exited_threads();
   EACH_THREAD(thread) unpark(thread);
   close_if_open(&userfault);
   advance_cpu_timers(progress.cpu_ns);

@@ -87,13 +87,17 @@ void give_back_soon(void);
 void return_changes(const Thread *thread, const Registers *call);
 void follow_memory_call(const Message *message);
 void make_memory_call(Thread *thread);
-bool has_writable_shared_memory(void);
 
 // trip.c
 void begin_trip(Thread *thread, TripKind kind);
 void continue_trip(Thread *thread, Stop stop);
 void park(Thread *thread);
 void unpark(Thread *thread);
+
+// exit.c
+void read_exit_addresses(uint64_t scratch);
+bool exit_thread(Thread *thread);
+void forget_exited_threads(void);
 
 // cpu-time.c
 extern int64_t away_ns; // CPU time of earlier stays

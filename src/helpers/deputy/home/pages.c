@@ -77,6 +77,7 @@ void prepare_pages(void) {
   uint64_t scratch = MUST_INJECT(threads, mmap, 0, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1);
   create_userfaults(scratch);
   read_cpu_timers(scratch);
+  read_exit_addresses(scratch);
   has_locked_memory = proc_field(process_id, "status", "\nVmLck:") != 0; // MCL_FUTURE has locked the scratch page
   next_allowance = 0;
   MUST_INJECT(threads, munmap, scratch, PAGE);
@@ -101,12 +102,6 @@ void send_memory(void) {
     send_pages(ranges, count, false);
     if (count > 0) link_flush();
   }
-}
-
-bool has_writable_shared_memory(void) {
-  for (const Region *region = regions; region < regions + region_count; region++)
-    if (region->kind == REGION_HOME && (region->protection & PROT_WRITE)) return true;
-  return false;
 }
 
 static void drop(const Thread *thread, uint64_t start, uint64_t size) {

@@ -69,19 +69,17 @@ static void deliver(Thread *thread, int signal) {
   resume(thread, DELIVERING, signal);
 }
 
-static const char *why_trip_needs_home(const Registers *call) {
-  // Without shared memory, no other process can tell whether the memory has come home.
-  if (call->orig_rax == SYS_exit_group && !has_writable_shared_memory()) return NULL;
-  return why_call_needs_home(call);
-}
-
 // The thread's context is that of the copy.
 void begin_trip(Thread *thread, TripKind kind) {
   Context *context = &thread->context;
   unpark(thread);
   thread->is_signalled = false;
   context->blocked_ns = 0;
-  const char *reason = kind == TRIP_CALL ? why_trip_needs_home(&context->registers) : NULL;
+  if (kind == TRIP_EXIT) {
+    if (!exit_thread(thread)) send_resume(thread);
+    return;
+  }
+  const char *reason = kind == TRIP_CALL ? why_call_needs_home(&context->registers) : NULL;
   if (reason != NULL) recall(reason);
   bool is_delegated = !is_recalling && kind == TRIP_CALL && delegate_for(&context->registers);
   if (is_delegated || (is_recalling && kind != TRIP_VDSO)) {

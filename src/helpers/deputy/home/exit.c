@@ -1,0 +1,38 @@
+// Ends a thread, or the process, while its memory is on the other node. guest/exit.c decides when that is safe.
+#include "home.h"
+
+#include <sys/prctl.h>
+
+// `scratch`: a page of the original.
+void read_exit_addresses(uint64_t scratch) {
+  EACH_THREAD(thread) {
+    Context *context = &thread->context;
+    check(syscall(SYS_get_robust_list, thread->tid, &context->robust_list, &(size_t){0}), "get_robust_list");
+    MUST_INJECT(thread, prctl, PR_GET_TID_ADDRESS, scratch);
+    read_memory(scratch, &context->tid_address, sizeof context->tid_address);
+  }
+}
+
+// Waits for the exit, so that no other trip drops the page with the tid meanwhile. Returns false if one has done so
+// already; the thread then asks again.
+bool exit_thread(Thread *thread) {
+  const Context *context = &thread->context;
+  if (context->registers.orig_rax == SYS_exit_group) INJECT(thread, exit_group, context->registers.rdi);
+  if (thread == threads || is_mirrored) fail("the other node ends a thread out of turn");
+  if (context->tid_address != 0 && !has_twin(PAGE_DOWN(context->tid_address))) return false;
+  int status;
+  enter_call(thread, SYS_exit, (uint64_t[6]){context->registers.rdi});
+  do trace(thread, PTRACE_CONT, 0, 0);
+  while (wait_for_thread(thread->tid, &status, 0), WIFSTOPPED(status));
+  thread->tid = 0;
+  send_changes((Range){0});
+  link_send((Header){.type = MSG_EXITED, .thread = thread - threads}, NULL);
+  return true;
+}
+
+// Call it only after a stay, since messages name threads by their index.
+void forget_exited_threads(void) {
+  size_t count = 0;
+  EACH_THREAD(thread) threads[count++] = *thread;
+  thread_count = count;
+}
