@@ -4,7 +4,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { Desk, patiently } from '../support/desk.ts';
 import { farm, top } from '../support/farm-under-test.ts';
 import { type PrintServer, printerAddress, startPrintServer } from '../support/print-server.ts';
@@ -18,6 +18,9 @@ const buttons = {
   veyonFullScreenDemo: [200, 137],
   veyonLock: [214, 96],
 } as const satisfies Record<string, Place>;
+
+// Emulated desktops take minutes for a login.
+vi.setConfig({ testTimeout: 1_200_000 });
 
 let room: Room;
 let printServer: PrintServer;
@@ -186,4 +189,4 @@ it('opens Firefox and LibreOffice at the next PC after the plug was pulled', asy
   pupil.open('libreoffice');
   await expect.poll(() => pupil.run(officeHolder), patiently).toContain('Host=n1');
   expect(farm(room.directory, 'status')).toContain('Sealed.');
-}, 1_200_000);
+});

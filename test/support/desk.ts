@@ -26,6 +26,9 @@ const landmarks = {
 } as const satisfies Record<string, Place>;
 type Landmark = keyof typeof landmarks;
 
+/** In the login dialog, with or without an error message. */
+const nameField: Place = [760, 351];
+
 const minLightBrightness = 200;
 export const patiently = { timeout: 400_000, interval: 2000 };
 
@@ -71,10 +74,13 @@ export class Desk {
   /** Resolves when the desktop is drawn. */
   async logIn(user: string, password: string): Promise<void> {
     this.user = user;
+    await this.screen.press(['shift']); // the screen of an idle PC is off
     await this.appears('loginDialog');
-    await this.type(user, 'tab');
-    // The dialog clears the password field after checking the name, with no visible sign, so retry.
+    // A new dialog loses keys, and it clears the password field after checking the name, with no visible sign.
     for (let tries = 0; tries < 3 && (await this.isLight('loginDialog')); tries++) {
+      await this.screen.click(nameField);
+      await this.screen.press(['end', ...Array.from(user + password, () => 'backspace')]);
+      await this.type(user, 'tab');
       await delay(5000);
       await this.type(password, 'ret');
       for (let second = 0; second < 60 && (await this.isLight('loginDialog')); second++) await delay(1000);
