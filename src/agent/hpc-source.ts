@@ -1,7 +1,7 @@
 // Implements the reads and writes of /hpc on top of the running agent.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Ipv4, ipv4Any } from '../base/addresses.ts';
-import { FarmError, systemCode } from '../base/errors.ts';
+import { FarmError, unlessError } from '../base/errors.ts';
 import type { AdminFlags, Measures, NodeFacts } from '../cluster/entry.ts';
 import { parseHosts } from '../cluster/map/hosts.ts';
 import { parseMap } from '../cluster/map/map.ts';
@@ -164,10 +164,5 @@ const unknownFacts: NodeFacts = {
 };
 
 function readHosts(): string {
-  try {
-    return readFileSync('/etc/hosts', 'utf8');
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return '';
-    throw error;
-  }
+  return unlessError(['ENOENT'], () => readFileSync('/etc/hosts', 'utf8')) ?? '';
 }

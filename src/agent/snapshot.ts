@@ -3,7 +3,7 @@
 import { renameSync } from 'node:fs';
 import { basename } from 'node:path';
 import { startupSnapshot } from 'node:v8';
-import { systemCode } from '../base/errors.ts';
+import { unlessError } from '../base/errors.ts';
 import { runAgentProgram } from './program.ts';
 import { runTool } from './tools/program.ts';
 
@@ -18,10 +18,6 @@ startupSnapshot.setDeserializeMainFunction(() => {
 
 /** Lets tools and later agents start from the snapshot, too. */
 function markSnapshotWorking(): void {
-  try {
-    renameSync(triedMarker, worksMarker);
-  } catch (error) {
-    // There is no marker if the agent was started by hand or restarted in-process.
-    if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'EACCES') throw error;
-  }
+  // There is no marker if the agent was started by hand or restarted in-process.
+  unlessError(['ENOENT', 'EACCES'], () => renameSync(triedMarker, worksMarker));
 }

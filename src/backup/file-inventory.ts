@@ -1,11 +1,14 @@
 // Lists the shared paths before and after a backup, to detect concurrent changes and record file identities.
 import { closeSync, lstatSync, openSync, readdirSync } from 'node:fs';
-import { systemCode } from '../base/errors.ts';
+import { unlessError } from '../base/errors.ts';
 import { list } from '../base/fields.ts';
+import { comparePaths } from '../base/files/paths.ts';
 import { readJournal } from '../base/journal/journal.ts';
 import { encodeEntry, writeAll } from '../base/journal/lines.ts';
 import { type Identity, identityOf } from '../tree/disk/object.ts';
 import type { Frozen } from './frozen-paths.ts';
+
+const missingCodes = ['ENOENT', 'ENOTDIR'];
 
 /** A file system object. Its path is relative to the top directory, with one character per byte. */
 export interface InventoryEntry {
@@ -39,27 +42,12 @@ function* objectsFrom(above: Place, path: string): Iterable<InventoryEntry> {
   const view = above.views.get(path);
   const place = view === undefined ? above : { ...above, top: view, from: path.length };
   const bytes = Buffer.concat([Buffer.from(place.top), Buffer.from(path.slice(place.from), 'latin1')]);
-  const stat = ifExists(() => lstatSync(bytes, { bigint: true }));
+  const stat = unlessError(missingCodes, () => lstatSync(bytes, { bigint: true }));
   if (stat === undefined) return;
   yield { path: path.slice(1), identity: identityOf(stat), changed: stat.isDirectory() ? '' : String(stat.ctimeNs) };
   if (!stat.isDirectory()) return;
-  for (const name of ifExists(() => readdirSync(bytes, 'latin1'))?.sort() ?? [])
+  for (const name of unlessError(missingCodes, () => readdirSync(bytes, 'latin1'))?.sort() ?? [])
     yield* objectsFrom(place, `${path}/${name}`);
-}
-
-function ifExists<Result>(act: () => Result): Result | undefined {
-  try {
-    return act();
-  } catch (error) {
-    if (!['ENOENT', 'ENOTDIR'].includes(systemCode(error) ?? '')) throw error;
-    return undefined;
-  }
-}
-
-/** Orders paths so that a directory immediately precedes its contents. */
-function comparePaths(one: string, other: string): number {
-  const [first, second] = [one.replaceAll('/', '\0'), other.replaceAll('/', '\0')];
-  return first < second ? -1 : Number(first > second);
 }
 
 export function writeInventory(file: string, objects: Iterable<InventoryEntry>): void {

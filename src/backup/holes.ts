@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { FarmError, systemCode } from '../base/errors.ts';
+import { FarmError, unlessError } from '../base/errors.ts';
 import { run } from '../base/processes.ts';
 
 /** A file counts as sparse if it contains an aligned block of zeros of this size. */
@@ -50,12 +50,7 @@ function* largeFiles(path: Buffer): Iterable<Buffer> {
 
 /** A non-root user may be unable to read some restored files. Those stay non-sparse. */
 function ifPermitted<Result>(act: () => Result): Result | undefined {
-  try {
-    return act();
-  } catch (error) {
-    if (systemCode(error) !== 'EACCES') throw error;
-    return undefined;
-  }
+  return unlessError(['EACCES'], act);
 }
 
 function hasZeros(fd: number): boolean {

@@ -1,7 +1,7 @@
 // Brings a restored farm that nobody serves up to a newer backup. restic 0.17 and later write only what has changed.
 import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { systemCode } from '../base/errors.ts';
+import { hasCode } from '../base/errors.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
 import { run } from '../base/processes.ts';
 import { allSharedDirectory, backupDirectory } from '../farm/config/directory.ts';
@@ -75,6 +75,6 @@ function removeUnlessBehindLink(path: string): void {
     if (realpathSync.native(parent, 'buffer').equals(parent))
       rmSync(Buffer.from(path, 'latin1'), { recursive: true, force: true });
   } catch (error) {
-    if (!['ENOENT', 'ENOTDIR', 'ELOOP'].includes(systemCode(error) ?? '')) throw error;
+    if (!hasCode(error, ['ENOENT', 'ENOTDIR', 'ELOOP'])) throw error;
   }
 }

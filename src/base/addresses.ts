@@ -185,3 +185,7 @@ export function macFromBytes(bytes: Uint8Array): Mac {
 export function macBytes(address: Mac): Buffer {
   return Buffer.from(address.replaceAll(':', ''), 'hex');
 }
+
+export function isLoopback(address: Ipv4 | undefined): boolean {
+  return address?.startsWith('127.') === true;
+}

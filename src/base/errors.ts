@@ -41,12 +41,27 @@ export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** Returns true for a system error with one of these codes. */
+export function hasCode(error: unknown, codes: readonly string[]): boolean {
+  return codes.includes(systemCode(error) ?? '');
+}
+
+/** Returns the result of a synchronous `action`, or undefined if it throws a system error with one of these codes. */
+export function unlessError<Value>(codes: readonly string[], action: () => Value): Value | undefined {
+  try {
+    return action();
+  } catch (error) {
+    if (hasCode(error, codes)) return undefined;
+    throw error;
+  }
+}
+
 /** No such file; no such process; the cgroup was removed while its file was open. */
-const goneCodes: readonly (string | undefined)[] = ['ENOENT', 'ESRCH', 'ENODEV'];
+const goneCodes = ['ENOENT', 'ESRCH', 'ENODEV'];
 
 /** Promise `catch` handler that ignores `goneCodes` and rethrows everything else. */
 export function ignoreGone(error: unknown): undefined {
-  if (!goneCodes.includes(systemCode(error))) throw error;
+  if (!hasCode(error, goneCodes)) throw error;
 }
 
 /**
@@ -54,9 +69,5 @@ export function ignoreGone(error: unknown): undefined {
  * process.
  */
 export function unlessGone<Value>(action: () => Value): Value | undefined {
-  try {
-    return action();
-  } catch (error) {
-    return ignoreGone(error);
-  }
+  return unlessError(goneCodes, action);
 }

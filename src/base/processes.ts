@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import type { Readable, Writable } from 'node:stream';
 import { FarmError, systemCode } from './errors.ts';
 
 export interface RunOptions {
@@ -67,44 +68,60 @@ export function isInstalled(program: string): boolean {
   });
 }
 
-/**
- * Runs `command` and returns its stdout. Throws `FarmError` `program.missing` or `program.failed`, or the signal's
- * reason.
- */
-export async function run(command: string, args: readonly string[], options: RunOptions = {}): Promise<Buffer> {
-  const child = spawn(command, args, {
-    cwd: options.cwd,
-    env: options.env,
-    signal: options.signal,
-    killSignal: options.killSignal,
-    stdio: ['pipe', 'pipe', 'pipe'],
-  });
-  const stdout: Buffer[] = [];
-  const errors: string[] = [];
-  let partial = '';
-  child.stdout.on('data', (chunk: Buffer) => stdout.push(chunk));
+export interface Program {
+  readonly stdin: Writable;
+  readonly stdout: Readable;
+  /** Rejects with `FarmError` `program.missing`, a `ProgramError`, or the signal's reason. It may be awaited late. */
+  readonly ended: Promise<void>;
+  kill(): void;
+}
+
+/** Starts `command` for a caller that writes its input or reads its output as a stream. */
+export function startProgram(
+  command: string,
+  args: readonly string[],
+  { cwd, env, signal, killSignal }: Omit<RunOptions, 'input'> = {},
+): Program {
+  const child = spawn(command, args, { cwd, env, signal, killSignal });
+  let lines: readonly string[] = [''];
   child.stderr.setEncoding('utf8').on('data', (chunk: string) => {
-    const lines = (partial + chunk).split(/[\r\n]+/);
-    partial = lines.pop() ?? '';
-    errors.push(...lines);
-    if (errors.length > 200) errors.splice(0, errors.length - quotedLines);
+    lines = (lines.join('\n') + chunk).split(/[\r\n]+/).slice(-quotedLines - 1);
   });
   child.stdin.on('error', () => {}); // ignore EPIPE; the exit status decides
-  child.stdin.end(options.input);
-  const status = await new Promise<number | string>((resolve, reject) => {
+  const ended = new Promise<void>((resolve, reject) => {
     child.on('error', (error) => {
       // The abort reason is more informative than Node's AbortError.
-      if (options.signal?.aborted === true) return reject(options.signal.reason);
-      const missing = systemCode(error) === 'ENOENT';
-      reject(
-        missing ? new FarmError('program.missing', `${command} is not installed`, installHint(command), error) : error,
-      );
+      if (signal?.aborted === true) reject(signal.reason);
+      else if (systemCode(error) !== 'ENOENT') reject(error);
+      else reject(new FarmError('program.missing', `${command} is not installed`, installHint(command), error));
     });
-    child.on('close', (code, signal) => resolve(code ?? String(signal)));
+    child.on('close', (code, by) => {
+      if (code === 0) return resolve();
+      const stderr = lines.filter((line) => line !== '').slice(-quotedLines);
+      reject(new ProgramError(command, args, code ?? String(by), stderr));
+    });
   });
-  if (status !== 0) {
-    if (partial !== '') errors.push(partial);
-    throw new ProgramError(command, args, status, errors.slice(-quotedLines));
+  ended.catch(() => {});
+  return { stdin: child.stdin, stdout: child.stdout, ended, kill: () => void child.kill() };
+}
+
+/** Runs `command` and returns its stdout. Throws like `Program.ended`. */
+export async function run(command: string, args: readonly string[], options: RunOptions = {}): Promise<Buffer> {
+  const { stdin, stdout, ended } = startProgram(command, args, options);
+  const chunks: Buffer[] = [];
+  stdout.on('data', (chunk: Buffer) => chunks.push(chunk));
+  stdin.end(options.input);
+  await ended;
+  return Buffer.concat(chunks);
+}
+
+/** Returns the error of a program that has run and failed, or undefined if it has succeeded. Throws other errors. */
+export async function failureOf(ended: Promise<unknown>): Promise<ProgramError | undefined> {
+  try {
+    await ended;
+    return undefined;
+  } catch (error) {
+    if (error instanceof ProgramError) return error;
+    throw error;
   }
-  return Buffer.concat(stdout);
 }

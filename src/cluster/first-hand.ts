@@ -1,5 +1,7 @@
 // Membership in a sealed farm: a node believes only what each peer says about itself, and finds failures by its own
 // probes. So no peer can change what it thinks of a third node. See docs/decisions/pair-keys.md.
+
+import { shuffled } from '../base/shuffle.ts';
 import { ownEntry } from './compose.ts';
 import type { ClaimState, Gossip } from './gossip.ts';
 import {
@@ -12,7 +14,7 @@ import {
   type Step,
   setState,
 } from './members.ts';
-import { expireSuspects, failureTimeouts, rejectionReason, shuffled, skipSuspension, step } from './rounds.ts';
+import { expireSuspects, failureTimeouts, rejectionReason, skipSuspension, step } from './rounds.ts';
 
 /** A node visits all others in N / 8 rounds. More probes find a failure sooner, and cost every node more CPU time. */
 const probesPerRound = 8;

@@ -1,5 +1,7 @@
 // SWIM failure detection (DSN 2002, section 4). Each round, a member probes one peer. A silent peer is probed
 // indirectly, then marked suspect and, unless it refutes that, dead. Load data is piggybacked on the same datagrams.
+
+import { shuffled } from '../base/shuffle.ts';
 import { type Claim, type Gossip, overrides } from './gossip.ts';
 import {
   applyClaim,
@@ -158,16 +160,6 @@ function popLive(table: MemberTable): number | undefined {
     const id = table.order.pop();
     if (id === undefined || table.liveAt.has(id)) return id;
   }
-}
-
-export function shuffled(ids: readonly number[], random: () => number): number[] {
-  const all = [...ids];
-  for (let i = all.length - 1; i > 0; i -= 1) {
-    const j = Math.floor(random() * (i + 1));
-    const [a, b] = [all[i], all[j]];
-    if (a !== undefined && b !== undefined) [all[i], all[j]] = [b, a];
-  }
-  return all;
 }
 
 /** Returns up to `count` different live members. */

@@ -12,7 +12,7 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { FarmError, systemCode } from '../base/errors.ts';
+import { FarmError, unlessError } from '../base/errors.ts';
 import { makeOwnedDirectory } from '../base/files/owner.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
 import { processStartTime } from '../base/process-start.ts';
@@ -136,12 +136,7 @@ type VersionLink = 'current' | 'previous';
 
 /** Returns the version that a symlink points to; undefined if the link is missing. */
 export function linkedVersion(imageDirectory: string, name: VersionLink): string | undefined {
-  try {
-    return readlinkSync(join(imageDirectory, name));
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return unlessError(['ENOENT'], () => readlinkSync(join(imageDirectory, name)));
 }
 
 /**

@@ -11,7 +11,7 @@ import {
   readSync,
   type Stats,
 } from 'node:fs';
-import { systemCode, WireError } from '../base/errors.ts';
+import { systemCode, unlessError, WireError } from '../base/errors.ts';
 import { isSnapshotName } from './agent-snapshot.ts';
 import { type ManifestEntry, parseMtree } from './formats/mtree.ts';
 import { type ImageManifest, versionOf } from './manifest.ts';
@@ -88,12 +88,7 @@ function rootEntries(path: string, mismatches: FileMismatch[]): readonly Manifes
 }
 
 function statsOf(path: string): Stats | undefined {
-  try {
-    return lstatSync(Buffer.from(path, 'latin1'));
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return undefined;
-    throw error;
-  }
+  return unlessError(['ENOENT', 'ENOTDIR'], () => lstatSync(Buffer.from(path, 'latin1')));
 }
 
 function checkContent(

@@ -1,7 +1,7 @@
 // The lab control protocol: JSON lines over a unix socket.
 import { connect, type Socket } from 'node:net';
 import * as z from 'zod';
-import { FarmError, systemCode } from '../base/errors.ts';
+import { FarmError, hasCode } from '../base/errors.ts';
 import { lineSplitter } from './line-splitter.ts';
 
 export const requestSchema = z.discriminatedUnion('do', [
@@ -90,7 +90,7 @@ export function sendLabRequest(
       reject(new FarmError('lab.gone', 'no lab answers here', 'start one with: farm lab up', cause));
     const connection = connect(socket);
     connection.on('error', (error) => {
-      if (['ENOENT', 'ECONNREFUSED', 'EPIPE', 'ECONNRESET', 'ENOTDIR'].includes(systemCode(error) ?? '')) gone(error);
+      if (hasCode(error, ['ENOENT', 'ECONNREFUSED', 'EPIPE', 'ECONNRESET', 'ENOTDIR'])) gone(error);
       else
         reject(
           new FarmError(

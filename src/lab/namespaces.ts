@@ -3,7 +3,7 @@
 import { existsSync, readlinkSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
+import { errorMessage, FarmError, hasCode } from '../base/errors.ts';
 import { isInstalled, run } from '../base/processes.ts';
 import type { NicModel } from './lab-plan.ts';
 
@@ -31,7 +31,7 @@ async function requireTun(): Promise<void> {
   try {
     await (await open(tunDevice, 'r+')).close();
   } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENODEV' || systemCode(error) === 'ENXIO') {
+    if (hasCode(error, ['ENOENT', 'ENODEV', 'ENXIO'])) {
       throw new FarmError(
         'lab.tun',
         `this kernel has no ${tunDevice}`,

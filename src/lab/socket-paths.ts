@@ -2,7 +2,7 @@
 // exceed.
 import { lstatSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemCode } from '../base/errors.ts';
+import { unlessError } from '../base/errors.ts';
 
 const maxSocketPathBytes = 107;
 const linkName = 'sockets';
@@ -59,12 +59,7 @@ export function makeSocketDirectory(
 /** Returns the directory with the sockets of the lab in `directory`, or undefined if there is none. */
 export function findSocketDirectory(directory: string): string | undefined {
   const near = join(directory, linkName);
-  try {
-    return lstatSync(near).isSymbolicLink() ? readlinkSync(near) : near;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return undefined;
-    throw error;
-  }
+  return unlessError(['ENOENT', 'ENOTDIR'], () => (lstatSync(near).isSymbolicLink() ? readlinkSync(near) : near));
 }
 
 /** Removes the sockets, and the directory they were in. */

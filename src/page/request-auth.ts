@@ -1,5 +1,5 @@
 // Determines an API request's transport security, origin and token.
-import { isLoopback } from '../boot/http/forwarded.ts';
+import { isLoopback } from '../base/addresses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import type { Farm } from '../farm/config/farm.ts';
 

@@ -1,6 +1,6 @@
 // Detects when an interface, such as a bridge or USB NIC, is recreated under the same name.
 import { readFileSync } from 'node:fs';
-import { systemCode } from '../base/errors.ts';
+import { unlessError } from '../base/errors.ts';
 
 /** Boot ROMs retry for half a minute (PXE 2.1). */
 const pollIntervalMs = 2000;
@@ -44,11 +44,8 @@ export function watchNics(nics: readonly string[], renew: (nic: string) => Promi
 
 /** Returns the ifindex, which is not reused; undefined if the NIC is missing. */
 function interfaceIndex(nic: string): number | undefined {
-  try {
-    return Number(readFileSync(`/sys/class/net/${nic}/ifindex`, 'utf8'));
-  } catch (error) {
-    // ENODEV: the NIC was removed during the read.
-    if (['ENOENT', 'ENODEV', 'EINVAL'].includes(systemCode(error) ?? '')) return undefined;
-    throw error;
-  }
+  // ENODEV: the NIC was removed during the read.
+  return unlessError(['ENOENT', 'ENODEV', 'EINVAL'], () =>
+    Number(readFileSync(`/sys/class/net/${nic}/ifindex`, 'utf8')),
+  );
 }

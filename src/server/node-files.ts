@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../base/addresses.ts';
-import { systemCode } from '../base/errors.ts';
+import { unlessError } from '../base/errors.ts';
 import type { HttpResponse } from '../boot/http/responses.ts';
 import type { HttpRequest } from '../boot/http/server.ts';
 import { tagClient } from '../farm/config/farm.ts';
@@ -63,7 +63,7 @@ export function nodeFile(
     };
   const isSignature = suffix !== undefined;
   if (file?.toLowerCase() === 'reinstall') {
-    const program = readIfExists(join(live.directory, reinstallFile));
+    const program = unlessError(['ENOENT'], () => readFileSync(join(live.directory, reinstallFile)));
     const isWithheld = program !== undefined && !access.isBooting(node, sessions.registersKey(node));
     return bytesOrSignature(live, isWithheld ? withheldProgram : program, isSignature);
   }
@@ -97,13 +97,4 @@ export function bytesOrSignature(
   if (!isSignature) return { kind: 'bytes', bytes, type };
   const key = readImageKey(join(live.directory, imageKeyFile));
   return key === undefined ? undefined : { kind: 'bytes', bytes: signBytes(key, bytes), type };
-}
-
-function readIfExists(path: string): Buffer | undefined {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
 }

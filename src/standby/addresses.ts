@@ -1,7 +1,7 @@
 // Moves the farm's addresses onto and off this machine, with ip(8).
 import { existsSync, readFileSync } from 'node:fs';
 import { type Cidr, inNetwork } from '../base/addresses.ts';
-import { FarmError, systemCode } from '../base/errors.ts';
+import { FarmError, unlessError } from '../base/errors.ts';
 import { interfaceAddresses } from '../base/network/interface-addresses.ts';
 import { run } from '../base/processes.ts';
 import { cidrText, type Farm } from '../farm/config/farm.ts';
@@ -66,10 +66,8 @@ export async function setArp(nic: string, state: 'on' | 'off'): Promise<void> {
 /** Returns a text that changes whenever the carrier does; undefined without carrier. See sysfs-class-net. */
 export function carrierOf(nic: string): string | undefined {
   const read = (name: string): string => readFileSync(`/sys/class/net/${nic}/${name}`, 'utf8').trim();
-  try {
-    return read('carrier') === '1' ? `${read('ifindex')} ${read('carrier_changes')}` : undefined;
-  } catch (error) {
-    if (['ENOENT', 'ENODEV', 'EINVAL'].includes(systemCode(error) ?? '')) return undefined; // missing or down
-    throw error;
-  }
+  // The NIC may be missing or down.
+  return unlessError(['ENOENT', 'ENODEV', 'EINVAL'], () =>
+    read('carrier') === '1' ? `${read('ifindex')} ${read('carrier_changes')}` : undefined,
+  );
 }

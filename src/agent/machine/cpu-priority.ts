@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
-import { systemCode } from '../../base/errors.ts';
+import { unlessError } from '../../base/errors.ts';
 
 export const normalNice = 0;
 /** For a starting or migrating job. The agent and CRIU stay ahead at -20, so that the job cannot starve them. */
@@ -18,11 +18,7 @@ export const lowestPriorityNice = 19;
 
 /** Applies the agent's nice value to its autogroup. Throws write errors, unless the kernel lacks autogroups. */
 export function raiseAgentPriority(): void {
-  try {
-    setNice('self', getPriority());
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-  }
+  unlessError(['ENOENT'], () => setNice('self', getPriority()));
 }
 
 /**
@@ -50,12 +46,8 @@ export function enableCpuController(cgroup: string): void {
 }
 
 function writeCpuControl(path: string, text: string): void {
-  try {
-    writeFileSync(path, text, { flag: 'r+' });
-  } catch (error) {
-    // The controller is off or the cgroup is gone. EINVAL: a real-time process prevents enabling it.
-    if (!['ENOENT', 'ENODEV', 'EINVAL'].includes(systemCode(error) ?? '')) throw error;
-  }
+  // The controller is off or the cgroup is gone. EINVAL: a real-time process prevents enabling it.
+  unlessError(['ENOENT', 'ENODEV', 'EINVAL'], () => writeFileSync(path, text, { flag: 'r+' }));
 }
 
 /** Returns the process's autogroup, such as `/autogroup-21`. */

@@ -2,7 +2,7 @@
 // and accounting/psi.rst.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemCode } from '../../base/errors.ts';
+import { unlessError } from '../../base/errors.ts';
 import { parseCpuTime, parseOwnGroup, parseStalled } from './proc.ts';
 
 /** Cumulative, including descendant cgroups. */
@@ -23,23 +23,18 @@ export function readCgroupCpuUsage(cgroup: string): CgroupCpuUsage {
 
 /** Reads a kernel file; undefined if it was disabled at build or boot time (`psi=0`). */
 export function readKernelFile(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch (error) {
-    if (['ENOENT', 'EOPNOTSUPP', 'EACCES'].includes(systemCode(error) ?? '')) return undefined;
-    throw error;
-  }
+  return unlessError(['ENOENT', 'EOPNOTSUPP', 'EACCES'], () => readFileSync(path, 'latin1'));
 }
 
 /** Includes child processes. Returns zeros if this process has no cgroup of its own. */
 export function ownCpuUsage(): CgroupCpuUsage {
   const group = parseOwnGroup(readFileSync('/proc/self/cgroup', 'utf8'));
-  try {
-    return group === undefined ? zeroUsage : readCgroupCpuUsage(join('/sys/fs/cgroup', group));
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return zeroUsage; // cgroup v1, or mounted elsewhere
-    throw error;
-  }
+  // The files are missing with cgroup v1, or if it is mounted elsewhere.
+  return (
+    unlessError(['ENOENT'], () =>
+      group === undefined ? zeroUsage : readCgroupCpuUsage(join('/sys/fs/cgroup', group)),
+    ) ?? zeroUsage
+  );
 }
 
 const zeroUsage: CgroupCpuUsage = { used: 0, waited: 0 };

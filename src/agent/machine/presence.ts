@@ -2,7 +2,7 @@
 // See Documentation/input/input.rst.
 import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemCode } from '../../base/errors.ts';
+import { hasCode, systemCode } from '../../base/errors.ts';
 import type { UserPriorityRule } from '../settings/openmosix-config.ts';
 import { loggedInUids } from './logged-in-users.ts';
 
@@ -49,7 +49,7 @@ export function watchPresence(
       events.fill(0, 0, length);
       return types.some((type) => userEventTypes.includes(type));
     } catch (error) {
-      if (['ENODEV', 'ENOENT', 'ENXIO'].includes(systemCode(error) ?? '')) forget(name);
+      if (hasCode(error, ['ENODEV', 'ENOENT', 'ENXIO'])) forget(name);
       else if (systemCode(error) !== 'EAGAIN') throw error;
       return false;
     }

@@ -1,6 +1,6 @@
 // Sends a request to the server from a privileged port, which proves that it comes from root.
 import { randomInt } from 'node:crypto';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
 import { acceptedText, requestText } from '../../base/network/http-request.ts';
 
 /** Returns the body of the response. Throws `FarmError` `sealed.server`. */
@@ -18,7 +18,7 @@ export function serverClient(host: string, port: number): AskServer {
         const localPort = randomInt(firstPort, lastPort + 1);
         return acceptedText(await requestText({ host, port, localPort, method: 'POST', path, ...limits }));
       } catch (error) {
-        const isPortTaken = ['EADDRINUSE', 'EADDRNOTAVAIL'].includes(systemCode(error) ?? '');
+        const isPortTaken = hasCode(error, ['EADDRINUSE', 'EADDRNOTAVAIL']);
         if (isPortTaken && attempt < maxPortAttempts) continue;
         const message = `the server cannot be asked: ${errorMessage(error)}`;
         throw new FarmError('sealed.server', message, 'is farm serve running?', error);

@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { errorMessage } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { shuffled } from '../../base/shuffle.ts';
 import { callNode, type Link } from '../../cluster/link/link.ts';
 import { borrowCall } from '../../cluster/messages/swap.ts';
 import { parseMemory } from '../machine/proc.ts';
@@ -132,12 +133,4 @@ export class Borrower {
       return false;
     }
   }
-}
-
-/** Nodes that boot together must not all choose the same lenders. */
-function shuffled<Item>(items: readonly Item[]): readonly Item[] {
-  return items
-    .map((item) => ({ item, rank: Math.random() }))
-    .sort((one, other) => one.rank - other.rank)
-    .map(({ item }) => item);
 }

@@ -1,7 +1,7 @@
 // Reads and writes /hpc (or $FARM_HPC), the tools' only interface to the cluster.
 import { closeSync, constants, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, FarmError, systemCode, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { nodeNamed } from '../../cluster/map/node-names.ts';
 import type { HpcJob } from '../hpc/job-files.ts';
@@ -121,7 +121,7 @@ export function jobOrProcess(hpc: Hpc, pid: number): HpcJob | undefined {
   try {
     return readAndParse(hpc, `jobs/${pid}/info`, (text) => readJson(text, readJob));
   } catch (error) {
-    if (error instanceof FarmError && ['ENOENT', 'ESTALE'].includes(systemCode(error.cause) ?? '')) return undefined;
+    if (error instanceof FarmError && hasCode(error.cause, ['ENOENT', 'ESTALE'])) return undefined;
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 // setpe: sets, shows and removes the map of this node. openMosix setpe(1), docs/reference/openmosix.md 1.3 and 1.4.
-import { type Ipv4, parseIpv4 } from '../../base/addresses.ts';
+import { type Ipv4, isLoopback, parseIpv4 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
 import { type Hosts, parseHosts } from '../../cluster/map/hosts.ts';
 import { parseMap } from '../../cluster/map/map.ts';
@@ -123,7 +123,7 @@ function ownNumber(
   hosts: Hosts,
 ): number {
   const named = hosts.get(env.hostname.toLowerCase()) ?? [];
-  const isLoopbackName = named.length > 0 && named.every((address) => address.startsWith('127.'));
+  const isLoopbackName = named.length > 0 && named.every(isLoopback);
   if (wanted !== undefined) return verifyRequestedId(map, local, wanted, source);
   try {
     const id = ownId(map, local, source);
@@ -134,7 +134,7 @@ function ownNumber(
     return id;
   } catch (error) {
     if (!(error instanceof FarmError) || error.code !== 'map.self') throw error;
-    const mine = named[0] ?? local.find((address) => !address.startsWith('127.')) ?? parseIpv4('127.0.0.1');
+    const mine = named[0] ?? local.find((address) => !isLoopback(address)) ?? parseIpv4('127.0.0.1');
     const interfaces = env.addresses().map((each) => `${each.interface} ${each.address}`);
     const fix = isLoopbackName
       ? `In /etc/hosts, move ${env.hostname} from the line of ${named[0]} to one with its network address, or add`

@@ -1,17 +1,14 @@
 // Chowns files written by root to the farm directory's owner, so a server running as that user can read them.
 import { chmodSync, existsSync, lchownSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { systemCode } from '../errors.ts';
+import { unlessError } from '../errors.ts';
 
 /** Does nothing unless running as root. */
 export function chownToDirectoryOwner(path: string, directory: string): void {
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = statSync(directory);
-  try {
-    lchownSync(path, uid, gid);
-  } catch (error) {
-    if (systemCode(error) !== 'EINVAL') throw error; // the owner or group is not mapped in this user namespace
-  }
+  // EINVAL: the owner or group is not mapped in this user namespace.
+  unlessError(['EINVAL'], () => lchownSync(path, uid, gid));
 }
 
 /** Makes `path` world-readable regardless of umask, and chowns it to the owner of `directory`. */

@@ -8,3 +8,9 @@ export function isWithin(path: string, directory: string): boolean {
 export function isBelow(path: string, directory: string): boolean {
   return path !== directory && path.startsWith(directory.endsWith('/') ? directory : `${directory}/`);
 }
+
+/** Compares by component, so `a/b` sorts after `a` and before `a.b`. */
+export function comparePaths(one: string, other: string): number {
+  const [first, second] = [one.replaceAll('/', '\0'), other.replaceAll('/', '\0')];
+  return first < second ? -1 : Number(first > second);
+}

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { systemCode } from '../errors.ts';
+import { unlessError } from '../errors.ts';
 import { syncDirectory } from '../journal/journal.ts';
 
 /** Syncs to disk, and preserves owner, mode and symlinks to it. A new file gets `mode`. */
@@ -41,12 +41,8 @@ export function replaceFile(path: string, content: string | Buffer, mode = 0o666
 }
 
 function copyOwnerAndMode(fd: number, { uid, gid, mode }: Stats): void {
-  try {
-    fchownSync(fd, uid, gid);
-  } catch (error) {
-    // A user with only group access cannot chown, and becomes the owner.
-    if (systemCode(error) !== 'EPERM') throw error;
-  }
+  // A user with only group access cannot chown, and becomes the owner.
+  unlessError(['EPERM'], () => fchownSync(fd, uid, gid));
   fchmodSync(fd, mode & 0o777);
 }
 

@@ -1,6 +1,6 @@
 // Reads a journal in chunks of complete lines, since it may not fit in memory.
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { systemCode } from '../errors.ts';
+import { unlessError } from '../errors.ts';
 
 /** Bytes read and replayed per step. A longer line makes a longer chunk. */
 const chunkBytes = 1 << 14;
@@ -20,7 +20,7 @@ export interface JournalChunk {
  * process appends.
  */
 export function* readJournalChunks(path: string): Iterable<JournalChunk> {
-  const fd = openIfExists(path);
+  const fd = unlessError(['ENOENT'], () => openSync(path, 'r'));
   if (fd === undefined) return;
   try {
     const size = intactSize(fd);
@@ -42,15 +42,6 @@ export function* readJournalChunks(path: string): Iterable<JournalChunk> {
     }
   } finally {
     closeSync(fd);
-  }
-}
-
-function openIfExists(path: string): number | undefined {
-  try {
-    return openSync(path, 'r');
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return undefined;
   }
 }
 

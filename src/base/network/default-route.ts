@@ -1,15 +1,10 @@
 // Finds the interfaces with a default route in the kernel's table /proc/net/route (proc(5)).
 import { readFileSync } from 'node:fs';
-import { systemCode } from '../errors.ts';
+import { unlessError } from '../errors.ts';
 
 /** Returns the interfaces with a default route, in table order; empty if /proc/net/route is missing. */
 export function defaultRouteInterfaces(): readonly string[] {
-  try {
-    return defaultRoutesIn(readFileSync('/proc/net/route', 'latin1'));
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return [];
-    throw error;
-  }
+  return unlessError(['ENOENT'], () => defaultRoutesIn(readFileSync('/proc/net/route', 'latin1'))) ?? [];
 }
 
 /** Parses the table. Column 1 is the interface; 2 and 8 are the destination and netmask in hex. */

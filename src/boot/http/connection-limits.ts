@@ -1,9 +1,8 @@
 // Limits HTTP connections per client and in total. Excess connections are closed immediately.
 import type { Socket } from 'node:net';
-import { ipv4FromPeer } from '../../base/addresses.ts';
+import { ipv4FromPeer, isLoopback } from '../../base/addresses.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { isLoopback } from './forwarded.ts';
 
 export interface ConnectionLimits {
   /** Total limit, sized for 2,000 booting nodes with a download, reports and a stale connection each. */

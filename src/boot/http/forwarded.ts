@@ -1,6 +1,6 @@
 // Determines the client address behind an nginx reverse proxy. Forwarding headers are trusted only with the secret from
 // the generated configuration.
-import { type Ipv4, ipv4FromPeer, parseIpv4 } from '../../base/addresses.ts';
+import { type Ipv4, ipv4FromPeer, isLoopback, parseIpv4 } from '../../base/addresses.ts';
 import { hmac, isSameSecret } from '../../base/secrets.ts';
 
 /** Carries the secret. nginx sets it on every proxied request, overwriting the client's value. */
@@ -38,9 +38,4 @@ export function originOf(
   const forwarded = headers['x-forwarded-for'];
   const named = typeof forwarded === 'string' ? parseIpv4(forwarded) : undefined;
   return named === undefined ? { kind: 'unnamed' } : { kind: 'forwarded', client: named };
-}
-
-/** Tests for 127.0.0.0/8. */
-export function isLoopback(address: Ipv4 | undefined): boolean {
-  return address?.startsWith('127.') === true;
 }

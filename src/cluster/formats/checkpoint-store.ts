@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorMessage, FarmError, ignoreGone, systemCode, WireError } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, ignoreGone, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import { isJobId, type JobId } from '../job-id.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
@@ -134,7 +134,7 @@ export function openCheckpointStore(ready: () => Promise<string>) {
         return true;
       } catch (error) {
         await remove(ours);
-        if (['EEXIST', 'ENOTEMPTY', 'ENOENT'].includes(systemCode(error) ?? '')) return false;
+        if (hasCode(error, ['EEXIST', 'ENOTEMPTY', 'ENOENT'])) return false;
         throw error;
       }
     },

@@ -1,5 +1,5 @@
 // Checks the lines of openmosix.map against each other, by the rules of openMosix's setpe(1) and HOWTO.
-import { type Ipv4, ipv4FromNumber, ipv4Number } from '../../base/addresses.ts';
+import { type Ipv4, ipv4FromNumber, ipv4Number, isLoopback } from '../../base/addresses.ts';
 
 /** Size of openMosix's kernel table. farm has no such limit and only warns. */
 const maxOpenMosixLines = 256;
@@ -112,7 +112,7 @@ export function mapWarnings(entries: readonly MapEntry[]): MapWarning[] {
     });
   }
   for (const entry of entries) {
-    if (entry.address?.startsWith('127.'))
+    if (isLoopback(entry.address))
       found.push({ line: entry.line, message: `${entry.address} can be reached from its own machine only` });
   }
   return found;

@@ -6,6 +6,7 @@ import {
   inNetwork,
   ipv4FromNumber,
   ipv4Number,
+  isLoopback,
   networkAddress,
 } from '../../base/addresses.ts';
 import { FarmError } from '../../base/errors.ts';
@@ -67,10 +68,6 @@ function lookUp(entry: MapEntry, hosts: Hosts, source: string): Ipv4 {
     `${source} line ${entry.line}: ${entry.host} is ${first} in /etc/hosts, which other nodes cannot reach`,
     `in /etc/hosts, move ${entry.host} from the line of ${first} to a line with its network address, or write that address into the map`,
   );
-}
-
-function isLoopback(address: Ipv4): boolean {
-  return address.startsWith('127.');
 }
 
 /**

@@ -3,9 +3,9 @@ import { lstatSync, readFileSync, readlinkSync, rmSync, symlinkSync } from 'node
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { FarmError, systemCode } from '../../base/errors.ts';
+import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
-import { processStartTime } from '../../base/process-start.ts';
+import { bootId, processStartTime } from '../../base/process-start.ts';
 
 /** Longer than any edit of a large farm. */
 const lockTimeoutMs = 10_000;
@@ -86,12 +86,9 @@ export function removeForeignLocks(directory: string): void {
 
 /** Returns the lock's content; undefined if just released. */
 function lockText(path: string): string | undefined {
-  try {
-    return lstatSync(path).isSymbolicLink() ? readlinkSync(path) : readFileSync(path, 'utf8');
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return undefined;
-  }
+  return unlessError(['ENOENT'], () =>
+    lstatSync(path).isSymbolicLink() ? readlinkSync(path) : readFileSync(path, 'utf8'),
+  );
 }
 
 const someCommand = 'another farm command';
@@ -124,9 +121,4 @@ function startedBefore(path: string, start: string): boolean {
   const age = process.uptime() * 1000 + (Number(processStartTime(process.pid)) - Number(start)) * millisecondsPerTick;
   const written = lstatSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
   return age + tolerance >= Date.now() - written;
-}
-
-/** Returns the kernel's boot id: random(4). */
-function bootId(): string {
-  return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 }

@@ -1,10 +1,8 @@
-// Collects this machine's NIC, port, firewall, clock and disk state for `farm doctor`.
-import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { FarmError, systemCode } from '../../base/errors.ts';
+import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { interfaceAddresses } from '../../base/network/interface-addresses.ts';
+import { run } from '../../base/processes.ts';
 import { imagesDirectory, stateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import { readServerAccounts } from '../config/server-account-files.ts';
@@ -14,7 +12,6 @@ import type { DhcpProbe, ServerAccountsFact, ServerFacts, ServerNic } from './do
 import { tryPorts } from './doctor-ports.ts';
 import { probeDhcp } from './other-dhcp.ts';
 
-const run = promisify(execFile);
 const programTimeoutMs = 5000;
 
 export async function gatherFacts(
@@ -62,12 +59,7 @@ function accountsFact(farm: Farm): ServerAccountsFact | undefined {
 }
 
 function neighbourTableLimit(): number | undefined {
-  try {
-    return Number(readFileSync('/proc/sys/net/ipv4/neigh/default/gc_thresh3', 'utf8'));
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return undefined;
-  }
+  return unlessError(['ENOENT'], () => Number(readFileSync('/proc/sys/net/ipv4/neigh/default/gc_thresh3', 'utf8')));
 }
 
 function keyMode(directory: string): number {
@@ -114,12 +106,8 @@ function readNics(): ReadonlyMap<string, ServerNic> {
 }
 
 function carrier(name: string): boolean | undefined {
-  try {
-    return readFileSync(`/sys/class/net/${name}/carrier`, 'utf8').trim() === '1';
-  } catch (error) {
-    if (systemCode(error) !== 'EINVAL') throw error;
-    return undefined; // the NIC is down
-  }
+  // EINVAL: the NIC is down.
+  return unlessError(['EINVAL'], () => readFileSync(`/sys/class/net/${name}/carrier`, 'utf8').trim() === '1');
 }
 
 /** Returns input chains of nftables and of the older iptables that drop packets by default. */
@@ -142,7 +130,7 @@ async function synchronised(): Promise<boolean | undefined> {
 /** Returns the output of a program; undefined if the program is not installed, or if this user may not run it. */
 async function output(program: string, args: readonly string[]): Promise<string | undefined> {
   try {
-    return (await run(program, [...args], { timeout: programTimeoutMs })).stdout;
+    return String(await run(program, args, { signal: AbortSignal.timeout(programTimeoutMs) }));
   } catch {
     return undefined; // reported as unknown
   }

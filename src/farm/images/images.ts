@@ -1,7 +1,7 @@
 // Finds the current version of each image, and loads each version's file tree once for all nodes.
 import { readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, systemCode } from '../../base/errors.ts';
+import { FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { runCooperatively, runToCompletion, type Steps } from '../../base/steps.ts';
 import { agentScripts, snapshotName, snapshotPath } from '../../image/agent-snapshot.ts';
 import { parseMtree } from '../../image/formats/mtree.ts';
@@ -45,12 +45,10 @@ export class Images {
 
   /** Returns the version that nodes boot; undefined if the image was never built or `current` is not a symlink. */
   current(name: string): ImageVersion | undefined {
-    try {
-      return `${name}/${readlinkSync(join(this.directory, name, 'current'))}`;
-    } catch (error) {
-      if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(systemCode(error) ?? '')) return undefined;
-      throw error;
-    }
+    return unlessError(
+      ['ENOENT', 'ENOTDIR', 'EINVAL'],
+      () => `${name}/${readlinkSync(join(this.directory, name, 'current'))}`,
+    );
   }
 
   /** Returns a version's packed root, if it was built with one. Throws `image.damaged`. */

@@ -1,7 +1,7 @@
 // Lists and resolves the versions in `images/<name>/<version>/` and their `current` and `previous` links.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { FarmError, systemCode } from '../../base/errors.ts';
+import { FarmError, unlessError } from '../../base/errors.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
 import { type ImageManifest, readManifest } from '../../image/manifest.ts';
 import { findUnfinishedBuilds, linkedVersion } from '../../image/publish.ts';
@@ -81,15 +81,11 @@ export function storedVersion(image: string, version: string, directory: string)
 
 /** Returns the names of the directories in `directory`; none if it does not exist. */
 function namesIn(directory: string): readonly string[] {
-  try {
-    return readdirSync(directory, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => name)
-      .sort();
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return [];
-    throw error;
-  }
+  const entries = unlessError(['ENOENT'], () => readdirSync(directory, { withFileTypes: true })) ?? [];
+  return entries
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => name)
+    .sort();
 }
 
 /** Returns the image of this name. Throws `image.unknown`. */

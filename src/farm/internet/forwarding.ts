@@ -1,6 +1,6 @@
 // Reads and sets IPv4 forwarding for single interfaces: the kernel's Documentation/networking/ip-sysctl.rst.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
 import { defaultRouteInterfaces } from '../../base/network/default-route.ts';
 import type { Network } from '../config/farm.ts';
 
@@ -16,12 +16,7 @@ export function uplinksOf(networks: readonly Network[]): readonly string[] {
 
 /** `all` stands for net.ipv4.ip_forward. Returns undefined if there is no such interface. */
 export function isForwarding(nic: string): boolean | undefined {
-  try {
-    return readFileSync(`${interfaceSettings}/${nic}/forwarding`, 'latin1').trim() !== '0';
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return undefined;
-    throw error;
-  }
+  return unlessError(['ENOENT'], () => readFileSync(`${interfaceSettings}/${nic}/forwarding`, 'latin1').trim() !== '0');
 }
 
 /** Does nothing if the interface is gone. Throws `internet.forwarding`. */

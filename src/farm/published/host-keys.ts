@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemCode } from '../../base/errors.ts';
+import { systemCode, unlessError } from '../../base/errors.ts';
 import { stateDirectory } from '../config/directory.ts';
 import { type HostKey, hostKeySeed, hostKeyText, publicPoint } from '../config/ssh-keys.ts';
 
@@ -37,13 +37,8 @@ export function hostKeys(directory: string, secret: Buffer): HostKeys {
 }
 
 function readIfExists(path: string): string {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch (error) {
-    // The file may belong to another user, such as root. The keys can be derived without it.
-    if (['ENOENT', 'EACCES', 'EPERM'].includes(systemCode(error) ?? '')) return '';
-    throw error;
-  }
+  // The file may belong to another user, such as root. The keys can be derived without it.
+  return unlessError(['ENOENT', 'EACCES', 'EPERM'], () => readFileSync(path, 'latin1')) ?? '';
 }
 
 /** Ignored write errors: the cache is optional, and read-only commands may lack permission. */

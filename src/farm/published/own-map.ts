@@ -2,7 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Ipv4 } from '../../base/addresses.ts';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
 import type { Hosts } from '../../cluster/map/hosts.ts';
 import { formatMap, parseMap } from '../../cluster/map/map.ts';
 import type { MapWarning } from '../../cluster/map/map-entry.ts';
@@ -37,8 +37,7 @@ export function effectiveMap(farm: Farm, directory: string): EffectiveMap {
     if (!statSync(file).isFile()) throw new Error('it is not a file');
     text = readFileSync(file, 'utf8');
   } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR')
-      return { text: farmMap(farm), file: undefined, warnings: [] };
+    if (hasCode(error, ['ENOENT', 'ENOTDIR'])) return { text: farmMap(farm), file: undefined, warnings: [] };
     throw new FarmError(
       'map.unreadable',
       `${file} cannot be read: ${errorMessage(error)}`,

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { runToCompletion, type Steps } from '../../base/steps.ts';
 import { filesIn } from '../../tree/private/contents.ts';
@@ -29,15 +30,9 @@ export interface PrivateTree {
 
 /** Returns the names of all nodes with a private tree, including removed nodes. */
 export function privateTrees(farm: string): readonly string[] {
-  const top = join(stateDirectory(farm), 'private');
-  try {
-    return readdirSync(top)
-      .filter((name) => !name.startsWith('.'))
-      .sort();
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-    return [];
-  }
+  return listDirectory(join(stateDirectory(farm), 'private'))
+    .filter((name) => !name.startsWith('.'))
+    .sort();
 }
 
 export function privateTree(farm: string, node: string): PrivateTree {

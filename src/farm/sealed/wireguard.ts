@@ -2,10 +2,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../base/errors.ts';
-import { isInstalled, ProgramError, run } from '../../base/processes.ts';
+import { isListening } from '../../base/network/unix-socket.ts';
+import { failureOf, isInstalled, ProgramError, run } from '../../base/processes.ts';
 import { hmac } from '../../base/secrets.ts';
 import { tunnelAddress, tunnelPort } from '../../cluster/tunnel.ts';
 import { cidrText, type Network } from '../config/farm.ts';
@@ -187,26 +187,10 @@ async function hasRoutingRule(): Promise<boolean> {
   return (await run('ip', ['rule', 'show', 'table', routingTable])).length > 0;
 }
 
-function isListening(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path, () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.on('error', () => resolve(false));
-  });
-}
-
 function base64(hex: string): string {
   return Buffer.from(hex, 'hex').toString('base64');
 }
 
-function succeeds(program: string, args: readonly string[]): Promise<boolean> {
-  return run(program, args).then(
-    () => true,
-    (error: unknown) => {
-      if (error instanceof ProgramError) return false;
-      throw error;
-    },
-  );
+async function succeeds(program: string, args: readonly string[]): Promise<boolean> {
+  return (await failureOf(run(program, args))) === undefined;
 }

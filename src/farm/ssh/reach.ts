@@ -1,6 +1,6 @@
 // Selects the login key for nodes, and enters the lab's network if one is running.
 import { accessSync, constants } from 'node:fs';
-import { systemCode } from '../../base/errors.ts';
+import { hasCode } from '../../base/errors.ts';
 import { readProcess } from '../../lab/lab-process.ts';
 import { networkOptions } from '../../lab/namespaces.ts';
 import { labDirectory } from '../config/directory.ts';
@@ -32,7 +32,7 @@ function isReadable(path: string): boolean {
     accessSync(path, constants.R_OK);
     return true;
   } catch (error) {
-    if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'EACCES') throw error;
+    if (!hasCode(error, ['ENOENT', 'EACCES'])) throw error;
     return false;
   }
 }

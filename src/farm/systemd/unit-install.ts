@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode, systemCode } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
 import { replaceFile } from '../../base/files/replace-file.ts';
 import { isServed } from '../edit/control-client.ts';
@@ -123,7 +123,7 @@ function write(units: readonly UnitFile[], directory: string): readonly string[]
     makeDirectory(directory);
     for (const { name, text } of units) replaceFile(join(directory, name), text, 0o644);
   } catch (error) {
-    if (!['EACCES', 'EPERM'].includes(systemCode(error) ?? '')) throw error;
+    if (!hasCode(error, ['EACCES', 'EPERM'])) throw error;
     throw new FarmError(
       'unit.denied',
       `this user may not write into ${directory}`,

@@ -1,6 +1,7 @@
 // Writes and reads the list of an image's files as mtree(5), which mtree(8) and bsdtar read too.
 // Names and targets are bytes, escaped in octal as vis(3) does.
 import { WireError } from '../../base/errors.ts';
+import { comparePaths } from '../../base/files/paths.ts';
 import type { ImageEntry } from '../../tree/image-base.ts';
 import type { Kind } from '../../tree/tree.ts';
 
@@ -26,7 +27,8 @@ const unsafeByte = /[^A-Za-z0-9!$%&'()+,\-./:;<>@\]^_{|}~]/g;
 
 /** Formats the manifest deterministically, each directory before its contents. */
 export function formatMtree(entries: Iterable<ManifestEntry>): Buffer {
-  const sorted = [...entries].sort((a, b) => comparePaths(a.path, b.path));
+  const key = ({ path }: ManifestEntry): string => (path === '.' ? '' : path);
+  const sorted = [...entries].sort((a, b) => comparePaths(key(a), key(b)));
   const names = new Map<number, number>();
   for (const { inode } of sorted) if (inode !== undefined) names.set(inode, (names.get(inode) ?? 0) + 1);
   const lines = sorted.map((entry) =>
@@ -51,13 +53,6 @@ function formatEntry(entry: ManifestEntry, links: number): string {
   if (entry.target !== undefined) words.push(`link=${escapeBytes(entry.target)}`);
   if (device !== undefined) words.push(`device=linux,${device.major},${device.minor}`);
   return `${words.join(' ')}\n`;
-}
-
-/** Compares by component, so `a/b` sorts after `a` and before `a.b`. */
-function comparePaths(a: string, b: string): number {
-  const left = a === '.' ? '' : a.replaceAll('/', '\0');
-  const right = b === '.' ? '' : b.replaceAll('/', '\0');
-  return left < right ? -1 : left > right ? 1 : 0;
 }
 
 function escapeBytes(bytes: string): string {

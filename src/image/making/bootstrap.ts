@@ -1,11 +1,12 @@
 // Runs mmdebstrap(1) to build a Debian or Ubuntu root file system as a tar stream. The kernel, loaders and busybox are
 // in a staging directory of the same stream.
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, statfsSync } from 'node:fs';
+import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, unlessError } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import checkKernel from '../../helpers/image/check-kernel.sh' with { type: 'text' };
@@ -189,20 +190,8 @@ function keyringOf(recipe: Recipe): string {
 }
 
 export function hostSources(): string[] {
-  const read = (path: string): string => {
-    try {
-      return readFileSync(path, 'utf8');
-    } catch (error) {
-      if (systemCode(error) === 'ENOENT') return '';
-      throw error;
-    }
-  };
-  let names: string[] = [];
-  try {
-    names = readdirSync('/etc/apt/sources.list.d').filter((name) => /\.(list|sources)$/.test(name));
-  } catch (error) {
-    if (systemCode(error) !== 'ENOENT') throw error;
-  }
+  const read = (path: string): string => unlessError(['ENOENT'], () => readFileSync(path, 'utf8')) ?? '';
+  const names = listDirectory('/etc/apt/sources.list.d').filter((name) => /\.(list|sources)$/.test(name));
   return [read('/etc/apt/sources.list'), ...names.sort().map((name) => read(join('/etc/apt/sources.list.d', name)))];
 }
 

@@ -1,7 +1,8 @@
 // Caches complete and partial blobs by digest. `farm image gc` clears the cache.
-import { linkSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { linkSync, mkdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { systemCode } from '../../base/errors.ts';
+import { hasCode } from '../../base/errors.ts';
+import { listDirectory } from '../../base/files/list-directory.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
 
 /** Not a valid image name, so it can share the images directory. */
@@ -35,15 +36,10 @@ export function dropBlob(store: string, name: string): void {
 
 /** Returns the number of bytes in the store. */
 export function storedBytes(store: string): number {
-  try {
-    return readdirSync(store).reduce(
-      (sum, name) => sum + (statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0),
-      0,
-    );
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT') return 0;
-    throw error;
-  }
+  return listDirectory(store).reduce(
+    (sum, name) => sum + (statSync(join(store, name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  );
 }
 
 /** Removes all blobs. A running import keeps those it has already linked or moved. */
@@ -57,7 +53,7 @@ function attempt(move: () => void): boolean {
     move();
     return true;
   } catch (error) {
-    if (['ENOENT', 'EEXIST', 'EXDEV'].includes(systemCode(error) ?? '')) return false;
+    if (hasCode(error, ['ENOENT', 'EEXIST', 'EXDEV'])) return false;
     throw error;
   }
 }

@@ -4,7 +4,7 @@ import { type ClientRequest, request as plainRequest, type RequestOptions } from
 import { request as tlsRequest } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { connect as tlsConnect } from 'node:tls';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
 
 export interface RequestSettings {
   readonly method: string;
@@ -43,7 +43,7 @@ export async function prepareRequest(
 
 /** Returns undefined for errors that may be transient. */
 export function proxyUnreachableError(proxy: URL, error: Error): FarmError | undefined {
-  return ['ECONNREFUSED', 'ENOTFOUND'].includes(systemCode(error) ?? '')
+  return hasCode(error, ['ECONNREFUSED', 'ENOTFOUND'])
     ? proxyError(proxy, `cannot be reached: ${errorMessage(error)}`, error)
     : undefined;
 }

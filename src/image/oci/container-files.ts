@@ -1,7 +1,7 @@
 // Finds the files of an OCI layout (image-layout.md) or a `docker save`, in a directory or in a tar.
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { posix } from 'node:path';
-import { FarmError, systemCode, WireError } from '../../base/errors.ts';
+import { FarmError, hasCode, WireError } from '../../base/errors.ts';
 import { readTar } from '../formats/tar-reader.ts';
 import { maxDocumentBytes } from './documents.ts';
 import { type Span, spanBytes } from './layer.ts';
@@ -19,7 +19,7 @@ export function filesOfDirectory(directory: string): ContainerFiles {
       closeSync(fd);
       return stats.isFile() ? { path: fullPath, offset: 0, size: stats.size } : undefined;
     } catch (error) {
-      if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return undefined;
+      if (hasCode(error, ['ENOENT', 'ENOTDIR'])) return undefined;
       throw error;
     }
   };

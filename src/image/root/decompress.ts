@@ -1,11 +1,8 @@
-// Detects and decompresses streams: gzip (RFC 1952) in process; zstd, xz and bzip2 with external programs.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { FarmError, systemCode } from '../../base/errors.ts';
-import { installHint } from '../../base/processes.ts';
+import { failureOf, startProgram } from '../../base/processes.ts';
 
 type Compression = 'gzip' | 'xz' | 'zstd' | 'bzip2';
 
@@ -74,38 +71,22 @@ async function* byProgram(
   program: string,
   args: readonly string[],
 ): AsyncGenerator<Uint8Array> {
-  const child = spawn(program, ['--decompress', '--stdout', '--quiet', ...args], { stdio: ['pipe', 'pipe', 'pipe'] });
-  const stderrChunks: Buffer[] = [];
-  child.stderr.on('data', (chunk: Buffer) => stderrChunks.length < 16 && stderrChunks.push(chunk));
-  const ended = once(child, 'close');
-  ended.catch(() => {}); // thrown below
-  const fed = pipeline(Readable.from(chunks, { objectMode: false }), child.stdin);
-  fed.catch(() => child.stdout.destroy());
+  const { stdin, stdout, ended, kill } = startProgram(program, ['--decompress', '--stdout', '--quiet', ...args]);
+  const fed = pipeline(Readable.from(chunks, { objectMode: false }), stdin);
+  fed.catch(() => stdout.destroy());
   let stoppedEarly = true;
   try {
-    for await (const chunk of child.stdout) yield chunk;
+    for await (const chunk of stdout) yield chunk;
     stoppedEarly = false;
   } catch (error) {
     if (systemCode(error) !== 'ERR_STREAM_PREMATURE_CLOSE') throw error; // the underlying error is thrown below
   } finally {
-    if (stoppedEarly) child.kill();
+    if (stoppedEarly) kill();
   }
-  const [feeding, ending] = await Promise.allSettled([fed, ended]);
-  if (ending.status === 'rejected') {
-    if (systemCode(ending.reason) !== 'ENOENT') throw ending.reason;
-    throw new FarmError(
-      'program.missing',
-      `${program} is not installed; it is needed to decompress the source`,
-      installHint(program),
-      ending.reason,
-    );
-  }
+  const [feeding] = await Promise.allSettled([fed]);
+  const failure = await failureOf(ended);
   // The exit status is more informative than EPIPE.
-  const [code] = ending.value;
   if (feeding.status === 'rejected' && systemCode(feeding.reason) !== 'EPIPE') throw feeding.reason;
-  if (code !== 0)
-    throw new FarmError(
-      'image.packed',
-      `damaged ${program} data: ${Buffer.concat(stderrChunks).toString().trim().slice(0, 500)}`,
-    );
+  if (failure !== undefined)
+    throw new FarmError('image.packed', `damaged ${program} data: ${failure.stderr.join('\n').slice(0, 500)}`);
 }

@@ -1,11 +1,8 @@
-// Reads an existing root file system, from a directory or tar file, as a tar stream.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { closeSync, lstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Readable } from 'node:stream';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
-import { installHint } from '../../base/processes.ts';
+import { errorMessage, FarmError, hasCode } from '../../base/errors.ts';
+import { failureOf, startProgram } from '../../base/processes.ts';
 import { isSystemError } from '../failure.ts';
 import { detectCompression, magicBytes } from './decompress.ts';
 
@@ -23,7 +20,7 @@ export function rootSource(path: string): RootSource {
     if (stats.isDirectory()) return { kind: 'directory', path };
     if (stats.isFile()) return { kind: 'tar', path };
   } catch (error) {
-    if (systemCode(error) !== 'ENOENT' && systemCode(error) !== 'ENOTDIR') throw error;
+    if (!hasCode(error, ['ENOENT', 'ENOTDIR'])) throw error;
   }
   throw new FarmError(
     'image.source',
@@ -158,36 +155,22 @@ export async function readProgramTar<T>(
   consume: (tar: Readable) => Promise<T>,
   okStatuses: readonly number[] = [0],
 ): Promise<T> {
-  const child = spawn(program, args, {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, LC_ALL: 'C' },
-    signal,
-  });
-  const stderrChunks: Buffer[] = [];
-  child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
-  const ended = once(child, 'close');
-  const consumed = consume(child.stdout);
-  consumed.catch(() => child.stdout.destroy()); // otherwise the child would block on a full pipe
-  const [result, ending] = await Promise.allSettled([consumed, ended]);
+  const { stdin, stdout, ended } = startProgram(program, args, { env: { ...process.env, LC_ALL: 'C' }, signal });
+  stdin.end();
+  const consumed = consume(stdout);
+  consumed.catch(() => stdout.destroy()); // otherwise the child would block on a full pipe
+  const [result] = await Promise.allSettled([consumed, ended]);
   signal.throwIfAborted();
-  if (ending.status === 'rejected') {
-    if (systemCode(ending.reason) === 'ENOENT')
-      throw new FarmError('program.missing', `${program} is not installed`, installHint(program), ending.reason);
-    throw ending.reason;
-  }
-  if (result.status === 'rejected' && (result.reason instanceof FarmError || isSystemError(result.reason)))
+  const failure = await failureOf(ended);
+  const isOk = failure === undefined || okStatuses.includes(Number(failure.exitStatus));
+  if (result.status === 'fulfilled') {
+    if (isOk) return result.value;
+  } else if (result.reason instanceof FarmError || isSystemError(result.reason)) {
     throw result.reason;
-  const [code, by] = ending.value;
-  const stderrText = Buffer.concat(stderrChunks).toString().trim().slice(-2000);
-  if (
-    result.status === 'rejected' &&
-    (by === 'SIGPIPE' || okStatuses.includes(code) || brokenPipePattern.test(stderrText))
-  )
+  } else if (isOk || failure.exitStatus === 'SIGPIPE' || brokenPipePattern.test(failure.stderr.join('\n'))) {
     throw invalidTarError(path, result.reason);
-  if (!okStatuses.includes(code))
-    throw new FarmError('program.failed', `${program} exited with ${by ?? code}:\n  ${stderrText}`);
-  if (result.status === 'rejected') throw result.reason;
-  return result.value;
+  }
+  throw failure;
 }
 
 function readMagic(path: string): Buffer {

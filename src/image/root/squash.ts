@@ -1,11 +1,9 @@
-// Packs a root into one squashfs file by mksquashfs(1), with all owners, modes, devices and attributes.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { FarmError } from '../../base/errors.ts';
-import { run } from '../../base/processes.ts';
+import { comparePaths } from '../../base/files/paths.ts';
+import { run, startProgram } from '../../base/processes.ts';
 import type { ExtendedAttributes } from '../formats/extended-attributes.ts';
 import type { ManifestEntry } from '../formats/mtree.ts';
 import { type TarEntry, tarEnd, tarHead, tarPadding } from '../formats/tar.ts';
@@ -59,40 +57,26 @@ export async function packSquashfs(options: SquashOptions): Promise<void> {
     '-root-gid',
     String(top?.gid ?? 0),
   ];
-  const child = spawn(
+  const { stdin, stdout, ended } = startProgram(
     'mksquashfs',
     ['-', output, '-tar', '-noappend', '-quiet', '-no-progress', ...compression, ...root],
-    {
-      // Use SOURCE_DATE_EPOCH rather than -mkfs-time: mksquashfs 4.5 ignores -root-time for tar input, so the root
-      // directory would get the current time.
-      env: { ...process.env, SOURCE_DATE_EPOCH: String(epoch) },
-      signal,
-      stdio: ['pipe', 'ignore', 'pipe'],
-    },
+    // Use SOURCE_DATE_EPOCH rather than -mkfs-time: mksquashfs 4.5 ignores -root-time for tar input, so the root
+    // directory would get the current time.
+    { env: { ...process.env, SOURCE_DATE_EPOCH: String(epoch) }, signal },
   );
-  const stderrChunks: Buffer[] = [];
-  child.stderr.on('data', (chunk: Buffer) => stderrChunks.push(chunk));
-  const ended = once(child, 'close');
-  const fed = pipeline(Readable.from(archive(options), { objectMode: false }), child.stdin);
-  const [feeding, ending] = await Promise.allSettled([fed, ended]);
+  stdout.resume();
+  const fed = pipeline(Readable.from(archive(options), { objectMode: false }), stdin);
+  const [feeding] = await Promise.allSettled([fed, ended]);
   signal.throwIfAborted();
-  if (ending.status === 'rejected') throw ending.reason;
   // Report our own error first; mksquashfs only sees a truncated archive.
   if (feeding.status === 'rejected' && feeding.reason instanceof FarmError) throw feeding.reason;
-  const [code] = ending.value;
-  if (code !== 0)
-    throw new FarmError(
-      'program.failed',
-      `mksquashfs exited with ${code}:\n  ${Buffer.concat(stderrChunks).toString().trim().slice(-2000)}`,
-    );
-  if (feeding.status === 'rejected') throw feeding.reason;
+  await ended;
+  await fed;
 }
 
 /** Streams the root as a sorted tar. Hard-linked data is stored under its first name. */
 async function* archive({ entries, attributes, rootDirectory, onProgress }: SquashOptions): AsyncIterable<Buffer> {
-  const sorted = [...entries]
-    .filter(({ path }) => path !== '.')
-    .sort((a, b) => (a.path.replaceAll('/', '\0') < b.path.replaceAll('/', '\0') ? -1 : 1));
+  const sorted = [...entries].filter(({ path }) => path !== '.').sort((a, b) => comparePaths(a.path, b.path));
   const total = sorted.reduce((sum, { size }) => sum + size, 0);
   const firstNames = new Map<number, string>();
   let done = 0;

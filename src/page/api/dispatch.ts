@@ -1,6 +1,6 @@
 // Dispatches API requests: routing, origin and login checks, and JSON errors.
 import * as z from 'zod';
-import { FarmError, systemCode, WireError } from '../../base/errors.ts';
+import { FarmError, hasCode, WireError } from '../../base/errors.ts';
 import type { HttpResponse } from '../../boot/http/responses.ts';
 import type { HttpRequest } from '../../boot/http/server.ts';
 import { isCrossOrigin, isSecureRequest, tokenOf } from '../request-auth.ts';
@@ -48,7 +48,7 @@ export async function handleApiRequest(request: HttpRequest, api: Api): Promise<
 /** Converts invalid JSON and disk errors to `FarmError`. */
 function farmErrorOf(error: unknown): unknown {
   if (error instanceof WireError) return new FarmError('page.invalid', error.message);
-  const isFull = !(error instanceof FarmError) && ['ENOSPC', 'EDQUOT', 'EROFS'].includes(systemCode(error) ?? '');
+  const isFull = !(error instanceof FarmError) && hasCode(error, ['ENOSPC', 'EDQUOT', 'EROFS']);
   return isFull
     ? new FarmError('page.refused', "the server's disk is full or read-only", 'on the server: df -h', error)
     : error;

@@ -1,6 +1,6 @@
 // Locates a disk tree object by id, even after another process has moved it.
 import { type BigIntStats, closeSync, constants, fstatSync, openSync, readlinkSync } from 'node:fs';
-import { systemCode } from '../../base/errors.ts';
+import { hasCode, systemCode } from '../../base/errors.ts';
 import { type Name, type ObjectId, TreeError } from '../tree.ts';
 import { DescriptorCache, fdPath, lstatAt, O_PATH, openDirectoryAt, staleError } from './descriptors.ts';
 import { rootId } from './numbered-objects.ts';
@@ -179,7 +179,7 @@ export class Locator {
     try {
       fd = openDirectoryAt(above, name);
     } catch (error) {
-      if (['ENOENT', 'ENOTDIR', 'ELOOP', 'ESTALE'].includes(systemCode(error) ?? '')) return undefined;
+      if (hasCode(error, ['ENOENT', 'ENOTDIR', 'ELOOP', 'ESTALE'])) return undefined;
       throw error;
     }
     if (this.is(object, fstatSync(fd, { bigint: true }))) return fd;

@@ -1,6 +1,6 @@
 // Copies files up from the base, preserving holes.
 import { closeSync, constants, copyFileSync, ftruncateSync, openSync, statSync } from 'node:fs';
-import { systemCode } from '../../base/errors.ts';
+import { hasCode } from '../../base/errors.ts';
 import type { Content } from '../base.ts';
 import { ioError, readFully, writeFully } from '../open-files.ts';
 
@@ -47,8 +47,7 @@ function tryReflink(from: Buffer, to: string): boolean {
     copyFileSync(from, to, constants.COPYFILE_FICLONE_FORCE);
     return true;
   } catch (error) {
-    if (['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'ENOSYS', 'EXDEV', 'EINVAL'].includes(systemCode(error) ?? ''))
-      return false;
+    if (hasCode(error, ['ENOTSUP', 'EOPNOTSUPP', 'ENOTTY', 'ENOSYS', 'EXDEV', 'EINVAL'])) return false;
     throw error;
   }
 }

@@ -3,7 +3,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FarmError, systemCode } from '../../../base/errors.ts';
+import { FarmError, unlessError } from '../../../base/errors.ts';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import { cgroupsTop } from '../criu/cgroup.ts';
 import { statOf } from '../criu/processes.ts';
@@ -71,10 +71,5 @@ export function isRunning(id: ProcessId | undefined): boolean {
 
 /** Returns false if the process has ended. */
 export function signalProcess(id: ProcessId | undefined, signal: NodeJS.Signals): boolean {
-  try {
-    return id !== undefined && isRunning(id) && process.kill(id.pid, signal);
-  } catch (error) {
-    if (systemCode(error) === 'ESRCH') return false;
-    throw error;
-  }
+  return unlessError(['ESRCH'], () => id !== undefined && isRunning(id) && process.kill(id.pid, signal)) ?? false;
 }

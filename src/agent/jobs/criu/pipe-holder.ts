@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, openSync, readlinkSync } from 'node:fs';
-import { FarmError, systemCode } from '../../../base/errors.ts';
+import { FarmError, unlessError } from '../../../base/errors.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import pipeHolder from '../../../helpers/pipe-holder.pl' with { type: 'text' };
 import { reopen } from '../streams/pipes.ts';
@@ -90,13 +90,8 @@ export async function startHolder(directory: string, cgroup: string, separate: b
 /** Reopens the pipes of a job inherited from a previous agent. */
 export function reopenAgentFds(holder: number, separate: boolean): AgentPipeFds {
   return openAgentFds((fd, side) => {
-    try {
-      return reopen(holder, fd, side);
-    } catch (error) {
-      // ENXIO: nobody reads the input. ENOENT: the holder has closed the pipe.
-      if (['ENXIO', 'ENOENT'].includes(systemCode(error) ?? '')) return undefined;
-      throw error;
-    }
+    // ENXIO: nobody reads the input. ENOENT: the holder has closed the pipe.
+    return unlessError(['ENXIO', 'ENOENT'], () => reopen(holder, fd, side));
   }, separate);
 }
 

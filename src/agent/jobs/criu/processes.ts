@@ -1,7 +1,7 @@
 // Reads a job's processes from /proc and selects the recipients of a signal. See proc_pid_stat(5), proc_pid_status(5).
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { systemCode, unlessGone } from '../../../base/errors.ts';
+import { unlessError, unlessGone } from '../../../base/errors.ts';
 
 export interface ProcessStat {
   readonly pid: number;
@@ -139,10 +139,5 @@ export function numbersIn(directory: string): readonly number[] {
 
 /** Returns undefined if the process has exited, or the entry is missing or inaccessible. */
 export function ifExists<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'].includes(systemCode(error) ?? '')) return undefined;
-    throw error;
-  }
+  return unlessError(['ENOENT', 'ESRCH', 'EINVAL', 'EACCES', 'EPERM'], read);
 }

@@ -2,7 +2,7 @@
 // Documentation/admin-guide/mm/soft-dirty.rst and pagemap.rst; smaps is in proc_pid_smaps(5).
 import { readFileSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
-import { systemCode } from '../../../base/errors.ts';
+import { hasCode } from '../../../base/errors.ts';
 
 const pageBytes = 4096;
 const entryBytes = 8;
@@ -76,7 +76,7 @@ export async function dirtyBytesOf(pid: number): Promise<number> {
       await pagemap.close();
     }
   } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes(systemCode(error) ?? '')) return 0;
+    if (hasCode(error, ['ENOENT', 'ESRCH'])) return 0;
     throw error;
   }
 }

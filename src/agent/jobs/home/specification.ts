@@ -1,10 +1,10 @@
 // Builds a new job's id and spec from its mosrun process (proc(5)) and its home node.
 
 import { basename } from 'node:path';
+import { bootId } from '../../../base/process-start.ts';
 import { portableTunables } from '../../../cluster/cpu-features.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../cluster/messages/job-spec.ts';
-import { bootId } from '../locks/service.ts';
 import type { Caller } from './caller.ts';
 
 /**

@@ -1,6 +1,7 @@
 // Starts the self-contained job of a new mosrun on a requested or automatically chosen node, or from a checkpoint.
 
 import { FarmError } from '../../../base/errors.ts';
+import { shuffled } from '../../../base/shuffle.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { callNode } from '../../../cluster/link/link.ts';
 import type { JobOptions } from '../../../cluster/messages/job-metadata.ts';
@@ -88,7 +89,6 @@ function refuseSealedCheckpoints(seal: ThisNode['seal'], { restore, options }: M
 /** Returns the nodes to try, in order. */
 export function namedNodes({ place, force }: MosrunCommand, self: number): readonly number[] {
   if (place.kind !== 'one') return [self];
-  const shuffled = place.nodes.map((node) => ({ node, by: Math.random() })).sort((one, other) => one.by - other.by);
-  const nodes = shuffled.map(({ node }) => node);
+  const nodes = shuffled(place.nodes);
   return force ? [...new Set([...nodes, self])] : nodes.slice(0, 1);
 }

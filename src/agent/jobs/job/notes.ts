@@ -2,7 +2,7 @@
 // state.
 
 import { join } from 'node:path';
-import { systemCode } from '../../../base/errors.ts';
+import { unlessError } from '../../../base/errors.ts';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import {
   type JobMetadata,
@@ -66,10 +66,6 @@ export function jobNotes(directory: string): JobNotes {
 }
 
 function write(path: string, value: object): void {
-  try {
-    replaceFileUnsynced(path, JSON.stringify(value));
-  } catch (error) {
-    // The job has exited, or the tmpfs is full; the next agent then relies on older data and the home node.
-    if (!['ENOENT', 'ENOSPC'].includes(systemCode(error) ?? '')) throw error;
-  }
+  // The job has exited, or the tmpfs is full; the next agent then relies on older data and the home node.
+  unlessError(['ENOENT', 'ENOSPC'], () => replaceFileUnsynced(path, JSON.stringify(value)));
 }

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
-import { FarmError, systemCode } from '../../../base/errors.ts';
+import { FarmError, hasCode } from '../../../base/errors.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import lockKeeper from '../../../helpers/lock-keeper.pl' with { type: 'text' };
 
@@ -36,7 +36,7 @@ export interface Keeper {
 /** Starts a keeper in `cgroup` if none is running. Throws `FarmError` `locks.keeper` and system errors. */
 export async function connectToKeeper(socketPath: string, cgroup: string): Promise<Keeper> {
   const socket = await connected(socketPath).catch(async (error: unknown) => {
-    if (!['ENOENT', 'ECONNREFUSED'].includes(systemCode(error) ?? '')) throw error;
+    if (!hasCode(error, ['ENOENT', 'ECONNREFUSED'])) throw error;
     await startKeeper(socketPath, cgroup);
     return connected(socketPath);
   });

@@ -1,6 +1,3 @@
-// Serves other nodes' lock requests for this home node's files, and releases the locks of lost or rebooted nodes.
-
-import { readFileSync } from 'node:fs';
 import { errorMessage } from '../../../base/errors.ts';
 import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import { bootCall, fileLockCall, lockHandoverCall, stringifyBigInts } from '../../../cluster/messages/locks.ts';
@@ -8,10 +5,6 @@ import { runPeriodically, type ThisNode } from '../job/this-node.ts';
 import type { HomeLocks } from './home-locks.ts';
 
 export const locksDirectory = '/run/farm-agent/locks';
-
-export function bootId(): string {
-  return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
-}
 
 /** Below the ten seconds after which a lost node's job is restored. */
 const holderCheckIntervalMs = 5000;

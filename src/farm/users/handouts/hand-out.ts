@@ -1,5 +1,5 @@
 // Copies a teacher's folder to the pupils of a class. What a pupil has already stays as it is, so it can be repeated.
-import { FarmError, systemCode } from '../../../base/errors.ts';
+import { FarmError, systemCode, unlessError } from '../../../base/errors.ts';
 import { lstatAt } from '../../../tree/disk/descriptors.ts';
 import { minChargedBytes } from '../../../tree/disk/owner-usage.ts';
 import type { Components } from '../../../tree/disk/search.ts';
@@ -106,10 +106,10 @@ function countFiles(entries: readonly Entry[]): number {
 
 /** A path whose parent is no directory is missing too, and the copy reports it. */
 function isMissing(home: number, path: Components): boolean {
-  try {
-    return below(home, path.slice(0, -1), (parent) => lstatAt(parent, path.at(-1) ?? '')) === undefined;
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return true;
-    throw error;
-  }
+  return (
+    unlessError(
+      ['ENOENT', 'ENOTDIR'],
+      () => below(home, path.slice(0, -1), (parent) => lstatAt(parent, path.at(-1) ?? '')) === undefined,
+    ) ?? true
+  );
 }

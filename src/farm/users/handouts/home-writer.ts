@@ -15,7 +15,7 @@ import {
   rmSync,
   writeSync,
 } from 'node:fs';
-import { FarmError, systemCode } from '../../../base/errors.ts';
+import { FarmError, hasCode } from '../../../base/errors.ts';
 import { fdPath, lstatAt } from '../../../tree/disk/descriptors.ts';
 import { chargedBytes, minChargedBytes } from '../../../tree/disk/owner-usage.ts';
 import type { Components } from '../../../tree/disk/search.ts';
@@ -101,7 +101,7 @@ export class HomeWriter {
       try {
         this.addedBytes += make('new', fdPath(parent, name));
       } catch (error) {
-        if (systemCode(error) === 'EEXIST' || systemCode(error) === 'ENOTEMPTY') return false;
+        if (hasCode(error, ['EEXIST', 'ENOTEMPTY'])) return false;
         throw error;
       } finally {
         remove(this.staging, 'new');

@@ -1,5 +1,5 @@
 // Lists the folders that a teacher can hand out, and those that she can collect.
-import { FarmError, systemCode } from '../../../base/errors.ts';
+import { FarmError, unlessError } from '../../../base/errors.ts';
 import { lstatAt } from '../../../tree/disk/descriptors.ts';
 import type { Components } from '../../../tree/disk/search.ts';
 import type { UserAccount } from '../../config/accounts.ts';
@@ -46,14 +46,13 @@ function foldersIn(home: number): readonly Components[] {
 
 /** Omits hidden folders, and those whose names are not UTF-8 and so cannot be asked for. */
 function subfolders(home: number, path: Components): readonly string[] {
-  try {
-    return below(home, path, (fd) =>
-      namesIn(fd, maxEntries).filter(
-        (name) => !name.startsWith('.') && !pathText([name]).includes('\ufffd') && lstatAt(fd, name)?.isDirectory(),
+  return (
+    unlessError(['ENOENT', 'ENOTDIR'], () =>
+      below(home, path, (fd) =>
+        namesIn(fd, maxEntries).filter(
+          (name) => !name.startsWith('.') && !pathText([name]).includes('\ufffd') && lstatAt(fd, name)?.isDirectory(),
+        ),
       ),
-    );
-  } catch (error) {
-    if (systemCode(error) === 'ENOENT' || systemCode(error) === 'ENOTDIR') return [];
-    throw error;
-  }
+    ) ?? []
+  );
 }
