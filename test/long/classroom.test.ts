@@ -4,7 +4,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { Desk, patiently } from '../support/desk.ts';
 import { farm, top } from '../support/farm-under-test.ts';
 import { type PrintServer, printerAddress, startPrintServer } from '../support/print-server.ts';
@@ -38,6 +38,11 @@ beforeAll(async () => {
   pupil = await Desk.at(room, 'n2');
   pupilPassword = [...room.shown.matchAll(/login: +jmueller\n +password: +(\S+)/g)].at(-1)?.[1] ?? '';
 }, 3_600_000);
+
+// The screen of an idle PC is off.
+beforeEach(async () => {
+  for (const desk of [teacher, pupil]) await desk.screen.press(['shift']);
+});
 
 afterAll(async () => {
   try {

@@ -74,7 +74,6 @@ export class Desk {
   /** Resolves when the desktop is drawn. */
   async logIn(user: string, password: string): Promise<void> {
     this.user = user;
-    await this.screen.press(['shift']); // the screen of an idle PC is off
     await this.appears('loginDialog');
     // A new dialog loses keys, and it clears the password field after checking the name, with no visible sign.
     for (let tries = 0; tries < 3 && (await this.isLight('loginDialog')); tries++) {
