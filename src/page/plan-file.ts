@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../base/errors.ts';
+import { SerialQueue } from '../base/serial-queue.ts';
 import { decodeWindows1252 } from '../farm/import/windows-1252.ts';
 import type { FollowedFarm, Published } from '../farm/published/live.ts';
 import { runInWorker } from '../farm/run-in-worker.ts';
@@ -14,7 +15,7 @@ const maxBytes = 1024 * 1024;
 export class PlanFile {
   private readonly live: FollowedFarm;
   private readonly path: string;
-  private writing: Promise<void> = Promise.resolve();
+  private readonly writes = new SerialQueue();
   private last: { readonly stamp: string; readonly published: Published; readonly plan: Plan } | undefined;
 
   constructor(live: FollowedFarm) {
@@ -47,13 +48,12 @@ export class PlanFile {
    * `plan.unreadable`.
    */
   place(moves: ReadonlyMap<string, Place>): Promise<void> {
-    const write = () =>
+    return this.writes.run(() =>
       runInWorker('replaceFile', {
         path: this.path,
         text: withPlaces(this.text(), moves, (name) => this.live.published.byName.has(name)),
-      });
-    this.writing = this.writing.then(write, write);
-    return this.writing;
+      }),
+    );
   }
 
   private text(): string {

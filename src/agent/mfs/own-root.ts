@@ -5,6 +5,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ByteWriter } from '../../base/bytes.ts';
 import { errorMessage, FarmError } from '../../base/errors.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
 import { FileHandles } from '../../nfs/handles.ts';
 import { writeFileAttributes } from '../../nfs/v3/attributes.ts';
 import { rootId } from '../../tree/disk/numbered-objects.ts';
@@ -20,7 +21,7 @@ export class OwnRoot {
   private readonly top: string;
   private readonly owner: number;
   private readonly handle: Buffer;
-  private previous: Promise<unknown> = Promise.resolve();
+  private readonly lookups = new SerialQueue();
 
   constructor(options: LocalFilesOptions) {
     this.top = options.top;
@@ -35,9 +36,7 @@ export class OwnRoot {
 
   /** Returns the same as `LocalFiles.root`. Calls take turns, so that a hung root blocks only one of libuv's threads. */
   lookUp(): Promise<Buffer> {
-    const result = this.previous.then(() => this.describe());
-    this.previous = result.catch(() => {}); // the caller gets the error
-    return result;
+    return this.lookups.run(() => this.describe());
   }
 
   private async describe(): Promise<Buffer> {

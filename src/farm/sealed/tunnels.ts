@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../base/errors.ts';
 import type { Log } from '../../base/log.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
 import { tunnelAddress } from '../../cluster/tunnel.ts';
 import type { TunnelPeer, WireGuardInterface } from './wireguard.ts';
 
@@ -37,7 +38,7 @@ export class Tunnels {
   private polledAt = 0;
   private confinedAt = performance.now();
   /** Changes of the interface run one at a time. */
-  private queue: Promise<unknown> = Promise.resolve();
+  private readonly queue = new SerialQueue();
   /** An update that has not started yet, which later callers share. */
   private nextUpdate: Promise<void> | undefined;
   private timer: NodeJS.Timeout | undefined;
@@ -82,9 +83,7 @@ export class Tunnels {
   }
 
   private enqueue(task: () => Promise<void>): Promise<void> {
-    const done = this.queue.then(() => (this.isClosed ? undefined : task()));
-    this.queue = done.catch(() => {}); // the caller gets the error
-    return done;
+    return this.queue.run(() => (this.isClosed ? undefined : task()));
   }
 
   private async poll(): Promise<void> {
@@ -145,7 +144,7 @@ export class Tunnels {
     this.isClosed = true;
     clearTimeout(this.timer);
     this.waker.close();
-    await this.queue;
+    await this.queue.drained();
     await this.link.close();
   }
 }

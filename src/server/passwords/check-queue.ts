@@ -1,10 +1,11 @@
 // Runs password checks one at a time, so that they take at most one CPU. Their sources take turns.
+import { SerialQueue } from '../../base/serial-queue.ts';
 
 /** More would let one source delay its own users for long. */
 const maxWaitingPerSource = 16;
 
 export class CheckQueue {
-  private last: Promise<unknown> = Promise.resolve();
+  private readonly turns = new SerialQueue();
   private readonly sources = new Map<string, { last: Promise<unknown>; waiting: number }>();
 
   /** Returns undefined if the source has too many checks waiting. */
@@ -13,16 +14,10 @@ export class CheckQueue {
     if (source.waiting >= maxWaitingPerSource) return undefined;
     this.sources.set(name, source);
     source.waiting++;
-    const result = source.last.then(() => this.takeTurn(check));
+    const result = source.last.then(() => this.turns.run(check));
     source.last = Promise.allSettled([result]).then(() => {
       if (--source.waiting === 0) this.sources.delete(name);
     });
-    return result;
-  }
-
-  private takeTurn<Result>(check: () => Promise<Result>): Promise<Result> {
-    const result = this.last.then(check);
-    this.last = Promise.allSettled([result]).then(() => undefined);
     return result;
   }
 }

@@ -1,5 +1,6 @@
 // Collects changes of passwords while an earlier one is written: on the first day, a whole class changes them at once.
 import { setTimeout as delay } from 'node:timers/promises';
+import { SerialQueue } from '../../base/serial-queue.ts';
 import type { LiveFarm } from '../../farm/published/live.ts';
 import { runInWorker } from '../../farm/run-in-worker.ts';
 import type { PasswordChange } from '../../farm/users/change-passwords.ts';
@@ -21,7 +22,7 @@ export function storeInFarm(live: LiveFarm): StorePasswords {
 
 export class PasswordWriter {
   private readonly store: StorePasswords;
-  private last: Promise<unknown> = Promise.resolve();
+  private readonly queue = new SerialQueue();
   private next: { readonly changes: PasswordChange[]; readonly made: Promise<readonly boolean[]> } | undefined;
 
   constructor(store: StorePasswords) {
@@ -32,12 +33,11 @@ export class PasswordWriter {
   async write(change: PasswordChange): Promise<boolean> {
     if (this.next === undefined) {
       const changes: PasswordChange[] = [];
-      const made = this.last.then(() => {
+      const made = this.queue.run(() => {
         this.next = undefined;
         return this.store(changes);
       });
       this.next = { changes, made };
-      this.last = Promise.allSettled([made]);
     }
     const index = this.next.changes.push(change) - 1;
     return (await this.next.made)[index] === true;

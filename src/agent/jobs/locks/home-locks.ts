@@ -6,6 +6,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
 import type { Log } from '../../../base/log.ts';
+import { SerialQueue } from '../../../base/serial-queue.ts';
 import {
   type LockHandover,
   type LockOutcome,
@@ -31,7 +32,6 @@ import {
   wholeFileLockKind,
 } from './holders.ts';
 import { connectToKeeper, type Keeper } from './keeper.ts';
-import { createKeyedQueue } from './queues.ts';
 
 export interface HomeLocksOptions {
   /** A root-only tmpfs directory. */
@@ -52,7 +52,7 @@ export class HomeLocks {
   private readonly statePath: string;
   private files: readonly LockedFile[];
   private readonly handoverFds = new Map<string, LockHandover['own']>();
-  private readonly queue = createKeyedQueue();
+  private readonly queue = new SerialQueue();
   private connection: Keeper | undefined;
 
   constructor(options: HomeLocksOptions) {
@@ -126,7 +126,7 @@ export class HomeLocks {
 
   /** Serializes access to the keeper. A failure may leave partial changes, so it forces a reconnect. */
   private withKeeper<Value>(work: (keeper: Keeper) => Promise<Value>): Promise<Value> {
-    return this.queue('', async () => {
+    return this.queue.run(async () => {
       try {
         return await work(this.connection?.isConnected === true ? this.connection : await this.connect());
       } catch (error) {

@@ -4,6 +4,7 @@
 import type { Ipv4 } from '../../../base/addresses.ts';
 import { errorMessage } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
+import { KeyedQueue } from '../../../base/serial-queue.ts';
 import type { Link } from '../../../cluster/link/link.ts';
 import { fileLockCall, type LockRequest, stringifyBigInts } from '../../../cluster/messages/locks.ts';
 import { handleBytes, handleOwner } from '../../../nfs/handles.ts';
@@ -27,7 +28,6 @@ import type { Body } from '../../../rpc/message.ts';
 import { type Program, programOf } from '../../../rpc/program.ts';
 import { ownerOf } from '../../mfs/owners.ts';
 import { openPendingUnlocks } from './pending-unlocks.ts';
-import { createKeyedQueue } from './queues.ts';
 
 export interface ManagerOptions {
   readonly link: Pick<Link, 'call'>;
@@ -63,7 +63,7 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
   readonly close: () => void;
 } {
   /** Preserves request order per owner and file. */
-  const inOrder = createKeyedQueue();
+  const queue = new KeyedQueue();
   const waits = new Map<string, Wait>();
   const silentHomes = new Set<number>();
   let isClosed = false;
@@ -149,7 +149,7 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
         await grant(root, args);
     };
     const failed = (error: unknown) => log('warn', 'root.socket', { reason: errorMessage(error) });
-    if (!isClosed) wait.timer = setTimeout(() => inOrder(ownerKey(root, args.lock), retry).catch(failed), delayMs);
+    if (!isClosed) wait.timer = setTimeout(() => queue.run(ownerKey(root, args.lock), retry).catch(failed), delayMs);
     waits.set(key, wait);
     return 'BLOCKED';
   }
@@ -159,7 +159,7 @@ export function lockManager({ link, directory, boot, isLost, grant, log }: Manag
     { cookie, lock }: Omit<TestArguments, 'exclusive'>,
     act: () => Promise<NlmStatus>,
   ): Promise<Body> {
-    const status = await inOrder(ownerKey(root, lock), act);
+    const status = await queue.run(ownerKey(root, lock), act);
     return { encode: (writer) => writeStatusResult(writer, 4, { cookie, status }) };
   }
 

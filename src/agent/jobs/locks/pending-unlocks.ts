@@ -3,10 +3,10 @@
 import { join } from 'node:path';
 import { integer } from '../../../base/fields.ts';
 import { replaceFileUnsynced } from '../../../base/files/replace-file.ts';
+import { KeyedQueue } from '../../../base/serial-queue.ts';
 import { maxLocksPerHome } from '../../../cluster/messages/locks.ts';
 import { anything, inner, listOf, objectSchema } from '../../../cluster/messages/schema.ts';
 import { readJsonIfExists } from '../job/state-file.ts';
-import { createKeyedQueue } from './queues.ts';
 
 const readPendingUnlocks = objectSchema({
   owed: listOf(maxLocksPerHome, inner({ home: integer, question: anything })),
@@ -22,7 +22,7 @@ export interface PendingUnlocks {
 /** `directory` is on a tmpfs, so the queue survives agent restarts. */
 export function openPendingUnlocks(directory: string): PendingUnlocks {
   const file = join(directory, 'owed.json');
-  const inOrder = createKeyedQueue();
+  const queue = new KeyedQueue();
   let owed = readJsonIfExists(file, readPendingUnlocks)?.owed ?? [];
   const record = (next: typeof owed): void => {
     owed = next.slice(-maxLocksPerHome);
@@ -32,7 +32,7 @@ export function openPendingUnlocks(directory: string): PendingUnlocks {
     add: (home, question) => record([...owed, { home, question }]),
     homes: () => new Set(owed.map(({ home }) => home)),
     flush: (home, send) =>
-      inOrder(String(home), async () => {
+      queue.run(String(home), async () => {
         for (const unlock of owed.filter((each) => each.home === home)) {
           await send(unlock.question);
           record(owed.filter((each) => each !== unlock));
