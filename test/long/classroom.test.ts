@@ -19,8 +19,7 @@ const buttons = {
   veyonLock: [214, 96],
 } as const satisfies Record<string, Place>;
 
-// Emulated desktops take minutes for a login.
-vi.setConfig({ testTimeout: 1_200_000 });
+vi.setConfig({ testTimeout: 2 * patiently.timeout });
 
 let room: Room;
 let printServer: PrintServer;
@@ -66,10 +65,6 @@ it('lets a teacher log in to a desktop with the home from the server', async () 
 
   const said = teacher.asRoot('cat /proc/meminfo; systemctl is-system-running || true; ps -u ann -o comm=');
   const mebibytes = (name: string): number => Math.round(Number(new RegExp(`${name}: +(\\d+)`).exec(said)?.[1]) / 1024);
-  expect(said).toMatch(/^running$/m);
-  expect(said).toMatch(/^xfwm4$/m);
-  expect(mebibytes('SwapTotal')).toBeGreaterThan(0);
-  expect(mebibytes('MemAvailable')).toBeGreaterThan(500);
   const { root } = JSON.parse(readFileSync(join(image(), 'manifest.json'), 'utf8'));
   console.log(
     `image: ${Math.round(root.bytes / 1e6)} MB, packed ${Math.round(statSync(join(image(), 'root.squashfs')).size / 1e6)} MB`,
@@ -80,6 +75,10 @@ it('lets a teacher log in to a desktop with the home from the server', async () 
   console.log(
     `memory after the login: ${mebibytes('MemTotal') - mebibytes('MemAvailable')} of ${mebibytes('MemTotal')} MiB in use`,
   );
+  expect(said).toMatch(/^running$/m);
+  expect(said).toMatch(/^xfwm4$/m);
+  expect(mebibytes('SwapTotal')).toBeGreaterThan(0);
+  expect(mebibytes('MemAvailable')).toBeGreaterThan(500);
 });
 
 it('lets a pupil log in with the password on the slip', async () => {

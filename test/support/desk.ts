@@ -30,7 +30,8 @@ type Landmark = keyof typeof landmarks;
 const nameField: Place = [760, 351];
 
 const minLightBrightness = 200;
-export const patiently = { timeout: 400_000, interval: 2000 };
+/** On a slow host, an emulated desktop takes more than 400 s to appear. */
+export const patiently = { timeout: 1_200_000, interval: 2000 };
 
 export class Desk {
   readonly screen: Screen;
