@@ -97,6 +97,7 @@ export class Borrower {
     if (lacksServer && this.isDue(server)) return await this.attach('server', [server]);
     const bytes = missingAreaBytes(situation, peersBytes);
     if (bytes === undefined) return false;
+    // Nodes that boot together must not all choose the same lenders.
     const candidates = shuffled(possibleLenders(situation, bytes).filter(([address]) => this.isDue(address)));
     if (candidates.length < 2) return false;
     const lenders: Ipv4[] = [];

@@ -1,3 +1,4 @@
+// Collects this machine's NIC, port, firewall, clock and disk state for `farm doctor`.
 import { readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode, unlessError } from '../../base/errors.ts';

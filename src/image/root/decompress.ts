@@ -1,3 +1,4 @@
+// Detects and decompresses streams: gzip (RFC 1952) in process; zstd, xz and bzip2 with external programs.
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';

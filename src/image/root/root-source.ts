@@ -1,3 +1,4 @@
+// Reads an existing root file system, from a directory or tar file, as a tar stream.
 import { closeSync, lstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import type { Readable } from 'node:stream';

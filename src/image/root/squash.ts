@@ -1,3 +1,4 @@
+// Packs a root into one squashfs file by mksquashfs(1), with all owners, modes, devices and attributes.
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';

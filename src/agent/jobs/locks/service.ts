@@ -1,3 +1,4 @@
+// Serves other nodes' lock requests for this home node's files, and releases the locks of lost or rebooted nodes.
 import { errorMessage } from '../../../base/errors.ts';
 import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import { bootCall, fileLockCall, lockHandoverCall, stringifyBigInts } from '../../../cluster/messages/locks.ts';
