@@ -43,8 +43,8 @@ const standardSpeed = 10_000;
 /** The `status` flag of a node that accepts no guests. */
 const block = 16;
 const place = '/run/bench-balance';
-/** Omits the console's shell, which is listed for good if it has left the overloaded node once. */
-const listJobs = 'for pid in $(ls /hpc/jobs); do [ $pid = $$ ] || echo $pid $(cat /proc/$pid/comm); done | xargs';
+/** Omits the console's shell, which stays in /hpc/jobs once it has migrated. */
+const listJobs = 'for pid in $(ls /hpc/jobs); do [ $pid = $$ ] || echo $pid $(cat /proc/$pid/comm); done | paste -sd,';
 
 /** Calls `found` with each measured row. Restores the lab even on failure or abort. */
 export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => void): Promise<void> {
@@ -151,7 +151,7 @@ async function waitUntilIdle({ machines, first, signal }: BalanceLab): Promise<v
     const own = /^own \[(.*)\]$/m.exec(await first.on(`echo "own [$(${listJobs})]"`))?.[1];
     if (own === '' && guests.every((count) => count === 0) && wanted.every((programs) => programs <= maxIdleLoad))
       return;
-    const what = `jobs of ${first.name} [${own}], guests ${guests}, programs that want a processor ${wanted.map((programs) => programs.toFixed(1))}`;
+    const what = `jobs of ${first.name} [${own}], guests ${guests}, runnable processes ${wanted.map((programs) => programs.toFixed(1))}`;
     if (Date.now() > until)
       throw new Error(`not at rest after ${idleTimeoutSeconds} s: ${what}: does something else run there?`);
     await delay(pollIntervalMs, undefined, { signal });
