@@ -8,7 +8,7 @@ import { defineCall } from './envelope.ts';
 import { readJobOffer } from './moves.ts';
 
 /** Version of the messages between the two sides of farm-deputy. Raise it whenever they change incompatibly. */
-export const deputyProtocol = 3;
+export const deputyProtocol = 4;
 /** One key of 32 bytes for each direction. */
 export const deputyKeyBytes = 64;
 

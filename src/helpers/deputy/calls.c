@@ -197,15 +197,7 @@ const char *why_call_needs_home(const Registers *call) {
   }
 }
 
-// Returns the data that a call is about to write to a descriptor. This and `input_buffer` only save time.
-Range output_buffer(const Registers *call) {
-  long number = call->orig_rax;
-  bool writes = number == SYS_write || number == SYS_pwrite64 || number == SYS_sendto;
-  uint64_t buffer = call_argument(call, IO_BUFFER), size = call_argument(call, IO_SIZE);
-  return writes && buffer < USER_TOP && size < USER_TOP ? (Range){buffer, buffer + size} : (Range){0};
-}
-
-// Returns the data that a finished call has read from a descriptor.
+// Returns the data that a finished call has read from a descriptor. This only saves time.
 Range input_buffer(const Registers *call) {
   long number = call->orig_rax, count = call->rax;
   uint64_t buffer = call_argument(call, IO_BUFFER), flags = call_argument(call, IO_FLAGS);

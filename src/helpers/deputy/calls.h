@@ -8,7 +8,6 @@ Thread *owner_of_clock(Thread *caller, const Registers *call);
 bool is_memory_call(const Registers *call);
 int open_flags(const Registers *call);
 const char *why_call_needs_home(const Registers *call);
-Range output_buffer(const Registers *call);
 Range input_buffer(const Registers *call);
 bool is_file_write(const Registers *call);
 bool is_file_transfer(const Registers *call);

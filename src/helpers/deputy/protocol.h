@@ -28,7 +28,7 @@ typedef enum {
   // From guest to home.
   MSG_READY,       // Ready
   MSG_FAILED,      // error message
-  MSG_TRIP,        // Context; `value`: TripKind
+  MSG_TRIP,        // Context; `value`: TripKind. Most calls leave the vector registers out, and so does the reply
   MSG_LOAD,        // asks for the part of a file mapping around `address`
   MSG_LEND,        // pages at `address` that both sides have from now on
   MSG_UNPROTECTED, // the home may forget its checkpoint and log
@@ -45,6 +45,8 @@ typedef enum {
   MSG_ANSWERS,    // the times and random numbers that the program has got since the previous logged message
   MSG_PAGES,      // memory contents at `address`
   MSG_CHANGES,    // changed bytes of lent pages
+  MSG_BYTES,      // the bytes of a buffer, for `address`
+  MSG_VECTORS,    // from home, asks for the whole Context of a trip; in reply, has it
   MSG_MAP,        // MemoryCall
   // From home to guest, if the agents have agreed on delegations. `address`: a descriptor of the original.
   MSG_DELEGATE, // Delegation

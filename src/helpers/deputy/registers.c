@@ -145,9 +145,19 @@ void send_context(MessageType type, const Thread *thread, uint64_t value) {
   link_send(context_header(type, thread, value), &thread->context);
 }
 
-void receive_context(Thread *thread, const Message *message) {
+void send_trip_context(MessageType type, const Thread *thread, uint64_t value, bool has_vectors) {
+  Header header = context_header(type, thread, value);
+  if (!has_vectors) header.size = offsetof(Context, vectors_size);
+  link_send(header, &thread->context);
+}
+
+// Returns false if the message lacks the vector registers. The context then keeps its own.
+bool receive_context(Thread *thread, const Message *message) {
   size_t size = message->header.size;
-  if (size < offsetof(Context, vectors) || size > sizeof(Context)) fail("a thread's registers have a wrong size");
+  bool has_vectors = size != offsetof(Context, vectors_size);
+  if ((has_vectors && size < offsetof(Context, vectors)) || size > sizeof(Context))
+    fail("a thread's registers have a wrong size");
   memcpy(&thread->context, message->data, size);
-  thread->context.vectors_size = size - offsetof(Context, vectors);
+  if (has_vectors) thread->context.vectors_size = size - offsetof(Context, vectors);
+  return has_vectors;
 }

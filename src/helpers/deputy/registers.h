@@ -13,4 +13,5 @@ void restore_vectors(const Thread *thread);
 Context comparable_context(const Context *context);
 Header context_header(MessageType type, const Thread *thread, uint64_t value);
 void send_context(MessageType type, const Thread *thread, uint64_t value);
-void receive_context(Thread *thread, const Message *message);
+void send_trip_context(MessageType type, const Thread *thread, uint64_t value, bool has_vectors);
+bool receive_context(Thread *thread, const Message *message);

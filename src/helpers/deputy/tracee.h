@@ -3,6 +3,7 @@
 #include "protocol.h"
 
 #define MAX_THREADS 1024
+#define MAX_CALL_BUFFERS 2
 #define EACH_THREAD(name) for (Thread *name = threads; name < threads + thread_count; name = next_thread(name))
 #define INJECT(thread, name, ...) inject_call(thread, SYS_##name, (uint64_t[6]){__VA_ARGS__})
 #define MUST_INJECT(thread, name, ...) check_call(INJECT(thread, name, __VA_ARGS__), #name)
@@ -14,6 +15,7 @@ typedef struct {
   int64_t peak_kb;                       // the copy's largest resident size; only set for getrusage(2)
   int64_t blocked_ns;                    // time that the call took at home
   uint64_t robust_list, tid_address;     // what the kernel reads and clears when the thread exits, or 0
+  Range carried[MAX_CALL_BUFFERS];       // the places of the call's buffers in the original, or zeros
   uint64_t components;                   // XSAVE components in `vectors`, packed after the FXSAVE area
   uint32_t cpu;                          // the home's CPU on which the thread seems to run
   uint32_t vectors_size;
@@ -48,7 +50,9 @@ typedef struct {
   pid_t home_tid;
   bool resumes_wait; // guest only: its kernel has the remaining time of an interrupted futex call
   // Home only.
-  bool is_saved; // `context` holds the registers, which must be restored
+  bool has_vectors;   // its trip has brought the vector registers
+  int waiting_signal; // is delivered when they arrive
+  bool is_saved;      // `context` holds the registers, which must be restored
   struct __ptrace_rseq_configuration rseq;
   uint64_t signal_mask;     // saved while the thread executes a single instruction
   uint64_t added_signals;   // blocked by the tracer for the moment

@@ -4,6 +4,7 @@
 #include "../calls.h"
 #include "../twins.h"
 #include "guards.h"
+#include "layout.h"
 #include "record.h"
 #include "state.h"
 
@@ -67,6 +68,7 @@ bool answer_memory_call(Thread *thread, Registers *call) {
   memcpy(unreserved, arguments, sizeof unreserved);
   unreserved[MEMORY_FLAGS] |= MAP_NORESERVE;
   long result = inject_call(thread, number, unreserved);
+  is_layout_stale |= number != SYS_madvise;
   if (result < 0 && result != -EEXIST) note_unrepeatable(); // another kernel might succeed
   if (result < 0) return false;
   if (number == SYS_munmap && start >= GADGET_END) freed = (Range){start, end};

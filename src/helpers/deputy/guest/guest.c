@@ -1,5 +1,6 @@
 // The guest side: builds the copy, serves its threads and its home's messages, and returns it.
 #include "guest.h"
+#include "../buffers.h"
 #include "../events.h"
 #include "../link.h"
 #include "../linux.h"
@@ -77,6 +78,10 @@ static void handle_message(const Message *message) {
     return;
   case MSG_CHANGES:
     return apply_changes(message);
+  case MSG_BYTES:
+    return receive_bytes(message);
+  case MSG_VECTORS:
+    return send_context(MSG_VECTORS, thread_in(TRAVELLING, message), 0);
   case MSG_FETCH:
     return lend(header->address, header->value);
   case MSG_FORGET:

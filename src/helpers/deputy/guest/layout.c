@@ -3,6 +3,7 @@
 
 Region *owned;
 size_t owned_count;
+bool is_layout_stale;
 
 // Returns the first range that the copy does not own and that ends above `address`.
 static Range next_foreign(uint64_t address) {
@@ -37,6 +38,7 @@ static void add(uint64_t start, uint64_t end, uint32_t protection) {
 
 void read_layout(void) {
   owned_count = 0;
+  is_layout_stale = false;
   for (char *rest, *line = strtok_r(read_proc(process_id, "maps"), "\n", &rest); line != NULL;
        line = strtok_r(NULL, "\n", &rest)) {
     uint64_t start = strtoull(line, &line, 16), end = strtoull(line + 1, &line, 16);
@@ -45,4 +47,18 @@ void read_layout(void) {
       if (start < foreign.start) add(start, MIN(end, foreign.start), protection_of(line + 1));
     }
   }
+}
+
+static bool is_in_layout(uint64_t start, uint64_t end, uint32_t protection) {
+  for (const Region *region = owned; start < end && region < owned + owned_count; region++)
+    if (region->start <= start && start < region->end && (region->protection & protection)) start = region->end;
+  return start >= end;
+}
+
+// Returns true if the copy owns the range, and the program may read it, or write it.
+bool can_access(uint64_t start, uint64_t end, uint32_t protection) {
+  if (end_of_owned(start, end) < end) return false;
+  if (!is_layout_stale && is_in_layout(start, end, protection)) return true;
+  read_layout(); // a stack grows without a call
+  return is_in_layout(start, end, protection);
 }

@@ -35,20 +35,13 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
   // Pages that move are new to the checkpoint, and some kernels would keep them marked as unchanged.
   if (call.number == SYS_mremap && to != from && userfault >= 0) unregister_range(from, size);
   long result = inject_call(thread, call.number, call.arguments);
+  is_layout_stale = true;
   memory_allowance--;
   if (result == -EFAULT && call.number == SYS_mremap)
     result = grow_in_parts(thread, from, size, call.arguments[MEMORY_NEW_SIZE], to);
   // The original has got the same error for a range with a hole.
   if (result == -ENOMEM && (call.number == SYS_mprotect || call.number == SYS_madvise)) return;
   check_call(result, "a change of the memory map");
-}
-
-// Precedes a trip. The data of a write goes along, which saves the fetch.
-void send_written_memory(const Registers *call) {
-  Range output = output_buffer(call);
-  send_changes(output);
-  if (output.end > output.start)
-    lend(PAGE_DOWN(output.start), MIN(PAGE_UP(output.end) - PAGE_DOWN(output.start), MEGABYTE));
 }
 
 // Skips pages that are lent already: their message is on its way.

@@ -2,5 +2,4 @@
 #include "../tracee.h"
 
 void repeat_memory_call(const Thread *thread, const Message *message);
-void send_written_memory(const Registers *call);
 void lend(uint64_t start, uint64_t size);

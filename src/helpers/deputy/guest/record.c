@@ -39,7 +39,7 @@ uint64_t digest_of(const Header *header, const void *data) {
   const uint8_t key[crypto_shorthash_KEYBYTES] = {0};
   uint64_t digest, parts[] = {0, header->type, header->thread, header->address, header->value};
   Context context;
-  if (header->type == MSG_TRIP) {
+  if (header->type == MSG_TRIP || header->type == MSG_VECTORS) {
     context = comparable_context(data);
     data = &context;
   }
@@ -52,7 +52,7 @@ static bool record_or_withhold(Header *header, const void *data) {
   if (log_bytes > setup.max_log_bytes || !are_answers_complete()) note_unrepeatable();
   if (!is_repeatable) {
     buffer_add(&withheld, *header, data);
-    is_home_waiting |= header->type == MSG_TRIP || header->type == MSG_LEND;
+    is_home_waiting |= header->type == MSG_TRIP || header->type == MSG_LEND || header->type == MSG_VECTORS;
     return false;
   }
   log_bytes += 2 * sizeof *header + send_answers();

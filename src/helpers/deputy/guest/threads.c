@@ -15,7 +15,9 @@
 #include "../link.h"
 #include "../linux.h"
 #include "../registers.h"
+#include "../twins.h"
 #include "anonymous.h"
+#include "carry.h"
 #include "exit.h"
 #include "files.h"
 #include "filter.h"
@@ -88,9 +90,11 @@ static void start_trip(Thread *thread, TripKind kind) {
   if (reads_cpu_clock(registers)) measure_usage(thread);
   save_vectors(thread);
   report_files();
-  send_written_memory(kind == TRIP_CALL ? registers : &(Registers){.orig_rax = -1});
+  send_changes((Range){0});
+  carry_buffers(thread, kind);
   if (kind == TRIP_EXIT) lend_tid_address(thread);
-  send_context(MSG_TRIP, thread, kind);
+  bool is_call = kind == TRIP_VDSO || (kind == TRIP_CALL && registers->orig_rax != SYS_rt_sigreturn);
+  send_trip_context(MSG_TRIP, thread, kind, !is_call);
   runner = NULL;
 }
 

@@ -14,6 +14,7 @@
 #include "pages.h"
 #include "park.h"
 #include "recall.h"
+#include "scratch.h"
 #include "signals.h"
 #include "spare-memory.h"
 #include "trip.h"
@@ -90,9 +91,15 @@ static void handle_message(const Message *message) {
   switch (message->header.type) {
   case MSG_TRIP:
     if (thread_of(message)->state > PARKED) fail("a thread began a trip twice");
-    receive_context(thread_of(message), message);
+    thread_of(message)->has_vectors = receive_context(thread_of(message), message);
     note_usage(thread_of(message));
     begin_trip(thread_of(message), message->header.value);
+    break;
+  case MSG_BYTES:
+    fill_scratch(message);
+    break;
+  case MSG_VECTORS:
+    receive_vectors(thread_of(message), message);
     break;
   case MSG_PROGRESS:
     receive_progress(message);

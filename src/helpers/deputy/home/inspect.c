@@ -57,10 +57,9 @@ bool can_change_mapped_file(int descriptor) {
 }
 
 // These files would show the original, which has no memory during a stay.
-static bool shows_own_memory(int descriptor) {
+static bool shows_own_memory(const char *path) {
   const char *const names[] = {"stat",         "statm",     "status",  "maps", "smaps",
                                "smaps_rollup", "numa_maps", "pagemap", "mem"};
-  const char *path = descriptor_name(descriptor);
   if (!starts_with(path, "/proc/") || find_thread(atoi(path + strlen("/proc/"))) == NULL) return false;
   for (size_t index = 0; index < COUNT(names); index++)
     if (strcmp(strrchr(path, '/') + 1, names[index]) == 0) return true;
@@ -70,11 +69,16 @@ static bool shows_own_memory(int descriptor) {
 // Spares most programs a look at the descriptor of each read.
 static bool has_opened_own_memory;
 
-void notice_descriptor(int descriptor) { has_opened_own_memory |= shows_own_memory(descriptor); }
+// Returns why a process with this descriptor must run at home, or NULL.
+const char *notice_descriptor(int descriptor) {
+  const char *path = descriptor_name(descriptor);
+  has_opened_own_memory |= shows_own_memory(path);
+  return why_descriptor_stays(path);
+}
 
 bool reads_own_memory_figures(const Registers *call) {
   bool is_transfer = is_file_transfer(call) || call->orig_rax == SYS_readv || call->orig_rax == SYS_preadv;
-  return has_opened_own_memory && is_transfer && shows_own_memory(call_argument(call, IO_DESCRIPTOR));
+  return has_opened_own_memory && is_transfer && shows_own_memory(descriptor_name(call_argument(call, IO_DESCRIPTOR)));
 }
 
 static void check_descriptors(void) {
@@ -84,8 +88,7 @@ static void check_descriptors(void) {
   for (struct dirent *entry; reason == NULL && (entry = readdir(directory)) != NULL;) {
     char info[300];
     if (entry->d_name[0] == '.') continue;
-    notice_descriptor(atoi(entry->d_name));
-    reason = why_descriptor_stays(descriptor_name(atoi(entry->d_name)));
+    reason = notice_descriptor(atoi(entry->d_name));
     if (can_change_mapped_file(atoi(entry->d_name))) reason = "it can write to a file that it has mapped privately";
     snprintf(info, sizeof info, "fdinfo/%s", entry->d_name);
     // A device would write into pages that the trip of another thread has dropped.

@@ -4,7 +4,7 @@
 uint64_t stat_field(int number);
 uint32_t first_cpu(const Thread *thread);
 bool can_change_mapped_file(int descriptor);
-void notice_descriptor(int descriptor);
+const char *notice_descriptor(int descriptor);
 bool reads_own_memory_figures(const Registers *call);
 void check_movable(void);
 long spare_mappings(void);

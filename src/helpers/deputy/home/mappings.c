@@ -108,7 +108,7 @@ void make_memory_call(Thread *thread) {
   uint64_t start = arguments[MEMORY_START], size = arguments[MEMORY_SIZE], new_size = arguments[MEMORY_NEW_SIZE];
   // Both sides must agree on the contents.
   if (number == SYS_madvise && arguments[MEMORY_ADVICE] == MADV_FREE) arguments[MEMORY_ADVICE] = MADV_DONTNEED;
-  give_back(thread, (Range){0});
+  give_back(thread);
   renew_allowance();
   long result = number == SYS_mremap ? remap(thread, start, size, new_size, arguments[MEMORY_FLAGS])
                                      : inject_call(thread, number, arguments);

@@ -1,20 +1,22 @@
 // Provides the original with the memory that its trips need. It has dropped its pages, and userfaultfd fetches those
 // that a trip touches.
 #include "pages.h"
-#include "../calls.h"
 #include "../link.h"
+#include "../memory.h"
 #include "../twins.h"
 
 #include <linux/userfaultfd.h>
 
 // Lent pages that the original keeps between trips. Each is compared with its twin on every trip.
 #define MAX_KEPT_PAGES 16
+// They are given back after this many trips without a fetch, since most calls need none of them.
+#define MAX_KEPT_TRIPS 32
 #define MAX_READ_AHEAD_PAGES 256
 #define LOAD_BYTES (128 * 1024UL)
 
 int64_t fetch_ns;
 static int64_t fetching_since;
-static bool must_give_back;
+static int trips_since_fetch;
 static Range command_line;
 
 // Hands /dev/userfaultfd to the process over `sockets`, and returns its number there, or -1. Only that device gives
@@ -121,7 +123,7 @@ void handle_page_message(const Message *message) {
   case MSG_LEND:
     install(message->header.address, message->data, message->header.size);
     if (fetching_since != 0) fetch_ns += clock_ns(CLOCK_MONOTONIC) - fetching_since;
-    fetching_since = 0;
+    fetching_since = trips_since_fetch = 0;
     break;
   case MSG_CHANGES:
     apply_changes(message);
@@ -142,10 +144,10 @@ static bool next_droppable_run(uint64_t from, Range *run) {
 
 // Drops the lent pages. They are write-protected first, since the call of another thread might write between the
 // comparison and the drop.
-void give_back(const Thread *thread, Range written) {
+void give_back(const Thread *thread) {
   for (Range run = {0}; thread_count > 1 && next_droppable_run(run.end, &run);)
     protect_range(run.start, run.end - run.start);
-  send_changes(written);
+  send_changes((Range){0});
   for (Range run = {0}; next_droppable_run(run.end, &run);) {
     link_send((Header){.type = MSG_FORGET, .address = run.start, .value = run.end - run.start}, NULL);
     forget_twins(run.start, run.end - run.start);
@@ -154,16 +156,11 @@ void give_back(const Thread *thread, Range written) {
 }
 
 // The copy keeps filling lent pages from a file, and every trip would carry them.
-void give_back_soon(void) { must_give_back = true; }
+void give_back_soon(void) { trips_since_fetch = MAX_KEPT_TRIPS; }
 
-// Sends what a trip has written. `call`: its finished system call.
-void return_changes(const Thread *thread, const Registers *call) {
-  // Bulk transfers keep their buffers, because one of the next calls probably uses the same ones.
-  static size_t bulk_pages;
-  Range input = input_buffer(call), output = output_buffer(call);
-  size_t pages = MIN(input.end - input.start + output.end - output.start, MEGABYTE) / PAGE;
-  bulk_pages = MAX(pages, bulk_pages * 7 / 8);
-  if (must_give_back || twin_count > MAX_KEPT_PAGES + 4 * bulk_pages) give_back(thread, input);
-  else send_changes(input);
-  must_give_back = false;
+// Sends what a trip has written.
+void return_changes(const Thread *thread) {
+  if (trips_since_fetch++ < MAX_KEPT_TRIPS && twin_count <= MAX_KEPT_PAGES) return send_changes((Range){0});
+  give_back(thread);
+  trips_since_fetch = 0;
 }

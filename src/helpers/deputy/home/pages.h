@@ -8,6 +8,6 @@ void keep_lent(Range range);
 void drop_pages(const Thread *thread, uint64_t start, uint64_t size);
 void serve_faults(void);
 void handle_page_message(const Message *message);
-void give_back(const Thread *thread, Range written);
+void give_back(const Thread *thread);
 void give_back_soon(void);
-void return_changes(const Thread *thread, const Registers *call);
+void return_changes(const Thread *thread);

@@ -28,6 +28,15 @@ bool has_handler(int signal) {
   return (caught & SIGNAL_BIT(signal)) != 0;
 }
 
+static bool is_any_handler_changing(void) {
+  EACH_THREAD(thread) {
+    if (thread->state > PARKED && thread->context.registers.orig_rax == SYS_rt_sigaction) return true;
+  }
+  return false;
+}
+
+bool may_run_handler(int signal) { return is_any_handler_changing() || has_handler(signal); }
+
 uint64_t get_signal_mask(const Thread *thread) {
   uint64_t mask;
   trace(thread, PTRACE_GETSIGMASK, sizeof mask, (uint64_t)&mask);
@@ -115,9 +124,7 @@ void requeue_signal(Thread *thread, int signal) {
 
 // Delivers a pending signal that only ends the process. That need not wait for a checkpoint, a lost node or a replay.
 void end_if_signalled_fatally(Thread *thread) {
-  EACH_THREAD(other) {
-    if (other->state > PARKED && other->context.registers.orig_rax == SYS_rt_sigaction) return;
-  }
+  if (is_any_handler_changing()) return;
   uint64_t fatal = pending_signals(thread) & ~(caught | ignored | STOPPING | DUMPING);
   if (fatal == 0) return;
   block_signals(thread, ~fatal);

@@ -3,6 +3,7 @@
 
 void read_dispositions(void);
 bool has_handler(int signal);
+bool may_run_handler(int signal);
 uint64_t get_signal_mask(const Thread *thread);
 void set_signal_mask(const Thread *thread, uint64_t mask);
 void block_signals(Thread *thread, uint64_t signals);

@@ -2,4 +2,15 @@
 #pragma once
 
 // trip.c has the table of these states. Those after PARKED belong to a trip.
-typedef enum { RUNNING, IDLE, PARKED, ENTERING, CALLING, REPLACING, STEPPING, PROBING, DELIVERING } HomeState;
+typedef enum {
+  RUNNING,
+  IDLE,
+  PARKED,
+  ENTERING,
+  CALLING,
+  REPLACING,
+  STEPPING,
+  PROBING,
+  SIGNALLED,
+  DELIVERING
+} HomeState;

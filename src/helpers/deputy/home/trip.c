@@ -10,15 +10,18 @@
 // REPLACING   is in the call for a vDSO function         the call ends       the same
 // STEPPING    executes one instruction                   the step ends       the same
 // PROBING     makes a harmless call, to get a signal     the call ends       IDLE
+// SIGNALLED   is stopped before a signal handler         its vectors arrive  DELIVERING
 // DELIVERING  gets the frame of a signal handler         the frame is built  IDLE, or PROBING for another signal
 //
-// On a trip, a signal leads from any state to DELIVERING. A trip that is declined, or only changes the memory map,
-// leaves the thread IDLE. Between stays it is RUNNING, and belongs to freeze.c.
+// On a trip, a signal leads from any state to DELIVERING, or to SIGNALLED if it has left the vector registers behind. A
+// trip that is declined, or only changes the memory map, leaves the thread IDLE. Between stays it is RUNNING, and
+// belongs to freeze.c.
 #include "trip.h"
 #include "../calls.h"
 #include "../link.h"
 #include "../linux.h"
 #include "../registers.h"
+#include "../twins.h"
 #include "clocks.h"
 #include "cpu-time.h"
 #include "delegate.h"
@@ -29,6 +32,7 @@
 #include "pages.h"
 #include "park.h"
 #include "recall.h"
+#include "scratch.h"
 #include "signals.h"
 
 // A step executes one round of a `rep` instruction. A longer one is worth the way home.
@@ -50,14 +54,14 @@ static void send_resume(Thread *thread) {
   thread->since = clock_ns(CLOCK_MONOTONIC);
   notice_neighbours();
   send_clocks();
-  send_context(MSG_RESUME, thread, 0);
+  send_trip_context(MSG_RESUME, thread, 0, thread->has_vectors);
 }
 
 static void end_trip(Thread *thread) {
   if (saw_group_stop) recall("it was stopped");
-  if (!save_vectors(thread)) recall("it used registers that the other CPU lacks");
+  if (thread->has_vectors && !save_vectors(thread)) recall("it used registers that the other CPU lacks");
   thread->state = IDLE;
-  return_changes(thread, &thread->context.registers);
+  return_changes(thread);
   send_resume(thread);
 }
 
@@ -80,9 +84,25 @@ static void deliver(Thread *thread, int signal) {
     recall("it is about to dump core");
     return end_trip(thread);
   }
+  if (!thread->has_vectors && may_run_handler(signal)) {
+    thread->state = SIGNALLED;
+    thread->waiting_signal = signal;
+    return link_send((Header){.type = MSG_VECTORS, .thread = thread - threads}, NULL);
+  }
   set_registers(thread, thread->context.registers);
   trace(thread, PTRACE_INTERRUPT, 0, 0);
   resume_as(thread, DELIVERING, signal);
+}
+
+// The other registers of the message are those from the start of the trip.
+void receive_vectors(Thread *thread, const Message *message) {
+  Context now = thread->context;
+  if (thread->state != SIGNALLED || !receive_context(thread, message)) fail("vector registers arrive out of turn");
+  thread->context.registers = now.registers;
+  thread->context.blocked_ns = now.blocked_ns;
+  thread->has_vectors = true;
+  restore_vectors(thread);
+  deliver(thread, thread->waiting_signal);
 }
 
 static const char *why_trip_needs_home(const Registers *call) {
@@ -93,6 +113,10 @@ static const char *why_trip_needs_home(const Registers *call) {
 
 // Returns true if the original should not make the call now. The copy then repeats it, or takes it home.
 static bool declines_call(const Thread *thread, const Registers *call) {
+  // A new handler must not catch a signal that is being delivered without the vector registers.
+  EACH_THREAD(other) {
+    if (call->orig_rax == SYS_rt_sigaction && other->state == DELIVERING && !other->has_vectors) return true;
+  }
   const char *reason = why_trip_needs_home(call);
   if (reason != NULL) recall(reason);
   if (is_recalling || delegate_for(call)) return true;
@@ -120,7 +144,7 @@ void begin_trip(Thread *thread, TripKind kind) {
     return;
   }
   if (kind == TRIP_CALL ? declines_call(thread, &context->registers) : is_recalling && kind != TRIP_VDSO) {
-    return_changes(thread, &(Registers){.orig_rax = -1});
+    return_changes(thread);
     return send_resume(thread);
   }
   if (kind == TRIP_CALL && is_memory_call(&context->registers)) {
@@ -128,10 +152,10 @@ void begin_trip(Thread *thread, TripKind kind) {
     if (pending_signals(thread) == 0) return send_resume(thread);
     kind = TRIP_SIGNAL;
   }
-  restore_vectors(thread);
+  if (thread->has_vectors) restore_vectors(thread);
   if (kind == TRIP_SIGNAL) return probe(thread);
   if (kind == TRIP_VDSO) return replace_vdso_function(thread);
-  set_registers(thread, rewound(context->registers));
+  set_registers(thread, rewound(with_scratch_buffers(context)));
   if (kind == TRIP_CALL) {
     block_signals(thread, signals_for_main(thread));
     return resume_as(thread, ENTERING, 0);
@@ -144,7 +168,8 @@ void begin_trip(Thread *thread, TripKind kind) {
 
 static void follow_open(int descriptor, int flags) {
   if (descriptor < 0) return;
-  notice_descriptor(descriptor);
+  const char *reason = notice_descriptor(descriptor);
+  if (reason != NULL) recall(reason);
   if ((flags & O_ACCMODE) != O_RDONLY && can_change_mapped_file(descriptor))
     recall("it opened a file for writing that it has mapped privately");
 }
@@ -160,11 +185,14 @@ static void follow_new_handler(void) {
 
 static void end_call(Thread *thread) {
   Context *context = &thread->context;
-  context->registers = repeatable(get_registers(thread));
+  Registers finished = repeatable(get_registers(thread)), *call = &context->registers;
   context->blocked_ns = clock_ns(CLOCK_MONOTONIC) - thread->since;
-  Registers *call = &context->registers;
   unblock_signals(thread);
-  if (!add_away_time(thread, call)) call->rax = -ERESTARTNOINTR;
+  if (!add_away_time(thread, &finished)) finished.rax = -ERESTARTNOINTR;
+  Range input = input_buffer(&finished);
+  if (has_twin(PAGE_DOWN(input.start))) send_changes(input);
+  return_scratch_buffers(context, &finished);
+  *call = finished;
   update_delegations(call);
   if (call->orig_rax == SYS_open || call->orig_rax == SYS_openat) follow_open(call->rax, open_flags(call));
   if (call->orig_rax == SYS_rt_sigaction) follow_new_handler();

@@ -25,10 +25,10 @@ uint64_t shelf_bytes(void) { return shelf.end - shelf.start + GADGET_END - GADGE
 // Reserves the shelf, as a region that only the original accesses. It is writable, so that it counts towards the
 // process's limits as the stand-ins will.
 void reserve_shelf(void) {
-  // The kernel must not give the program the addresses that the copy keeps for itself.
+  // The kernel must not give the program the addresses that the copy keeps for itself. They serve as scratch memory.
   uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
-  is_gadget_reserved =
-      INJECT(threads, mmap, GADGET_PAGE, GADGET_END - GADGET_PAGE, PROT_NONE, flags | MAP_FIXED_NOREPLACE, -1) > 0;
+  is_gadget_reserved = INJECT(threads, mmap, GADGET_PAGE, GADGET_END - GADGET_PAGE, PROT_READ | PROT_WRITE,
+                              flags | MAP_FIXED_NOREPLACE, -1) > 0;
   uint64_t size = PAGE;
   EACH_REGION(region) size += region->kind == REGION_DATA ? region->end - region->start : 0;
   if (!is_gadget_reserved) fail(NEAR_MEMORY_LIMIT);

@@ -1,0 +1,4 @@
+#pragma once
+#include "../tracee.h"
+
+void carry_buffers(Thread *thread, TripKind kind);
