@@ -18,8 +18,9 @@ static bool is_plain_futex(const Registers *call) {
 // The gadget's addresses count as a region of the home.
 bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind) {
   if (start < GADGET_END && GADGET_PAGE < start + MAX(size, 1)) return true;
-  for (const Region *region = regions; region < regions + region_count; region++)
-    if (region->kind >= least_kind && region->start < start + MAX(size, 1) && start < region->end) return true;
+  EACH_REGION_IN(region, start, start + MAX(size, 1)) {
+    if (region->kind >= least_kind) return true;
+  }
   return false;
 }
 
@@ -68,7 +69,8 @@ static bool names_other_memory(const Registers *call) {
   return overlaps(call_argument(call, MEMORY_START), call_argument(call, MEMORY_SIZE), REGION_DATA);
 }
 
-static bool changes_only_anonymous_memory(const Registers *call) {
+// Takes a call for which `is_memory_call` holds.
+bool changes_only_anonymous_memory(const Registers *call) {
   const uint64_t harmless = MAP_FIXED | MAP_FIXED_NOREPLACE | MAP_NORESERVE | MAP_STACK | MAP_POPULATE | MAP_32BIT;
   uint64_t flags = call_argument(call, MEMORY_FLAGS);
   switch (call->orig_rax) {
@@ -99,11 +101,10 @@ static bool is_harmless_ioctl(unsigned request) { return _IOC_TYPE(request) == '
 // Takes open(path, flags) or openat(directory, path, flags).
 int open_flags(const Registers *call) { return call_argument(call, call->orig_rax == SYS_open ? 1 : 2); }
 
-// Returns why the program must come home for this call, or NULL.
+// Returns why the program must come home for this call, or NULL. home/file-mappings.c judges the memory calls.
 const char *why_call_needs_home(const Registers *call) {
-  const char *const memory = "it changed a mapping that is not plain memory";
+  const char *const memory = UNUSUAL_MAPPING;
   const char *const unusual = "it made a system call that only works at home";
-  if (is_memory_call(call)) return changes_only_anonymous_memory(call) ? NULL : memory;
   switch (call->orig_rax) {
   case SYS_clone:
   case SYS_clone3:
@@ -121,6 +122,8 @@ const char *why_call_needs_home(const Registers *call) {
     if (advice > MADV_WILLNEED && names_other_memory(call)) return memory;
     return is_harmless_advice(advice) ? NULL : memory;
   }
+  case SYS_mbind: // OpenBLAS calls it for each buffer; the policy takes effect after the return
+    return names_other_memory(call) ? memory : NULL;
   case SYS_futex:
     return is_plain_futex(call) ? NULL : unusual;
   case SYS_ioctl: // ioctl(descriptor, request)
@@ -156,7 +159,6 @@ const char *why_call_needs_home(const Registers *call) {
   case SYS_munlockall:
   case SYS_mincore:
   case SYS_remap_file_pages:
-  case SYS_mbind:
   case SYS_move_pages:
   case SYS_pkey_alloc:
   case SYS_pkey_mprotect:

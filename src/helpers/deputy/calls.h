@@ -1,11 +1,14 @@
 #pragma once
 #include "memory.h"
 
+#define UNUSUAL_MAPPING "it changed a mapping in a way that only works at home"
+
 bool overlaps(uint64_t start, uint64_t size, RegionKind least_kind);
 bool is_local_futex(const Registers *call);
 bool reads_cpu_clock(const Registers *call);
 Thread *owner_of_clock(Thread *caller, const Registers *call);
 bool is_memory_call(const Registers *call);
+bool changes_only_anonymous_memory(const Registers *call);
 int open_flags(const Registers *call);
 const char *why_call_needs_home(const Registers *call);
 Range input_buffer(const Registers *call);

@@ -32,7 +32,7 @@ static crypto_secretstream_xchacha20poly1305_state sending, receiving;
 bool is_logged(MessageType type) {
   return type == MSG_TRIP || type == MSG_RESUME || type == MSG_EXITED || type == MSG_FETCH || type == MSG_LEND ||
          type == MSG_FORGET || type == MSG_CHANGES || type == MSG_MAP || type == MSG_ALLOW || type == MSG_USED ||
-         type == MSG_BYTES || type == MSG_VECTORS;
+         type == MSG_BYTES || type == MSG_VECTORS || type == MSG_REGION;
 }
 
 // Frames that have arrived whole can still be read.

@@ -5,32 +5,8 @@
 
 #include <linux/futex.h>
 
-Region *regions;
-size_t region_count;
 int userfault = -1;
 static int memory = -1, pagemap = -1;
-
-// Returns the first region that ends above the address, or the end of the array.
-const Region *first_region_above(uint64_t address) {
-  size_t low = 0, high = region_count;
-  while (low < high) {
-    size_t middle = (low + high) / 2;
-    if (regions[middle].end <= address) low = middle + 1;
-    else high = middle;
-  }
-  return regions + low;
-}
-
-const Region *region_at(uint64_t address) {
-  const Region *region = first_region_above(address);
-  return region < regions + region_count && region->start <= address ? region : NULL;
-}
-
-// Converts the letters of proc_pid_maps(5).
-uint32_t protection_of(const char *permissions) {
-  return (permissions[0] == 'r' ? PROT_READ : 0) | (permissions[1] == 'w' ? PROT_WRITE : 0) |
-         (permissions[2] == 'x' ? PROT_EXEC : 0);
-}
 
 void open_memory(void) {
   if (memory < 0) memory = open_proc(process_id, "mem", O_RDWR);
@@ -140,6 +116,14 @@ void send_memory_call(const Thread *thread, uint64_t number, const uint64_t argu
   MemoryCall call = {.number = number};
   memcpy(call.arguments, arguments, sizeof call.arguments);
   link_send_lazily((Header){.type = MSG_MAP, .thread = thread - threads, .size = sizeof call}, &call);
+}
+
+// Enters a region in the tables of both sides. The thread must be on a trip.
+void send_region(const Thread *thread, Region region) {
+  put_region(region);
+  Header header = {.type = MSG_REGION, .thread = thread - threads, .address = region.start, .value = size_of(&region)};
+  header.size = sizeof region;
+  link_send(header, &region);
 }
 
 // The thread must be stopped. See set_robust_list(2).

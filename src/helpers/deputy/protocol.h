@@ -4,6 +4,7 @@
 
 // Loaded pages come with this much of the next one, to complete an instruction for guest/guards.c.
 #define LOOKAHEAD_BYTES 3
+#define LOAD_BYTES (128 * 1024UL)
 // Interval of progress reports and clock samples.
 #define TICK (250 * MILLISECOND)
 // Even a home that is short of memory takes a checkpoint of this size.
@@ -12,24 +13,26 @@
 
 typedef enum {
   // From home to guest.
-  MSG_SETUP,    // Setup
-  MSG_REGIONS,  // Region[]
-  MSG_EXPECTED, // for a replay, the `inputs` and `digest` of a logged message of the first run
-  MSG_START,    // the copy is complete
-  MSG_CLOCKS,   // Clocks; `value`: the bytes that the home can spare for a checkpoint
-  MSG_RESUME,   // Context at the end of a trip
-  MSG_ALLOW,    // `value`: the changes of the memory map that the copy may make without a trip
-  MSG_LOADED,   // contents of a file mapping at `address`; `value`: its protection
-  MSG_FETCH,    // asks for `value` bytes at `address`
-  MSG_FORGET,   // home no longer has `value` bytes at `address`
-  MSG_SIGNAL,   // a signal is pending, so the thread must make a trip
-  MSG_RECALL,   // asks for all threads and memory
-  MSG_EXITED,   // the trip has ended the thread
+  MSG_SETUP,     // Setup
+  MSG_INHERITED, // a key for digests; `value` bytes at `address` may be on the other node already
+  MSG_EXPECTED,  // for a replay, the `inputs` and `digest` of a logged message of the first run
+  MSG_START,     // the copy is complete
+  MSG_CLOCKS,    // Clocks; `value`: the bytes that the home can spare for a checkpoint
+  MSG_RESUME,    // Context at the end of a trip
+  MSG_ALLOW,     // `value`: the changes of the memory map that the copy may make without a trip
+  MSG_LOADED,    // contents of a file mapping at `address`
+  MSG_REGION,    // a Region, or nothing, replaces `value` bytes at `address`
+  MSG_FETCH,     // asks for `value` bytes at `address`
+  MSG_FORGET,    // home no longer has `value` bytes at `address`
+  MSG_SIGNAL,    // a signal is pending, so the thread must make a trip
+  MSG_RECALL,    // asks for all threads and memory
+  MSG_EXITED,    // the trip has ended the thread
   // From guest to home.
   MSG_READY,       // Ready
   MSG_FAILED,      // error message
-  MSG_TRIP,        // Context; `value`: TripKind. Most calls leave the vector registers out, and so does the reply
-  MSG_LOAD,        // asks for the part of a file mapping around `address`
+  MSG_TRIP,        // Context, for most calls without vectors; `value`: TripKind; `address`: that of a fault
+  MSG_LOAD,        // asks for `value` bytes of a file mapping at `address`
+  MSG_DIGEST,      // of the next block of inherited memory, or nothing if this node has no more
   MSG_LEND,        // pages at `address` that both sides have from now on
   MSG_UNPROTECTED, // the home may forget its checkpoint and log
   MSG_UNCHANGED,   // the new checkpoint keeps `value` bytes at `address` from the previous one
@@ -38,6 +41,7 @@ typedef enum {
   MSG_RETURN,      // final Context of a thread
   MSG_RETURNED,    // all memory has been sent
   // In both directions.
+  MSG_REGIONS,    // Region[]
   MSG_LAYOUT,     // Region[]: the memory that the copy owns
   MSG_THREAD,     // Context; `value`: the thread id, or 0 if it has exited; `address`: 1 if it is on a trip
   MSG_TWINS,      // in a checkpoint, `value` bytes at `address` are lent
@@ -52,6 +56,7 @@ typedef enum {
   MSG_DELEGATE, // Delegation
   MSG_REVOKE,
   MSG_POSITION, // `value`: the position after a trip
+  MSG_SOURCE,   // Delegation, in place of MSG_LOADED: the file that `value` bytes at `address` map
   // In reply.
   MSG_USED, // FileUse; `value`: the position
 } MessageType;

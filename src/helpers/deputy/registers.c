@@ -147,6 +147,7 @@ void send_context(MessageType type, const Thread *thread, uint64_t value) {
 
 void send_trip_context(MessageType type, const Thread *thread, uint64_t value, bool has_vectors) {
   Header header = context_header(type, thread, value);
+  header.address = thread->fault_address;
   if (!has_vectors) header.size = offsetof(Context, vectors_size);
   link_send(header, &thread->context);
 }

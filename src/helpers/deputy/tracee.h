@@ -48,7 +48,8 @@ typedef struct {
   bool is_signalled; // a trip for a pending signal has been requested
   int64_t since;     // start of the current state
   pid_t home_tid;
-  bool resumes_wait; // guest only: its kernel has the remaining time of an interrupted futex call
+  bool resumes_wait;      // guest only: its kernel has the remaining time of an interrupted futex call
+  uint64_t fault_address; // of the instruction for which it loads or makes a trip, else 0
   // Home only.
   bool has_vectors;   // its trip has brought the vector registers
   int waiting_signal; // is delivered when they arrive

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
@@ -51,6 +51,7 @@ export class Mover {
   private awayMs = 0;
   private readonly program: string;
   private readonly directory: string;
+  private readonly guestDirectory: string;
   private readonly pid: number;
   private readonly start: number;
   private readonly network: Network;
@@ -61,7 +62,7 @@ export class Mover {
     this.directory = mkdtempSync(join(top, 'move-'));
     this.pid = pid;
     this.start = statOf(pid)?.start ?? 0;
-    mkdirSync(join(this.directory, 'guest'));
+    this.guestDirectory = mkdtempSync(join(top, 'guest-'));
   }
 
   /** Resolves once the process is away, or has stayed. `key`: what the home believes the key to be. */
@@ -77,7 +78,7 @@ export class Mover {
     const options = ['keep-cpuid', ...(this.takesFiles ? ['take-files'] : [])];
     this.guest = this.spawn(
       [...guest.enter, ...otherClock, this.program, 'guest', guest.address, home.address, ...options],
-      join(this.directory, 'guest'),
+      this.guestDirectory,
     );
     this.guest.stdin?.end(realKey);
     const [port] = await once(this.guest.stdout ?? this.guest, 'data');
@@ -147,7 +148,7 @@ export class Mover {
   }
 
   guestStatus(): GuestStatus | undefined {
-    return readState(join(this.directory, 'guest'), 'status', readGuestStatus);
+    return readState(this.guestDirectory, 'status', readGuestStatus);
   }
 
   private status(): DeputyStatus | undefined {

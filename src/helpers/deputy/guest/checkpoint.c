@@ -73,6 +73,7 @@ static void send_threads(void) {
 void send_checkpoint(void) {
   report_files();
   send_changes((Range){0}); // makes the twins equal to their pages
+  link_send_bulk((Header){.type = MSG_REGIONS, .size = region_count * sizeof *regions}, regions);
   link_send_bulk((Header){.type = MSG_LAYOUT, .size = owned_count * sizeof *owned}, owned);
   send_memory(NULL);
   send_threads();

@@ -75,18 +75,23 @@ static int open_same_file(const Delegation *delegation) {
   return opened;
 }
 
-static void take(int number, const Message *message) {
-  forget(number);
-  File *file = files[number] = resize(NULL, sizeof(File));
-  Delegation *delegation = &file->delegation;
-  *file = (File){.descriptor = -1};
+// Returns the descriptor of the file that a message names, or -1.
+int open_delegated(const Message *message, Delegation *delegation) {
   payload(message, delegation, sizeof *delegation);
   if (delegation->user.group_count > MAX_GROUPS || delegation->access >= O_ACCMODE ||
       delegation->path[sizeof delegation->path - 1] != '\0')
     fail("a delegation is invalid");
   become_user(&delegation->user);
-  file->descriptor = open_same_file(delegation);
+  int descriptor = open_same_file(delegation);
   become_root();
+  return descriptor;
+}
+
+static void take(int number, const Message *message) {
+  forget(number);
+  File *file = files[number] = resize(NULL, sizeof(File));
+  *file = (File){0};
+  file->descriptor = open_delegated(message, &file->delegation);
   if (file->descriptor < 0) forget(number);
 }
 

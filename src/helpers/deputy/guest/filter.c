@@ -18,6 +18,10 @@
 #define INJECTED (GADGET_PAGE + SYSCALL_INSTRUCTION_BYTES)
 // A range takes 12 instructions. Beyond this many, all higher addresses count as absent.
 #define MAX_ABSENT_RANGES 320
+// Each range that appears during a stay adds filters. The last of these covers all addresses.
+#define MAX_LATER_RANGES 64
+// The tracer writes such a filter behind clock.S.
+#define LATER_FILTER (GADGET_PAGE + PAGE / 2)
 
 static struct sock_filter program[BPF_MAXINSNS];
 static unsigned short length;
@@ -67,10 +71,14 @@ static void install(uint32_t default_action) {
   length = 0;
 }
 
-// Stops a futex call if this argument points to `size` bytes that the copy may lack.
-static void filter_futex_pointer(size_t argument, size_t size) {
+static void allow_all_but_own_futexes(void) {
   decide_unless(LOW(nr), SYS_futex, SECCOMP_RET_ALLOW);
   decide_at(INJECTED, SYS_futex, SECCOMP_RET_ALLOW);
+}
+
+// Stops a futex call if this argument points to `size` bytes that the copy may lack.
+static void filter_futex_pointer(size_t argument, size_t size) {
+  allow_all_but_own_futexes();
   size_t ranges = 0;
   for (const Region *region = regions, *end = regions + region_count; region < end; region++) {
     if (is_owned(region)) continue;
@@ -83,8 +91,8 @@ static void filter_futex_pointer(size_t argument, size_t size) {
 }
 
 static void filter_calls(void) {
-  const int injected[] = {SYS_mmap,  SYS_munmap, SYS_mprotect, SYS_mremap, SYS_madvise,        SYS_mlock2,
-                          SYS_clone, SYS_rseq,   SYS_close,    SYS_futex,  SYS_restart_syscall};
+  const int injected[] = {SYS_mmap,  SYS_munmap, SYS_mprotect, SYS_mremap, SYS_madvise,         SYS_mlock2,
+                          SYS_clone, SYS_rseq,   SYS_close,    SYS_futex,  SYS_restart_syscall, SYS_seccomp};
   decide_unless(LOW(arch), AUDIT_ARCH_X86_64, SECCOMP_RET_TRAP);
   // The program could jump to the gadget page too, so the tracer must let each of these pass.
   for (size_t index = 0; index < COUNT(injected); index++) decide_at(INJECTED, injected[index], SECCOMP_RET_TRACE);
@@ -107,6 +115,32 @@ void install_filters(void) {
   filter_futex_pointer(LOW(args[FUTEX_WORD]), sizeof(uint32_t));
   filter_futex_pointer(LOW(args[FUTEX_TIMEOUT]), sizeof(struct timespec));
   filter_calls();
+}
+
+static void add_pointer_filter(const Thread *thread, size_t argument, size_t size, Range range) {
+  allow_all_but_own_futexes();
+  decide_below(argument, MAX(range.start + 1, size) - size, SECCOMP_RET_ALLOW);
+  decide_below(argument, range.end, SECCOMP_RET_TRAP);
+  decide(SECCOMP_RET_ALLOW);
+  struct sock_fprog filter = {length, (void *)(LATER_FILTER + sizeof filter)};
+  write_memory(LATER_FILTER, &filter, sizeof filter);
+  write_memory(LATER_FILTER + sizeof filter, program, length * sizeof *program);
+  MUST_INJECT(thread, seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_TSYNC | SECCOMP_FILTER_FLAG_TSYNC_ESRCH,
+              LATER_FILTER);
+  length = 0;
+}
+
+// Extends the filters to a new mapping that the copy may lack.
+void filter_futexes_in(const Thread *thread, Range range) {
+  static Range covered[MAX_LATER_RANGES];
+  static size_t count;
+  if (count == MAX_LATER_RANGES) return;
+  for (size_t index = 0; index < count; index++)
+    if (covered[index].start <= range.start && range.end <= covered[index].end) return;
+  covered[count++] = range;
+  if (count == MAX_LATER_RANGES) range = (Range){0, UINT64_MAX};
+  add_pointer_filter(thread, LOW(args[FUTEX_WORD]), sizeof(uint32_t), range);
+  add_pointer_filter(thread, LOW(args[FUTEX_TIMEOUT]), sizeof(struct timespec), range);
 }
 
 bool is_filtered_call(const siginfo_t *info) { return info->si_signo == SIGSYS && info->si_code == SI_SECCOMP; }

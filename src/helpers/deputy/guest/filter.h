@@ -1,5 +1,6 @@
 #pragma once
-#include "../system.h"
+#include "../tracee.h"
 
 void install_filters(void);
+void filter_futexes_in(const Thread *thread, Range range);
 bool is_filtered_call(const siginfo_t *info);

@@ -81,6 +81,11 @@ void guard_loaded_code(const Thread *thread, const Message *message) {
   }
 }
 
+void forget_guards(uint64_t start, uint64_t end) {
+  for (size_t index = guard_count; index-- > 0;)
+    if (guards[index].page >= start && guards[index].page < end) guards[index] = guards[--guard_count];
+}
+
 // Returns true if a guard may have caused the thread's fault at this address, so that it should try again.
 bool lift_guard(const Thread *thread, uint64_t address) {
   Guard *guard = guard_of(address);

@@ -13,9 +13,11 @@
 #include "files.h"
 #include "lend.h"
 #include "local.h"
+#include "mapped-files.h"
 #include "record.h"
 #include "replay.h"
 #include "schedule.h"
+#include "siblings.h"
 #include "state.h"
 #include "threads.h"
 #include "vdso.h"
@@ -31,6 +33,7 @@
 
 static bool may_take_files;
 static int port;
+static const char *home_address = "";
 
 static void report(void) {
   write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
@@ -69,6 +72,11 @@ static void handle_message(const Message *message) {
   case MSG_EXITED: // the copy's thread stays stopped
     thread_in(TRAVELLING, message)->tid = 0;
     return;
+  case MSG_REGION:
+    return receive_region(thread_in(TRAVELLING, message), message);
+  case MSG_SOURCE:
+    if (!may_take_files) fail("this node takes no files");
+    // fall through
   case MSG_LOADED:
     return finish_load(thread_in(LOADING, message), message);
   case MSG_MAP:
@@ -114,7 +122,7 @@ static int listen_on_free_port(const char *own_address) {
   fail("TCP ports %d to %d are all in use", FIRST_PORT, LAST_PORT);
 }
 
-static void accept_home(const char *own_address, const char *home_address, const char *key) {
+static void accept_home(const char *own_address, const char *key) {
   struct sockaddr_in address;
   socklen_t size = sizeof address;
   int listener = listen_on_free_port(own_address);
@@ -152,6 +160,7 @@ static void build_copy(void) {
       allow_stack(setup.stack_limit);
       break;
     case MSG_REGIONS:
+      if (process_id != 0) fail("the regions arrive twice");
       regions = receive_regions(&message, &region_count);
       create_copy();
       break;
@@ -163,6 +172,9 @@ static void build_copy(void) {
       send_ready();
       break;
     }
+    case MSG_INHERITED:
+      copy_from_sibling(home_address, &message);
+      break;
     case MSG_CLOCKS:
       handle_message(&message);
       break;
@@ -174,6 +186,7 @@ static void build_copy(void) {
       restore_from(&message);
     }
   }
+  finish_inherited();
   install_vdso();
   send_ready();
 }
@@ -230,7 +243,7 @@ static int run_stay(void) {
   if (setjmp(on_failure) == 0) {
     int64_t began = clock_ns(CLOCK_MONOTONIC);
     build_copy();
-    start_protection(clock_ns(CLOCK_MONOTONIC) - began);
+    start_protection(clock_ns(CLOCK_MONOTONIC) - began - sibling_ns);
     if (is_link_local) start_replay();
     serve();
     send_home();
@@ -258,12 +271,13 @@ static int print_failure(void) {
 }
 
 // The key arrives on standard input, and the port is printed on standard output.
-int run_guest(const char *address, const char *home_address, bool can_trap_cpuid, bool takes_files) {
+int run_guest(const char *address, const char *home, bool can_trap_cpuid, bool takes_files) {
+  home_address = home;
   traps_cpuid = can_trap_cpuid;
   may_take_files = takes_files;
   if (setjmp(on_failure) != 0) return print_failure();
   watch_signals();
-  accept_home(address, home_address, read_key());
+  accept_home(address, read_key());
   return run_stay();
 }
 

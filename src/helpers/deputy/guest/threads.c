@@ -24,7 +24,9 @@
 #include "guards.h"
 #include "lend.h"
 #include "local.h"
+#include "mapped-files.h"
 #include "record.h"
+#include "sources.h"
 #include "state.h"
 #include "vdso.h"
 
@@ -82,6 +84,7 @@ static void start_trip(Thread *thread, TripKind kind) {
   // If the process were killed, its kernel could not read the list of mutexes that others are waiting for.
   if (kind == TRIP_INSTRUCTION && may_hold_robust_mutex(thread)) return hold_until_home(thread, EVICT_MUTEX);
   if (kind == TRIP_SIGNAL) note_unrepeatable();
+  if (kind == TRIP_CALL) check_mapping_call(registers);
   check_repeatable(thread);
   thread->state = TRAVELLING;
   thread->since = clock_ns(CLOCK_MONOTONIC);
@@ -125,6 +128,7 @@ static void enter_futex(Thread *thread) {
 static void proceed(Thread *thread) {
   Registers *registers = &thread->context.registers;
   thread->state = HELD;
+  thread->fault_address = 0;
   if (is_recalled) return;
   if (thread->is_signalled) return start_trip(thread, TRIP_SIGNAL);
   if (is_in_call(registers) && is_local_futex(registers)) {
@@ -158,13 +162,6 @@ bool pause_threads(void) {
   return !is_pausing;
 }
 
-static bool is_unloaded_file(uint64_t address) {
-  const Region *region = region_at(address);
-  uint8_t byte;
-  return region != NULL && region->kind == REGION_FILE && (region->protection & PROT_READ) &&
-         !copy_from_process(address, &byte, 1);
-}
-
 // Holds the thread until the program has come home, where it executes the same instruction again.
 static void leave_call_to_home(Thread *thread) {
   Registers *registers = &thread->context.registers;
@@ -196,9 +193,10 @@ static void handle_signal(Thread *thread, int signal) {
   if (signal == SIGSEGV && lift_guard(thread, (uint64_t)info.si_addr)) return proceed(thread);
   if (signal == SIGSEGV && emulate_instruction(thread, registers))
     return (long)registers->orig_rax < 0 ? proceed(thread) : start_trip(thread, TRIP_VDSO);
-  if (signal != SIGSEGV || !is_unloaded_file((uint64_t)info.si_addr)) return start_trip(thread, TRIP_INSTRUCTION);
-  thread->state = LOADING;
-  link_send((Header){.type = MSG_LOAD, .thread = thread - threads, .address = (uint64_t)info.si_addr}, NULL);
+  if (signal == SIGSEGV) thread->fault_address = (uint64_t)info.si_addr;
+  if (!is_unloaded_file(thread->fault_address)) start_trip(thread, TRIP_INSTRUCTION);
+  else if (begin_load(thread)) thread->state = LOADING;
+  else proceed(thread);
 }
 
 // The context keeps the call as the program made it, and only gets the result.
@@ -243,11 +241,8 @@ static void handle_stop(Thread *thread, Stop stop) {
 }
 
 void finish_load(Thread *thread, const Message *message) {
-  const Header *header = &message->header;
-  if (header->size == 0 && !is_recalled) return start_trip(thread, TRIP_INSTRUCTION);
-  write_memory(header->address, message->data, PAGE_DOWN(header->size));
-  MUST_INJECT(thread, mprotect, header->address, PAGE_DOWN(header->size), header->value);
-  if (protection != PROTECTION_NONE) guard_loaded_code(thread, message);
+  if (message->header.type == MSG_SOURCE) add_source(message);
+  else if (!receive_load(thread, message) && !is_recalled) return start_trip(thread, TRIP_INSTRUCTION);
   proceed(thread);
 }
 

@@ -19,7 +19,7 @@ static const struct __attribute__((packed)) {
 } jump = {{0x48, 0xb8}, CLOCK_CODE, {0xff, 0xe0}};
 static const uint8_t halt = 0xf4;
 
-static const Region *vdso; // NULL while every access to it faults
+static Range vdso; // empty while every access to it faults
 
 static uint64_t address_in_copy(const uint8_t *label) { return CLOCK_CODE + (uintptr_t)label - (uintptr_t)clock_code; }
 
@@ -34,19 +34,19 @@ void install_vdso(void) {
   if (memcmp(magic, ELFMAG, SELFMAG) != 0) return;
   for (int entry = 0; entry < VDSO_COUNT; entry++)
     if (setup.vdso[entry] % FUNCTION_ALIGNMENT != 0) return;
-  vdso = region;
+  vdso = (Range){region->start, region->end};
   for (int entry = 0; entry < VDSO_COUNT; entry++)
     if (setup.vdso[entry] != 0) write_memory(setup.vdso[entry], &halt, sizeof halt);
   write_memory(CLOCK_CODE, clock_code, address_in_copy(clock_code_end) - CLOCK_CODE);
   write_memory(setup.vdso[VDSO_CLOCK_GETTIME], &jump, sizeof jump);
-  MUST_INJECT(threads, mprotect, vdso->start, vdso->end - vdso->start, PROT_READ | PROT_EXEC);
+  MUST_INJECT(threads, mprotect, vdso.start, vdso.end - vdso.start, PROT_READ | PROT_EXEC);
 }
 
 // Returns true within a function of the vDSO, which only the original can finish.
 bool is_inside_vdso(uint64_t address) {
   for (int entry = 0; entry < VDSO_COUNT; entry++)
     if (address == setup.vdso[entry]) return false;
-  return vdso != NULL && address >= vdso->start && address < vdso->end;
+  return address >= vdso.start && address < vdso.end;
 }
 
 // The original lacks clock.S, so a thread that has stopped there goes back to the start of its call. Returns true if
@@ -55,7 +55,7 @@ bool rewind_clock_code(Registers *registers) {
   uint64_t at = registers->rip, entry = setup.vdso[VDSO_CLOCK_GETTIME];
   bool is_in_jump = at > entry && at < entry + sizeof jump;
   bool is_in_code = at >= CLOCK_CODE && at < address_in_copy(clock_code_end);
-  if (vdso == NULL || !(is_in_jump || is_in_code)) return false;
+  if (vdso.end == 0 || !(is_in_jump || is_in_code)) return false;
   if (is_in_code && at >= address_in_copy(clock_arguments_saved)) {
     set_call_argument(registers, 0, (clockid_t)registers->r8);
     set_call_argument(registers, 1, registers->r9);

@@ -22,6 +22,17 @@ long only_id(const Thread *thread, const char *name) {
   return ids[0] == ids[1] && ids[0] == ids[2] && ids[0] == ids[3] ? ids[0] : -1;
 }
 
+bool read_credentials(Credentials *user) {
+  long uid = only_id(threads, "\nUid:"), gid = only_id(threads, "\nGid:");
+  const char *at = status_field(threads, "\nGroups:\t");
+  *user = (Credentials){.uid = uid, .gid = gid};
+  for (char *end; *at >= '0' && *at <= '9'; at = end + 1) {
+    if (user->group_count == MAX_GROUPS) return false;
+    user->groups[user->group_count++] = strtoul(at, &end, 10);
+  }
+  return uid >= 0 && gid >= 0;
+}
+
 void check_rights(long user) {
   const char *const reason = "it has more rights than its user, and the farm is sealed";
   EACH_THREAD(thread) {

@@ -18,6 +18,13 @@ static int64_t peak_kb;
 static const int timer_kinds[] = {ITIMER_VIRTUAL, ITIMER_PROF};
 static struct itimerval timers[COUNT(timer_kinds)];
 
+// Returns the CPU time of this tracer and the original. Once that has ended, its latest reading counts.
+int64_t home_cpu_ns(void) {
+  static struct timespec original;
+  if (!has_ended) clock_gettime(PROCESS_CPU_CLOCK(process_id), &original);
+  return clock_ns(CLOCK_PROCESS_CPUTIME_ID) + original.tv_sec * SECOND + original.tv_nsec;
+}
+
 // Takes the figures that a trip brings along. The program sees them, so they count even if no further report arrives.
 void note_usage(Thread *thread) {
   const Context *context = &thread->context;

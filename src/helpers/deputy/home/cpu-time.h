@@ -4,6 +4,7 @@
 extern int64_t away_ns, stay_ns; // CPU time of earlier stays, and of this one
 extern bool has_seen_away_time;
 
+int64_t home_cpu_ns(void);
 void note_usage(Thread *thread);
 bool add_away_time(Thread *thread, const Registers *call);
 void read_cpu_timers(uint64_t scratch);

@@ -51,6 +51,8 @@ static bool is_below(const char *path, const char *directory) {
   return starts_with(path, directory) && path[strlen(directory)] == '/';
 }
 
+bool is_in_common_image(const char *path) { return common.guest != 0 && is_below(path, common.image); }
+
 // Sets the path and the node. Returns false if the other node does not have the file, or would ask this one for it.
 static bool locate(const char *path, Delegation *delegation) {
   bool is_common = is_below(path, common.image);
@@ -62,17 +64,6 @@ static bool locate(const char *path, Delegation *delegation) {
     if (delegation->node == common.guest) path = rest;
   }
   return is_common && snprintf(delegation->path, sizeof delegation->path, "%s", path) < (int)sizeof delegation->path;
-}
-
-static bool read_credentials(Credentials *user) {
-  long uid = only_id(threads, "\nUid:"), gid = only_id(threads, "\nGid:");
-  const char *at = status_field(threads, "\nGroups:\t");
-  *user = (Credentials){.uid = uid, .gid = gid};
-  for (char *end; *at >= '0' && *at <= '9'; at = end + 1) {
-    if (user->group_count == MAX_GROUPS) return false;
-    user->groups[user->group_count++] = strtoul(at, &end, 10);
-  }
-  return uid >= 0 && gid >= 0;
 }
 
 static bool is_suitable(const Descriptor *descriptor, const Delegation *delegation) {

@@ -8,11 +8,13 @@
 #include "exit.h"
 #include "freeze.h"
 #include "image.h"
+#include "inherited.h"
 #include "inspect.h"
 #include "log.h"
 #include "mappings.h"
 #include "pages.h"
 #include "recall.h"
+#include "shelf.h"
 #include "spare-memory.h"
 #include "vacate.h"
 
@@ -47,12 +49,18 @@ void accept_failure(const Message *message) {
   link_abandon(reason);
 }
 
-static void expect_ready(void) {
+// Waits for the next message while a copy is being built.
+Message expect_message(MessageType type) {
   Message message = link_wait();
-  if (message.header.type != MSG_READY) {
+  if (message.header.type != type) {
     accept_failure(&message);
     fail("%s", link_error);
   }
+  return message;
+}
+
+static void expect_ready(void) {
+  Message message = expect_message(MSG_READY);
   payload(&message, &ready, sizeof ready);
   components &= ready.components;
 }
@@ -60,7 +68,6 @@ static void expect_ready(void) {
 static void send_empty_copy(void) {
   const Region *vdso = region_at(gadget);
   link_send((Header){.type = MSG_SETUP, .size = sizeof setup}, &setup);
-  link_send((Header){.type = MSG_REGIONS, .size = region_count * sizeof(Region)}, regions);
   send_layout();
   expect_ready();
   send_pages(vdso->start, vdso->end, NULL);
@@ -170,6 +177,7 @@ static void send_image_pages(const Message *pages) { link_send_bulk(pages->heade
 void replace_guest(const Request *request, int64_t stay_ns) {
   link_close();
   is_link_local = true;
+  take_turn_to_replay();
   start_local_guest(request->key);
   setup.protection = PROTECTION_NONE;
   setup.components = components;

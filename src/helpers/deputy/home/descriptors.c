@@ -30,3 +30,17 @@ bool describe_file(pid_t pid, int number, int flags, Attributes *attributes) {
   snprintf(path, sizeof path, "/proc/%d/fd/%d", pid, number);
   return read_attributes(AT_FDCWD, path, flags, attributes);
 }
+
+// The kernel may have merged or split the mappings of the table of regions, so this reads their present bounds.
+bool find_mapped_file(uint64_t address, MappedFile *file) {
+  for (char *rest, *line = strtok_r(read_proc(process_id, "maps"), "\n", &rest); line != NULL;
+       line = strtok_r(NULL, "\n", &rest)) {
+    uint64_t start = strtoull(line, &line, 16), end = strtoull(line + 1, &line, 16), offset;
+    if (end <= address) continue;
+    if (address < start || sscanf(line, "%*s %lx", &offset) != 1) return false;
+    snprintf(file->link, sizeof file->link, "/proc/%d/map_files/%lx-%lx", process_id, start, end);
+    file->offset = offset + address - start;
+    return true;
+  }
+  return false;
+}

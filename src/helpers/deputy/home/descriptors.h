@@ -11,3 +11,10 @@ typedef struct {
 const char *descriptor_name(int descriptor);
 bool describe_descriptor(pid_t pid, int number, Descriptor *descriptor);
 bool describe_file(pid_t pid, int number, int flags, Attributes *attributes);
+
+typedef struct {
+  char link[80];  // in /proc/PID/map_files
+  int64_t offset; // of the address in the file
+} MappedFile;
+
+bool find_mapped_file(uint64_t address, MappedFile *file);

@@ -9,12 +9,15 @@
 #include "depart.h"
 #include "exit.h"
 #include "freeze.h"
+#include "inherited.h"
+#include "loads.h"
 #include "log.h"
 #include "mappings.h"
 #include "pages.h"
 #include "park.h"
 #include "recall.h"
 #include "scratch.h"
+#include "shared-files.h"
 #include "signals.h"
 #include "spare-memory.h"
 #include "trip.h"
@@ -29,6 +32,8 @@
 static Request request;
 static long sealed_user;
 static Progress progress;
+static int64_t requested_cpu_ns,
+    departure_cpu_ns; // `home_cpu_ns` at the request, and its growth until the process left
 static bool has_left, has_returned, is_node_lost, is_protected;
 
 static const char *json(bool value) { return value ? "true" : "false"; }
@@ -37,11 +42,13 @@ static void report(const char *phase) {
   progress.cpu_ns = MAX(progress.cpu_ns, stay_ns);
   write_status("{\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"isNodeLost\":%s,"
                "\"isFollowed\":%s,\"canDetach\":true,\"isProtected\":%s,\"needsConsent\":%s,\"cpuMs\":%lld,"
-               "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu}\n",
+               "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu,"
+               "\"homeCpuMs\":%lld,\"departureCpuMs\":%lld}\n",
                request.attempt, phase, json(has_left), home_reason, json(is_node_lost), json(must_stay_attached()),
                json(is_protected), json(needs_consent), progress.cpu_ns / MILLISECOND,
                (progress.overhead_ns + fetch_ns) / MILLISECOND, progress.trips, checkpoint_count, progress.memory,
-               MIN(progress.delegated_bytes, MAX_JSON_INTEGER));
+               MIN(progress.delegated_bytes, MAX_JSON_INTEGER), (home_cpu_ns() - requested_cpu_ns) / MILLISECOND,
+               departure_cpu_ns / MILLISECOND);
 }
 
 static bool take_request(void) {
@@ -92,8 +99,12 @@ static void handle_message(const Message *message) {
   case MSG_TRIP:
     if (thread_of(message)->state > PARKED) fail("a thread began a trip twice");
     thread_of(message)->has_vectors = receive_context(thread_of(message), message);
+    thread_of(message)->fault_address = message->header.address;
     note_usage(thread_of(message));
     begin_trip(thread_of(message), message->header.value);
+    break;
+  case MSG_LOAD:
+    serve_load(message);
     break;
   case MSG_BYTES:
     fill_scratch(message);
@@ -182,6 +193,7 @@ static void serve(void) {
     if (now >= tick) {
       link_read(); // notices silence
       notice_neighbours();
+      check_shared_files();
       measure_spare_memory();
       send_clocks();
       tick = now + TICK;
@@ -217,6 +229,7 @@ static void stay_away(void) {
   note_program_clock(clock_ns(CLOCK_MONOTONIC));
   vacate_original();
   if (!is_protected) end_protection();
+  departure_cpu_ns = home_cpu_ns() - requested_cpu_ns;
   report("away");
   serve();
   EACH_THREAD(thread) unpark(thread);
@@ -230,7 +243,8 @@ static void stay(uint64_t start_ticks) {
   progress = (Progress){0};
   is_recalling = is_node_lost = is_protected = needs_consent = has_left = has_returned = false;
   home_reason[0] = '\0';
-  fetch_ns = checkpoint_count = 0;
+  fetch_ns = checkpoint_count = departure_cpu_ns = 0;
+  requested_cpu_ns = home_cpu_ns();
   if (setjmp(on_failure) == 0) {
     depart(&request, start_ticks, sealed_user);
     has_left = true;
@@ -243,6 +257,8 @@ static void stay(uint64_t start_ticks) {
   else cancel_departure();
   end_log();
   end_delegations();
+  release_unmapped_files();
+  end_turn_to_replay();
   forget_exited_threads();
   progress.cpu_ns = stay_ns;
   account_stay();

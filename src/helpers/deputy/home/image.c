@@ -1,7 +1,7 @@
 // Holds the pages of a protected process's checkpoint. The next checkpoint is built beside it, in ascending order, and
 // shares the unchanged pages. A page that neither has reads as zeros.
 #include "image.h"
-#include "../memory.h"
+#include "shelf.h"
 
 #include <malloc.h>
 
@@ -11,7 +11,7 @@
 
 typedef struct {
   uint64_t address;
-  uint8_t *bytes;
+  uint8_t *bytes; // NULL for an inherited page, which is on the shelf
   bool is_shared; // both images have it
 } Page;
 
@@ -25,6 +25,7 @@ static size_t kept_until; // index in `current`
 
 static void free_page(Page *page) {
   static size_t count;
+  if (page->bytes == NULL) return;
   free(page->bytes);
   if (++count % TRIM_PAGES == 0) malloc_trim(0);
 }
@@ -47,6 +48,10 @@ void image_add(const Message *message) {
   }
 }
 
+void image_add_inherited(uint64_t start, uint64_t end) {
+  for (uint64_t address = start; address < end; address += PAGE) append((Page){.address = address});
+}
+
 void image_keep(uint64_t start, uint64_t size) {
   for (; kept_until < current.count && current.pages[kept_until].address < start + size; kept_until++) {
     if (current.pages[kept_until].address < start) continue;
@@ -67,6 +72,12 @@ static void choose(Image chosen, Image other) {
 
 void image_commit(void) { choose(next, current); }
 
+// A checkpoint directly precedes the call that unmaps an inherited page, so no replay reads it.
+static void read_page(const Page *page, uint8_t *bytes) {
+  if (page->bytes != NULL) memcpy(bytes, page->bytes, PAGE);
+  else if (!read_inherited_page(page->address, bytes)) memset(bytes, 0, PAGE);
+}
+
 // Passes the pages of the complete checkpoint to `take`, if that is not NULL, and frees them as it goes.
 void image_drain(void (*take)(const Message *pages)) {
   static uint8_t chunk[PAGES_PER_MESSAGE * PAGE];
@@ -74,7 +85,7 @@ void image_drain(void (*take)(const Message *pages)) {
   for (size_t index = 0; index < current.count;) {
     Header header = {.type = MSG_PAGES, .address = current.pages[index].address};
     do {
-      if (take != NULL) memcpy(chunk + header.size, current.pages[index].bytes, PAGE);
+      if (take != NULL) read_page(&current.pages[index], chunk + header.size);
       free_page(&current.pages[index++]);
       header.size += PAGE;
     } while (index < current.count && header.size < sizeof chunk &&

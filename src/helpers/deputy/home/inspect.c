@@ -16,6 +16,8 @@
 
 #define USER_CODE_SEGMENT 0x33
 #define MAX_ENVIRONMENT_BYTES (4 * PAGE)
+// Less inherited memory is not worth keeping apart.
+#define MIN_INHERITED_BYTES (16 * MEGABYTE)
 #define STRICT_OVERCOMMIT 2
 
 // Returns a field of proc_pid_stat(5), from the fourth on.
@@ -29,9 +31,9 @@ uint64_t stat_field(int number) {
 // Returns a CPU of this node on which the thread may run.
 uint32_t first_cpu(const Thread *thread) { return proc_field(thread->tid, "status", "\nCpus_allowed_list:"); }
 
-static bool is_mapped_privately(uint64_t inode) {
+bool is_mapped_privately(uint64_t inode) {
   for (const Region *region = regions; region < regions + region_count; region++)
-    if ((region->kind == REGION_DATA || region->kind == REGION_FILE) && region->inode == inode) return true;
+    if (region->kind != REGION_HOME && !region->is_shared && inode != 0 && region->inode == inode) return true;
   return false;
 }
 
@@ -81,7 +83,7 @@ bool reads_own_memory_figures(const Registers *call) {
   return has_opened_own_memory && is_transfer && shows_own_memory(descriptor_name(call_argument(call, IO_DESCRIPTOR)));
 }
 
-static void check_descriptors(void) {
+const char *why_descriptors_stay(void) {
   DIR *directory = fdopendir(open_proc(process_id, "fd", O_RDONLY | O_DIRECTORY));
   if (directory == NULL) check(-1, "fdopendir");
   const char *reason = NULL;
@@ -95,7 +97,7 @@ static void check_descriptors(void) {
     if (thread_count > 1 && proc_field(process_id, info, "flags:") & O_DIRECT) reason = "its threads use O_DIRECT";
   }
   closedir(directory);
-  if (reason != NULL) fail("%s", reason);
+  return reason;
 }
 
 static void check_thread(const Thread *thread) {
@@ -124,7 +126,8 @@ void check_movable(void) {
   if (soft_limit("Max cpu time") != RLIM_INFINITY) fail("it has a limit on CPU time");
   if (strstr(read_proc(process_id, "timers"), "ClockID: -") != NULL) fail("it has a timer of CPU time");
   if (syscall(SYS_kcmp, process_id, stat_field(4), KCMP_VM, 0, 0) == 0) fail("it shares its memory with its parent");
-  check_descriptors();
+  const char *reason = why_descriptors_stay();
+  if (reason != NULL) fail("%s", reason);
 }
 
 static long read_setting(const char *path) {
@@ -135,28 +138,40 @@ static long read_setting(const char *path) {
   return value;
 }
 
+bool has_memory_limit(void) {
+  return soft_limit("Max data size") != RLIM_INFINITY || soft_limit("Max address space") != RLIM_INFINITY ||
+         read_setting("/proc/sys/vm/overcommit_memory") == STRICT_OVERCOMMIT;
+}
+
 // Returns how many more mappings the process may have, or 0 if their size is limited too.
 long spare_mappings(void) {
-  if (soft_limit("Max data size") != RLIM_INFINITY || soft_limit("Max address space") != RLIM_INFINITY ||
-      read_setting("/proc/sys/vm/overcommit_memory") == STRICT_OVERCOMMIT)
-    return 0;
+  if (has_memory_limit()) return 0;
   long spare = read_setting("/proc/sys/vm/max_map_count");
   for (const char *at = read_proc(process_id, "maps"); *at != '\0'; at++) spare -= *at == '\n';
   return spare;
 }
 
+// Returns true for the kernel's own pages, device memory, huge pages and droppable memory.
+static bool is_special(const char *name, const char *flags) {
+  return starts_with(name, "[v") || strstr(flags, " io") || strstr(flags, " pf") || strstr(flags, " ht") ||
+         strstr(flags, " dp");
+}
+
+// The heap and the stack have names, and change their size too often for the shelf.
+static bool is_inherited(const Region *region, const char *name, uint64_t shared_bytes) {
+  return region->kind == REGION_ANONYMOUS && *name == '\0' && !region->is_locked && !region->is_stack &&
+         shared_bytes >= MAX(MIN_INHERITED_BYTES, size_of(region) / 4 * 3) && !has_memory_limit();
+}
+
 static RegionKind kind_of(const char *permissions, uint64_t inode, const char *name, const char *flags) {
   if (strstr(name, "[aio]") || strstr(name, "[io_uring]")) fail("it uses asynchronous I/O");
   if (strstr(flags, " ss")) fail("it has a shadow stack");
-  // Device memory, huge pages and droppable memory.
-  if (permissions[3] == 's' || starts_with(name, "[v") || strstr(flags, " io") || strstr(flags, " pf") ||
-      strstr(flags, " ht") || strstr(flags, " dp"))
-    return REGION_HOME;
+  if (permissions[3] == 's' || is_special(name, flags)) return REGION_HOME;
   if (inode == 0 && name[0] != '/') return REGION_ANONYMOUS;
   return permissions[1] == 'w' ? REGION_DATA : REGION_FILE;
 }
 
-static void add_region(const char *heading, const char *flags) {
+static void add_region(const char *heading, const char *flags, uint64_t shared_bytes) {
   Region region = {.is_locked = strstr(flags, " lo") != NULL, .is_stack = strstr(flags, " gd") != NULL};
   char permissions[5];
   int name;
@@ -165,6 +180,10 @@ static void add_region(const char *heading, const char *flags) {
   if (region.start >= USER_TOP) return; // vsyscall
   if (region.start < GADGET_END && GADGET_PAGE < region.end) fail("it has mapped address %#lx", GADGET_PAGE);
   region.kind = kind_of(permissions, region.inode, heading + name, flags);
+  region.is_shared = permissions[3] == 's';
+  region.is_special = is_special(heading + name, flags);
+  region.is_inherited = is_inherited(&region, heading + name, shared_bytes);
+  if (region.is_inherited) region.kind = REGION_DATA;
   if (is_owned(&region) && strstr(flags, " sl")) fail("it has sealed memory");
   region.protection = protection_of(permissions);
   if (strcmp(heading + name, "[vdso]") == 0) gadget = region.start;
@@ -178,13 +197,16 @@ static uint64_t vdso_start;
 // Reads the memory map, and finds a `syscall` instruction in the vDSO.
 void read_regions(void) {
   const char *heading = NULL;
+  uint64_t shared_bytes = 0;
   region_count = gadget = 0;
   for (char *rest, *line = strtok_r(read_proc(process_id, "smaps"), "\n", &rest); line != NULL;
        line = strtok_r(NULL, "\n", &rest)) {
     if (heading == NULL) heading = line;
     if (starts_with(line, "ProtectionKey:") && atoi(strchr(line, ':') + 1) != 0) fail("it uses protection keys");
+    if (starts_with(line, "Shared_")) shared_bytes += 1024 * atol(strchr(line, ':') + 1);
     if (!starts_with(line, "VmFlags:")) continue;
-    add_region(heading, line);
+    add_region(heading, line, shared_bytes);
+    shared_bytes = 0;
     heading = NULL;
   }
   if (gadget == 0) fail("it has no vDSO");

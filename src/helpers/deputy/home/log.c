@@ -38,6 +38,7 @@ static bool log_input(Header *header, const void *data) {
 void start_log(void) {
   max_log_bytes = MIN(MAX(spare_bytes / LOG_DIVISOR, MIN_SPARE_BYTES), MAX_LOG_BYTES);
   if (protection != PROTECTION_NONE) link_filter = log_input;
+  buffer_add(&current.layout, (Header){.type = MSG_REGIONS, .size = region_count * sizeof(Region)}, regions);
   buffer_add(&current.layout, (Header){.type = MSG_LAYOUT, .size = region_count * sizeof(Region)}, regions);
 }
 
@@ -80,11 +81,14 @@ bool log_message(const Message *message) {
   case MSG_UNCHANGED:
     image_keep(header->address, header->value);
     return true;
+  case MSG_REGIONS:
   case MSG_LAYOUT:
+    buffer_add(&next.layout, *header, message->data);
+    return true;
   case MSG_THREAD:
   case MSG_TWINS:
   case MSG_CHECKPOINT:
-    buffer_add(header->type == MSG_LAYOUT ? &next.layout : &next.rest, *header, message->data);
+    buffer_add(&next.rest, *header, message->data);
     if (header->type == MSG_CHECKPOINT) complete_checkpoint(message);
     return true;
   case MSG_ANSWERS:

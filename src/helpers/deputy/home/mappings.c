@@ -6,14 +6,17 @@
 #include "pages.h"
 #include "park.h"
 #include "recall.h"
-#include "vacate.h"
+#include "shelf.h"
 
 // Limits how far the original's memory map lags behind the copy's.
 #define MAX_ALLOWANCE 4096L
+// This many changes of file mappings are made between two counts of all mappings.
+#define CHANGES_PER_COUNT 64
 
+bool is_memory_restricted;
 static uint64_t program_break, address_space_limit;
 static bool has_locked_memory, locks_new_memory;
-static int64_t next_allowance;
+static int64_t next_allowance, change_count;
 
 // `locked_kb`: the locked memory before the tracer has mapped a scratch page, which MCL_FUTURE locks too.
 void prepare_mappings(long locked_kb) {
@@ -21,7 +24,8 @@ void prepare_mappings(long locked_kb) {
   locks_new_memory = proc_field(process_id, "status", "\nVmLck:") > locked_kb;
   has_locked_memory = locks_new_memory || locked_kb > 0;
   address_space_limit = soft_limit("Max address space");
-  next_allowance = 0;
+  is_memory_restricted = has_locked_memory || has_memory_limit();
+  next_allowance = change_count = 0;
 }
 
 static void watch_new_memory(const Thread *thread, uint64_t start, uint64_t size) {
@@ -29,7 +33,7 @@ static void watch_new_memory(const Thread *thread, uint64_t start, uint64_t size
   drop_pages(thread, start, size); // a populated page would never be fetched
 }
 
-static void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection) {
+void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection) {
   watch_new_memory(thread, start, size);
   uint64_t flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED | MAP_NORESERVE;
   send_memory_call(thread, SYS_mmap, (uint64_t[6]){start, size, protection, flags, -1});
@@ -56,6 +60,11 @@ static void renew_allowance(void) {
   // A call adds at most two mappings, and other threads may be about to add some.
   long allowance = MIN(spare_mappings() / 2 - MAX_THREADS, MAX_ALLOWANCE);
   link_send((Header){.type = MSG_ALLOW, .value = MAX(allowance, 0)}, NULL);
+}
+
+// Returns false if vm.max_map_count is near. The shelf needs mappings too, and so does the copy's allowance.
+bool take_spare_mappings(void) {
+  return change_count++ % CHANGES_PER_COUNT != 0 || spare_mappings() > 4 * MAX_ALLOWANCE;
 }
 
 // The kernel fills locked memory within these calls, and the tracer cannot fetch a page while it waits for one.
@@ -101,7 +110,7 @@ static long remap(const Thread *thread, uint64_t start, uint64_t size, uint64_t 
   return result;
 }
 
-// Executes a call for which `is_memory_call` holds. The original's kernel chooses addresses and enforces limits.
+// Executes a call that changes only anonymous memory. The original's kernel chooses addresses and enforces limits.
 void make_memory_call(Thread *thread) {
   Registers *call = &thread->context.registers;
   uint64_t number = call->orig_rax, arguments[6] = CALL_ARGUMENTS(call);

@@ -1,7 +1,11 @@
 #pragma once
 #include "../tracee.h"
 
+extern bool is_memory_restricted; // it has locked memory, or a limit that the shelf counts towards
+
 void prepare_mappings(long locked_kb);
+void map_on_copy(const Thread *thread, uint64_t start, uint64_t size, uint64_t protection);
+bool take_spare_mappings(void);
 void follow_memory_call(const Message *message);
 bool would_fill_locked_pages(const Registers *call);
 bool has_room_for_stack(void);

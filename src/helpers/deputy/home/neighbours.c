@@ -5,13 +5,17 @@
 #include <dirent.h>
 #include <linux/kcmp.h>
 
+// Stands for the descriptor of a file that the original has only mapped.
+#define NO_DESCRIPTOR (-1)
+
 static bool is_conflict(pid_t pid, int theirs, int ours, uint64_t inode, uint64_t device) {
   Descriptor other;
   Attributes file;
   if ((pid == process_id && theirs == ours) || !describe_descriptor(pid, theirs, &other) || other.inode != inode)
     return false;
   if (!describe_file(pid, theirs, AT_STATX_DONT_SYNC, &file) || file.device != device) return false;
-  return (other.flags & O_ACCMODE) != O_RDONLY || syscall(SYS_kcmp, process_id, pid, KCMP_FILE, ours, theirs) <= 0;
+  if ((other.flags & O_ACCMODE) != O_RDONLY) return true;
+  return ours != NO_DESCRIPTOR && syscall(SYS_kcmp, process_id, pid, KCMP_FILE, ours, theirs) <= 0;
 }
 
 static bool has_conflicting_descriptor(pid_t pid, int ours, uint64_t inode, uint64_t device) {
@@ -26,17 +30,26 @@ static bool has_conflicting_descriptor(pid_t pid, int ours, uint64_t inode, uint
   return is_found;
 }
 
-// A mapping outlasts its descriptor. `any`: private ones count too.
+// The link has the mode in which the file was opened, so it covers a later mprotect(2).
+static bool may_become_writable(pid_t pid, uint64_t start, uint64_t end) {
+  char path[80];
+  struct stat link;
+  snprintf(path, sizeof path, "/proc/%d/map_files/%lx-%lx", pid, start, end);
+  return lstat(path, &link) != 0 || (link.st_mode & S_IWUSR);
+}
+
+// A mapping outlasts its descriptor. `any`: those that cannot change the file count too.
 static bool has_mapping(pid_t pid, uint64_t inode, uint64_t device, bool any) {
   char path[64], *line = NULL, sharing;
   snprintf(path, sizeof path, "/proc/%d/maps", pid);
   FILE *maps = fopen(path, "re");
   bool is_found = false;
   if (maps == NULL) return false;
-  uint64_t major, minor, mapped;
+  uint64_t start, end, major, minor, mapped;
   for (size_t size; !is_found && getline(&line, &size, maps) > 0;)
-    is_found = sscanf(line, "%*s %*3c%c %*s %lx:%lx %lu", &sharing, &major, &minor, &mapped) == 4 && mapped == inode &&
-               (major << 32 | minor) == device && (any || sharing == 's');
+    is_found = sscanf(line, "%lx-%lx %*3c%c %*s %lx:%lx %lu", &start, &end, &sharing, &major, &minor, &mapped) == 6 &&
+               mapped == inode && (major << 32 | minor) == device &&
+               (any || (sharing == 's' && may_become_writable(pid, start, end)));
   free(line);
   fclose(maps);
   return is_found;
@@ -55,4 +68,8 @@ bool has_neighbour(int number, const Descriptor *descriptor, uint64_t device) {
   }
   closedir(processes);
   return is_found;
+}
+
+bool has_writer(const Attributes *file) {
+  return has_neighbour(NO_DESCRIPTOR, &(Descriptor){.flags = O_RDONLY, .inode = file->inode}, file->device);
 }

@@ -12,7 +12,6 @@
 // They are given back after this many trips without a fetch, since most calls need none of them.
 #define MAX_KEPT_TRIPS 32
 #define MAX_READ_AHEAD_PAGES 256
-#define LOAD_BYTES (128 * 1024UL)
 
 int64_t fetch_ns;
 static int64_t fetching_since;
@@ -102,24 +101,8 @@ static void install(uint64_t start, const uint8_t *data, size_t size) {
   }
 }
 
-// Sends the part of a read-only file mapping around an address, or nothing if the file does not reach that far.
-static void load(const Message *message) {
-  static uint8_t chunk[LOAD_BYTES + LOOKAHEAD_BYTES];
-  uint64_t address = message->header.address;
-  const Region *region = region_at(address);
-  if (region == NULL || region->kind != REGION_FILE) fail("the copy asks for memory that is no file mapping");
-  uint64_t start = address - (address - region->start) % LOAD_BYTES;
-  size_t size = read_memory(start, chunk, MIN(sizeof chunk, region->end - start));
-  Header header = {.type = MSG_LOADED, .thread = message->header.thread, .address = start, .value = region->protection};
-  header.size = start + size > address ? size : 0;
-  link_send(header, chunk);
-}
-
 void handle_page_message(const Message *message) {
   switch (message->header.type) {
-  case MSG_LOAD:
-    load(message);
-    break;
   case MSG_LEND:
     install(message->header.address, message->data, message->header.size);
     if (fetching_since != 0) fetch_ns += clock_ns(CLOCK_MONOTONIC) - fetching_since;

@@ -1,6 +1,9 @@
 #pragma once
 #include "../tracee.h"
 
+// Pages that have been copied elsewhere are dropped in batches of this size.
+#define DROP_BYTES (4 * MEGABYTE)
+
 extern int64_t fetch_ns; // time in which trips waited for pages
 
 void obtain_userfault(uint64_t scratch);

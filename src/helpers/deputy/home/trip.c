@@ -26,6 +26,7 @@
 #include "cpu-time.h"
 #include "delegate.h"
 #include "exit.h"
+#include "file-mappings.h"
 #include "inspect.h"
 #include "log.h"
 #include "mappings.h"
@@ -33,6 +34,7 @@
 #include "park.h"
 #include "recall.h"
 #include "scratch.h"
+#include "shared-files.h"
 #include "signals.h"
 
 // A step executes one round of a `rep` instruction. A longer one is worth the way home.
@@ -53,6 +55,7 @@ static void send_resume(Thread *thread) {
   thread->state = IDLE;
   thread->since = clock_ns(CLOCK_MONOTONIC);
   notice_neighbours();
+  check_shared_files();
   send_clocks();
   send_trip_context(MSG_RESUME, thread, 0, thread->has_vectors);
 }
@@ -108,7 +111,8 @@ void receive_vectors(Thread *thread, const Message *message) {
 static const char *why_trip_needs_home(const Registers *call) {
   if (would_fill_locked_pages(call)) return "it changed locked memory";
   if (reads_own_memory_figures(call)) return "it read about its own memory in /proc";
-  return why_call_needs_home(call);
+  if (!is_memory_call(call)) return why_call_needs_home(call);
+  return changes_only_anonymous_memory(call) || can_change_mapping_away(call) ? NULL : UNUSUAL_MAPPING;
 }
 
 // Returns true if the original should not make the call now. The copy then repeats it, or takes it home.
@@ -124,6 +128,12 @@ static bool declines_call(const Thread *thread, const Registers *call) {
   if (protection != PROTECTION_NONE && is_file_transfer(call) && call_argument(call, IO_SIZE) > max_log_bytes)
     recall("it read or wrote a very large block");
   return is_recalling || (threads->state <= PARKED && yields_to_main(thread));
+}
+
+static bool declines_trip(const Thread *thread, TripKind kind) {
+  if (kind == TRIP_CALL) return declines_call(thread, &thread->context.registers);
+  if (kind == TRIP_INSTRUCTION) return is_recalling || let_copy_load(thread);
+  return is_recalling && kind != TRIP_VDSO;
 }
 
 static void replace_vdso_function(Thread *thread) {
@@ -143,12 +153,13 @@ void begin_trip(Thread *thread, TripKind kind) {
     if (!exit_thread(thread)) send_resume(thread);
     return;
   }
-  if (kind == TRIP_CALL ? declines_call(thread, &context->registers) : is_recalling && kind != TRIP_VDSO) {
+  if (declines_trip(thread, kind)) {
     return_changes(thread);
     return send_resume(thread);
   }
   if (kind == TRIP_CALL && is_memory_call(&context->registers)) {
-    make_memory_call(thread);
+    if (changes_only_anonymous_memory(&context->registers)) make_memory_call(thread);
+    else change_mapping(thread);
     if (pending_signals(thread) == 0) return send_resume(thread);
     kind = TRIP_SIGNAL;
   }

@@ -1,8 +1,6 @@
 #pragma once
 #include "../protocol.h"
 
-uint64_t shelf_bytes(void);
-void reserve_shelf(void);
 uint64_t checkpoint_surplus(void);
 void send_memory(void);
 void vacate_original(void);

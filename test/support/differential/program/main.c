@@ -18,7 +18,10 @@ static const struct {
   unsigned traits;
 } steps[] = {
     STEP(map_anonymous, 30, 0),
-    STEP(map_file, 2, FILE_MAPPINGS),
+    STEP(map_shared_file, 15, FILE_MAPPINGS),
+    STEP(read_shared_file, 30, FILE_MAPPINGS),
+    STEP(change_shared_file, 2, FILE_MAPPINGS),
+    STEP(map_file, 20, FILE_MAPPINGS),
     STEP(replace_pages, 10, 0),
     STEP(trim_mapping, 15, 0),
     STEP(resize_mapping, 30, 0),
@@ -101,6 +104,7 @@ int main(int count, char **arguments) {
   // This also gives malloc all the heap that it will need, before `move_break` takes over.
   printf("traits %#x\n", traits);
   prepare_files();
+  prepare_shared_file();
   prepare_signals();
   prepare_memory(traits & HUGE_ARRAY);
   if (traits & FILE_MAPPINGS) map_file();

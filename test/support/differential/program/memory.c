@@ -24,11 +24,11 @@ static Mapping mappings[8];
 static uint8_t data[5 * PAGE] = {1}, bss[9 * PAGE];
 static Bytes heap, array;
 
-// A change to a file mapping brings the process home, so it is chosen less often for one.
+// Some changes to a file mapping bring the process home, so they are chosen less often for one.
 static Mapping *mapping_to_change(void) {
   Mapping *mapping;
   do mapping = mappings + below(COUNT(mappings));
-  while (mapping->is_file && below(4) != 0);
+  while (mapping->is_file && below(2) != 0);
   return mapping;
 }
 

@@ -44,6 +44,10 @@ void prepare_files(void);
 Step write_file, read_file, resize_file, use_pipe, read_clocks, read_cpu_clock, record_values, wait_briefly,
     digest_file;
 
+// shared-file.c
+void prepare_shared_file(void);
+Step map_shared_file, read_shared_file, change_shared_file;
+
 // signals.c
 void prepare_signals(void);
 bool faults(volatile uint8_t *address, bool writes);

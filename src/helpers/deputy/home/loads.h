@@ -1,0 +1,4 @@
+#pragma once
+#include "../protocol.h"
+
+void serve_load(const Message *message);

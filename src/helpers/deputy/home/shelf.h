@@ -1,0 +1,11 @@
+#pragma once
+#include "../memory.h"
+
+uint64_t shelf_bytes(void);
+void reserve_shelf(void);
+bool make_room_on_shelf(const Thread *thread, uint64_t size);
+void shelve(const Thread *thread, Region *region);
+void discard_shelved(const Thread *thread, uint64_t start, uint64_t end);
+bool read_inherited_page(uint64_t page, uint8_t *bytes);
+bool keep_inherited_page(uint64_t page, const uint8_t *bytes);
+void clear_shelf(bool has_changes);

@@ -1,0 +1,34 @@
+// Steps on a read-only shared mapping, whose pages a guest copies until the file changes.
+#include "steps.h"
+
+#define FILE_PAGES 64
+
+static char path[] = "/dev/shm/random-steps-XXXXXX";
+static Bytes mapped;
+
+static void remove_file(void) { unlink(path); }
+
+void prepare_shared_file(void) {
+  int file = mkstemp(path);
+  REQUIRE(file >= 0 && atexit(remove_file) == 0);
+  for (size_t page = 0; page < FILE_PAGES; page++) REQUIRE(pwrite(file, &page, sizeof page, page * PAGE) > 0);
+  REQUIRE(close(file) == 0);
+}
+
+void map_shared_file(void) {
+  int file = open(path, O_RDONLY);
+  if (mapped.size > 0) REQUIRE(munmap(mapped.start, mapped.size) == 0);
+  mapped.size = (FILE_PAGES / 4 + below(FILE_PAGES / 2)) * PAGE;
+  mapped.start = mmap(NULL, mapped.size, PROT_READ, MAP_SHARED, file, below(FILE_PAGES / 4) * PAGE);
+  REQUIRE(mapped.start != MAP_FAILED && close(file) == 0);
+}
+
+void read_shared_file(void) {
+  for (size_t at = 0; at < mapped.size; at += PAGE) digest(mapped.start[at]);
+}
+
+void change_shared_file(void) {
+  int file = open(path, O_WRONLY);
+  uint8_t byte = below(256);
+  REQUIRE(pwrite(file, &byte, 1, below(FILE_PAGES) * PAGE) == 1 && close(file) == 0);
+}
