@@ -35,7 +35,7 @@ export const bootPackages = [
 ];
 
 /** Programs that the unit tests start. */
-export const unitPackages = ['busybox-static', 'libarchive-tools', 'squashfs-tools'];
+export const unitPackages = ['busybox-static', 'cpio', 'git', 'libarchive-tools', 'squashfs-tools'];
 
 /** Programs for the server of a sealed farm. */
 export const sealedPackages = ['nftables', 'wireguard-go', 'wireguard-tools'];
@@ -156,6 +156,23 @@ export const benchPackages = [
   'kea-admin',
   'python3',
   'restic',
+];
+
+/** Programs that the tests in test/machines/ start. */
+export const bootTestPackages = [
+  ...bootPackages,
+  ...benchPackages,
+  ...pagePackages,
+  'curl',
+  'isc-dhcp-relay',
+  'ifupdown',
+  'nbdkit',
+  'openssh-client',
+  'socat',
+  'swtpm',
+  ...sealedPackages,
+  'systemd',
+  'tcpdump',
 ];
 
 /** Installs missing packages and builds. Without root, prints the apt command and exits with 2. */

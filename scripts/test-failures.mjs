@@ -1,5 +1,5 @@
 // Vitest reporter that appends each failure to $FARM_TEST_FAILURES. scripts/test.mjs prints the file last, so that the
-// end of a long log says what failed.
+// end of a long log says what failed. If $CI is set, a skipped test fails the run.
 import { appendFileSync } from 'node:fs';
 
 /** Limits of one error's text. */
@@ -19,9 +19,31 @@ export default class FailuresReporter {
       for (const test of module.children.allTests('failed')) {
         report(`${file} > ${test.fullName}`, test.result().errors ?? []);
       }
+      // A failed hook skips its tests too, and has been reported.
+      if (process.env['CI'] !== undefined && module.ok()) failSkipped(module);
     }
     report('unhandled error', unhandled);
   }
+}
+
+/** @param {import('vitest/node').TestModule} module */
+function failSkipped(module) {
+  for (const test of module.children.allTests('skipped')) {
+    if (module.project.name !== 'long' && isLongForm(test)) continue;
+    const where = `${module.relativeModuleId} > ${test.fullName}`;
+    const message = 'The test was skipped, which counts as a failure. Provide what its condition asks for.';
+    console.error(`${where}: ${message}`);
+    report(where, [{ message }]);
+    process.exitCode = 1;
+  }
+}
+
+/**
+ * test/support/long-form.ts marks its tests and suites as "todo".
+ * @param {import('vitest/node').TestCase | import('vitest/node').TestSuite} task
+ */
+function isLongForm({ options, parent }) {
+  return options.mode === 'todo' || (parent.type === 'suite' && isLongForm(parent));
 }
 
 /** @param {string} where @param {readonly { message: string, stack?: string }[]} errors */

@@ -12,13 +12,12 @@ import { oneOf, readOptions } from './options.mjs';
 import { installNode } from './other-node.mjs';
 import {
   benchPackages,
-  bootPackages,
+  bootTestPackages,
   checkPackages,
   interopPackages,
   pagePackages,
   ready,
   releasedPackages,
-  sealedPackages,
   top,
   unitPackages,
 } from './ready.mjs';
@@ -33,21 +32,7 @@ const parts = {
   released: releasedPackages,
   bench: [...benchPackages, ...pagePackages],
   interop: [...interopPackages, ...pagePackages],
-  boot: [
-    ...bootPackages,
-    ...benchPackages,
-    ...pagePackages,
-    'curl',
-    'isc-dhcp-relay',
-    'ifupdown',
-    'nbdkit',
-    'openssh-client',
-    'socat',
-    'swtpm',
-    ...sealedPackages,
-    'systemd',
-    'tcpdump',
-  ],
+  boot: bootTestPackages,
 };
 
 const { positionals } = readOptions(import.meta.url, {}, { max: Infinity, check: oneOf(...Object.keys(parts)) });

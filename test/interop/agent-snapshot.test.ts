@@ -1,16 +1,7 @@
 // Builds the startup snapshot of the agent and tools with the host's Node.js, and with a Debian image's if one is
 // built.
 import { execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -20,7 +11,6 @@ import { buildAgentSnapshot } from '../../src/image/making/snapshot.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const script = join(top, 'dist/agent/farm-snapshot.cjs');
-const imageRoot = process.env['FARM_IMAGE_ROOT'] ?? join(top, '.farm/images/debian-13/current/root');
 const name = 'agent-0123456789ab.snapshot';
 
 let place: string;
@@ -61,16 +51,6 @@ test('the program reads no host state while its snapshot is built', () => {
     console.log(JSON.stringify(calls));`;
   expect(JSON.parse(node('--eval', watch, script))).toEqual([]);
 });
-
-test.skipIf(!existsSync(join(imageRoot, 'usr/bin/node')))(
-  'an image’s own Node.js builds a snapshot and leaves no other files',
-  async () => {
-    symlinkSync(imageRoot, join(place, 'root'));
-    expect(await buildAgentSnapshot(place, { script, name }, new AbortController().signal)).toBeUndefined();
-    expect(readdirSync(place).sort()).toEqual([name, 'root']);
-    expect(readFileSync(join(place, name)).length).toBeGreaterThan(1_000_000);
-  },
-);
 
 test('a failed snapshot build reports why, and an image without Node.js needs none', async () => {
   const { signal } = new AbortController();

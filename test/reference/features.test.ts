@@ -10,6 +10,7 @@ import { checkFeatures } from '../../scripts/check-features.ts';
 import { loadCommands } from '../../src/cli/commands.ts';
 import { mergeDistinct } from '../../src/farm/config/features.ts';
 import * as featureList from '../../src/features/index.ts';
+import { itInLongForm } from '../support/long-form.ts';
 import { top } from './logged.ts';
 
 const names = Object.keys(featureList);
@@ -49,7 +50,7 @@ it("src compiles with no feature but the guide's example", { timeout: 120_000 },
   expect(compileWithout(names)).toBe('');
 });
 
-it.runIf(process.env['FARM_LONG']).each(names)('src compiles without %s', { timeout: 120_000 }, (name) => {
+itInLongForm.each(names)('src compiles without %s', { timeout: 120_000 }, (name) => {
   expect(compileWithout([name, ...(dependents[name] ?? [])])).toBe('');
 });
 
