@@ -1,6 +1,7 @@
 // Projects that CI runs: unit (no root, about a minute), interop (third-party clients, needs root), boot,
 // boot-clusters and boot-alone (QEMU). Long ones, of half an hour and more, are asked for.
 import { defineConfig } from 'vitest/config';
+import { longFiles } from './scripts/release/test-files.ts';
 
 /** Vite does not implement `import ... with { type: 'text' }`, by which programs and templates are embedded. */
 const plugins = [
@@ -21,8 +22,6 @@ const machines = { setupFiles, expect, chaiConfig, testTimeout: 600_000, hookTim
 const clusters = ['test/machines/{farm,mfs,nodes,sealed}.test.ts'];
 /** Boot tests that measure time, and need an otherwise idle host. */
 const alone = ['test/machines/spreading.test.ts'];
-/** Boot tests that CI runs in a short form (test/support/long-form.ts). */
-const shortened = ['test/machines/{farm,image,installs,mfs,nfs,nodes,sealed,spreading,ways}.test.ts'];
 
 export default defineConfig({
   test: {
@@ -69,13 +68,8 @@ export default defineConfig({
         test: {
           ...machines,
           name: 'long',
-          include: [
-            'test/long/**/*.test.ts',
-            'test/reference/features.test.ts',
-            'test/interop/school-model.test.ts',
-            ...shortened,
-          ],
-          globalSetup: ['test/support/fresh-build.ts'],
+          include: [...longFiles(import.meta.dirname)],
+          globalSetup: ['test/support/fresh-build.ts', 'test/support/shared-image.ts'],
           env: { FARM_LONG: '1' },
           fileParallelism: false,
         },

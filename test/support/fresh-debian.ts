@@ -100,13 +100,14 @@ export async function startFreshServer({ systemd = false } = {}): Promise<FreshS
   const group = new Cgroup(join(cgroupsTop(), `farm-fresh-${process.pid}`));
   for (const path of [srv, cache, group.path]) mkdirSync(path, { recursive: true });
   const spaces = ['--mount', '--pid', '--uts', '--ipc', '--cgroup', ...(systemd ? ['--net'] : [])];
-  const { npm_config_registry } = process.env;
+  const { npm_config_registry, FARM_RELEASE_RUN } = process.env;
   const env = {
     PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
     HOME: '/root',
     container: 'farm-test',
     ...registryCertificates,
     npm_config_registry,
+    FARM_RELEASE_RUN, // scripts/sweep.mjs finds leftover processes by it
   };
   const first = [
     'sh',

@@ -1,8 +1,7 @@
 // Fuzzes the DHCP codec and rules with millions of mutated datagrams on one core. On the first failure, prints the
 // datagram and exits with 1.
 //
-// Run: npx esbuild test/protocols/dhcp/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/fuzz-long.mjs && node dist/test/fuzz-long.mjs 10000000 [seed]
-// Or, with Node.js 22.18 or later: node test/protocols/dhcp/fuzz-long.ts 10000000
+// Run: node scripts/fuzz.mjs test/protocols/dhcp/fuzz-long.ts 10000000 [seed]
 
 import { fuzzFarms, fuzzOnce } from '../../support/dhcp-fuzz.ts';
 import { goldenPayloads } from '../../support/dhcp-goldens.ts';

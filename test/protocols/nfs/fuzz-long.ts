@@ -1,7 +1,7 @@
 // Manual fuzzer: sends millions of random and malformed NFS, MOUNT and portmap calls. On the first failure, prints the
 // seed and call, and exits with 1. `private` uses an on-disk private tree instead of an in-memory one.
 //
-// Run: npx esbuild test/protocols/nfs/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/nfs-fuzz-long.mjs && node dist/test/nfs-fuzz-long.mjs 5000000 [seed] [private]
+// Run: node scripts/fuzz.mjs test/protocols/nfs/fuzz-long.ts 5000000 [seed] [private]
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

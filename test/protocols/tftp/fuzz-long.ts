@@ -1,7 +1,7 @@
 // Fuzzes the TFTP codec and both state machines with millions of mutated datagrams on one core. On the first failure,
 // prints the datagram and exits with 1.
 //
-// Run: npx esbuild test/protocols/tftp/fuzz-long.ts --bundle --platform=node --format=esm --outfile=dist/test/tftp-fuzz.mjs && node dist/test/tftp-fuzz.mjs 10000000 [seed]
+// Run: node scripts/fuzz.mjs test/protocols/tftp/fuzz-long.ts 10000000 [seed]
 import { WireError } from '../../../src/base/errors.ts';
 import { negotiateDownload, negotiateUpload } from '../../../src/protocols/tftp/negotiation.ts';
 import { decode, encode, type TftpPacket } from '../../../src/protocols/tftp/packet.ts';

@@ -1,0 +1,140 @@
+// Tests `npm run test:release`: what it finds in this checkout, and how it runs shell commands in a small repository.
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { buildSync } from 'esbuild';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { findChecks, selectChecks } from '../scripts/release/plan.ts';
+import type { ReleaseOptions } from '../scripts/release/run.ts';
+
+const project = join(import.meta.dirname, '..');
+let top: string;
+
+beforeEach(() => {
+  top = mkdtempSync(join(tmpdir(), 'farm-release-'));
+  mkdirSync(join(top, '.farm'));
+});
+afterEach(() => rmSync(top, { recursive: true }));
+
+const read = (path: string): string => readFileSync(join(top, '.farm', path), 'utf8');
+const git = (...args: readonly string[]): string => execFileSync('git', args, { cwd: top, encoding: 'utf8' }).trim();
+
+function commit(): string {
+  git('add', '.');
+  git('-c', 'user.name=Ada', '-c', 'user.email=ada@example.org', 'commit', '--no-gpg-sign', '-m', 'Change');
+  return git('rev-parse', '--short=8', 'HEAD');
+}
+
+/** Starts a run in which each check is a shell command that runs in .farm. */
+function start(commands: Readonly<Record<string, string>>, options: Partial<ReleaseOptions> = {}) {
+  const checks = Object.entries(commands).map(([name, command]) => ({
+    name,
+    words: ['sh', '-c', `cd .farm; printf '${name} ' >> ran; ${command}`],
+  }));
+  const main = `import { testRelease } from './.farm/run.mjs';
+    process.exitCode = await testRelease({ ...${JSON.stringify({ top, checks, ...options })}, prepare() {} });`;
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', main], { cwd: top });
+  onTestFinished(() => void child.kill());
+  const ended = Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]);
+  return { child, ended: ended.then(([[status], stdout, stderr]) => ({ status, output: stdout + stderr })) };
+}
+
+const run = (...args: Parameters<typeof start>) => start(...args).ended;
+
+function isRunning(pid: string): boolean {
+  return spawnSync('grep', ['-qs', 'sleep', `/proc/${pid.trim()}/cmdline`]).status === 0;
+}
+
+test('long tests, long forms, fuzzers and seeded tests are found, and can be selected', () => {
+  const checks = findChecks(project);
+  const names = (...parts: readonly string[]) => selectChecks(checks, parts).map(({ name }) => name);
+  expect(names()).toEqual(
+    expect.arrayContaining([
+      'test/long/upgrade.test.ts',
+      'test/machines/mfs.test.ts', // its long form is in a file that it imports
+      'test/reference/features.test.ts',
+      'test/protocols/nfs/concurrent.test.ts:deep',
+      'test/interop/differential.test.ts:deep',
+      'test/tree/faults.test.ts:deep',
+    ]),
+  );
+  expect(names('test-deb', 'tftp/fuzz-long')).toEqual(['scripts/test-deb.mjs', 'test/protocols/tftp/fuzz-long.ts']);
+  expect(() => names('test-deb', 'release-run')).toThrow('No file has "release-run" in its name.');
+});
+
+describe('a run', { timeout: 120_000 }, () => {
+  let first: string;
+
+  beforeEach(() => {
+    const entryPoints = [join(project, 'scripts/release/run.ts')];
+    buildSync({ entryPoints, bundle: true, platform: 'node', format: 'esm', outfile: join(top, '.farm/run.mjs') });
+    symlinkSync(join(project, 'scripts'), join(top, 'scripts'));
+    writeFileSync(join(top, '.gitignore'), '.farm\n');
+    git('init', '--quiet');
+    first = commit();
+  });
+
+  test('goes on after a failure, keeps its logs, and then repeats only what has failed', async () => {
+    const bad = 'mkdir -p farm/.lab; echo panic > farm/.lab/n1.console.log; echo "CI is $CI" >&2; false';
+    const failed = await run({ bad, good: 'rm -r farm' });
+    expect(failed.status).toBe(1);
+    expect(failed.output).toMatch(new RegExp(`^bad +${first} +failed +[\\d.]+ +.farm/release/1-bad$`, 'm'));
+    expect(failed.output).toMatch(new RegExp(`^good +${first} +passed +[\\d.]+$`, 'm'));
+    expect(await run({ bad: 'true', good: 'true' })).toEqual({
+      status: 0,
+      output: expect.stringContaining('the same source also failed: .farm/release/1-bad'),
+    });
+    expect(read('ran')).toBe('bad good bad ');
+    expect(read('release/1-bad/output.log')).toContain('CI is true');
+    expect(read('release/1-bad/farm/.lab/n1.console.log')).toBe('panic\n');
+  });
+
+  test('marks results of older and dirty trees, and accepts only the former with --since', async () => {
+    await run({ one: 'true', two: 'touch ../new' });
+    commit();
+    const { status, output } = await run({ one: 'true', two: 'true', three: 'true' }, { table: true });
+    expect(status).toBe(1);
+    expect(output.replace(/ +/g, ' ')).toMatch(
+      new RegExp(`one ${first} .old. passed.*two ${first}-dirty .old. passed.*three - not run.*0 of 3`, 's'),
+    );
+    expect(await run({ one: 'true', two: 'true', three: 'true' }, { since: first })).toMatchObject({ status: 0 });
+    await run({ two: 'true' }, { again: true });
+    expect(read('ran')).toBe('one two three two two ');
+  });
+
+  test.each(['SIGINT', 'SIGKILL'] as const)('is alone, leaves no process after %s, and is resumed', async (signal) => {
+    const slow = '(setsid sleep 200 & echo $! > orphan); env -i sleep 200 & echo $! > bare; touch begun; wait';
+    const { child, ended } = start({ quick: 'true', slow });
+    await expect.poll(() => existsSync(join(top, '.farm/begun')), { timeout: 60_000 }).toBe(true);
+    expect((await run({ other: 'true' })).output).toContain(`Another run uses ${top}`);
+    const sleepers = () => ['orphan', 'bare'].map(read).filter(isRunning);
+    await expect.poll(sleepers).toHaveLength(2);
+    child.kill(signal);
+    expect((await ended).status).toBe(signal === 'SIGINT' ? 2 : null);
+    await expect.poll(sleepers).toEqual([]);
+    expect((await run({ slow }, { table: true })).output).toMatch(/^slow .* unfinished /m);
+    expect(await run({ quick: 'true', slow: 'true' })).toMatchObject({ status: 0 });
+    expect(read('ran')).toBe('quick slow slow ');
+  });
+});
+
+test('in CI a skipped test fails the run, and a long form is not counted as one', { timeout: 120_000 }, () => {
+  const sample = `import { describeInLongForm, itInLongForm } from '${project}/test/support/long-form.ts';
+    it('runs', () => {});
+    itInLongForm.each([1])('is long', () => expect.unreachable());
+    describeInLongForm('a long suite', () => it('is long', () => expect.unreachable()));
+    describe.skipIf(true)('a suite', () => it('lacks a program', () => {}));
+    it('gives up', ({ skip }) => skip());`;
+  writeFileSync(join(top, 'sample.test.js'), sample);
+  const vitest = join(project, 'node_modules/vitest/vitest.mjs');
+  const args = [vitest, 'run', '--globals', `--reporter=${project}/scripts/test-failures.mjs`];
+  const env = { CI: 'true', FARM_TEST_FAILURES: join(top, '.farm/failures') };
+  expect(spawnSync(process.execPath, args, { cwd: top, env }).status).toBe(1);
+  expect(read('failures').match(/^\S.*/gm)).toEqual([
+    'sample.test.js > a suite > lacks a program',
+    'sample.test.js > gives up',
+  ]);
+});
