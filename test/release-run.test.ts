@@ -124,8 +124,9 @@ describe('a run', { timeout: 120_000 }, () => {
 test('in CI a skipped test fails the run, and a long form is not counted as one', { timeout: 120_000 }, () => {
   const sample = `import { describeInLongForm, itInLongForm } from '${project}/test/support/long-form.ts';
     it('runs', () => {});
-    itInLongForm.each([1])('is long', () => expect.unreachable());
-    describeInLongForm('a long suite', () => it('is long', () => expect.unreachable()));
+    const never = () => expect.unreachable();
+    describe('only long tests', () => { beforeAll(never); itInLongForm.each([1])('is long', never); });
+    describeInLongForm('a long suite', () => { beforeAll(never); describe('a part', () => it('is long', never)); });
     describe.skipIf(true)('a suite', () => it('lacks a program', () => {}));
     it('gives up', ({ skip }) => skip());`;
   writeFileSync(join(top, 'sample.test.js'), sample);
