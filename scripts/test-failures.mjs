@@ -29,7 +29,7 @@ export default class FailuresReporter {
 /** @param {import('vitest/node').TestModule} module */
 function failSkipped(module) {
   for (const test of module.children.allTests('skipped')) {
-    if (module.project.name !== 'long' && isLongForm(test)) continue;
+    if (module.project.name !== 'long' && isTodo(test)) continue;
     const where = `${module.relativeModuleId} > ${test.fullName}`;
     const message = 'The test was skipped, which counts as a failure. Provide what its condition asks for.';
     console.error(`${where}: ${message}`);
@@ -39,11 +39,11 @@ function failSkipped(module) {
 }
 
 /**
- * test/support/long-form.ts marks its tests and suites as "todo".
+ * test/support/long-form.ts marks its tests and suites as "todo", as do tests that need another CPU.
  * @param {import('vitest/node').TestCase | import('vitest/node').TestSuite} task
  */
-function isLongForm({ options, parent }) {
-  return options.mode === 'todo' || (parent.type === 'suite' && isLongForm(parent));
+function isTodo({ options, parent }) {
+  return options.mode === 'todo' || (parent.type === 'suite' && isTodo(parent));
 }
 
 /** @param {string} where @param {readonly { message: string, stack?: string }[]} errors */
