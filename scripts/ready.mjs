@@ -45,6 +45,7 @@ export const interopPackages = [
   'isc-dhcp-client',
   'udhcpc',
   'busybox-static',
+  'bindfs',
   'bootpc',
   'btrfs-progs',
   'dhcping',
