@@ -10,7 +10,7 @@
 
 // Loaded pages cannot be reclaimed, and each loaded part may be a mapping. So all are dropped once they take this
 // fraction of the node's memory, or this size.
-#define LOADED_DIVISOR 8
+#define LOADED_DIVISOR 16
 #define MAX_LOADED_BYTES (2048 * MEGABYTE)
 
 static uint64_t loaded_bytes;

@@ -44,12 +44,12 @@ void send_inherited(const Region *region) {
   }
 }
 
-// A replay has its own copy of the inherited memory, and the home may have no room for those of all lost siblings.
-// So they take turns, by a lock on the directory that holds those of all deputies.
+// A replay has its own copy of the memory that siblings share, and the home may have no room for those of all that were
+// lost. So they take turns, by a lock on the directory that holds those of all deputies.
 void take_turn_to_replay(void) {
-  bool has_inherited = false;
-  EACH_REGION(region) has_inherited |= region->is_inherited;
-  if (!has_inherited) return;
+  bool shares_memory = false;
+  EACH_REGION(region) shares_memory |= region->is_inherited || (region->is_shared && region->kind == REGION_FILE);
+  if (!shares_memory) return;
   turn = check(open("..", O_RDONLY | O_DIRECTORY | O_CLOEXEC), "the deputies' directory");
   check(flock(turn, LOCK_EX), "flock");
 }
