@@ -53,6 +53,12 @@ export class Switch {
     writeFileSync(at('ssh/test.conf'), [...names, common].join(''), { mode: 0o644 });
   }
 
+  /** Makes this program the `farm` of all servers. */
+  useProgram(program: string): void {
+    rmSync(join(this.top, 'bin/farm'));
+    symlinkSync(program, join(this.top, 'bin/farm'));
+  }
+
   /** Makes a machine's namespace. Its port has carrier, but is blocked until `forward`. */
   add(name: string, nic: string, addresses: readonly string[]): string {
     const space = `${this.space}${name}`;

@@ -1,7 +1,7 @@
 // Upgrades a running farm from 0.2.0, built from git, as docs/server/upgrading.md and the changelog say. Needs root.
 
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
@@ -9,10 +9,9 @@ import type { Finding } from '../../src/farm/explain/finding.ts';
 import type { JobOverview } from '../../src/farm/jobs/messages.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { labOf, onConsole, prepareForTests, top, waitForNodes } from '../support/farm-under-test.ts';
+import { install, pack, releasedImages, releasedPackage, run } from '../support/released-package.ts';
 
 const released = '50022bf';
-/** Keeps the released package and its image from run to run. */
-const cache = join(top, '.farm', `released-${released}`);
 const scratch = join(top, '.farm', 'upgrade');
 const directory = join(scratch, 'lab');
 const program = join(scratch, 'prefix/bin/farm');
@@ -21,44 +20,19 @@ const patiently = { timeout: 600_000, interval: 2000 };
 
 const counting = 'sh -c "i=0; until [ -e /run/counted ]; do i=\\$((i+1)); echo \\$i; sleep 0.5; done"';
 
-const run = (cwd: string, command: string, ...args: readonly string[]): string =>
-  execFileSync(command, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
 const farm = (...args: readonly string[]): string => run(directory, program, ...args);
 
 /** For commands whose exit status tells of the farm's state. */
 const farmJson = (...args: readonly string[]) =>
   JSON.parse(spawnSync(program, [...args, '--json'], { cwd: directory, encoding: 'utf8' }).stdout);
 
-function pack(source: string, destination: string): string {
-  const name = run(source, 'npm', 'pack', '--ignore-scripts', '--silent', '--pack-destination', destination);
-  return join(destination, name.trim());
-}
-
-function releasedPackage(): string {
-  const path = join(cache, 'farm-0.1.0.tgz');
-  if (existsSync(path)) return path;
-  const source = join(cache, 'source');
-  mkdirSync(source, { recursive: true });
-  run(top, 'sh', '-c', /* sh */ 'git archive "$1" | tar -x -C "$2"', 'sh', released, source);
-  run(source, 'npm', 'ci', '--no-audit', '--no-fund');
-  return pack(source, cache);
-}
-
-function install(tarball: string): void {
-  run(scratch, 'npm', 'install', '--global', '--prefix', join(scratch, 'prefix'), '--no-audit', '--no-fund', tarball);
-}
-
 function makeReleasedFarm(): void {
   rmSync(scratch, { recursive: true, force: true });
   mkdirSync(scratch);
-  install(releasedPackage());
+  install(scratch, releasedPackage(released));
   const network = ['--interface', 'farm0', '--address', '10.11.0.1/24', '--range', '10.11.0.11-10.11.0.99'];
   run(scratch, program, 'init', directory, ...network);
-  if (existsSync(join(cache, 'images'))) run(cache, 'cp', '-a', 'images', directory);
-  else {
-    farm('image', 'build');
-    run(directory, 'cp', '-a', 'images', cache);
-  }
+  run(scratch, 'cp', '-a', releasedImages(released, program), directory);
   farm('add-node', ...names.map((_, index) => `52:54:00:aa:03:0${index + 1}`));
   prepareForTests(directory);
   const config = join(directory, 'farm.yaml');
@@ -117,7 +91,7 @@ describe('an upgrade in place', { timeout: 1_800_000 }, () => {
   });
 
   it('keeps files, locks and the job', async () => {
-    install(pack(top, scratch));
+    install(scratch, pack(top, scratch));
     await lab.killServe('SIGTERM');
     await lab.restartServe();
     expect(await versionsInCluster(Date.now())).toEqual(['0.1.0', '0.1.0', '0.1.0']);

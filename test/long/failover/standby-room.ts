@@ -36,17 +36,17 @@ export class StandbyRoom {
     this.logs = logs;
   }
 
-  /** Boots both servers, and gives `one` a farm with a copy of a shared image. */
-  async open(farmYaml: string, image: string): Promise<void> {
+  /** Boots both servers, and gives `one` a farm with a copy of an image. */
+  async open(farmYaml: string, image: string, images = sharedImages): Promise<void> {
     const { one, two, network } = this;
     await Promise.all([one.boot('10.11.0.1', '10.11.0.2'), two.boot('10.11.0.3')]);
     for (const name of ['one', 'two']) network.forward(name);
     one.put('farm.yaml', farmYaml);
     one.put('state/key', `${'5a'.repeat(32)}\n`);
     one.put('overlays/root/root/.bash_profile', plainShellProfile.replace('exec sh', 'echo shell ready\nexec sh'));
-    const version = readlinkSync(join(sharedImages, image, 'current'));
+    const version = readlinkSync(join(images, image, 'current'));
     mkdirSync(one.at(`images/${image}`), { recursive: true });
-    execFileSync('cp', ['-a', join(sharedImages, image, version), one.at(`images/${image}`)]);
+    execFileSync('cp', ['-a', join(images, image, version), one.at(`images/${image}`)]);
     symlinkSync(version, one.at(`images/${image}/current`));
   }
 
