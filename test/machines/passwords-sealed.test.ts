@@ -119,6 +119,11 @@ it("keeps keys for root and the image's accounts, and their passwords on the nod
   expect(loginsOf('n2')).toEqual([]);
 });
 
+it('lets no node vouch for a user', () => {
+  const ssh = as('ann', 'ssh -o BatchMode=yes -o HostbasedAuthentication=yes n2 whoami');
+  expect(lab.run('n1', `${ssh} 2>&1; true`)).toBe('ann@n2: Permission denied (password).');
+});
+
 describe('a first password', () => {
   it('is changed at a display manager, to another one', async () => {
     const line = `pamtester lightdm cat authenticate 'chauthtok(PAM_CHANGE_EXPIRED_AUTHTOK)' setcred`;

@@ -239,7 +239,9 @@ describe('a rendered set', () => {
     expect(paths.filter((path) => /host_ed25519|hostname|hosts/.test(path))).toEqual([
       'etc/hostname$$HOST=n1$$',
       'etc/hosts$$CLIENT$$',
+      'etc/ssh/shosts.equiv$$CLIENT$$',
       'etc/ssh/ssh_host_ed25519_key$$HOST=n1$$',
+      'etc/ssh/ssh_host_ed25519_key.pub$$HOST=n1$$',
       'etc/ssh/ssh_known_hosts$$CLIENT$$',
     ]);
   });

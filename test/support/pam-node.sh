@@ -10,7 +10,7 @@ mkdir -m 755 upper scratch root
 mount -t overlay -o "lowerdir=$farm/images/debian-13/current/root,upperdir=upper,workdir=scratch" overlay root
 tar -xpf "$overlay" -C root
 # The server keeps these bits only in root.mtree.
-chmod u+s root/usr/bin/passwd root/usr/bin/su
+chmod u+s root/usr/bin/passwd root/usr/bin/su root/usr/lib/openssh/ssh-keysign
 chmod g+s root/usr/sbin/unix_chkpwd
 # It stands for a display manager and a screen locker.
 cp /usr/bin/pamtester root/usr/bin/
@@ -28,4 +28,5 @@ cd root
 pivot_root . old
 umount -l /old
 systemd-tmpfiles --create farm-users.conf
-exec /usr/sbin/sshd -D -e
+# After a few refused logins, sshd would turn the next tests away for some seconds.
+exec /usr/sbin/sshd -D -e -o PerSourcePenalties=no

@@ -187,6 +187,8 @@ export interface Farm {
   readonly reserve: number;
   /** Public keys authorized for root on nodes, in authorized_keys format. */
   readonly sshKeys: readonly string[];
+  /** True if users log in from node to node without a password. */
+  readonly sshBetweenNodes: boolean;
   /** Accounts present on every node, sorted by uid. */
   readonly users: readonly UserAccount[];
   /** True if nodes also take users from a directory service. */

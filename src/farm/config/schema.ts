@@ -298,6 +298,7 @@ const coreSchema = z.strictObject({
   upload: uploadSchema.optional(),
   reserve: z.union([z.literal(0), sizeSchema]).default(512 * 1024 ** 2),
   ssh_keys: z.array(sshKeySchema).default([]),
+  ssh_between_nodes: z.boolean().optional(),
   vars: varsSchema.optional(),
   tags: z
     .record(tagSchema, tagSettingsSchema)

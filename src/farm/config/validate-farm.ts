@@ -86,6 +86,7 @@ export function validateFarm(
     trust: openTrust.name,
     reserve: data.reserve,
     sshKeys: data.ssh_keys,
+    sshBetweenNodes: data.ssh_between_nodes ?? true,
     users,
     userQuota: data.user_quota,
     groups,

@@ -37,6 +37,7 @@ export function templateValues(
     networkFiles,
     networkd: networkFiles || farm.nodes.some(({ profile }) => profile.interfaces.length > 0),
     sshKeys: farm.sshKeys,
+    sshBetweenNodes: farm.sshBetweenNodes,
     map: map.trimEnd(),
     key: agentKey(key).toString('hex'),
   };

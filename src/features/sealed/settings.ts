@@ -8,8 +8,9 @@ import { isSealed, sealedTrust } from './trust.ts';
 
 export const settings = defineSettings({
   keys: { sealed: z.boolean().default(false) },
-  toFarm: ({ sealed }) => (sealed ? { trust: sealedTrust.name } : {}),
-  check: ({ sealed }, { nodes }) => (sealed ? [...openmosixErrors(nodes), ...diskSwapErrors(nodes)] : []),
+  toFarm: ({ sealed }) => (sealed ? { trust: sealedTrust.name, sshBetweenNodes: false } : {}),
+  check: ({ sealed, ssh_between_nodes: ssh }, { nodes }) =>
+    sealed ? [...openmosixErrors(nodes), ...diskSwapErrors(nodes), ...sshErrors(ssh === true)] : [],
   templateValues: (farm) => ({ sealed: isSealed(farm) }),
   initSwitch: {
     key: 'sealed',
@@ -38,6 +39,12 @@ function openmosixErrors(nodes: readonly Node[]): readonly ValidationIssue[] {
     ...excluded('home_lost: restart', ({ home_lost: homeLost }) => homeLost === 'restart'),
     ...excluded('discover: true', ({ discover }) => discover === true),
   ];
+}
+
+function sshErrors(isRequested: boolean): readonly ValidationIssue[] {
+  return isRequested
+    ? [exclusionError('sealed', 'ssh_between_nodes', 'root on one node could log in to the others as any user')]
+    : [];
 }
 
 function diskSwapErrors(nodes: readonly Node[]): readonly ValidationIssue[] {

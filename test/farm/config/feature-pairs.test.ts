@@ -22,6 +22,7 @@ const features: Readonly<Record<string, readonly [string, unknown]>> = {
   ha: ['ha', parseDocument(haSetting).toJS().ha],
   'swap.server': ['swap.server', '1g'],
   'swap.peers': ['swap.peers', '1g'],
+  ssh_between_nodes: ['ssh_between_nodes', true],
   printer: ['printer', 'ipp://10.11.0.9/ipp/print'],
   internet: ['networks.main.internet', true],
   dhcp: ['networks.main.dhcp', 'proxy'],
@@ -35,6 +36,7 @@ const features: Readonly<Record<string, readonly [string, unknown]>> = {
 const refused = [
   'sealed batch',
   'sealed swap.peers',
+  'sealed ssh_between_nodes',
   'sealed home_lost',
   'sealed discover',
   'ha swap.server',
@@ -63,4 +65,11 @@ it.each(pairs.filter(isRefused))('refuses %s with %s', (one, other) => {
 it.each(pairs.filter((pair) => !isRefused(pair)))('%s and %s add their files to each other', (one, other) => {
   const added = [one, other].flatMap((name) => addedBy.get(name) ?? []);
   expect(filesWith(one, other)).toEqual(expect.arrayContaining(added));
+});
+
+it.each(['sealed: true', 'ssh_between_nodes: false'])('%s leaves out the files of host-based ssh', (line) => {
+  const isHostBased = (path: string) => /shosts|farm-nodes\.conf|_key\.pub/.test(path);
+  const values = templateValues(parseFarm(`${plain}${line}\n`, '/srv/lab'), Buffer.alloc(32), '');
+  expect(common.filter(isHostBased)).toHaveLength(4);
+  expect(renderOverlay(sources, values).filter(({ path }) => isHostBased(path))).toEqual([]);
 });
