@@ -1,10 +1,10 @@
-// Detects a user at this machine by recent keyboard, mouse or login activity. Reads only event types, never key codes.
-// See Documentation/input/input.rst.
+// Detects a user at this machine by recent keyboard, mouse or local login activity. Reads only event types, never key
+// codes. See Documentation/input/input.rst.
 import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode, systemCode } from '../../base/errors.ts';
 import type { UserPriorityRule } from '../settings/openmosix-config.ts';
-import { loggedInUids } from './logged-in-users.ts';
+import { seatedUids } from './logged-in-users.ts';
 
 /** struct input_event on 64-bit machines: two numbers for the time, then the type. */
 const [eventBytes, typeOffset] = [24, 16];
@@ -31,7 +31,7 @@ export interface Presence {
 
 export function watchPresence(
   rule: UserPriorityRule,
-  { now, date = () => new Date(), devices = '/dev/input', people = loggedInUids }: PresenceOptions,
+  { now, date = () => new Date(), devices = '/dev/input', people = seatedUids }: PresenceOptions,
 ): Presence {
   const open = new Map<string, number>();
   const events = Buffer.alloc(eventBytes * maxEvents);
