@@ -110,3 +110,8 @@ files:
   /etc/default/locale:
     content: |
       LANG=C.UTF-8
+
+  # At boot, systemd-tmpfiles replaces the file above by a link to this one. If it is missing, every login logs an error.
+  /etc/locale.conf:
+    content: |
+      # The recipe of this image has no `language`.

@@ -172,3 +172,9 @@ it.each(['debian-12', 'debian-13', 'ubuntu-24.04'])('%s has what farm ssh, users
   expect(recipe.packages).toEqual(expect.arrayContaining(['openssh-server', 'libnss-systemd']));
   expect(fileOf(recipe, 'etc/sysctl.d/10-farm-ping.conf')).toEqual(['net.ipv4.ping_group_range = 0 2147483647\n']);
 });
+
+it("gives Debian 13 the file that /etc/default/locale points to, which sets only a recipe's language", () => {
+  expect(fileOf(loadRecipe('debian-13'), 'etc/locale.conf')).toEqual([expect.stringMatching(/^#.*\n$/)]);
+  const german = loadRecipe(write('own.yaml', 'from: debian-13\nlanguage: de_DE\n'));
+  expect(fileOf(german, 'etc/locale.conf')).toEqual(['LANG=de_DE.UTF-8\n']);
+});
