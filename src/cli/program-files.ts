@@ -8,7 +8,17 @@ import type { OverlayFile } from '../tree/graft.ts';
 import { agentDirectory } from './package.ts';
 
 /** Tools in farm-tools.mjs. templates/root/usr/lib/farm/start dispatches on its invocation name. */
-const toolNames: readonly string[] = ['setpe', 'showmap', 'mosctl', 'mosmon', 'mps', 'mtop', 'migrate', 'why'];
+const toolNames: readonly string[] = [
+  'setpe',
+  'showmap',
+  'mosctl',
+  'mosmon',
+  'mps',
+  'mtop',
+  'migrate',
+  'why',
+  'idle-nodes',
+];
 
 const deputyName = 'farm-deputy';
 

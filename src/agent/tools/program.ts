@@ -3,6 +3,7 @@
 import { basename } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { hpcMountPoint, openHpc } from './hpc.ts';
+import { idleNodes, usage as idleNodesUsage } from './idle-nodes.ts';
 import { mosmon, usage as mosmonUsage } from './mosmon.ts';
 import { mtop, usage as mtopUsage } from './mtop.ts';
 import { processToolEnvironment } from './process-environment.ts';
@@ -16,6 +17,7 @@ const tools: Readonly<Record<string, NamedTool>> = {
   showmap: { run: showmap, usage: showmapUsage },
   mosmon: { run: mosmon, usage: mosmonUsage },
   mtop: { run: mtop, usage: mtopUsage },
+  'idle-nodes': { run: idleNodes, usage: idleNodesUsage },
   ...quickTools,
 };
 

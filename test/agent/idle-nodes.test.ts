@@ -1,0 +1,63 @@
+// Tests which nodes idle-nodes lists, and its forms. test/long/which-way.test.ts gives them to the real programs.
+import { expect, test } from 'vitest';
+import type { HpcNode } from '../../src/agent/hpc/info.ts';
+import { idleNodes } from '../../src/agent/tools/idle-nodes.ts';
+import { hpcNode } from '../support/hpc-cluster.ts';
+import { toolEnvironment } from '../support/hpc-tools.ts';
+
+const { flags, memory } = hpcNode(1);
+const others = [
+  hpcNode(2, { name: 'n2.farm.lan', cpus: 4, utilization: 0.3 }),
+  hpcNode(3, { name: '10.11.0.13', cpus: 2, speed: 20_000 }),
+];
+
+/** The user's own node is busy, and she sits at it. */
+function clusterWith(nodes: readonly HpcNode[]) {
+  const world = toolEnvironment();
+  world.cluster.list = [hpcNode(1, { cpus: 2, utilization: 1, flags: { ...flags, block: true } }), ...nodes];
+  world.files.set('/etc/ssh/shosts.equiv', 'n1\n');
+  return world;
+}
+
+test.each([
+  [[], 'n1\n10.11.0.13\nn2'],
+  [['--parallel'], '2/:,2/10.11.0.13,3/n2'],
+  [['--mpi'], 'n1:2,10.11.0.13:2,n2:3'],
+  [['--distcc'], '@10.11.0.13/2 @n2/3'],
+  [['--distcc', 'n2'], '@n2/3 localhost/2'],
+  [['--distcc', 'n1'], 'localhost/2'],
+  [['--count'], '7'],
+  [['n2', '2', '--count'], '5'],
+])('idle-nodes %j prints %j', async (args, text) => {
+  expect(await clusterWith(others).run(idleNodes, ...args)).toEqual({ status: 0, out: `${text}\n`, complaint: '' });
+});
+
+test.each<[string, Partial<HpcNode>]>([
+  ['is down', { status: 'down' }],
+  ['is suspect', { status: 'suspect' }],
+  ['is busy', { utilization: 0.6 }],
+  ['refuses guests', { flags: { ...flags, block: true } }],
+  ['hides its load', { flags: { ...flags, quiet: true } }],
+  ['has no memory left', { memory: { ...memory, usable: 0 } }],
+])('a node that %s is left out', async (_, state) => {
+  expect((await clusterWith([hpcNode(2, state), hpcNode(3)]).run(idleNodes)).out).toBe('n1\nn3\n');
+});
+
+test.each([
+  [['--icecc'], 'is not an option'],
+  [['--mpi', '--count'], 'only one option'],
+  [['n9'], 'has no node n9'],
+])('idle-nodes %j is an error', async (args, message) => {
+  const result = await clusterWith(others).run(idleNodes, ...args);
+  expect(result).toEqual({ status: 2, out: '', complaint: expect.stringContaining(message) });
+});
+
+test('a list for ssh comes with a warning where ssh needs a password', async () => {
+  const world = clusterWith(others);
+  world.files.clear();
+  expect(await world.run(idleNodes, '--mpi')).toMatchObject({
+    status: 0,
+    complaint: expect.stringContaining('sealed'),
+  });
+  expect((await world.run(idleNodes, '--count')).complaint).toBe('');
+});
