@@ -239,7 +239,8 @@ async function start(options: MigrationOptions): Promise<Migration> {
   let deputies: Deputies;
   try {
     const mustOutliveHome = options.homeLost === 'restart';
-    const launching = { jobs, adoptions: plain, mustOutliveHome, nodes, place, onStart: options.report };
+    const capacity = () => ({ home: machine(), others: [...table.members.values()] });
+    const launching = { jobs, adoptions: plain, mustOutliveHome, nodes, capacity, place, onStart: options.report };
     const stopLaunches = serveLaunchRequests(join(runDirectory, 'launches'), log, (process) =>
       launch(node, launching, process),
     );

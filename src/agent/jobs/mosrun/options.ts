@@ -23,6 +23,8 @@ export interface MosrunCommand {
   readonly force: boolean;
   /** Set by --portable. */
   readonly portable?: true;
+  /** Set by --wide: the memory that each worker is expected to need. */
+  readonly workerBytes?: number;
   /** True for a job that must be able to outlive its home, and so cannot use it for system calls. */
   readonly isSelfContained?: true;
   readonly options: JobOptions;
@@ -35,10 +37,13 @@ export interface MosrunCommand {
 const decayPerMille = { n: 1000, s: 975, f: 926 } as const;
 const maxCheckpointMinutes = 7 * 24 * 60;
 const maxDecaySeconds = 3600;
+/** A C compiler, or Python with numpy, needs about this much. */
+const defaultWorkerMegabytes = 100;
+const maxWorkerMegabytes = 999_999;
 
 const usages: Readonly<Record<string, string>> = {
   mosrun:
-    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--self-contained] [--portable] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
+    'mosrun [-h|-ID|-jLIST|-b] [-F] [-l|-L|-k] [-c|-i] [-n|-s|-f|-t SECONDS|-d KEEP] [-A MINUTES] [--self-contained] [--portable] [--wide[=MB]] [-z] PROGRAM [ARGUMENT...], or mosrun -R JOB',
   nomig: 'nomig [-z] PROGRAM [ARGUMENT...]',
   runhome: 'runhome [-z] PROGRAM [ARGUMENT...]',
   runon: 'runon ID [-F] [-z] PROGRAM [ARGUMENT...]',
@@ -61,6 +66,7 @@ interface ParsedOptions {
   named: boolean;
   portable?: true;
   selfContained?: true;
+  workerMegabytes?: number;
 }
 
 /**
@@ -87,6 +93,7 @@ const flags: Readonly<Record<string, Partial<ParsedOptions>>> = {
 const longFlags: Readonly<Record<string, Partial<ParsedOptions>>> = {
   '--portable': { portable: true },
   '--self-contained': { selfContained: true },
+  '--wide': { workerMegabytes: defaultWorkerMegabytes },
 };
 
 const valueOptions: Readonly<Record<string, (parsed: ParsedOptions, value: string) => void>> = {
@@ -144,9 +151,16 @@ function parse(name: string, args: readonly string[], nodes: MapNodes): MosrunCo
     place,
     force,
     options: toJobOptions(parsed),
+    ...workerSize(parsed),
     ...(portable && { portable }),
     ...(isSelfContained && { isSelfContained }),
   };
+}
+
+function workerSize(parsed: ParsedOptions): Pick<MosrunCommand, 'workerBytes'> {
+  if (parsed.workerMegabytes === undefined) return {};
+  if (toJobOptions(parsed).locked) throw usageError('--wide cannot spread a job that is locked to one node: add -l');
+  return { workerBytes: parsed.workerMegabytes * 2 ** 20 };
 }
 
 /** -R is ambiguous: openMosix's takes no value, farm's takes a job id. */
@@ -158,6 +172,11 @@ function takesValue(letter: string, value: string | undefined): boolean {
 function readOption(parsed: ParsedOptions, arg: string, rest: string[]): void {
   if (Object.hasOwn(longFlags, arg)) {
     Object.assign(parsed, longFlags[arg]);
+    return;
+  }
+  const megabytes = /^--wide=(.*)/s.exec(arg)?.[1];
+  if (megabytes !== undefined) {
+    parsed.workerMegabytes = parseInteger('--wide', megabytes, 1, maxWorkerMegabytes, 'megabytes');
     return;
   }
   const id = /^-(\d*)/.exec(arg)?.[1] ?? '';

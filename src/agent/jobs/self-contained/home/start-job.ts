@@ -54,6 +54,7 @@ export async function startDeputyJob(
   if (caller.error !== undefined) throw caller.error;
   const run = parseMosrun(caller.name, caller.args, options.nodes);
   refuseSealedCheckpoints(seal, run);
+  refuseWide(run);
   if (run.restore !== undefined)
     return await options.restore(run.restore, deputy, (spec, jobOptions) =>
       table.enter(spec, jobOptions, self, 'kept'),
@@ -82,4 +83,13 @@ export async function startDeputyJob(
 
 function refuseSealedCheckpoints(seal: ThisNode['seal'], { restore, options }: MosrunCommand): void {
   if (seal !== undefined && (restore !== undefined || options.checkpoint !== undefined)) throw sealedJobError();
+}
+
+function refuseWide({ workerBytes }: MosrunCommand): void {
+  if (workerBytes === undefined) return;
+  throw new FarmError(
+    'usage',
+    '--wide cannot spread a self-contained job, whose processes all run on one node',
+    'leave out --wide, or what makes the job self-contained: --self-contained, -A, or home_lost: restart in farm.yaml',
+  );
 }
