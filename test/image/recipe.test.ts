@@ -25,6 +25,7 @@ describe('a recipe', () => {
       'minimal',
       { base: 'busybox', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64', packages: [] },
     ],
+    ['parallel-tools', { base: 'packages', distribution: 'debian', suite: 'trixie', kernel: 'linux-image-amd64' }],
     ['ubuntu-24.04', { base: 'packages', distribution: 'ubuntu', suite: 'noble', kernel: 'linux-image-generic' }],
   ])('shipped with farm, %s, is valid and leaves the network configuration alone', (name, told) => {
     expect(recipeNames()).toContain(name);
@@ -190,7 +191,9 @@ files:
     expect(() => loadRecipe('debian-99')).toThrow(
       expect.objectContaining({
         message: 'there is no recipe debian-99 (did you mean debian-12?)',
-        hint: expect.stringMatching(/^there are: classroom, debian-12, debian-13, minimal, ubuntu-24\.04;/),
+        hint: expect.stringMatching(
+          /^there are: classroom, debian-12, debian-13, minimal, parallel-tools, ubuntu-24\.04;/,
+        ),
       }),
     );
     expect(() => loadRecipe(join(directory, 'none.yaml'))).toThrow(`there is no recipe ${directory}/none.yaml`);

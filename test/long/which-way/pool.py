@@ -1,0 +1,13 @@
+# A pool of the default width, whose workers compute until the file "enough" exists.
+import os
+from multiprocessing import Pool, active_children
+
+
+def work(number):
+    while not os.path.exists("enough"):
+        sum(i * i for i in range(1_000_000))
+    return number * number
+
+
+with Pool() as pool:
+    print(len(active_children()), "workers:", sum(pool.map(work, range(6), chunksize=1)))
