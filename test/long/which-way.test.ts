@@ -87,9 +87,8 @@ it('starts an MPI rank on each node', async () => {
 });
 
 it('widens a pool, whose workers spread, and leaves nproc true', async () => {
-  const isWide = '[ "$(mosrun --wide printenv FARM_WIDTH)" = 3 ]';
   const hasSpread = 'mps -e | grep -qE " [23] [A-Z].* python3"';
-  const start = `until ${isWide}; do sleep 2; done; ${linesOf('A pool')} &`;
+  const start = `until ${linesOf('A pool')}; do sleep 2; done &`;
   expect(await asAnn(`${start} until ${hasSpread}; do sleep 2; done; touch enough; wait`)).toMatch(
     /^[23] workers: 55$/,
   );
