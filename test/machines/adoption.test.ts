@@ -316,6 +316,8 @@ describe('an ordinary mosrun job', { timeout: limit }, () => {
     ['setpriv --reuid=1000 --regid=1000 --clear-groups mosrun -b id -u', '1000\n0\n'],
     ['mosrun -F -7 echo here', 'here\n0\n'],
     ['mosrun -7 echo here', expect.stringMatching(/^mosrun: .*node 7.*\n {2}add -F to let mosrun use.*\n2\n$/)],
+    ['MAKEFLAGS=k mosrun --wide=999999 printenv MAKEFLAGS', '-j1 -k\n0\n'],
+    ['mosrun --wide --self-contained true', expect.stringMatching(/^mosrun: --wide cannot spread.*\n.*\n2\n$/)],
     ['mosrun -q true', expect.stringMatching(/^mosrun: -q is not an option\n {2}usage: .*\n2\n$/)],
   ])('%s', async (line, expected) => {
     expect(await run(`${line}; echo $?`)).toEqual(expected);

@@ -10,6 +10,7 @@ import { jobEnvironment } from '../mosrun/environment.ts';
 import { jobIdOf } from '../mosrun/job-ids.ts';
 import { forceHint, namedNodes } from '../mosrun/named-nodes.ts';
 import { type MapNodes, type MosrunCommand, parseMosrun } from '../mosrun/options.ts';
+import { type ClusterCapacity, widened } from '../mosrun/width.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { furtherDescriptorsOf, standardStreamsOf } from '../proc/descriptors.ts';
 import type { Adoptions } from './adoptions.ts';
@@ -24,6 +25,7 @@ export interface LaunchOptions {
   /** True with `home_lost: restart`. */
   readonly mustOutliveHome: boolean;
   readonly nodes: MapNodes;
+  readonly capacity: () => ClusterCapacity;
   /** Returns the best node, for mosrun -b. */
   readonly place: (job: { readonly id: JobId }, jobOptions: JobOptions) => number;
   readonly onStart: () => void;
@@ -50,7 +52,8 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
   if (target !== node.self && run.place.kind === 'one' && !run.force) await node.seal?.logins.require(node.self, uid);
   const [program, ...rest] = run.args;
   const args = [run.name ?? program, ...rest];
-  const strings = [program, args.length, ...args, '', ...jobEnvironment(environment, id, run.portable)];
+  const variables = jobEnvironment(widened(environment, run, options.capacity), id, run.portable);
+  const strings = [program, args.length, ...args, '', ...variables];
   const job = {
     pid,
     start,
