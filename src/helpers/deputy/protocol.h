@@ -1,5 +1,6 @@
 // The messages between the home side and the guest side, and the limits on which both rely.
 #pragma once
+#include "cpu/traits.h"
 #include "system.h"
 
 // Loaded pages come with this much of the next one, to complete an instruction for guest/guards.c.
@@ -52,6 +53,9 @@ typedef enum {
   MSG_POSITION, // `value`: the position after a trip
   // In reply.
   MSG_USED, // FileUse; `value`: the position
+  // Between unlike CPUs, a guest's request and its home's reply.
+  MSG_EXAMINE,  // asks for the page of code at `address`, with traps for the TraitSet in `value`
+  MSG_EXAMINED, // that page, or nothing if only the home may execute it
 } MessageType;
 
 typedef enum {
@@ -62,7 +66,15 @@ typedef enum {
   TRIP_EXIT, // exit(2) or exit_group(2), for which the original needs no further memory
 } TripKind;
 
-typedef enum { EVICT_REQUESTED, EVICT_CALL, EVICT_EXIT, EVICT_MUTEX, EVICT_COST, EVICT_REASONS } EvictReason;
+typedef enum {
+  EVICT_REQUESTED,
+  EVICT_CALL,
+  EVICT_EXIT,
+  EVICT_MUTEX,
+  EVICT_COST,
+  EVICT_INSTRUCTION,
+  EVICT_REASONS,
+} EvictReason;
 
 // Whether the process survives the loss of the other node. The agent's request has these numbers.
 typedef enum {
@@ -92,6 +104,7 @@ typedef struct {
   Range command_line; // with the environment; it stays lent, for ps(1)
   uint64_t protection, cpu_model, max_log_bytes;
   int64_t max_replay_ns; // a replay that takes more CPU time has gone astray
+  Traits traits;
 } Setup;
 
 typedef struct {

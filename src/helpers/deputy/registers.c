@@ -17,6 +17,10 @@
 #define MXCSR_MASK_OFFSET 28
 #define X87_AND_SSE 3UL
 #define PROTECTION_KEYS (1UL << 9)
+// Only AMD's MXCSR has a bit that allows misaligned operands. It counts as a component, with a number that XCR0 lacks.
+#define MISALIGNED_MODE (1UL << 8)
+#define MISALIGNED_MODE_OFFSET 26
+#define MXCSR_MISALIGNED (1 << 17)
 // AVX, MPX and AVX-512.
 #define FIRST_EXTENDED 2
 #define LAST_EXTENDED 7
@@ -65,11 +69,12 @@ uint64_t own_components(void) {
   uint32_t eax, ebx, ecx, edx, enabled;
   __cpuid(1, eax, ebx, ecx, edx);
   has_xsave = ecx & bit_OSXSAVE;
-  if (!has_xsave) return X87_AND_SSE;
+  uint64_t mode = own_mxcsr_mask() & MXCSR_MISALIGNED ? MISALIGNED_MODE : 0;
+  if (!has_xsave) return X87_AND_SSE | mode;
   __asm__("xgetbv" : "=a"(enabled), "=d"(edx) : "c"(0));
   for (int index = FIRST_EXTENDED; index <= LAST_EXTENDED; index++)
     __cpuid_count(0xd, index, layout[index].size, layout[index].offset, ecx, edx);
-  return enabled & ((2UL << LAST_EXTENDED) - 1);
+  return (enabled & ((2UL << LAST_EXTENDED) - 1)) | mode;
 }
 
 // Identifies CPUs that compute the same bits: the vendor, family, model and enabled registers, and whether Linux can
@@ -109,6 +114,7 @@ bool save_vectors(Thread *thread) {
     context->vectors_size += layout[index].size;
   }
   context->components = (area.in_use & components) | X87_AND_SSE;
+  if (area.bytes[MISALIGNED_MODE_OFFSET] != 0) area.in_use |= MISALIGNED_MODE;
   return (area.in_use & ~components & ~PROTECTION_KEYS) == 0;
 }
 
@@ -116,7 +122,9 @@ void restore_vectors(const Thread *thread) {
   const Context *context = &thread->context;
   struct iovec vector = read_area(thread);
   size_t at = FXSAVE_REGISTER_BYTES;
+  uint8_t own_mode = area.bytes[MISALIGNED_MODE_OFFSET];
   memcpy(area.bytes, context->vectors, at);
+  if (!(components & MISALIGNED_MODE)) area.bytes[MISALIGNED_MODE_OFFSET] = own_mode;
   for (int index = FIRST_EXTENDED; index <= LAST_EXTENDED; index++) {
     if (!(context->components >> index & 1)) continue;
     if (components >> index & 1) memcpy(area.bytes + layout[index].offset, context->vectors + at, layout[index].size);

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
@@ -47,6 +47,9 @@ export class Mover {
   delegation: readonly (string | number)[] = ['/mfs', 1, 2, '-'];
   /** Set to false for a guest in a sealed farm. */
   takesFiles = true;
+  /** Makes the guest believe that its CPU is unlike the home's: other-cpu.c. */
+  hasOtherCpu = false;
+  hasBaselineCode = false;
   private attempt = 0;
   private awayMs = 0;
   private readonly program: string;
@@ -75,8 +78,10 @@ export class Mover {
     const { home, guest } = this.network;
     const realKey = randomBytes(64).toString('hex');
     const options = ['keep-cpuid', ...(this.takesFiles ? ['take-files'] : [])];
+    if (this.hasBaselineCode) options.push('baseline');
+    const cpu = this.hasOtherCpu ? ['/usr/bin/env', 'OTHER_CPU=1'] : [];
     this.guest = this.spawn(
-      [...guest.enter, ...otherClock, this.program, 'guest', guest.address, home.address, ...options],
+      [...guest.enter, ...otherClock, ...cpu, this.program, 'guest', guest.address, home.address, ...options],
       join(this.directory, 'guest'),
     );
     this.guest.stdin?.end(realKey);
@@ -144,6 +149,10 @@ export class Mover {
     const before = read();
     while (read() === before && this.guest?.exitCode === null) await delay(5);
     return read();
+  }
+
+  reasonCode(): string {
+    return JSON.parse(readFileSync(join(this.directory, 'status'), 'utf8')).reasonCode;
   }
 
   guestStatus(): GuestStatus | undefined {

@@ -4,12 +4,20 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameS
 import { dirname, join } from 'node:path';
 
 const top = join(import.meta.dirname, '../../..');
-const flags = ['-O1', '-g', '-Werror', '-fsanitize=address,undefined', '-fno-sanitize-recover=all'];
+const otherCpu = join(import.meta.dirname, 'other-cpu.c');
+const flags = [
+  '-O1',
+  '-g',
+  '-Werror',
+  '-fsanitize=address,undefined',
+  '-fno-sanitize-recover=all',
+  '-Wl,--wrap=own_traits',
+];
 
 function sourceHash(): string {
   const source = join(top, 'src/helpers/deputy');
   const names = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((name) => /\.[chS]$/.test(name));
-  const hash = createHash('sha256').update(flags.join());
+  const hash = createHash('sha256').update(flags.join()).update(readFileSync(otherCpu));
   for (const name of names.sort()) hash.update(readFileSync(join(source, name)));
   return hash.digest('hex');
 }
@@ -20,7 +28,7 @@ export async function compileDeputy(output: string): Promise<void> {
     const { compileC } = await import(join(top, 'scripts/compile-c.mjs'));
     const partial = `${cached}.${process.pid}`;
     mkdirSync(dirname(cached), { recursive: true });
-    const failure = compileC('deputy', partial, flags);
+    const failure = compileC('deputy', partial, [...flags, otherCpu]);
     if (failure !== undefined) throw new Error(failure);
     renameSync(partial, cached);
   }

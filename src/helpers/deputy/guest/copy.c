@@ -1,5 +1,6 @@
 // Creates the copy: an unprivileged process without descriptors, which has nothing but the original's memory.
 #include "copy.h"
+#include "../cpu/watch.h"
 #include "../link.h"
 #include "filter.h"
 #include "state.h"
@@ -99,7 +100,7 @@ void map_regions(const Region *layout, size_t count) {
     if (!is_owned(region)) map(region, PROT_NONE);
   for (const Region *region = layout; region < layout + count; region++) {
     if (!is_owned(region)) continue;
-    map(region, region->protection);
+    map(region, watched_protection(region->protection));
     if (region->is_locked) MUST_INJECT(threads, mlock2, region->start, region->end - region->start, MLOCK_ONFAULT);
   }
 }

@@ -1,6 +1,7 @@
 // Notices when the program may execute an instruction whose result no replay can repeat, and which the CPU cannot trap.
 // A page of a mapped file that contains the bytes of one is not executable until a thread runs into it.
 #include "guards.h"
+#include "../cpu/watch.h"
 #include "../registers.h"
 #include "record.h"
 #include "state.h"
@@ -70,6 +71,7 @@ static void set_lifted(const Thread *thread, Guard *guard, bool is_lifted) {
 
 void guard_loaded_code(const Thread *thread, const Message *message) {
   const Header *header = &message->header;
+  if (watched_traits != 0) return; // nothing is replayed that such a CPU has computed
   for (size_t at = 0; (header->value & PROT_EXEC) && at + PAGE <= header->size; at += PAGE) {
     Hazard hazard = hazard_of(message->data + at, message->data + header->size);
     if (hazard == HAZARD_NONE) continue;

@@ -1,5 +1,6 @@
 // The guest side: builds the copy, serves its threads and its home's messages, and returns it.
 #include "guest.h"
+#include "../cpu/watch.h"
 #include "../events.h"
 #include "../link.h"
 #include "../linux.h"
@@ -70,6 +71,8 @@ static void handle_message(const Message *message) {
     return;
   case MSG_LOADED:
     return finish_load(thread_in(LOADING, message), message);
+  case MSG_EXAMINED:
+    return finish_examination(thread_in(LOADING, message), message);
   case MSG_MAP:
     return repeat_memory_call(thread_in(TRAVELLING, message), message);
   case MSG_ALLOW:
@@ -148,6 +151,7 @@ static void build_copy(void) {
       break;
     case MSG_REGIONS:
       regions = receive_regions(&message, &region_count);
+      if (!is_link_local) start_watching(&setup.traits, traps_cpuid);
       create_copy();
       break;
     case MSG_LAYOUT: {

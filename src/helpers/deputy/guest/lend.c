@@ -1,6 +1,7 @@
 // The copy's side of pages.c: lends the pages that trips need, and follows the original's memory map.
 #include "lend.h"
 #include "../calls.h"
+#include "../cpu/watch.h"
 #include "../link.h"
 #include "../twins.h"
 #include "anonymous.h"
@@ -32,6 +33,8 @@ void repeat_memory_call(const Thread *thread, const Message *message) {
   Registers checked = {.orig_rax = call.number};
   set_call_argument(&checked, MEMORY_ADVICE, call.arguments[MEMORY_ADVICE]);
   if (!is_memory_call(&checked)) fail("system call %lu is no memory call", call.number);
+  if (call.number == SYS_mmap || call.number == SYS_mprotect)
+    call.arguments[MEMORY_PROTECTION] = watched_protection(call.arguments[MEMORY_PROTECTION]);
   // Pages that move are new to the checkpoint, and some kernels would keep them marked as unchanged.
   if (call.number == SYS_mremap && to != from && userfault >= 0) unregister_range(from, size);
   long result = inject_call(thread, call.number, call.arguments);

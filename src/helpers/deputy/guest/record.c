@@ -3,6 +3,7 @@
 // That holds while the threads take turns at trips, and the home's messages arrive in between. After anything else,
 // such as two threads that run at once, messages are withheld until a checkpoint makes a replay of them needless.
 #include "record.h"
+#include "../cpu/watch.h"
 #include "../link.h"
 #include "../registers.h"
 #include "answers.h"
@@ -65,7 +66,7 @@ static bool record_or_withhold(Header *header, const void *data) {
 void start_recording(void) {
   static uint64_t own_model; // CPUID is slow in a virtual machine
   if (own_model == 0) own_model = cpu_model();
-  is_same_cpu = setup.cpu_model == own_model;
+  is_same_cpu = setup.cpu_model == own_model && watched_traits == 0;
   is_repeatable = true;
   runner = NULL;
   input_count = log_bytes = 0;

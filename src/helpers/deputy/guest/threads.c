@@ -4,7 +4,7 @@
 // HELD        is stopped: before the start, for a checkpoint,        `start_held_threads`
 //             or for the way home
 // TRAVELLING  is stopped while the original makes its trip           MSG_RESUME
-// LOADING     is stopped while the home sends part of a file         MSG_LOADED
+// LOADING     is stopped while the home sends part of a file         MSG_LOADED or MSG_EXAMINED
 // COMPUTING   runs, or waits in a futex call that the filters allow  a call, a fault or an interrupt stops it
 // WAITING     is about to make a futex call for which it stopped     the call begins, and it is IN_FUTEX
 // IN_FUTEX    is in that call                                        the call ends
@@ -12,6 +12,7 @@
 // Whenever a state ends, `proceed` usually chooses the next one. A fault leads to LOADING or TRAVELLING.
 #include "threads.h"
 #include "../calls.h"
+#include "../cpu/watch.h"
 #include "../link.h"
 #include "../linux.h"
 #include "../registers.h"
@@ -179,6 +180,17 @@ static void handle_call(Thread *thread, const siginfo_t *info) {
   else proceed(thread);
 }
 
+static void take_code_action(Thread *thread, CodeAction action) {
+  if (action == CODE_WAIT) thread->state = LOADING;
+  else if (action == CODE_TRIP) start_trip(thread, TRIP_INSTRUCTION);
+  else if (action == CODE_RETURN) hold_until_home(thread, EVICT_INSTRUCTION);
+  else proceed(thread);
+}
+
+void finish_examination(Thread *thread, const Message *message) {
+  take_code_action(thread, open_examined_page(thread, message));
+}
+
 // The original tries a faulting instruction: it works there, or faults there too.
 static void handle_signal(Thread *thread, int signal) {
   Registers *registers = &thread->context.registers;
@@ -189,6 +201,8 @@ static void handle_signal(Thread *thread, int signal) {
   if (info.si_code <= 0) return proceed(thread);                        // sent by a process of this node
   if (signal == SIGTRAP && info.si_code == SI_KERNEL) registers->rip--; // int3
   if (is_recalled) return proceed(thread);
+  CodeAction action = judge_fault(thread, &info);
+  if (action != CODE_UNRELATED) return take_code_action(thread, action);
   if (signal == SIGSEGV && lift_guard(thread, (uint64_t)info.si_addr)) return proceed(thread);
   if (signal == SIGSEGV && emulate_instruction(thread, registers))
     return (long)registers->orig_rax < 0 ? proceed(thread) : start_trip(thread, TRIP_VDSO);
@@ -241,8 +255,9 @@ static void handle_stop(Thread *thread, Stop stop) {
 void finish_load(Thread *thread, const Message *message) {
   const Header *header = &message->header;
   if (header->size == 0 && !is_recalled) return start_trip(thread, TRIP_INSTRUCTION);
+  close_code(thread, header->address, PAGE_DOWN(header->size));
   write_memory(header->address, message->data, PAGE_DOWN(header->size));
-  MUST_INJECT(thread, mprotect, header->address, PAGE_DOWN(header->size), header->value);
+  MUST_INJECT(thread, mprotect, header->address, PAGE_DOWN(header->size), watched_protection(header->value));
   if (protection != PROTECTION_NONE) guard_loaded_code(thread, message);
   proceed(thread);
 }

@@ -109,6 +109,7 @@ static void save_threads(void) {
     if (!save_vectors(thread)) {
       components = own_components();
       save_vectors(thread);
+      reason_code = "instruction";
       fail("it uses vector registers that the other CPU lacks");
     }
     thread->context.cpu = first_cpu(thread);

@@ -1,5 +1,6 @@
 // The deputy: sends a process to the node that the agent's request names, serves it there, and takes it back.
 #include "home.h"
+#include "../cpu/traps.h"
 #include "../events.h"
 #include "../memory.h"
 #include "../registers.h"
@@ -36,11 +37,12 @@ static void report(const char *phase) {
   progress.cpu_ns = MAX(progress.cpu_ns, stay_ns);
   write_status("{\"attempt\":%d,\"phase\":\"%s\",\"hasLeft\":%s,\"reason\":\"%s\",\"isNodeLost\":%s,"
                "\"isFollowed\":%s,\"canDetach\":true,\"isProtected\":%s,\"needsConsent\":%s,\"cpuMs\":%lld,"
-               "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu}\n",
+               "\"overheadMs\":%lld,\"trips\":%lu,\"checkpoints\":%lu,\"memory\":%lu,\"delegatedBytes\":%lu,"
+               "\"reasonCode\":\"%s\"}\n",
                request.attempt, phase, json(has_left), home_reason, json(is_node_lost), json(must_stay_attached()),
                json(is_protected), json(needs_consent), progress.cpu_ns / MILLISECOND,
                (progress.overhead_ns + fetch_ns) / MILLISECOND, progress.trips, checkpoint_count, progress.memory,
-               MIN(progress.delegated_bytes, MAX_JSON_INTEGER));
+               MIN(progress.delegated_bytes, MAX_JSON_INTEGER), reason_code);
 }
 
 static bool take_request(void) {
@@ -75,6 +77,7 @@ static void accept_eviction(uint64_t why) {
       [EVICT_MUTEX] = "it uses a robust mutex in shared memory",
       [EVICT_COST] = "the checkpoints that protect it took too much time",
   };
+  if (why == EVICT_INSTRUCTION) return recall_for_cpu("it reached code that only the CPU of its home may execute");
   needs_consent |= why == EVICT_COST;
   recall(reasons[why < EVICT_REASONS ? why : EVICT_REQUESTED]);
 }
@@ -101,6 +104,9 @@ static void handle_message(const Message *message) {
     break;
   case MSG_MAP:
     follow_memory_call(message);
+    break;
+  case MSG_EXAMINE:
+    send_trapped_page(message);
     break;
   case MSG_USED:
     follow_file_use(message);
@@ -223,6 +229,7 @@ static void stay(uint64_t start_ticks) {
   progress = (Progress){0};
   is_recalling = is_node_lost = is_protected = needs_consent = has_left = has_returned = false;
   home_reason[0] = '\0';
+  reason_code = "";
   fetch_ns = checkpoint_count = 0;
   if (setjmp(on_failure) == 0) {
     depart(&request, start_ticks, sealed_user);

@@ -209,6 +209,7 @@ Setup describe_process(void) {
   const char *const names[VDSO_COUNT] = {"__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time", "__vdso_getcpu",
                                          "__vdso_getrandom"};
   Setup setup = {.components = components, .cpu_model = cpu_model(), .pid = process_id};
+  setup.traits = own_traits();
   setup.stack_limit = soft_limit("Max stack size");
   // Every trip compares these pages, so a large environment is left out.
   uint64_t start = PAGE_DOWN(stat_field(48)), end = PAGE_UP(stat_field(49)), environment_end = PAGE_UP(stat_field(51));

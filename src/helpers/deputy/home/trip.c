@@ -55,7 +55,7 @@ static void send_resume(Thread *thread) {
 
 static void end_trip(Thread *thread) {
   if (saw_group_stop) recall("it was stopped");
-  if (!save_vectors(thread)) recall("it used registers that the other CPU lacks");
+  if (!save_vectors(thread)) recall_for_cpu("it used registers that the other CPU lacks");
   thread->state = IDLE;
   return_changes(thread, &thread->context.registers);
   send_resume(thread);

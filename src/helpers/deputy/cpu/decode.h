@@ -1,0 +1,14 @@
+#pragma once
+#include "traits.h"
+
+#define MAX_INSTRUCTION_BYTES 15
+// `decode` may read this much, even of an invalid instruction.
+#define DECODED_BYTES 32
+
+typedef struct {
+  size_t length;   // 0 if the instruction is invalid or unknown
+  TraitSet traits; // those on which its result depends
+  int64_t jump;    // the distance from its end to the target of a direct jump or call, or 0
+} Instruction;
+
+Instruction decode(const uint8_t *code);

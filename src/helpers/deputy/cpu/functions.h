@@ -1,0 +1,4 @@
+#pragma once
+#include "../system.h"
+
+Range function_at(uint64_t address);

@@ -1,0 +1,4 @@
+#pragma once
+#include "../protocol.h"
+
+void send_trapped_page(const Message *request);
