@@ -40,8 +40,8 @@ test.each(['lzcnt', 'tzcnt', 'reciprocal', 'sine', 'generated', 'untabled', 'hid
   },
 );
 
-test('bytes that only look like such an instruction stay as they are', async () => {
-  expect((await runAway('lookalike')).reason).toBe('it ended');
+test.each(['lookalike', 'linkage'])('%s: bytes inside other instructions do not count', async (scene) => {
+  expect((await runAway(scene)).reason).toBe('it ended');
 });
 
 test('baseline code may execute tzcnt on any CPU', async () => {

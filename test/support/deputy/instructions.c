@@ -103,13 +103,15 @@ static uint64_t lookalike(void) {
 }
 
 #define SIGNATURE "push %rbx; mov $1, %eax; cpuid; pop %rbx; ret\n"
-uint64_t straddling(void), untabled(void), hidden(void);
+uint64_t straddling(void), untabled(void), hidden(void), linkage(void);
 __asm__(".pushsection .text.scenes, \"ax\"\n"
         // The two bytes of `cpuid` lie in different pages.
         ".balign 4096; .skip 4089, 0x90; straddling: .cfi_startproc\n" SIGNATURE ".cfi_endproc\n"
         // No unwind table covers this function.
         ".balign 4096; untabled:\n" SIGNATURE
-        // A byte of data makes the instructions look like a constant.
+        // This entry of a procedure linkage table has the bytes of `fcos`.
+        ".balign 4096; jmp *0(%rip); push $1000; jmp . - 0x2610; linkage: xor %eax, %eax; ret\n"
+        // Two bytes of data make the instructions look like a constant.
         ".balign 4096; hidden: .cfi_startproc; jmp 1f; .byte 0x48, 0xb8; 1:\n" SIGNATURE ".cfi_endproc\n"
         ".balign 4096; .popsection");
 
@@ -171,10 +173,10 @@ static uint64_t threads(void) {
 static const struct {
   const char *name;
   uint64_t (*run)(void);
-} scenes[] = {SCENE(cpuid),     SCENE(xgetbv),     SCENE(xsave),      SCENE(fxsave), SCENE(binding),   SCENE(frame),
-              SCENE(lzcnt),     SCENE(tzcnt),      SCENE(reciprocal), SCENE(sine),   SCENE(crc32),     SCENE(registers),
-              SCENE(lookalike), SCENE(straddling), SCENE(untabled),   SCENE(hidden), SCENE(generated), SCENE(library),
-              SCENE(rewritten), SCENE(reading),    SCENE(threads)};
+} scenes[] = {SCENE(cpuid),     SCENE(xgetbv),     SCENE(xsave),      SCENE(fxsave), SCENE(binding), SCENE(frame),
+              SCENE(lzcnt),     SCENE(tzcnt),      SCENE(reciprocal), SCENE(sine),   SCENE(crc32),   SCENE(registers),
+              SCENE(lookalike), SCENE(straddling), SCENE(untabled),   SCENE(hidden), SCENE(linkage), SCENE(generated),
+              SCENE(library),   SCENE(rewritten),  SCENE(reading),    SCENE(threads)};
 
 int main(int count, char **arguments) {
   size_t index = 0;

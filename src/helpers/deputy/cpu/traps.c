@@ -7,6 +7,7 @@
 #include "functions.h"
 
 #define MAX_FUNCTION_BYTES MEGABYTE
+#define PLT_ENTRY_BYTES 16
 #define LOCK_PREFIX 0xf0
 // `hlt` raises SIGSEGV, which leads to a trip. An invalid opcode raises SIGILL, which brings the process home.
 #define TRAP_FOR_TRIP 0xf4
@@ -38,12 +39,17 @@ static bool decode_function(Range function) {
   return true;
 }
 
+// Recognizes the `jmp *; push; jmp` of a procedure linkage table, which lld leaves out of the unwind tables.
+static bool is_plt_entry(const uint8_t *code) {
+  return code[0] == 0xff && code[1] == 0x25 && code[6] == 0x68 && code[11] == 0xe9;
+}
+
 // Returns false if it is uncertain where the instructions begin.
 static bool set_traps(uint64_t page, uint8_t *code, TraitSet watched) {
   Range function = {0};
   for (size_t at = 0; at < PAGE; at++) {
     TraitSet traits = decode(code + at).traits & watched;
-    if (traits == 0) continue;
+    if (traits == 0 || is_plt_entry(code + at - at % PLT_ENTRY_BYTES)) continue;
     if (page + at >= function.end) {
       function = function_at(page + at);
       if (!decode_function(function)) return false;
