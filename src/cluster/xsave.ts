@@ -6,7 +6,7 @@
 const registerSets: readonly string[] = ['avx', 'mpx', 'avx512f', 'amx_tile', 'apx'];
 
 /** If a tunable hides both instructions, glibc uses FXSAVE, whose area has the same size on every CPU. */
-const xsaveInstructions: readonly string[] = ['xsave', 'xsavec'];
+export const xsaveInstructions: readonly string[] = ['xsave', 'xsavec'];
 
 /** Pseudo flag among a job's features: its C library uses FXSAVE although the CPU has XSAVE. Older agents ignore it. */
 const fxsaveFlag = 'glibc_fxsave';

@@ -1,6 +1,6 @@
 // Builds this node's reports to the server: its own state and its view of the cluster.
 
-import { dispatchFeaturesIn } from '../../cluster/cpu-features.ts';
+import { instructionFlagsIn } from '../../cluster/cpu-features.ts';
 import type { Measures } from '../../cluster/entry.ts';
 import { reportMembers, reportSeen } from '../../cluster/member-reports.ts';
 import type { MemberTable } from '../../cluster/members.ts';
@@ -32,7 +32,7 @@ export function reportComposer(
 ): (own: OwnPart, measures: Measures | undefined, table: MemberTable) => AgentReport {
   let lastSeen = 0;
   const hardware = ownHardware();
-  const instructions = process.arch === 'x64' && { instructions: dispatchFeaturesIn(ownFeatures()) };
+  const instructions = process.arch === 'x64' && { instructions: instructionFlagsIn(ownFeatures()) };
   return (own, measures, table) => {
     const { free = 0, total = 0 } = measures?.memory ?? {};
     const seen = reportSeen(table, lastSeen, now());

@@ -10,6 +10,7 @@ import { type DiskActivity, diskActivityPath, noDiskActivity, readDiskActivity }
 import { missingDisks, servedParts } from '../../farm/disks/missing.ts';
 import { callServer, parseControlResponse } from '../../farm/edit/control-client.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
+import { cpuFindings } from '../../farm/explain/doctor-cpus.ts';
 import { deviceFindings } from '../../farm/explain/doctor-devices.ts';
 import { diskFindings, mayBeStalling, stallSeconds } from '../../farm/explain/doctor-disks.ts';
 import { gatherFacts } from '../../farm/explain/doctor-facts.ts';
@@ -81,6 +82,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...deviceFindings(farm, trial),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
         ...ofNodes,
+        ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,
         ...homes,
         ...passwordFindings(farm, trial.files),

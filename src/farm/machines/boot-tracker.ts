@@ -266,7 +266,10 @@ export class BootTracker {
 
   status(): FarmStatus {
     const agentReports = { reports: this.reports, memberReport: (id: number) => this.cluster.of(id) };
-    return farmStatus(this.live.published.farm, this.bootStateStore.all(), agentReports, true, this.clock.now());
+    const { farm, byName } = this.live.published;
+    const status = farmStatus(farm, this.bootStateStore.all(), agentReports, true, this.clock.now());
+    const cpuKinds = this.instructions.kinds((node) => byName.has(node));
+    return cpuKinds.length === 0 ? status : { ...status, cpuKinds };
   }
 
   reportOf(node: string): AgentReport | undefined {

@@ -1,29 +1,46 @@
-// Finds the CPU features common to all nodes. Powered-off nodes count, as they may return while a program runs.
-import type { CommonCpuFeatures } from '../../cluster/cpu-features.ts';
+// Groups the nodes by their CPU features, and finds the common ones. Powered-off nodes count, as they may return while
+// a program runs.
+import { type CommonCpuFeatures, dispatchFeaturesIn } from '../../cluster/cpu-features.ts';
 import { withoutNeedlessXsave } from '../../cluster/xsave.ts';
+import type { CpuKind } from './status-response.ts';
+
+/** Returns false for a name that has left the farm. */
+type IsNode = (name: string) => boolean;
 
 export class CommonInstructions {
   /** Node names by space-joined feature list. A farm has few CPU types. */
-  private readonly kinds = new Map<string, Set<string>>();
+  private readonly nodesByFlags = new Map<string, Set<string>>();
 
-  take(node: string, instructions: readonly string[]): void {
-    const kind = instructions.join(' ');
-    if (this.kinds.get(kind)?.has(node)) return;
-    for (const [other, nodes] of this.kinds) if (nodes.delete(node) && nodes.size === 0) this.kinds.delete(other);
-    this.kinds.set(kind, (this.kinds.get(kind) ?? new Set<string>()).add(node));
+  take(node: string, flags: readonly string[]): void {
+    const kind = [...flags].sort().join(' ');
+    const all = this.nodesByFlags;
+    if (all.get(kind)?.has(node)) return;
+    for (const [other, nodes] of all) if (nodes.delete(node) && nodes.size === 0) all.delete(other);
+    all.set(kind, (all.get(kind) ?? new Set<string>()).add(node));
   }
 
-  /** `isNode` returns false for a name that has left the farm. */
-  common(isNode: (name: string) => boolean): CommonCpuFeatures {
-    const [first = [], ...others] = [...this.kinds]
-      .filter(([, nodes]) => hasAny(nodes, isNode))
-      .map(([kind]) => kind.split(' '));
-    if (others.length === 0) return 'all';
-    return withoutNeedlessXsave(first.filter((instruction) => others.every((kind) => kind.includes(instruction))));
+  common(isNode: IsNode): CommonCpuFeatures {
+    const kinds = [...this.nodesByFlags].filter(([, nodes]) => hasAny(nodes, isNode)).map(([kind]) => kind.split(' '));
+    const [first = [], ...others] = kinds.map(dispatchFeaturesIn);
+    const common = first.filter((feature) => others.every((features) => features.includes(feature)));
+    if ([first, ...others].some((features) => features.length > common.length)) return withoutNeedlessXsave(common);
+    // This hides nothing from glibc, but marks the programs that need none of the features in which the CPUs differ.
+    return kinds.filter(isComplete).length > 1 ? common : 'all';
+  }
+
+  kinds(isNode: IsNode): readonly CpuKind[] {
+    return [...this.nodesByFlags]
+      .map(([kind, nodes]) => ({ flags: kind.split(' '), nodes: [...nodes].filter(isNode) }))
+      .filter(({ flags, nodes }) => isComplete(flags) && nodes.length > 0);
   }
 }
 
-function hasAny(nodes: ReadonlySet<string>, isNode: (name: string) => boolean): boolean {
+/** Every x86-64 CPU has this flag, but older agents report only those that glibc dispatches on. */
+function isComplete(flags: readonly string[]): boolean {
+  return flags.includes('sse2');
+}
+
+function hasAny(nodes: ReadonlySet<string>, isNode: IsNode): boolean {
   for (const node of nodes) if (isNode(node)) return true;
   return false;
 }

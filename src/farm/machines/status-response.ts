@@ -85,6 +85,10 @@ const readProgress = objectSchema({
 });
 export type RoomProgress = ReturnType<typeof readProgress>;
 
+/** Nodes whose CPUs have the same instructions, which are named as in /proc/cpuinfo. */
+const readCpuKind = objectSchema({ nodes: listOf(all, text), flags: listOf(all, text) });
+export type CpuKind = ReturnType<typeof readCpuKind>;
+
 /** Throws `WireError` `shape`. */
 export const readStatus = objectSchema({
   farm: text,
@@ -94,6 +98,8 @@ export const readStatus = objectSchema({
   unknown: listOf(all, inner(readUnknownMachine)),
   /** Absent if no server runs. */
   progress: optional(inner(readProgress)),
+  /** Absent until a node that takes jobs has reported. */
+  cpuKinds: optional(listOf(all, inner(readCpuKind))),
   /** The name of the trust policy that the running server applies. */
   trust: optional(text),
 });

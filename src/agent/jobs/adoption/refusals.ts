@@ -1,9 +1,9 @@
 // Decides which plain processes stay at home. Pure. The deputy checks the rest once the process is frozen
 // (helpers/deputy/home/inspect.c). See docs/jobs/adoption.md.
 
+import { glibcMismatch } from '../../../cluster/cpu-features.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { isSystemUid } from '../../sealed/logins.ts';
-import { cpuMismatch, missingFeatures } from '../node/versions.ts';
 import type { PlainProcess } from './plain-process.ts';
 
 /** Login services, whose processes belong to users. */
@@ -87,19 +87,18 @@ export function isWrittenByOthers(maps: string): boolean {
 }
 
 /**
- * Returns why a process cannot compute on the CPU `here`, or undefined. It must be able to return at any moment, so it
- * may not discover instructions that `home` lacks. All arguments are flags of /proc/cpuinfo; `needed` is the result of
- * `instructionsOf`.
+ * Returns why a move to the CPU `here` would be in vain, or undefined. The deputy makes it safe on any CPU: see
+ * docs/decisions/unlike-cpus.md. All arguments are flags of /proc/cpuinfo; `needed` may name more than `home` has.
  */
 export function whyCpuIsUnfit(
   here: readonly string[],
   home: readonly string[],
   needed: readonly string[],
 ): string | undefined {
-  const extra = missingFeatures(home, here);
-  const mayAskCpu = missingFeatures(needed, home).length === 0;
-  if (extra.length === 0 || !mayAskCpu || trapsCpuid(here)) return cpuMismatch(here, needed);
-  return `the program could discover instructions here that its home lacks (${extra.slice(0, 5).join(', ')})`;
+  return glibcMismatch(
+    here,
+    needed.filter((feature) => home.includes(feature)),
+  );
 }
 
 /** Returns true if the CPU can trap CPUID, which the original then executes: arch_prctl(2). */

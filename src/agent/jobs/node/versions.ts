@@ -1,8 +1,8 @@
 // Decides whether this node can restore another node's dump, by comparing kernel, CPU features, CRIU and job protocol.
 // CRIU restores at best within one kernel series. See criu.org/Simple_TCP_pair and CRIU's cpuinfo images.
 import { readFile } from 'node:fs/promises';
+import { cpuMismatch } from '../../../cluster/cpu-features.ts';
 import type { Versions } from '../../../cluster/messages/job-metadata.ts';
-import { overflowingRegisters } from '../../../cluster/xsave.ts';
 import { readKernelFile } from '../../machine/cpu-usage.ts';
 
 /**
@@ -10,23 +10,6 @@ import { readKernelFile } from '../../machine/cpu-usage.ts';
  * a change breaks migration with them and invalidates all checkpoints.
  */
 const jobProtocol = '0.1.0';
-
-/**
- * /proc/cpuinfo flags for user-space instructions. The others (kernel, power, virtualization, CPU bugs) vary even with
- * the firmware.
- */
-const instructionFlags = new RegExp(
-  `^(?:${[
-    'fpu|cx8|cx16|cmov|mmx.*|fxsr|3dnow.*|sse.*|ssse3|pni|misalignsse|lahf_lm|popcnt|abm|movbe|bmi[12]|adx|tbm|lwp|xop|fma4?|f16c|avx.*|amx.*|apx.*|mpx',
-    'aes|vaes|pclmulqdq|vpclmulqdq|gfni|sha_ni|sha512|sm[34]|rdrand|rdseed|rdtscp|rdpid|rdpru|xsave|xsavec|xsaveopt|fsgsbase|hle|rtm|tsxldtrk|ospke',
-    'clflush.*|clwb|clzero|cldemote|movdir.*|waitpkg|mwaitx|serialize|cmpccxadd|enqcmd|user_shstk',
-  ].join('|')})$`,
-);
-
-/** Returns the instruction flags in `needed` that `features` lacks. */
-export function missingFeatures(features: readonly string[], needed: readonly string[]): readonly string[] {
-  return needed.filter((feature) => instructionFlags.test(feature) && !features.includes(feature));
-}
 
 /**
  * Returns why `here` cannot restore a job dumped at `there`, or undefined. A job returning home (`isHome`) skips the
@@ -43,18 +26,6 @@ export function versionMismatch(here: Versions, there: Versions, isHome = false)
   if (cpu !== undefined) return cpu;
   if (here.agent !== there.agent && !isHome)
     return `its version of farm differs (job protocol ${here.agent} instead of ${there.agent})`;
-  return undefined;
-}
-
-/** Returns why a CPU with the features `here` cannot run a program that depends on `needed`, or undefined. */
-export function cpuMismatch(here: readonly string[], needed: readonly string[]): string | undefined {
-  const missing = missingFeatures(here, needed);
-  if (missing.length > 0)
-    return `its CPU lacks ${missing.slice(0, 5).join(', ')}${missing.length > 5 ? ` and ${missing.length - 5} more` : ''}`;
-  const registers = overflowingRegisters(here, needed);
-  if (registers.length > 0) {
-    return `its CPU has a larger XSAVE area (${registers.join(', ')}), which would corrupt the job's stack; start the job with mosrun --portable`;
-  }
   return undefined;
 }
 

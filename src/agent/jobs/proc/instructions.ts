@@ -46,6 +46,18 @@ export async function instructionsOf(
   return usesXsave([...all]) ? undefined : featuresOfFxsaveJob(cpu);
 }
 
+/** Pseudo flag: the process may have code that needs `tzcnt`, which a CPU without BMI1 takes for `bsf`. */
+const tzcntFlag = 'tzcnt';
+
+export const mayRelyOnTzcnt = (needed: readonly string[]): boolean => needed.includes(tzcntFlag);
+
+/** Returns the features that a host must know of: those that glibc may use in this process. Throws read errors. */
+export async function featuresOfAdopted(pid: number, cpu = ownFeatures()): Promise<readonly string[]> {
+  const allowed = (await allowedIn(pid)) ?? cpu;
+  const isBaseline = !cpu.includes('bmi1') || (!allowed.includes('bmi1') && (await hasOnlyGenericCode([pid])));
+  return isBaseline ? allowed : [...allowed, tzcntFlag];
+}
+
 async function hasOnlyGenericCode(pids: readonly number[]): Promise<boolean> {
   for (const pid of pids) {
     for (const code of parseCodeMappings(await readFile(`/proc/${pid}/maps`, 'utf8')))

@@ -12,7 +12,7 @@ import {
   refined,
   textMatching,
 } from '../../../base/schema.ts';
-import { dispatchFeaturesIn } from '../../cpu-features.ts';
+import { instructionFlagsIn } from '../../cpu-features.ts';
 import { factFields } from '../../entry.ts';
 import { maxNodeId } from '../../map/map.ts';
 import { memberStates } from '../../members.ts';
@@ -107,8 +107,8 @@ export const readReport = objectSchema({
   people: optional(listOf(maxReportedUsers, integerIn(0, 2 ** 32))),
   /** For the batch queue. */
   hardware: optional(inner(readHardware)),
-  /** CPU features that glibc dispatches on; x86-64 only. */
-  instructions: optional(mapped(listOf(maxCpuFeatures, text), dispatchFeaturesIn)),
+  /** CPU features, on x86-64 only. Older agents send just those that glibc dispatches on. */
+  instructions: optional(mapped(listOf(maxCpuFeatures, text), instructionFlagsIn)),
   /** Jobs with this home node. */
   jobs: optional(listOf(maxReportedJobs, inner(readReportedJob))),
 });

@@ -125,9 +125,8 @@ test.each([
   ['equal CPUs', old, old, old, undefined],
   ['an older CPU', old, newer, newer, 'its CPU lacks popcnt'],
   ['an older CPU, for a program restricted to the baseline', old, newer, [], undefined],
-  ['a newer CPU', newer, old, old, 'the program could discover instructions here that its home lacks (popcnt)'],
-  ['a newer CPU that traps CPUID', [...newer, 'cpuid_fault'], old, old, undefined],
-  ['a newer CPU, for a program that never executes CPUID', newer, old, [], undefined],
+  ['a newer CPU', newer, old, old, undefined],
+  ['an equal CPU, with a tunable that allows more', old, old, newer, undefined],
 ])('a move to %s', (_, here, home, needed, reason) => {
   expect(whyCpuIsUnfit(here, home, needed)).toBe(reason);
 });

@@ -2,6 +2,7 @@
 // recovered from the previous agent.
 
 import { errorMessage, FarmError } from '../../../../base/errors.ts';
+import { missingFeatures } from '../../../../cluster/cpu-features.ts';
 import type { JobId } from '../../../../cluster/job-id.ts';
 import { homeOf } from '../../../../cluster/job-id.ts';
 import { serveCall } from '../../../../cluster/link/link.ts';
@@ -11,7 +12,6 @@ import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import type { JobPresence } from '../../../../cluster/messages/jobs.ts';
 import { discardCall, startCall } from '../../../../cluster/messages/jobs.ts';
 import type { ThisNode } from '../../node/this-node.ts';
-import { missingFeatures } from '../../node/versions.ts';
 import type { HostedJob } from './hosted.ts';
 import { createHostedJob, saveJobMetadata } from './hosted.ts';
 import { sealedBlocker } from './sealed.ts';
