@@ -49,14 +49,16 @@ test('baseline code may execute tzcnt on any CPU', async () => {
 });
 
 test('a library that is loaded during a stay computes no x87 logarithm there', async () => {
-  expect((await runAway('library')).phase).toBe('home');
+  expect((await runAway('library')).reasonCode).toBe('instruction');
 });
 
 test('code that becomes writable has no traps', async () => {
   expect((await runAway('rewritten')).isNodeLost).toBe(false);
 });
 
-test.runIf(ownFeatures().includes('ospke'))('protection keys hide the traps from the program', async () => {
+const testWithKeys = ownFeatures().includes('ospke') ? test : test.todo;
+
+testWithKeys('protection keys hide the traps from the program', async () => {
   expect((await runAway('reading')).reason).toBe('it ended');
 });
 

@@ -1,5 +1,6 @@
 // The guest side: builds the copy, serves its threads and its home's messages, and returns it.
 #include "guest.h"
+#include "../buffers.h"
 #include "../cpu/watch.h"
 #include "../events.h"
 #include "../link.h"
@@ -13,9 +14,11 @@
 #include "files.h"
 #include "lend.h"
 #include "local.h"
+#include "mapped-files.h"
 #include "record.h"
 #include "replay.h"
 #include "schedule.h"
+#include "siblings.h"
 #include "state.h"
 #include "threads.h"
 #include "vdso.h"
@@ -31,6 +34,7 @@
 
 static bool may_take_files;
 static int port;
+static const char *home_address = "";
 
 static void report(void) {
   write_status("{\"port\":%d,\"pid\":%d,\"cpuMs\":%lld,\"overheadMs\":%lld,\"memory\":%lu,"
@@ -69,6 +73,11 @@ static void handle_message(const Message *message) {
   case MSG_EXITED: // the copy's thread stays stopped
     thread_in(TRAVELLING, message)->tid = 0;
     return;
+  case MSG_REGION:
+    return receive_region(thread_in(TRAVELLING, message), message);
+  case MSG_SOURCE:
+    if (!may_take_files) fail("this node takes no files");
+    // fall through
   case MSG_LOADED:
     return finish_load(thread_in(LOADING, message), message);
   case MSG_EXAMINED:
@@ -80,6 +89,10 @@ static void handle_message(const Message *message) {
     return;
   case MSG_CHANGES:
     return apply_changes(message);
+  case MSG_BYTES:
+    return receive_bytes(message);
+  case MSG_VECTORS:
+    return send_context(MSG_VECTORS, thread_in(TRAVELLING, message), 0);
   case MSG_FETCH:
     return lend(header->address, header->value);
   case MSG_FORGET:
@@ -112,7 +125,7 @@ static int listen_on_free_port(const char *own_address) {
   fail("TCP ports %d to %d are all in use", FIRST_PORT, LAST_PORT);
 }
 
-static void accept_home(const char *own_address, const char *home_address, const char *key) {
+static void accept_home(const char *own_address, const char *key) {
   struct sockaddr_in address;
   socklen_t size = sizeof address;
   int listener = listen_on_free_port(own_address);
@@ -150,6 +163,7 @@ static void build_copy(void) {
       allow_stack(setup.stack_limit);
       break;
     case MSG_REGIONS:
+      if (process_id != 0) fail("the regions arrive twice");
       regions = receive_regions(&message, &region_count);
       if (!is_link_local) start_watching(&setup.traits, traps_cpuid);
       create_copy();
@@ -162,6 +176,9 @@ static void build_copy(void) {
       send_ready();
       break;
     }
+    case MSG_INHERITED:
+      copy_from_sibling(home_address, &message);
+      break;
     case MSG_CLOCKS:
       handle_message(&message);
       break;
@@ -173,6 +190,7 @@ static void build_copy(void) {
       restore_from(&message);
     }
   }
+  finish_inherited();
   install_vdso();
   send_ready();
 }
@@ -229,7 +247,7 @@ static int run_stay(void) {
   if (setjmp(on_failure) == 0) {
     int64_t began = clock_ns(CLOCK_MONOTONIC);
     build_copy();
-    start_protection(clock_ns(CLOCK_MONOTONIC) - began);
+    start_protection(clock_ns(CLOCK_MONOTONIC) - began - sibling_ns);
     if (is_link_local) start_replay();
     serve();
     send_home();
@@ -257,12 +275,13 @@ static int print_failure(void) {
 }
 
 // The key arrives on standard input, and the port is printed on standard output.
-int run_guest(const char *address, const char *home_address, bool can_trap_cpuid, bool takes_files) {
+int run_guest(const char *address, const char *home, bool can_trap_cpuid, bool takes_files) {
+  home_address = home;
   traps_cpuid = can_trap_cpuid;
   may_take_files = takes_files;
   if (setjmp(on_failure) != 0) return print_failure();
   watch_signals();
-  accept_home(address, home_address, read_key());
+  accept_home(address, read_key());
   return run_stay();
 }
 
