@@ -1,6 +1,7 @@
 // The guest side: builds the copy, serves its threads and its home's messages, and returns it.
 #include "guest.h"
 #include "../buffers.h"
+#include "../cpu/watch.h"
 #include "../events.h"
 #include "../link.h"
 #include "../linux.h"
@@ -79,6 +80,8 @@ static void handle_message(const Message *message) {
     // fall through
   case MSG_LOADED:
     return finish_load(thread_in(LOADING, message), message);
+  case MSG_EXAMINED:
+    return finish_examination(thread_in(LOADING, message), message);
   case MSG_MAP:
     return repeat_memory_call(thread_in(TRAVELLING, message), message);
   case MSG_ALLOW:
@@ -162,6 +165,7 @@ static void build_copy(void) {
     case MSG_REGIONS:
       if (process_id != 0) fail("the regions arrive twice");
       regions = receive_regions(&message, &region_count);
+      if (!is_link_local) start_watching(&setup.traits, traps_cpuid);
       create_copy();
       break;
     case MSG_LAYOUT: {

@@ -1,6 +1,7 @@
 // Loads read-only file mappings into the copy as its threads touch them, and follows the home's changes to them.
 #include "mapped-files.h"
 #include "../calls.h"
+#include "../cpu/watch.h"
 #include "../link.h"
 #include "filter.h"
 #include "guards.h"
@@ -46,8 +47,9 @@ static void install(const Thread *thread, uint64_t start, const uint8_t *bytes, 
   Region *region = region_at(start);
   make_room(thread);
   region->is_loaded = true;
+  close_code(thread, start, PAGE_DOWN(size));
   write_memory(start, bytes, PAGE_DOWN(size));
-  MUST_INJECT(thread, mprotect, start, PAGE_DOWN(size), region->protection);
+  MUST_INJECT(thread, mprotect, start, PAGE_DOWN(size), watched_protection(region->protection));
   Message loaded = {{.address = start, .value = region->protection, .size = size}, bytes};
   if (protection != PROTECTION_NONE) guard_loaded_code(thread, &loaded);
 }

@@ -62,7 +62,7 @@ static void send_resume(Thread *thread) {
 
 static void end_trip(Thread *thread) {
   if (saw_group_stop) recall("it was stopped");
-  if (thread->has_vectors && !save_vectors(thread)) recall("it used registers that the other CPU lacks");
+  if (thread->has_vectors && !save_vectors(thread)) recall_for_cpu("it used registers that the other CPU lacks");
   thread->state = IDLE;
   return_changes(thread);
   send_resume(thread);
