@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { farm, makeFarm, top } from '../../test/support/farm-under-test.ts';
 
-/** Returns the root of the image with this Debian package added. It is built once. */
-export function rootWith(name: string): string {
+/** Returns the root of the image with these Debian packages added. It is built once. */
+export function rootWith(name: string, packages: readonly string[] = [name]): string {
   const images = join(top, '.farm', `${name}-images`);
   const root = join(images, name, 'current', 'root');
   if (existsSync(root)) return root;
@@ -12,7 +12,7 @@ export function rootWith(name: string): string {
   rmSync(join(directory, 'images'));
   mkdirSync(images, { recursive: true });
   symlinkSync(images, join(directory, 'images'));
-  farm(directory, 'image', 'recipe', name, '--from', 'debian-13', '--add', name);
+  farm(directory, 'image', 'recipe', name, '--from', 'debian-13', '--add', ...packages);
   farm(directory, 'image', 'build', name);
   return root;
 }

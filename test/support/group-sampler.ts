@@ -1,4 +1,4 @@
-// Samples a node of native-nodes.ts as a one-CPU machine. Uses its cgroup, because the nodes share /proc/stat.
+// Samples a node of native-nodes.ts as a machine of its own. Uses its cgroup, because the nodes share /proc/stat.
 // The node is short of memory while it has the file /run/memory-pressure.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
@@ -24,7 +24,7 @@ function pidsBelow(path: string): readonly number[] {
 /** The nodes share one interface. */
 const loopbackBytes = (): number => Number(/lo: *(\d+)/.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1]);
 
-export function groupSampler(): Sampler {
+export function groupSampler(cpus = 1): Sampler {
   const look = (at: number) => ({
     at,
     all: readCgroupCpuUsage(top).used,
@@ -35,7 +35,7 @@ export function groupSampler(): Sampler {
   let load = noLoad;
   let work: CpuActivity = { runnable: 0, working: 0, agent: { working: 0, waiting: 0 } };
   return {
-    cpus: () => 1,
+    cpus: () => cpus,
     work: () => work,
     sample(at, speed) {
       const before = last;
@@ -51,8 +51,8 @@ export function groupSampler(): Sampler {
       const [total, free] = [totalmem(), freemem()];
       return {
         ...{
-          load: loadUnits(load.upper, 1, speed),
-          utilization: Math.min(1, work.working),
+          load: loadUnits(load.upper, cpus, speed),
+          utilization: Math.min(1, work.working / cpus),
           pressure: { cpu: 0, memory: existsSync('/run/memory-pressure') ? 50 : 0, io: 0 },
         },
         memory: { total, free, usable: usableMemory(total, free), swapTotal: 0, swapFree: 0 },

@@ -1,7 +1,7 @@
 // An agent's job subsystem for native-nodes.ts: real CRIU, gossip, links and deputies, with shared files instead of
 // NFS. Prints events as JSON lines. Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE`
 // (does not wait), `show PID`, and in place of the server `job checkpoint PID` and `job restart PID [NODE]`.
-// Arguments: the node id, and `count`, `agents` and `visitSeconds` of NativeOptions.
+// Arguments: the node id, and `count`, `agents`, `visitSeconds` and `cpus` of NativeOptions.
 
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ import { jobPurpose } from '../../src/cluster/messages/server/jobs.ts';
 import { groupSampler } from './group-sampler.ts';
 import { sealOf } from './seal-server.ts';
 
-const [id = 1, count = 2, , visitSeconds = 0] = process.argv.slice(2).map(Number);
+const [id = 1, count = 2, , visitSeconds = 0, cpus = 1] = process.argv.slice(2).map(Number);
 const isBalancing = process.argv[4] === 'balancing';
 const addresses = new Map(Array.from({ length: count }, (_, index) => [index + 1, ipv4(`127.0.0.${index + 1}`)]));
 const map = () => ({ addresses, ids: new Map([...addresses].map(([node, address]) => [address, node])) });
@@ -38,7 +38,7 @@ const flags = { ...noFlags, stay: !isBalancing };
 writeNoJobsReason(notReadyError);
 const state = await openState('/run/state', { flags, gateways: 0, speed: undefined }, log);
 const now = () => performance.now();
-const sampler = groupSampler();
+const sampler = groupSampler(cpus);
 let guests = (): number => 0;
 const rule = isBalancing ? { hours: undefined, awayAfter: 1000 * visitSeconds } : undefined;
 const way = startGuestEviction({

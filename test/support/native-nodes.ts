@@ -28,7 +28,7 @@ import type { SealState } from './seal-server.ts';
 
 export interface NativeOptions {
   /** A Debian root with criu, node and perl. Default: the boot test image. */
-  readonly root?: string;
+  readonly root?: string | undefined;
   /** Default: 2. */
   readonly count?: number;
   /**
@@ -41,12 +41,14 @@ export interface NativeOptions {
   readonly seal?: SealState;
   /** The share of a host CPU that each node may use. Default: no limit. */
   readonly cpu?: number;
+  /** The number of CPUs that each balancer believes its node to have. Default: 1. */
+  readonly cpus?: number;
 }
 
 export interface NativeNodes {
   /** The /tmp shared by all nodes. Its file `always-on` stands for /etc/farm/always-on; node N is 127.0.0.N. */
   readonly shared: string;
-  /** The events of all agents, each with its `node`. */
+  /** The events of all agents, each with its `node` and its time `atMs`. */
   readonly events: readonly Line[];
   /**
    * Starts a bash script in a root session, by default on node 1. It can use `move PID NODE`, `ask PID NODE`, `show
@@ -62,8 +64,8 @@ export interface NativeNodes {
   killNode(node: number): Promise<void>;
   /** Runs a host program in the nodes' network namespace. */
   inNetwork(...words: readonly string[]): void;
-  /** Returns a node's total CPU time in ms. */
-  cpuTime(node: number): number;
+  /** Returns the CPU time in ms of a node, or of one of its cgroups. */
+  cpuTime(node: number, cgroup?: 'user.slice' | 'farm-agent.service'): number;
   /** Returns the cgroups left over from jobs. */
   leftovers(): readonly string[];
   end(): Promise<void>;
@@ -83,6 +85,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     agents: kind = 'asked',
     visitSeconds = 10,
     cpu,
+    cpus = 1,
   } = options;
   const shared = mkdtempSync(join(tmpdir(), 'farm-native-'));
   chmodSync(shared, 0o1777);
@@ -141,15 +144,16 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
 
   async function startAgent(node: number): Promise<ChildProcessWithoutNullStreams> {
     const agent = within(node, 'farm-agent.service', [
+      ...['nice', '-n', '-20'], // as in farm-agent.service
       'node',
       '/tmp/agent.mjs',
-      ...[node, count, kind, visitSeconds].map(String),
+      ...[node, count, kind, visitSeconds, cpus].map(String),
     ]);
     agent.stderr.pipe(process.stderr);
     await new Promise<void>((resolve, reject) => {
       agent.once('exit', () => reject(new Error(`agent ${node} has ended: ${JSON.stringify(events.slice(-5))}`)));
       createInterface({ input: agent.stdout }).on('line', (line) => {
-        events.push({ ...JSON.parse(line), node });
+        events.push({ ...JSON.parse(line), node, atMs: Math.round(performance.now()) });
         if (events.at(-1)?.event === 'ready') resolve();
       });
     });
@@ -195,7 +199,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
     signalAgent: (node, signal) => void agentOf(node).kill(signal),
     killNode: (node) => new Cgroup(join(groups, String(node))).kill(),
     inNetwork: (...words) => void execFileSync('nsenter', ['--net', '--target', String(first), ...words]),
-    cpuTime: (node) => new Cgroup(join(groups, String(node))).cpuTime(),
+    cpuTime: (node, cgroup) => new Cgroup(join(groups, String(node), cgroup ?? '')).cpuTime(),
     leftovers: () => below(groups).filter((path) => /\d+-\d+-\d+$/.test(path)),
     async end() {
       await new Cgroup(groups).kill();

@@ -1,0 +1,4 @@
+#!/bin/bash
+# A pool of the default width, which is the number of CPUs at home.
+# packages: python3
+[ "$1" = prepare ] || python3 /tmp/sources/collatz.py

@@ -1,0 +1,4 @@
+#!/bin/bash
+# A pool of eight workers in plain Python.
+# packages: python3
+[ "$1" = prepare ] || python3 /tmp/sources/collatz.py 8

@@ -1,0 +1,4 @@
+#!/bin/bash
+# A permutation test in R, on eight forked workers.
+# packages: r-base-core
+[ "$1" = prepare ] || Rscript /tmp/sources/permutations.R

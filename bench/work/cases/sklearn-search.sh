@@ -1,0 +1,4 @@
+#!/bin/bash
+# Cross-validation on eight of joblib's workers, which map their data from a file.
+# packages: python3-sklearn
+[ "$1" = prepare ] || python3 /tmp/sources/trees.py
