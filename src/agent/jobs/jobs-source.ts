@@ -34,10 +34,12 @@ export function createMigrationSource(
     if (adoptions.describe(pid) === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
     return adoptions;
   };
-  // Only the local balancer's decision is known here.
+  // Only the local balancer's decision is known here. It is not about a process that something else keeps at home.
+  const isFree = ({ obstacles, holds, protection }: Omit<HpcJob, 'thinks'>): boolean =>
+    obstacles.length + holds.length === 0 && protection !== 'needs-consent';
   const withDecision = (job: Omit<HpcJob, 'thinks'>): HpcJob => ({
     ...job,
-    thinks: job.atHome ? balancer.lastDecision() : '',
+    thinks: job.atHome && isFree(job) ? balancer.lastDecision() : '',
   });
   return {
     bring() {

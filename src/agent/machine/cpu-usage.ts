@@ -37,4 +37,10 @@ export function ownCpuUsage(): CgroupCpuUsage {
   );
 }
 
+/** Returns the CPU time of this process alone, in milliseconds. */
+export function ownCpuTime(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
 const zeroUsage: CgroupCpuUsage = { used: 0, waited: 0 };

@@ -4,7 +4,7 @@ import { FarmError } from '../../base/errors.ts';
 import { callsPurpose } from '../../cluster/link/calls.ts';
 import type { LinkGuard, LinkUse } from '../../cluster/link/link.ts';
 import { pingCallName } from '../../cluster/link/rpc-client.ts';
-import { hostCall, moveOnCall, probeCall } from '../../cluster/messages/adoption.ts';
+import { cancelCall, hostCall, moveOnCall, probeCall } from '../../cluster/messages/adoption.ts';
 import { filesPurpose, readFilesHeader } from '../../cluster/messages/files.ts';
 import type { Logins } from './logins.ts';
 
@@ -30,6 +30,8 @@ const rules: Readonly<Record<LinkUse, ReadonlyMap<string, Rule>>> = {
     [hostCall.name, (from, body, logins) => logins.require(from, hostCall.readRequest(body).identity.uid)],
     // Its handler obeys only the node on which the process computes.
     [moveOnCall.name, anyPeer],
+    // Its handler obeys only the home of the process.
+    [cancelCall.name, anyPeer],
   ]),
 };
 

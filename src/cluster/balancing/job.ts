@@ -17,10 +17,15 @@ export interface Job {
   readonly cpu: number;
   /** Bytes to transfer in a migration. */
   readonly memory: number;
+  /** Replaces `memory` in the estimate of a migration's time, if the job's siblings send the rest. */
+  readonly sentBytes?: number;
   /** Bytes dirtied per second, in whole pages. */
   readonly dirtyRate: number;
   readonly traffic: Traffic;
-  /** CPU time on all nodes, and time spent waiting for files in /mfs, in milliseconds. */
+  /**
+   * CPU time on all nodes, and time spent waiting for files in /mfs, in milliseconds. The rules expect as much again,
+   * so a better prediction of the remaining time takes its place.
+   */
   readonly used: number;
   /** When the job started or arrived here, in milliseconds on the local clock. */
   readonly since: number;
@@ -36,6 +41,8 @@ export interface Job {
   readonly cantMove: readonly string[];
   /** Nodes that the job may run on (mosrun -j); undefined for all nodes. */
   readonly allowed: ReadonlySet<number> | undefined;
+  /** Nodes that are known not to take it. */
+  readonly avoided?: ReadonlySet<number>;
   /** Set by `mosctl bring`. */
   readonly recalled: boolean;
 }

@@ -52,10 +52,10 @@ export function decayRates({ bandwidth, overhead }: MoveRates, age: number): Mov
 
 /** Assumes one pre-copy round, then a freeze to send the dirtied pages. */
 export function estimateMigrationTime(
-  { memory, dirtyRate }: Pick<Job, 'memory' | 'dirtyRate'>,
+  { memory, sentBytes = memory, dirtyRate }: Pick<Job, 'memory' | 'sentBytes' | 'dirtyRate'>,
   { bandwidth, overhead }: MoveRates,
 ): MoveTime {
-  const copy = (1000 * memory) / bandwidth;
-  const recopy = Math.min(copy, (copy * dirtyRate) / bandwidth);
+  const copy = (1000 * sentBytes) / bandwidth;
+  const recopy = copy * Math.min(1, dirtyRate / bandwidth);
   return { total: overhead + copy + recopy, frozen: overhead + recopy };
 }

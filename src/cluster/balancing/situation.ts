@@ -22,6 +22,15 @@ export interface LocalNode {
   readonly rates: MoveRates;
 }
 
+/** Decides how closely a node looks at its plain processes. */
+export interface HomeState {
+  /** Plain processes are using CPU time. */
+  readonly isComputing: boolean;
+  /** They wait for CPUs, while another node has an idle one. */
+  readonly isOverloaded: boolean;
+  readonly isShortOfMemory: boolean;
+}
+
 /** Migrations offered or accepted. The rules treat them as complete. */
 export interface PendingMigrations {
   readonly leaving: readonly { readonly job: string; readonly to: number }[];
@@ -85,7 +94,7 @@ export function busyPeers({ leaving, arriving }: PendingMigrations): ReadonlySet
 /** A blocked node still accepts its own jobs. */
 export function acceptsJob(job: Job, { view: { id, flags } }: Target): boolean {
   if (id === job.home) return true;
-  return !flags.block && !flags.expel && (job.allowed?.has(id) ?? true);
+  return !flags.block && !flags.expel && !job.avoided?.has(id) && (job.allowed?.has(id) ?? true);
 }
 
 export function recentlyLeft(job: Job, to: number, now: number): boolean {

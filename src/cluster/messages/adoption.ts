@@ -4,7 +4,8 @@ import { flag, integer, nonNegative } from '../../base/fields.ts';
 import { enumOf, inner, integerIn, listOf, objectSchema, optional, refined, textUpTo } from '../../base/schema.ts';
 import { moveReasons } from '../balancing/situation.ts';
 import { readJobId } from '../job-id.ts';
-import { defineCall } from './envelope.ts';
+import { maxNodeId } from '../map/map.ts';
+import { defineCall, readNothing } from './envelope.ts';
 import { readJobOffer } from './moves.ts';
 
 /** Version of the messages between the two sides of farm-deputy. Raise it whenever they change incompatibly. */
@@ -12,6 +13,10 @@ export const deputyProtocol = 3;
 /** One key of 32 bytes for each direction. */
 export const deputyKeyBytes = 64;
 
+export const maxAvoidedCpus = 32;
+
+/** Nodes whose CPUs have the same features give the same name. */
+const cpuModel = textUpTo(64);
 const features = listOf(1000, textUpTo(64));
 
 /** Describes a process on its host. `used`: CPU time so far, in milliseconds. */
@@ -29,6 +34,8 @@ const requirements = {
   /** CPU features of the home, and those that the program depends on. */
   homeFeatures: features,
   neededFeatures: features,
+  /** The CPUs on which the program has met an instruction that they lack. */
+  avoidedCpus: optional(listOf(maxAvoidedCpus, cpuModel)),
 };
 const readRequirements = objectSchema(requirements);
 export type HostRequirements = ReturnType<typeof readRequirements>;
@@ -63,12 +70,24 @@ export const hostCall = defineCall(
   objectSchema({
     port: integerIn(1, 65535),
     directories: optional(listOf(maxCommonDirectories, inner(readCommonDirectory))),
+    cpuModel: optional(cpuModel),
   }),
 );
+export type HostReply = ReturnType<typeof hostCall.readReply>;
 
-/** The host's balancer asks the home to move a process. `locked`: its user has forbidden that. */
+/** Tells a node that the process which it awaits with this key does not come. */
+export const cancelCall = defineCall(
+  'adoption.cancel',
+  objectSchema({ key: textUpTo(2 * deputyKeyBytes) }),
+  readNothing,
+);
+
+/**
+ * The host's balancer asks the home to move a process. `locked`: its user has forbidden that. `stays`: it does not
+ * move. `avoided`: the nodes where it cannot or may not run. An older agent omits the last two.
+ */
 export const moveOnCall = defineCall(
   'adoption.move',
   objectSchema({ job: readJobId, to: integerIn(1), reason: enumOf(moveReasons) }),
-  objectSchema({ locked: flag }),
+  objectSchema({ locked: flag, stays: optional(flag), avoided: optional(listOf(maxNodeId, integer)) }),
 );

@@ -1,15 +1,13 @@
 // Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home/home.c).
 
-import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
+import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
-import { callNode, isUnknownCall } from '../../../cluster/link/link.ts';
-import { deputyKeyBytes, deputyProtocol, hostCall } from '../../../cluster/messages/adoption.ts';
 import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { jobIdOf } from '../mosrun/job-ids.ts';
 import type { ThisNode } from '../node/this-node.ts';
@@ -19,10 +17,20 @@ import { delegationWords, ownDirectories } from './common-files.ts';
 import { tickMs } from './computing.ts';
 import { type Consent, consentFor, protectionOf } from './consent.ts';
 import { enforceCpuLimit, readCpuLimit } from './cpu-limit.ts';
-import { isRunning, type ProcessId, signalProcess, startRecordedDeputy } from './deputy-program.ts';
+import {
+  deputyProgram,
+  isRunning,
+  missingProgramError,
+  type ProcessId,
+  signalProcess,
+  startRecordedDeputy,
+} from './deputy-program.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import type { Programs } from './programs.ts';
+import { Prospect } from './prospect.ts';
 import { blockersOf, isGraphical, isWrittenByOthers, sealedBlockersOf } from './refusals.ts';
+import { cancel, isRefusal, type Reservation, reserve } from './reservation.ts';
 import {
   type AdoptionRecord,
   type DeputyStatus,
@@ -32,16 +40,21 @@ import {
   readState,
   writeState,
 } from './state-files.ts';
+import { lacksInstruction, UnfitNodes } from './unfit-nodes.ts';
 
 const pollIntervalMs = 25;
 /** A return waits for calls that cannot be interrupted, as on a file server that is down. */
 const stuckAfterMs = 120_000;
-/** The balancer skips a process for this long after a failure or a short stay, doubling each time. */
+/** The balancer skips a process for this long after a failure or a stay that did not pay, doubling each time. */
 const backoffMs = { first: 2000, most: 600_000 };
-/** CPU time from which a stay was worth its two moves. */
+/** A process avoids a node that it has failed to reach for this many of its pauses, and tries others meanwhile. */
+const pausesPerFailedNode = 8;
+/** The delay of a stay's trips is remembered with a half-life of ten such stays, since programs have phases. */
+const tripMemory = { stays: 10, maxHalfLifeMs: 120_000 };
+/** CPU time from which a stay without an account was worth its two moves. */
 const usefulStayMs = 5000;
 /** A process that could not be protected is tried again after this long, doubling each time. It may have changed. */
-const protectionRetryMs = 600_000;
+const protectionRetryMs = 30_000;
 /** A process that dies with its deputy has ended by then. */
 const exitDelayMs = 1000;
 /** A process has made the call that it came home for by then, and the next round has seen its effect. */
@@ -54,6 +67,14 @@ export interface AdoptedProcessOptions {
   readonly alwaysOn: () => ReadonlySet<number>;
   /** Called when a process has left or returned. */
   readonly onChange: () => void;
+  readonly onStayEnded: (one: AdoptedProcess) => void;
+  readonly programs: Programs;
+}
+
+export interface Move {
+  readonly to: number;
+  readonly reason: MoveReason;
+  readonly offerOf: (process: PlainProcess) => JobOffer;
 }
 
 export class AdoptedProcess {
@@ -61,8 +82,7 @@ export class AdoptedProcess {
   record: AdoptionRecord;
   /** Of the current stay. */
   status: DeputyStatus | undefined;
-  /** The target of the move in progress. */
-  goingTo: number | undefined;
+  readonly prospect: Prospect;
   /** Outcome of the user's last request, for /hpc. */
   asked = '';
   /** Why it came home, or did not leave. */
@@ -72,9 +92,13 @@ export class AdoptedProcess {
   isLost = false;
   /** True if its latest stay began on the node whose files it was using. */
   hasLeftForFiles = false;
-  /** The overhead of its last stay per CPU time, and when that ended. */
-  traffic = { ratio: 0, at: 0 };
 
+  private moving: Move | undefined;
+  /** The reservation of its latest stay, unless an earlier agent has made that. */
+  private reservation: Reservation | undefined;
+  private readonly failedNodes = new UnfitNodes();
+  /** The overhead of its last stay per CPU time, and when that ended. */
+  private trips = { ratio: 0, at: 0, halfLifeMs: 1 };
   private setbacks = 0;
   private protectionFailures = { count: 0, retryAt: 0 };
   private isCheckingLimit = false;
@@ -90,9 +114,17 @@ export class AdoptedProcess {
     this.record = { attempt: 0, moves: 0, awayMs: 0, began: Date.now(), since: Date.now(), ...found };
     this.id = jobIdOf(node.self, found);
     this.directory = join(options.directory, this.id);
+    this.prospect = new Prospect(node, (process) =>
+      options.programs.of(process, options.jobs.of(process.pid)?.portable === true),
+    );
     if (this.record.attempt > 0 && this.record.owner === undefined) this.recordOwner();
     // The previous agent may have been killed before it announced its request.
     if (this.record.node !== undefined && this.isRequestWaiting()) signalProcess(this.record.deputy, 'SIGURG');
+  }
+
+  /** The target of the move in progress. */
+  get goingTo(): number | undefined {
+    return this.moving?.to;
   }
 
   /** The node where it computes, unless that is its home. After the loss of that node it replays at home. */
@@ -110,6 +142,17 @@ export class AdoptedProcess {
   /** True if a protected stay is not worth trying. */
   get needsConsent(): boolean {
     return this.isUnprotected || this.node.now() < this.protectionFailures.retryAt;
+  }
+
+  /** Returns the nodes that the balancer should not choose for it, each with the reason. */
+  unfitNodes(): ReadonlyMap<number, string> {
+    return new Map([...this.failedNodes.reasons(this.node), ...this.prospect.program.unfit.reasons(this.node)]);
+  }
+
+  /** Returns the time that it is expected to lose by trips, per CPU time. */
+  tripRatio(): number {
+    const { ratio, at, halfLifeMs } = this.trips;
+    return ratio * 2 ** ((at - this.node.now()) / halfLifeMs);
   }
 
   consent(): Consent {
@@ -160,6 +203,10 @@ export class AdoptedProcess {
   }
 
   blockersOf(process: PlainProcess): readonly MigrationBlocker[] {
+    if (!existsSync(deputyProgram())) {
+      const { message, hint = '' } = missingProgramError();
+      return [{ code: 'deputy', message, remedy: hint }];
+    }
     const blockers = blockersOf(process, this.record.deputy?.pid, this.options.jobs.of(process.pid) !== undefined);
     return this.node.seal === undefined ? blockers : [...sealedBlockersOf(process), ...blockers];
   }
@@ -171,30 +218,34 @@ export class AdoptedProcess {
     const status = readState(this.directory, 'status', readDeputyStatus);
     const hadLeft = this.status?.hasLeft ?? false;
     if (status?.attempt === this.record.attempt) this.status = status;
+    if (this.status !== undefined) this.prospect.noteStatus(this.status);
     if (!hadLeft && this.status?.hasLeft && this.goingTo !== undefined) this.countMove();
     // Unless it follows the process, the stay lasts until the deputy has exited, which detaches it.
     if (!hasDeputy || (this.status?.phase === 'home' && this.status.isFollowed)) this.endStay();
   }
 
   /**
-   * Moves the process to a node, by way of its home. `offer` is asked for once it is at home. Throws `FarmError`, and
-   * the process then runs at home.
+   * Moves the process to a node, by way of its home. Throws `FarmError`. The process then runs at home, or where it
+   * was if it need not leave there and the next node has refused.
    */
-  async move(to: number, offer: (process: PlainProcess) => JobOffer): Promise<void> {
+  async move(move: Move): Promise<void> {
+    const { to, reason } = move;
     if (this.goingTo !== undefined)
       throw new FarmError('job.moving', `it is on its way to node ${this.goingTo} already`, 'try again in a second');
     if (to === (this.record.node ?? this.node.self)) return;
-    this.goingTo = to;
+    this.moving = move;
     try {
-      await this.recall();
-      if (to !== this.node.self) await this.depart(to, offer);
+      if (to === this.node.self) await this.recall();
+      else await this.moveAway(move);
     } catch (error) {
       this.lastReason = `it did not move: ${errorMessage(error)}`;
-      this.backOff();
+      if (this.record.node === undefined) this.prospect.endTrial();
+      // After a refusal, the balancer tries another node at once.
+      if (reason === 'asked' || !isRefusal(error)) this.backOff();
       this.node.log('info', 'adoption.failed', { pid: this.record.pid, reason: errorMessage(error) });
       throw error;
     } finally {
-      this.goingTo = undefined;
+      this.moving = undefined;
     }
   }
 
@@ -221,11 +272,55 @@ export class AdoptedProcess {
     }
   }
 
-  private async depart(to: number, offerOf: (process: PlainProcess) => JobOffer): Promise<void> {
-    const began = this.node.now();
-    const { pid, awayMs, moves } = this.record;
+  private async moveAway(move: Move): Promise<void> {
+    const { to, reason, offerOf } = move;
+    let reservation: Reservation | undefined;
+    try {
+      // Its memory is away, so the next node is asked with the needs that it had when it left.
+      if (this.host !== undefined && this.reservation !== undefined && (reason === 'cost' || reason === 'asked'))
+        reservation = await this.reserve(to, offerOf(this.readOrThrow()), this.reservation.neededFeatures);
+      if (this.record.node !== undefined) await this.recall();
+      const began = this.node.now();
+      const process = this.readOrThrow();
+      const offer = reservation?.offer ?? offerOf(process);
+      if (reason !== 'asked' && reason !== 'memory' && offer.job.traffic.node === this.node.self)
+        this.prospect.beginTrial(this.id, process);
+      const { protection, neededFeatures } = await this.inspect(process, move);
+      if (reservation?.neededFeatures.join() !== neededFeatures.join() || this.node.now() > reservation.validUntil) {
+        if (reservation !== undefined) await cancel(this.node, reservation);
+        reservation = await this.reserve(to, offer, neededFeatures, process);
+      }
+      await this.depart(reservation, protection);
+      const ms = Math.round(this.node.now() - began);
+      this.node.log('info', 'adoption.done', { job: this.id, user: reservation.identity.uid, processes: 1, to, ms });
+    } catch (error) {
+      if (reservation !== undefined && this.record.node !== to) void cancel(this.node, reservation);
+      if (!(error instanceof FarmError)) this.readOrThrow(); // its files in /proc vanish when it ends
+      throw error;
+    }
+  }
+
+  private readOrThrow(): PlainProcess {
     const process = this.read();
-    if (process === undefined) throw new FarmError('process.changed', `process ${pid} has ended`);
+    if (process === undefined) throw new FarmError('process.changed', `process ${this.record.pid} has ended`);
+    return process;
+  }
+
+  private reserve(
+    to: number,
+    offer: JobOffer,
+    neededFeatures: readonly string[],
+    process = this.readOrThrow(),
+  ): Promise<Reservation> {
+    const { pid, name: command, uids, gids } = process;
+    const [[uid = 0], [gid = 0]] = [uids, gids];
+    const identity = { pid, uid, gid, command, moves: this.record.moves + 1, used: this.usedMs(process) };
+    return reserve(this.node, to, { offer, identity, neededFeatures }, this.prospect.program.unfit);
+  }
+
+  /** Returns the terms on which a process at home can leave. Throws `FarmError` if it cannot. */
+  private async inspect(process: PlainProcess, move: Move) {
+    const { pid } = process;
     const job = this.options.jobs.of(pid);
     const [blocker] = this.blockersOf(process);
     if (blocker !== undefined) throw new FarmError('process.immovable', blocker.message, blocker.remedy);
@@ -239,26 +334,20 @@ export class AdoptedProcess {
         'it is still controlled by a helper process of farm 0.3.0',
         'restart the program, so that it gets the current helper',
       );
-    const offer = offerOf(process);
     const maps = await readFile(`/proc/${pid}/maps`, 'latin1');
-    if (offer.reason !== 'asked' && isGraphical(maps))
+    if (move.reason !== 'asked' && isGraphical(maps))
       throw new FarmError('process.immovable', 'it has a graphical interface', `migrate ${pid} NODE moves it anyway`);
-    const protection = this.protectionFor(to, offer, maps);
     const { features } = this.node.versions;
-    const [[uid = 0], [gid = 0]] = [process.uids, process.gids];
-    await this.node.seal?.logins.require(this.node.self, uid);
-    const key = randomBytes(deputyKeyBytes).toString('hex');
-    const { port, directories } = await callNode(this.node.link, to, hostCall, {
-      protocol: deputyProtocol,
-      offer,
-      key,
-      homeFeatures: features,
+    return {
+      protection: this.protectionFor(move, maps),
       neededFeatures: job?.portable ? [] : ((await instructionsOf([pid])) ?? features),
-      identity: { pid, uid, gid, command: process.name, moves: moves + 1, used: this.usedMs(process) },
-    }).catch((error: unknown) => {
-      if (!isUnknownCall(error)) throw error;
-      throw new FarmError('link.refused', `node ${to} runs an older agent`, 'reboot it to upgrade it', error);
-    });
+    };
+  }
+
+  private async depart(reservation: Reservation, protection: Protection): Promise<void> {
+    const { to, port, key, directories, offer, identity } = reservation;
+    const { awayMs, moves } = this.record;
+    this.reservation = reservation;
     const attempt = this.record.attempt + 1;
     const request = [attempt, this.options.addressOf(to), port, key, awayMs, protectionNumbers[protection]];
     if (directories !== undefined && this.node.seal === undefined) {
@@ -268,23 +357,16 @@ export class AdoptedProcess {
     this.hasLeftForFiles = offer.job.traffic.node === to;
     this.recordOwner();
     const failuresBefore = this.protectionFailures.count;
-    await this.requestStay(request.join(' '), { attempt, node: to }, uid);
-    if (this.record.moves === moves) {
-      const reason = this.lastReason ?? 'its deputy has ended';
-      if (this.protectionFailures.count > failuresBefore) throw new FarmError('process.unprotected', reason);
-      throw new FarmError('process.immovable', reason);
-    }
-    this.node.log('info', 'adoption.done', {
-      job: this.id,
-      user: uid,
-      processes: 1,
-      to,
-      ms: Math.round(this.node.now() - began),
-    });
+    await this.requestStay(request.join(' '), { attempt, node: to }, identity.uid);
+    if (this.record.moves > moves) return;
+    const reason = this.lastReason ?? 'its deputy has ended';
+    if (this.protectionFailures.count > failuresBefore) throw new FarmError('process.unprotected', reason);
+    this.failedNodes.add(this.node, to, reason, pausesPerFailedNode * this.nextPauseMs());
+    throw new FarmError('process.immovable', reason);
   }
 
   /** Throws `FarmError` `process.unprotected`. */
-  private protectionFor(to: number, { reason }: JobOffer, maps: string): Protection {
+  private protectionFor({ to, reason }: Move, maps: string): Protection {
     const canBeProtected = !isWrittenByOthers(maps);
     if (!canBeProtected) this.protectionFailures.retryAt = Number.POSITIVE_INFINITY;
     const protection = protectionOf({ hasConsent: this.hasConsentFor(to), canBeProtected, reason });
@@ -311,10 +393,22 @@ export class AdoptedProcess {
     while (this.isRequestWaiting() && isRunning(follower)) await delay(pollIntervalMs);
     this.isAskingFollower = false;
     const args = ['home', String(pid), String(start), ...(this.node.seal === undefined ? [] : [String(uid)])];
-    if (this.isRequestWaiting()) startRecordedDeputy(this.directory, args, (deputy) => this.save({ deputy }));
+    if (this.isRequestWaiting())
+      startRecordedDeputy(this.directory, args, (deputy) => this.save({ deputy })).once('exit', () =>
+        this.noteDeputyExit(),
+      );
     while (this.record.node !== undefined && !this.status?.hasLeft) {
       await delay(pollIntervalMs);
       this.refresh();
+    }
+  }
+
+  /** A short task's place can be filled again sooner than in the next round. */
+  private noteDeputyExit(): void {
+    try {
+      this.refresh();
+    } catch (error) {
+      this.node.log('error', 'move.round', { reason: errorMessage(error) });
     }
   }
 
@@ -324,8 +418,9 @@ export class AdoptedProcess {
 
   private endStay(): void {
     const { id: job, status, record } = this;
-    const { hasLeft = false, phase = 'away', cpuMs = 0, overheadMs = 0, trips = 0 } = status ?? {};
-    const reason = phase === 'away' || status === undefined ? 'its deputy was killed' : status.reason;
+    const { hasLeft = false, phase = 'away', cpuMs = 0, trips = 0 } = status ?? {};
+    const reason = this.whyStayEnded();
+    this.learnFromStay();
     this.status = undefined;
     this.save({ node: undefined, awayMs: record.awayMs + cpuMs });
     this.lastReason = reason;
@@ -333,19 +428,59 @@ export class AdoptedProcess {
     if (phase === 'away' || phase === 'lost') this.reportLoss(record.node, hasLeft, reason);
     if (!hasLeft) return;
     this.options.onChange();
+    this.options.onStayEnded(this);
     this.isLost = phase === 'away' || phase === 'lost';
     if (this.isLost) this.node.log('error', 'adoption.lost', { job, node: record.node, reason });
     else {
       const level = status?.isNodeLost ? 'warn' : 'info';
-      this.node.log(level, 'adoption.returned', { job, node: record.node, cpuMs, trips, reason });
+      this.node.log(level, 'adoption.returned', {
+        job,
+        node: record.node,
+        cpuMs,
+        homeMs: status?.homeCpuMs,
+        trips,
+        reason,
+      });
     }
     if (phase !== 'home') return;
     this.lastReason = `it came home from node ${record.node}: ${reason}`;
     this.returnedAt = this.node.now();
-    this.traffic = { ratio: overheadMs / Math.max(cpuMs, overheadMs / 10, 1), at: this.node.now() };
     if ((this.goingTo ?? this.node.self) === this.node.self) this.countMove();
-    if (cpuMs >= usefulStayMs) this.setbacks = 0;
+  }
+
+  private learnFromStay(): void {
+    const { status, moving, record, prospect } = this;
+    const { cpuMs = 0, overheadMs = 0 } = status ?? {};
+    const { account } = prospect;
+    const isCpuUnfit = status?.reasonCode === 'instruction';
+    const isSentOn = moving !== undefined && moving.to !== record.node && moving.reason !== 'slower';
+    prospect.endTrial(!(isCpuUnfit || isSentOn || status?.isNodeLost), cpuMs);
+    if (isCpuUnfit) this.avoidCpuOfStay();
+    // A process without an account may have been placed by its user, and would go to the same CPU again at once.
+    if (!status?.hasLeft || (isCpuUnfit && account !== undefined)) return;
+    this.trips = {
+      ratio: overheadMs / Math.max(cpuMs, overheadMs / 10, 1),
+      at: this.node.now(),
+      halfLifeMs: Math.min(tripMemory.maxHalfLifeMs, tripMemory.stays * Math.max(1, cpuMs + overheadMs)),
+    };
+    if (account === undefined ? cpuMs >= usefulStayMs : account.gainMs > 0) this.setbacks = 0;
     else this.backOff();
+  }
+
+  private whyStayEnded(): string {
+    const { status, moving, prospect } = this;
+    if (status === undefined || status.phase === 'away') return 'its deputy was killed';
+    if (moving?.reason !== 'slower' || status.phase !== 'home' || status.isNodeLost || status.needsConsent)
+      return status.reason;
+    return prospect.account?.isLosing
+      ? 'serving it there cost its home more than it saved'
+      : 'it waited so long for its home that it is faster there';
+  }
+
+  private avoidCpuOfStay(): void {
+    const { unfit } = this.prospect.program;
+    if (this.record.node !== undefined) unfit.add(this.node, this.record.node, lacksInstruction);
+    if (this.reservation?.cpuModel !== undefined) unfit.addCpu(this.node, this.reservation.cpuModel);
   }
 
   /** A process that had not left yet dies with its deputy only if that had frozen it. */
@@ -379,7 +514,12 @@ export class AdoptedProcess {
   }
 
   private backOff(): void {
-    this.backoffUntil = this.node.now() + Math.min(backoffMs.most, backoffMs.first * 2 ** this.setbacks++);
+    this.backoffUntil = this.node.now() + this.nextPauseMs();
+    this.setbacks += 1;
+  }
+
+  private nextPauseMs(): number {
+    return Math.min(backoffMs.most, backoffMs.first * 2 ** this.setbacks);
   }
 
   private save(changes: Partial<AdoptionRecord>): void {

@@ -1,51 +1,52 @@
 // Tracks this node's plain processes: which are CPU-bound, which have been adopted, and what users ask of them. The
 // balancer, /hpc and the server treat them as jobs. See docs/jobs/adoption.md.
 
-import { existsSync } from 'node:fs';
 import { freemem } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
-import { hintedRatio, type Job } from '../../../cluster/balancing/job.ts';
+import type { SentProcess } from '../../../cluster/balancing/expected-loads.ts';
+import type { Job } from '../../../cluster/balancing/job.ts';
 import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
-import type { MoveReason } from '../../../cluster/balancing/situation.ts';
+import type { HomeState, MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { serveCall } from '../../../cluster/link/link.ts';
 import { moveOnCall } from '../../../cluster/messages/adoption.ts';
-import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import type { JobListed } from '../../../cluster/messages/server/jobs.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../../hpc/info.ts';
-import type { AdoptMode } from '../../settings/openmosix-config.ts';
 import { commandOf, jobIdOf } from '../mosrun/job-ids.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { statOf } from '../proc/processes.ts';
 import { AdoptedProcess, type AdoptedProcessOptions } from './adopted-process.ts';
-import { type Computing, minBusyCpus } from './computing.ts';
-import { consentedNodes, consentFor } from './consent.ts';
-import { deputyProgram, isRunning, missingProgramError, signalProcess } from './deputy-program.ts';
+import { Candidates, type CandidatesOptions } from './candidates.ts';
+import { consentFor } from './consent.ts';
+import { isRunning, signalProcess } from './deputy-program.ts';
+import { type Hold, otherWaysHint } from './holds.ts';
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
-import { ancestorsOf, type PlainProcess } from './plain-process.ts';
-import { minSteadyMs, ProcessScanner } from './process-scanner.ts';
-import { originOf } from './refusals.ts';
+import { ancestorsOf } from './plain-process.ts';
+import { Programs } from './programs.ts';
 import type { Stay } from './revocation.ts';
 import { findRecords, readAdoptionRecord } from './state-files.ts';
 import { describeStay } from './stay-text.ts';
 
-/** A program that was slow on another node may have entered a different phase by then. */
-const trafficHalfLifeMs = 120_000;
-/** Below this rate, in bytes per second, no process is busy with another node's files. */
-const minNetworkRate = 500_000;
+/** A host that asks to move a guest learns of a refusal that comes within this time. */
+const refusalWaitMs = 1000;
+/** A move from host to host costs the home a return and a departure, and at best doubles the process's speed. */
+const departuresPerMoveOn = 8;
+/** `why` mentions the delay of trips from this ratio on. */
+const notableTripRatio = 0.25;
+/** `why` names at most this many unfit nodes. */
+const maxUnfitNotes = 5;
 
-export interface AdoptionsOptions extends AdoptedProcessOptions {
-  readonly which: AdoptMode;
-  /** Returns this node's network traffic, in bytes per second. */
-  readonly networkRate: () => number;
-}
+export type AdoptionsOptions = Omit<AdoptedProcessOptions, 'programs' | 'onStayEnded'> &
+  Pick<CandidatesOptions, 'which' | 'networkRate'>;
 
 /** The balancer's part in a move. */
 export interface Placer {
-  offerOf(job: Job, reason: MoveReason): JobOffer;
+  offerOf(job: Job, reason: MoveReason, host?: number): JobOffer;
+  noteStayEnded(): void;
   /** Returns the best node for a job that is at home, or why it should stay. */
   choose(job: Job): number | string;
 }
@@ -53,22 +54,38 @@ export interface Placer {
 export class Adoptions {
   private readonly known = new Map<number, AdoptedProcess>();
   private readonly node: ThisNode;
-  private readonly options: AdoptionsOptions;
+  private readonly options: AdoptionsOptions & AdoptedProcessOptions;
   private readonly locks: Locks;
-  private readonly scanner: ProcessScanner;
-  /** Each process's activity when it last left. */
-  private readonly demands = new WeakMap<AdoptedProcess, Computing>();
+  private readonly busy: Candidates;
   private readonly placement: JobPlacement;
   /** The processes that must stay at home for now, with their descendants. */
   readonly pinned = new Set<number>();
   private placer: Placer | undefined;
-  private isShortOfMemory = false;
 
   constructor(node: ThisNode, options: AdoptionsOptions) {
     this.node = node;
-    this.options = options;
-    this.scanner = new ProcessScanner({ now: node.now, self: node.seal === undefined ? node.self : undefined });
+    this.options = {
+      ...options,
+      programs: new Programs(),
+      onStayEnded: ({ record, goingTo }) => {
+        // One that was called home is measured for seconds before it leaves again.
+        if (goingTo === node.self) this.busy.forget(record.pid);
+        else this.busy.noteReturn(record.pid);
+        this.placer?.noteStayEnded();
+      },
+    };
     this.locks = openLocks(join(options.directory, '..', 'locked'));
+    this.busy = new Candidates(node, {
+      ...options,
+      track: ({ pid, start }) => {
+        const one =
+          this.known.get(pid)?.record.start === start && options.which !== 'off'
+            ? this.known.get(pid)
+            : this.track(pid);
+        return one?.record.start === start ? one : undefined;
+      },
+      isLocked: this.locks.has,
+    });
     this.placement = new JobPlacement(node, options.jobs, {
       track: (pid) => this.track(pid),
       isAway: (pid) => this.isAway(pid),
@@ -76,7 +93,7 @@ export class Adoptions {
       move: (id, to) => this.moveWithConsent(id, to),
     });
     for (const record of findRecords(options.directory, readAdoptionRecord)) {
-      const one = new AdoptedProcess(node, options, record);
+      const one = new AdoptedProcess(node, this.options, record);
       this.known.set(record.pid, one);
       if (record.node !== undefined) node.log('info', 'adoption.settled', { job: one.id, adopted: true });
     }
@@ -89,14 +106,7 @@ export class Adoptions {
     serveCall(this.node.link, moveOnCall, (from, { job, to, reason }) => {
       const one = this.find(job);
       if (one?.record.node !== from) throw new FarmError('job.unknown', `job ${job} does not run on node ${from}`);
-      const locked = this.locks.has(one.record.pid);
-      const started = this.options.jobs.of(one.record.pid);
-      const isOpen = to === this.node.self || (this.nodesOpenTo(one)?.has(to) ?? true);
-      const mayGo = reason === 'asked' || (!locked && isOpen && (started?.allowed?.includes(to) ?? true));
-      if (!mayGo && reason === 'cost') return { locked };
-      this.options.jobs.assign(started, undefined);
-      void this.move(job, mayGo ? to : this.node.self, reason);
-      return { locked };
+      return this.moveOn(one, to, reason);
     });
     this.placement.start();
   }
@@ -111,27 +121,33 @@ export class Adoptions {
       const hasEnded = !isRunning(one.record);
       one.refresh();
       this.recallWithoutConsent(one);
+      this.recallIfLosing(one);
       void one.checkCpuLimit();
       if (!hasEnded || one.record.node !== undefined || one.goingTo !== undefined) continue;
       one.forget();
+      one.prospect.noteExit();
+      this.busy.forget(pid);
       this.known.delete(pid);
     }
   }
 
-  /** Rescans if due, and returns the busy processes at home. `isComputing`: plain processes are using CPU time. */
-  candidates(isComputing: boolean, isShortOfMemory: boolean): readonly Job[] {
-    this.isShortOfMemory = isShortOfMemory;
-    const mayDelegate = this.node.seal === undefined;
-    const isBusy = isComputing || (mayDelegate && this.options.networkRate() >= minNetworkRate);
-    if (!isBusy || (this.options.which === 'off' && this.options.jobs.all().length === 0)) this.scanner.forgetAll();
-    else this.scanner.scanIfDue();
-    return this.scanner.busy.flatMap((process) => {
-      // On an overloaded node, daemons wait for the CPU and so look busy. Tracking them would add to the overload.
-      if (originOf(process) === 'system' && !this.options.jobs.of(process.pid)) return [];
-      const one = this.track(process.pid);
-      if (one?.record.start !== process.start || one.record.node !== undefined) return [];
-      const isFree = this.blockersOf(one, process).length === 0 && this.holdsOf(one, process).length === 0;
-      return isFree || one.goingTo !== undefined ? this.candidateOf(one, process) : [];
+  search(state: HomeState): boolean {
+    const onTrial = this.away().filter(({ prospect }) => prospect.account?.isGaining === false);
+    for (const one of onTrial) {
+      one.refresh();
+      this.recallIfLosing(one);
+    }
+    return this.busy.search(state);
+  }
+
+  candidates(): readonly Job[] {
+    return this.placer === undefined ? [] : this.busy.jobs();
+  }
+
+  sent(): readonly SentProcess[] {
+    return [...this.known.values()].flatMap((one) => {
+      const to = one.goingTo ?? one.host ?? this.node.self;
+      return to === this.node.self ? [] : { job: one.id, to, cpu: this.busy.activityOf(one)?.cpu ?? 0 };
     });
   }
 
@@ -151,12 +167,10 @@ export class Adoptions {
       const isPinned = [one.record.pid, ...ancestorsOf(one.record.pid)].some((pid) => this.pinned.has(pid));
       if (isPinned && to !== this.node.self)
         throw new FarmError('checkpoint.busy', 'a checkpoint of it is being made', 'try again when it has finished');
-      await one.move(to, (process) => {
-        const activity = this.activityOf(one);
-        if (activity !== undefined) this.demands.set(one, activity);
-        return placer.offerOf(this.jobOf(one, process), reason);
-      });
-      this.scanner.forget(one.record.pid);
+      const { host } = one;
+      this.busy.noteLeaving(one);
+      await one.move({ to, reason, offerOf: (process) => placer.offerOf(this.busy.jobOf(one, process), reason, host) });
+      if (one.record.node !== undefined) this.busy.forget(one.record.pid);
       return undefined;
     } catch (error) {
       return error;
@@ -175,7 +189,7 @@ export class Adoptions {
     const process = one?.read();
     if (one === undefined || process === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
     const away = `it runs on node ${one.record.node}, whose balancer decides`;
-    const chosen = () => (one.record.node === undefined ? this.placer?.choose(this.jobOf(one, process)) : away);
+    const chosen = () => (one.record.node === undefined ? this.placer?.choose(this.busy.jobOf(one, process)) : away);
     const to = target === 'balance' ? chosen() : target;
     one.asked = typeof to === 'number' ? 'moving' : `done: ${to}`;
     if (typeof to !== 'number') return;
@@ -227,7 +241,8 @@ export class Adoptions {
     if (job === undefined && mosrunNames.includes(process.name)) return undefined;
     const { record, status, goingTo, asked } = one;
     const node = one.host ?? this.node.self;
-    const obstacles = this.blockersOf(one, process);
+    const obstacles = one.blockersOf(process);
+    const hold = obstacles.length > 0 || status !== undefined ? undefined : this.busy.holdOf(one, process);
     return {
       pid,
       uid: process.uids[0] ?? 0,
@@ -237,13 +252,13 @@ export class Adoptions {
       moves: record.moves,
       goingTo,
       locked: this.locks.has(pid),
-      cpu: (status === undefined ? this.scanner.activityOf(pid) : this.demands.get(one))?.cpu ?? 0,
+      cpu: (status === undefined ? this.busy.activityAtHome(pid) : this.busy.activityOf(one))?.cpu ?? 0,
       memory: status?.memory || process.memory,
       used: one.usedMs(process),
       obstacles,
-      holds: obstacles.length > 0 || status !== undefined ? [] : this.holdsOf(one, process),
+      holds: hold === undefined ? [] : [hold.message],
       asked,
-      saved: this.notesOf(one),
+      saved: this.notesOf(one, hold),
       protection: this.protectionOf(one),
       isPlain: job === undefined && record.moves === 0,
     };
@@ -295,24 +310,27 @@ export class Adoptions {
     return this.known.get(pid);
   }
 
-  private blockersOf(one: AdoptedProcess, process: PlainProcess): readonly MigrationBlocker[] {
-    if (existsSync(deputyProgram())) return one.blockersOf(process);
-    const { message, hint = '' } = missingProgramError();
-    return [{ code: 'deputy', message, remedy: hint }];
+  /** Answers the host's request to move a guest. One that must leave there, but may not go to `to`, comes home. */
+  private async moveOn(one: AdoptedProcess, to: number, reason: MoveReason) {
+    const { self, others } = this.node;
+    const locked = this.locks.has(one.record.pid);
+    const started = this.options.jobs.of(one.record.pid);
+    const isOpen = (node: number, unfit = one.unfitNodes(), open = this.busy.nodesOpenTo(one)): boolean =>
+      (node === self || (open?.has(node) ?? true)) && !unfit.has(node) && (started?.allowed?.includes(node) ?? true);
+    const mayGo = reason === 'asked' || (!locked && isOpen(to));
+    const { account } = one.prospect;
+    const isWorthIt = account === undefined || account.times.awayMs >= departuresPerMoveOn * account.departureMs;
+    let stays = reason === 'cost' && !(mayGo && isWorthIt);
+    if (!stays) {
+      this.options.jobs.assign(started, undefined);
+      const moved = this.move(one.id, mayGo ? to : self, reason);
+      stays = reason === 'cost' && (await Promise.race([moved, delay(refusalWaitMs)])) !== undefined;
+    }
+    const [unfit, open] = [one.unfitNodes(), this.busy.nodesOpenTo(one)];
+    return { locked, stays, avoided: others().filter((node) => !isOpen(node, unfit, open)) };
   }
 
-  /** Returns why the balancer skips a process at home that could migrate. */
-  private holdsOf(one: AdoptedProcess, process: PlainProcess): readonly string[] {
-    const restMs = one.backoffUntil - this.node.now();
-    if (this.options.which === 'users' && originOf(process) !== 'session' && !this.options.jobs.of(process.pid))
-      return ['it was started by a service, and this node adopts only user programs (adopt: users)'];
-    if (restMs > 0) return [`the balancer reconsiders it in ${Math.ceil(restMs / 1000)} s`];
-    if ((this.scanner.activityOf(process.pid)?.steady ?? 0) >= minSteadyMs) return [];
-    const seconds = Math.round(this.scanner.intervalMs / 1000);
-    return [`it has not yet computed for ${minSteadyMs / 1000} s without a pause; the agent checks every ${seconds} s`];
-  }
-
-  private notesOf(one: AdoptedProcess): readonly string[] {
+  private notesOf(one: AdoptedProcess, hold: Hold | undefined): readonly string[] {
     const {
       record: { pid, node },
       status,
@@ -328,31 +346,24 @@ export class Adoptions {
         isProtected: !isUnprotected,
         consent: consentFor(one.consent(), node),
       });
-    const data = this.scanner.activityOf(pid)?.data;
+    const data = this.busy.activityAtHome(pid)?.data;
     const waits = data && `it spends ${Math.round(100 * data.ratio)} % of its time on files in /mfs/${data.node}`;
-    const isHeldByMemory = this.isShortOfMemory && this.protectionOf(one) === 'needs-consent';
+    const isHeldByMemory = this.busy.isShortOfMemory && this.protectionOf(one) === 'needs-consent';
     const memory = isHeldByMemory
       ? 'this node is short of memory, but moving it would free none: its protection needs a copy here'
       : undefined;
-    return [lastReason, waits, memory].filter((note) => note !== undefined);
+    const isSlowAway = one.tripRatio() >= notableTripRatio;
+    const trips = isSlowAway
+      ? `by its last stay, trips home would make it take ${Math.round(100 * one.tripRatio())} % longer on another node`
+      : undefined;
+    const unfit = [...one.unfitNodes()].slice(0, maxUnfitNotes).map(([id, why]) => `it avoids node ${id}: ${why}`);
+    const hint = hold?.isUnsuited || isSlowAway || one.needsConsent ? otherWaysHint : undefined;
+    return [lastReason, waits, memory, trips, ...unfit, hint].filter((note) => note !== undefined);
   }
 
   private protectionOf(one: AdoptedProcess): HpcJob['protection'] {
     if (one.host !== undefined) return one.isUnprotected ? 'unprotected' : 'protected';
-    return this.nodesOpenTo(one) === undefined ? undefined : 'needs-consent';
-  }
-
-  /** Returns the nodes to which the balancer may send a process; undefined stands for all. */
-  private nodesOpenTo(one: AdoptedProcess): ReadonlySet<number> | undefined {
-    return one.needsConsent || this.isShortOfMemory ? consentedNodes(one.consent()) : undefined;
-  }
-
-  /** A process that may go nowhere counts as background load, so that the balancer gets to the others. */
-  private candidateOf(one: AdoptedProcess, process: PlainProcess): readonly Job[] {
-    const [job, open] = [this.jobOf(one, process), this.nodesOpenTo(one)];
-    if (open === undefined || one.goingTo !== undefined) return [job];
-    const nodes = [...open].filter((node) => node !== this.node.self && (job.allowed?.has(node) ?? true));
-    return nodes.length === 0 ? [] : [{ ...job, allowed: new Set(nodes) }];
+    return this.busy.nodesOpenTo(one) === undefined ? undefined : 'needs-consent';
   }
 
   /** A user's move is her consent for that node, unless it fails. */
@@ -375,37 +386,11 @@ export class Adoptions {
     if (this.placer !== undefined && (status?.memory ?? 0) < freemem()) void this.move(one.id, this.node.self, 'bring');
   }
 
-  /** A process that only passes through its home has not been measured here again. */
-  private activityOf(one: AdoptedProcess): Computing | undefined {
-    const measured = this.scanner.activityOf(one.record.pid);
-    return measured?.cpu || measured?.data ? measured : this.demands.get(one);
-  }
-
-  private jobOf(one: AdoptedProcess, process: PlainProcess): Job {
-    const { self, now } = this.node;
-    const { ratio, at } = one.traffic;
-    const { hint, allowed } = this.options.jobs.of(process.pid) ?? {};
-    const { cpu = 0, data, steady = 0 } = this.activityOf(one) ?? {};
-    const trips = { node: self, ratio: hintedRatio(ratio * 2 ** ((at - now()) / trafficHalfLifeMs), hint) };
-    const traffic = data !== undefined && data.ratio > trips.ratio && hint !== 'cpu' ? data : trips;
-    // A process that mostly waits would only get slower on any other node.
-    const isWaiting = data !== undefined && cpu < minBusyCpus;
-    const nodes = isWaiting ? [traffic.node].filter((node) => allowed?.includes(node) ?? true) : allowed;
-    return {
-      id: one.id,
-      home: self,
-      cpu,
-      memory: process.memory,
-      dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
-      traffic,
-      used: one.usedMs(process) + steady * (data?.ratio ?? 0),
-      since: Number.NEGATIVE_INFINITY,
-      moves: one.record.moves,
-      left: [],
-      locked: this.locks.has(process.pid),
-      cantMove: [],
-      allowed: nodes && new Set(nodes),
-      recalled: false,
-    };
+  /** Ends a stay that costs this node more than it saves, unless its user wants the process there. */
+  private recallIfLosing(one: AdoptedProcess): void {
+    const { prospect, goingTo, record, host, status, isUnprotected } = one;
+    if (!prospect.account?.isLosing || goingTo !== undefined || host === undefined) return;
+    if (host === record.chosenNode || this.locks.has(record.pid)) return;
+    if (!isUnprotected || (status?.memory ?? 0) < freemem()) void this.move(one.id, this.node.self, 'slower');
   }
 }

@@ -57,7 +57,7 @@ export function scanProcesses(
   before: ReadonlyMap<number, Computing>,
   elapsed: number,
   self: number | undefined,
-): ReadonlyMap<number, Computing> {
+): Map<number, Computing> {
   const all = new Map<number, Computing>();
   for (const pid of userSpacePids()) {
     const last = before.get(pid);

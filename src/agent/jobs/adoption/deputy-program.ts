@@ -43,6 +43,9 @@ function stableProgram(): string {
   return copyPath;
 }
 
+/** Returns the cgroup of the deputies of one side. That of `guest` includes the copies. */
+export const deputiesCgroup = (side: string): string => join(cgroupsTop(), 'farm-deputies', side);
+
 const enterCgroup = /* sh */ 'echo 0 > "$0/cgroup.procs" && exec "$@"';
 const enterCgroupAfterLine = /* sh */ 'read -r _ && echo 0 > "$0/cgroup.procs" && exec "$@"';
 
@@ -54,7 +57,7 @@ export function startDeputyProgram(
   script = enterCgroup,
 ): { readonly child: ChildProcess; readonly id: ProcessId } {
   if (!existsSync(deputyProgram())) throw missingProgramError();
-  const cgroup = join(cgroupsTop(), 'farm-deputies');
+  const cgroup = deputiesCgroup(args[0] ?? '');
   mkdirSync(cgroup, { recursive: true });
   const child = spawn('sh', ['-c', script, cgroup, stableProgram(), ...args], {
     cwd: directory,
@@ -67,12 +70,17 @@ export function startDeputyProgram(
 }
 
 /** Starts a deputy that does nothing unless `record` has returned. Throws `FarmError` `deputy.missing`. */
-export function startRecordedDeputy(directory: string, args: readonly string[], record: (id: ProcessId) => void): void {
+export function startRecordedDeputy(
+  directory: string,
+  args: readonly string[],
+  record: (id: ProcessId) => void,
+): ChildProcess {
   const { child, id } = startDeputyProgram(directory, args, ['pipe', 'ignore', 'inherit'], enterCgroupAfterLine);
   child.stdin?.on('error', () => {}); // the caller notices that the deputy has ended
   try {
     record(id);
     child.stdin?.write('\n');
+    return child;
   } finally {
     child.stdin?.end();
   }

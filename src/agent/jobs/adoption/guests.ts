@@ -1,15 +1,17 @@
 // Hosts the copies of other nodes' adopted processes. Each has its own farm-deputy, which ends with the stay.
 
 import type { ChildProcess } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
 import type { Job, Traffic } from '../../../cluster/balancing/job.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
-import type { MoveReason } from '../../../cluster/balancing/situation.ts';
+import type { MoveReason, PendingMigrations } from '../../../cluster/balancing/situation.ts';
 import { homeOf } from '../../../cluster/job-id.ts';
 import { callNode, serveCall } from '../../../cluster/link/link.ts';
 import {
+  cancelCall,
   deputyProtocol,
   type HostRequest,
   type HostRequirements,
@@ -18,12 +20,19 @@ import {
   probeCall,
 } from '../../../cluster/messages/adoption.ts';
 import type { HpcGuest } from '../../hpc/job-files.ts';
+import { readCgroupCpuUsage } from '../../machine/cpu-usage.ts';
 import { refusalText } from '../node/refusals.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { type Transfers, trafficRatio } from '../proc/file-traffic.ts';
 import { ownDirectories } from './common-files.ts';
 import { type Counters, countersOf } from './computing.ts';
-import { isRunning, signalProcess, startDeputyProgram, whyDeputyIsUnavailable } from './deputy-program.ts';
+import {
+  deputiesCgroup,
+  isRunning,
+  signalProcess,
+  startDeputyProgram,
+  whyDeputyIsUnavailable,
+} from './deputy-program.ts';
 import { trapsCpuid, whyCpuIsUnfit } from './refusals.ts';
 import type { Stay } from './revocation.ts';
 import {
@@ -35,11 +44,14 @@ import {
   readState,
   writeState,
 } from './state-files.ts';
+import { lacksInstruction } from './unfit-nodes.ts';
 
 /** Weight of the latest second in a guest's demand and traffic. */
 const smoothing = 0.3;
 /** A request to move a guest is repeated after this long. */
 const requestIntervalMs = 10_000;
+/** A home is asked again after this long about a node that it has ruled out. */
+const avoidedMs = 600_000;
 
 export interface GuestsOptions {
   readonly directory: string;
@@ -63,17 +75,27 @@ interface Guest extends GuestRecord {
   data: Traffic;
   askedAt: number;
   isLocked: boolean;
+  /** The node that it is leaving for, to balance the load. */
+  goingTo?: number | undefined;
+  /** The nodes that its home has ruled out, and when it did. */
+  avoided?: { readonly nodes: ReadonlySet<number>; readonly at: number };
+  /** The key of its stay, which only its home knows. A later agent lacks it. */
+  key?: string;
 }
 
 export class Guests {
   private readonly all = new Set<Guest>();
   private readonly node: ThisNode;
   private readonly options: GuestsOptions;
+  private readonly cpuModel: string;
   private measuredAt: number;
+  /** The CPU time of all guests and their deputies at `measuredAt`, unless there were none. */
+  private usedMs: number | undefined;
 
   constructor(node: ThisNode, options: GuestsOptions) {
     this.node = node;
     this.options = options;
+    this.cpuModel = createHash('sha256').update(node.versions.features.join()).digest('base64');
     this.measuredAt = node.now();
     for (const record of findRecords(options.directory, readGuestRecord)) this.add(record);
   }
@@ -93,7 +115,11 @@ export class Guests {
       if (unfit !== undefined) throw new FarmError('migrate.refused', `node ${this.node.self} cannot run it: ${unfit}`);
       if (refusal !== undefined) throw new FarmError('migrate.refused', refusalText(this.node.self, refusal));
       const directories = this.takesFiles() ? ownDirectories(this.node.versions.image) : undefined;
-      return { port: await this.start(request), directories };
+      return { port: await this.start(request), directories, cpuModel: this.cpuModel };
+    });
+    serveCall(this.node.link, cancelCall, (from, { key }) => {
+      const guest = [...this.all].find((each) => each.job.home === from && each.key === key);
+      signalProcess(guest?.deputy, 'SIGKILL');
     });
   }
 
@@ -107,7 +133,7 @@ export class Guests {
 
   jobs(): readonly Job[] {
     const now = this.node.now();
-    return [...this.all].map(({ job, identity, since, status, cpu, waits, data, askedAt, isLocked }) => ({
+    return [...this.all].map(({ job, identity, since, status, cpu, waits, data, askedAt, isLocked, avoided }) => ({
       id: job.id,
       home: job.home,
       cpu,
@@ -121,8 +147,15 @@ export class Guests {
       locked: isLocked,
       cantMove: now - askedAt < requestIntervalMs ? ['it is leaving'] : [],
       allowed: undefined,
+      avoided: avoided !== undefined && now - avoided.at < avoidedMs ? avoided.nodes : new Set(),
       recalled: false,
     }));
+  }
+
+  leaving(): PendingMigrations['leaving'] {
+    return [...this.all].flatMap(({ job, goingTo, askedAt }) =>
+      goingTo !== undefined && this.node.now() - askedAt < requestIntervalMs ? [{ job: job.id, to: goingTo }] : [],
+    );
   }
 
   /** Describes the guests for /hpc/remote. */
@@ -161,7 +194,8 @@ export class Guests {
       total.working += working;
       total.waiting += waiting;
     }
-    return total;
+    // Deputies, and guests that have come or gone meanwhile, must not be taken for programs of this node's users.
+    return { ...total, working: Math.max(total.working, this.takeUsedMs() / elapsed) };
   }
 
   /** Moves the guest with this job id or local pid. Returns false if there is none. */
@@ -169,17 +203,31 @@ export class Guests {
     const guest = [...this.all].find(({ job, status }) => job.id === which || status.pid === which);
     if (guest === undefined) return false;
     guest.askedAt = this.node.now();
+    guest.goingTo = reason === 'cost' ? to : undefined;
     callNode(this.node.link, guest.job.home, moveOnCall, { job: guest.job.id, to, reason }).then(
-      ({ locked }) => {
+      ({ locked, stays = locked, avoided = [] }) => {
         guest.isLocked = locked;
+        guest.avoided = { nodes: new Set(avoided), at: this.node.now() };
+        if (stays) guest.goingTo = undefined;
+        if (stays && avoided.includes(to)) guest.askedAt = Number.NEGATIVE_INFINITY;
       },
       (error: unknown) => {
+        guest.goingTo = undefined;
         // The deputies need no agent to bring it home.
         this.node.log('warn', 'move.refused', { job: guest.job.id, to, reason: errorMessage(error) });
         if (reason !== 'cost') signalProcess(guest.deputy, 'SIGTERM');
       },
     );
     return true;
+  }
+
+  /** Returns the CPU time of all guests and their deputies since the last call. */
+  private takeUsedMs(): number {
+    const before = this.usedMs;
+    if (before === undefined) return 0;
+    const usedMs = guestsCpuTime();
+    this.usedMs = this.all.size === 0 ? undefined : usedMs;
+    return usedMs - before;
   }
 
   /** In a sealed farm, this node must not open its files for whichever user another node names. */
@@ -197,12 +245,13 @@ export class Guests {
     return { node, ratio: data.ratio + smoothing * (ratio - data.ratio) };
   }
 
-  private whyUnfit({ protocol, homeFeatures, neededFeatures }: HostRequirements): string | undefined {
+  private whyUnfit({ protocol, homeFeatures, neededFeatures, avoidedCpus }: HostRequirements): string | undefined {
     const { kernel, features } = this.node.versions;
     const unavailable = whyDeputyIsUnavailable(kernel);
     if (unavailable !== undefined) return `the node ${unavailable}`;
     if (protocol !== deputyProtocol)
       return `its version of farm differs (deputy protocol ${deputyProtocol} instead of ${protocol})`;
+    if (avoidedCpus?.includes(this.cpuModel)) return lacksInstruction;
     return whyCpuIsUnfit(features, homeFeatures, neededFeatures);
   }
 
@@ -227,6 +276,8 @@ export class Guests {
     writeState(directory, 'record', JSON.stringify({ name, offer, identity, deputy }));
     child.once('exit', () => this.remove(guest));
     this.options.onChange();
+    this.usedMs ??= guestsCpuTime();
+    guest.key = key;
     return await exchangeKeyForPort(child, key);
   }
 
@@ -255,6 +306,8 @@ export class Guests {
     this.options.onChange();
   }
 }
+
+const guestsCpuTime = (): number => readCgroupCpuUsage(deputiesCgroup('guest')).used;
 
 /** Returns what a guest has transferred between two reports of its deputy. */
 export function transfersBetween(before: GuestStatus, now: GuestStatus): Omit<Transfers, 'elapsedMs'> {

@@ -9,6 +9,7 @@ import { statOf } from '../proc/processes.ts';
 import type { AdoptedProcess } from './adopted-process.ts';
 import { tickMs } from './computing.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
+import { isRefusal } from './reservation.ts';
 
 /** Also the minimum age of a job: loading its libraries would bring it home. */
 const intervalMs = 250;
@@ -81,8 +82,7 @@ export class JobPlacement {
   private async place({ id, record: { pid } }: AdoptedProcess, first: number, to: number): Promise<void> {
     const error = await this.processes.move(id, to);
     this.pending.delete(pid);
-    const isRefused = error instanceof FarmError && /^(?:migrate|link)\./.test(error.code);
-    if (isRefused && !this.processes.isLocked(pid)) this.jobs.assign(this.jobs.startedAs(first), undefined);
+    if (isRefusal(error) && !this.processes.isLocked(pid)) this.jobs.assign(this.jobs.startedAs(first), undefined);
   }
 
   private followersOf(first: number): readonly number[] {

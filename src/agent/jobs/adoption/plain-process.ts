@@ -4,6 +4,7 @@
 import { readlinkSync } from 'node:fs';
 import {
   ifExists,
+  isForked,
   type ProcessStat,
   parseMemory,
   parseProcessStat,
@@ -20,6 +21,10 @@ export interface PlainProcess extends ProcessStat {
   readonly tracer: number;
   /** Private memory in bytes. */
   readonly memory: number;
+  /** The size of the code of its shared libraries. */
+  readonly libraryBytes: number;
+  /** True if it has executed no program since its fork. */
+  readonly isForked: boolean;
   /** Cgroup path, relative to the cgroup2 root. */
   readonly cgroup: string;
   /** True if the process descends from a login: pam_loginuid(8). */
@@ -45,6 +50,8 @@ export function readPlainProcess(pid: number): PlainProcess | undefined {
     gids: numbers('Gid'),
     tracer: numbers('TracerPid')[0] ?? 0,
     memory: parseMemory(status, 'private'),
+    libraryBytes: 1024 * Number(/^VmLib:\s+(\d+)/m.exec(status)?.[1] ?? 0),
+    isForked: isForked(stat),
     cgroup: /^0::(.*)$/m.exec(text('cgroup'))?.[1] ?? '',
     hasLogin: !['', noLogin].includes(text('loginuid')),
     isSandboxed: numbers('Seccomp')[0] !== 0 || ['pid', 'time', 'user'].some(isForeign),

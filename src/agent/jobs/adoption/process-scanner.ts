@@ -1,5 +1,6 @@
 // Keeps the result of the latest scan of /proc, and limits what scans cost. The agent gets the CPU before all programs,
 // so on a slow node with many processes a fixed interval would starve them.
+import { ownCpuTime } from '../../machine/cpu-usage.ts';
 import { type Computing, scanProcesses } from './computing.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 
@@ -24,7 +25,7 @@ export class ProcessScanner {
   busy: readonly PlainProcess[] = [];
 
   private readonly options: ScannerOptions;
-  private activities: ReadonlyMap<number, Computing> = new Map();
+  private activities = new Map<number, Computing>();
   private scannedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: ScannerOptions) {
@@ -50,7 +51,7 @@ export class ProcessScanner {
 
   /** The process is measured afresh from the next scan on. */
   forget(pid: number): void {
-    this.activities = new Map([...this.activities].filter(([other]) => other !== pid));
+    this.activities.delete(pid);
     this.busy = this.busy.filter((other) => other.pid !== pid);
   }
 
@@ -58,9 +59,4 @@ export class ProcessScanner {
     this.activities = new Map();
     this.busy = [];
   }
-}
-
-function ownCpuTime(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1000;
 }

@@ -65,6 +65,8 @@ export const readDeputyStatus = objectSchema({
   phase: enumOf(['away', 'home', 'ended', 'lost']),
   hasLeft: flag,
   reason: text,
+  /** `instruction`: it came home for an instruction that the other CPU lacks. */
+  reasonCode: optional(text),
   isNodeLost: flag,
   /** True if the deputy keeps running after the stay, and takes the next request. */
   isFollowed: flag,
@@ -77,6 +79,9 @@ export const readDeputyStatus = objectSchema({
   /** True if a following deputy detaches on SIGUSR1, and attaches again on SIGUSR2. */
   canDetach: optional(flag),
   cpuMs: nonNegative,
+  /** The CPU time of the deputy and the original: in the whole stay, and until it had left. Older deputies omit it. */
+  homeCpuMs: optional(nonNegative),
+  departureCpuMs: optional(nonNegative),
   /** Time that its trips have taken beyond the calls themselves. */
   overheadMs: nonNegative,
   trips: nonNegative,

@@ -11,7 +11,7 @@ export interface StayFacts {
 }
 
 export function describeStay(stay: StayFacts): readonly string[] {
-  const { cpuMs, trips, overheadMs, isNodeLost, delegatedBytes = 0 } = stay.status;
+  const { cpuMs, homeCpuMs, trips, overheadMs, isNodeLost, delegatedBytes = 0 } = stay.status;
   if (isNodeLost) return [`node ${stay.node} has failed, so the process is repeating its most recent work at home`];
   return [
     ...(stay.hasLeftForFiles ? [`it moved there to be near its files in /mfs/${stay.node}`] : []),
@@ -21,6 +21,7 @@ export function describeStay(stay: StayFacts): readonly string[] {
         ]
       : []),
     `it has computed for ${cpuMs} ms on that node and made ${trips} trips home for system calls; being away has cost it ${overheadMs} ms`,
+    ...(homeCpuMs === undefined ? [] : [`sending and serving it has cost its home ${homeCpuMs} ms of CPU time`]),
     stay.isProtected ? 'if that node fails, it goes on at home' : 'if that node fails, it is killed',
     `  ${describeConsent(stay)}`,
   ];

@@ -18,10 +18,10 @@ import { jobMeter } from '../self-contained/job/job-meter.ts';
 import { createStatusReporter } from '../self-contained/job/status-reports.ts';
 import { type DriverOptions, MigrationDriver } from '../self-contained/migration/driver.ts';
 import type { BalancerInputs, MachineSnapshot } from './local-node.ts';
-import { contention, describeLocalNode, nextBackgroundLoad } from './local-node.ts';
+import { backgroundDemand, contention, describeLocalNode, nextBackgroundLoad } from './local-node.ts';
 import { createJobPlacer } from './placement.ts';
 import type { PlainGuests, PlainProcesses } from './plain-migrations.ts';
-import { createPlainProcessBalancer } from './plain-migrations.ts';
+import { PlainProcessBalancer } from './plain-migrations.ts';
 import { serveMigrationRequests } from './requested-migrations.ts';
 
 /** After a migration, background load is not sampled for this long, to exclude CRIU's and the agent's work. */
@@ -50,7 +50,7 @@ export type Balancer = ReturnType<typeof startBalancer>;
 export function startBalancer(node: ThisNode, hosting: Hosting, options: BalancerOptions) {
   const { self, now } = node;
   const { jobs } = hosting;
-  const background = { value: 0, quietUntil: 0 };
+  const background = { value: 0, latest: 0, quietUntil: 0 };
   let learned = { rates: initialRates, at: 0 };
   let lastDecision = 'nothing yet';
   let isClosed = false;
@@ -79,7 +79,13 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
   const measureJobs = jobMeter(node, jobs, options.callTimes);
   const reportToHomes = createStatusReporter(node, jobs, (id) => driver.holds(id) === 'runs');
   const requested = serveMigrationRequests(node, hosting, inputs, offer);
-  const plain = options.plain && createPlainProcessBalancer(node, options.plain, inputs, plainHasLeft);
+  const plain =
+    options.plain &&
+    new PlainProcessBalancer(node, options.plain, {
+      ...inputs,
+      demand: () => background.latest,
+      hasLeft: plainHasLeft,
+    });
   const underWay = (): PendingMigrations => (plain ?? inputs).underWay();
   const isMoving = (): boolean => underWay().leaving.length + underWay().arriving.length > 0;
 
@@ -102,16 +108,19 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     const jobUsage = await measureJobs(contention(machine));
     const { working = 0, waiting = 0 } = options.plainGuests?.measure() ?? {};
     if (isMoving()) background.quietUntil = now() + settleTimeMs;
-    if (jobUsage === undefined || now() < background.quietUntil) return;
+    if (jobUsage === undefined) return;
     const usage = { working: jobUsage.working + working, waiting: jobUsage.waiting + waiting };
-    background.value = nextBackgroundLoad(background.value, machine, usage);
+    background.latest = backgroundDemand(machine, usage);
+    if (now() >= background.quietUntil) background.value = nextBackgroundLoad(background.value, machine, usage);
   }
 
   async function balance(): Promise<void> {
     const free = inputs
       .jobs()
       .map((job) => (jobs.get(job.id)?.request ? { ...job, cantMove: ['a user has requested its migration'] } : job));
-    const decision = decideMigration(inputs.own(), free, inputs.views(), underWay(), now());
+    const moves = underWay();
+    const leaving = [...moves.leaving, ...(options.plainGuests?.leaving() ?? [])];
+    const decision = decideMigration(inputs.own(), free, inputs.views(), { ...moves, leaving }, now());
     lastDecision = decisionText(decision);
     if (decision.kind === 'move') await offerIfFree(decision.job, decision.to, decision.reason);
     else if (!isClosed) lastDecision = plain?.round() ?? lastDecision;

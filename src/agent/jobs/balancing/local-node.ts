@@ -41,21 +41,26 @@ const reservedMemoryFraction = 1 / 20;
 /** Averaging period, so that a compiler's pauses do not admit guests and a short burst does not evict them. */
 const smoothingSeconds = 8;
 
+/** The CPUs that jobs use, and the jobs that wait for a CPU. */
+interface JobUsage {
+  readonly working: number;
+  readonly waiting: number;
+}
+
+/** Advances the smoothed CPU demand of non-job programs by one second. */
+export function nextBackgroundLoad(before: number, machine: MachineSnapshot, jobs: JobUsage): number {
+  return (before * (smoothingSeconds - 1) + backgroundDemand(machine, jobs)) / smoothingSeconds;
+}
+
 /**
- * Advances the smoothed CPU demand of non-job programs by one second. `jobs`: CPUs used by jobs, and jobs waiting for a
- * CPU. Assumes average contention, capped by the waiting not due to jobs or the agent: high-priority tasks such as
- * kernel threads hardly wait.
+ * Returns the CPU demand of non-job programs in the last second. Assumes average contention, capped by the waiting not
+ * due to jobs or the agent: high-priority tasks such as kernel threads hardly wait.
  */
-export function nextBackgroundLoad(
-  before: number,
-  machine: MachineSnapshot,
-  jobs: { readonly working: number; readonly waiting: number },
-): number {
+export function backgroundDemand(machine: MachineSnapshot, jobs: JobUsage): number {
   const { runnable, working, agent } = machine;
   const worked = Math.max(0, working - jobs.working - agent.working);
   const waited = Math.max(0, runnable - working - jobs.waiting - agent.waiting);
-  const now = Math.min(worked * contention(machine), worked + waited);
-  return (before * (smoothingSeconds - 1) + now) / smoothingSeconds;
+  return Math.min(worked * contention(machine), worked + waited);
 }
 
 export function describeLocalNode(

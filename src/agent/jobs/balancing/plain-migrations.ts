@@ -1,20 +1,33 @@
-// Applies the balancing rules to the plain processes whose home is this node.
+// Applies the balancing rules to the plain processes whose home is this node. While it is overloaded and other CPUs
+// are idle, it does so several times a second.
 
-import { FarmError } from '../../../base/errors.ts';
+import { errorMessage, FarmError } from '../../../base/errors.ts';
 import { decideMigration } from '../../../cluster/balancing/balance.ts';
 import { decisionText } from '../../../cluster/balancing/decision-text.ts';
+import { demandOf, ExpectedLoads, type SentProcess } from '../../../cluster/balancing/expected-loads.ts';
 import { isTransientGuest, type Job } from '../../../cluster/balancing/job.ts';
 import { type JobOffer, projectedMachine } from '../../../cluster/balancing/job-admission.ts';
-import type { Decision, LocalNode, MoveReason, PendingMigrations } from '../../../cluster/balancing/situation.ts';
+import { machineOf, type NodeView } from '../../../cluster/balancing/node-view.ts';
+import type {
+  Decision,
+  HomeState,
+  LocalNode,
+  MoveReason,
+  PendingMigrations,
+} from '../../../cluster/balancing/situation.ts';
 import { memoryShortage } from '../../../cluster/balancing/ushering.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
+import { ownCpuTime } from '../../machine/cpu-usage.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import type { BalancerInputs } from './local-node.ts';
 
 /** Implemented by adoption/adoptions.ts. */
 export interface PlainProcesses {
-  candidates(isBusy: boolean, isShortOfMemory: boolean): readonly Job[];
+  /** Looks for busy processes. Returns true if one may leave now or in a moment. */
+  search(state: HomeState): boolean;
+  candidates(): readonly Job[];
   leaving(): PendingMigrations['leaving'];
+  sent(): readonly SentProcess[];
   /** Resolves with undefined, or with an error that is already logged. */
   move(id: JobId, to: number, reason: MoveReason): Promise<unknown>;
 }
@@ -22,90 +35,186 @@ export interface PlainProcesses {
 /** Implemented by adoption/guests.ts. */
 export interface PlainGuests {
   jobs(): readonly Job[];
+  leaving(): PendingMigrations['leaving'];
   measure(): { readonly working: number; readonly waiting: number };
   send(id: JobId, to: number, reason: MoveReason): boolean;
+}
+
+export interface PlainBalancerInputs extends BalancerInputs {
+  /** Returns the CPUs that plain processes have demanded in the last second. */
+  readonly demand: () => number;
+  /** Is told the demand of each process that has moved away. */
+  readonly hasLeft: (cpu: number) => void;
+  /** Returns the agent's CPU time in milliseconds. */
+  readonly cpuTime?: () => number;
 }
 
 /** Plain processes are not scanned below this load. */
 const minBackgroundCpus = 0.2;
 /** Fixed cost of a move by the deputy, which needs no CRIU. */
-const moveOverheadMs = 200;
+const moveOverheadMs = 100;
 /** A node that did not take a process is not asked again for this long. */
 const refusalPauseMs = 3000;
+/** Moves share the home's network port, and each process is frozen until its own is complete. */
+const maxLeaving = 4;
+/** Less demand than this, above or below a node's CPUs, is noise. */
+const noiseCpus = 0.5;
+/** Quick rounds use at most `cpus` of a CPU, and go on for `lingerMs` after their cause. */
+const quickRounds = { minIntervalMs: 100, cpus: 0.03, lingerMs: 1500 };
 
-/** `hasLeft` is told the demand of each process that has moved away. */
-export function createPlainProcessBalancer(
-  { now }: Pick<ThisNode, 'now'>,
-  plain: PlainProcesses,
-  inputs: BalancerInputs,
-  hasLeft: (cpu: number) => void,
-) {
-  const refused = new Map<number, number>();
+type Clock = Pick<ThisNode, 'now' | 'after' | 'log'>;
+
+const hasIdleCpu = (view: NodeView): boolean => demandOf(view) < view.cpus - noiseCpus;
+
+export class PlainProcessBalancer {
+  private readonly node: Clock;
+  private readonly plain: PlainProcesses;
+  private readonly inputs: PlainBalancerInputs;
+  private readonly refused = new Map<number, number>();
+  private readonly loads = new ExpectedLoads();
+  private overloadedUntil = 0;
+  private hopefulUntil = 0;
+  private isRoundDue = false;
+
+  constructor(node: Clock, plain: PlainProcesses, inputs: PlainBalancerInputs) {
+    this.node = node;
+    this.plain = plain;
+    this.inputs = inputs;
+  }
 
   /** Returns the migrations of both jobs and plain processes that are in progress. */
-  function underWay(): PendingMigrations {
-    const moves = inputs.underWay();
+  underWay(): PendingMigrations {
+    const moves = this.inputs.underWay();
     return {
       ...moves,
-      leaving: [...moves.leaving, ...plain.leaving()],
-      refused: new Map([...refused, ...moves.refused]),
+      leaving: [...moves.leaving, ...this.plain.leaving()],
+      refused: new Map([...this.refused, ...moves.refused]),
     };
   }
 
-  /** Returns this node with the candidates as jobs instead of background load. */
-  function situation(): {
-    readonly own: LocalNode;
-    readonly jobs: readonly Job[];
-    readonly candidates: readonly Job[];
-  } {
-    const machine = inputs.own();
-    const isShortOfMemory = memoryShortage(machine, [], new Set()) > 0;
-    const candidates = plain.candidates(machine.background >= minBackgroundCpus, isShortOfMemory);
-    const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
-    const jobs = inputs
-      .jobs()
-      .filter((job) => !isTransientGuest(job, machine.id, now()))
-      .map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
-    return { own: { ...machine, background, rates: { ...machine.rates, overhead: moveOverheadMs } }, jobs, candidates };
+  /** Describes its decision, or returns undefined if no process may move. */
+  round(): string | undefined {
+    const { cpuTime = ownCpuTime } = this.inputs;
+    const [now, began] = [this.node.now(), cpuTime()];
+    const state = this.homeState();
+    if (this.plain.search(state)) this.hopefulUntil = now + quickRounds.lingerMs;
+    const intervalMs = Math.max(quickRounds.minIntervalMs, (cpuTime() - began) / quickRounds.cpus);
+    if (state.isOverloaded && now < this.hopefulUntil && intervalMs < 1000) this.scheduleRound(intervalMs);
+    return this.startMoves();
   }
 
-  /** Moves at most one process. Describes the decision, or returns undefined if there is no candidate. */
-  function round(): string | undefined {
-    const { own, jobs, candidates } = situation();
-    if (candidates.length === 0) return undefined;
-    const decision = decideMigration(own, [...jobs, ...candidates], inputs.views(), underWay(), now());
-    if (decision.kind === 'move') void move(decision, candidates.find(({ id }) => id === decision.job)?.cpu ?? 0);
-    return decisionText(decision);
+  /** A task that has ended away has freed a CPU, and the next one is probably starting. */
+  noteStayEnded(): void {
+    this.hopefulUntil = this.node.now() + quickRounds.lingerMs;
+    this.overloadedUntil = this.hopefulUntil;
+    this.scheduleRound(quickRounds.minIntervalMs);
   }
 
-  async function move({ job, to, reason }: Decision & { kind: 'move' }, cpu: number): Promise<void> {
-    const error = await plain.move(job, to, reason);
-    const needsConsent = error instanceof FarmError && error.code === 'process.unprotected';
-    if (error === undefined) hasLeft(cpu);
-    else if (!needsConsent) refused.set(to, now() + refusalPauseMs);
-  }
-
-  function offerOf(job: Job, reason: MoveReason): JobOffer {
-    const { own, jobs, candidates } = situation();
+  /** `host`: the node that the process is to leave, unless that is its home. */
+  offerOf(job: Job, reason: MoveReason, host?: number): JobOffer {
+    const { own, jobs, candidates } = this.situation();
     const { id, home, cpu, memory, traffic } = job;
     const others = [...jobs, ...candidates].filter((other) => other.id !== id);
-    const moves = underWay();
+    const moves = this.underWay();
     const pending = { ...moves, leaving: moves.leaving.filter((other) => other.job !== id) };
-    const source = projectedMachine(own, [...others, job], pending);
-    return { job: { id, home, cpu, memory, traffic }, source, reason, nodes: inputs.views().length + 1 };
+    const views = this.inputs.views();
+    const view = views.find((each) => each.id === host);
+    const source = view === undefined ? projectedMachine(own, [...others, job], pending) : sourceOf(view);
+    return { job: { id, home, cpu, memory, traffic }, source, reason, nodes: views.length + 1 };
   }
 
   /** Returns the best node for this process, or why it should stay. */
-  function choose(job: Job): number | string {
-    const { own, jobs, candidates } = situation();
+  choose(job: Job): number | string {
+    const { own, jobs, candidates } = this.situation();
     const others = candidates
       .filter(({ id }) => id !== job.id)
       .map((other) => ({ ...other, cantMove: ['nobody asked'] }));
     const all = [...jobs, ...others, { ...job, locked: false }];
     const flags = { ...own.flags, stay: false, lstay: false };
-    const decision = decideMigration({ ...own, flags }, all, inputs.views(), underWay(), now());
+    const decision = decideMigration({ ...own, flags }, all, this.views(), this.underWay(), this.node.now());
     return decision.kind === 'move' ? decision.to : decisionText(decision);
   }
 
-  return { underWay, round, offerOf, choose };
+  private homeState(): HomeState {
+    const [own, now] = [this.inputs.own(), this.node.now()];
+    if (this.inputs.demand() > own.cpus + noiseCpus) this.overloadedUntil = now + quickRounds.lingerMs;
+    const isCrowded = now < this.overloadedUntil;
+    const isOpen = ({ id, flags }: NodeView): boolean => id !== own.id && !flags.block && !flags.expel;
+    return {
+      isComputing: isCrowded || own.background >= minBackgroundCpus,
+      isOverloaded: isCrowded && !own.flags.stay && !own.flags.lstay && this.views().filter(isOpen).some(hasIdleCpu),
+      isShortOfMemory: memoryShortage(own, [], new Set()) > 0,
+    };
+  }
+
+  private scheduleRound(delayMs: number): void {
+    if (this.isRoundDue) return;
+    this.isRoundDue = true;
+    this.later(delayMs, () => {
+      this.isRoundDue = false;
+      this.round();
+    });
+  }
+
+  private later(delayMs: number, act: () => void): void {
+    this.node.after(delayMs, () => {
+      try {
+        act();
+      } catch (error) {
+        this.node.log('error', 'move.round', { reason: errorMessage(error) });
+      }
+    });
+  }
+
+  private startMoves(): string | undefined {
+    let first: Decision | undefined;
+    for (let count = this.plain.leaving().length; count < maxLeaving; count++) {
+      const { own, jobs, candidates } = this.situation();
+      if (candidates.every(({ cantMove }) => cantMove.length > 0)) break;
+      const decision = decideMigration(own, [...jobs, ...candidates], this.views(), this.moves(), this.node.now());
+      first ??= decision;
+      if (decision.kind === 'stay') break;
+      void this.move(decision, candidates.find(({ id }) => id === decision.job)?.cpu ?? 0);
+      if (decision.reason !== 'cost') break;
+    }
+    return first && decisionText(first);
+  }
+
+  /** Like `underWay`, but a full node has to wait while a less loaded one is only busy with an arrival. */
+  private moves(): PendingMigrations {
+    const [moves, views] = [this.underWay(), this.views()];
+    const receiving = new Set(this.plain.leaving().map(({ to }) => to));
+    const least = Math.min(...views.filter(({ id }) => receiving.has(id)).map(({ load }) => load));
+    const refused = new Map(moves.refused);
+    for (const view of views)
+      if (view.load > least && !hasIdleCpu(view)) refused.set(view.id, Number.POSITIVE_INFINITY);
+    return { ...moves, refused };
+  }
+
+  private async move({ job, to, reason }: Decision & { kind: 'move' }, cpu: number): Promise<void> {
+    const error = await this.plain.move(job, to, reason);
+    const isOwnFailure = error instanceof FarmError && error.code.startsWith('process.');
+    if (error === undefined) this.inputs.hasLeft(cpu);
+    else if (!isOwnFailure) this.refused.set(to, this.node.now() + refusalPauseMs);
+    // Free memory is measured only once a second, so the next move for memory has to wait for that.
+    if (reason === 'cost' && !isOwnFailure) this.later(0, () => this.startMoves());
+  }
+
+  private views(): readonly NodeView[] {
+    return this.loads.correct(this.inputs.views(), this.plain.sent(), this.node.now());
+  }
+
+  /** Returns this node with the candidates as jobs instead of background load. */
+  private situation(): { readonly own: LocalNode; readonly jobs: readonly Job[]; readonly candidates: readonly Job[] } {
+    const machine = this.inputs.own();
+    const candidates = this.plain.candidates();
+    const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
+    const jobs = this.inputs
+      .jobs()
+      .filter((job) => !isTransientGuest(job, machine.id, this.node.now()))
+      .map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
+    return { own: { ...machine, background, rates: { ...machine.rates, overhead: moveOverheadMs } }, jobs, candidates };
+  }
 }
+
+const sourceOf = (view: NodeView) => machineOf({ ...view, age: 0 }, view.load);

@@ -85,6 +85,11 @@ export function parseMemory(status: string, which: 'all' | 'private' = 'all'): n
 /** PF_FORKNOEXEC: no execve(2) since fork. Set in all processes restored by CRIU. */
 const forkNoExecFlag = 0x40;
 
+/** Returns true if the process with this proc_pid_stat(5) still runs the program of its parent. */
+export function isForked(stat: string): boolean {
+  return (Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkNoExecFlag) !== 0;
+}
+
 /**
  * Returns a fingerprint of the code sizes, which changes on exec or library load; either may probe the CPU. Undefined
  * if the process has exited.
@@ -95,7 +100,7 @@ export function codeFingerprintOf(pid: number): string | undefined {
     readTextOrEmpty(`/proc/${pid}/status`).match(/^Vm(?:Exe|Lib):.*$/gm),
   ];
   if (stat === '' || sizes === null) return undefined;
-  return `${Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[6]) & forkNoExecFlag} ${sizes.join()}`;
+  return `${isForked(stat) ? forkNoExecFlag : 0} ${sizes.join()}`;
 }
 
 /** Signals that the tty driver sends to the foreground process group. */

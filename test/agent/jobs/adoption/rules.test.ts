@@ -85,7 +85,7 @@ const ordinary: PlainProcess = {
     ticks: 0,
   },
   ...{ start: 5, policy: 0, uids: [1000, 1000], gids: [100, 100], tracer: 0, memory: 0, hasLogin: true },
-  ...{ cgroup: '/user.slice/user-1000.slice/session-3.scope', isSandboxed: false },
+  ...{ cgroup: '/user.slice/user-1000.slice/session-3.scope', isSandboxed: false, isForked: false, libraryBytes: 0 },
 };
 
 test.each<[string, Partial<PlainProcess>, readonly string[]]>([

@@ -1,8 +1,10 @@
 // Tests when the balancer adopts a plain process, with the real rules.
 
 import { expect, test } from 'vitest';
-import type { BalancerInputs } from '../../../../src/agent/jobs/balancing/local-node.ts';
-import { createPlainProcessBalancer } from '../../../../src/agent/jobs/balancing/plain-migrations.ts';
+import {
+  type PlainBalancerInputs,
+  PlainProcessBalancer,
+} from '../../../../src/agent/jobs/balancing/plain-migrations.ts';
 import { FarmError } from '../../../../src/base/errors.ts';
 import type { Job } from '../../../../src/cluster/balancing/job.ts';
 import { initialRates } from '../../../../src/cluster/balancing/migration-time.ts';
@@ -10,6 +12,8 @@ import { noPendingMigrations } from '../../../../src/cluster/balancing/situation
 import { noFlags } from '../../../../src/cluster/entry.ts';
 
 const memory = { total: 2 ** 30, usable: 2 ** 29 };
+const clock = { now: () => 0, after() {}, log() {} };
+const found = (loops: readonly Job[]) => ({ search: () => true, candidates: () => loops, sent: () => [] });
 
 /** Describes a node with `count` busy loops and two idle neighbours. */
 function nodeWith(count: number, more: Partial<Job> = {}, own = {}, guests = 0) {
@@ -35,7 +39,9 @@ function nodeWith(count: number, more: Partial<Job> = {}, own = {}, guests = 0) 
       ...more,
     };
   });
-  const fixture: BalancerInputs = {
+  const fixture: PlainBalancerInputs = {
+    demand: () => count,
+    hasLeft() {},
     own: () => ({
       id: 1,
       flags: noFlags,
@@ -60,11 +66,10 @@ function nodeWith(count: number, more: Partial<Job> = {}, own = {}, guests = 0) 
 function adoptedOf(...node: Parameters<typeof nodeWith>): readonly string[] {
   const { loops, fixture } = nodeWith(...node);
   const asked: { job: string; to: number }[] = [];
-  const moves = createPlainProcessBalancer(
-    { now: () => 0 },
-    { candidates: () => loops, leaving: () => asked, move: (job, to) => new Promise(() => asked.push({ job, to })) },
+  const moves = new PlainProcessBalancer(
+    clock,
+    { ...found(loops), leaving: () => asked, move: (job, to) => new Promise(() => asked.push({ job, to })) },
     fixture,
-    () => {},
   );
   for (let round = 0; round < 5; round += 1) moves.round();
   return asked.map(({ job }) => job);
@@ -95,11 +100,12 @@ test.each([
 test.each([
   ['migrate.refused', 1],
   ['process.unprotected', 0],
+  ['process.changed', 0],
 ])('after the error %s, the balancer avoids %i nodes', async (code, count) => {
   const { loops, fixture } = nodeWith(6);
   const failure = Promise.resolve(new FarmError(code, 'it stays'));
-  const plain = { candidates: () => loops, leaving: () => [], move: () => failure };
-  const moves = createPlainProcessBalancer({ now: () => 0 }, plain, fixture, () => {});
+  const plain = { ...found(loops), leaving: () => [], move: () => failure };
+  const moves = new PlainProcessBalancer(clock, plain, fixture);
   moves.round();
   await failure;
   expect(moves.underWay().refused.size).toBe(count);

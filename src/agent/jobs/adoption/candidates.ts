@@ -1,0 +1,187 @@
+// Finds the busy plain processes at home, and describes them to the balancer: what each demands, where it may go, and
+// what holds it back.
+import { hintedRatio, type Job } from '../../../cluster/balancing/job.ts';
+import type { HomeState } from '../../../cluster/balancing/situation.ts';
+import type { AdoptMode } from '../../settings/openmosix-config.ts';
+import type { ThisNode } from '../node/this-node.ts';
+import type { AdoptedProcess } from './adopted-process.ts';
+import { type Computing, minBusyCpus } from './computing.ts';
+import { consentedNodes } from './consent.ts';
+import { type Hold, holdFor } from './holds.ts';
+import type { MosrunJobs } from './mosrun-jobs.ts';
+import { type PlainProcess, readPlainProcess } from './plain-process.ts';
+import { minSteadyMs, ProcessScanner } from './process-scanner.ts';
+import { originOf } from './refusals.ts';
+import { YoungProcesses } from './young-processes.ts';
+
+/** Below this rate, in bytes per second, no process is busy with another node's files. */
+const minNetworkRate = 500_000;
+
+export interface CandidatesOptions {
+  readonly which: AdoptMode;
+  /** Returns this node's network traffic, in bytes per second. */
+  readonly networkRate: () => number;
+  readonly jobs: MosrunJobs;
+  readonly track: (process: PlainProcess) => AdoptedProcess | undefined;
+  readonly isLocked: (pid: number) => boolean;
+}
+
+type Activity = Pick<Computing, 'cpu' | 'data' | 'steady'>;
+
+/** A busy process, as of the latest search. */
+interface Found {
+  readonly one: AdoptedProcess;
+  readonly process: PlainProcess;
+  readonly job: Job;
+  readonly isBlocked: boolean;
+}
+
+export class Candidates {
+  isShortOfMemory = false;
+
+  private readonly node: ThisNode;
+  private readonly options: CandidatesOptions;
+  private readonly scanner: ProcessScanner;
+  private readonly young = new YoungProcesses();
+  /** Each process's activity when it last left. */
+  private readonly demands = new WeakMap<AdoptedProcess, Activity>();
+  private readonly found = new Map<number, Found>();
+
+  constructor(node: ThisNode, options: CandidatesOptions) {
+    this.node = node;
+    this.options = options;
+    this.scanner = new ProcessScanner({ now: node.now, self: node.seal === undefined ? node.self : undefined });
+  }
+
+  /** Returns true if a process may leave now or in a moment. */
+  search({ isComputing, isOverloaded, isShortOfMemory }: HomeState): boolean {
+    const { which, jobs, networkRate } = this.options;
+    this.isShortOfMemory = isShortOfMemory;
+    const isOn = which !== 'off' || jobs.all().length > 0;
+    const isBusy = isComputing || (this.node.seal === undefined && networkRate() >= minNetworkRate);
+    if (isOn && isBusy) this.scanner.scanIfDue();
+    else this.scanner.forgetAll();
+    if (isOn && isOverloaded && !isShortOfMemory) this.young.look();
+    else this.young.busy.clear();
+    this.found.clear();
+    for (const process of this.scanner.busy) if (!this.young.busy.has(process.pid)) this.consider(process);
+    for (const pid of this.young.busy.keys()) this.consider(readPlainProcess(pid));
+    return [...this.found.values()].some(({ one, process, job, isBlocked }) => {
+      if (isBlocked || job.locked || this.nodesOpenTo(one)?.size === 0) return false;
+      const hold = this.holdOf(one, process);
+      return hold === undefined || hold.isBrief;
+    });
+  }
+
+  /** Returns the processes of the latest search that are still here. Those that must stay are load all the same. */
+  jobs(): readonly Job[] {
+    return [...this.found.values()].map(({ one, process, job, isBlocked }) => {
+      const open = this.nodesOpenTo(one);
+      const nodes = open && [...open].filter((node) => node !== this.node.self && (job.allowed?.has(node) ?? true));
+      const isHeld = isBlocked || nodes?.length === 0 || this.holdOf(one, process) !== undefined;
+      return {
+        ...job,
+        allowed: nodes === undefined ? job.allowed : new Set(nodes),
+        avoided: new Set(one.unfitNodes().keys()),
+        cantMove: isHeld ? ['it is held at home'] : [],
+      };
+    });
+  }
+
+  noteLeaving(one: AdoptedProcess): void {
+    const activity = this.activityOf(one);
+    if (activity !== undefined) this.demands.set(one, activity);
+  }
+
+  noteReturn(pid: number): void {
+    this.forget(pid);
+    this.young.add(pid);
+  }
+
+  forget(pid: number): void {
+    this.scanner.forget(pid);
+    this.young.forget(pid);
+    this.found.delete(pid);
+  }
+
+  /** A process that is away, or only passes through its home, has not been measured here again. */
+  activityOf(one: AdoptedProcess): Activity | undefined {
+    const measured = one.host === undefined ? this.activityAtHome(one.record.pid) : undefined;
+    return measured?.cpu || measured?.data ? measured : this.demands.get(one);
+  }
+
+  activityAtHome(pid: number): Activity | undefined {
+    const scanned = this.scanner.activityOf(pid);
+    const cpu = this.young.busy.get(pid);
+    return cpu === undefined || scanned?.steady ? scanned : { cpu, data: undefined, steady: 0 };
+  }
+
+  /** Returns the nodes to which consent lets the balancer send a process; undefined stands for all. */
+  nodesOpenTo(one: AdoptedProcess): ReadonlySet<number> | undefined {
+    return one.needsConsent || this.isShortOfMemory ? consentedNodes(one.consent()) : undefined;
+  }
+
+  /** Returns why the balancer skips a process at home that could migrate. */
+  holdOf(one: AdoptedProcess, process: PlainProcess): Hold | undefined {
+    const job = this.options.jobs.of(process.pid);
+    if (this.options.which === 'users' && originOf(process) !== 'session' && job === undefined)
+      return { message: 'it was started by a service, and this node adopts only user programs (adopt: users)' };
+    const { steady = 0, data } = this.scanner.activityOf(process.pid) ?? {};
+    // A move for memory or to files need not save CPU time.
+    const mustPay = !this.isShortOfMemory && data === undefined;
+    const objection = mustPay ? one.prospect.objection(process, job?.hint === 'cpu') : undefined;
+    if (objection?.kind === 'loss') return holdFor(objection);
+    const restMs = one.backoffUntil - this.node.now();
+    if (restMs > 0) return { message: `the balancer reconsiders it in ${Math.ceil(restMs / 1000)} s` };
+    const mayLeaveEarly = this.young.busy.has(process.pid) && job?.node === undefined;
+    if (steady < minSteadyMs && !mayLeaveEarly) {
+      const checks = `the agent checks every ${Math.round(this.scanner.intervalMs / 1000)} s`;
+      return { message: `it has not yet computed for ${minSteadyMs / 1000} s without a pause; ${checks}` };
+    }
+    const unfit = one.unfitNodes();
+    if (unfit.size > 0 && this.node.others().every((node) => unfit.has(node)))
+      return { message: 'no other node can run it', isUnsuited: true };
+    return objection && holdFor(objection);
+  }
+
+  jobOf(one: AdoptedProcess, process: PlainProcess): Job {
+    const { self } = this.node;
+    const { hint, allowed } = this.options.jobs.of(process.pid) ?? {};
+    const { cpu = 0, data, steady = 0 } = this.activityOf(one) ?? {};
+    const trips = { node: self, ratio: hintedRatio(one.tripRatio(), hint) };
+    const traffic = data !== undefined && data.ratio > trips.ratio && hint !== 'cpu' ? data : trips;
+    // A process that mostly waits would only get slower on any other node.
+    const isWaiting = data !== undefined && cpu < minBusyCpus;
+    const nodes = isWaiting ? [traffic.node].filter((node) => allowed?.includes(node) ?? true) : allowed;
+    return {
+      id: one.id,
+      home: self,
+      cpu,
+      memory: one.status?.memory || process.memory,
+      sentBytes: one.prospect.bytesOf(process),
+      dirtyRate: Number.POSITIVE_INFINITY, // it is frozen for the whole copy
+      traffic,
+      used: one.prospect.program.history.remainingMs(one.usedMs(process)) + steady * (data?.ratio ?? 0),
+      since: Number.NEGATIVE_INFINITY,
+      moves: one.record.moves,
+      left: [],
+      locked: this.options.isLocked(process.pid),
+      cantMove: [],
+      allowed: nodes && new Set(nodes),
+      avoided: new Set(one.unfitNodes().keys()),
+      recalled: false,
+    };
+  }
+
+  private consider(process: PlainProcess | undefined): void {
+    if (process === undefined) return;
+    // On an overloaded node, daemons wait for the CPU and so look busy. Tracking them would add to the overload.
+    const isDaemon = originOf(process) === 'system' && !this.options.jobs.of(process.pid);
+    const one = isDaemon ? undefined : this.options.track(process);
+    if (one === undefined) this.young.forget(process.pid);
+    if (one === undefined || one.host !== undefined || one.status?.isNodeLost) return;
+    one.prospect.observe(process, one.usedMs(process));
+    const isBlocked = one.blockersOf(process).length > 0;
+    this.found.set(process.pid, { one, process, job: this.jobOf(one, process), isBlocked });
+  }
+}

@@ -1,0 +1,48 @@
+// Words the reasons for which the balancer leaves a movable process at home, for `why`.
+import type { Prospect } from './prospect.ts';
+
+export interface Hold {
+  readonly message: string;
+  /** True if this process, or the next of its program, may be free in a moment. */
+  readonly isBrief?: boolean;
+  /** True if the program would do better with another way of spreading. */
+  readonly isUnsuited?: boolean;
+}
+
+export const otherWaysHint =
+  'for other ways to spread such work, see "Which way for which work" in the manual (docs/jobs/which-way.md)';
+
+export function holdFor(objection: NonNullable<ReturnType<Prospect['objection']>>): Hold {
+  switch (objection.kind) {
+    case 'loss': {
+      const { stay, restMs } = objection;
+      return {
+        message:
+          `moving this program did not pay: it cost this node ${Math.round(stay.homeMs)} ms of CPU time to compute ` +
+          `for ${Math.round(stay.awayMs)} ms elsewhere; the balancer tries again when the program has computed for ` +
+          `another ${Math.ceil(restMs / 1000)} s`,
+        isUnsuited: true,
+      };
+    }
+    case 'calls':
+      return {
+        message:
+          `it reads or writes ${Math.round(1000 * objection.callRate)} times for each second of computing, ` +
+          'and serving those calls from afar would cost this node more than it saves',
+        isUnsuited: true,
+      };
+    case 'short':
+      return {
+        message:
+          `by earlier runs of its program it has ${Math.round(objection.remainingMs)} ms of computing left, ` +
+          `which is too little for a move that costs ${Math.round(objection.departureMs)} ms`,
+        isUnsuited: true,
+      };
+    case 'young':
+      return { message: 'it has not yet computed for long enough to be worth the cost of a move', isBrief: true };
+    case 'trial':
+      return { message: 'the balancer is trying with another process whether moving this program pays', isBrief: true };
+    case 'starting':
+      return { message: 'it may still be loading its libraries', isBrief: true };
+  }
+}

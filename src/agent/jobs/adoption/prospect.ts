@@ -1,0 +1,132 @@
+// Judges whether moving one process pays: from what it does at home, from its current stay, and from the history of
+// its program, which it adds to.
+import { readFile } from 'node:fs/promises';
+import { errorMessage } from '../../../base/errors.ts';
+import type { Objection } from '../../../cluster/balancing/program-history.ts';
+import { StayAccount } from '../../../cluster/balancing/stay-account.ts';
+import type { ThisNode } from '../node/this-node.ts';
+import { ifExists, readTextOrEmpty } from '../proc/processes.ts';
+import { isRunning } from './deputy-program.ts';
+import type { PlainProcess } from './plain-process.ts';
+import { newProgram, type Program } from './programs.ts';
+import type { DeputyStatus } from './state-files.ts';
+
+/** The agent's own CPU time for one stay. */
+const agentMs = 15;
+/** The rate of system calls is measured over at least this much CPU time. */
+const minCallSampleMs = 30;
+/** A program has started once it has loaded no library for this part of the CPU time before, or for `maxMs`. */
+const startUp = { share: 1 / 3, maxMs: 500 };
+/** Only for a larger process is it worth asking how much memory it shares with its siblings. */
+const minSharingBytes = 64e6;
+
+export class Prospect {
+  /** Until it is identified, the process has a program to itself. */
+  program = newProgram();
+  /** The account of the current stay, if the balancer has chosen that to relieve this node's CPUs. */
+  account: StayAccount | undefined;
+
+  private readonly node: Pick<ThisNode, 'now' | 'log'>;
+  private readonly programOf: (process: PlainProcess) => Promise<Program>;
+  private name: string | undefined;
+  private isIdentified = false;
+  private sharedBytes = 0;
+  /** Its CPU time on all nodes, when it was last seen. */
+  private usedMs = 0;
+  private code: { readonly bytes: number; readonly loadedAtMs: number } | undefined;
+  private calls = { count: 0, atMs: 0, rate: 0 };
+  private trial: { readonly job: string; readonly bytes: number } | undefined;
+
+  constructor(node: Pick<ThisNode, 'now' | 'log'>, programOf: (process: PlainProcess) => Promise<Program>) {
+    this.node = node;
+    this.programOf = programOf;
+  }
+
+  /** Takes note of a busy process at home. */
+  observe(process: PlainProcess, usedMs: number): void {
+    if (process.name !== this.name) void this.identify(process);
+    this.program.history.noteWorkAtHome(Math.max(0, usedMs - this.usedMs));
+    this.usedMs = usedMs;
+    if (process.libraryBytes !== this.code?.bytes) {
+      const isInherited = this.code === undefined && process.isForked;
+      this.code = { bytes: process.libraryBytes, loadedAtMs: isInherited ? 0 : usedMs };
+    }
+    if (usedMs - this.calls.atMs < minCallSampleMs) return;
+    const count = countReadsAndWrites(process.pid);
+    this.calls = { count, atMs: usedMs, rate: Math.max(0, count - this.calls.count) / (usedMs - this.calls.atMs) };
+  }
+
+  /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. */
+  objection(process: PlainProcess, ignoresCalls: boolean): Objection | { readonly kind: 'starting' } | undefined {
+    const outlook = { usedMs: this.usedMs, bytes: this.bytesOf(process), callRate: ignoresCalls ? 0 : this.calls.rate };
+    const objection = this.program.history.objection(outlook, this.node.now());
+    const { loadedAtMs = 0 } = this.code ?? {};
+    const isLoading = this.usedMs - loadedAtMs < Math.min(startUp.maxMs, startUp.share * loadedAtMs);
+    return objection ?? (isLoading || !this.isIdentified ? { kind: 'starting' } : undefined);
+  }
+
+  /** Returns the memory that it is expected to send. */
+  bytesOf({ memory }: PlainProcess): number {
+    return Math.max(0, memory - this.sharedBytes);
+  }
+
+  /** Has the next stay judged. */
+  beginTrial(job: string, process: PlainProcess): void {
+    this.trial = { job, bytes: this.bytesOf(process) };
+    this.program.history.beginTrial(job, this.node.now());
+  }
+
+  /** The deputy of an older version does not report its cost, so its stays are not judged. */
+  noteStatus({ hasLeft, cpuMs, homeCpuMs, departureCpuMs }: DeputyStatus): void {
+    if (this.trial === undefined || !hasLeft || homeCpuMs === undefined || departureCpuMs === undefined) return;
+    const { history } = this.program;
+    if (this.account === undefined) {
+      this.account = new StayAccount(agentMs + departureCpuMs, this.node.now());
+      history.noteDeparture(this.trial.bytes, this.account.departureMs);
+    }
+    this.account.update({ homeMs: agentMs + homeCpuMs, awayMs: cpuMs }, this.node.now());
+    history.noteProgress(this.account);
+  }
+
+  /** Ends a stay, or an attempt at one. `counts`: its outcome was the program's own doing. */
+  endTrial(counts = false, awayMs = 0): void {
+    if (this.trial !== undefined) this.program.history.endTrial(this.trial.job);
+    if (this.account !== undefined && counts) this.program.history.noteEnd(this.account);
+    this.usedMs += awayMs;
+    this.trial = undefined;
+    this.account = undefined;
+  }
+
+  noteExit(): void {
+    this.program.history.noteRun(this.usedMs);
+  }
+
+  /** These files can block, so the balancer does not wait for them. */
+  private async identify(process: PlainProcess): Promise<void> {
+    this.name = process.name;
+    this.isIdentified = false;
+    try {
+      const program = await this.programOf(process);
+      program.history.noteWorkAtHome(this.usedMs);
+      if (this.trial === undefined) this.program = program;
+      this.sharedBytes = process.isForked && process.memory >= minSharingBytes ? await readSharedBytes(process.pid) : 0;
+    } catch (error) {
+      if (isRunning(process))
+        this.node.log('debug', 'adoption.unnamed', { pid: process.pid, reason: errorMessage(error) });
+    }
+    this.isIdentified = true;
+  }
+}
+
+/** Linux counts no other system calls: proc_pid_io(5). */
+function countReadsAndWrites(pid: number): number {
+  const text = ifExists(() => readTextOrEmpty(`/proc/${pid}/io`)) ?? '';
+  return [...text.matchAll(/^sysc[rw]: (\d+)$/gm)].reduce((sum, [, count]) => sum + Number(count), 0);
+}
+
+/** Returns the other processes' part of the memory that it has inherited by fork: proc_pid_smaps(5). */
+async function readSharedBytes(pid: number): Promise<number> {
+  const text = await readFile(`/proc/${pid}/smaps_rollup`, 'latin1');
+  const bytes = (field: string): number => 1024 * Number(new RegExp(`^${field}: +(\\d+)`, 'm').exec(text)?.[1] ?? 0);
+  return bytes('Anonymous') - bytes('Pss_Anon');
+}

@@ -1,0 +1,70 @@
+// Watches the processes that have just started or come home, which the scan of all processes would find only after
+// seconds. One look costs a listing of /proc, and a few reads for each such process.
+import { uptime } from '../../machine/sample.ts';
+import { numbersIn, statOf } from '../proc/processes.ts';
+import { type Counters, countersOf, minBusyCpus, tickMs } from './computing.ts';
+
+/** By then the scan of all processes has taken over. */
+const watchedMs = 10_000;
+/** A process is busy only once it has used this much CPU time. */
+const minUsedMs = 50;
+/** Demand is averaged over one to two such periods. */
+const periodMs = 1000;
+
+interface Sample extends Counters {
+  /** In milliseconds since the boot. */
+  readonly at: number;
+}
+
+interface Watched {
+  readonly first: Sample;
+  older: Sample;
+  newer: Sample;
+  latest: Counters;
+}
+
+export class YoungProcesses {
+  /** The demand in CPUs of those that were busy at the latest look, by pid. */
+  readonly busy = new Map<number, number>();
+  private seen: ReadonlySet<number> = new Set();
+  private readonly watched = new Map<number, Watched>();
+
+  look(): void {
+    const at = 1000 * uptime();
+    const pids = numbersIn('/proc');
+    for (const pid of pids) {
+      const start = this.seen.has(pid) ? undefined : statOf(pid)?.start;
+      if (start !== undefined) this.watch(pid, { start, used: 0, waited: 0, at: start * tickMs });
+    }
+    this.seen = new Set(pids);
+    this.busy.clear();
+    for (const [pid, one] of this.watched) {
+      const counters = this.seen.has(pid) && at - one.first.at < watchedMs ? countersOf(pid, one.latest) : undefined;
+      if (counters?.start === one.first.start) this.measure(pid, one, { ...counters, at });
+      else this.forget(pid);
+    }
+  }
+
+  /** Watches a process from now on. */
+  add(pid: number): void {
+    const counters = countersOf(pid);
+    if (counters !== undefined) this.watch(pid, { ...counters, at: 1000 * uptime() });
+  }
+
+  forget(pid: number): void {
+    this.watched.delete(pid);
+    this.busy.delete(pid);
+  }
+
+  private watch(pid: number, first: Sample): void {
+    this.watched.set(pid, { first, older: first, newer: first, latest: first });
+  }
+
+  private measure(pid: number, one: Watched, now: Sample): void {
+    one.latest = now;
+    if (now.at - one.newer.at >= periodMs) [one.older, one.newer] = [one.newer, now];
+    const { used, waited, at } = one.older;
+    const cpu = (now.used - used + Math.max(0, now.waited - waited)) / Math.max(tickMs, now.at - at);
+    if (cpu >= minBusyCpus && now.used - one.first.used >= minUsedMs) this.busy.set(pid, cpu);
+  }
+}

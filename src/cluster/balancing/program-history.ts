@@ -1,0 +1,129 @@
+// What a home has learned about one program: how long it runs, what sending it costs, and whether its stays pay. All
+// times are milliseconds of CPU time, except `now`. See docs/jobs/adoption.md.
+import { maxHomeShare, type StayAccount, type StayTimes } from './stay-account.ts';
+
+/** What a departure is assumed to cost until some have been measured. */
+const assumedDeparture = { fixedMs: 30, msPerByte: 4e-6 };
+/** What a trip is assumed to cost. */
+const tripMs = 0.15;
+const keptDepartures = 4;
+const keptRuns = 32;
+/** Fewer runs than this predict nothing. */
+const minRuns = 3;
+/** Most processes end before they have used this much, so a younger one leaves only if earlier runs have lasted. */
+const minUnpredictedMs = 250;
+/** Past gains excuse losses up to this much. */
+const maxCreditMs = 1000;
+/** After a loss, the program computes at home for this multiple of it. The rest doubles with each further loss. */
+const rest = { perLoss: 50, maxFirstMs: 30_000, maxMs: 1_200_000 };
+/** Until a stay is seen to gain, only so many processes leave within `ms` of real time. */
+const trials = { first: 2, afterLoss: 1, ms: 2000 };
+
+/** A process at home. */
+export interface Outlook {
+  readonly usedMs: number;
+  /** The memory that it is expected to send. */
+  readonly bytes: number;
+  /** Its recent system calls for each millisecond. */
+  readonly callRate: number;
+}
+
+/** Why a process should not leave now. */
+export type Objection =
+  | { readonly kind: 'loss'; readonly stay: StayTimes; readonly restMs: number }
+  | { readonly kind: 'calls'; readonly callRate: number }
+  | { readonly kind: 'short'; readonly remainingMs: number; readonly departureMs: number }
+  | { readonly kind: 'young' | 'trial' };
+
+const assumedDepartureMs = (bytes: number): number => assumedDeparture.fixedMs + assumedDeparture.msPerByte * bytes;
+
+export class ProgramHistory {
+  private runsMs: readonly number[] = [];
+  /** The measured cost of the latest departures, as multiples of the assumed cost. */
+  private departures: readonly number[] = [1];
+  private creditMs = 0;
+  private restMs = 0;
+  private losses = 0;
+  private lostStay: StayTimes | undefined;
+  private isProven = false;
+  /** When each process that is on trial began to leave. */
+  private readonly onTrial = new Map<string, number>();
+  /** The part of each stay's gain that is in `creditMs`. */
+  private readonly booked = new WeakMap<StayAccount, number>();
+
+  /** Returns how much longer a process is expected to compute. Without earlier runs, that is as long again. */
+  remainingMs(usedMs: number): number {
+    return this.predictedMs(usedMs) ?? usedMs;
+  }
+
+  objection({ usedMs, bytes, callRate }: Outlook, now: number): Objection | undefined {
+    if (this.lostStay !== undefined && this.restMs > 0)
+      return { kind: 'loss', stay: this.lostStay, restMs: this.restMs };
+    const savedShare = maxHomeShare - callRate * tripMs;
+    if (savedShare <= 0) return { kind: 'calls', callRate };
+    // The cheapest counts, because the first process on each node sends what its siblings then find there.
+    const departureMs = Math.min(...this.departures) * assumedDepartureMs(bytes);
+    const remainingMs = this.predictedMs(usedMs);
+    if (remainingMs === undefined && usedMs < Math.max(minUnpredictedMs, departureMs / savedShare))
+      return { kind: 'young' };
+    if (remainingMs !== undefined && savedShare * remainingMs < 2 * departureMs)
+      return { kind: 'short', remainingMs, departureMs };
+    const running = [...this.onTrial.values()].filter((began) => now - began < trials.ms).length;
+    const limit = this.losses === 0 ? trials.first : trials.afterLoss;
+    return !this.isProven && running >= limit ? { kind: 'trial' } : undefined;
+  }
+
+  noteRun(usedMs: number): void {
+    this.runsMs = [...this.runsMs, usedMs].slice(-keptRuns);
+  }
+
+  noteWorkAtHome(usedMs: number): void {
+    this.restMs = Math.max(0, this.restMs - usedMs);
+  }
+
+  noteDeparture(bytes: number, costMs: number): void {
+    this.departures = [...this.departures, costMs / assumedDepartureMs(bytes)].slice(-keptDepartures);
+  }
+
+  beginTrial(job: string, now: number): void {
+    this.onTrial.set(job, now);
+  }
+
+  endTrial(job: string): void {
+    this.onTrial.delete(job);
+  }
+
+  /** Counts the gain of a stay that goes on. */
+  noteProgress(stay: StayAccount): void {
+    if (stay.isGaining && (this.losses === 0 || stay.gainMs > 0)) this.isProven = true;
+    if (stay.gainMs > (this.booked.get(stay) ?? 0)) this.book(stay);
+  }
+
+  noteEnd(stay: StayAccount): void {
+    this.noteProgress(stay);
+    if (stay.gainMs >= 0) return;
+    this.book(stay);
+    if (this.creditMs >= 0) return;
+    // Siblings that have failed together count as one loss.
+    if (this.restMs === 0) this.losses += 1;
+    const factor = 2 ** (this.losses - 1);
+    this.restMs = Math.min(rest.maxMs, factor * rest.maxFirstMs, this.restMs - factor * rest.perLoss * this.creditMs);
+    this.creditMs = 0;
+    this.lostStay = stay.times;
+    this.isProven = false;
+  }
+
+  private book(stay: StayAccount): void {
+    const gainMs = stay.gainMs - (this.booked.get(stay) ?? 0);
+    this.booked.set(stay, stay.gainMs);
+    this.creditMs = Math.min(maxCreditMs, this.creditMs + gainMs);
+    if (gainMs > 0) this.restMs = Math.max(0, this.restMs - rest.perLoss * gainMs);
+    if (this.creditMs === maxCreditMs) this.losses = 0;
+  }
+
+  /** Returns the median of what was left of the earlier runs that got this far. */
+  private predictedMs(usedMs: number): number | undefined {
+    const left = this.runsMs.filter((runMs) => runMs > usedMs).map((runMs) => runMs - usedMs);
+    return left.length < minRuns ? undefined : left.sort((a, b) => a - b)[Math.floor(left.length / 2)];
+  }
+}

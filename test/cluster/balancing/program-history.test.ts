@@ -1,0 +1,106 @@
+import { describe, expect, test } from 'vitest';
+import { ProgramHistory } from '../../../src/cluster/balancing/program-history.ts';
+import { StayAccount } from '../../../src/cluster/balancing/stay-account.ts';
+
+const worker = { usedMs: 1000, bytes: 5e6, callRate: 0 };
+const verdict = (history: ProgramHistory, changes = {}, now = 0) =>
+  history.objection({ ...worker, ...changes }, now)?.kind;
+
+function stay(homeMs: number, awayMs: number): StayAccount {
+  const account = new StayAccount(50, 0);
+  account.update({ homeMs, awayMs }, 0);
+  return account;
+}
+
+function withRuns(runMs: number, history = new ProgramHistory()): ProgramHistory {
+  for (let run = 0; run < 32; run++) history.noteRun(runMs);
+  return history;
+}
+
+describe('a stay', () => {
+  test('is losing once its trips have cost more than its return would', () => {
+    expect([stay(120, 0), stay(600, 200), stay(600, 1000)].map(({ isLosing }) => isLosing)).toEqual([
+      false,
+      true,
+      false,
+    ]);
+  });
+
+  test('outlasts a burst of calls after a long gain, but not an endless one', () => {
+    const account = stay(1000, 3_600_000);
+    account.update({ homeMs: 6000, awayMs: 3_600_000 }, 5000);
+    expect(account.isLosing).toBe(false);
+    account.update({ homeMs: 16_000, awayMs: 3_600_000 }, 15_000);
+    expect(account.isLosing).toBe(true);
+  });
+
+  test('loses nothing while its process sleeps', () => {
+    const account = stay(50, 0);
+    account.update({ homeMs: 10_000, awayMs: 0 }, 3_600_000);
+    expect(account.isLosing).toBe(false);
+  });
+});
+
+describe('a process', () => {
+  test('leaves after 50 ms only if earlier runs of its program have lasted', () => {
+    const histories = [new ProgramHistory(), withRuns(100), withRuns(1000), withRuns(1000, withRuns(100))];
+    expect(histories.map((each) => verdict(each, { usedMs: 50 }))).toEqual(['young', 'short', undefined, undefined]);
+  });
+
+  test('stays just before its usual end, and leaves once it has outlived that', () => {
+    expect([980, 1100].map((usedMs) => verdict(withRuns(1000), { usedMs }))).toEqual(['short', undefined]);
+  });
+
+  test('stays while it makes very many calls', () => {
+    expect(verdict(new ProgramHistory(), { callRate: 20 })).toBe('calls');
+  });
+
+  test('is judged by what departures have cost, rather than by its size', () => {
+    const history = new ProgramHistory();
+    expect(verdict(history, { bytes: 4e8 })).toBe('young');
+    history.noteDeparture(4e8, 100);
+    expect(verdict(history, { bytes: 4e8 })).toBeUndefined();
+    for (let count = 0; count < 4; count++) history.noteDeparture(worker.bytes, 2000);
+    expect(verdict(history)).toBe('young');
+  });
+
+  test('waits for its siblings on trial, until one gains or two seconds have passed', () => {
+    const history = new ProgramHistory();
+    for (const job of ['a', 'b']) history.beginTrial(job, 0);
+    expect([verdict(history), verdict(history, {}, 2000)]).toEqual(['trial', undefined]);
+    history.noteProgress(stay(60, 250));
+    expect(verdict(history)).toBeUndefined();
+  });
+});
+
+describe('a program', () => {
+  test('whose stays never pay is tried ever more rarely', () => {
+    const history = new ProgramHistory();
+    const tried: number[] = [];
+    for (let second = 0; second < 3600; second++) {
+      if (verdict(history) === undefined) {
+        tried.push(second);
+        history.noteEnd(stay(400, 0));
+      }
+      history.noteWorkAtHome(1000);
+    }
+    expect(tried).toEqual([0, 20, 60, 140, 300, 620, 1260, 2460]);
+  });
+
+  test.each([
+    { lossMs: 100, restMs: 5000 },
+    { lossMs: 8000, restMs: 30_000 },
+  ])('rests for $restMs ms after one stay that has lost $lossMs ms', ({ lossMs, restMs }) => {
+    const history = new ProgramHistory();
+    history.noteEnd(stay(lossMs, 0));
+    expect(history.objection(worker, 0)).toEqual({ kind: 'loss', stay: { homeMs: lossMs, awayMs: 0 }, restMs });
+  });
+
+  test('is forgiven once a stay pays, and can then afford a short one', () => {
+    const history = new ProgramHistory();
+    history.noteEnd(stay(400, 0));
+    history.noteProgress(stay(100, 5000));
+    history.noteEnd(stay(400, 0));
+    expect(verdict(history)).toBeUndefined();
+  });
+});
