@@ -144,8 +144,8 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
 
   async function startAgent(node: number): Promise<ChildProcessWithoutNullStreams> {
     const agent = within(node, 'farm-agent.service', [
-      ...['nice', '-n', '-20'], // as in farm-agent.service
-      'node',
+      // The priority and options of farm-agent.service.
+      ...['nice', '-n', '-20', 'node', '--max-semi-space-size=1', '--single-threaded'],
       '/tmp/agent.mjs',
       ...[node, count, kind, visitSeconds, cpus].map(String),
     ]);

@@ -83,11 +83,13 @@ export const cancelCall = defineCall(
 );
 
 /**
- * The host's balancer asks the home to move a process. `locked`: its user has forbidden that. `stays`: it does not
- * move. `avoided`: the nodes where it cannot or may not run. An older agent omits the last two.
+ * The host's balancer asks the home to move a process. `waits`: the fraction of its time that it waits for trips.
+ * `locked`: its user has forbidden moves. `stays`: it does not move. `avoided`: the nodes where it cannot or may not
+ * run. An older agent omits the optional fields.
  */
 export const moveOnCall = defineCall(
   'adoption.move',
-  objectSchema({ job: readJobId, to: integerIn(1), reason: enumOf(moveReasons) }),
+  objectSchema({ job: readJobId, to: integerIn(1), reason: enumOf(moveReasons), waits: optional(nonNegative) }),
   objectSchema({ locked: flag, stays: optional(flag), avoided: optional(listOf(maxNodeId, integer)) }),
 );
+export type MoveOnRequest = ReturnType<typeof moveOnCall.readRequest>;

@@ -42,7 +42,7 @@ import {
 } from './state-files.ts';
 import { lacksInstruction, UnfitNodes } from './unfit-nodes.ts';
 
-const pollIntervalMs = 25;
+const [pollIntervalMs, maxPollIntervalMs] = [25, 250];
 /** A return waits for calls that cannot be interrupted, as on a file server that is down. */
 const stuckAfterMs = 120_000;
 /** The balancer skips a process for this long after a failure or a stay that did not pay, doubling each time. */
@@ -268,8 +268,13 @@ export class AdoptedProcess {
         this.node.log('error', 'adoption.stuck', { job: this.id, reason });
         throw new FarmError('job.moving', reason, 'check whether it is waiting for a file server');
       }
-      await delay(pollIntervalMs);
+      await this.pause(began);
     }
+  }
+
+  /** Waits between two looks at the deputy's status. A slow move is looked at less often. */
+  private pause(began: number): Promise<void> {
+    return delay(Math.min(maxPollIntervalMs, pollIntervalMs + (this.node.now() - began) / 8));
   }
 
   private async moveAway(move: Move): Promise<void> {
@@ -397,8 +402,9 @@ export class AdoptedProcess {
       startRecordedDeputy(this.directory, args, (deputy) => this.save({ deputy })).once('exit', () =>
         this.noteDeputyExit(),
       );
+    const began = this.node.now();
     while (this.record.node !== undefined && !this.status?.hasLeft) {
-      await delay(pollIntervalMs);
+      await this.pause(began);
       this.refresh();
     }
   }

@@ -11,7 +11,7 @@ import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
 import type { HomeState, MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { serveCall } from '../../../cluster/link/link.ts';
-import { moveOnCall } from '../../../cluster/messages/adoption.ts';
+import { type MoveOnRequest, moveOnCall } from '../../../cluster/messages/adoption.ts';
 import type { JobListed } from '../../../cluster/messages/server/jobs.ts';
 import { mosrunNames } from '../../../cluster/mosrun-names.ts';
 import type { HpcJob } from '../../hpc/info.ts';
@@ -47,6 +47,7 @@ export type AdoptionsOptions = Omit<AdoptedProcessOptions, 'programs' | 'onStayE
 export interface Placer {
   offerOf(job: Job, reason: MoveReason, host?: number): JobOffer;
   noteStayEnded(): void;
+  shareAtHome(): number;
   /** Returns the best node for a job that is at home, or why it should stay. */
   choose(job: Job): number | string;
 }
@@ -103,10 +104,11 @@ export class Adoptions {
   /** Allows moves from now on. */
   start(placer: Placer): void {
     this.placer = placer;
-    serveCall(this.node.link, moveOnCall, (from, { job, to, reason }) => {
+    serveCall(this.node.link, moveOnCall, (from, request) => {
+      const { job } = request;
       const one = this.find(job);
       if (one?.record.node !== from) throw new FarmError('job.unknown', `job ${job} does not run on node ${from}`);
-      return this.moveOn(one, to, reason);
+      return this.moveOn(one, request);
     });
     this.placement.start();
   }
@@ -220,6 +222,7 @@ export class Adoptions {
 
   lock(pid: number, locked: boolean): void {
     this.locks.set(pid, locked);
+    this.busy.noteLocksChanged();
   }
 
   /** A signal to a mosrun job reaches all its processes. */
@@ -311,7 +314,7 @@ export class Adoptions {
   }
 
   /** Answers the host's request to move a guest. One that must leave there, but may not go to `to`, comes home. */
-  private async moveOn(one: AdoptedProcess, to: number, reason: MoveReason) {
+  private async moveOn(one: AdoptedProcess, { to, reason, waits = 1 }: MoveOnRequest) {
     const { self, others } = this.node;
     const locked = this.locks.has(one.record.pid);
     const started = this.options.jobs.of(one.record.pid);
@@ -320,7 +323,8 @@ export class Adoptions {
     const mayGo = reason === 'asked' || (!locked && isOpen(to));
     const { account } = one.prospect;
     const isWorthIt = account === undefined || account.times.awayMs >= departuresPerMoveOn * account.departureMs;
-    let stays = reason === 'cost' && !(mayGo && isWorthIt);
+    const isBetterAway = account?.isGaining === true && 1 - waits > (this.placer?.shareAtHome() ?? 1);
+    let stays = reason === 'cost' ? !(mayGo && isWorthIt) : reason === 'slower' && isBetterAway;
     if (!stays) {
       this.options.jobs.assign(started, undefined);
       const moved = this.move(one.id, mayGo ? to : self, reason);

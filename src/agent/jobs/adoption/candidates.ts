@@ -61,11 +61,7 @@ export class Candidates {
     const isBusy = isComputing || (this.node.seal === undefined && networkRate() >= minNetworkRate);
     if (isOn && isBusy) this.scanner.scanIfDue();
     else this.scanner.forgetAll();
-    if (isOn && isOverloaded && !isShortOfMemory) this.young.look();
-    else this.young.busy.clear();
-    this.found.clear();
-    for (const process of this.scanner.busy) if (!this.young.busy.has(process.pid)) this.consider(process);
-    for (const pid of this.young.busy.keys()) this.consider(readPlainProcess(pid));
+    this.update(isOn && isOverloaded && !isShortOfMemory);
     return [...this.found.values()].some(({ one, process, job, isBlocked }) => {
       if (isBlocked || job.locked || this.nodesOpenTo(one)?.size === 0) return false;
       const hold = this.holdOf(one, process);
@@ -91,6 +87,10 @@ export class Candidates {
   noteLeaving(one: AdoptedProcess): void {
     const activity = this.activityOf(one);
     if (activity !== undefined) this.demands.set(one, activity);
+  }
+
+  noteLocksChanged(): void {
+    for (const { process } of [...this.found.values()]) this.consider(process);
   }
 
   noteReturn(pid: number): void {
@@ -171,6 +171,19 @@ export class Candidates {
       avoided: new Set(one.unfitNodes().keys()),
       recalled: false,
     };
+  }
+
+  /** Reads only the processes that have been measured anew. */
+  private update(watchesYoung: boolean): void {
+    if (!watchesYoung) this.young.pause();
+    const measured = watchesYoung ? this.young.look() : new Set();
+    const steady = new Map(this.scanner.busy.map((process) => [process.pid, process]));
+    for (const pid of this.found.keys()) if (!steady.has(pid) && !this.young.busy.has(pid)) this.found.delete(pid);
+    for (const [pid, process] of steady) {
+      this.young.forget(pid);
+      if (this.found.get(pid)?.process !== process) this.consider(process);
+    }
+    for (const pid of this.young.busy.keys()) if (measured.has(pid)) this.consider(readPlainProcess(pid));
   }
 
   private consider(process: PlainProcess | undefined): void {

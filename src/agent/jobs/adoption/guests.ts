@@ -48,8 +48,8 @@ import { lacksInstruction } from './unfit-nodes.ts';
 
 /** Weight of the latest second in a guest's demand and traffic. */
 const smoothing = 0.3;
-/** A request to move a guest is repeated after this long. */
-const requestIntervalMs = 10_000;
+/** A request to move a guest is repeated after this long, or sooner if its home has declined it. */
+const [requestIntervalMs, declinedPauseMs] = [10_000, 3000];
 /** A home is asked again after this long about a node that it has ruled out. */
 const avoidedMs = 600_000;
 
@@ -73,7 +73,7 @@ interface Guest extends GuestRecord {
   waits: number;
   /** With the node whose files it uses without trips. */
   data: Traffic;
-  askedAt: number;
+  askAgainAt: number;
   isLocked: boolean;
   /** The node that it is leaving for, to balance the load. */
   goingTo?: number | undefined;
@@ -133,7 +133,7 @@ export class Guests {
 
   jobs(): readonly Job[] {
     const now = this.node.now();
-    return [...this.all].map(({ job, identity, since, status, cpu, waits, data, askedAt, isLocked, avoided }) => ({
+    return [...this.all].map(({ job, identity, since, status, cpu, waits, data, askAgainAt, isLocked, avoided }) => ({
       id: job.id,
       home: job.home,
       cpu,
@@ -145,7 +145,7 @@ export class Guests {
       moves: identity.moves,
       left: [{ node: job.home, at: since }],
       locked: isLocked,
-      cantMove: now - askedAt < requestIntervalMs ? ['it is leaving'] : [],
+      cantMove: now < askAgainAt ? ['it is leaving'] : [],
       allowed: undefined,
       avoided: avoided !== undefined && now - avoided.at < avoidedMs ? avoided.nodes : new Set(),
       recalled: false,
@@ -153,8 +153,8 @@ export class Guests {
   }
 
   leaving(): PendingMigrations['leaving'] {
-    return [...this.all].flatMap(({ job, goingTo, askedAt }) =>
-      goingTo !== undefined && this.node.now() - askedAt < requestIntervalMs ? [{ job: job.id, to: goingTo }] : [],
+    return [...this.all].flatMap(({ job, goingTo, askAgainAt }) =>
+      goingTo !== undefined && this.node.now() < askAgainAt ? [{ job: job.id, to: goingTo }] : [],
     );
   }
 
@@ -202,14 +202,15 @@ export class Guests {
   send(which: string | number, to: number, reason: MoveReason): boolean {
     const guest = [...this.all].find(({ job, status }) => job.id === which || status.pid === which);
     if (guest === undefined) return false;
-    guest.askedAt = this.node.now();
+    guest.askAgainAt = this.node.now() + requestIntervalMs;
     guest.goingTo = reason === 'cost' ? to : undefined;
-    callNode(this.node.link, guest.job.home, moveOnCall, { job: guest.job.id, to, reason }).then(
-      ({ locked, stays = locked, avoided = [] }) => {
+    callNode(this.node.link, guest.job.home, moveOnCall, { job: guest.job.id, to, reason, waits: Math.max(0, Math.min(guest.waits, 1 - guest.cpu)) }).then(
+      ({ locked, stays, avoided = [] }) => {
         guest.isLocked = locked;
         guest.avoided = { nodes: new Set(avoided), at: this.node.now() };
-        if (stays) guest.goingTo = undefined;
-        if (stays && avoided.includes(to)) guest.askedAt = Number.NEGATIVE_INFINITY;
+        if (!stays) return;
+        guest.goingTo = undefined;
+        guest.askAgainAt = this.node.now() + (avoided.includes(to) ? 0 : declinedPauseMs);
       },
       (error: unknown) => {
         guest.goingTo = undefined;
@@ -293,7 +294,7 @@ export class Guests {
       cpu: record.offer.job.cpu,
       waits: 0,
       data: traffic.node === home ? { node: this.node.self, ratio: 0 } : traffic,
-      askedAt: Number.NEGATIVE_INFINITY,
+      askAgainAt: Number.NEGATIVE_INFINITY,
       isLocked: false,
     };
     this.all.add(guest);

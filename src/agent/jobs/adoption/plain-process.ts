@@ -34,6 +34,7 @@ export interface PlainProcess extends ProcessStat {
 }
 
 const noLogin = '4294967295';
+let ownNamespaces: string | undefined;
 
 /** Returns undefined if the process has ended. */
 export function readPlainProcess(pid: number): PlainProcess | undefined {
@@ -42,7 +43,7 @@ export function readPlainProcess(pid: number): PlainProcess | undefined {
   if (stat === '' || status === '') return undefined;
   const numbers = (field: string) =>
     (new RegExp(`^${field}:\t(.*)$`, 'm').exec(status)?.[1] ?? '0').split('\t').map(Number);
-  const isForeign = (kind: string): boolean => namespaceOf(pid, kind) !== namespaceOf('self', kind);
+  ownNamespaces ??= namespacesOf('self');
   return {
     ...parseProcessStat(stat),
     name: (/\((.*)\)/s.exec(stat)?.[1] ?? '').replace(/[^\x20-\x7e]/g, '?'),
@@ -54,7 +55,7 @@ export function readPlainProcess(pid: number): PlainProcess | undefined {
     isForked: isForked(stat),
     cgroup: /^0::(.*)$/m.exec(text('cgroup'))?.[1] ?? '',
     hasLogin: !['', noLogin].includes(text('loginuid')),
-    isSandboxed: numbers('Seccomp')[0] !== 0 || ['pid', 'time', 'user'].some(isForeign),
+    isSandboxed: numbers('Seccomp')[0] !== 0 || namespacesOf(pid) !== ownNamespaces,
   };
 }
 
@@ -64,6 +65,6 @@ export function ancestorsOf(pid: number): readonly number[] {
   return parent > 1 ? [parent, ...ancestorsOf(parent)] : [];
 }
 
-function namespaceOf(pid: number | 'self', kind: string): string | undefined {
-  return ifExists(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
+function namespacesOf(pid: number | 'self'): string {
+  return ['pid', 'time', 'user'].map((kind) => ifExists(() => readlinkSync(`/proc/${pid}/ns/${kind}`))).join();
 }

@@ -59,8 +59,8 @@ const refusalPauseMs = 3000;
 const maxLeaving = 4;
 /** Less demand than this, above or below a node's CPUs, is noise. */
 const noiseCpus = 0.5;
-/** Quick rounds use at most `cpus` of a CPU, and go on for `lingerMs` after their cause. */
-const quickRounds = { minIntervalMs: 100, cpus: 0.03, lingerMs: 1500 };
+/** Quick rounds use at most `cpus` of a CPU over `averaged` rounds, and go on for `lingerMs` after their cause. */
+const quickRounds = { minIntervalMs: 100, cpus: 0.02, averaged: 8, lingerMs: 1500 };
 
 type Clock = Pick<ThisNode, 'now' | 'after' | 'log'>;
 
@@ -74,6 +74,8 @@ export class PlainProcessBalancer {
   private readonly loads = new ExpectedLoads();
   private overloadedUntil = 0;
   private hopefulUntil = 0;
+  /** The CPU time of a round. */
+  private roundMs = 0;
   private isRoundDue = false;
 
   constructor(node: Clock, plain: PlainProcesses, inputs: PlainBalancerInputs) {
@@ -98,9 +100,11 @@ export class PlainProcessBalancer {
     const [now, began] = [this.node.now(), cpuTime()];
     const state = this.homeState();
     if (this.plain.search(state)) this.hopefulUntil = now + quickRounds.lingerMs;
-    const intervalMs = Math.max(quickRounds.minIntervalMs, (cpuTime() - began) / quickRounds.cpus);
+    const decision = this.startMoves();
+    this.roundMs += (cpuTime() - began - this.roundMs) / quickRounds.averaged;
+    const intervalMs = Math.max(quickRounds.minIntervalMs, this.roundMs / quickRounds.cpus);
     if (state.isOverloaded && now < this.hopefulUntil && intervalMs < 1000) this.scheduleRound(intervalMs);
-    return this.startMoves();
+    return decision;
   }
 
   /** A task that has ended away has freed a CPU, and the next one is probably starting. */
@@ -108,6 +112,15 @@ export class PlainProcessBalancer {
     this.hopefulUntil = this.node.now() + quickRounds.lingerMs;
     this.overloadedUntil = this.hopefulUntil;
     this.scheduleRound(quickRounds.minIntervalMs);
+  }
+
+  /**
+   * Returns the share of a CPU that a process away must beat to stay there. Its return gets no more work done unless a
+   * CPU is idle here, so on a busy node that is the share which it would have if none had left.
+   */
+  shareAtHome(): number {
+    const [{ cpus }, demand] = [this.inputs.own(), this.inputs.demand()];
+    return demand < cpus - noiseCpus ? 1 : cpus / this.plain.sent().reduce((sum, { cpu }) => sum + cpu, demand);
   }
 
   /** `host`: the node that the process is to leave, unless that is its home. */
@@ -171,7 +184,8 @@ export class PlainProcessBalancer {
     for (let count = this.plain.leaving().length; count < maxLeaving; count++) {
       const { own, jobs, candidates } = this.situation();
       if (candidates.every(({ cantMove }) => cantMove.length > 0)) break;
-      const decision = decideMigration(own, [...jobs, ...candidates], this.views(), this.moves(), this.node.now());
+      const views = this.views();
+      const decision = decideMigration(own, [...jobs, ...candidates], views, this.moves(views), this.node.now());
       first ??= decision;
       if (decision.kind === 'stay') break;
       void this.move(decision, candidates.find(({ id }) => id === decision.job)?.cpu ?? 0);
@@ -181,8 +195,8 @@ export class PlainProcessBalancer {
   }
 
   /** Like `underWay`, but a full node has to wait while a less loaded one is only busy with an arrival. */
-  private moves(): PendingMigrations {
-    const [moves, views] = [this.underWay(), this.views()];
+  private moves(views: readonly NodeView[]): PendingMigrations {
+    const moves = this.underWay();
     const receiving = new Set(this.plain.leaving().map(({ to }) => to));
     const least = Math.min(...views.filter(({ id }) => receiving.has(id)).map(({ load }) => load));
     const refused = new Map(moves.refused);
