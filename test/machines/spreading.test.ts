@@ -186,6 +186,22 @@ itInLongForm('a guest uses the image, a shared path and /mfs where it runs', asy
   await three.onAll('rm -f /tmp/data /tmp/all');
 });
 
+itInLongForm('a guest maps the image where it runs, and a file in /home until somebody writes to it', async () => {
+  const ada = 'setpriv --reuid=1000 --regid=1000 --clear-groups';
+  const program = `${ada} perl /home/mapped.pl /home/ada/table`;
+  writeFileSync(join(three.home, 'mapped.pl'), readFileSync(join(import.meta.dirname, 'nodes/mapped-files.pl')));
+  await n1(`${ada} sh -c 'umask 77; yes | head -c 1M > /home/ada/table'; rm -f /run/enough /run/said`);
+  await n1(`${program} > /run/said 2>&1 & P=$!; sleep 3; echo 1 > /hpc/jobs/$P/lock; migrate $P n3`, 300);
+  const sums = await n1('touch /run/enough; until [ -s /run/said ]; do sleep 1; done; cat /run/said', 300);
+  const { linkBytes } = JSON.parse(await three.on('n3', 'sleep 1; cat /run/farm-agent/guests/*/status'));
+  expect(linkBytes).toBeLessThan(8e6);
+  await n1(`${ada} sh -c 'printf x 1<> /home/ada/table'; wait $P`, 300);
+  await expect
+    .poll(() => n1('journalctl -u farm-agent -o cat | tail'), patiently)
+    .toContain('a file that it has mapped was opened for writing');
+  expect(sums).toBe(`${(await n1(`nomig ${program}`, 300)).split(' ')[0]} ${256 * 'y'.charCodeAt(0)}`);
+});
+
 test("a program's clocks and cycle counter never go back, although the nodes' differ", async () => {
   await three.on('n3', 'date -s "-30 seconds"');
   const moves = 'for node in n3 home n2 n3; do migrate $P $node; cat /hpc/jobs/$P/where; sleep 1; done';
