@@ -3,9 +3,9 @@
 import { maxHomeShare, type StayAccount, type StayTimes } from './stay-account.ts';
 
 /** What a departure is assumed to cost until some have been measured. */
-const assumedDeparture = { fixedMs: 30, msPerByte: 4e-6 };
+const assumedDeparture = { fixedMs: 40, msPerByte: 4e-6 };
 /** What a trip is assumed to cost. */
-const tripMs = 0.15;
+const tripMs = 0.1;
 const keptDepartures = 4;
 const keptRuns = 32;
 /** Fewer runs than this predict nothing. */

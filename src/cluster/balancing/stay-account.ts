@@ -2,7 +2,7 @@
 // CPU time, except `now`. See docs/jobs/adoption.md.
 
 /** A stay pays if it costs the home less than this share of the time used away, which includes the guest's overhead. */
-export const maxHomeShare = 0.8;
+export const maxHomeShare = 0.7;
 /** Less activity than this says nothing about a stay. */
 const minSampleMs = 150;
 /** A deputy uses up to this share of a CPU for a process that only waits. */

@@ -46,6 +46,7 @@ export type AdoptionsOptions = Omit<AdoptedProcessOptions, 'programs' | 'onStayE
 /** The balancer's part in a move. */
 export interface Placer {
   offerOf(job: Job, reason: MoveReason, host?: number): JobOffer;
+  noteCandidate(): void;
   noteStayEnded(): void;
   shareAtHome(): number;
   /** Returns the best node for a job that is at home, or why it should stay. */
@@ -86,6 +87,7 @@ export class Adoptions {
         return one?.record.start === start ? one : undefined;
       },
       isLocked: this.locks.has,
+      onCandidate: () => this.placer?.noteCandidate(),
     });
     this.placement = new JobPlacement(node, options.jobs, {
       track: (pid) => this.track(pid),

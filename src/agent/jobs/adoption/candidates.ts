@@ -24,6 +24,8 @@ export interface CandidatesOptions {
   readonly jobs: MosrunJobs;
   readonly track: (process: PlainProcess) => AdoptedProcess | undefined;
   readonly isLocked: (pid: number) => boolean;
+  /** Called when it turns out between two searches that a process may leave now or in a moment. */
+  readonly onCandidate: () => void;
 }
 
 type Activity = Pick<Computing, 'cpu' | 'data' | 'steady'>;
@@ -32,7 +34,7 @@ type Activity = Pick<Computing, 'cpu' | 'data' | 'steady'>;
 interface Found {
   readonly one: AdoptedProcess;
   readonly process: PlainProcess;
-  readonly job: Job;
+  job: Job;
   readonly isBlocked: boolean;
 }
 
@@ -62,11 +64,7 @@ export class Candidates {
     if (isOn && isBusy) this.scanner.scanIfDue();
     else this.scanner.forgetAll();
     this.update(isOn && isOverloaded && !isShortOfMemory);
-    return [...this.found.values()].some(({ one, process, job, isBlocked }) => {
-      if (isBlocked || job.locked || this.nodesOpenTo(one)?.size === 0) return false;
-      const hold = this.holdOf(one, process);
-      return hold === undefined || hold.isBrief;
-    });
+    return [...this.found.values()].some((found) => this.mayLeaveSoon(found));
   }
 
   /** Returns the processes of the latest search that are still here. Those that must stay are load all the same. */
@@ -173,6 +171,12 @@ export class Candidates {
     };
   }
 
+  private mayLeaveSoon({ one, process, job, isBlocked }: Found): boolean {
+    if (isBlocked || job.locked || !one.prospect.isIdentified || this.nodesOpenTo(one)?.size === 0) return false;
+    const hold = this.holdOf(one, process);
+    return hold === undefined || hold.isBrief === true;
+  }
+
   /** Reads only the processes that have been measured anew. */
   private update(watchesYoung: boolean): void {
     if (!watchesYoung) this.young.pause();
@@ -193,8 +197,11 @@ export class Candidates {
     const one = isDaemon ? undefined : this.options.track(process);
     if (one === undefined) this.young.forget(process.pid);
     if (one === undefined || one.host !== undefined || one.status?.isNodeLost) return;
-    one.prospect.observe(process, one.usedMs(process));
-    const isBlocked = one.blockersOf(process).length > 0;
-    this.found.set(process.pid, { one, process, job: this.jobOf(one, process), isBlocked });
+    const found = { one, process, job: this.jobOf(one, process), isBlocked: one.blockersOf(process).length > 0 };
+    this.found.set(process.pid, found);
+    one.prospect.observe(process, one.usedMs(process), () => {
+      found.job = this.jobOf(one, process);
+      if (this.mayLeaveSoon(found)) this.options.onCandidate();
+    });
   }
 }

@@ -204,7 +204,12 @@ export class Guests {
     if (guest === undefined) return false;
     guest.askAgainAt = this.node.now() + requestIntervalMs;
     guest.goingTo = reason === 'cost' ? to : undefined;
-    callNode(this.node.link, guest.job.home, moveOnCall, { job: guest.job.id, to, reason, waits: Math.max(0, Math.min(guest.waits, 1 - guest.cpu)) }).then(
+    callNode(this.node.link, guest.job.home, moveOnCall, {
+      job: guest.job.id,
+      to,
+      reason,
+      waits: Math.max(0, Math.min(guest.waits, 1 - guest.cpu)),
+    }).then(
       ({ locked, stays, avoided = [] }) => {
         guest.isLocked = locked;
         guest.avoided = { nodes: new Set(avoided), at: this.node.now() };

@@ -12,7 +12,7 @@ import { newProgram, type Program } from './programs.ts';
 import type { DeputyStatus } from './state-files.ts';
 
 /** The agent's own CPU time for one stay. */
-const agentMs = 15;
+const agentMs = 25;
 /** The rate of system calls is measured over at least this much CPU time. */
 const minCallSampleMs = 30;
 /** A program has started once it has loaded no library for this part of the CPU time before, or for `maxMs`. */
@@ -23,13 +23,13 @@ const minSharingBytes = 64e6;
 export class Prospect {
   /** Until it is identified, the process has a program to itself. */
   program = newProgram();
+  isIdentified = false;
   /** The account of the current stay, if the balancer has chosen that to relieve this node's CPUs. */
   account: StayAccount | undefined;
 
   private readonly node: Pick<ThisNode, 'now' | 'log'>;
   private readonly programOf: (process: PlainProcess) => Promise<Program>;
   private name: string | undefined;
-  private isIdentified = false;
   private sharedBytes = 0;
   /** Its CPU time on all nodes, when it was last seen. */
   private usedMs = 0;
@@ -43,8 +43,8 @@ export class Prospect {
   }
 
   /** Takes note of a busy process at home. */
-  observe(process: PlainProcess, usedMs: number): void {
-    if (process.name !== this.name) void this.identify(process);
+  observe(process: PlainProcess, usedMs: number, onIdentified: () => void): void {
+    if (process.name !== this.name) void this.identify(process, onIdentified);
     this.program.history.noteWorkAtHome(Math.max(0, usedMs - this.usedMs));
     this.usedMs = usedMs;
     if (process.libraryBytes !== this.code?.bytes) {
@@ -102,7 +102,7 @@ export class Prospect {
   }
 
   /** These files can block, so the balancer does not wait for them. */
-  private async identify(process: PlainProcess): Promise<void> {
+  private async identify(process: PlainProcess, onIdentified: () => void): Promise<void> {
     this.name = process.name;
     this.isIdentified = false;
     try {
@@ -110,11 +110,13 @@ export class Prospect {
       program.history.noteWorkAtHome(this.usedMs);
       if (this.trial === undefined) this.program = program;
       this.sharedBytes = process.isForked && process.memory >= minSharingBytes ? await readSharedBytes(process.pid) : 0;
+      this.isIdentified = true;
+      onIdentified();
     } catch (error) {
+      this.isIdentified = true;
       if (isRunning(process))
         this.node.log('debug', 'adoption.unnamed', { pid: process.pid, reason: errorMessage(error) });
     }
-    this.isIdentified = true;
   }
 }
 

@@ -61,6 +61,7 @@ const maxLeaving = 4;
 const noiseCpus = 0.5;
 /** Quick rounds use at most `cpus` of a CPU over `averaged` rounds, and go on for `lingerMs` after their cause. */
 const quickRounds = { minIntervalMs: 100, cpus: 0.02, averaged: 8, lingerMs: 1500 };
+const ordinaryRoundMs = 1000;
 
 type Clock = Pick<ThisNode, 'now' | 'after' | 'log'>;
 
@@ -102,16 +103,22 @@ export class PlainProcessBalancer {
     if (this.plain.search(state)) this.hopefulUntil = now + quickRounds.lingerMs;
     const decision = this.startMoves();
     this.roundMs += (cpuTime() - began - this.roundMs) / quickRounds.averaged;
-    const intervalMs = Math.max(quickRounds.minIntervalMs, this.roundMs / quickRounds.cpus);
-    if (state.isOverloaded && now < this.hopefulUntil && intervalMs < 1000) this.scheduleRound(intervalMs);
+    if (state.isOverloaded && now < this.hopefulUntil) this.scheduleRound();
     return decision;
+  }
+
+  noteCandidate(): void {
+    const { isOverloaded, isShortOfMemory } = this.homeState();
+    if (!isOverloaded || isShortOfMemory) return;
+    this.hopefulUntil = this.node.now() + quickRounds.lingerMs;
+    this.later(0, () => this.startMoves());
+    this.scheduleRound();
   }
 
   /** A task that has ended away has freed a CPU, and the next one is probably starting. */
   noteStayEnded(): void {
-    this.hopefulUntil = this.node.now() + quickRounds.lingerMs;
-    this.overloadedUntil = this.hopefulUntil;
-    this.scheduleRound(quickRounds.minIntervalMs);
+    this.noteDemand(this.inputs.demand() + 1);
+    this.noteCandidate();
   }
 
   /**
@@ -148,9 +155,13 @@ export class PlainProcessBalancer {
     return decision.kind === 'move' ? decision.to : decisionText(decision);
   }
 
+  private noteDemand(cpus: number): void {
+    if (cpus > this.inputs.own().cpus + noiseCpus) this.overloadedUntil = this.node.now() + quickRounds.lingerMs;
+  }
+
   private homeState(): HomeState {
     const [own, now] = [this.inputs.own(), this.node.now()];
-    if (this.inputs.demand() > own.cpus + noiseCpus) this.overloadedUntil = now + quickRounds.lingerMs;
+    this.noteDemand(this.inputs.demand());
     const isCrowded = now < this.overloadedUntil;
     const isOpen = ({ id, flags }: NodeView): boolean => id !== own.id && !flags.block && !flags.expel;
     return {
@@ -160,8 +171,9 @@ export class PlainProcessBalancer {
     };
   }
 
-  private scheduleRound(delayMs: number): void {
-    if (this.isRoundDue) return;
+  private scheduleRound(): void {
+    const delayMs = Math.max(quickRounds.minIntervalMs, this.roundMs / quickRounds.cpus);
+    if (this.isRoundDue || delayMs >= ordinaryRoundMs) return;
     this.isRoundDue = true;
     this.later(delayMs, () => {
       this.isRoundDue = false;

@@ -1,0 +1,44 @@
+// Tests what the balancer of plain processes learns, with real agents and deputies on the host kernel.
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { type NativeNodes, startNativeNodes } from '../support/native-nodes.ts';
+
+let nodes: NativeNodes;
+beforeAll(async () => {
+  nodes = await startNativeNodes({ count: 3, agents: 'balancing', visitSeconds: 0 });
+});
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail') console.error(nodes.events.slice(-12));
+  await nodes.run('kill -KILL $(cat pids); rm pids');
+});
+afterAll(() => nodes?.end());
+
+const patiently = { timeout: 90_000, interval: 200 };
+const show = async (pid: string) => JSON.parse(await nodes.run(`show ${pid}`));
+
+/** Starts processes of one parent, and returns their pids. */
+async function startPerl(code: string, count: number): Promise<readonly string[]> {
+  nodes.start(`for _ in $(seq ${count}); do perl -e '${code}' & echo $! >> pids; done; wait`);
+  const pids = async () => (await nodes.run('cat pids 2> /dev/null')).match(/\d+/g) ?? [];
+  await expect.poll(pids).toHaveLength(count);
+  return await pids();
+}
+
+test('a program that costs its home more than it saves comes home, and holds its siblings there too', async () => {
+  const pids = await startPerl('stat "/" while 1', 4);
+  const held = {
+    atHome: true,
+    holds: [expect.stringContaining('moving this program did not pay')],
+    saved: expect.arrayContaining([expect.stringContaining('Which way for which work')]),
+    thinks: '',
+  };
+  await expect.poll(() => Promise.all(pids.map(show)), patiently).toMatchObject(Array(4).fill(held));
+});
+
+test('a guest is not called home for a node that does not take it', async () => {
+  const [pid = ''] = await startPerl('sleep 1000', 1);
+  await expect.poll(() => nodes.run(`ps -o comm=,state= -p ${pid}`)).toMatch(/^perl +S/);
+  expect(await nodes.run(`move ${pid} 3; move ${pid} 2`)).toBe('done\ndone\n');
+  await nodes.killNode(3);
+  expect(await nodes.run(`move ${pid} 3`)).toMatch(/^failed/);
+  expect(await show(pid)).toMatchObject({ node: 2, moves: 2 });
+});
