@@ -193,7 +193,7 @@ itInLongForm('a guest maps the image where it runs, and a file in /home until so
   await n1(`${ada} sh -c 'umask 77; yes | head -c 1M > /home/ada/table'; rm -f /run/enough /run/said`);
   await n1(`${program} > /run/said 2>&1 & P=$!; sleep 3; echo 1 > /hpc/jobs/$P/lock; migrate $P n3`, 300);
   const sums = await n1('touch /run/enough; until [ -s /run/said ]; do sleep 1; done; cat /run/said', 300);
-  const { linkBytes } = JSON.parse(await three.on('n3', 'sleep 1; cat /run/farm-agent/guests/*/status'));
+  const { linkBytes } = JSON.parse(await three.on('n3', 'sleep 1; cat /run/farm-agent/copies/*/status'));
   expect(linkBytes).toBeLessThan(8e6);
   await n1(`${ada} sh -c 'printf x 1<> /home/ada/table'; wait $P`, 300);
   await expect
