@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs on a node of bench:work, as root.
-#   node.sh user             adds the user ada
+#   node.sh user             adds the user ada, and the other nodes' names
 #   node.sh sshd N           lets her log in on this node, which is number N
 #   node.sh work [ARGUMENT]  runs /tmp/workload.sh as ada, on two CPUs, in a fresh copy of its input
 set -e
@@ -16,6 +16,7 @@ append() {
 case $1 in
 user)
   echo 'ada:*:1000:1000::/tmp/ada:/bin/bash' | append passwd
+  printf '127.0.0.1 localhost\n127.0.0.2 n2\n127.0.0.3 n3\n127.0.0.4 n4\n' | append hosts
   install -d -o 1000 -g 1000 /tmp/ada /tmp/ada/.ssh /tmp/input
   mount -t tmpfs tmpfs /dev/shm
   ;;

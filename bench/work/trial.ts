@@ -10,6 +10,7 @@ import type { Workload } from './workloads.ts';
 
 export const nodeIds = [1, 2, 3, 4] as const;
 const [home, ...others] = nodeIds;
+const addInterface = /* sh */ 'ip link add mpi up type bridge; ip address add 10.0.0.1/24 dev mpi';
 
 /** CPU times in milliseconds. The first three are the home's; `awayMs` omits the other nodes' agents. */
 interface CpuTimes {
@@ -60,6 +61,8 @@ export class Trial {
   }
 
   async byHand(): Promise<Run> {
+    // Open MPI needs an interface besides loopback. This one leads nowhere.
+    this.nodes.inNetwork('sh', '-ec', addInterface);
     for (const node of nodeIds) {
       const [line] = await once(this.nodes.start(`nomig ./node.sh sshd ${node}`, node).stdout, 'data');
       if (!String(line).includes('listening')) throw new Error(`sshd did not start on node ${node}: ${line}`);

@@ -84,7 +84,7 @@ const migration = await startMigration({
     rootOf: async () => '/',
     locate: async () => undefined,
     wakeFiles: async () => {},
-    image: '',
+    image: isBalancing ? '/native/1' : '', // with an image, guests take code from their own node
     server: '127.0.0.1',
     homeLost: 'kill',
   },

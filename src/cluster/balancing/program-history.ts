@@ -41,6 +41,7 @@ export class ProgramHistory {
   private runsMs: readonly number[] = [];
   /** The measured cost of the latest departures, as multiples of the assumed cost. */
   private departures: readonly number[] = [1];
+  private longestMs = 0;
   private creditMs = 0;
   private restMs = 0;
   private losses = 0;
@@ -51,9 +52,12 @@ export class ProgramHistory {
   /** The part of each stay's gain that is in `creditMs`. */
   private readonly booked = new WeakMap<StayAccount, number>();
 
-  /** Returns how much longer a process is expected to compute. Without earlier runs, that is as long again. */
+  /**
+   * Returns how much longer a process is expected to compute. Without a prediction, that is as long again. While
+   * hardly any run has ended, the sibling that has come furthest speaks for all.
+   */
   remainingMs(usedMs: number): number {
-    return this.predictedMs(usedMs) ?? usedMs;
+    return this.predictedMs(usedMs) ?? Math.max(usedMs, this.runsMs.length < minRuns ? this.longestMs : 0);
   }
 
   objection({ usedMs, bytes, callRate }: Outlook, now: number): Objection | undefined {
@@ -64,13 +68,18 @@ export class ProgramHistory {
     // The cheapest counts, because the first process on each node sends what its siblings then find there.
     const departureMs = Math.min(...this.departures) * assumedDepartureMs(bytes);
     const remainingMs = this.predictedMs(usedMs);
-    if (remainingMs === undefined && usedMs < Math.max(minUnpredictedMs, departureMs / savedShare))
+    if (remainingMs === undefined && (usedMs < minUnpredictedMs || savedShare * this.remainingMs(usedMs) < departureMs))
       return { kind: 'young' };
     if (remainingMs !== undefined && savedShare * remainingMs < 2 * departureMs)
       return { kind: 'short', remainingMs, departureMs };
     const running = [...this.onTrial.values()].filter((began) => now - began < trials.ms).length;
     const limit = this.losses === 0 ? trials.first : trials.afterLoss;
     return !this.isProven && running >= limit ? { kind: 'trial' } : undefined;
+  }
+
+  /** Takes note of a process that goes on. */
+  noteAge(usedMs: number): void {
+    this.longestMs = Math.max(this.longestMs, usedMs);
   }
 
   noteRun(usedMs: number): void {

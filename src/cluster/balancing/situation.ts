@@ -24,6 +24,8 @@ export interface LocalNode {
 
 /** Decides how closely a node looks at its plain processes. */
 export interface HomeState {
+  /** Above this demand in CPUs, processes wait for each other. */
+  readonly crowdedCpus: number;
   /** Plain processes are using CPU time. */
   readonly isComputing: boolean;
   /** They wait for CPUs, while another node has an idle one. */

@@ -51,6 +51,12 @@ describe('a process', () => {
     expect([980, 1100].map((usedMs) => verdict(withRuns(1000), { usedMs }))).toEqual(['short', undefined]);
   });
 
+  test('is expected to last like a sibling that is ahead of it', () => {
+    const history = new ProgramHistory();
+    history.noteAge(5000);
+    expect(verdict(history, { bytes: 4e8 })).toBeUndefined();
+  });
+
   test('stays while it makes very many calls', () => {
     expect(verdict(new ProgramHistory(), { callRate: 20 })).toBe('calls');
   });

@@ -365,6 +365,7 @@ export class AdoptedProcess {
     await this.requestStay(request.join(' '), { attempt, node: to }, identity.uid);
     if (this.record.moves > moves) return;
     const reason = this.lastReason ?? 'its deputy has ended';
+    if (!isRunning(this.record)) throw new FarmError('process.changed', `process ${identity.pid} has ended`);
     if (this.protectionFailures.count > failuresBefore) throw new FarmError('process.unprotected', reason);
     this.failedNodes.add(this.node, to, reason, pausesPerFailedNode * this.nextPauseMs());
     throw new FarmError('process.immovable', reason);

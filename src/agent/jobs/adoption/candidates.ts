@@ -48,6 +48,7 @@ export class Candidates {
   /** Each process's activity when it last left. */
   private readonly demands = new WeakMap<AdoptedProcess, Activity>();
   private readonly found = new Map<number, Found>();
+  private crowdedCpus = 0;
 
   constructor(node: ThisNode, options: CandidatesOptions) {
     this.node = node;
@@ -56,9 +57,10 @@ export class Candidates {
   }
 
   /** Returns true if a process may leave now or in a moment. */
-  search({ isComputing, isOverloaded, isShortOfMemory }: HomeState): boolean {
+  search({ crowdedCpus, isComputing, isOverloaded, isShortOfMemory }: HomeState): boolean {
     const { which, jobs, networkRate } = this.options;
     this.isShortOfMemory = isShortOfMemory;
+    this.crowdedCpus = crowdedCpus;
     const isOn = which !== 'off' || jobs.all().length > 0;
     const isBusy = isComputing || (this.node.seal === undefined && networkRate() >= minNetworkRate);
     if (isOn && isBusy) this.scanner.scanIfDue();
@@ -131,7 +133,7 @@ export class Candidates {
     if (objection?.kind === 'loss') return holdFor(objection);
     const restMs = one.backoffUntil - this.node.now();
     if (restMs > 0) return { message: `the balancer reconsiders it in ${Math.ceil(restMs / 1000)} s` };
-    const mayLeaveEarly = this.young.busy.has(process.pid) && job?.node === undefined;
+    const mayLeaveEarly = this.young.busy.has(process.pid) && job?.node === undefined && this.isCrowded();
     if (steady < minSteadyMs && !mayLeaveEarly) {
       const checks = `the agent checks every ${Math.round(this.scanner.intervalMs / 1000)} s`;
       return { message: `it has not yet computed for ${minSteadyMs / 1000} s without a pause; ${checks}` };
@@ -169,6 +171,16 @@ export class Candidates {
       avoided: new Set(one.unfitNodes().keys()),
       recalled: false,
     };
+  }
+
+  /** The node's load is a second old, and may be that of processes which have ended or left since. */
+  private isCrowded(): boolean {
+    let cpus = 0;
+    for (const { one, job } of this.found.values()) {
+      if (one.goingTo === undefined) cpus += job.cpu;
+      if (cpus > this.crowdedCpus) return true;
+    }
+    return false;
   }
 
   private mayLeaveSoon({ one, process, job, isBlocked }: Found): boolean {

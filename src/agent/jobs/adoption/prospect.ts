@@ -85,6 +85,7 @@ export class Prospect {
       history.noteDeparture(this.trial.bytes, this.account.departureMs);
     }
     this.account.update({ homeMs: agentMs + homeCpuMs, awayMs: cpuMs }, this.node.now());
+    history.noteAge(this.usedMs + cpuMs);
     history.noteProgress(this.account);
   }
 

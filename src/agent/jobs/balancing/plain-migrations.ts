@@ -53,6 +53,8 @@ export interface PlainBalancerInputs extends BalancerInputs {
 const minBackgroundCpus = 0.2;
 /** Fixed cost of a move by the deputy, which needs no CRIU. */
 const moveOverheadMs = 100;
+/** A node's bandwidth is that of CRIU, which dumps and restores besides sending. The deputy only sends. */
+const bandwidthFactor = 2;
 /** A node that did not take a process is not asked again for this long. */
 const refusalPauseMs = 3000;
 /** Moves share the home's network port, and each process is frozen until its own is complete. */
@@ -165,6 +167,7 @@ export class PlainProcessBalancer {
     const isCrowded = now < this.overloadedUntil;
     const isOpen = ({ id, flags }: NodeView): boolean => id !== own.id && !flags.block && !flags.expel;
     return {
+      crowdedCpus: own.cpus + noiseCpus,
       isComputing: isCrowded || own.background >= minBackgroundCpus,
       isOverloaded: isCrowded && !own.flags.stay && !own.flags.lstay && this.views().filter(isOpen).some(hasIdleCpu),
       isShortOfMemory: memoryShortage(own, [], new Set()) > 0,
@@ -234,12 +237,14 @@ export class PlainProcessBalancer {
   private situation(): { readonly own: LocalNode; readonly jobs: readonly Job[]; readonly candidates: readonly Job[] } {
     const machine = this.inputs.own();
     const candidates = this.plain.candidates();
-    const background = Math.max(0, machine.background - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
+    const demand = Math.min(machine.background, this.inputs.demand());
+    const background = Math.max(0, demand - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
     const jobs = this.inputs
       .jobs()
       .filter((job) => !isTransientGuest(job, machine.id, this.node.now()))
       .map((job) => ({ ...job, cantMove: ['jobs have had their turn'] }));
-    return { own: { ...machine, background, rates: { ...machine.rates, overhead: moveOverheadMs } }, jobs, candidates };
+    const rates = { bandwidth: bandwidthFactor * machine.rates.bandwidth, overhead: moveOverheadMs };
+    return { own: { ...machine, background, rates }, jobs, candidates };
   }
 }
 
