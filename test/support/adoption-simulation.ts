@@ -75,6 +75,7 @@ export class AdoptionSimulation {
         views: () => this.views(home),
         underWay: () => noPendingMigrations,
         demand: () => this.jobsOn(home).length,
+        utilization: () => 1,
         hasLeft() {},
         cpuTime: () => 0,
       },

@@ -11,7 +11,7 @@ const keptRuns = 32;
 /** Fewer runs than this predict nothing. */
 const minRuns = 3;
 /** Most processes end before they have used this much, so a younger one leaves only if earlier runs have lasted. */
-const minUnpredictedMs = 250;
+const minUnpredictedMs = 150;
 /** Past gains excuse losses up to this much. */
 const maxCreditMs = 1000;
 /** After a loss, the program computes at home for this multiple of it. The rest doubles with each further loss. */
@@ -68,7 +68,7 @@ export class ProgramHistory {
     // The cheapest counts, because the first process on each node sends what its siblings then find there.
     const departureMs = Math.min(...this.departures) * assumedDepartureMs(bytes);
     const remainingMs = this.predictedMs(usedMs);
-    if (remainingMs === undefined && (usedMs < minUnpredictedMs || savedShare * this.remainingMs(usedMs) < departureMs))
+    if (remainingMs === undefined && this.remainingMs(usedMs) < Math.max(minUnpredictedMs, departureMs / savedShare))
       return { kind: 'young' };
     if (remainingMs !== undefined && savedShare * remainingMs < 2 * departureMs)
       return { kind: 'short', remainingMs, departureMs };

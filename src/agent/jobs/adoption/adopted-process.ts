@@ -28,7 +28,7 @@ import {
 import type { MosrunJobs } from './mosrun-jobs.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import type { Programs } from './programs.ts';
-import { Prospect } from './prospect.ts';
+import { type Ending, Prospect } from './prospect.ts';
 import { blockersOf, isGraphical, isWrittenByOthers, sealedBlockersOf } from './refusals.ts';
 import { cancel, isRefusal, type Reservation, reserve } from './reservation.ts';
 import {
@@ -456,22 +456,30 @@ export class AdoptedProcess {
   }
 
   private learnFromStay(): void {
-    const { status, moving, record, prospect } = this;
+    const { status, moving, prospect } = this;
     const { cpuMs = 0, overheadMs = 0 } = status ?? {};
-    const { account } = prospect;
+    const wasJudged = prospect.account !== undefined;
     const isCpuUnfit = status?.reasonCode === 'instruction';
-    const isSentOn = moving !== undefined && moving.to !== record.node && moving.reason !== 'slower';
-    prospect.endTrial(!(isCpuUnfit || isSentOn || status?.isNodeLost), cpuMs);
+    const mayLeave = prospect.endTrial(isCpuUnfit ? 'interrupted' : this.ending(), cpuMs);
     if (isCpuUnfit) this.avoidCpuOfStay();
-    // A process without an account may have been placed by its user, and would go to the same CPU again at once.
-    if (!status?.hasLeft || (isCpuUnfit && account !== undefined)) return;
+    if (!status?.hasLeft) return;
+    const wasSlow = moving?.reason === 'slower' || !(wasJudged || isCpuUnfit);
     this.trips = {
-      ratio: overheadMs / Math.max(cpuMs, overheadMs / 10, 1),
+      ratio: wasSlow ? overheadMs / Math.max(cpuMs, overheadMs / 10, 1) : 0,
       at: this.node.now(),
       halfLifeMs: Math.min(tripMemory.maxHalfLifeMs, tripMemory.stays * Math.max(1, cpuMs + overheadMs)),
     };
-    if (account === undefined ? cpuMs >= usefulStayMs : account.gainMs > 0) this.setbacks = 0;
+    // A process that its user has placed waits even after an instruction, since it goes to the same node again.
+    if (wasJudged ? mayLeave || isCpuUnfit : cpuMs >= usefulStayMs) this.setbacks = 0;
     else this.backOff();
+  }
+
+  private ending(): Ending {
+    const { status, moving, record } = this;
+    if (status?.isNodeLost) return 'interrupted';
+    if (moving !== undefined && moving.to !== record.node)
+      return moving.reason === 'slower' ? 'finished' : 'interrupted';
+    return status?.phase === 'home' && !status.needsConsent ? 'returned' : 'finished';
   }
 
   private whyStayEnded(): string {

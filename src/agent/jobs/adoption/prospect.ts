@@ -20,6 +20,9 @@ const startUp = { share: 1 / 3, maxMs: 500 };
 /** Only for a larger process is it worth asking how much memory it shares with its siblings. */
 const minSharingBytes = 64e6;
 
+/** `returned`: it has come home for a call. `interrupted`: something other than its own behaviour has ended the stay. */
+export type Ending = 'returned' | 'finished' | 'interrupted';
+
 export class Prospect {
   /** Until it is identified, the process has a program to itself. */
   program = newProgram();
@@ -35,6 +38,8 @@ export class Prospect {
   private usedMs = 0;
   private code: { readonly bytes: number; readonly loadedAtMs: number } | undefined;
   private calls = { count: 0, atMs: 0, rate: 0 };
+  private hasStayed = false;
+  private unjudged: StayAccount | undefined;
   private trial: { readonly job: string; readonly bytes: number } | undefined;
 
   constructor(node: Pick<ThisNode, 'now' | 'log'>, programOf: (process: PlainProcess) => Promise<Program>) {
@@ -89,17 +94,30 @@ export class Prospect {
     history.noteProgress(this.account);
   }
 
-  /** Ends a stay, or an attempt at one. `counts`: its outcome was the program's own doing. */
-  endTrial(counts = false, awayMs = 0): void {
-    if (this.trial !== undefined) this.program.history.endTrial(this.trial.job);
-    if (this.account !== undefined && counts) this.program.history.noteEnd(this.account);
+  /** Ends a stay, or an attempt at one. Returns true if that gives the process no reason to wait. */
+  endTrial(ending: Ending = 'interrupted', awayMs = 0): boolean {
+    const { account, trial, program } = this;
+    if (trial !== undefined) program.history.endTrial(trial.job);
     this.usedMs += awayMs;
     this.trial = undefined;
     this.account = undefined;
+    if (account === undefined) return false;
+    if (ending === 'interrupted') return account.gainMs > 0;
+    // Many programs come home just once, as to start their threads. That stay is judged together with the next.
+    if (ending === 'returned' && !this.hasStayed) this.unjudged = account;
+    else this.judge(account);
+    this.hasStayed = true;
+    return this.unjudged !== undefined || account.gainMs > 0;
   }
 
   noteExit(): void {
+    this.judge();
     this.program.history.noteRun(this.usedMs);
+  }
+
+  private judge(latest?: StayAccount): void {
+    for (const stay of [latest, this.unjudged]) if (stay !== undefined) this.program.history.noteEnd(stay);
+    this.unjudged = undefined;
   }
 
   /** These files can block, so the balancer does not wait for them. */

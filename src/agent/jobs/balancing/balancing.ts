@@ -84,6 +84,7 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
     new PlainProcessBalancer(node, options.plain, {
       ...inputs,
       demand: () => background.latest,
+      utilization,
       hasLeft: plainHasLeft,
     });
   const underWay = (): PendingMigrations => (plain ?? inputs).underWay();
@@ -144,6 +145,11 @@ export function startBalancer(node: ThisNode, hosting: Hosting, options: Balance
       reason,
       nodes: inputs.views().length + 1,
     });
+  }
+
+  function utilization(): number {
+    const { working, cpus } = options.machine();
+    return Math.min(1, working / cpus);
   }
 
   function plainHasLeft(cpu: number): void {

@@ -43,6 +43,8 @@ export interface PlainGuests {
 export interface PlainBalancerInputs extends BalancerInputs {
   /** Returns the CPUs that plain processes have demanded in the last second. */
   readonly demand: () => number;
+  /** Returns the share of this node's CPU time that was used in the last second. */
+  readonly utilization: () => number;
   /** Is told the demand of each process that has moved away. */
   readonly hasLeft: (cpu: number) => void;
   /** Returns the agent's CPU time in milliseconds. */
@@ -58,7 +60,7 @@ const bandwidthFactor = 2;
 /** A node that did not take a process is not asked again for this long. */
 const refusalPauseMs = 3000;
 /** Moves share the home's network port, and each process is frozen until its own is complete. */
-const maxLeaving = 4;
+const maxLeaving = 8;
 /** Less demand than this, above or below a node's CPUs, is noise. */
 const noiseCpus = 0.5;
 /** Quick rounds use at most `cpus` of a CPU over `averaged` rounds, and go on for `lingerMs` after their cause. */
@@ -238,7 +240,9 @@ export class PlainProcessBalancer {
     const machine = this.inputs.own();
     const candidates = this.plain.candidates();
     const demand = Math.min(machine.background, this.inputs.demand());
-    const background = Math.max(0, demand - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
+    const others = Math.max(0, demand - candidates.reduce((sum, { cpu }) => sum + cpu, 0));
+    // Many deputies that wake at once look like load, but take little from the candidates unless the CPUs are full.
+    const background = others * this.inputs.utilization();
     const jobs = this.inputs
       .jobs()
       .filter((job) => !isTransientGuest(job, machine.id, this.node.now()))

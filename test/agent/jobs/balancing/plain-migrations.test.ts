@@ -41,6 +41,7 @@ function nodeWith(count: number, more: Partial<Job> = {}, own = {}, guests = 0) 
   });
   const fixture: PlainBalancerInputs = {
     demand: () => count,
+    utilization: () => 1,
     hasLeft() {},
     own: () => ({
       id: 1,

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { readPlainProcess } from '../../../../src/agent/jobs/adoption/plain-process.ts';
+import { newProgram } from '../../../../src/agent/jobs/adoption/programs.ts';
+import { type Ending, Prospect } from '../../../../src/agent/jobs/adoption/prospect.ts';
+import type { DeputyStatus } from '../../../../src/agent/jobs/adoption/state-files.ts';
+
+const worker = { ...(readPlainProcess(process.pid) ?? expect.unreachable()), memory: 1e6, isForked: true };
+const verdict = (prospect: Prospect) => prospect.objection(worker, true)?.kind;
+
+async function observed(): Promise<Prospect> {
+  const prospect = new Prospect({ now: () => 0, log() {} }, async () => newProgram());
+  await new Promise<void>((resolve) => prospect.observe(worker, 900, resolve));
+  return prospect;
+}
+
+function stayBriefly(prospect: Prospect, ending: Ending): boolean {
+  prospect.beginTrial('1-100-7', worker);
+  prospect.noteStatus({ hasLeft: true, cpuMs: 10, homeCpuMs: 100, departureCpuMs: 50 } as DeputyStatus);
+  return prospect.endTrial(ending, 10);
+}
+
+test('a process that comes home once may leave again at once, but not after a second short stay', async () => {
+  const prospect = await observed();
+  expect([stayBriefly(prospect, 'returned'), verdict(prospect)]).toEqual([true, undefined]);
+  expect([stayBriefly(prospect, 'returned'), verdict(prospect)]).toEqual([false, 'loss']);
+});
+
+test('a single short stay counts against the program when its process ends', async () => {
+  const prospect = await observed();
+  stayBriefly(prospect, 'returned');
+  prospect.noteExit();
+  expect(verdict(prospect)).toBe('loss');
+});
+
+test('a program is not blamed for a stay that somebody else has ended', async () => {
+  const prospect = await observed();
+  stayBriefly(prospect, 'interrupted');
+  prospect.noteExit();
+  expect(verdict(prospect)).toBeUndefined();
+});
+
+test('a process stays for a while after it has loaded a library', async () => {
+  const prospect = await observed();
+  const verdicts = [1200, 1400, 1700].map((usedMs) => {
+    prospect.observe({ ...worker, libraryBytes: worker.libraryBytes + 4096 }, usedMs, () => {});
+    return verdict(prospect);
+  });
+  expect(verdicts).toEqual(['starting', 'starting', undefined]);
+});
