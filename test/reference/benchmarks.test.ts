@@ -10,6 +10,7 @@ const others = [
   'smokes.mjs',
   'migration/run.mjs',
   'visits/run.mjs',
+  'work/run.mjs',
   'boot/run.mjs',
   'node/run.mjs',
 ];

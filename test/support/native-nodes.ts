@@ -149,7 +149,7 @@ export async function startNativeNodes(options: NativeOptions = {}): Promise<Nat
       '/tmp/agent.mjs',
       ...[node, count, kind, visitSeconds, cpus].map(String),
     ]);
-    agent.stderr.pipe(process.stderr);
+    agent.stderr.on('data', (chunk) => process.stderr.write(chunk));
     await new Promise<void>((resolve, reject) => {
       agent.once('exit', () => reject(new Error(`agent ${node} has ended: ${JSON.stringify(events.slice(-5))}`)));
       createInterface({ input: agent.stdout }).on('line', (line) => {

@@ -224,7 +224,7 @@ export class PlainProcessBalancer {
 
   private async move({ job, to, reason }: Decision & { kind: 'move' }, cpu: number): Promise<void> {
     const error = await this.plain.move(job, to, reason);
-    const isOwnFailure = error instanceof FarmError && error.code.startsWith('process.');
+    const isOwnFailure = error instanceof FarmError && /^(?:process|job|checkpoint)\./.test(error.code);
     if (error === undefined) this.inputs.hasLeft(cpu);
     else if (!isOwnFailure) this.refused.set(to, this.node.now() + refusalPauseMs);
     // Free memory is measured only once a second, so the next move for memory has to wait for that.
