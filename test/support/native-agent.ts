@@ -1,7 +1,7 @@
 // An agent's job subsystem for native-nodes.ts: real CRIU, gossip, links and deputies, with shared files instead of
 // NFS. Prints events as JSON lines. Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE`
 // (does not wait), `show PID`, and in place of the server `job checkpoint PID` and `job restart PID [NODE]`.
-// Arguments: the node id, and `count`, `agents` and `visitSeconds` of NativeOptions.
+// Arguments: the node id, and `count`, `agents`, `visitSeconds` and `cpus` of NativeOptions.
 
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -22,12 +22,13 @@ import type { Log } from '../../src/base/log.ts';
 import { noFlags } from '../../src/cluster/entry.ts';
 import { firstFrame } from '../../src/cluster/link/first-frame.ts';
 import { startLink } from '../../src/cluster/link/tls-link.ts';
+import { standardSpeed } from '../../src/cluster/load.ts';
 import { readReplyFrame } from '../../src/cluster/messages/envelope.ts';
 import { jobPurpose } from '../../src/cluster/messages/server/jobs.ts';
 import { groupSampler } from './group-sampler.ts';
 import { sealOf } from './seal-server.ts';
 
-const [id = 1, count = 2, , visitSeconds = 0] = process.argv.slice(2).map(Number);
+const [id = 1, count = 2, , visitSeconds = 0, cpus = 1] = process.argv.slice(2).map(Number);
 const isBalancing = process.argv[4] === 'balancing';
 const addresses = new Map(Array.from({ length: count }, (_, index) => [index + 1, ipv4(`127.0.0.${index + 1}`)]));
 const map = () => ({ addresses, ids: new Map([...addresses].map(([node, address]) => [address, node])) });
@@ -36,9 +37,10 @@ const self = { id, address: ipv4(`127.0.0.${id}`) };
 const keys = () => [Buffer.from('k'.repeat(64))] as const;
 const flags = { ...noFlags, stay: !isBalancing };
 writeNoJobsReason(notReadyError);
-const state = await openState('/run/state', { flags, gateways: 0, speed: undefined }, log);
+const speed = { value: standardSpeed, hardware: '', set: true };
+const state = await openState('/run/state', { flags, gateways: 0, speed }, log);
 const now = () => performance.now();
-const sampler = groupSampler();
+const sampler = groupSampler(cpus);
 let guests = (): number => 0;
 const rule = isBalancing ? { hours: undefined, awayAfter: 1000 * visitSeconds } : undefined;
 const way = startGuestEviction({
@@ -84,7 +86,7 @@ const migration = await startMigration({
     rootOf: async () => '/',
     locate: async () => undefined,
     wakeFiles: async () => {},
-    image: '',
+    image: isBalancing ? '/native/1' : '', // with an image, guests take code from their own node
     server: '127.0.0.1',
     homeLost: 'kill',
   },

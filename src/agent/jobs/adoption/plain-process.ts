@@ -4,6 +4,7 @@
 import { readlinkSync } from 'node:fs';
 import {
   ifExists,
+  isForked,
   type ProcessStat,
   parseMemory,
   parseProcessStat,
@@ -20,6 +21,10 @@ export interface PlainProcess extends ProcessStat {
   readonly tracer: number;
   /** Private memory in bytes. */
   readonly memory: number;
+  /** The size of the code of its shared libraries. */
+  readonly libraryBytes: number;
+  /** True if it has executed no program since its fork. */
+  readonly isForked: boolean;
   /** Cgroup path, relative to the cgroup2 root. */
   readonly cgroup: string;
   /** True if the process descends from a login: pam_loginuid(8). */
@@ -29,6 +34,7 @@ export interface PlainProcess extends ProcessStat {
 }
 
 const noLogin = '4294967295';
+let ownNamespaces: string | undefined;
 
 /** Returns undefined if the process has ended. */
 export function readPlainProcess(pid: number): PlainProcess | undefined {
@@ -37,7 +43,7 @@ export function readPlainProcess(pid: number): PlainProcess | undefined {
   if (stat === '' || status === '') return undefined;
   const numbers = (field: string) =>
     (new RegExp(`^${field}:\t(.*)$`, 'm').exec(status)?.[1] ?? '0').split('\t').map(Number);
-  const isForeign = (kind: string): boolean => namespaceOf(pid, kind) !== namespaceOf('self', kind);
+  ownNamespaces ??= namespacesOf('self');
   return {
     ...parseProcessStat(stat),
     name: (/\((.*)\)/s.exec(stat)?.[1] ?? '').replace(/[^\x20-\x7e]/g, '?'),
@@ -45,9 +51,11 @@ export function readPlainProcess(pid: number): PlainProcess | undefined {
     gids: numbers('Gid'),
     tracer: numbers('TracerPid')[0] ?? 0,
     memory: parseMemory(status, 'private'),
+    libraryBytes: 1024 * Number(/^VmLib:\s+(\d+)/m.exec(status)?.[1] ?? 0),
+    isForked: isForked(stat),
     cgroup: /^0::(.*)$/m.exec(text('cgroup'))?.[1] ?? '',
     hasLogin: !['', noLogin].includes(text('loginuid')),
-    isSandboxed: numbers('Seccomp')[0] !== 0 || ['pid', 'time', 'user'].some(isForeign),
+    isSandboxed: numbers('Seccomp')[0] !== 0 || namespacesOf(pid) !== ownNamespaces,
   };
 }
 
@@ -57,6 +65,6 @@ export function ancestorsOf(pid: number): readonly number[] {
   return parent > 1 ? [parent, ...ancestorsOf(parent)] : [];
 }
 
-function namespaceOf(pid: number | 'self', kind: string): string | undefined {
-  return ifExists(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
+function namespacesOf(pid: number | 'self'): string {
+  return ['pid', 'time', 'user'].map((kind) => ifExists(() => readlinkSync(`/proc/${pid}/ns/${kind}`))).join();
 }
