@@ -10,15 +10,23 @@ const linkLoads = [
   { bytes: 65_536, label: 'bare TCP, an answer to each 64 KB, MB/s' },
 ] as const;
 
-const workloads = [
+interface Workload {
+  readonly name: string;
+  readonly label: string;
+  /** Away, the figure is the CPU time of the deputy and the original for each trip. */
+  readonly isHomeCost?: boolean;
+}
+
+const workloads: readonly Workload[] = [
   { name: 'compute', label: 'computing, ms' },
   { name: 'call', label: 'one system call, µs' },
+  { name: 'call', label: "the home's CPU time for it, µs", isHomeCost: true },
   { name: 'exchange', label: 'a byte to a local server and back, µs' },
   { name: 'write_pipe', label: 'writing to a pipe, MB/s' },
   { name: 'read_pipe', label: 'reading from a pipe, MB/s' },
   { name: 'write_socket', label: 'writing to a socket, MB/s' },
   { name: 'read_socket', label: 'reading from a socket, MB/s' },
-] as const;
+];
 
 /** Sends messages between the two nodes without the deputy, and waits for an answer to each. */
 async function measureLink({ home, guest }: Network, scale: number, bytes: number): Promise<number> {
@@ -37,7 +45,13 @@ async function measureLink({ home, guest }: Network, scale: number, bytes: numbe
 const places = ['home', 'required', 'none'] as const;
 type Place = (typeof places)[number];
 
-async function measure(name: string, scale: number, place: Place, top: string, network: Network): Promise<number> {
+async function measure(
+  { name, isHomeCost }: Workload,
+  scale: number,
+  place: Place,
+  top: string,
+  network: Network,
+): Promise<number> {
   const child = startWork(network.home, name, String(scale));
   await once(child.stdout, 'data');
   const mover = moverOf(child, top, network);
@@ -49,7 +63,9 @@ async function measure(name: string, scale: number, place: Place, top: string, n
   const status = isAway ? await mover.ended() : undefined;
   if (!(result > 0) || (status !== undefined && (!status.hasLeft || status.reason !== 'it ended')))
     throw new Error(`${name} has not run to its end where it should: ${JSON.stringify(status)}`);
-  return result;
+  if (!isHomeCost || status === undefined) return result;
+  const { homeCpuMs = Number.NaN, departureCpuMs = Number.NaN, trips } = status;
+  return (1000 * (homeCpuMs - departureCpuMs)) / trips;
 }
 
 async function printTable(rounds: number, scale: number, top: string, network: Network): Promise<void> {
@@ -59,11 +75,11 @@ async function printTable(rounds: number, scale: number, top: string, network: N
     for (let round = 0; round < rounds; round++) results.push(await measureLink(network, scale, bytes));
     console.log(`| ${label} | | ${median(results).toFixed(1)} | |`);
   }
-  for (const { name, label } of workloads) {
+  for (const workload of workloads) {
     const results: Record<Place, number[]> = { home: [], required: [], none: [] };
     for (let round = 0; round < rounds; round++)
-      for (const place of places) results[place].push(await measure(name, scale, place, top, network));
-    console.log(`| ${label} | ${places.map((place) => median(results[place]).toFixed(2)).join(' | ')} |`);
+      for (const place of places) results[place].push(await measure(workload, scale, place, top, network));
+    console.log(`| ${workload.label} | ${places.map((place) => median(results[place]).toFixed(2)).join(' | ')} |`);
   }
 }
 

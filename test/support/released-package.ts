@@ -8,7 +8,7 @@ export const run = (cwd: string, command: string, ...args: readonly string[]): s
   execFileSync(command, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
 
 /** Returns the directory that keeps a released package and its image from run to run. */
-export const cacheOf = (commit: string): string => join(top, '.farm', `released-${commit}`);
+const cacheOf = (commit: string): string => join(top, '.farm', `released-${commit}`);
 
 export function pack(source: string, destination: string): string {
   const name = run(source, 'npm', 'pack', '--ignore-scripts', '--silent', '--pack-destination', destination);

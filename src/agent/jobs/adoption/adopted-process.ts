@@ -12,7 +12,7 @@ import type { MigrationBlocker } from '../../../cluster/messages/jobs.ts';
 import { jobIdOf } from '../mosrun/job-ids.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { sessionLeaderOf } from '../notices/kill-notices.ts';
-import { instructionsOf } from '../proc/instructions.ts';
+import { featuresOfAdopted } from '../proc/instructions.ts';
 import { delegationWords, ownDirectories } from './common-files.ts';
 import { tickMs } from './computing.ts';
 import { type Consent, consentFor, protectionOf } from './consent.ts';
@@ -345,7 +345,7 @@ export class AdoptedProcess {
     const { features } = this.node.versions;
     return {
       protection: this.protectionFor(move, maps),
-      neededFeatures: job?.portable ? [] : ((await instructionsOf([pid])) ?? features),
+      neededFeatures: job?.portable ? [] : await featuresOfAdopted(pid, features),
     };
   }
 

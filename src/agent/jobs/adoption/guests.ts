@@ -24,6 +24,7 @@ import { readCgroupCpuUsage } from '../../machine/cpu-usage.ts';
 import { refusalText } from '../node/refusals.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { type Transfers, trafficRatio } from '../proc/file-traffic.ts';
+import { mayRelyOnTzcnt } from '../proc/instructions.ts';
 import { ownDirectories } from './common-files.ts';
 import { type Counters, countersOf } from './computing.ts';
 import {
@@ -261,7 +262,7 @@ export class Guests {
     return whyCpuIsUnfit(features, homeFeatures, neededFeatures);
   }
 
-  private async start({ offer, identity, key }: HostRequest): Promise<number> {
+  private async start({ offer, identity, key, neededFeatures }: HostRequest): Promise<number> {
     const { job } = offer;
     const { directory: top, addressOf } = this.options;
     const name = `${job.id}.${Date.now()}`;
@@ -270,6 +271,7 @@ export class Guests {
     const cpuid = trapsCpuid(this.node.versions.features) ? 'trap-cpuid' : 'keep-cpuid';
     const args = ['guest', addressOf(this.node.self) ?? '', addressOf(job.home) ?? '', cpuid];
     if (this.takesFiles()) args.push('take-files');
+    if (!mayRelyOnTzcnt(neededFeatures)) args.push('baseline');
     let started: ReturnType<typeof startDeputyProgram>;
     try {
       started = startDeputyProgram(directory, args, 'pipe');

@@ -13,6 +13,7 @@ import { type MapNodes, type MosrunCommand, parseMosrun } from '../mosrun/option
 import { type ClusterCapacity, widened } from '../mosrun/width.ts';
 import type { ThisNode } from '../node/this-node.ts';
 import { furtherDescriptorsOf, standardStreamsOf } from '../proc/descriptors.ts';
+import { featuresOfAdopted } from '../proc/instructions.ts';
 import type { Adoptions } from './adoptions.ts';
 import { whyDeputyIsUnavailable } from './deputy-program.ts';
 import type { Launch } from './launch-requests.ts';
@@ -46,7 +47,7 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
   if (unavailable !== undefined) return selfContainedBecause(`this node ${unavailable}`);
   const id = jobIdOf(node.self, process);
   const { target, unfit } =
-    run.place.kind === 'best' ? { target: options.place({ id }, run.options) } : await findNamedNode(node, run);
+    run.place.kind === 'best' ? { target: options.place({ id }, run.options) } : await findNamedNode(node, run, pid);
   if (unfit !== undefined) return selfContainedBecause(`node ${target} cannot run a copy of the program: ${unfit}`);
   const [uid = 0] = uids;
   if (target !== node.self && run.place.kind === 'one' && !run.force) await node.seal?.logins.require(node.self, uid);
@@ -89,11 +90,12 @@ async function readStrings(pid: number, name: 'cmdline' | 'environ'): Promise<re
 async function findNamedNode(
   { self, link, versions }: ThisNode,
   run: MosrunCommand,
+  pid: number,
 ): Promise<{ readonly target: number; readonly unfit?: string | undefined }> {
   const request = {
     protocol: deputyProtocol,
     homeFeatures: versions.features,
-    neededFeatures: run.portable ? [] : versions.features,
+    neededFeatures: run.portable ? [] : await featuresOfAdopted(pid, versions.features),
   };
   for (const target of namedNodes(run, self)) {
     if (target === self) break;

@@ -14,6 +14,7 @@
 #include "mappings.h"
 #include "pages.h"
 #include "recall.h"
+#include "replies.h"
 #include "shelf.h"
 #include "spare-memory.h"
 #include "vacate.h"
@@ -38,25 +39,6 @@ static void connect_to_guest(const Request *request) {
   check(connect(link_socket, (struct sockaddr *)&address, sizeof address), "the connection to the other node");
   link_open(link_socket, request->key, true);
   link_minds_silence = true;
-}
-
-// Breaks the link with the reason in a guest's MSG_FAILED.
-void accept_failure(const Message *message) {
-  char reason[sizeof failure];
-  const char *prefix = is_link_local ? "" : "the other node reports: ";
-  snprintf(reason, sizeof reason, "%s%.*s", prefix, (int)MIN(message->header.size, 160), (const char *)message->data);
-  make_printable(reason);
-  link_abandon(reason);
-}
-
-// Waits for the next message while a copy is being built.
-Message expect_message(MessageType type) {
-  Message message = link_wait();
-  if (message.header.type != type) {
-    accept_failure(&message);
-    fail("%s", link_error);
-  }
-  return message;
 }
 
 static void expect_ready(void) {

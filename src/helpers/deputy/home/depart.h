@@ -18,7 +18,5 @@ typedef struct {
 
 extern bool needs_consent; // only its protection keeps the process at home
 
-void accept_failure(const Message *message);
-Message expect_message(MessageType type);
 void depart(const Request *request, uint64_t start_ticks, long sealed_user);
 void replace_guest(const Request *request, int64_t stay_ns);

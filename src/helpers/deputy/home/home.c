@@ -17,6 +17,7 @@
 #include "pages.h"
 #include "park.h"
 #include "recall.h"
+#include "replies.h"
 #include "scratch.h"
 #include "shared-files.h"
 #include "signals.h"

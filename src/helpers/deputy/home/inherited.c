@@ -3,7 +3,7 @@
 #include "inherited.h"
 #include "../digest.h"
 #include "../memory.h"
-#include "depart.h"
+#include "replies.h"
 
 #include <sys/file.h>
 
