@@ -16,7 +16,7 @@ async function loseNode(mover: Mover, isDue: (status: DeputyStatus) => boolean):
   return await mover.ended();
 }
 
-test.each(['local_answers', 'parked_thread', 'blocked_thread', 'much_memory'])(
+test.each(['local_answers', 'parked_thread', 'blocked_thread', 'much_memory', 'rdrand_by_chance'])(
   '%s: a replay repeats its trips',
   async (kind) => {
     const { mover, finish } = await startPython('survivor', kind);

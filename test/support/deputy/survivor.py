@@ -3,6 +3,7 @@ import ctypes, hashlib, mmap, os, select, signal, sys, tempfile, threading, time
 
 MEGABYTE = 1 << 20
 RDRAND = b"\x48\x0f\xc7\xf0\xc3"  # rdrand %rax; ret
+NOPS = b"\x90" * 200
 libc = ctypes.CDLL(None)
 libc.mmap.restype = ctypes.c_void_p
 
@@ -87,7 +88,11 @@ def mapped_function(instructions):
 
 
 def rdrand_in_file():
-    return mapped_function(RDRAND)
+    return mapped_function(NOPS + RDRAND)
+
+
+def rdrand_by_chance():
+    return mapped_function(NOPS + b"\xb8\x0f\xc7\xf0\x01\xc3")  # mov $0x1f0c70f, %eax; ret
 
 
 def core_number():

@@ -1,6 +1,7 @@
 // Notices when the program may execute an instruction whose result no replay can repeat, and which the CPU cannot trap.
 // A page of a mapped file that contains the bytes of one is not executable until a thread runs into it.
 #include "guards.h"
+#include "../cpu/decode.h"
 #include "../cpu/watch.h"
 #include "../registers.h"
 #include "record.h"
@@ -11,6 +12,8 @@
 #define X87_REGISTERS_OFFSET 32
 #define X87_REGISTER_SPACING 16
 #define X87_REGISTER_COUNT 8
+// Decodings from different bytes nearly always agree after this distance.
+#define LEAD_BYTES 128
 
 typedef enum {
   HAZARD_NONE,
@@ -46,14 +49,37 @@ static bool is_fnstenv(const uint8_t *at) {
   return at[1] == 0x37 && !ends_distance(at[2]) && !ends_distance(at[3]); // at %rdi
 }
 
-static Hazard hazard_of(const uint8_t *page, const uint8_t *end) {
+static bool is_prefix(uint8_t byte) { return byte >> 4 == 4 || byte == 0x66 || byte == 0xf3; }
+
+// Returns false if `at` lies inside another instruction, from whichever earlier byte the code is decoded. A match by
+// chance in a busy function would cost a checkpoint for every trip.
+static bool may_begin_instruction(const uint8_t *at, const uint8_t *first, const uint8_t *end) {
+  bool is_start[LEAD_BYTES + MAX_INSTRUCTION_BYTES] = {false};
+  size_t lead = MIN(at - first, LEAD_BYTES);
+  const uint8_t *code = at - lead;
+  if (end - at < DECODED_BYTES) return true;
+  memset(is_start, true, MAX_INSTRUCTION_BYTES);
+  for (size_t index = 0; index < lead; index++) {
+    if (!is_start[index]) continue;
+    size_t length = decode(code + index).length;
+    // An unknown instruction may have any length, and so may padding with zeros.
+    if (length == 0) memset(is_start + index + 1, true, MAX_INSTRUCTION_BYTES);
+    is_start[index + 1] |= code[index] == 0;
+    is_start[index + length] = true;
+  }
+  while (!is_start[lead] && is_prefix(code[lead - 1])) lead--;
+  return is_start[lead];
+}
+
+// The page lies between `first` and `end`.
+static Hazard hazard_of(const uint8_t *page, const uint8_t *first, const uint8_t *end) {
   Hazard hazard = HAZARD_NONE;
   for (const uint8_t *at = page; at < page + PAGE && end - at > LOOKAHEAD_BYTES; at++) {
     if (is_fnstenv(at)) hazard = HAZARD_AFTER_X87;
     if (at[0] != 0x0f) continue;
-    bool is_random = at[1] == 0xc7 && at[2] >= 0xf0 && !(at - page >= 2 && follows_jump(at) && ends_distance(at[3]));
+    bool is_random = at[1] == 0xc7 && at[2] >= 0xf0 && !(at - first >= 2 && follows_jump(at) && ends_distance(at[3]));
     bool is_cpuid = at[1] == 0xa2 && !ends_distance(at[2]) && !ends_distance(at[3]);
-    if (is_random || (is_cpuid && !traps_cpuid)) return HAZARD_ALWAYS;
+    if ((is_random || (is_cpuid && !traps_cpuid)) && may_begin_instruction(at, first, end)) return HAZARD_ALWAYS;
   }
   return hazard;
 }
@@ -73,7 +99,7 @@ void guard_loaded_code(const Thread *thread, const Message *message) {
   const Header *header = &message->header;
   if (watched_traits != 0) return; // nothing is replayed that such a CPU has computed
   for (size_t at = 0; (header->value & PROT_EXEC) && at + PAGE <= header->size; at += PAGE) {
-    Hazard hazard = hazard_of(message->data + at, message->data + header->size);
+    Hazard hazard = hazard_of(message->data + at, message->data, message->data + header->size);
     if (hazard == HAZARD_NONE) continue;
     if (guard_of(header->address + at) == NULL) {
       guards = resize(guards, (guard_count + 1) * sizeof *guards);
