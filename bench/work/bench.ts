@@ -73,7 +73,7 @@ async function compare(nodes: NativeNodes, workload: Workload, options: Options)
   const baseline = join(top, '.farm', 'bench', `alone-${workload.name}-${digest(workload.script)}.json`);
   if (!options.reusesBaseline || !existsSync(baseline)) writeFileSync(baseline, JSON.stringify(await trial.alone()));
   const alone: Run = JSON.parse(readFileSync(baseline, 'utf8'));
-  const byHand = workload.tool === undefined || options.isFarmOnly ? undefined : await trial.byHand();
+  const byHand = workload.tool === undefined || options.isFarmOnly ? undefined : await trial.byHand(workload.tool);
   for (const [way, run] of Object.entries({ 'with farm': farm, 'spread by hand': byHand }))
     if (run !== undefined && run.output !== alone.output)
       throw new Error(`it printed "${alone.output.trim()}" alone, but "${run.output.trim()}" ${way}`);

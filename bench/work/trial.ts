@@ -10,6 +10,8 @@ import type { Workload } from './workloads.ts';
 
 export const nodeIds = [1, 2, 3, 4] as const;
 const [home, ...others] = nodeIds;
+/** A node counts as idle again this long after its guests have ended. */
+const loadDecayMs = 10_000;
 const addInterface = /* sh */ 'ip link add mpi up type bridge; ip address add 10.0.0.1/24 dev mpi';
 
 /** CPU times in milliseconds. The first three are the home's; `awayMs` omits the other nodes' agents. */
@@ -60,7 +62,11 @@ export class Trial {
     return this.measure('nomig ./node.sh work');
   }
 
-  async byHand(): Promise<Run> {
+  async byHand(tool: string): Promise<Run> {
+    if (tool.startsWith('mosrun')) {
+      await delay(loadDecayMs);
+      return await this.measure(`${tool} ./node.sh work`);
+    }
     // Open MPI needs an interface besides loopback. This one leads nowhere.
     this.nodes.inNetwork('sh', '-ec', addInterface);
     for (const node of nodeIds) {

@@ -1,6 +1,7 @@
 // Reads a directory of workloads. Each is a script NAME.sh. In an empty directory, `NAME.sh prepare` makes its input,
 // and `NAME.sh` does the work and prints the result. A line `# packages: ...` names its Debian packages. If it has a
-// line `# by hand: TOOL`, then `NAME.sh by-hand` spreads the same work over the nodes n1 to n4 by ssh.
+// line `# by hand: TOOL`, then `NAME.sh by-hand` spreads the same work over the nodes n1 to n4 by ssh. If the
+// tool is mosrun with its options, that starts the unchanged work instead.
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 

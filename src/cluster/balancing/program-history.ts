@@ -18,12 +18,16 @@ const maxCreditMs = 1000;
 const rest = { perLoss: 50, maxFirstMs: 30_000, maxMs: 1_200_000 };
 /** Until a stay is seen to gain, only so many processes leave within `ms` of real time. */
 const trials = { first: 2, afterLoss: 1, ms: 2000 };
+/** A trial of a process with this much memory can lose seconds, so only one leaves within `ms`. */
+const costlyTrial = { fromBytes: 200e6, ms: 60_000 };
 
 /** A process at home. */
 export interface Outlook {
   readonly usedMs: number;
   /** The memory that it is expected to send. */
   readonly bytes: number;
+  /** All its memory, if it shares some with its siblings. */
+  readonly memory?: number;
   /** Its recent system calls for each millisecond. */
   readonly callRate: number;
 }
@@ -60,7 +64,7 @@ export class ProgramHistory {
     return this.predictedMs(usedMs) ?? Math.max(usedMs, this.runsMs.length < minRuns ? this.longestMs : 0);
   }
 
-  objection({ usedMs, bytes, callRate }: Outlook, now: number): Objection | undefined {
+  objection({ usedMs, bytes, memory = bytes, callRate }: Outlook, now: number): Objection | undefined {
     if (this.lostStay !== undefined && this.restMs > 0)
       return { kind: 'loss', stay: this.lostStay, restMs: this.restMs };
     const savedShare = maxHomeShare - callRate * tripMs;
@@ -72,8 +76,10 @@ export class ProgramHistory {
       return { kind: 'young' };
     if (remainingMs !== undefined && savedShare * remainingMs < 2 * departureMs)
       return { kind: 'short', remainingMs, departureMs };
-    const running = [...this.onTrial.values()].filter((began) => now - began < trials.ms).length;
-    const limit = this.losses === 0 ? trials.first : trials.afterLoss;
+    const isCostly = memory >= costlyTrial.fromBytes;
+    const waitMs = isCostly ? costlyTrial.ms : trials.ms;
+    const running = [...this.onTrial.values()].filter((began) => now - began < waitMs).length;
+    const limit = this.losses === 0 && !isCostly ? trials.first : trials.afterLoss;
     return !this.isProven && running >= limit ? { kind: 'trial' } : undefined;
   }
 

@@ -70,6 +70,13 @@ describe('a process', () => {
     expect(verdict(history)).toBe('young');
   });
 
+  test('waits longer, and for a single sibling, if it has much memory', () => {
+    const history = new ProgramHistory();
+    const large = { usedMs: 5000, bytes: 50e6, memory: 400e6 };
+    history.beginTrial('a', 0);
+    expect([verdict(history, large, 20_000), verdict(history, large, 60_000)]).toEqual(['trial', undefined]);
+  });
+
   test('waits for its siblings on trial, until one gains or two seconds have passed', () => {
     const history = new ProgramHistory();
     for (const job of ['a', 'b']) history.beginTrial(job, 0);

@@ -63,7 +63,12 @@ export class Prospect {
 
   /** Returns why it should not leave now. `ignoresCalls`: mosrun -c. */
   objection(process: PlainProcess, ignoresCalls: boolean): Objection | { readonly kind: 'starting' } | undefined {
-    const outlook = { usedMs: this.usedMs, bytes: this.bytesOf(process), callRate: ignoresCalls ? 0 : this.calls.rate };
+    const outlook = {
+      usedMs: this.usedMs,
+      bytes: this.bytesOf(process),
+      memory: process.memory,
+      callRate: ignoresCalls ? 0 : this.calls.rate,
+    };
     const objection = this.program.history.objection(outlook, this.node.now());
     const { loadedAtMs = 0 } = this.code ?? {};
     const isLoading = this.usedMs - loadedAtMs < Math.min(startUp.maxMs, startUp.share * loadedAtMs);

@@ -72,6 +72,16 @@ static void choose(Image chosen, Image other) {
 
 void image_commit(void) { choose(next, current); }
 
+// Takes the pages that are on the shelf out of the complete checkpoint, since a return need not copy them.
+void image_leave_inherited(void) {
+  size_t count = 0;
+  for (size_t index = 0; index < current.count; index++) {
+    if (current.pages[index].bytes == NULL) note_unchanged(current.pages[index].address);
+    else current.pages[count++] = current.pages[index];
+  }
+  current.count = count;
+}
+
 // A checkpoint directly precedes the call that unmaps an inherited page, so no replay reads it.
 static void read_page(const Page *page, uint8_t *bytes) {
   if (page->bytes != NULL) memcpy(bytes, page->bytes, PAGE);

@@ -11,6 +11,8 @@
 // limited.
 #define EXTENSION_BYTES (16 * MEGABYTE)
 #define MAX_EXTENSIONS 256
+// A mapping keeps its huge pages only if it moves by a multiple of their size.
+#define HUGE_PAGE (2 * MEGABYTE)
 
 static Range first_shelf, free_room;
 static int extension_count;
@@ -35,7 +37,9 @@ void reserve_shelf(void) {
   is_gadget_reserved = INJECT(threads, mmap, GADGET_PAGE, GADGET_END - GADGET_PAGE, PROT_READ | PROT_WRITE,
                               RESERVING | MAP_FIXED_NOREPLACE, -1) > 0;
   uint64_t size = PAGE;
-  EACH_REGION(region) size += region->kind == REGION_DATA ? size_of(region) : 0;
+  EACH_REGION(region) {
+    if (region->kind == REGION_DATA) size += size_of(region) + (region->is_inherited ? HUGE_PAGE : 0);
+  }
   if (!is_gadget_reserved || !add_shelf(threads, size)) fail(NEAR_MEMORY_LIMIT);
   first_shelf = free_room;
   is_unchanged = memset(resize(is_unchanged, size / PAGE), false, size / PAGE);
@@ -54,6 +58,7 @@ static void move_mapping(const Thread *thread, uint64_t from, uint64_t size, uin
 }
 
 void shelve(const Thread *thread, Region *region) {
+  if (region->is_inherited) free_room.start += (region->start - free_room.start) % HUGE_PAGE;
   move_mapping(thread, region->start, size_of(region), free_room.start);
   region->shelved_at = free_room.start;
   free_room.start += size_of(region);
@@ -86,11 +91,17 @@ bool read_inherited_page(uint64_t page, uint8_t *bytes) {
   return true;
 }
 
+// An inherited page returns as it has left. If it is lent, another process may have written to it since.
+void note_unchanged(uint64_t page) {
+  const Region *region = region_at(page);
+  if (region != NULL && region->is_inherited && !has_twin(page)) *unchanged_flag(region, page) = true;
+}
+
 // Returns true if the shelf has a returning page already, so that it needs no memory of its own.
 bool keep_inherited_page(uint64_t page, const uint8_t *bytes) {
   uint8_t before[PAGE];
-  if (has_twin(page) || !read_inherited_page(page, before) || memcmp(before, bytes, PAGE) != 0) return false;
-  *unchanged_flag(region_at(page), page) = true;
+  if (!read_inherited_page(page, before) || memcmp(before, bytes, PAGE) != 0) return false;
+  note_unchanged(page);
   return true;
 }
 

@@ -7,5 +7,6 @@ bool make_room_on_shelf(const Thread *thread, uint64_t size);
 void shelve(const Thread *thread, Region *region);
 void discard_shelved(const Thread *thread, uint64_t start, uint64_t end);
 bool read_inherited_page(uint64_t page, uint8_t *bytes);
+void note_unchanged(uint64_t page);
 bool keep_inherited_page(uint64_t page, const uint8_t *bytes);
 void clear_shelf(bool has_changes);

@@ -87,6 +87,7 @@ void restore_pages(const Message *pages) {
 
 // Gives the original the memory of the latest checkpoint. That of an unprotected stay is in place already.
 void refill_original(void) {
+  image_leave_inherited();
   image_drain(restore_pages);
   clear_shelf(true);
 }
