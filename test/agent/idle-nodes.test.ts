@@ -25,7 +25,6 @@ test.each([
   [['--mpi'], 'n1:2,10.11.0.13:2,n2:3'],
   [['--distcc'], '@10.11.0.13/2 @n2/3'],
   [['--distcc', 'n2'], '@n2/3 localhost/2'],
-  [['--distcc', 'n1'], 'localhost/2'],
   [['--count'], '7'],
   [['n2', '2', '--count'], '5'],
 ])('idle-nodes %j prints %j', async (args, text) => {
@@ -60,4 +59,15 @@ test('a list for ssh comes with a warning where ssh needs a password', async () 
     complaint: expect.stringContaining('sealed'),
   });
   expect((await world.run(idleNodes, '--count')).complaint).toBe('');
+});
+
+test('a list without another node comes with a warning', async () => {
+  const complaint = expect.stringContaining('no other node is idle');
+  expect(await clusterWith([]).run(idleNodes, '--distcc')).toEqual({ status: 0, out: 'localhost/2\n', complaint });
+});
+
+test('a directory that is not shared gets a warning, but not for distcc, which sends its files', async () => {
+  const inTmp: typeof idleNodes = (args, env) => idleNodes(args, { ...env, isInLocalDirectory: () => true });
+  expect((await clusterWith(others).run(inTmp, '--parallel')).complaint).toContain('do not share this directory');
+  expect((await clusterWith(others).run(inTmp, '--distcc')).complaint).toBe('');
 });

@@ -159,7 +159,7 @@ describe.each([
     const [reader, writer] = [await startReader(path), await startInterpreter()];
     await writer.run(`(path := '${path}'), ${change}`);
     expect(await reader.run('sample(m)')).toBe('97');
-    expect((await reader.mover.ended()).reason).toBe('a file that it has mapped was opened for writing');
+    expect((await reader.mover.ended()).reason).toBe('a file that it has mapped may have changed');
   });
 
   test('stays at home if a writer was there first', async () => {

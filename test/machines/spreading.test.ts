@@ -198,7 +198,7 @@ itInLongForm('a guest maps the image where it runs, and a file in /home until so
   await n1(`${ada} sh -c 'printf x 1<> /home/ada/table'; wait $P`, 300);
   await expect
     .poll(() => n1('journalctl -u farm-agent -o cat | tail'), patiently)
-    .toContain('a file that it has mapped was opened for writing');
+    .toContain('a file that it has mapped may have changed');
   expect(sums).toBe(`${(await n1(`nomig ${program}`, 300)).split(' ')[0]} ${256 * 'y'.charCodeAt(0)}`);
 });
 

@@ -61,6 +61,7 @@ export function toolEnvironment(): ToolWorld {
       let pauses = 0;
       const environment: ToolEnvironment = {
         ...processToolEnvironment(openHpc('/hpc', treeFiles(tree, 0))),
+        isInLocalDirectory: () => false,
         hostname: made.hostname,
         addresses: () => made.addresses,
         readText(path) {

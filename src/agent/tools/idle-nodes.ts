@@ -39,7 +39,7 @@ export const idleNodes: Tool = (args, env) => {
     .sort((one, other) => other.speed - one.speed)
     .map((node) => ({ name: shortName(node), cpus: idleCpus(node) }))
     .filter(({ cpus }) => cpus > 0);
-  if (others.length > 0 && option !== undefined && option !== '--count') warnOfPasswords(env);
+  if (option !== undefined && option !== '--count') warn(option, others, env);
   env.out(`${format({ name: shortName(self), cpus: self.cpus }, others)}\n`);
   return exitOk;
 };
@@ -57,6 +57,18 @@ function totalCpus(hosts: readonly Host[]): number {
 /** A node that /etc/hosts does not list has its address as its name. */
 function shortName({ name, address }: HpcNode): string {
   return name === address ? address : name.replace(/\..*/, '');
+}
+
+/** These lists go into a command line, where the user does not see them. */
+function warn(option: string, others: readonly Host[], env: ToolEnvironment): void {
+  if (others.length === 0) {
+    env.stderr('idle-nodes: no other node is idle, so the work stays on this one\n');
+    return;
+  }
+  warnOfPasswords(env);
+  if (option === '--distcc' || !env.isInLocalDirectory?.()) return;
+  env.stderr('idle-nodes: the other nodes do not share this directory, so the files that they write stay there\n');
+  env.stderr('  work in /home or another shared path\n');
 }
 
 function warnOfPasswords({ readText, stderr }: ToolEnvironment): void {

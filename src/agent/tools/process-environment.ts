@@ -1,6 +1,6 @@
 // The environment of a tool in its own process: local files and standard streams.
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
 import { localAddresses } from '../../base/network/local-addresses.ts';
@@ -21,6 +21,7 @@ export function processToolEnvironment(hpc: Hpc): ToolEnvironment {
     ps,
     pause,
     out: (text) => void process.stdout.write(text),
+    isInLocalDirectory,
     isTerminal: () => isTerminal(process.pid, standardOutput),
     stderr: (text) => void process.stderr.write(text),
   };
@@ -61,4 +62,9 @@ function pause(milliseconds: number): Promise<boolean> {
     const timer = setTimeout(() => finish(false), milliseconds);
     process.once('SIGINT', stop);
   });
+}
+
+function isInLocalDirectory(): boolean {
+  const [directory, tmpfsMagic] = ['/proc/self/cwd', 0x01021994];
+  return statSync(directory).dev === statSync('/').dev || statfsSync(directory).type === tmpfsMagic;
 }

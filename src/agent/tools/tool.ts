@@ -18,6 +18,8 @@ export interface ToolEnvironment {
   readonly out: (text: string) => void;
   /** Returns true if `out` writes to a terminal. */
   readonly isTerminal?: () => boolean;
+  /** Returns true if the working directory is in this node's root or memory, which no other node sees. */
+  readonly isInLocalDirectory?: () => boolean;
   readonly stderr: (text: string) => void;
   /** Sleeps; resolves early with true if the user interrupts. */
   readonly pause: (milliseconds: number) => Promise<boolean>;

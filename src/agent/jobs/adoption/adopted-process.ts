@@ -450,7 +450,8 @@ export class AdoptedProcess {
       });
     }
     if (phase !== 'home') return;
-    this.lastReason = `it came home from node ${record.node}: ${reason}`;
+    const how = status?.isNodeLost ? 'it was recovered at home after its stay on' : 'it came home from';
+    this.lastReason = `${how} node ${record.node}: ${reason}`;
     this.returnedAt = this.node.now();
     if ((this.goingTo ?? this.node.self) === this.node.self) this.countMove();
   }

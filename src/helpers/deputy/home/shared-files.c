@@ -136,7 +136,7 @@ bool check_shared_files(void) {
     has_changed |= !is_without_writers(file);
     read_events(); // a writer may have closed the file just before that
   }
-  if (has_changed) recall("a file that it has mapped was opened for writing");
+  if (has_changed) recall("a file that it has mapped may have changed");
   return !has_changed;
 }
 
