@@ -534,7 +534,9 @@ describe('a program', () => {
     // Wait until mosrun has restored raw mode.
     await expect.poll(() => sh(`stty -a -F /dev/$(ps -o tty= ${pid})`), { timeout: 10_000 }).toContain('-opost');
     terminal.type('two\n');
-    await terminal.shows('two\r\ntwo');
+    // The terminal echoes the line, and cat repeats it. The empty line from above may come in between.
+    await terminal.shows('two\r\n');
+    await terminal.shows('two');
     terminal.type('\x04');
     await terminal.shows('$ ');
     terminal.type('echo ended $?\n');
