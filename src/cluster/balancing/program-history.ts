@@ -1,10 +1,10 @@
-// What a home has learned about one program: how long it runs, what sending it costs, and whether its stays pay. All
+// The history of one program at its home: how long it runs, what sending it costs, and whether its stays pay. All
 // times are milliseconds of CPU time, except `now`. See docs/jobs/adoption.md.
 import { maxHomeShare, type StayAccount, type StayTimes } from './stay-account.ts';
 
-/** What a departure is assumed to cost until some have been measured. */
+/** The assumed cost of a departure, until some have been measured. */
 const assumedDeparture = { fixedMs: 40, msPerByte: 4e-6 };
-/** What a trip is assumed to cost. */
+/** The assumed cost of a trip. */
 const tripMs = 0.1;
 const keptDepartures = 4;
 const keptRuns = 32;

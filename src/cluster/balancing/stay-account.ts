@@ -8,7 +8,7 @@ const minSampleMs = 150;
 /** A deputy uses up to this share of a CPU for a process that only waits. */
 const idleDeputyCpus = 0.02;
 /** A stay may lose this part of its gain in a phase of many system calls, up to a limit. */
-const patience = { shareOfGain: 0.25, maxMs: 10_000 };
+const tolerance = { shareOfGain: 0.25, maxMs: 10_000 };
 
 /** The totals of a stay. `homeMs` includes the departure, and at last the return. */
 export interface StayTimes {
@@ -19,7 +19,7 @@ export interface StayTimes {
 export class StayAccount {
   readonly departureMs: number;
   times: StayTimes;
-  /** What the stay has saved its home so far. It begins negative. */
+  /** The CPU time that the stay has saved its home so far. It begins negative. */
   gainMs: number;
   private bestGainMs: number;
   private updatedAt: number;
@@ -47,7 +47,7 @@ export class StayAccount {
 
   /** True if it has lately lost more than a return would cost. */
   get isLosing(): boolean {
-    const toleratedMs = Math.min(patience.maxMs, patience.shareOfGain * this.bestGainMs);
+    const toleratedMs = Math.min(tolerance.maxMs, tolerance.shareOfGain * this.bestGainMs);
     return this.bestGainMs - this.gainMs > Math.max(minSampleMs, this.departureMs, toleratedMs);
   }
 }

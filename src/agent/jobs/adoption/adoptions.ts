@@ -70,7 +70,7 @@ export class Adoptions {
       ...options,
       programs: new Programs(),
       onStayEnded: ({ record, goingTo }) => {
-        // One that was called home is measured for seconds before it leaves again.
+        // A process that was called home is measured for seconds before it leaves again.
         if (goingTo === node.self) this.busy.forget(record.pid);
         else this.busy.noteReturn(record.pid);
         this.placer?.noteStayEnded();

@@ -189,7 +189,7 @@ export class Candidates {
     return hold === undefined || hold.isBrief === true;
   }
 
-  /** Reads only the processes that have been measured anew. */
+  /** Reads only the processes that have been measured again. */
   private update(watchesYoung: boolean): void {
     if (!watchesYoung) this.young.pause();
     const measured = watchesYoung ? this.young.look() : new Set();

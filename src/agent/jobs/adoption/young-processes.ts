@@ -4,7 +4,7 @@ import { uptime } from '../../machine/sample.ts';
 import { numbersIn, statOf } from '../proc/processes.ts';
 import { type Counters, countersOf, minBusyCpus, tickMs } from './computing.ts';
 
-/** By then the scan of all processes has taken over. */
+/** A process is watched for this long, until the scan of all processes has taken over. */
 const watchedMs = 10_000;
 /** A process is busy only once it has used this much CPU time. */
 const minUsedMs = 50;
