@@ -2,7 +2,7 @@
 // lab.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -13,7 +13,7 @@ import { BootModules } from '../../src/farm/machines/boot-modules.ts';
 import type { NodeStatus } from '../../src/farm/machines/status-response.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import type { MachineOptions } from '../../src/lab/lab-plan.ts';
-import { farm, labOf, makeFarm, onConsole, waitForNodes } from '../support/farm-under-test.ts';
+import { farm, labOf, makeFarm, onConsole, sharedImages, waitForNodes } from '../support/farm-under-test.ts';
 import { followFile } from '../support/follow-file.ts';
 import { describeInLongForm, itInLongForm } from '../support/long-form.ts';
 import { expectForgeryIgnored } from './forgery.ts';
@@ -195,12 +195,12 @@ beforeAll(async () => {
   });
 });
 
-/** Links the shared images, so that files can be replaced without affecting other tests. */
+/** Links the shared image, so that files can be replaced without affecting other tests. */
 function ownImages(): void {
   const images = join(directory, 'images');
-  execFileSync('cp', ['-al', `${images}/.`, `${images}.own`]);
   rmSync(images);
-  renameSync(`${images}.own`, images);
+  mkdirSync(images);
+  execFileSync('cp', ['-al', join(sharedImages, 'debian-13'), images]);
   version = execFileSync('readlink', [join(images, 'debian-13', 'current')], { encoding: 'utf8' }).trim();
 }
 
