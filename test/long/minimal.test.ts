@@ -64,8 +64,8 @@ describe('the minimal image', () => {
   it('boots with the changes made by a command, while running nodes are unaffected', async () => {
     const before = await waitForNodes(directory, ['n1'], isUp, 10);
     farm(directory, 'image', 'exec', 'minimal', '--', 'sh', '-c', 'echo changed >/etc/changed; rm /etc/os-release');
-    expect(await onConsole(lab, 'n1', 'ls /etc/changed 2>&1 | wc -l; cat /etc/os-release | wc -l')).toMatch(
-      /^1\n[1-9]/,
+    expect(await onConsole(lab, 'n1', 'ls /etc/changed 2>/dev/null | wc -l; cat /etc/os-release | wc -l')).toMatch(
+      /^0\n[1-9]/,
     );
     await lab.power('n1', 'reset');
     await waitForNodes(

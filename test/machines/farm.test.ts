@@ -95,8 +95,8 @@ describe('diskless machines', () => {
       'echo mine > /root/mark && rm /etc/debian_version && mv /etc/issue /etc/issue.old && sync',
     );
     expect(
-      await onConsole(lab, 'n2', 'ls /root/mark 2>&1 | wc -l; cat /etc/debian_version | wc -l; ls /etc/issue'),
-    ).toBe('1\n1\n/etc/issue');
+      await onConsole(lab, 'n2', 'ls /root/mark 2>/dev/null | wc -l; cat /etc/debian_version | wc -l; ls /etc/issue'),
+    ).toBe('0\n1\n/etc/issue');
     const image = join(directory, 'images', 'debian-13', 'current', 'root');
     expect(existsSync(join(image, 'root', 'mark'))).toBe(false);
     expect(existsSync(join(image, 'etc', 'debian_version'))).toBe(true);
