@@ -77,7 +77,7 @@ export class WireGuardInterface {
       const hint =
         error instanceof FarmError && error.code === 'program.missing'
           ? error.hint
-          : `farm serve needs CAP_NET_ADMIN (run farm unit again) and UDP port ${tunnelPort}, so one machine can serve only one sealed farm`;
+          : `farm serve needs CAP_NET_ADMIN (run farm unit --install again) and UDP port ${tunnelPort}, so one machine can serve only one sealed farm`;
       throw new FarmError('sealed.tunnel', `cannot set up WireGuard: ${errorMessage(error)}`, hint, error);
     }
   }

@@ -1,4 +1,4 @@
-// The files behind the nodes' swap. helpers/swap/export.pl locks the one that it serves, and removes it afterwards, or
+// The files behind the nodes' swap. export.pl locks the one that it serves, and removes it afterwards, or
 // at a shutdown syncs it and renames it to ADDRESS.kept. Only such a file is ever served a second time.
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
