@@ -2,10 +2,16 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { registryCertificates } from './certificates.ts';
 import { top } from './farm-under-test.ts';
 
 export const run = (cwd: string, command: string, ...args: readonly string[]): string =>
-  execFileSync(command, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
+  execFileSync(command, args, {
+    cwd,
+    env: { ...process.env, ...registryCertificates },
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
 
 /** Returns the directory that keeps a released package and its image from run to run. */
 const cacheOf = (commit: string): string => join(top, '.farm', `released-${commit}`);
