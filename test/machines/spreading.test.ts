@@ -240,10 +240,13 @@ test("an agent reports its node's kernel, not the image build host's", async () 
   expect(told).toBe(real);
 });
 
-itInLongForm('a large job is pre-copied while it runs', async () => {
-  const job = `mosrun --self-contained -L -h perl -e '$memory = "x" x 12e6; 1 until -e "/run/enough"'`;
+itInLongForm('a large job is pre-copied while it runs at its normal priority', async () => {
+  const job = `mosrun --self-contained -L -h perl -e '$0 = "large"; $memory = "x" x 12e6; 1 until -e "/run/enough"'`;
   const measured = `until grep -q '"memory":[0-9]\\{8\\}' /hpc/jobs/$P/info; do sleep 1; done 2> /dev/null`;
-  await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; migrate $P n2; touch /run/enough; wait $P`, 300);
+  await n1(`rm -f /run/enough; ${job} & P=$!; ${measured}; L=$(pgrep -nx large)`, 300);
+  const copying = 'until pgrep -x criu > /dev/null; do sleep 0.2; done; read priority < /proc/$L/autogroup';
+  await n1(`migrate $P n2 & ${copying}; wait $!; touch /run/enough; wait $P`, 300);
+  expect(await n1('echo $priority')).toMatch(/ nice 0$/);
   // The source logs the migration after it has removed its copy.
   const logged = 'until journalctl -u farm-agent -o cat | grep "^move.done job=1-$P-"; do sleep 1; done';
   expect(await n1(logged, 120)).toMatch(/ rounds=[1-5] /);

@@ -93,8 +93,9 @@ export class Dumps {
   ): Promise<Value> {
     const dumper = await startDumper(kind, this.body, options);
     try {
-      // CRIU's parasite code runs inside the job's processes, so they need CPU time.
-      this.body.cgroup.setPriority(boostedNice);
+      // CRIU's parasite code runs inside the job's processes, so they need CPU time. During a pre-dump the job also
+      // computes, and with a boost it would starve the node's user and the kernel threads that CRIU waits for.
+      this.body.cgroup.setPriority(kind === 'dump' ? boostedNice : normalNice);
       return await act(dumper);
     } finally {
       this.body.cgroup.setPriority(normalNice);
