@@ -29,6 +29,8 @@ cat > /newroot/shell <<'END'
 #!/bin/sh
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs /tmp
+mkdir /dev/shm
+mount -t tmpfs tmpfs /dev/shm
 chmod 1777 /tmp
 export HOME=/root PS1= PS2= PATH=/usr/sbin:/usr/bin:/sbin:/bin
 hostname guest
