@@ -350,6 +350,33 @@ describe('an ordinary mosrun job', { timeout: limit }, () => {
 describe('a self-contained job', { timeout: limit }, () => {
   const begun = 'J=$!; waiting > /dev/null';
 
+  // Only a process that fits into a socket's buffer is at risk, and only in some dumps.
+  test('keeps the code that CRIU overwrites while it dumps small processes', async () => {
+    const job = `sub code {
+        open my $memory, "/proc/$_/mem" or die;
+        sysseek $memory, hex((qx(cat /proc/$_/maps) =~ /^(\\w+)-\\S+ r-x/m)[0]), 0;
+        sysread $memory, my $code, 8 or die;
+        $code;
+      }
+      @children = map { open $pipes[$_], "|-", "cat" } 1 .. 20;
+      for (@children) { 1 until qx(cat /proc/$_/maps) =~ /libc/; $before{$_} = code }
+      ${pause}
+      print $before{$_} eq code() ? "same" : "changed" for @children`;
+    const moves = 'for n in 1 2 3 4 5; do move $J 2; move $J 1; done';
+    expect(await run(`mosrun --self-contained perl -le '${job}' & ${begun}; ${moves}; touch go; wait`)).toBe(
+      'done\n'.repeat(10) + 'same\n'.repeat(20),
+    );
+  });
+
+  test.each([
+    [127, /^done\n127\n$/],
+    [128, /^failed: .*has exited with status 128.*\n128\n$/],
+  ])('gets the exit status %i of a child that ended before a migration', async (status, expected) => {
+    const zombie = `$child = fork or exit ${status}; 1 until qx(cat /proc/$child/stat) =~ / Z /;`;
+    const job = `perl -le '${zombie} ${pause} wait; print $? >> 8'`;
+    expect(await run(`mosrun --self-contained ${job} & ${begun}; move $J 2; touch go; wait`)).toMatch(expected);
+  });
+
   test('migrates with a large /dev/shm', async () => {
     const job = `head -c 70M /dev/urandom | tee /dev/shm/big > copy; perl -e '${pause}'; cmp /dev/shm/big copy && echo equal`;
     expect(

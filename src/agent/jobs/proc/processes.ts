@@ -64,6 +64,11 @@ export function treeStats(pid: number): readonly ProcessStat[] {
   return [statOf(pid) ?? [], ...childrenOf(pid).map(treeStats)].flat();
 }
 
+/** Returns the pid that a process has in its own pid namespace, or NaN if it has ended. */
+export function innerPidOf(pid: number): number {
+  return Number(/^NSpid:.*\t(\d+)$/m.exec(readTextOrEmpty(`/proc/${pid}/status`))?.[1]);
+}
+
 export function isInForeground({ group, foreground }: ProcessStat): boolean {
   return group === foreground;
 }

@@ -11,6 +11,7 @@ import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import { boostedNice } from '../../../machine/cpu-priority.ts';
 import type { ArrivingJob, LargeImage } from '../job/types.ts';
 import type { Cgroup } from './cgroup.ts';
+import { repairCodeStarts } from './code-starts.ts';
 import { type PageServer, type Restorer, startPageServer, startRestorer } from './criu.ts';
 import { dumpMetadataName } from './dumps.ts';
 import { unpackImages } from './images.ts';
@@ -151,6 +152,7 @@ export class Arrival implements ArrivingJob {
       cpuTime,
       heir: lockSuccessor,
       hasLocks,
+      codeStarts = [],
     } = readJson(await readFile(join(images, dumpMetadataName), 'utf8'), readDumpMetadata);
     const { spec, directory, cgroup } = this;
     const ends = await this.ends;
@@ -171,6 +173,7 @@ export class Arrival implements ArrivingJob {
       const pid = await (hasLocks === true ? Promise.race([restoring, lockTimeout()]) : restoring);
       if (!cgroup.events().frozen) await cgroup.freeze();
       await checkSameFiles(images, cgroup.pids());
+      repairCodeStarts(cgroup.pids(), codeStarts);
       this.body = { spec, directory, cgroup, pid, holder, pipes: pipeNamesOf(ends), cpuTime };
       this.unread = unread;
       await writeFile(join(directory, unreadName), unread);

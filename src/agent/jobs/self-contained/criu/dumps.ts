@@ -4,6 +4,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { boostedNice, normalNice } from '../../../machine/cpu-priority.ts';
 import type { PageStreamHandler, PreCopyRound } from '../job/types.ts';
+import { codeStartsOf } from './code-starts.ts';
 import { type Dumper, type DumpOptions, startDumper } from './criu.ts';
 import { parseDumpStatistics } from './criu-log.ts';
 import type { DumpMetadata, JobResources } from './job-record.ts';
@@ -71,9 +72,10 @@ export class Dumps {
       freezeAndDump(async (sleepers, locks) => {
         await dumper.dump();
         await patchImages(directory, sleepers);
+        const code = options.pages === undefined ? {} : { codeStarts: codeStartsOf(cgroup.pids()) };
         await writeFile(
           join(directory, dumpMetadataName),
-          JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks } satisfies DumpMetadata),
+          JSON.stringify({ pipes, cpuTime: cpuTime + cgroup.cpuTime(), ...locks, ...code } satisfies DumpMetadata),
         );
       }, directory),
     );

@@ -3,10 +3,11 @@
 import { join } from 'node:path';
 import { flag, integer, nonNegative, text } from '../../../../base/fields.ts';
 import { replaceFileUnsynced } from '../../../../base/files/replace-file.ts';
-import { enumOf, inner, integerIn, objectSchema, optional } from '../../../../base/schema.ts';
+import { enumOf, inner, integerIn, listOf, objectSchema, optional } from '../../../../base/schema.ts';
 import { readSpec } from '../../../../cluster/messages/job-spec.ts';
 import { rootAddress } from '../../../../cluster/messages/locks.ts';
 import { readJsonIfExists } from '../job/state-file.ts';
+import { readCodeStart } from './code-starts.ts';
 import type { JobSlot } from './job-resources.ts';
 
 const dumpMetadataFields = {
@@ -22,6 +23,8 @@ export const readDumpMetadata = objectSchema({
   heir: optional(rootAddress),
   /** True if the job moves with locks, for which criu may have to wait. */
   hasLocks: optional(flag),
+  /** The bytes that may change on their way through a page server. */
+  codeStarts: optional(listOf(2 ** 22, inner(readCodeStart))),
 });
 export type DumpMetadata = ReturnType<typeof readDumpMetadata>;
 export type PipeNames = DumpMetadata['pipes'];

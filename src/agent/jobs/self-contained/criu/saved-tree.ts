@@ -11,7 +11,7 @@ import { shellProgram } from '../../../../base/shell.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import restoreMain from '../../../../helpers/job-restore-main.sh' with { type: 'text' };
 import restoreProgram from '../../../../helpers/job-restore-tree.pl' with { type: 'text' };
-import { readTextOrEmpty } from '../../proc/processes.ts';
+import { innerPidOf } from '../../proc/processes.ts';
 import { commonCriuOptions, createMountPoints } from './criu.ts';
 import { criuError, findRootError } from './criu-log.ts';
 import { wrapperArgs } from './init.ts';
@@ -56,8 +56,7 @@ export async function restoreTree(
 ): Promise<number> {
   if (spec.home === places.self) await createMountPoints(mountSources(places, spec, '/'));
   const images = join(directory, 'images');
-  const isRestored = (pid: number): boolean =>
-    pids.includes(Number(/^NSpid:.*\t(\d+)$/m.exec(readTextOrEmpty(`/proc/${pid}/status`))?.[1]));
+  const isRestored = (pid: number): boolean => pids.includes(innerPidOf(pid));
   const now = readClocks();
   const offsets = (['monotonic', 'boottime'] as const).map((name) => `${name} ${clocks[name] + 1 - now[name]} 0\n`);
   const handle = await open(images);
