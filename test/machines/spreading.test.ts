@@ -49,12 +49,15 @@ until (-e "/run/enough") {
   my $sum = 0; $sum += $_ for 1 .. 20000;
 }
 print "right\\n";`,
-  // Copies files, and says where each was read and written.
+  // Copies files, and says where each was read and written. A burst of writes first ends its protection.
   '/usr/local/bin/gather': /* perl */ `#!/usr/bin/perl
 sub at_home { open(my $io, "<", "/proc/self/io") or die; local $/; <$io> =~ /rchar: (\\d+)\\s+wchar: (\\d+)/; $1 + $2 }
 sub where { my $before = at_home(); $_[0]->() >= 2e6 or die "short: $!"; at_home() - $before < 1e6 ? "guest" : "home" }
 open(my $target, ">", shift) or die "open: $!";
 select undef, undef, undef, 0.2 until -e "/run/enough";
+my $block = "x" x 2e6;
+for (1 .. 12) { syswrite $target, $block or die "write: $!" }
+truncate $target, 0 and sysseek $target, 0, 0 or die "truncate: $!";
 for my $name (@ARGV) {
   open(my $source, "<", $name) or die "$name: $!";
   my $data;
@@ -180,8 +183,7 @@ itInLongForm('a guest uses the image, a shared path and /mfs where it runs', asy
   await n1(`${ada} cp /tmp/data /home/ada; rm -f /run/enough`);
   await n1(`${ada} gather /mfs/3/tmp/all ${sources} > /run/said 2>&1 & P=$!`);
   await n1('until [ -e /mfs/3/tmp/all ]; do sleep 1; done; migrate $P n3; touch /run/enough; wait $P', 300);
-  // It writes by trips until a burst of writes has ended its protection.
-  expect(`${await n1('cat /run/said')}\n`).toMatch(/^(guest home\n)+(guest guest\n)+$/);
+  expect((await n1('cat /run/said')).split('\n')).toEqual(Array(4).fill('guest guest'));
   expect(await n1(`${ada} head -qc 2000000 ${sources} | cmp - /mfs/3/tmp/all && echo equal`)).toBe('equal');
   await three.onAll('rm -f /tmp/data /tmp/all');
 });
