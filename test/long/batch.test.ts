@@ -68,6 +68,23 @@ describe('a resumable job', () => {
   });
 
   it.each([
+    [127, 'goes on from its checkpoint'],
+    [128, 'cannot be used: CRIU would change the exit status of a child'],
+  ])('gets the status %i of a child that ended before its checkpoint', async (status, said) => {
+    const program = `$| = 1; $child = fork or exit ${status}; 1 until qx(cat /proc/$child/stat) =~ / Z /;
+      print "begun"; sleep 1 until -e "reap"; wait; print "status ", $? >> 8`;
+    writeFileSync(queue.home('parent.pl'), program);
+    const output = `reaped-${status}`;
+    const job = await queue.ann(`sbatch --parsable --output=${output} --wrap 'exec resumable perl -l parent.pl'`);
+    await poll(() => read(output)).toContain('begun');
+    await queue.root(`scontrol requeue ${job}`);
+    await poll(() => read(output)).toContain(said);
+    writeFileSync(queue.home('reap'), '');
+    await poll(() => read(output)).toContain(`status ${status}`);
+    rmSync(queue.home('reap'));
+  });
+
+  it.each([
     ['resumable true; exit $?', '125', 'write as the last line'],
     ['exec resumable no-such-program', '127', 'resumable: no-such-program: No such file or directory'],
   ])('in the script `%s` exits with %s', async (script, status, said) => {
