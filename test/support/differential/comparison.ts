@@ -96,10 +96,13 @@ class Comparison {
     this.disturber = spawn(join(options.directory, 'disturb-pages'), [String(options.disturbEveryMs)]);
   }
 
-  async run(): Promise<void> {
+  async run(onSeed: (seed: number) => void): Promise<void> {
     const { report, options } = this;
-    while (report.seeds < options.runs && report.failures.length < maxFailures)
-      await this.compare(options.firstSeed + report.seeds++);
+    while (report.seeds < options.runs && report.failures.length < maxFailures) {
+      const seed = options.firstSeed + report.seeds++;
+      onSeed(seed);
+      await this.compare(seed);
+    }
     this.disturber.stdin.end();
     const splits = await text(this.disturber.stdout);
     report.hugePagesSplit += Number(splits);
@@ -185,9 +188,9 @@ class Comparison {
   }
 }
 
-export async function compareSeeds(options: Options): Promise<Report> {
+export async function compareSeeds(options: Options, onSeed: (seed: number) => void = () => {}): Promise<Report> {
   const losses = { departure: 0, stay: 0, return: 0 };
   const report: Report = { seeds: 0, rounds: 0, roundsAway: 0, stays: 0, hugePagesSplit: 0, losses, failures: [] };
-  await Promise.all([1, 2, 3].map(() => new Comparison(options, report).run()));
+  await Promise.all([1, 2, 3].map(() => new Comparison(options, report).run(onSeed)));
   return report;
 }
