@@ -13,6 +13,7 @@ export const librariesNotice = `
 agent/farm-deputy and initramfs/farm-pack are linked with libsodium (ISC license) and the GNU C Library (LGPL 2.1 or
 later) of the machine that built them, and farm-pack with libzstd (BSD license). Their licenses are in
 /usr/share/doc/libsodium-dev/copyright, /usr/share/doc/libc6/copyright and /usr/share/doc/libzstd-dev/copyright.
+On Debian, the text of the LGPL is in /usr/share/common-licenses/LGPL-2.1.
 `;
 
 /**
