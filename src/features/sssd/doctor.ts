@@ -14,15 +14,20 @@ const check = 'sssd';
 export function doctor({ farm }: Pick<DoctorContext, 'farm'>): readonly Finding[] {
   const path = join(sssdDirectory(farm.directory), 'sssd.conf');
   if (farm.sssd) return [...configurationFindings(farm, path), ...imageFindings(farm)];
-  if (farm.batch === undefined || !existsSync(path)) return [];
+  if (!hasSlurm(farm) || !existsSync(path)) return [];
   const says = "the nodes have an sssd.conf, but Slurm does not know the directory's users";
   return [{ check, state: 'warn', says, remedy: 'write `sssd: true` into farm.yaml' }];
 }
 
-function configurationFindings({ batch }: Farm, path: string): readonly Finding[] {
+/** The field belongs to the feature slurm, without which this one must compile too. */
+function hasSlurm(farm: Farm): boolean {
+  return Reflect.get(farm, 'batch') !== undefined;
+}
+
+function configurationFindings(farm: Farm, path: string): readonly Finding[] {
   if (existsSync(`${path}.hbs`)) {
     const says = `${path}.hbs is a template, which Slurm's controller cannot use`;
-    return batch === undefined ? [] : [{ check, state: 'bad', says, remedy: 'make it a plain file, with mode 600' }];
+    return hasSlurm(farm) ? [{ check, state: 'bad', says, remedy: 'make it a plain file, with mode 600' }] : [];
   }
   if (!existsSync(path))
     return [{ check, state: 'bad', says: `there is no ${path}`, remedy: 'docs/nodes/ldap.md has an example' }];
