@@ -49,19 +49,24 @@ until (-e "/run/enough") {
   my $sum = 0; $sum += $_ for 1 .. 20000;
 }
 print "right\\n";`,
-  // Copies files, and says where each was read and written. A burst of writes first ends its protection.
+  // Copies files, each until it is read and written without a trip. Writes go home until their burst has ended the
+  // protection, and any call does while the home is late with its sign of life. Files are opened first, since the
+  // ioctl of Perl's `open` ends direct access.
   '/usr/local/bin/gather': /* perl */ `#!/usr/bin/perl
-sub at_home { open(my $io, "<", "/proc/self/io") or die; local $/; <$io> =~ /rchar: (\\d+)\\s+wchar: (\\d+)/; $1 + $2 }
+open(my $io, "<", "/proc/self/io") or die;
+sub at_home { sysseek $io, 0, 0; sysread $io, my $text, 999; $text =~ /rchar: (\\d+)\\s+wchar: (\\d+)/; $1 + $2 }
 sub where { my $before = at_home(); $_[0]->() >= 2e6 or die "short: $!"; at_home() - $before < 1e6 ? "guest" : "home" }
 open(my $target, ">", shift) or die "open: $!";
+my @sources = map { open(my $source, "<", $_) or die "$_: $!"; $source } @ARGV;
 select undef, undef, undef, 0.2 until -e "/run/enough";
-my $block = "x" x 2e6;
-for (1 .. 12) { syswrite $target, $block or die "write: $!" }
-truncate $target, 0 and sysseek $target, 0, 0 or die "truncate: $!";
-for my $name (@ARGV) {
-  open(my $source, "<", $name) or die "$name: $!";
-  my $data;
-  print where(sub { sysread $source, $data, 2e6 }), " ", where(sub { syswrite $target, $data }), "\\n";
+for my $source (@sources) {
+  my ($offset, $data, $places) = sysseek $target, 0, 1;
+  for (1 .. 12) {
+    sysseek $source, 0, 0 and sysseek $target, $offset, 0 or die "seek: $!";
+    $places = where(sub { sysread $source, $data, 2e6 }) . " " . where(sub { syswrite $target, $data });
+    last if $places eq "guest guest";
+  }
+  print "$places\\n";
 }`,
   '/usr/local/bin/press-a-key': /* perl */ `#!/usr/bin/perl
 my ($keyboard) = map { "/dev/input/$_" } qx(cat /proc/bus/input/devices) =~ /\\bkbd\\b.*\\b(event\\d+)/;
@@ -182,7 +187,8 @@ itInLongForm('a guest uses the image, a shared path and /mfs where it runs', asy
   await three.onAll('head -c 2000000 /dev/urandom > /tmp/data');
   await n1(`${ada} cp /tmp/data /home/ada; rm -f /run/enough`);
   await n1(`${ada} gather /mfs/3/tmp/all ${sources} > /run/said 2>&1 & P=$!`);
-  await n1('until [ -e /mfs/3/tmp/all ]; do sleep 1; done; migrate $P n3; touch /run/enough; wait $P', 300);
+  await n1('until [ -e /mfs/3/tmp/all ]; do sleep 1; done; echo 1 > /hpc/jobs/$P/lock');
+  await n1('migrate $P n3; touch /run/enough; wait $P', 300);
   expect((await n1('cat /run/said')).split('\n')).toEqual(Array(4).fill('guest guest'));
   expect(await n1(`${ada} head -qc 2000000 ${sources} | cmp - /mfs/3/tmp/all && echo equal`)).toBe('equal');
   await three.onAll('rm -f /tmp/data /tmp/all');
