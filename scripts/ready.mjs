@@ -228,7 +228,8 @@ export function build() {
   // The build writes this file last.
   const built = join(top, 'dist', 'licences.txt');
   const hasC = ['agent/farm-deputy', 'initramfs/farm-pack'].every((path) => existsSync(join(top, 'dist', path)));
-  if (hasC && existsSync(built) && statSync(built).mtimeMs > newest(join(top, 'src'))) return;
+  const changedMs = Math.max(newest(join(top, 'src')), newest(join(top, 'scripts')));
+  if (hasC && existsSync(built) && statSync(built).mtimeMs > changedMs) return;
   step('npm run build');
   run(process.execPath, [join(top, 'scripts', 'build.mjs')]);
 }
