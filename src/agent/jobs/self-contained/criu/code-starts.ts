@@ -34,17 +34,21 @@ export function repairCodeStarts(pids: readonly number[], originals: readonly Co
 
 function readHex(memory: number, address: number): string {
   const code = Buffer.alloc(overwrittenBytes);
-  readSync(memory, code, { position: address });
+  if (readSync(memory, code, { position: address }) < code.length) throw killedError();
   return code.toString('hex');
 }
 
 function atCodeStart<Value>(pid: number, act: (memory: number, address: number) => Value): Value {
   const start = /^([0-9a-f]+)-\S+ ..x/m.exec(readTextOrEmpty(`/proc/${pid}/maps`))?.[1];
-  if (start === undefined) throw new FarmError('job.immovable', `process ${pid} was killed during the migration`);
+  if (start === undefined) throw killedError();
   const memory = openSync(`/proc/${pid}/mem`, 'r+');
   try {
     return act(memory, Number.parseInt(start, 16));
   } finally {
     closeSync(memory);
   }
+}
+
+function killedError(): FarmError {
+  return new FarmError('job.immovable', 'a process of the job was killed during the migration');
 }
