@@ -55,8 +55,11 @@ describe('the balancer', { timeout: 180_000 }, () => {
 
   test('moves a process for lack of memory only with consent', async () => {
     const before = logged('adoption.done').length;
-    nodes.start(`touch /run/memory-pressure; perl -e '${announce} 1 while 1'`);
+    nodes.start(`touch /run/memory-pressure; perl -e '${announce} sleep 1 until -e "go$$"; 1 while 1'`);
     const [pid] = await pids();
+    // Until the agent has sampled the pressure, it may move a busy process for its CPU time.
+    await expect.poll(() => show(pid), patiently).toMatchObject({ protection: 'needs-consent' });
+    await nodes.run(`touch go${pid}`);
     await expect.poll(() => show(pid), patiently).toMatchObject({ protection: 'needs-consent', holds: [] });
     await nodes.run('echo 127.0.0.2 > always-on');
     await expect.poll(() => show(pid), patiently).toMatchObject({ node: 2, protection: 'unprotected' });

@@ -1,5 +1,6 @@
 // Keeps the result of the latest scan of /proc, and limits what scans cost. The agent gets the CPU before all programs,
 // so on a slow node with many processes a fixed interval would starve them.
+import { existsSync } from 'node:fs';
 import { ownCpuTime } from '../../machine/cpu-usage.ts';
 import { type Computing, scanProcesses } from './computing.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
@@ -35,7 +36,11 @@ export class ProcessScanner {
   scanIfDue(): void {
     const { now, self, cpuTime = ownCpuTime } = this.options;
     const elapsed = now() - this.scannedAt;
-    if (elapsed < this.intervalMs) return;
+    if (elapsed < this.intervalMs) {
+      // Processes that have ended must not crowd out those that follow them.
+      this.busy = this.busy.filter(({ pid }) => existsSync(`/proc/${pid}`));
+      return;
+    }
     this.scannedAt = now();
     const began = cpuTime();
     this.activities = scanProcesses(this.activities, elapsed, self);

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { ProcessScanner } from '../../../../src/agent/jobs/adoption/process-scanner.ts';
 
@@ -21,19 +22,22 @@ test.each([
   expect(scanner.activityOf(process.pid)).toMatchObject({ steady: 0 });
 });
 
-test('finds a process that computes, and not one that sleeps', async () => {
-  const computing = spawn('sh', ['-c', 'ulimit -t 30; while :; do :; done']);
+test('finds a process that computes, and not one that sleeps or has ended since the scan', async () => {
+  const startLoop = () => spawn('sh', ['-c', 'ulimit -t 30; while :; do :; done']);
+  const [computing, ending] = [startLoop(), startLoop()];
   const sleeping = spawn('sleep', ['30']);
   onTestFinished(() => {
-    computing.kill();
-    sleeping.kill();
+    for (const child of [computing, ending, sleeping]) child.kill();
   });
   const scanner = new ProcessScanner({ now: () => performance.now(), self: 1, cpuTime: () => 0 });
   const busyPids = (): readonly number[] => {
     scanner.scanIfDue();
     return scanner.busy.map(({ pid }) => pid);
   };
-  await expect.poll(busyPids, { timeout: 25_000 }).toContain(computing.pid);
+  await expect.poll(busyPids, { timeout: 25_000 }).toEqual(expect.arrayContaining([computing.pid, ending.pid]));
+  ending.kill();
+  await once(ending, 'exit');
+  expect(busyPids()).not.toContain(ending.pid);
   expect(busyPids()).not.toContain(sleeping.pid);
   scanner.forget(computing.pid ?? 0);
   expect(busyPids()).not.toContain(computing.pid);
