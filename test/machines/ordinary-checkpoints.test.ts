@@ -68,6 +68,7 @@ describe('a checkpoint of an ordinary job', { timeout: 60_000 }, () => {
   test.each([
     ['a socket', `mosrun steps 'socket S, 2, 1, 0; listen S, 1'`, /has a tcp socket/],
     ['a further pipe', `mosrun steps 'open F, $ARGV[1]' <(yes)`, /descriptor \d .* leads to another program/],
+    ['a zombie', `mosrun steps '$c = fork or exit 128; 1 until qx(cat /proc/$c/stat) =~ / Z /'`, /with status 128/],
   ])('is refused with %s, and the job runs on', async (_, line, reason) => {
     const said = await run(`${line} & J=$!; rewind; wait $J; echo $?; ran`);
     expect(said).toMatch(reason);
