@@ -40,19 +40,44 @@ describe('the balancer', { timeout: 180_000 }, () => {
   useNodes({ count: 3, agents: 'balancing', visitSeconds: 0 });
 
   test('sends what cannot be protected only to a node that is always on, and only while it is', async () => {
-    nodes.start(`for n in 1 2 3; do perl -e '${rank} ${announce} 1 while 1' & done`);
+    nodes.start(`for n in 1 2 3; do perl -e '${rank} ${announce} 1 while 1' & done; wait`);
     const ranks = await pids(3);
     const places = async () => (await Promise.all(ranks.map(show))).map((job) => `${job.node} ${job.protection}`);
     await expect.poll(places, patiently).toEqual(Array(3).fill('1 needs-consent'));
+    await expect
+      .poll(() => logged('adoption.failed').filter((each) => /MPI/.test(String(each['reason']))))
+      .toHaveLength(3);
 
     await nodes.run('echo 127.0.0.3 > always-on');
     await expect.poll(places, patiently).toContain('3 unprotected');
     await nodes.run('rm always-on');
     await expect.poll(places, patiently).toEqual(Array(3).fill('1 needs-consent'));
     expect(logged('adoption.done').filter((each) => each['to'] !== 3)).toEqual([]);
-    expect(logged('adoption.failed').filter((each) => /MPI/.test(String(each['reason'])))).toHaveLength(3);
   });
 
+  test('leaves a process at home once its protection has cost too much', async () => {
+    // SIGUSR1 starts the loop. Each signal of its timer needs a checkpoint of the 16 MB that it has changed.
+    const handlers = '$SIG{USR1} = sub { $began = 1 }; $SIG{ALRM} = sub { $rang = 1 };';
+    const changes = 'vec($memory, 4096 * $_, 8)++ for 0 .. 4000;';
+    const timer = '$rang = 0; syscall 38, 0, $soon = pack("q4", 0, 0, 0, 1e4), 0; 1 until $rang;';
+    const loop = `while (1) { ${changes} ${timer} }`;
+    nodes.start(`for n in 1 2; do perl -e '${handlers} ${announce} 1 until $began; ${loop}' & done; wait`);
+    const both = await pids(2);
+    const away = async () => (await Promise.all(both.map(show))).find((job) => job.protection === 'protected');
+    await expect.poll(away, patiently).toBeDefined();
+    const { pid } = await away();
+    // Without the lock, the home might end the stay first, for what it costs there.
+    await nodes.run(`lock ${pid}; kill -USR1 ${pid}`);
+    await expect
+      .poll(() => show(pid), patiently)
+      .toMatchObject({
+        atHome: true,
+        protection: 'needs-consent',
+        saved: expect.arrayContaining([expect.stringContaining('the checkpoints that protect it took too much time')]),
+      });
+  });
+
+  // This test comes last, because the agent takes seconds to notice that the pressure has ended.
   test('moves a process for lack of memory only with consent', async () => {
     const before = logged('adoption.done').length;
     nodes.start(`touch /run/memory-pressure; perl -e '${announce} sleep 1 until -e "go$$"; 1 while 1'`);
@@ -64,16 +89,6 @@ describe('the balancer', { timeout: 180_000 }, () => {
     await nodes.run('echo 127.0.0.2 > always-on');
     await expect.poll(() => show(pid), patiently).toMatchObject({ node: 2, protection: 'unprotected' });
     await expect.poll(() => logged('adoption.done')).toHaveLength(before + 1);
-  });
-
-  test('leaves a process at home once its protection has cost too much', async () => {
-    // Each signal needs a checkpoint.
-    const timer = '$SIG{ALRM} = sub {}; syscall 38, 0, $every = pack("q4", 0, 2e4, 0, 2e4), 0;';
-    const program = `${announce} ${timer} $memory = "x" x 8e6; $memory =~ tr/xy/yx/ while 1`;
-    nodes.start(`for n in 1 2; do perl -e '${program}' & done`);
-    const both = await pids(2);
-    const isHeld = expect.objectContaining({ atHome: true, protection: 'needs-consent' });
-    await expect.poll(() => Promise.all(both.map(show)), patiently).toContainEqual(isHeld);
   });
 });
 

@@ -110,6 +110,10 @@ async function obey([order, ...words]: readonly string[]): Promise<string> {
   const [word, node = ''] = words;
   const pid = Number(word);
   if (order === 'show') return JSON.stringify(show(pid));
+  if (order === 'lock') {
+    source.lock(pid, true);
+    return 'locked';
+  }
   while (order === 'move' && table.members.get(2)?.state !== 'alive') await delay(20);
   source.send(pid, node);
   while (order === 'move' && ['', 'moving'].includes(show(pid)?.asked ?? 'ended')) await delay(20);
