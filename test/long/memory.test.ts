@@ -30,6 +30,29 @@ function withNodes(swap: object, swapMiB: number, memoriesMiB: readonly number[]
   afterAll(() => lab?.down());
 }
 
+// On a node that has been short of memory, the console's shell would lose pages too.
+describe('with swap that gets lost', { timeout: longMs }, () => {
+  withNodes({ zram: false, server: '256m' }, 256, [512]);
+
+  it('a program whose pages are lost gets SIGBUS, and the node gets new swap', async () => {
+    await checker.fill(30);
+    expect(await checker.swapOut()).toBeGreaterThan(25);
+    // The lab has a PID namespace of its own.
+    await lab.exec('pkill', ['-KILL', '-x', 'nbdkit']);
+    await expect.poll(agentLog, patiently).toMatch(/swap\.lost[\s\S]*swap\.borrowed/);
+    expect(await checker.check()).toMatch(/^filled\n(Bus error.*\n)?status 135$/);
+  });
+
+  it('systemd and the agent have no page to lose', async () => {
+    // The kernel reports an error for reclaiming less than was asked.
+    await n1('echo 1G swappiness=200 2>/dev/null >/sys/fs/cgroup/memory.reclaim; true');
+    const swappedKib = async (pid: string) => await n1(`awk '/^VmSwap/ { print $2 }' /proc/${pid}/status`);
+    expect(Number(await swappedKib('$$'))).toBeGreaterThan(0);
+    expect([await swappedKib('1'), await swappedKib('$(systemctl show -P MainPID farm-agent)')]).toEqual(['0', '0']);
+    expect(await n1('systemctl is-system-running')).toBe('running');
+  });
+});
+
 describe('with the server', { timeout: longMs }, () => {
   withNodes({ server: '1280m' }, 1280, [512]);
 
@@ -51,16 +74,6 @@ describe('with the server', { timeout: longMs }, () => {
     await rebootServer(lab, () => delay(45_000));
     expect(await checker.check()).toBe(checkedOutput);
     expect(await agentLog()).not.toContain('swap.lost');
-  });
-
-  it('a program whose pages are lost gets SIGBUS, and the node gets new swap', async () => {
-    await n1('swapoff /dev/zram0');
-    await checker.fill(30);
-    expect(await checker.swapOut()).toBeGreaterThan(25);
-    // The lab has a PID namespace of its own.
-    await lab.exec('pkill', ['-KILL', '-x', 'nbdkit']);
-    await expect.poll(agentLog, patiently).toMatch(/swap\.lost[\s\S]*swap\.borrowed/);
-    expect(await checker.check()).toMatch(/^filled\n(Bus error.*\n)?status 135$/);
   });
 });
 
