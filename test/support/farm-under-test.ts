@@ -179,7 +179,7 @@ export async function onConsole(lab: Lab, machine: string, line: string, seconds
     // Strip kernel messages, which share the console.
     const text = (found[1] ?? '')
       .replaceAll('\r', '')
-      .replace(/^\[ *\d+\.\d+\] .*\n/gm, '')
+      .replace(/^\[ *\d+\.\d{6}\] .*\n/gm, '')
       .replaceAll(`${mark}-ready\n`, '')
       .trim();
     if (found[2] !== '0') throw new Error(`${machine}: status ${found[2]} of ${line}\n${text}`);
