@@ -44,15 +44,13 @@ describe('the balancer', { timeout: 180_000 }, () => {
     const ranks = await pids(3);
     const places = async () => (await Promise.all(ranks.map(show))).map((job) => `${job.node} ${job.protection}`);
     await expect.poll(places, patiently).toEqual(Array(3).fill('1 needs-consent'));
-    await expect
-      .poll(() => logged('adoption.failed').filter((each) => /MPI/.test(String(each['reason']))))
-      .toHaveLength(3);
 
     await nodes.run('echo 127.0.0.3 > always-on');
     await expect.poll(places, patiently).toContain('3 unprotected');
     await nodes.run('rm always-on');
     await expect.poll(places, patiently).toEqual(Array(3).fill('1 needs-consent'));
     expect(logged('adoption.done').filter((each) => each['to'] !== 3)).toEqual([]);
+    expect(logged('adoption.failed').filter((each) => /MPI/.test(String(each['reason'])))).toHaveLength(3);
   });
 
   test('leaves a process at home once its protection has cost too much', async () => {
