@@ -30,7 +30,7 @@ function withNodes(swap: object, swapMiB: number, memoriesMiB: readonly number[]
   afterAll(() => lab?.down());
 }
 
-// On a node that has been short of memory, the console's shell would lose pages too.
+// These tests need a fresh node: after a shortage of memory, the console's shell would lose pages too.
 describe('with swap that gets lost', { timeout: longMs }, () => {
   withNodes({ zram: false, server: '256m' }, 256, [512]);
 
