@@ -3,7 +3,7 @@
 //
 // Usage: npm run test:release -- [PART-OF-A-NAME...]
 //
-// --again also runs the files that have passed. --table runs nothing.
+// --again also runs the files that have passed. --table runs no test.
 // --since COMMIT also accepts passes on that commit and later ones.
 // The exit status is 0 if all have passed, 1 if not, and 2 if the run was stopped or could not begin.
 import { importSource } from './import-source.mjs';
@@ -34,7 +34,10 @@ try {
   const { findChecks, selectChecks } = await importSource('scripts/release/plan.ts');
   /** @type {typeof import('./release/run.ts')} */
   const { testRelease } = await importSource('scripts/release/run.ts');
-  process.exitCode = await testRelease({ top, checks: selectChecks(findChecks(top), positionals), prepare, ...values });
+  const all = findChecks(top);
+  const checks = selectChecks(all, positionals);
+  process.exitCode = await testRelease({ top, checks, prepare, ...values });
+  if (checks.length < all.length) console.log(`A release also needs the other ${all.length - checks.length}.`);
 } catch (error) {
   console.error(/** @type {Error} */ (error).message);
   process.exitCode = 2;

@@ -105,6 +105,22 @@ describe('a run', { timeout: 120_000 }, () => {
     expect(read('ran')).toBe('one two three two two ');
   });
 
+  test('refuses --since with a typo, or with a commit that was never merged', async () => {
+    writeFileSync(join(top, 'fix'), '');
+    const fix = commit();
+    await run({ one: 'test -e ../fix' });
+    git('reset', '--hard', first);
+    for (const since of [fix, 'nope'])
+      expect((await run({ one: 'test -e ../fix' }, { since })).output).toContain(`--since ${since}: the history`);
+  });
+
+  test('names a damaged results file, and keeps it', async () => {
+    mkdirSync(join(top, '.farm/release'));
+    writeFileSync(join(top, '.farm/release/results.json'), '[{"name');
+    expect((await run({ one: 'true' })).output).toContain('.farm/release/results.json is damaged');
+    expect(read('release/results.json')).toBe('[{"name');
+  });
+
   test.each(['SIGINT', 'SIGKILL'] as const)('is alone, leaves no process after %s, and is resumed', async (signal) => {
     const slow = '(setsid sleep 200 & echo $! > orphan); env -i sleep 200 & echo $! > bare; touch begun; wait';
     const { child, ended } = start({ quick: 'true', slow });

@@ -21,7 +21,13 @@ export interface Baseline {
 
 export function readAttempts(directory: string): readonly Attempt[] {
   const file = join(directory, 'results.json');
-  return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : [];
+  if (!existsSync(file)) return [];
+  const text = readFileSync(file, 'utf8');
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new Error(`${file} is damaged (${cause}). Repair it, or delete it to run all tests again.`, { cause });
+  }
 }
 
 export function writeAttempts(directory: string, attempts: readonly Attempt[]): void {

@@ -1,5 +1,5 @@
 // Asks git which source a test runs on.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,8 +28,10 @@ export function isSameSource(one: Source, other: Source): boolean {
   return one.commit === other.commit && one.changes === other.changes;
 }
 
-/** Returns `first` and the commits that lead from it to HEAD. */
+/** Returns `first` and the commits that lead from it to HEAD. Throws if it does not lead there. */
 export function commitsSince(top: string, first: string): readonly string[] {
+  if (spawnSync('git', ['merge-base', '--is-ancestor', first, 'HEAD'], { cwd: top }).status !== 0)
+    throw new Error(`--since ${first}: the history of HEAD has no such commit. Choose one from git log.`);
   const later = git(top, 'rev-list', '--ancestry-path', `${first}..HEAD`).split('\n');
   return [git(top, 'rev-parse', `${first}^{commit}`), ...later];
 }

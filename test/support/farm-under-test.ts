@@ -47,7 +47,10 @@ export function makeFarm(name: string, image = 'debian-13'): string {
   rmSync(join(directory, 'images'), { recursive: true });
   mkdirSync(sharedImages, { recursive: true });
   symlinkSync(sharedImages, join(directory, 'images'));
-  if (!existsSync(join(sharedImages, image, 'current'))) farm(directory, 'image', 'build', image);
+  if (!existsSync(join(sharedImages, image, 'current'))) {
+    console.error(`Building the image ${image} in ${sharedImages}, which takes some minutes.`);
+    farm(directory, 'image', 'build', image);
+  }
   prepareForTests(directory, image);
   return directory;
 }
