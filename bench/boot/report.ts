@@ -1,6 +1,6 @@
-// Summarises the boots: for each stage the median and the slowest machine of each side, and the ratio of farm's time to
-// the peer's.
+// Summarises the boots: for each stage the median and the range of each side, and the ratio of farm's time to the peer's.
 import { table } from '../../src/cli/text.ts';
+import { median } from '../support/median.ts';
 import type { Boot, StageSeconds } from './boot-once.ts';
 import type { CpuTime } from './cpu-time.ts';
 import type { Side } from './sides.ts';
@@ -8,6 +8,7 @@ import { stages } from './stages.ts';
 
 interface Figures {
   readonly median: number;
+  readonly min: number;
   readonly max: number;
 }
 
@@ -16,7 +17,7 @@ interface StageSummary {
   readonly title: string;
   readonly ours: Figures;
   readonly peer: Figures;
-  readonly ratio: Figures;
+  readonly ratio: Omit<Figures, 'min'>;
 }
 
 interface Summary {
@@ -90,10 +91,7 @@ export function summarise(boots: readonly Boot[], ours: Side, peers: readonly Si
 }
 
 function figures(values: readonly number[]): Figures {
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = (sorted.length - 1) / 2;
-  const at = (index: number): number => sorted[index] ?? Number.NaN;
-  return { median: (at(Math.floor(middle)) + at(Math.ceil(middle))) / 2, max: at(sorted.length - 1) };
+  return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 }
 
 function meanTime(boots: readonly Boot[]): CpuTime {
@@ -118,14 +116,14 @@ const users: readonly (readonly [keyof CpuTime, string])[] = [
 ];
 
 function oneText({ machines, runs, ours, peer, stages: compared, cpuTime, megabytes }: Summary): string {
-  const head = `${machines} at once, ${runs} ${runs === 1 ? 'run' : 'runs'} a side, seconds from power-on (but the last line), median and slowest machine`;
+  const head = `${machines} at once, ${runs} ${runs === 1 ? 'run' : 'runs'} a side, seconds from power-on (but the last line), median, fastest and slowest machine`;
   const cells = compared.map((row) => [
     row.title,
-    ...[row.ours, row.peer].flatMap(({ median, max }) => [median.toFixed(2), max.toFixed(2)]),
+    ...[row.ours, row.peer].flatMap((side) => [side.median, side.min, side.max].map((time) => time.toFixed(2))),
     row.ratio.median.toFixed(2),
     row.ratio.max.toFixed(2),
   ]);
-  const titles = ['STAGE', 'OURS', 'MAX', 'PEER', 'MAX', 'OURS/PEER', 'MAX'];
+  const titles = ['STAGE', 'OURS', 'MIN', 'MAX', 'PEER', 'MIN', 'MAX', 'OURS/PEER', 'MAX'];
   const times = [
     ['PROCESSOR SECONDS OF A BOOT', 'OURS', 'PEER', 'OURS/PEER'],
     ...users.map(([name, title]) => {

@@ -1,9 +1,10 @@
-// Times each workload of work.py at home, away and away without protection, in turns, and prints the medians.
+// Times each workload of work.py at home, away and away without protection, in turns, and prints median and range.
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import type { Network } from '../../test/support/deputy/moves.ts';
+import { medianAndRange } from '../support/median.ts';
 import { withGigabitLink } from './link.ts';
-import { median, moverOf, startWork } from './work.ts';
+import { moverOf, startWork } from './work.ts';
 
 const linkLoads = [
   { bytes: 1, label: 'bare TCP round trip, µs' },
@@ -73,13 +74,13 @@ async function printTable(rounds: number, scale: number, top: string, network: N
   for (const { bytes, label } of linkLoads) {
     const results: number[] = [];
     for (let round = 0; round < rounds; round++) results.push(await measureLink(network, scale, bytes));
-    console.log(`| ${label} | | ${median(results).toFixed(1)} | |`);
+    console.log(`| ${label} | | ${medianAndRange(results, 1)} | |`);
   }
   for (const workload of workloads) {
     const results: Record<Place, number[]> = { home: [], required: [], none: [] };
     for (let round = 0; round < rounds; round++)
       for (const place of places) results[place].push(await measure(workload, scale, place, top, network));
-    console.log(`| ${workload.label} | ${places.map((place) => median(results[place]).toFixed(2)).join(' | ')} |`);
+    console.log(`| ${workload.label} | ${places.map((place) => medianAndRange(results[place], 2)).join(' | ')} |`);
   }
 }
 

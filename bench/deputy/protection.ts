@@ -10,8 +10,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { Protection } from '../../src/agent/jobs/adoption/state-files.ts';
 import type { Network } from '../../test/support/deputy/moves.ts';
+import { median, medianAndRange } from '../support/median.ts';
 import { withGigabitLink } from './link.ts';
-import { benchDirectory, median, moverOf, startWork } from './work.ts';
+import { benchDirectory, moverOf, startWork } from './work.ts';
 
 export interface Options {
   readonly rounds: number;
@@ -63,8 +64,8 @@ async function measurePair(workload: Workload, top: string, link: Network) {
 
 /** Returns the median and the range, in percent. */
 function percentages(shares: readonly number[]): string {
-  const percent = (share: number): string => (100 * share).toFixed(1);
-  return `${percent(median(shares))} (${percent(Math.min(...shares))} to ${percent(Math.max(...shares))})`;
+  const percents = shares.map((share) => 100 * share);
+  return medianAndRange(percents, 1);
 }
 
 async function printTable({ rounds, seconds, megabytes: sizes }: Options, top: string, link: Network): Promise<void> {

@@ -14,8 +14,3 @@ export function startWork(side: Side, ...words: readonly string[]) {
 export function moverOf(child: ChildProcess, top: string, network: Network): Mover {
   return new Mover(join(agentDirectory, 'farm-deputy'), top, child.pid ?? 0, network);
 }
-
-export function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return ((sorted[(values.length - 1) >> 1] ?? 0) + (sorted[values.length >> 1] ?? 0)) / 2;
-}
