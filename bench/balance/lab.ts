@@ -43,8 +43,7 @@ const standardSpeed = 10_000;
 /** The `status` flag of a node that accepts no guests. */
 const block = 16;
 const place = '/run/bench-balance';
-/** Omits the console's shell, which stays in /hpc/jobs once it has migrated. */
-const listJobs = 'for pid in $(ls /hpc/jobs); do [ $pid = $$ ] || echo $pid $(cat /proc/$pid/comm); done | paste -sd,';
+const listJobs = 'for pid in $(ls /hpc/jobs); do echo $pid $(cat /proc/$pid/comm); done | paste -sd,';
 
 /** Calls `found` with each measured row. Restores the lab even on failure or abort. */
 export async function measureLab(choice: LabChoice, found: (row: BalanceRow) => void): Promise<void> {
