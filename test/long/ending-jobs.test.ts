@@ -17,16 +17,16 @@ afterAll(() => nodes?.end());
 /** Sends each job away, and lets it end so many milliseconds after it was called home. Prints each exit status. */
 function crowdScript(launcher: string, delaysMs: readonly number[]): string {
   const job = `perl -e 'open F, ">began-@ARGV"; close F; select undef, undef, undef, 0.1 until -e "end-@ARGV"; exit 7'`;
-  return /* bash */ `cd "$(mktemp -d)"; delays=(${delaysMs.map((ms) => ms / 1000).join(' ')})
-    for n in \${!delays[@]}; do ${launcher} ${job} $n & pids[n]=$!; done
-    for n in \${!pids[@]}; do
-      until [ -e began-$n ]; do sleep 0.1; done
-      move \${pids[n]} $((2 + n % 2))
+  return /* bash */ `cd "$(mktemp -d)" || exit; delays=(${delaysMs.map((ms) => ms / 1000).join(' ')})
+    for n in "\${!delays[@]}"; do ${launcher} ${job} "$n" & pids[n]=$!; done
+    for n in "\${!pids[@]}"; do
+      until [ -e "began-$n" ]; do sleep 0.1; done
+      move "\${pids[n]}" $((2 + n % 2))
     done
     list | wc -w
-    for n in \${!pids[@]}; do
-      ask \${pids[n]} 1 > /dev/null; sleep \${delays[n]}; touch end-$n
-      wait \${pids[n]}; echo $?
+    for n in "\${!pids[@]}"; do
+      ask "\${pids[n]}" 1 > /dev/null; sleep "\${delays[n]}"; touch "end-$n"
+      wait "\${pids[n]}"; echo $?
     done`;
 }
 
