@@ -82,7 +82,7 @@ describe('a journal', () => {
     expect(replayed).toEqual([1, 2]);
     journal.append(3);
     await journal.close();
-    expect(readFileSync(path, 'utf8')).toBe('1\n2\n3\n');
+    expect(readFileSync(path, 'utf8')).toBe('1\n2\n 3\n');
   });
 
   it('is replaced as a whole by compaction, and can be appended to afterwards', async () => {
@@ -128,7 +128,7 @@ describe('a journal', () => {
     journal.append(3);
     await journal.close();
     await replaced;
-    expect(readFileSync(path, 'utf8')).toBe('1\n2\n3\n');
+    expect(readFileSync(path, 'utf8')).toBe('1\n2\n 3\n');
   });
 
   it.each(['stopped', 'overtaken'])('contains no rejected entry if incremental compaction is %s', async (how) => {

@@ -1,11 +1,10 @@
 // Reads a journal in chunks of complete lines, since it may not fit in memory.
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, readSync } from 'node:fs';
 import { unlessError } from '../errors.ts';
+import { findTail } from './tail.ts';
 
 /** Bytes read and replayed per step. A longer line makes a longer chunk. */
 const chunkBytes = 1 << 14;
-/** Read size when searching backwards for the last newline. */
-const searchBytes = 1 << 16;
 
 const lineEnd = 0x0a;
 
@@ -16,14 +15,14 @@ export interface JournalChunk {
 }
 
 /**
- * Yields the lines present when reading starts, except a torn last line. A missing file is empty. Safe while another
+ * Yields the lines present when reading starts, except a torn tail. A missing file is empty. Safe while another
  * process appends.
  */
 export function* readJournalChunks(path: string): Iterable<JournalChunk> {
   const fd = unlessError(['ENOENT'], () => openSync(path, 'r'));
   if (fd === undefined) return;
   try {
-    const size = intactSize(fd);
+    const size = findTail(fd).end;
     let line = 1;
     let partialLine: Buffer[] = []; // continues in the next chunk
     for (let at = 0; at < size; ) {
@@ -43,22 +42,6 @@ export function* readJournalChunks(path: string): Iterable<JournalChunk> {
   } finally {
     closeSync(fd);
   }
-}
-
-/**
- * Returns the size of the file without a torn last line. Searches from the end, so that a torn line of any length takes
- * no memory.
- */
-function intactSize(fd: number): number {
-  const { size } = fstatSync(fd);
-  const buffer = Buffer.allocUnsafeSlow(Math.min(searchBytes, size));
-  for (let end = size; end > 0; ) {
-    const from = Math.max(0, end - buffer.length);
-    const last = buffer.subarray(0, readSync(fd, buffer, 0, end - from, from)).lastIndexOf(lineEnd);
-    if (last >= 0) return from + last + 1;
-    end = from;
-  }
-  return 0;
 }
 
 function countLines(text: Buffer): number {

@@ -12,6 +12,7 @@ import {
   withOpenFile,
   writeFullyAsync,
 } from '../disk/async-fs.ts';
+import { SharedRun } from '../disk/shared-run.ts';
 import { errorMessage, FarmError } from '../errors.ts';
 import { chownToDirectoryOwner, chownToDirectoryOwnerAsync } from '../files/owner.ts';
 import { SerialQueue } from '../serial-queue.ts';
@@ -30,9 +31,10 @@ import {
   writeAsync,
   writePending,
 } from './lines.ts';
+import { findTail, Indentation, indented, rewriteTail, type Tail } from './tail.ts';
 
 /**
- * Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn last line is truncated on open.
+ * Each `append` is one write(2), so a crash leaves a prefix of the lines; a torn tail (tail.ts) is cut off on open.
  * `append` does not sync: `stable()` resolves when all earlier entries are on disk. After a failed sync, `stable()`
  * rejects until `compact` replaces the file.
  */
@@ -42,8 +44,13 @@ export class Journal<Entry> {
   /** Bytes in the file. */
   size: number;
   private dirty = false;
-  private syncing: Promise<void> | undefined;
-  private queued: Promise<void> | undefined;
+  /** One at a time, since a failure is reported to only one of two concurrent syncs. */
+  private readonly syncs = new SharedRun(() => this.sync());
+  private indentation: Indentation;
+  /** An earlier process's lines that this one has not synced yet. */
+  private inherited: Tail | undefined;
+  /** A failed append may have left part of a line, which would corrupt the next one. */
+  private isTorn = false;
   private closed = false;
   /** Keeps a compaction from switching files under `appendAsync`. */
   private readonly appends = new SerialQueue();
@@ -63,6 +70,8 @@ export class Journal<Entry> {
     this.path = path;
     this.fd = fd;
     this.size = size;
+    this.indentation = new Indentation(size);
+    if (size > 0) this.inherited = findTail(fd);
   }
 
   /**
@@ -86,7 +95,14 @@ export class Journal<Entry> {
       () => openFile(path),
       () => openFileAsync(path),
     );
-    if (intactBytes < fstatSync(fd).size) ftruncateSync(fd, intactBytes);
+    if (intactBytes < fstatSync(fd).size) {
+      ftruncateSync(fd, intactBytes);
+      // After another power cut, new lines must not be followed by the rest of the old ones.
+      yield* onDisk(
+        () => fsyncSync(fd),
+        () => fsyncAsync(fd),
+      );
+    }
     return new Journal<Entry>(path, fd, intactBytes);
   }
 
@@ -109,13 +125,16 @@ export class Journal<Entry> {
    * includes them.
    */
   appendAll(entries: readonly Entry[]): void {
-    const lines = entries.map(encodeEntry).join('');
+    const lines = indented(entries.map(encodeEntry));
     this.successor?.later.push(lines);
-    const bytes = Buffer.from(lines);
+    const bytes = this.indentation.at(this.size, lines);
     try {
+      if (this.isTorn) ftruncateSync(this.fd, this.size);
       writeAll(this.fd, bytes);
+      this.isTorn = false;
     } catch (error) {
-      ftruncateSync(this.fd, this.size); // a full disk leaves a partial line, which would corrupt the next one
+      this.isTorn = true;
+      ftruncateSync(this.fd, this.size);
       throw error;
     }
     this.size += bytes.length;
@@ -127,13 +146,16 @@ export class Journal<Entry> {
    * settles, the caller must not use `append`, `appendAll` or `compact`.
    */
   appendAsync(entries: readonly Entry[]): Promise<number> {
-    const lines = entries.map(encodeEntry).join('');
-    const bytes = Buffer.from(lines);
+    const lines = indented(entries.map(encodeEntry));
     return this.appends.run(async () => {
       if (this.closed) throw new Error(`${this.path} is closed`);
+      const bytes = this.indentation.at(this.size, lines);
       try {
+        if (this.isTorn) await ftruncateAsync(this.fd, this.size);
         await writeFullyAsync(this.fd, bytes, null);
+        this.isTorn = false;
       } catch (error) {
+        this.isTorn = true;
         await ftruncateAsync(this.fd, this.size);
         throw error;
       }
@@ -148,36 +170,24 @@ export class Journal<Entry> {
   stable(): Promise<void> {
     const { takeover } = this;
     if (takeover !== undefined) return takeover.then(() => this.stable());
-    if (this.lost && this.syncing === undefined)
-      return Promise.reject(
-        new FarmError(
-          'journal.sync',
-          `${this.path} has lost lines that could not be written to disk`,
-          'check that the disk is not full (df) or failing (dmesg)',
-        ),
+    return this.dirty ? this.syncs.run() : (this.syncs.pending ?? Promise.resolve());
+  }
+
+  private async sync(): Promise<void> {
+    if (this.lost)
+      throw new FarmError(
+        'journal.sync',
+        `${this.path} has lost lines that could not be written to disk`,
+        'check that the disk is not full (df) or failing (dmesg)',
       );
-    if (!this.dirty) return this.syncing ?? Promise.resolve();
-    if (this.syncing === undefined) return this.sync();
-    this.queued ??= this.syncing.then(
-      () => this.sync(),
-      () => this.sync(),
-    );
-    return this.queued;
-  }
-
-  private sync(): Promise<void> {
-    this.queued = undefined;
-    if (this.closed) return Promise.resolve();
-    if (this.lost) return this.stable();
+    if (this.closed) return;
+    const { fd, size, indentation, inherited, needsDirectorySync } = this;
     this.dirty = false;
-    this.syncing = this.syncNow(this.needsDirectorySync);
-    return this.syncing;
-  }
-
-  private async syncNow(needsDirectorySync: boolean): Promise<void> {
-    const { fd } = this;
+    this.inherited = undefined;
     try {
+      if (inherited !== undefined) await rewriteTail(fd, inherited);
       await fdatasyncAsync(fd);
+      indentation.syncedSize = size;
       if (needsDirectorySync) {
         if (this.isInPlace()) await syncDirectoryAsync(dirname(this.path));
         if (fd === this.fd) this.needsDirectorySync = false;
@@ -191,8 +201,6 @@ export class Journal<Entry> {
         'check that the disk is not full (df) or failing (dmesg)',
         error,
       );
-    } finally {
-      this.syncing = undefined;
     }
   }
 
@@ -216,6 +224,7 @@ export class Journal<Entry> {
       throw error;
     }
     this.switchToFile(fd, successor.size); // the old file is unlinked, so appends to it would be lost
+    this.indentation.syncedSize = successor.size;
     try {
       syncDirectory(dirname(this.path));
     } catch (error) {
@@ -230,9 +239,11 @@ export class Journal<Entry> {
     this.fd = fd;
     this.size = size;
     this.lost = false;
+    this.indentation = new Indentation(size);
+    this.inherited = undefined;
     const release = () => close(old, () => {}); // ignore errors: the old file is obsolete
-    if (this.syncing === undefined) release();
-    else void this.syncing.then(release, release);
+    if (this.syncs.pending === undefined) release();
+    else void this.syncs.pending.then(release, release);
   }
 
   /**
@@ -322,13 +333,13 @@ export class Journal<Entry> {
 
 /** Opens a file for appending. It is owned by the directory's owner, even if root creates it. */
 function openFile(path: string): number {
-  const fd = openSync(path, 'a', 0o600);
+  const fd = openSync(path, 'a+', 0o600);
   chownToDirectoryOwner(path, dirname(path));
   return fd;
 }
 
 async function openFileAsync(path: string): Promise<number> {
-  const fd = await openAsync(path, 'a', 0o600);
+  const fd = await openAsync(path, 'a+', 0o600);
   await chownToDirectoryOwnerAsync(fd, dirname(path));
   return fd;
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import { errorMessage } from '../../base/errors.ts';
-import { Journal } from '../../base/journal/journal.ts';
+import { JournaledMap } from '../../base/journal/journaled-map.ts';
 import type { Log } from '../../base/log.ts';
 import { hmac, isSameSecret } from '../../base/secrets.ts';
 import { signReport } from '../../cluster/messages/server/signature.ts';
@@ -24,8 +24,6 @@ const sessionSchema = z.object({
   boot: z.object({ key: z.string(), uptime: z.number() }).optional(),
 });
 type Session = z.infer<typeof sessionSchema>;
-
-const compactBytes = 1 << 20;
 
 /**
  * Initramfs stages. Signing these does not make signatures mandatory, because a reinstall program may call /stage
@@ -49,10 +47,9 @@ export class BootSessions {
   private readonly overlayKeys: OverlayKeys;
   private readonly clock: Clock;
   private readonly log: Log;
-  private readonly journal: Journal<Session>;
   private readonly live: LiveFarm;
   private readonly startedAt: number;
-  private readonly sessions = new Map<string, Session>();
+  private readonly sessions: JournaledMap<Session>;
   private readonly nonces = new Map<string, string>();
   private readonly signedAt = new Map<string, number>();
 
@@ -64,11 +61,12 @@ export class BootSessions {
     this.live = live;
     this.startedAt = clock.now();
     const path = join(stateDirectory(live.directory), 'boot-sessions');
-    const replay = (line: unknown): void => {
-      const session = checkedEntry(sessionSchema, path, line);
-      this.sessions.set(session.node, session);
-    };
-    this.journal = Journal.open<Session>(path, replay, (error) => this.logFailure(error));
+    this.sessions = new JournaledMap<Session>(
+      path,
+      (line) => checkedEntry(sessionSchema, path, line),
+      ({ node }) => node,
+      (error) => this.logFailure(error),
+    );
   }
 
   /** Starts a new boot session. The caller must have verified that the request is not from an unprivileged process. */
@@ -147,22 +145,16 @@ export class BootSessions {
   }
 
   close(): Promise<void> {
-    return this.journal.close();
+    return this.sessions.close().catch((error: unknown) => this.logFailure(error));
   }
 
   private hasSigned({ name }: Node): boolean {
     return this.sessions.get(name)?.signed === true;
   }
 
-  /** A full disk must not block booting; the session is then held only in memory. */
+  /** A full or busy disk must not block booting, so nobody waits for the sync. */
   private store(session: Session): void {
-    this.sessions.set(session.node, session);
-    try {
-      this.journal.append(session);
-      if (this.journal.size > compactBytes) this.journal.compact([...this.sessions.values()]);
-    } catch (error) {
-      this.logFailure(error);
-    }
+    this.sessions.set([session]).catch((error: unknown) => this.logFailure(error));
   }
 
   private logFailure(error: unknown): void {

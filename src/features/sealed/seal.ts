@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import * as z from 'zod';
-import { Journal } from '../../base/journal/journal.ts';
+import { JournaledMap } from '../../base/journal/journaled-map.ts';
 import { stateDirectory } from '../../farm/config/directory.ts';
 import type { Logins } from '../../farm/config/node-trust.ts';
 import { checkedEntry } from '../../farm/machines/journal-entry.ts';
@@ -22,23 +22,22 @@ const recordSchema = z.object({
 export type SealRecord = Readonly<z.infer<typeof recordSchema>>;
 
 export const tunnelsFile = 'tunnels';
-const compactBytes = 1 << 20;
 
 export class Seal {
   private readonly live: FollowedFarm;
   private readonly applyLogins: (logins: Logins) => Promise<void>;
-  private readonly journal: Journal<SealRecord>;
-  private readonly records = new Map<string, SealRecord>();
+  private readonly records: JournaledMap<SealRecord>;
 
   /** `applyLogins` passes the logins to the NFS server. Throws `journal.damaged`: a lost line could be a node's TPM. */
   constructor(live: FollowedFarm, applyLogins: (logins: Logins) => Promise<void>) {
     this.live = live;
     this.applyLogins = applyLogins;
     const path = join(stateDirectory(live.directory), tunnelsFile);
-    this.journal = Journal.open<SealRecord>(path, (line) => {
-      const record = checkedEntry(recordSchema, path, line);
-      this.records.set(record.node, record);
-    });
+    this.records = new JournaledMap<SealRecord>(
+      path,
+      (line) => checkedEntry(recordSchema, path, line),
+      ({ node }) => node,
+    );
   }
 
   recordOf(node: string): SealRecord {
@@ -99,17 +98,10 @@ export class Seal {
 
   /** Changes take effect in memory even if the disk is full, so that a revocation never waits for space. */
   private async store(records: readonly SealRecord[]): Promise<void> {
-    for (const record of records) this.records.set(record.node, record);
-    await Promise.all([this.applyLogins(this.logins()), this.save(records)]);
-  }
-
-  private async save(records: readonly SealRecord[]): Promise<void> {
-    if (this.journal.isLost || this.journal.size > compactBytes) this.journal.compact(this.records.values());
-    else this.journal.appendAll(records);
-    await this.journal.stable();
+    await Promise.all([this.records.set(records), this.applyLogins(this.logins())]);
   }
 
   close(): Promise<void> {
-    return this.journal.close();
+    return this.records.close();
   }
 }

@@ -1,0 +1,89 @@
+// The tail of a journal is the part that may not have been synced. A disk that fails or loses power can keep a later
+// block of it without an earlier one, which then reads as zeros. Such a hole ends the journal, since nothing behind it
+// was acknowledged. A hole before the tail is damage.
+//
+// The file itself shows where its tail begins. A line is indented by a space unless everything before the previous
+// unindented line is on disk. So the tail begins at the last unindented line but one.
+import { fstatSync, readSync } from 'node:fs';
+import { readFullyAsync, withOpenFile, writeFullyAsync } from '../disk/async-fs.ts';
+
+const sectorBytes = 512;
+const bufferBytes = 1 << 16;
+const [zero, lineEnd, space] = [0x00, 0x0a, 0x20];
+
+/** Offsets in a file. */
+export interface Tail {
+  readonly start: number;
+  /** The end of the last complete line before any hole. */
+  readonly end: number;
+}
+
+/** Searches from the end, so that lines of any length take no memory. */
+export function findTail(fd: number): Tail {
+  const { size } = fstatSync(fd);
+  const buffer = Buffer.allocUnsafeSlow(Math.min(bufferBytes, size));
+  let end: number | undefined;
+  let unindented = 0;
+  let following = zero;
+  for (let to = size; to > 0; to -= buffer.length) {
+    const from = Math.max(0, to - buffer.length);
+    const bytes = buffer.subarray(0, readSync(fd, buffer, 0, to - from, from));
+    for (let left = bytes.length; left > 0; ) {
+      const at = bytes.lastIndexOf(lineEnd, left - 1);
+      if (hasHole(bytes.subarray(at + 1, left), from + at + 1)) end = undefined;
+      if (at < 0) break;
+      const start = from + at + 1;
+      end ??= start;
+      const first = bytes[at + 1] ?? following;
+      if (first !== space && first !== zero && ++unindented === 2) return { start, end };
+      left = at;
+    }
+    following = bytes[0] ?? zero;
+  }
+  return { start: 0, end: end ?? 0 };
+}
+
+/** A hole reaches the end of a sector, unlike a stray zero. `offset` is the place of `bytes` in their file. */
+function hasHole(bytes: Buffer, offset: number): boolean {
+  for (let at = sectorBytes - 1 - (offset % sectorBytes); at < bytes.length; at += sectorBytes)
+    if (bytes[at] === zero) return true;
+  return false;
+}
+
+/** Joins lines, each with the indentation that is always allowed. */
+export function indented(lines: readonly string[]): string {
+  return lines.length === 0 ? '' : ` ${lines.join(' ')}`;
+}
+
+/** Decides which appended lines of one file need no indentation. */
+export class Indentation {
+  /** This many bytes are known to be on disk. */
+  syncedSize = 0;
+  private lastUnindented: number;
+
+  constructor(size: number) {
+    this.lastUnindented = size;
+  }
+
+  /** Returns the bytes to append at `offset` for the result of `indented`. */
+  at(offset: number, lines: string): Buffer {
+    if (lines === '' || this.syncedSize < this.lastUnindented) return Buffer.from(lines);
+    this.lastUnindented = offset;
+    return Buffer.from(lines).subarray(1);
+  }
+}
+
+/**
+ * Writes an earlier process's tail again, so that the next sync covers it. If that process's sync failed, the page cache
+ * still shows lines that the disk lacks, and no error is left to report (fsync(2)).
+ */
+export function rewriteTail(fd: number, { start, end }: Tail): Promise<void> {
+  return withOpenFile(`/proc/self/fd/${fd}`, 'r+', async (file) => {
+    for (let at = start; at < end; at += bufferBytes) {
+      const bytes = Buffer.alloc(Math.min(bufferBytes, end - at));
+      await readFullyAsync(file, bytes, at);
+      if (hasHole(bytes, at)) throw new Error('its last lines have not reached the disk');
+      await writeFullyAsync(file, bytes, at);
+    }
+  });
+}

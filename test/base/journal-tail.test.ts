@@ -1,0 +1,88 @@
+// A disk can lose a block of a journal and keep later ones.
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { afterEach, expect, test, vi } from 'vitest';
+import { Journal, readJournal } from '../../src/base/journal/journal.ts';
+import { JournaledMap } from '../../src/base/journal/journaled-map.ts';
+
+const sectorBytes = 512;
+const newPath = () => join(mkdtempSync(join(tmpdir(), 'farm-test-')), 'journal');
+const open = (path: string) => Journal.open<string>(path, () => {});
+
+/** Zeroes the rest of a sector. */
+function punchHole(path: string, at: number): void {
+  const bytes = readFileSync(path);
+  writeFileSync(path, bytes.fill(0, at, Math.min(bytes.length, at - (at % sectorBytes) + sectorBytes)));
+}
+
+afterEach(() => void vi.restoreAllMocks());
+
+test('a hole among unsynced lines ends the journal, which keeps every line before it and goes on', async () => {
+  const line = fc.oneof(fc.nat(600), fc.nat(70_000)).map((length) => 'x'.repeat(length));
+  const batches = fc.array(fc.array(line, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 3 });
+  await fc.assert(
+    fc.asyncProperty(batches, batches, fc.nat(), async (synced, unsynced, place) => {
+      const path = newPath();
+      const journal = open(path);
+      for (const batch of synced) await journal.appendAsync(batch).then(() => journal.stable());
+      const { size } = journal;
+      for (const batch of unsynced) journal.appendAll(batch);
+      await journal.close();
+      const hole = size + (place % (journal.size - size));
+      const intactLines = readFileSync(path, 'latin1').slice(0, hole).split('\n').length - 1;
+      punchHole(path, hole);
+      const reopened = open(path);
+      reopened.append('next');
+      await reopened.close();
+      expect([...readJournal(path)]).toEqual([...[...synced, ...unsynced].flat().slice(0, intactLines), 'next']);
+    }),
+  );
+});
+
+test.each<[string, (journal: Journal<string>, lines: readonly string[]) => Promise<void>]>([
+  ['a compaction', async (journal, lines) => journal.compact(lines)],
+  [
+    'syncs that always had a new line behind them',
+    async (journal, lines) => {
+      for (const line of lines) {
+        const synced = journal.stable();
+        journal.append(line);
+        await synced;
+      }
+    },
+  ],
+])('a hole among the lines of %s is damage, and nothing is cut off', async (_, write) => {
+  const path = newPath();
+  const journal = open(path);
+  await write(journal, Array(12).fill('x'.repeat(200)));
+  await journal.close();
+  punchHole(path, sectorBytes);
+  expect(() => open(path)).toThrow(/line 3 is not valid JSON/);
+  expect(readFileSync(path)).toHaveLength(journal.size);
+});
+
+test('nothing is acknowledged behind lines that have left the cache without reaching the disk', async () => {
+  const path = newPath();
+  writeFileSync(path, `"${'x'.repeat(1000)}"\n`);
+  const journal = open(path);
+  punchHole(path, 0);
+  journal.append('next');
+  await expect(journal.stable()).rejects.toThrow(/have not reached the disk/);
+  journal.compact(['from memory']);
+  await journal.close();
+  expect([...readJournal(path)]).toEqual(['from memory']);
+});
+
+test.each(['set', 'close'] as const)('a record that a full disk has refused is stored by the next %s', async (next) => {
+  const path = newPath();
+  const records = new JournaledMap<string>(path, String, String);
+  vi.spyOn(Journal.prototype, 'appendAll').mockImplementationOnce(() => {
+    throw new Error('no space left');
+  });
+  await expect(records.set(['logout'])).rejects.toThrow('no space left');
+  await records[next](['other']);
+  expect([...readJournal(path)]).toContain('logout');
+  await records.close();
+});
