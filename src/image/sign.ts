@@ -1,10 +1,11 @@
 // Image keys and signatures: RSA PKCS #1 v1.5 with SHA-256 (RFC 8017 8.2), which nodes can verify with busybox dc.
 import { createPrivateKey, createPublicKey, createSign, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
-import { createReadStream, existsSync, writeFileSync } from 'node:fs';
+import { createReadStream, existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../base/errors.ts';
 import { chownToDirectoryOwner } from '../base/files/owner.ts';
 import { readInput } from '../base/files/read-input.ts';
+import { createSecretFile } from '../base/files/replace-file.ts';
 
 /** 128-bit security (NIST SP 800-57); dc verifies it in seconds even on old machines. */
 const modulusBits = 3072;
@@ -50,7 +51,7 @@ export function readImageKey(path: string): KeyObject | undefined {
 /** The key is readable only by the directory's owner, as whom the server signs. Throws if the file exists. */
 export function generateImageKey(path: string): KeyObject {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: modulusBits, publicExponent: 65_537 });
-  writeFileSync(path, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600, flag: 'wx' });
+  createSecretFile(path, privateKey.export({ type: 'pkcs8', format: 'pem' }));
   chownToDirectoryOwner(path, dirname(path));
   return privateKey;
 }

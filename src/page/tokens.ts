@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { systemCode } from '../base/errors.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/files/owner.ts';
+import { syncDirectory } from '../base/journal/journal.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
 
 export interface Login {
@@ -48,6 +49,7 @@ export class Tokens {
     const paths = this.paths();
     const count = paths.filter((path) => readLogin(path, now) !== undefined).length;
     for (const path of paths) rmSync(path, { force: true });
+    if (paths.length > 0) syncDirectory(this.directory);
     return count;
   }
 

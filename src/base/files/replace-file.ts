@@ -40,6 +40,12 @@ export function replaceFile(path: string, content: string | Buffer, mode = 0o666
   syncDirectory(dirname(target));
 }
 
+/** Writes a new file for its owner alone, and syncs it: what depends on a key must not outlast the key. */
+export function createSecretFile(path: string, content: string | Buffer): void {
+  writeFileSync(path, content, { mode: 0o600, flag: 'wx', flush: true });
+  syncDirectory(dirname(path));
+}
+
 function copyOwnerAndMode(fd: number, { uid, gid, mode }: Stats): void {
   // A user with only group access cannot chown, and becomes the owner.
   unlessError(['EPERM'], () => fchownSync(fd, uid, gid));

@@ -1,10 +1,11 @@
 // Creates the password of a farm's backups, unless the repository already has one.
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { FarmError, hasCode } from '../../base/errors.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
+import { createSecretFile } from '../../base/files/replace-file.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { usedRepositories } from './last-backup.ts';
 import { openRepository } from './repository.ts';
@@ -45,5 +46,5 @@ export async function makePassword(
 }
 
 function writePassword(path: string): void {
-  writeFileSync(path, `${randomBytes(18).toString('base64url')}\n`, { mode: 0o600, flag: 'wx' });
+  createSecretFile(path, `${randomBytes(18).toString('base64url')}\n`);
 }
