@@ -1,8 +1,8 @@
 // Keeps recently used files open, because NFS has READ and WRITE but no open and close.
 
 import { readSync } from 'node:fs';
-import { closeAsync, openAsync, readFullyAsync } from '../base/disk/async-fs.ts';
-import { DiskQueue } from '../base/disk/disk-queue.ts';
+import { closeAsync, fsyncAsync, openAsync, readFullyAsync } from '../base/disk/async-fs.ts';
+import { DiskQueue, type JobKind } from '../base/disk/disk-queue.ts';
 import { RecentlyUsed } from '../base/disk/recently-used.ts';
 import { currentCall, NotReady } from '../base/disk/waiting-call.ts';
 import { errorMessage, systemCode } from '../base/errors.ts';
@@ -24,7 +24,11 @@ interface OpenFile {
   users: number;
   /** The last user closes the file. Closing it earlier would let another file take its descriptor's number. */
   isEvicted: boolean;
+  /** It was written since its last sync began. Once it is closed, the kernel may forget a failure with the inode. */
+  isDirty: boolean;
 }
+
+export type WriteState = Pick<OpenFile, 'isDirty'>;
 
 /** The open files of one disk. */
 export class OpenFiles {
@@ -33,8 +37,10 @@ export class OpenFiles {
   private readonly recentRanges = new RecentlyUsed(cachedRangeMs);
   private readonly reading = new Map<string, Promise<unknown>>();
   private readonly closing = new KeyedQueue();
-  /** close(2) errors by key. They indicate lost writes that a later fsync(2) would not report. */
+  /** The errors of closing, by key. They indicate lost writes that a later fsync(2) would not report. */
   private readonly failures = new Map<string, unknown>();
+  /** The syncs of displaced files. The job that displaced them waits for them, so that they cannot pile up. */
+  private readonly displaced: Promise<unknown>[] = [];
 
   constructor(disk = new DiskQueue(), limit: number = maxOpenFiles) {
     this.disk = disk;
@@ -67,7 +73,7 @@ export class OpenFiles {
     key: string,
     path: Buffer | string,
     flags: string,
-    act: (fd: number) => Promise<Result>,
+    act: (fd: number, file: WriteState) => Promise<Result>,
   ): Promise<Result> {
     const known = this.open.get(key);
     if (known !== undefined && known.fd === undefined && known.flags !== flags) {
@@ -81,29 +87,46 @@ export class OpenFiles {
       fd: undefined,
       users: 0,
       isEvicted: false,
+      isDirty: false,
     };
+    const syncs: Promise<unknown>[] = [];
     file.users += 1;
     try {
       if (file.fd === undefined) {
         this.open.set(key, file);
+        syncs.push(...this.displaced.splice(0));
         file.fd = await file.opening;
       }
-      return await act(file.fd);
+      return await act(file.fd, file);
     } finally {
       file.users -= 1;
       if (file.isEvicted) this.release(key, file);
       else if (file.fd === undefined) this.evict(key);
+      for (const synced of [...syncs, ...this.displaced.splice(0)]) await synced;
+    }
+  }
+
+  /** Syncs a file within `use`. */
+  async sync(fd: number, file: WriteState): Promise<void> {
+    file.isDirty = false;
+    try {
+      await fsyncAsync(fd);
+    } catch (error) {
+      this.disk.losses += 1;
+      throw error;
     }
   }
 
   /** Closes the descriptor for `key` and discards any write error. */
   async forget(key: string): Promise<void> {
+    const file = this.open.peek(key);
+    if (file !== undefined) file.isDirty = false;
     this.evict(key);
     await this.closing.pending.get(key);
     this.failures.delete(key);
   }
 
-  /** Rejects with a close(2) error for `key`, once. */
+  /** Rejects with the error of closing `key`, once. */
   async check(key: string): Promise<void> {
     await this.closing.pending.get(key);
     const failure = this.failures.get(key);
@@ -120,15 +143,21 @@ export class OpenFiles {
     const file = this.open.peek(key);
     if (file === undefined) return;
     this.open.delete(key);
-    this.release(key, file, (fd) => this.disk.run(file.flags === 'r' ? 'read' : 'change', () => closeAsync(fd)));
+    this.release(key, file, file.isDirty ? 'sync' : file.flags === 'r' ? 'read' : 'change');
   }
 
-  /** A displaced file is closed at once. In the disk's queue, closes would fall behind the opens of many nodes. */
-  private release(key: string, file: OpenFile, close: (fd: number) => Promise<void> = closeAsync): void {
+  /** A displaced file is closed at once. As jobs of the disk, closes would fall behind the opens of many nodes. */
+  private release(key: string, file: OpenFile, asJob?: JobKind): void {
     file.isEvicted = true;
-    const { fd, users } = file;
+    const { fd, users, isDirty } = file;
     if (users > 0 || fd === undefined) return;
-    void this.closing.run(key, () => close(fd).catch((error: unknown) => this.failures.set(key, error)));
+    const close = () => (isDirty ? fsyncAsync(fd).finally(() => closeAsync(fd)) : closeAsync(fd));
+    const closed = (asJob === undefined ? close() : this.disk.run(asJob, close)).catch((error: unknown) => {
+      this.disk.losses += 1;
+      this.failures.set(key, error);
+    });
+    void this.closing.run(key, () => closed);
+    if (isDirty && asJob === undefined) this.displaced.push(closed);
   }
 }
 

@@ -94,9 +94,10 @@ export interface Space {
   readonly freeObjects: number;
 }
 
-/** Named as in errno(3). `STALE`: the object no longer exists. */
+/** Named as in errno(3). `STALE`: the object no longer exists. `AGAIN`: it is leased, and nothing was changed. */
 export type TreeErrorCode =
   | 'ACCES'
+  | 'AGAIN'
   | 'BADNAME'
   | 'DQUOT'
   | 'EXIST'
@@ -190,6 +191,9 @@ export interface Tree {
   space(): Space;
   /** Resolves once the metadata changes so far are on disk: those of these objects, or else all. */
   stable(ids?: readonly ObjectId[]): Promise<void>;
-  /** Resolves once the file's data is on disk; rejects with IO on failure. */
+  /**
+   * Resolves once the file's id and data are on disk, except data that was written before `queue.losses` last grew.
+   * Rejects with IO on failure.
+   */
   commit(id: ObjectId): Promise<void>;
 }

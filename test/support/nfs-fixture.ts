@@ -7,7 +7,6 @@ import { FileHandles } from '../../src/protocols/nfs/handles.ts';
 import { mountVersions } from '../../src/protocols/nfs/mount.ts';
 import { nfs2 } from '../../src/protocols/nfs/v2/program.ts';
 import { nfs3 } from '../../src/protocols/nfs/v3/program.ts';
-import { writeVerifier } from '../../src/protocols/nfs/verifier.ts';
 import type { DispatchContext, Transport } from '../../src/protocols/rpc/program.ts';
 import { ReplyCache } from '../../src/protocols/rpc/reply-cache.ts';
 import type { Tree } from '../../src/tree/tree.ts';
@@ -40,11 +39,7 @@ export function nfsFixture(
   const events: NfsEvent[] = [];
   const faults: unknown[] = [];
   const onError = (error: unknown) => void faults.push(error);
-  let starts = 0;
-  const verifier = writeVerifier(() => {
-    starts += 1;
-    return Buffer.from(`verify-${starts}`);
-  });
+  const verifier = Buffer.from('verify-1');
   const state = { exports, handles, verifier, doneCalls, locks: new Map(), buffers: new BufferPool(), onError };
   const answering: DispatchContext = {
     programs: new Map([

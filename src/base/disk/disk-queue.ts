@@ -32,6 +32,11 @@ function queueWith(shareOfPool: number, contendedDepth = Number.POSITIVE_INFINIT
 
 export class DiskQueue {
   readonly directories = new Set<string>();
+  /**
+   * Counts the failures after which written data may be missing from the disk. The kernel reports each only once, and
+   * the next sync succeeds (fsync(2)). So a sync proves a write only if this count has not changed since before it.
+   */
+  losses = 0;
   /** Syncs are not held back under contention, since the file system merges those that run together. */
   private readonly queues = { read: queueWith(0.2, 4), change: queueWith(0.1), sync: queueWith(0.15) };
   private readonly load = new DiskLoad();

@@ -1,5 +1,8 @@
 // Lets synchronous code wait without blocking: it throws `NotReady`, and its call is attempted again later
 // (docs/decisions/nfs-speed.md).
+import { setTimeout as delay } from 'node:timers/promises';
+
+const pauseMs = 50;
 
 /** Thrown before a call has changed anything, so that it can be attempted again once `until` has resolved. */
 export class NotReady extends Error {
@@ -50,6 +53,7 @@ export class WaitingCall {
   outcomes: Map<object, Map<string, () => unknown>> | undefined;
   /** The reply must not be sent before this resolves. */
   beforeReply: Promise<void> | undefined;
+  private pausedMs = 0;
 
   constructor(requester: Requester = ownWork) {
     this.requester = requester;
@@ -69,6 +73,12 @@ export class WaitingCall {
   attempt<Result>(act: () => Result): Result {
     attempts += 1;
     return runAs(this, act);
+  }
+
+  /** Throws `NotReady` for a short pause, unless the call's pauses add up to `maxMs`. */
+  retrySoon(maxMs: number): void {
+    this.pausedMs += pauseMs;
+    if (this.pausedMs <= maxMs) throw new NotReady(delay(pauseMs));
   }
 
   private retry<Result>(act: () => Result | Promise<Result>, error: unknown): Promise<Result> {

@@ -65,27 +65,18 @@ export async function modify<Ok>(
   }
 }
 
-/**
- * Lets the next calls make their changes while this one waits for the disk, so that they can share a sync. A sync
- * failure is reported only once and may have lost data in any file (fsync(2)). Renewing the write verifier makes all
- * clients resend uncommitted data.
- */
+/** Lets the next calls make their changes while this one waits for the disk, so that they can share a sync. */
 export async function unlockAndSync(
-  { state, call, locks }: Request,
+  { call, locks }: Request,
   object: OpenObject,
   sync: (object: OpenObject) => Eventually<unknown> = ({ tree }) => tree.stable(locks.ids),
 ): Promise<void> {
-  try {
-    // The sync starts first, because the next call may remove the object.
-    await call.whenReady(() => {
-      const synced = sync(object);
-      locks.release();
-      return synced;
-    });
-  } catch (error) {
-    state.verifier.renew();
-    throw error;
-  }
+  // The sync starts first, because the next call may remove the object.
+  await call.whenReady(() => {
+    const synced = sync(object);
+    locks.release();
+    return synced;
+  });
 }
 
 /** Returns an object's wcc_data: its attributes before the change and now. */

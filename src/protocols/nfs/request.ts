@@ -6,7 +6,7 @@ import type { JobKind } from '../../base/disk/disk-queue.ts';
 import type { Requester } from '../../base/disk/waiting-call.ts';
 import { NotReady, type WaitingCall } from '../../base/disk/waiting-call.ts';
 import type { Attributes, Name, ObjectId, Tree } from '../../tree/tree.ts';
-import { nameMax } from '../../tree/tree.ts';
+import { nameMax, TreeError } from '../../tree/tree.ts';
 import type { Caller } from '../rpc/program.ts';
 import { acceptsSourcePort, overflowId, squashCredential, type User } from './access.ts';
 import type { FileAttributes, Fsid } from './attributes.ts';
@@ -15,12 +15,12 @@ import type { NfsExports, ServedTree } from './exports.ts';
 import { type FileHandles, handleFieldsOf, isCurrentHandle } from './handles.ts';
 import type { CallLocks, LockQueues } from './object-locks.ts';
 import { type ErrorStatus, type Outcome, Refusal, statusOf } from './status.ts';
-import type { WriteVerifier } from './verifier.ts';
 
 export interface NfsState {
   readonly exports: NfsExports;
   readonly handles: FileHandles;
-  readonly verifier: WriteVerifier;
+  /** Eight bytes that differ on every start of the server (verifier.ts). */
+  readonly verifier: Buffer;
   /** Directory-modifying calls persisted across restarts, if needed. */
   readonly doneCalls?: CompletedCalls | undefined;
   /** READ buffers, returned to the pool once sent. */
@@ -135,9 +135,18 @@ export function entryName(name: string, dots: ErrorStatus): Name {
   return name;
 }
 
+/**
+ * How long a call waits for a program on the server to give up its lease on a file (fcntl(2)). It takes room on its
+ * node's connection meanwhile. NFSv2 cannot ask for a later try, and must outlast the kernel's 45 s.
+ */
+function leaseWaitMs({ canDefer }: ProtocolLimits): number {
+  return canDefer === true ? 1000 : 60_000;
+}
+
 /** Maps an exception to a status. Unexpected errors are reported and become SERVERFAULT; `NotReady` is rethrown. */
 export function statusFor(request: Request, error: unknown): ErrorStatus {
   if (error instanceof NotReady) throw error;
+  if (error instanceof TreeError && error.code === 'AGAIN') request.call.retrySoon(leaseWaitMs(request.limits));
   const status = statusOf(error);
   if (status !== undefined) return status;
   request.state.onError(error);

@@ -12,7 +12,6 @@ import { mountVersions } from './mount.ts';
 import { mountProgram, nfsProgram } from './routing.ts';
 import { nfs2 } from './v2/program.ts';
 import { nfs3 } from './v3/program.ts';
-import { writeVerifier } from './verifier.ts';
 
 export const nfsPort = 2049;
 const verifierBytes = 8;
@@ -44,7 +43,7 @@ export function nfsPrograms({
   observe,
 }: NfsOptions): readonly Program[] {
   const handles = new FileHandles(key);
-  const verifier = writeVerifier(() => randomBytes(verifierBytes));
+  const verifier = randomBytes(verifierBytes);
   const onError = (error: unknown) =>
     log('error', 'nfs.fault', { error: error instanceof Error ? error.stack : String(error) });
   const observed = (event: NfsEvent) => {

@@ -54,6 +54,7 @@ export class Refusal extends Error {
 
 const statusByTreeError: Readonly<Record<TreeErrorCode, ErrorStatus>> = {
   ACCES: 'ACCES',
+  AGAIN: 'JUKEBOX',
   BADNAME: 'INVAL',
   DQUOT: 'DQUOT',
   EXIST: 'EXIST',

@@ -1,21 +1,10 @@
 // The write verifier: when it changes, clients send their uncommitted (UNSTABLE) writes again. RFC 1813 3.3.7 and 4.8.
+import type { Tree } from '../../tree/tree.ts';
 
-export interface WriteVerifier {
-  /** Eight bytes. */
-  readonly value: Buffer;
-  /** Call after data loss, so that clients resend uncommitted writes. */
-  readonly renew: () => void;
-}
-
-/** `random` must return eight bytes that differ on every server start. */
-export function writeVerifier(random: () => Buffer): WriteVerifier {
-  let value = random();
-  return {
-    get value() {
-      return value;
-    },
-    renew: () => {
-      value = random();
-    },
-  };
+/** Returns eight bytes that change when the server restarts, and when the tree's disk may have lost written data. */
+export function writeVerifier(ofThisStart: Buffer, { queue }: Tree): Buffer {
+  if (queue === undefined || queue.losses === 0) return ofThisStart;
+  const verifier = Buffer.from(ofThisStart);
+  verifier.writeInt32BE(verifier.readInt32BE() ^ queue.losses);
+  return verifier;
 }

@@ -1,5 +1,8 @@
 // Tracks a disk tree's changed files and directories, and flushes them with fsync(2). A call waits only for its own
 // objects. Calls share the sync of an object, and the file system merges the syncs that run together.
+//
+// An object stays open from before its first change until its sync. Only such a descriptor is sure to report a failed
+// write: another program's fsync(2) hides the error from later ones, and the kernel forgets it with the inode.
 
 import { constants } from 'node:fs';
 import { closeAsync, fsyncAsync } from '../../base/disk/async-fs.ts';
@@ -16,6 +19,9 @@ import type { KnownObject } from './object-table.ts';
 /** Beyond this, the whole file system is synced. */
 const maxDirtyObjects = 1024;
 
+/** A file that its client does not commit is synced after this many sweeps, to release its descriptor. */
+const maxIdleSweeps = 2;
+
 /** Keys for the two ways to sync objects that have no descriptor here. */
 const barrier = -1;
 const everything = -2;
@@ -23,6 +29,9 @@ const everything = -2;
 interface DirtyObject {
   readonly sync: SharedRun;
   readonly fd: number | undefined;
+  readonly isFile: boolean;
+  /** The number of sweeps since the last change. */
+  idleSweeps: number;
   /** The object has changed since its last sync began. */
   isChanged: boolean;
   /** The number of changes in progress. */
@@ -32,7 +41,7 @@ interface DirtyObject {
 
 export class DirtyObjects {
   private readonly dirty = new Map<number, DirtyObject>();
-  /** Every call retries these objects, since a retransmitted REMOVE finds no name and would not mark them again. */
+  /** Every call retries these directories, since a retransmitted REMOVE finds no name and would not mark them again. */
   private readonly failed = new Set<number>();
   private readonly jobs: DiskJobs;
   private readonly root: number;
@@ -48,16 +57,29 @@ export class DirtyObjects {
     const key = kind !== 'file' && kind !== 'directory' ? barrier : hasRoom ? id : everything;
     // The descriptor is opened first, since running out of them afterwards would leave the change unsynced.
     const object =
-      this.dirty.get(key) ?? this.track(key, key === id ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined);
+      this.dirty.get(key) ??
+      this.track(
+        key,
+        key === id ? await this.jobs.reopen(fd, constants.O_RDONLY) : undefined,
+        key === id && kind === 'file',
+      );
     object.changes += 1;
     try {
       const result = await change();
       object.isChanged = true;
+      object.idleSweeps = 0;
       return result;
     } finally {
       object.changes -= 1;
       if (!object.isChanged && object.changes === 0 && object.sync.pending === undefined) this.forget(key);
     }
+  }
+
+  /** Like `changing`, for data. If too many files are uncommitted, it syncs at once, by the writable `fd`. */
+  async writing(file: KnownObject, fd: number, write: () => Promise<void>): Promise<void> {
+    if (this.dirty.size < maxDirtyObjects / 2 || this.dirty.has(file.id)) return this.changing(file, fd, write);
+    await write();
+    await fsyncAsync(fd);
   }
 
   /** Stops tracking an object that was deleted. */
@@ -75,6 +97,22 @@ export class DirtyObjects {
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
+  /** Like `stable` for one file; undefined if it has no unsynced change. */
+  commit(id: ObjectId): Promise<void> | undefined {
+    return this.dirty.has(id) ? this.stable([id]) : undefined;
+  }
+
+  /** Syncs the files that no call waits for. Clients learn of a failure by the disk's count of losses. */
+  sweep(): void {
+    for (const [key, object] of this.dirty) {
+      if (!object.isFile || object.sync.pending !== undefined || ++object.idleSweeps < maxIdleSweeps) continue;
+      this.synced(key)?.catch(() => {
+        // Repeating the sync for ever would keep all clients of this disk sending their data again.
+        if (object.idleSweeps > 0 && object.changes === 0 && this.dirty.get(key) === object) this.forget(key);
+      });
+    }
+  }
+
   private synced(key: number): Promise<void> | undefined {
     const object = this.dirty.get(key);
     if (object?.isChanged !== true) return object?.sync.pending;
@@ -83,8 +121,15 @@ export class DirtyObjects {
     return this.jobs.using([object.fd ?? this.root], () => object.sync.run());
   }
 
-  private track(key: number, fd: number | undefined): DirtyObject {
-    const object: DirtyObject = { fd, isChanged: false, changes: 0, sync: new SharedRun(() => this.sync(key, object)) };
+  private track(key: number, fd: number | undefined, isFile: boolean): DirtyObject {
+    const object: DirtyObject = {
+      fd,
+      isFile,
+      idleSweeps: 0,
+      isChanged: false,
+      changes: 0,
+      sync: new SharedRun(() => this.sync(key, object)),
+    };
     this.dirty.set(key, object);
     return object;
   }
@@ -102,9 +147,10 @@ export class DirtyObjects {
       this.failed.delete(key);
     } catch (error) {
       const canNeverSync = error instanceof TreeError && error.code === 'INVAL';
+      if (object.isFile) this.jobs.queue.losses += 1;
       if (!canNeverSync && this.dirty.get(key) === object) {
         object.isChanged = true;
-        this.failed.add(key);
+        if (!object.isFile) this.failed.add(key);
       }
       throw error;
     } finally {

@@ -168,6 +168,7 @@ export class DiskReader {
     }
     this.recentInodes.release();
     this.locator.forgetRootPath();
+    this.unsynced.sweep();
     this.numbers.journal.flush();
   }
 
@@ -239,13 +240,13 @@ export class DiskReader {
     if (known !== undefined && known.kind === kindOf(stat)) {
       this.numbers.addLocation(known, place, Number(stat.nlink));
       this.locator.lost.found(known.id);
-      this.numbers.journal.writeBeforeReply(known.id);
+      this.numbers.journal.syncBeforeReply(known.id);
       return known;
     }
     if (known !== undefined) this.forgetObject(known);
     if (this.recentInodes.isRecent(stat.birthtimeNs)) this.pinRecent(directory, name, stat);
     const added = this.numbers.add(identity, kindOf(stat), place);
-    this.numbers.journal.writeBeforeReply(added.id);
+    this.numbers.journal.syncBeforeReply(added.id);
     return added;
   }
 

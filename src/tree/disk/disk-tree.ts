@@ -10,6 +10,7 @@ import {
   unlinkAsync,
   writeFullyAsync,
 } from '../../base/disk/async-fs.ts';
+import { ioError } from '../open-files.ts';
 import { objectBytes } from '../private/quota.ts';
 import { type AttributeChange, type Name, type NewObject, type ObjectId, type Tree, TreeError } from '../tree.ts';
 import { applyChange, createOnDisk } from './create-object.ts';
@@ -38,7 +39,7 @@ export class DiskTree extends DiskReader implements Tree {
       return this.withQuota(
         fd,
         (stat) => (isOverwrite(stat, offset + bytes.length) ? 0 : bytes.length),
-        () => writeFullyAsync(fd, bytes, offset),
+        () => this.unsynced.writing(object, fd, () => writeFullyAsync(fd, bytes, offset)),
       );
     };
     await this.changing([], () => this.operation(() => this.files.use(object, 'change', job)));
@@ -169,8 +170,16 @@ export class DiskTree extends DiskReader implements Tree {
       if (object.kind === 'directory') throw new TreeError('ISDIR');
       const from = this.find(object);
       const entry = this.openEntry(directory, name);
-      const linked = this.changeEntries([entry], () => this.linkNow(from, entry));
-      return this.jobs.using([from.directory], () => linked);
+      const fd = this.locator.openPath(from);
+      const link = () => this.linkNow(from, entry);
+      // A file is opened first, since a lease must not fail a call that has made its link.
+      const job = object.kind === 'file' ? () => this.unsynced.changing(object, fd, link) : link;
+      try {
+        const linked = this.changeEntries([entry], job);
+        return this.jobs.using([from.directory, fd], () => linked);
+      } finally {
+        this.jobs.close(fd);
+      }
     });
   }
 
@@ -188,7 +197,6 @@ export class DiskTree extends DiskReader implements Tree {
         throw staleError(`object ${object.id} was replaced a moment ago`);
       }
       this.numbers.addLocation(now, { parent, name }, Number(stat.nlink));
-      if (now.kind === 'file') await this.unsynced.changing(now, held, () => {});
     } finally {
       this.jobs.close(held);
     }
@@ -267,12 +275,19 @@ export class DiskTree extends DiskReader implements Tree {
   }
 
   async commit(id: ObjectId): Promise<void> {
-    // fsync(2) reports an error once for each open file, so two calls must not use the same.
-    const sync = async (shared: number) => {
-      const fd = await this.jobs.reopen(shared, constants.O_RDONLY);
+    await Promise.all([
+      this.operation(() => this.unsynced.commit(id) ?? this.syncUnchanged(id)),
+      this.numbers.journal.numbered(id)?.catch((error: unknown) => Promise.reject(ioError(error))),
+    ]);
+  }
+
+  /** Syncs what an earlier process may have written. */
+  private syncUnchanged(id: ObjectId): Promise<void> {
+    return this.files.use(this.numbers.get(id), 'sync', async (cached) => {
+      // The cached descriptor would repeat a failure that was reported already.
+      const fd = await this.jobs.reopen(cached, constants.O_RDONLY);
       await fsyncAsync(fd).finally(() => this.jobs.close(fd));
-    };
-    await this.operation(() => this.files.use(this.numbers.get(id), 'sync', sync));
+    });
   }
 }
 

@@ -7,6 +7,7 @@ import { systemCode } from '../../base/errors.ts';
 import type { Journal } from '../../base/journal/journal.ts';
 import type { ObjectId } from '../tree.ts';
 import type { Entry } from './journal-entry.ts';
+import type { JournalRoom } from './journal-room.ts';
 import type { NumberedObjects } from './numbered-objects.ts';
 
 const entriesPerSync = 4096;
@@ -25,6 +26,7 @@ export class IdJournal {
   private readonly state: NumberedObjects;
   private readonly disk: DiskQueue;
   private readonly failed: (error: unknown) => void;
+  private readonly room: JournalRoom | undefined;
   private readonly pending: Entry[] = [];
   private readonly writes = new SharedRun(() => this.write());
   private readonly syncs = new SharedRun(() => this.sync());
@@ -32,6 +34,9 @@ export class IdJournal {
   private isFull = false;
   /** All lower ids are in the file. */
   private firstUnwritten: ObjectId;
+  /** All lower ids are on disk. */
+  private firstUnsynced: ObjectId;
+  private isSyncFailing = false;
   private writtenSinceSync = 0;
   /** The objects that have entries for which no sync has begun, and those of the running sync. */
   private unsynced = new Set<ObjectId>();
@@ -39,12 +44,20 @@ export class IdJournal {
   private compactedSize: number;
   private rewriting: Promise<unknown> | undefined;
 
-  constructor(journal: Journal<Entry>, state: NumberedObjects, disk: DiskQueue, failed: (error: unknown) => void) {
+  constructor(
+    journal: Journal<Entry>,
+    state: NumberedObjects,
+    disk: DiskQueue,
+    failed: (error: unknown) => void,
+    room?: JournalRoom,
+  ) {
+    this.room = room;
     this.journal = journal;
     this.state = state;
     this.disk = disk;
     this.failed = failed;
     this.firstUnwritten = state.next;
+    this.firstUnsynced = state.next;
     this.compactedSize = journal.size;
   }
 
@@ -61,15 +74,28 @@ export class IdJournal {
     else this.unsynced.add(id);
   }
 
-  /** Delays the current call's reply until `id` would survive the end of this process, unless the disk is full. */
-  writeBeforeReply(id: ObjectId): void {
+  /** Delays the current call's reply until a handle of `id` would survive a power cut. Reading goes on if that fails. */
+  syncBeforeReply(id: ObjectId): void {
     const call = currentCall();
-    if (id >= this.firstUnwritten && !this.isFull && call !== undefined) call.beforeReply = this.writes.run();
+    if (id >= this.firstUnsynced && call !== undefined) call.beforeReply = this.syncOrReport();
   }
 
-  /** Starts writing the pending entries, also after the disk was full. */
+  /** Resolves once a handle of `id` would survive a power cut, except as `stable` says. */
+  numbered(id: ObjectId): Promise<void> | undefined {
+    return id >= this.firstUnsynced ? this.syncs.run() : undefined;
+  }
+
+  /** Starts syncing the entries that no call waits for, also after the disk has failed. */
   flush(): void {
-    if (this.pending.length > 0) void this.writes.run();
+    if (this.unsynced.size + this.syncing.size > 0) void this.syncOrReport();
+    else if (this.pending.length > 0) void this.writes.run();
+  }
+
+  private syncOrReport(): Promise<void> {
+    return this.syncs.run().catch((error: unknown) => {
+      if (!this.isSyncFailing) this.failed(error);
+      this.isSyncFailing = true;
+    });
   }
 
   /**
@@ -103,8 +129,9 @@ export class IdJournal {
     } catch (error) {
       if (!this.isFull) this.failed(error);
       this.isFull = true;
+      this.room?.lost();
     }
-    if (this.writtenSinceSync >= entriesPerSync) this.syncs.run().catch(this.failed);
+    if (this.writtenSinceSync >= entriesPerSync) void this.syncOrReport();
     if (this.journal.size > minCompactBytes && this.journal.size > compactFactor * this.compactedSize) this.compact();
   }
 
@@ -119,8 +146,13 @@ export class IdJournal {
       this.compact();
       await this.rewriting;
     }
+    const { firstUnwritten, isFull } = this;
     await this.disk.run('sync', () => this.journal.stable());
-    if (!this.isFull) this.syncing = new Set();
+    this.firstUnsynced = firstUnwritten;
+    this.isSyncFailing = false;
+    if (isFull) return;
+    this.syncing = new Set();
+    await this.room?.keep(this.journal.size);
   }
 
   private compact(): void {
@@ -128,10 +160,11 @@ export class IdJournal {
       .compactIncrementally(this.state.snapshot())
       .catch((error: unknown) => {
         if (systemCode(error) === undefined) throw error;
-        this.failed(error);
+        if (!this.isSyncFailing) this.failed(error);
       })
       .finally(() => {
         this.rewriting = undefined;
+        this.room?.lost();
         this.compactedSize = this.journal.size;
       })
       .catch(this.failed);

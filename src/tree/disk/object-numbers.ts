@@ -10,6 +10,7 @@ import { openingCheckedJournal, readCheckedJournal } from '../checked-journal.ts
 import { type Kind, type ObjectId, TreeError } from '../tree.ts';
 import { IdJournal } from './id-journal.ts';
 import { type Entry, readEntry, serializeTimes } from './journal-entry.ts';
+import { JournalRoom } from './journal-room.ts';
 import { NumberedObjects, rootId } from './numbered-objects.ts';
 import type { ExactTimes, Identity } from './object.ts';
 import type { EntryLocation, KnownObject } from './object-table.ts';
@@ -54,6 +55,8 @@ export class ObjectNumbers {
     options: {
       readonly replaced: () => void;
       readonly failed: (error: unknown) => void;
+      /** If given, the journal keeps room on its disk, and calls this if it cannot. */
+      readonly noRoom?: ((error: unknown) => void) | undefined;
       readonly firstGeneration?: number | undefined;
     },
   ): Steps<ObjectNumbers> {
@@ -85,7 +88,8 @@ export class ObjectNumbers {
         () => journal.compactIncrementally(state.snapshot()).then(() => journal.stable()),
       );
     }
-    return new ObjectNumbers(state, new IdJournal(journal, state, diskOf(directory), options.failed));
+    const room = options.noRoom && new JournalRoom(idJournalPath(directory), options.noRoom);
+    return new ObjectNumbers(state, new IdJournal(journal, state, diskOf(directory), options.failed, room));
   }
 
   get generation(): number {

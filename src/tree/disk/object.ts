@@ -117,6 +117,7 @@ export function checkName(name: Name): void {
 /** EBUSY means a mount point or swap file; ELOOP, a symlink that may not be followed. */
 const treeErrorByErrno: Readonly<Record<string, TreeErrorCode>> = {
   EACCES: 'ACCES',
+  EAGAIN: 'AGAIN',
   EBUSY: 'ACCES',
   EDQUOT: 'DQUOT',
   EEXIST: 'EXIST',

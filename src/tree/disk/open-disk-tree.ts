@@ -110,6 +110,7 @@ export function* openingDiskTree(options: DiskTreeOptions): Steps<DiskTree> {
     const numbers = yield* ObjectNumbers.opening(options.state, identityOf(stat), {
       firstGeneration: options.firstGeneration,
       replaced: () => log?.('warn', 'tree.replaced', { directory }),
+      noRoom: options.reserve && ((error) => log?.('info', 'tree.no-room', { directory, error: errorMessage(error) })),
       failed: (error) => log?.('error', 'tree.journal', { directory, error: errorMessage(error) }),
     });
     const freeSpace = options.reserve && new DiskSpace(() => spaceOf(root), options.clock, options.reserve);

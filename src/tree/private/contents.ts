@@ -5,7 +5,6 @@ import { fstatSync, opendirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
-  fsyncAsync,
   ftruncateAsync,
   preloadDirectory,
   readFullyAsync,
@@ -25,7 +24,7 @@ import { SerialQueue } from '../../base/serial-queue.ts';
 import { forEach, preloading, type Steps } from '../../base/steps.ts';
 import type { Content } from '../base.ts';
 import { NumberMap } from '../large-maps.ts';
-import { ioError, OpenFiles } from '../open-files.ts';
+import { ioError, OpenFiles, type WriteState } from '../open-files.ts';
 import { fromNanoseconds } from '../timestamp.ts';
 import type { Timestamp } from '../tree.ts';
 import { copyContent, sectorBytes } from './sparse-copy.ts';
@@ -85,7 +84,7 @@ export class Contents {
   private async withFile<Result>(
     content: number,
     flags: string,
-    act: (fd: number) => Promise<Result>,
+    act: (fd: number, file: WriteState) => Promise<Result>,
   ): Promise<Result> {
     try {
       return await this.files.use(this.keyPrefix + content, this.path(content), flags, act);
@@ -96,13 +95,17 @@ export class Contents {
 
   /** Runs `act` with the content's file, which is created if necessary. */
   private async change<Result>(content: number, act: (fd: number) => Promise<Result>): Promise<Result> {
+    const change = (fd: number, file: WriteState) =>
+      act(fd).finally(() => {
+        file.isDirty = true;
+      });
     try {
-      return await this.withFile(content, 'r+', act).catch((error: unknown) => {
+      return await this.withFile(content, 'r+', change).catch((error: unknown) => {
         if (systemCode(error) !== 'ENOENT') throw error;
-        return this.withFile(content, 'w+', async (fd) => {
+        return this.withFile(content, 'w+', async (fd, file) => {
           this.namesUnsynced = true;
           await chownToDirectoryOwnerAsync(fd, this.directory);
-          return act(fd);
+          return change(fd, file);
         });
       });
     } catch (error) {
@@ -221,7 +224,9 @@ export class Contents {
     this.unsynced.delete(content);
     try {
       // The file is missing if the node has removed it meanwhile.
-      await this.job('sync', () => unlessMissing(this.withFile(content, 'r+', fsyncAsync)));
+      await this.job('sync', () =>
+        unlessMissing(this.withFile(content, 'r+', (fd, file) => this.files.sync(fd, file))),
+      );
       await this.files.check(this.keyPrefix + content);
       await this.syncNames();
     } catch (error) {

@@ -276,12 +276,16 @@ export class PrivateStore {
     return this.contents.remove(content);
   }
 
+  syncJournal(): Promise<void> {
+    return this.journalSync.run();
+  }
+
   /** Resolves once the journal, and the contents it records as copied or truncated, are on disk. */
   async stable(): Promise<void> {
     const unused = this.journal.isBehind ? [] : this.unused.take();
     try {
       await this.contents.syncPromised();
-      await this.journalSync.run();
+      await this.syncJournal();
     } catch (error) {
       this.unused.add(unused);
       throw error;

@@ -1,5 +1,6 @@
 // Replies wait until the data is durable. RFC 1813 1.1.5, 3.3.7, 3.3.21 and 4.8.
 import { describe, expect, test } from 'vitest';
+import { DiskQueue } from '../../../src/base/disk/disk-queue.ts';
 import { statusNumbers as nfs } from '../../../src/protocols/nfs/status.ts';
 import { type ObjectId, TreeError } from '../../../src/tree/tree.ts';
 import { MemoryTree } from '../../support/memory-tree.ts';
@@ -9,6 +10,7 @@ import type { Exchange } from '../../support/rpc-client.ts';
 
 /** A tree whose disk can be set to stall or fail. */
 class SlowTree extends MemoryTree {
+  readonly queue = new DiskQueue();
   slow = false;
   failing = false;
   readonly asked: string[] = [];
@@ -29,7 +31,9 @@ class SlowTree extends MemoryTree {
   private async wait(what: string): Promise<void> {
     this.asked.push(what);
     if (this.slow) await new Promise<void>((resolve) => this.waiting.push(resolve));
-    if (this.failing) throw new TreeError('IO', 'the disk is broken');
+    if (!this.failing) return;
+    this.queue.losses += 1;
+    throw new TreeError('IO', 'the disk is broken');
   }
 }
 
@@ -166,6 +170,21 @@ describe('the write verifier', () => {
     expect((await committed).status).toBe(nfs.OK);
     expect((await committed).verifier).not.toEqual(verifier);
   });
+
+  test.each([1, 2])(
+    'WRITE with stable_how %i must be sent again if another call has lost data meanwhile',
+    async (stable) => {
+      const { client, file, tree } = await environment();
+      tree.slow = true;
+      const written = client.write(file, 0, Buffer.from('x'), stable);
+      expect(await settled(written)).toBe(false);
+      tree.queue.losses += 1;
+      tree.slow = false;
+      tree.finish();
+      expect((await written).status).toBe(nfs.JUKEBOX);
+      expect((await client.write(file, 0, Buffer.from('x'), stable)).status).toBe(nfs.OK);
+    },
+  );
 });
 
 describe('a retransmitted call', () => {

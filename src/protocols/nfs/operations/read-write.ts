@@ -7,6 +7,7 @@ import { mayRead, mayWrite, modeAfterWrite } from '../access.ts';
 import { modify } from '../modify.ts';
 import type { OpenObject, Request } from '../request.ts';
 import { asFile, deferIfStalled, openObject, refuseUnless, statusFor } from '../request.ts';
+import { writeVerifier } from '../verifier.ts';
 import type { CommitArguments, ReadArguments, WriteArguments } from './arguments.ts';
 import type { CommitResult, ReadResult, WriteResult } from './results.ts';
 
@@ -75,6 +76,7 @@ export function write(
   { file: handle, offset, count, stability, data }: WriteArguments,
 ): Promise<WriteResult> {
   let modeChanged = false;
+  let { verifier } = request.state;
   return modify(
     request,
     handle,
@@ -84,7 +86,7 @@ export function write(
       refuseUnless(count <= data.length, 'INVAL');
       refuseUnless(offset + count <= request.limits.fileSizeMax, 'FBIG');
       // Read the verifier first, since a sync that fails during the write may lose its data.
-      const verifier = request.state.verifier.value;
+      verifier = writeVerifier(request.state.verifier, tree);
       if (count > 0) {
         await tree.write(id, offset, data.subarray(0, count));
         const mode = modeAfterWrite(attributes, user);
@@ -94,7 +96,11 @@ export function write(
       return { count, committed: stability, verifier };
     },
     async ({ tree, id }) => {
-      if (stability !== 'unstable') await tree.commit(id);
+      if (stability !== 'unstable') {
+        await tree.commit(id);
+        // Another call's sync may have taken the error for this data. If the client's next try fails, it gets its own.
+        refuseUnless(verifier.equals(writeVerifier(request.state.verifier, tree)), 'JUKEBOX');
+      }
       if (stability === 'file' || modeChanged) await tree.stable([id]);
     },
   );
@@ -102,6 +108,7 @@ export function write(
 
 /** Commits the whole file regardless of the range, as RFC 1813 allows. */
 export async function commit(request: Request, { file: handle }: CommitArguments): Promise<CommitResult> {
+  let { verifier } = request.state;
   const result = await modify(
     request,
     handle,
@@ -110,8 +117,11 @@ export async function commit(request: Request, { file: handle }: CommitArguments
       refuseUnless(mayWrite(attributes, user));
       return {};
     },
-    ({ tree, id }) => tree.commit(id),
+    async ({ tree, id }) => {
+      await tree.commit(id);
+      // Read the verifier last, since a concurrent sync failure may have changed it.
+      verifier = writeVerifier(request.state.verifier, tree);
+    },
   );
-  // Read the verifier last, since a concurrent sync failure may have changed it.
-  return result.status === 'OK' ? { ...result, verifier: request.state.verifier.value } : result;
+  return result.status === 'OK' ? { ...result, verifier } : result;
 }

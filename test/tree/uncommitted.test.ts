@@ -1,0 +1,44 @@
+// The kernel may forget a failed write once its file is closed, so a tree syncs uncommitted files before it closes them.
+import { mkdtempSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { OpenFiles } from '../../src/tree/open-files.ts';
+import { Contents } from '../../src/tree/private/contents.ts';
+import { nfsFixture } from '../support/nfs-fixture.ts';
+import { openDiskFixture } from './disk/fixture.ts';
+
+test('a shared file whose sync fails before its COMMIT gets another verifier', async () => {
+  const environment = openDiskFixture();
+  onTestFinished(() => environment.end());
+  const { queue } = environment.tree;
+  const { client, root } = nfsFixture(environment.tree);
+  const { handle: file = Buffer.alloc(0) } = await client.create(root, 'f', { mode: 0o644 });
+  const { verifier } = await client.write(file, 0, Buffer.from('x'));
+  const run = queue.run.bind(queue);
+  const failing = vi
+    .spyOn(queue, 'run')
+    .mockImplementation((kind, job) => (kind === 'sync' ? Promise.reject(new Error('EIO')) : run(kind, job)));
+  onTestFinished(() => failing.mockRestore());
+  await expect.poll(() => failing.mock.calls.map(([kind]) => kind)).toContain('sync');
+  failing.mockRestore();
+  const committed = await client.commit(file);
+  expect(committed.status).toBe(0);
+  expect(committed.verifier).not.toEqual(verifier);
+});
+
+test.each(['is displaced', 'is closed with its tree'])(
+  'a private file that %s counts a failed sync as a loss',
+  async (how) => {
+    const directory = mkdtempSync(join(tmpdir(), 'farm-test-'));
+    // This device takes writes, and cannot be synced.
+    symlinkSync('/dev/null', join(directory, '1'));
+    const files = new OpenFiles(undefined, 1);
+    const contents = new Contents(directory, files);
+    await contents.write(1, Buffer.from('x'), 0, 0);
+    expect(files.disk.losses).toBe(0);
+    await (how === 'is displaced' ? contents.write(2, Buffer.from('x'), 0, 0) : contents.close());
+    expect(files.disk.losses).toBe(1);
+    await contents.close();
+  },
+);
