@@ -54,6 +54,7 @@ export const interopPackages = [
   'gpg-agent',
   'tftp-hpa',
   'curl',
+  'libnbd-bin',
   'libnfs-utils',
   'dnsmasq-base',
   'e2fsprogs',

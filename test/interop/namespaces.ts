@@ -32,6 +32,8 @@ export async function bundle(program: URL, outfile: string): Promise<void> {
     platform: 'node',
     format: 'esm',
     logLevel: 'error',
+    // CommonJS packages load the modules of Node.js by `require`.
+    banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
   });
 }
 

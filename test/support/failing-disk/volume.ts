@@ -1,0 +1,78 @@
+// The kernel's ext4 on a `Device`, by nbdfuse and a loop device. This process answers the device's requests, so it must
+// make no blocking call on the volume.
+import { ok } from 'node:assert';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdir, rm, statfs, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { blockBytes, Device, type DeviceFault } from './device.ts';
+import { serveNbd } from './nbd.ts';
+
+export const run = promisify(execFile);
+
+/** `full`: another program takes all free space. */
+export type Fault = DeviceFault | 'full';
+
+export class Volume {
+  readonly device: Device;
+  readonly mountPoint: string;
+  private readonly file: string;
+
+  private constructor(device: Device, file: string, mountPoint: string) {
+    this.device = device;
+    this.file = file;
+    this.mountPoint = mountPoint;
+  }
+
+  /** Make all volumes before mounting one. `path` is the stem of temporary files. */
+  static async make(path: string, mountPoint: string, random: () => number): Promise<Volume> {
+    const device = new Device(256 << 20, random);
+    await once(createServer((socket) => serveNbd(socket, device)).listen(`${path}.sock`), 'listening');
+    await writeFile(path, '');
+    // In the volume's own mount namespace, a killed nbdfuse could wait forever for its own answer to the unmount.
+    const args = ['--mount', 'nbdfuse', '--pidfile', `${path}.pid`, path, '--unix', `${path}.sock`];
+    const fuse = spawn('unshare', args, { stdio: 'ignore' });
+    while (!existsSync(`${path}.pid`)) {
+      ok(fuse.exitCode === null, `this has failed: unshare ${args.join(' ')}`);
+      await delay(20);
+    }
+    const file = `/proc/${fuse.pid}/root${path}`;
+    const layout = ['-b', String(blockBytes), '-I', '256', '-N', '16384', '-m', '0', '-J', 'size=8'];
+    await run('mke2fs', ['-qF', '-t', 'ext4', ...layout, '-E', 'nodiscard,lazy_journal_init=1', file]);
+    const { stdout } = await run('dumpe2fs', [file]);
+    const free = [...stdout.matchAll(/^ {2}Free blocks: .*/gm)].flatMap(([line]) => [...line.matchAll(/(\d+)-(\d+)/g)]);
+    device.formatted(free.map(([, first, last]) => [Number(first), Number(last)]));
+    return new Volume(device, file, mountPoint);
+  }
+
+  /** Mounts the volume with a working device and an empty page cache, as after a boot. */
+  async mount(): Promise<void> {
+    this.device.fault = undefined;
+    await mkdir(this.mountPoint, { recursive: true });
+    // util-linux would resolve the path in this mount namespace.
+    await run('busybox', ['mount', '-t', 'ext4', '-o', 'loop,noinit_itable', this.file, this.mountPoint]);
+    await this.repair();
+  }
+
+  async unmount(): Promise<void> {
+    await run('umount', [this.mountPoint]);
+  }
+
+  async fail(fault: Fault): Promise<void> {
+    if (fault !== 'full') this.device.fault = fault;
+    else {
+      // It keeps what it has got when it fails.
+      await Promise.allSettled([run('fallocate', ['-l', String(this.device.size), join(this.mountPoint, 'filler')])]);
+      ok((await statfs(this.mountPoint)).bavail < 1024, `${this.mountPoint} could not be filled`);
+    }
+  }
+
+  async repair(): Promise<void> {
+    this.device.fault = undefined;
+    await rm(join(this.mountPoint, 'filler'), { force: true });
+  }
+}
