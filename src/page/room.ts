@@ -9,6 +9,7 @@ import { nodeFindings } from '../farm/explain/doctor-nodes.ts';
 import { type FarmStatus, isReporting } from '../farm/machines/status.ts';
 import { isAway } from '../farm/machines/status-progress.ts';
 import type { NodeStatus } from '../farm/machines/status-response.ts';
+import { missingSettings } from '../power/controller.ts';
 import type { Plan } from './plan.ts';
 import type { Account, Job, Machine, Problem, Room, RoomMaps, Use } from './schemas.ts';
 
@@ -59,7 +60,7 @@ export function roomFiller(
     return {
       use: {
         image: profile.image,
-        power: profile.power.kind,
+        power: missingSettings(profile.power) === undefined ? profile.power.kind : 'wol',
         people: people.map(userOf),
         accounts: people.map(accountOf),
       },

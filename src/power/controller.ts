@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { FarmError, systemCode } from '../base/errors.ts';
 import { readInput } from '../base/files/read-input.ts';
-import type { IpmiPower, RedfishPower } from './setting.ts';
+import type { IpmiPower, Power, RedfishPower } from './setting.ts';
 
 export interface Controller {
   readonly address: string;
@@ -15,6 +15,12 @@ export interface Controller {
 
 const keys = ['address', 'user', 'password_file'] as const;
 
+/** Says what a BMC's settings lack, as they do after an import. Its node is woken over the LAN until they are complete. */
+export function missingSettings(power: Power): string | undefined {
+  const missing = power.kind === 'wol' ? [] : keys.filter((key) => power[key] === undefined);
+  return missing.length === 0 ? undefined : `\`power.${power.kind}\` has no ${missing.join(', no ')}`;
+}
+
 /**
  * Returns a node's BMC settings. `directory` is the farm directory. Throws `power.incomplete`, or `power.password` if
  * the file is missing, empty or accessible to others.
@@ -22,10 +28,9 @@ const keys = ['address', 'user', 'password_file'] as const;
 export function controllerOf(power: IpmiPower | RedfishPower, directory: string): Controller {
   const { address, user, password_file: file } = power;
   if (address === undefined || user === undefined || file === undefined) {
-    const missing = keys.filter((key) => power[key] === undefined);
     throw new FarmError(
       'power.incomplete',
-      `\`power.${power.kind}\` has no ${missing.join(', no ')}`,
+      missingSettings(power) ?? '',
       'add what is missing to the node or its profile in farm.yaml',
     );
   }

@@ -3,6 +3,7 @@ import type { Mac } from '../base/addresses.ts';
 import { inParallel } from '../base/in-parallel.ts';
 import type { AgentPowerRequest } from '../cluster/messages/server/power.ts';
 import { failedOutcome, type PowerCommand, type PowerOutcome } from './command.ts';
+import { missingSettings } from './controller.ts';
 import { powerByIpmi } from './ipmi.ts';
 import { powerByRedfish } from './redfish.ts';
 import type { Power } from './setting.ts';
@@ -41,8 +42,15 @@ export function runPowerCommand<Node extends PowerTarget>(
   return inParallel(nodes, maxConcurrentNodes, async (node) => {
     const { power } = node.profile;
     const known = seen(node);
-    if (command === 'restart' || (command === 'shutdown' && power.kind === 'wol' && known.reports)) {
+    const missing = missingSettings(power);
+    const hasBmc = power.kind !== 'wol' && missing === undefined;
+    if (command === 'restart' || (command === 'shutdown' && !hasBmc && known.reports)) {
       return { node: node.name, by: 'agent', outcome: await powerByAgent(node, command, known) };
+    }
+    if (missing !== undefined && (command === 'status' || (command === 'on' && known.macs.length > 0))) {
+      const outcome = await powerByWake(node, command, known).catch(failedOutcome);
+      const explained = outcome.kind === 'failed' ? outcome : { ...outcome, detail: `${outcome.detail}; ${missing}` };
+      return { node: node.name, by: 'wol', outcome: explained };
     }
     return { node: node.name, by: power.kind, outcome: await outcomeFor(node, command, directory, known) };
   });

@@ -100,3 +100,17 @@ it('shows which nodes are on, also as JSON', () => {
     { node: 'n2', by: 'ipmi', outcome: { kind: 'state', state: 'off' } },
   ]);
 });
+
+it.each([
+  [
+    'Warewulf',
+    'c1',
+    'nodes:\n  c1:\n    ipmi: { ipaddr: 10.9.0.3 }\n    network devices:\n      default: { hwaddr: "52:54:00:12:34:58" }\n',
+  ],
+  ['xCAT', 'c2', 'c2:\n    objtype=node\n    mac=52:54:00:12:34:59\n    mgt=ipmi\n    bmc=10.9.0.4\n'],
+])('wakes a node from %s over the LAN while its BMC has no password', (_, node, input) => {
+  execFileSync(command, ['-C', directory, 'node', 'import', '-'], { input, stdio: 'pipe' });
+  expect(power('on', node)).toMatchObject({ status: 0, stdout: expect.stringMatching(/wol +told .*no password_file/) });
+  expect(power('status', node).status).toBe(0);
+  expect(power('off', node)).toMatchObject({ status: 1, stderr: expect.stringContaining('no password_file') });
+});

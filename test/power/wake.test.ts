@@ -22,3 +22,15 @@ it('a node without a known MAC address gets a hint on how to set it', async () =
   }));
   expect(result?.outcome).toMatchObject({ kind: 'failed', remedy: 'farm node set n1 mac=MAC' });
 });
+
+it('a node whose BMC has no password is shut down by its agent', async () => {
+  const networks = 'networks: { main: { interface: eth1, address: 10.11.0.1/24 } }';
+  const node = 'n1: { id: 1, client_id: "text:n1", ip: 10.11.0.10, power: ipmi }';
+  const programs: string[] = [];
+  await runPowerCommand(parseFarm(`name: lab\n${networks}\nnodes:\n  ${node}\n`, '/f').nodes, 'shutdown', '/f', () => ({
+    macs: [],
+    reports: true,
+    runOnAgent: async (program) => programs.push(program),
+  }));
+  expect(programs).toEqual(['poweroff']);
+});

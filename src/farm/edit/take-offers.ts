@@ -131,7 +131,7 @@ function notesOn(drafts: readonly Draft[]): readonly string[] {
   return [
     ...note(
       changedIn('power').filter(({ profile: { power } }) => !('user' in power && 'password_file' in power)),
-      'farm power now uses the BMC, and fails until `power.ipmi` of the node or its profile has both `user` and `password_file`; for Wake-on-LAN, run: farm node set NODES power=wol',
+      'farm power uses Wake-on-LAN instead of the BMC until `power.ipmi` of the node or its profile has both `user` and `password_file`',
     ),
     ...note(
       changedIn('disks'),

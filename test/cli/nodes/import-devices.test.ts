@@ -110,7 +110,7 @@ nodes:
 
   it('updates addresses, and keeps what the administrator has set', async () => {
     const list = warewulf(fabric, bmc);
-    expect(await take(list)).toMatch(/ipmi\.password[\s\S]*n1: farm power now uses the BMC/);
+    expect(await take(list)).toMatch(/ipmi\.password[\s\S]*n1: farm power uses Wake-on-LAN instead of the BMC/);
     lab.write('farm.yaml', lab.text().replace('user: op', 'user: op, password_file: pw').replace('4092', '2044'));
     const printed = await take(list.replace('10.7.0.1', '10.7.0.2'));
     expect(printed).toContain('n1: power.ipmi.address 10.7.0.1 -> 10.7.0.2');
