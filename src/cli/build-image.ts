@@ -13,6 +13,7 @@ import { agentScripts, snapshotName } from '../image/agent-snapshot.ts';
 import { buildImage } from '../image/making/build.ts';
 import { lostCapabilitiesMessage } from '../image/making/nfs-limitations.ts';
 import { bootPackFile, squashfsFile } from '../image/manifest.ts';
+import { recipeNames } from '../image/recipe.ts';
 import { findIneffectiveFiles } from '../image/root/ineffective-files.ts';
 import { generateImageKey, readImageKey } from '../image/sign.ts';
 import { imageKeyFile } from '../server/node-files.ts';
@@ -24,6 +25,9 @@ import { sizeText } from './text.ts';
 /** Builds an image and makes it current. Ctrl-C aborts and leaves the current image unchanged. */
 export async function buildWithProgress(farm: string, recipe: string, sign = false, kernel?: string): Promise<void> {
   const loaded = loadFarm(farm);
+  const found = recipeIn(farm, recipe);
+  if (found !== recipe && recipeNames().includes(recipe))
+    console.error(`note: ${found} takes the place of the built-in recipe ${recipe}`);
   const keyPath = join(farm, imageKeyFile);
   const signingKey = readImageKey(keyPath) ?? (sign ? generateImageKey(keyPath) : undefined);
   const interrupts = openInterrupts(new FarmError('image.interrupted', 'interrupted; nothing has changed'), {
@@ -34,7 +38,7 @@ export async function buildWithProgress(farm: string, recipe: string, sign = fal
   try {
     const image = await buildImage({
       imagesDirectory: imagesDirectory(farm),
-      recipe: recipeIn(farm, recipe),
+      recipe: found,
       kernel,
       complete: (written) =>
         featureSettings().reduce((done, feature) => feature.completeRecipe?.(done, loaded) ?? done, written),

@@ -1,10 +1,11 @@
 // Reads image recipes, the YAML files that list packages, files and settings of a node's root file system.
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseDocument } from 'yaml';
 import * as z from 'zod';
 import { FarmError, systemCode } from '../base/errors.ts';
-import { refuseHugeFile } from '../base/files/read-input.ts';
+import { readInput, refuseHugeFile } from '../base/files/read-input.ts';
 import { describeZodIssue, didYouMean, toValidationIssues, type ValidationIssue } from '../base/validation-errors.ts';
 import { type Checked, readYaml } from '../base/yaml/file.ts';
 import { type ModuleChoice, type ModuleClassName, moduleClasses } from './formats/modules.ts';
@@ -176,6 +177,34 @@ export function isRecipePath(nameOrPath: string): boolean {
   return nameOrPath.includes('/') || nameOrPath.endsWith('.yaml');
 }
 
+/** Returns the path of NAME.yaml in `directory`. It hides a built-in recipe, unless it is something else, such as a node list. */
+export function ownRecipe(directory: string, name: string): string | undefined {
+  const path = resolve(directory, `${name}.yaml`);
+  if (isRecipePath(name) || !statSync(path, { throwIfNoEntry: false })?.isFile()) return undefined;
+  if (!recipeNames().includes(name)) return path;
+  const document = parseDocument(readInput(path).toString());
+  const isRecipe =
+    document.errors.length > 0 || Object.keys(derivedRecipeSchema.shape).some((key) => document.has(key));
+  return isRecipe ? path : undefined;
+}
+
+/** Resolves the `from` of the recipe at `path`. A recipe that hides a built-in one can still be made from that. */
+function baseOf(from: string, path: string): string {
+  const own = ownRecipe(dirname(path), from);
+  return own === undefined || (recipeNames().includes(from) && lineageOf(own).has(resolve(path))) ? from : own;
+}
+
+/** Returns `path` and the files that it is made from. Whoever loads them reports their errors. */
+function lineageOf(path: string): ReadonlySet<string> {
+  const paths = new Set([path]);
+  for (const each of paths) {
+    if (!statSync(each, { throwIfNoEntry: false })?.isFile()) break;
+    const from = parseDocument(readInput(each).toString()).get('from');
+    if (typeof from === 'string') paths.add(resolve(dirname(each), isRecipePath(from) ? from : `${from}.yaml`));
+  }
+  return paths;
+}
+
 function findRecipe(nameOrPath: string, directory: string): { readonly text: string; readonly path: string } {
   const isPath = isRecipePath(nameOrPath);
   const path = isPath ? resolve(directory, nameOrPath) : join(imagesSource, `${nameOrPath}.yaml`);
@@ -253,7 +282,7 @@ function readKeys(text: string, path: string, derivedPaths: readonly string[]): 
       })),
       scripts: scripts.map((script, index) => recipeScript(script, index, path)),
     };
-    const below = from === undefined ? undefined : findRecipe(from, dirname(path));
+    const below = from === undefined ? undefined : findRecipe(baseOf(from, path), dirname(path));
     // Without `from`, the schema has enforced all required keys.
     const keys =
       below === undefined

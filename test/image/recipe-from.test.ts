@@ -126,7 +126,6 @@ describe('farm image recipe', () => {
 
   it.each([
     ['farm', 'classroom', 'gimp', "cannot be a recipe's name"],
-    ['classroom', 'debian-13', 'gimp', "cannot be a recipe's name"],
     ['../art', 'classroom', 'gimp', "cannot be a recipe's name"],
     ['art', 'clasroom', 'gimp', 'did you mean classroom?'],
     ['art', 'classroom', 'gimp,inkscape', 'is not a valid Debian package name'],
@@ -177,4 +176,31 @@ it("gives Debian 13 the file that /etc/default/locale points to, which sets only
   expect(fileOf(loadRecipe('debian-13'), 'etc/locale.conf')).toEqual([expect.stringMatching(/^#.*\n$/)]);
   const german = loadRecipe(write('own.yaml', 'from: debian-13\nlanguage: de_DE\n'));
   expect(fileOf(german, 'etc/locale.conf')).toEqual(['LANG=de_DE.UTF-8\n']);
+});
+
+describe('a recipe with the name of a built-in one', () => {
+  const packagesOf = (name: string): readonly string[] => loadRecipe(recipeIn(top, name)).packages;
+
+  it('wins in a build, in --from and in from, and takes more packages', () => {
+    write('parallel-tools.yaml', 'from: debian-13\npackages: [gimp]\n');
+    write('by-hand.yaml', 'from: parallel-tools\n');
+    writeOwnRecipe(top, 'parallel-tools', undefined, ['krita']);
+    writeOwnRecipe(top, 'derived', 'parallel-tools', []);
+    for (const name of ['parallel-tools', 'by-hand', 'derived'])
+      expect(packagesOf(name), name).toEqual([...loadRecipe('debian-13').packages, 'gimp', 'krita']);
+  });
+
+  it('can extend the built-in one, also through another recipe', () => {
+    const expected = [...loadRecipe('classroom').packages, 'gimp'];
+    writeOwnRecipe(top, 'classroom', undefined, ['gimp']);
+    expect(packagesOf('classroom')).toEqual(expected);
+    write('classroom.yaml', 'from: ./art.yaml\n');
+    write('art.yaml', 'from: classroom\npackages: [gimp]\n');
+    expect(['classroom', 'art'].map(packagesOf)).toEqual([expected, expected]);
+  });
+
+  it('is not confused with a node list of that name', () => {
+    write('classroom.yaml', 'nodes: {}\n');
+    expect(recipeIn(top, 'classroom')).toBe('classroom');
+  });
 });

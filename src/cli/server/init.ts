@@ -16,6 +16,7 @@ import {
 } from '../../farm/edit/init-farm.ts';
 import { programFinding } from '../../farm/explain/doctor-programs.ts';
 import { describeNic, localNics } from '../../farm/host/local-nics.ts';
+import { recipeIn } from '../../farm/images/own-recipes.ts';
 import type { Feature } from '../../feature.ts';
 import { recipeNames } from '../../image/recipe.ts';
 import { cidrArgument } from '../options.ts';
@@ -54,7 +55,7 @@ async function init(
 ): Promise<void> {
   assertNoFarm(directory);
   const { image = defaultImage } = options;
-  if (!recipeNames().includes(image)) {
+  if (!recipeNames().includes(image) && recipeIn(directory, image) === image) {
     const hint = `there are: ${recipeNames().join(', ')}; create a custom one later with farm image recipe`;
     throw new FarmError('recipe.missing', `there is no recipe ${image}${didYouMean(image, recipeNames())}`, hint);
   }

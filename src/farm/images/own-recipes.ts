@@ -1,6 +1,6 @@
 // Finds and writes user recipes (NAME.yaml in the farm directory) for `farm image recipe`.
 import { existsSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, relative, resolve } from 'node:path';
 import { isSeq, parseDocument } from 'yaml';
 import { FarmError } from '../../base/errors.ts';
 import { readInput } from '../../base/files/read-input.ts';
@@ -10,19 +10,19 @@ import {
   isPackageName,
   isRecipePath,
   loadRecipe,
+  ownRecipe,
   parseRecipe,
   recipeNames,
 } from '../../image/recipe.ts';
 import { configFile } from '../config/directory.ts';
 
-/** Resolves a name to a user recipe's path. Built-in names and anything else are returned unchanged. */
+/** Resolves a name to a user recipe's path, even if a built-in one has that name. Anything else is returned unchanged. */
 export function recipeIn(directory: string, word: string): string {
-  const path = join(directory, `${word}.yaml`);
-  return isRecipePath(word) || isReserved(word) || !existsSync(path) ? word : path;
+  return isReserved(word) ? word : (ownRecipe(directory, word) ?? word);
 }
 
 function isReserved(name: string): boolean {
-  return `${name}.yaml` === configFile || recipeNames().includes(name);
+  return `${name}.yaml` === configFile;
 }
 
 /** Creates or extends a recipe and returns its path. Throws `recipe.*` before changing anything. */
@@ -33,11 +33,10 @@ export function writeOwnRecipe(
   packages: readonly string[],
 ): string {
   if (!imageNamePattern.test(name) || isRecipePath(name) || isReserved(name)) {
-    const taken = ['farm', ...recipeNames()].join(', ');
     throw new FarmError(
       'recipe.invalid',
       `${JSON.stringify(name)} cannot be a recipe's name`,
-      `use lower-case letters, digits, dots and hyphens, and none of ${taken}`,
+      'use lower-case letters, digits, dots and hyphens, and not the name farm',
     );
   }
   const wrong = packages.find((each) => !isPackageName(each));
@@ -53,7 +52,8 @@ export function writeOwnRecipe(
   if (exists && from !== undefined)
     throw new FarmError('recipe.invalid', `${path} exists already`, 'leave out --from to add packages to it');
   if (exists) loadRecipe(path);
-  const document = parseDocument(exists ? readInput(path).toString() : firstText(path, from ?? 'debian-13'));
+  const base = from ?? (recipeNames().includes(name) ? name : 'debian-13');
+  const document = parseDocument(exists ? readInput(path).toString() : firstText(path, base));
   for (const each of packages) {
     const list = document.get('packages');
     if (!isSeq(list)) document.set('packages', document.createNode([each]));
