@@ -15,6 +15,7 @@ const pupilReportSchema = z.object({
   kept: z.int().describe('files that the pupil had already, and that were not touched'),
   leftOut: z.array(z.string()).describe('each with its reason; at most ten, then their number'),
   different: z.array(z.string()).optional().describe("kept files of which the pupil never got the teacher's version"),
+  empty: z.boolean().optional().describe('the pupil has the folder, but no file to collect'),
   failed: z.string().optional().describe('why nothing was copied'),
 });
 

@@ -4,20 +4,22 @@ import type { PupilReport, Report } from './class-schemas.ts';
 export const differentHint = 'nothing is replaced, so give your file or folder a new name, and hand it out again';
 
 /** Returns a line for each thing that was not copied to or from a pupil. */
-export function problemsOf({ failed, leftOut, different = [] }: PupilReport): readonly string[] {
+export function problemsOf({ failed, empty, leftOut, different = [] }: PupilReport): readonly string[] {
   return [
     ...(failed === undefined ? [] : [failed]),
+    ...(empty ? ['the folder is empty'] : []),
     ...leftOut.map((text) => `left out ${text}`),
     ...(different.length === 0 ? [] : [`already has a different ${different.join(', ')}`]),
   ];
 }
 
-/** The summary counts a pupil only if nothing is missing: "26 of 28 pupils, and 1 in part". */
+/** The summary counts a pupil only if she has files, and none is missing: "26 of 28 pupils, and 1 in part". */
 export function outcomeOf({ leftOut, pupils }: Report): { readonly isComplete: boolean; readonly summary: string } {
   const whole = leftOut.length > 0 ? 0 : pupils.filter((pupil) => problemsOf(pupil).length === 0).length;
-  const partial = pupils.filter(({ failed }) => failed === undefined).length - whole;
+  const empty = pupils.filter((pupil) => pupil.empty).length;
+  const partial = pupils.filter(({ failed }) => failed === undefined).length - whole - empty;
   return {
-    isComplete: whole > 0 && whole === pupils.length,
+    isComplete: pupils.length > 0 && whole + empty === pupils.length,
     summary: `${whole} of ${pupils.length} pupils${partial > 0 ? `, and ${partial} in part` : ''}`,
   };
 }

@@ -187,7 +187,7 @@ it("a teacher's hidden files go out only on request, and a pupil's are collected
   expect(transfer('collect').nia?.copied).toBe(6);
 });
 
-it('an empty folder can be handed out, but nothing else that copies no file is a success', () => {
+it('an empty folder can be handed out and collected, but nothing else that copies no file is a success', () => {
   as('bhart', 'rm -rf task/*; touch task/.sheet');
   expect(transfer('hand-out')).toMatchObject({ status: 1, nia: { failed: 'every file of the folder is left out' } });
   as('bhart', 'rm task/.sheet');
@@ -195,7 +195,8 @@ it('an empty folder can be handed out, but nothing else that copies no file is a
     status: 0,
     stderr: expect.stringContaining('empty'),
   });
-  expect(transfer('collect')).toMatchObject({ status: 1, nia: { failed: 'the folder is empty' } });
+  expect(transfer('collect')).toMatchObject({ status: 0, nia: { empty: true } });
+  expect(farm('collect', 'bhart', '7a', 'task').stderr).toMatch(/^(\w+: the folder is empty\n)+$/);
   const config = join(directory, 'farm.yaml');
   writeFileSync(config, readFileSync(config, 'utf8').replaceAll('class: 7a, quota', 'class: 8a, quota'));
   expect(transfer('hand-out')).toMatchObject({ status: 1, pupils: [] });

@@ -18,7 +18,7 @@ export function printReport(report: Report): void {
   for (const pupil of pupils) for (const problem of problemsOf(pupil)) printNotice(`${pupil.login}: ${problem}`);
   if (pupils.some(({ different }) => different !== undefined)) printNotice(differentHint);
   if (pupils.length === 0) printNotice('the class has no pupils; farm user classes lists the classes');
-  if (isComplete && pupils.every(({ copied, kept }) => copied + kept === 0))
+  if (isComplete && pupils.every(({ copied, kept, empty }) => copied + kept === 0 && !empty))
     printNotice('the folder has no files, so the pupils got an empty folder');
 }
 

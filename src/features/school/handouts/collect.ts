@@ -132,9 +132,14 @@ function copyFairly(works: readonly Work[], room: number, collection: Collection
       );
       remaining -= bytes;
       const omissions = omissionTexts([...work.leftOut, ...leftOut]);
-      const reason = omissions.length > 0 ? 'nothing was copied' : 'the folder is empty';
-      const failed = files.length === 0 ? reason : undefined;
-      reports.set(work, { login: pupil.name, copied: files.length, kept: 0, leftOut: omissions, failed });
+      const outcome = omissions.length > 0 ? { failed: 'nothing was copied' } : { empty: true };
+      reports.set(work, {
+        login: pupil.name,
+        copied: files.length,
+        kept: 0,
+        leftOut: omissions,
+        ...(files.length === 0 && outcome),
+      });
     } catch (error) {
       reports.set(work, failedReport(pupil.name, reasonOf(error)));
     }
