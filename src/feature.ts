@@ -42,6 +42,10 @@ export interface CommandEntry extends HelpLine {
 interface Needs {
   /** The directories of the farm whose contents the command relies on. */
   readonly parts?: readonly string[];
+  /** The subcommands that do not rely on them. */
+  readonly withoutParts?: readonly string[];
+  /** Set if an edit may write anywhere in `parts`, and so needs the disks inside them too. */
+  readonly writesAnywhere?: boolean;
   /** The subcommands that change nothing. Any other counts as an edit, also one that is added later. */
   readonly reading?: readonly string[];
   /** Returns true if this use of the command leaves the farm as it is. */

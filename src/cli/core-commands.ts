@@ -49,7 +49,7 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
     group: 'NODES AND USERS',
     summary: 'manage users, passwords and classes',
     // The homes tell which logins and uids are taken.
-    needs: { parts: ['shared/home'], reading: ['list', 'usage'] },
+    needs: { parts: ['shared/home'], withoutParts: ['list', 'passwd'], reading: ['list', 'usage'] },
     load: async () => (await import('./users/user.ts')).userCommand,
   },
   page: {
@@ -92,13 +92,13 @@ export const coreCommands: Readonly<Record<string, CommandEntry>> = {
   overlay: {
     group: 'FILES OF NODES',
     summary: 'manage files and templates layered over the image',
-    needs: { parts: ['overlays/root'], reading: ['list', 'show', 'diff'] },
+    needs: { parts: ['overlays/root'], writesAnywhere: true, reading: ['list', 'show', 'diff'] },
     load: async () => (await import('./files/overlay.ts')).overlayCommand,
   },
   private: {
     group: 'FILES OF NODES',
     summary: 'manage the files that nodes have written',
-    needs: { parts: ['state/private'], reading: ['list', 'diff'] },
+    needs: { parts: ['state/private'], writesAnywhere: true, reading: ['list', 'diff'] },
     load: async () => (await import('./files/private.ts')).privateCommand,
   },
   explain: {

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { FarmError } from '../base/errors.ts';
 import { refuseUnmounted } from '../base/files/mounts.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
-import { requireDisks } from '../farm/disks/missing.ts';
+import { requireDisks, requireOwnDisks } from '../farm/disks/missing.ts';
 import { type CommandEntry, type Feature, requireInCharge } from '../feature.ts';
 import { farmDirectory } from './options.ts';
 
@@ -17,7 +17,7 @@ export async function checkPreconditions(
   const group = command.parent?.parent ? command.parent : command;
   const needs = entries.get(group.name())?.needs;
   if (needs === undefined) return;
-  const { parts, reading = [], onlyReads } = needs;
+  const { parts, withoutParts = [], writesAnywhere, reading = [], onlyReads } = needs;
   const added = features.flatMap(({ readingSubcommands }) => readingSubcommands?.[group.name()] ?? []);
   const isEdit =
     ![...reading, ...added].includes(command.name()) &&
@@ -29,7 +29,9 @@ export async function checkPreconditions(
     refuseUnmounted(stateDirectory(directory), directory);
     await requireInCharge(features, directory);
   }
-  if (parts !== undefined) requireDisks(directory, parts);
+  if (parts === undefined || withoutParts.includes(command.name())) return;
+  if (isEdit && writesAnywhere) requireDisks(directory, parts);
+  else requireOwnDisks(directory, parts);
 }
 
 /** Some commands work without a farm, and the others report its absence themselves. */

@@ -11,8 +11,9 @@ import {
   rmSync,
   symlinkSync,
 } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError, unlessError } from '../base/errors.ts';
+import { refuseUnmounted } from '../base/files/mounts.ts';
 import { makeOwnedDirectory } from '../base/files/owner.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
 import { processStartTime } from '../base/process-start.ts';
@@ -26,10 +27,11 @@ const prefix = '.build-';
 
 /**
  * Removes stale builds and creates `<imageDirectory>/.build-PID-START`, which also locks the image. The start time
- * identifies stale locks even after a reboot. Throws `FarmError` `image.busy`, `image.owner`, `image.read-only` or
- * `image.full`.
+ * identifies stale locks even after a reboot. Throws `FarmError` `image.busy`, `image.owner`, `image.read-only`,
+ * `image.full` or `disk.missing`.
  */
 export function openBuildDirectory(imageDirectory: string): string {
+  refuseUnmounted(resolve(imageDirectory), dirname(resolve(imageDirectory)));
   try {
     return claimBuildDirectory(imageDirectory);
   } catch (error) {

@@ -1,13 +1,14 @@
 // Creates missing homes in a worker thread, at startup and on configuration changes.
 
 import { lstat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { ipv4 } from '../base/addresses.ts';
 import { errorMessage } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { sharedDirectory } from '../farm/config/directory.ts';
 import { type Farm, serverName, tagClient } from '../farm/config/farm.ts';
-import { rememberDisks, requireDisks, servedParts } from '../farm/disks/missing.ts';
+import { diskHolding, missingDisks, rememberDisks, requireOwnDisks, servedParts } from '../farm/disks/missing.ts';
 import type { Images, ImageVersion } from '../farm/images/images.ts';
 import { CoalescingRunner } from '../farm/published/coalescing-runner.ts';
 import type { FollowedFarm } from '../farm/published/live.ts';
@@ -69,7 +70,7 @@ export class HomeWatch {
     return this.turns.run(async () => {
       const { directory, published } = this.live;
       if (this.closing.signal.aborted) return 'the server is stopping';
-      requireDisks(directory, servedParts(published.farm));
+      requireOwnDisks(directory, [sharedDirectory('', join(home.shared, home.within))]);
       const image = this.images.current(home.profile.image);
       if (image === undefined) return `image ${home.profile.image} is not built`;
       const [failure] = await this.make([wantedHome(published.farm, home, image)]);
@@ -82,7 +83,7 @@ export class HomeWatch {
   private async check(): Promise<void> {
     clearTimeout(this.timer);
     const { directory, published } = this.live;
-    requireDisks(directory, servedParts(published.farm));
+    const missing = missingDisks(directory, servedParts(published.farm));
     rememberDisks(directory, servedParts(published.farm));
     const wanted: WantedHome[] = [];
     const waiting: SharedHome[] = [];
@@ -93,7 +94,7 @@ export class HomeWatch {
         () => true,
         () => false,
       );
-      if (exists) continue;
+      if (exists || diskHolding(missing, sharedDirectory(directory, home.user.home))) continue;
       const image = this.images.current(home.profile.image);
       if (image === undefined) waiting.push(home);
       else wanted.push(wantedHome(published.farm, home, image));

@@ -6,7 +6,6 @@ import type { BootPlan } from '../boot/plan.ts';
 import { stateDirectory } from '../farm/config/directory.ts';
 import type { Node } from '../farm/config/farm.ts';
 import { trustOf } from '../farm/config/trust.ts';
-import { requireDisks, servedParts } from '../farm/disks/missing.ts';
 import { ImageParts } from '../farm/images/image-parts.ts';
 import { Images } from '../farm/images/images.ts';
 import { callAgent } from '../farm/jobs/agent-call.ts';
@@ -41,11 +40,10 @@ export class ServerState {
   private readonly options: StateOptions;
   private readonly imageParts: ImageParts;
 
-  /** Throws `FarmError` if farm.yaml is invalid, or a disk is missing. */
+  /** Throws `FarmError` if farm.yaml is invalid. */
   constructor(options: StateOptions, hasLiveTunnel: (node: string) => boolean) {
     const { directory, only, log, clock } = options;
     const live = new LiveFarm({ ...options, keepsHistory: true, readAgain: readFarmInWorker });
-    requireDisks(directory, servedParts(live.published.farm));
     const images = new Images(directory, live.published.overlay);
     live.onPublish(({ overlay }) => images.replaceOverlay(overlay));
     this.options = options;

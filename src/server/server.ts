@@ -4,10 +4,11 @@ import { FarmError } from '../base/errors.ts';
 import type { Service } from '../base/service.ts';
 import { type HttpRoutes, startHttpServer } from '../boot/http/server.ts';
 import { controlSocket, stateDirectory } from '../farm/config/directory.ts';
-import { requireDisks } from '../farm/disks/missing.ts';
+import { requireDisks, requireOwnDisks } from '../farm/disks/missing.ts';
 import { readKey } from '../farm/edit/key-file.ts';
 import { announceAddresses, watchAddresses } from './address-watch.ts';
 import { prepareLeases, startDhcp } from './dhcp-service.ts';
+import { watchDisks } from './disk-watch.ts';
 import { directNetworks, type Starter, startBehindProxy, starters, startLocalPage } from './services.ts';
 import { Wiring, type WiringOptions } from './wiring.ts';
 
@@ -49,6 +50,7 @@ async function startServices(wiring: Wiring, options: FarmServerOptions, { core,
 
   live.watch();
   homeWatch.start();
+  core.push(watchDisks(live, log));
   live.onPublish((published) => void prepareLeases(leases, published));
   await imagesChecked;
 }
@@ -80,7 +82,9 @@ export async function startFarmServer(options: FarmServerOptions): Promise<Servi
 
 /** The control socket opens first, because it is also the lock that keeps journals single-writer. */
 async function openControlSocket({ directory, log, clock }: FarmServerOptions, routes: HttpRoutes): Promise<Service> {
-  requireDisks(directory, ['state', 'overlays/root']);
+  // No node boots without these. Any other missing disk is only withheld.
+  requireDisks(directory, ['state/private', 'state']);
+  requireOwnDisks(directory, ['images', 'overlays/root']);
   // A clone from git has no state, for which the socket would report a lack of permission.
   if (!existsSync(stateDirectory(directory))) readKey(directory);
   try {

@@ -12,6 +12,7 @@ import { type HttpRoutes, type HttpShared, startHttpServer } from '../boot/http/
 import { pageSocket, uploadDirectory } from '../farm/config/directory.ts';
 import type { Farm, Network } from '../farm/config/farm.ts';
 import { trustOf } from '../farm/config/trust.ts';
+import { diskHolding, missingDisks } from '../farm/disks/missing.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import { ntpServers } from '../farm/published/values.ts';
@@ -162,8 +163,10 @@ function uploadPlace(live: LiveFarm, client: Ipv4): Required<UploadDirectory> | 
   const { byAddress, farm } = live.published;
   const node = byAddress.get(client);
   if (node === undefined || farm.upload === undefined) return undefined;
+  const directory = join(uploadDirectory(live.directory), node.name);
+  if (diskHolding(missingDisks(live.directory, ['uploads']), directory)) return undefined;
   return {
-    directory: join(uploadDirectory(live.directory), node.name),
+    directory,
     limit: farm.upload.limitBytes,
     replace: farm.upload.replace,
   };

@@ -1,10 +1,11 @@
 // Runs farm in a mount namespace with an fstab of its own, whose disks are not mounted. Needs root.
 import { spawnSync } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
 import { command } from '../support/farm-under-test.ts';
+import { makeImage } from '../support/made-image.ts';
 import { temporaryDirectory } from '../tree/fixtures.ts';
 
 let top = '';
@@ -35,8 +36,7 @@ function run(script: string, listed?: string): string {
 }
 
 it.each([
-  ['lab/shared/home', 'serve'],
-  ['lab/shared/home/staff', 'serve'],
+  ['lab/images/minimal', 'image build minimal'],
   ['lab/state/private', 'serve'],
   ['lab/images', 'serve'],
   ['lab/shared', 'user add ann --no-password'],
@@ -49,9 +49,66 @@ it.each([
   expect(existsSync(join(top, 'usb'))).toBe(false);
 });
 
-it('a disk that the farm does not need stops nothing', () => {
-  expect(run('farm user add ann --no-password', 'lab/isos')).toMatch(/status 0$/);
+it.each([
+  ['lab/isos', 'user add ann --no-password'],
+  ['lab/shared/home/films', 'user add ann --no-password'],
+  ['lab/shared/home', 'user list'],
+  ['lab/images/old', 'image list'],
+])('without the disk of %s, farm %s works', (point, line) => {
+  expect(run(`farm ${line}`, point)).toMatch(/status 0$/);
 });
+
+/** Serves a farm whose node is this namespace. */
+const serve = /* sh */ `ip link set lo up
+  ip address add 10.11.0.10/24 dev eth1
+  ip route replace local 10.11.0.1 dev eth1 table local src 10.11.0.10
+  await() { for _ in $(seq 600); do "$@" && return; sleep 0.1; done; cat log; exit 1; }
+  farm serve --log-format json >log 2>&1 &
+  await grep -q serve.ready log
+  await grep -q disk.withheld log`;
+
+async function addSchool(): Promise<void> {
+  await makeImage(join(top, 'lab/images'), { name: 'debian-13', files: { 'etc/issue': 'booted\n' } });
+  writeFileSync(
+    join(top, 'lab/farm.yaml'),
+    `name: lab
+networks: { main: { interface: eth1, address: 10.11.0.1/24 } }
+profiles: { default: { image: debian-13, shared: [/home] } }
+nodes: { n1: { id: 1, mac: "52:54:00:12:34:56", ip: 10.11.0.10 } }
+upload: { limit: 1m }
+groups: { class-7a: { gid: 70000, class: 7a } }
+users: { ann: { uid: 1500, class: 7a }, bob: { uid: 1501, home: /home/staff/bob } }
+`,
+  );
+}
+
+it.each([
+  ['shared/home', 'nfs-cp fstab nfs://10.11.0.1/home/new', 'classes/class-7a'],
+  ['shared/home/staff', 'nfs-cp fstab nfs://10.11.0.1/home/staff/new', 'bob'],
+  ['shared/home/classes', 'nfs-cp fstab nfs://10.11.0.1/home/classes/new', 'class-7a'],
+  ['uploads', 'curl -s --noproxy "*" -T fstab tftp://10.11.0.1/new', '.'],
+])('the server writes nothing into %s until its disk returns', { timeout: 150_000 }, async (part, write, made) => {
+  await addSchool();
+  const others = 'await test -d lab/shared/home/ann; nfs-ls nfs://10.11.0.1/home | grep -q ann || exit 1';
+  const script = `mkdir -p disk lab/${part}; ${serve}
+    ${part === 'shared/home' ? '' : others}
+    chmod 777 lab/${part}
+    ${write} && exit 1
+    mount --bind disk lab/${part}
+    await grep -q disk.returned log
+    await test -d disk/${made}
+    chmod 777 disk
+    ${write}`;
+  expect(run(script, `lab/${part}`)).toMatch(/status 0$/);
+  expect(readdirSync(join(top, 'lab', part))).toEqual([]);
+});
+
+it.each(['lab/images/old', 'lab/overlays/root/opt'])(
+  'the server starts without the disk of %s, and doctor warns',
+  (point) => {
+    expect(run(`${serve}; farm doctor`, point)).toMatch(/^warn +disks .* is not mounted/m);
+  },
+);
 
 it('a line of fstab above a farm that is there stops no edit', () => {
   expect(run('farm user add ann --no-password', 'lab')).toMatch(/status 0$/);
@@ -77,7 +134,7 @@ it("a standby's refusal ends with its own advice", () => {
 });
 
 it('a symlink to a missing disk is named', () => {
-  expect(run('ln -s /absent lab/shared; farm serve')).toMatch(/shared is a symlink to \/absent.*status 2$/s);
+  expect(run('ln -s /absent lab/shared; farm user usage')).toMatch(/shared is a symlink to \/absent.*status 2$/s);
 });
 
 const serveOnce = /* sh */ `mount --mkdir -t tmpfs disk lab/shared/home
@@ -92,7 +149,7 @@ it('the files that a disk used to hide are not taken for its own', () => {
 
 it('a disk that fstab lacks is expected once the server has seen it, until its files are copied back', () => {
   expect(run(serveOnce)).toMatch(/status 0$/);
-  expect(run('farm serve')).toMatch(/home is empty, but a disk was mounted there.*status 2$/s);
+  expect(run('farm user usage')).toMatch(/home is empty, but a disk was mounted there.*status 2$/s);
   expect(run('farm doctor')).toMatch(/^BAD +disks .*home is empty/m);
   expect(run('mkdir lab/shared/home/ann; farm user usage')).toMatch(/status 0$/);
 });

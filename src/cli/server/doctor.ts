@@ -1,13 +1,17 @@
 // farm doctor: checks for problems that would prevent nodes from booting.
 
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Command } from 'commander';
+import { truePath } from '../../base/files/mounts.ts';
+import { isWithin } from '../../base/files/paths.ts';
 import { loadFarm } from '../../farm/config/config.ts';
+import { stateDirectory } from '../../farm/config/directory.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { loadParts } from '../../farm/config/features.ts';
 import { withAccounts } from '../../farm/config/users/server-account-files.ts';
 import { type DiskActivity, diskActivityPath, noDiskActivity, readDiskActivity } from '../../farm/disks/activity.ts';
-import { missingDisks, servedParts } from '../../farm/disks/missing.ts';
+import { diskHolding, missingDisks, servedParts } from '../../farm/disks/missing.ts';
 import { callServer, parseControlResponse } from '../../farm/edit/control-client.ts';
 import { diagnose } from '../../farm/explain/doctor.ts';
 import { cpuFindings } from '../../farm/explain/doctor-cpus.ts';
@@ -110,11 +114,17 @@ async function fetchDiskActivity(directory: string): Promise<DiskActivity> {
   return reply?.status === 200 ? parseControlResponse(reply, readDiskActivity) : noDiskActivity;
 }
 
-/** While a disk is missing, nothing is known about the homes. */
+/** While their disk is missing, nothing is known about the homes. */
 function storageFindings(farm: Farm, hasAccounts: boolean): readonly Finding[] {
-  const missing = missingDisks(farm.directory, servedParts(farm));
-  if (missing.length === 0 && hasAccounts) return [...homeFindings(withAccounts(farm)), ...historyFindings(farm)];
-  return missing.map(({ message, hint }) => ({ check: 'disks', state: 'bad', says: message, remedy: hint }));
+  const parts = servedParts(farm);
+  const findings = missingDisks(farm.directory, parts).map((disk): Finding => {
+    const isNeeded =
+      isWithin(disk.path, truePath(stateDirectory(farm.directory))) ||
+      parts.some((part) => diskHolding([disk], join(farm.directory, part)));
+    return { check: 'disks', state: isNeeded ? 'bad' : 'warn', says: disk.error.message, remedy: disk.error.hint };
+  });
+  if (!hasAccounts || findings.some(({ state }) => state === 'bad')) return findings;
+  return [...findings, ...homeFindings(withAccounts(farm)), ...historyFindings(farm)];
 }
 
 function findingsText(findings: readonly Finding[]): string {

@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { loadFarm } from '../../farm/config/config.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
 import { withAccounts } from '../../farm/config/users/server-account-files.ts';
-import { requireDisks } from '../../farm/disks/missing.ts';
+import { requireOwnDisks } from '../../farm/disks/missing.ts';
 import { userQuotas } from '../../farm/roots/user-quotas.ts';
 import { countUsage } from '../../tree/disk/owner-usage.ts';
 import { farmDirectory } from '../options.ts';
@@ -30,7 +30,7 @@ export function userUsage(): Command {
       const rows: Usage[] = [];
       for (const path of new Set(farm.profiles.flatMap(({ shared }) => shared.map((each) => each.path)))) {
         const directory = sharedDirectory(farm.directory, path);
-        requireDisks(farm.directory, [sharedDirectory('', path)]);
+        requireOwnDisks(farm.directory, [sharedDirectory('', path)]);
         if (isMissing(directory)) continue;
         const used = await countUsage(directory);
         for (const { name, uid } of farm.users)

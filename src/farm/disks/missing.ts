@@ -1,20 +1,35 @@
 // Keeps the server and commands from taking the mount point of a missing disk for an empty directory.
 import { readlinkSync, realpathSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
-import { examined, mountPoints, truePath, unmountedError, unmountedPoints } from '../../base/files/mounts.ts';
-import { isWithin } from '../../base/files/paths.ts';
+import {
+  examined,
+  fstabPoints,
+  mountPoints,
+  truePath,
+  unmountedError,
+  unmountedPoints,
+} from '../../base/files/mounts.ts';
+import { isBelow, isWithin } from '../../base/files/paths.ts';
+import type { IsMountPoint } from '../../tree/disk/object.ts';
 import type { Farm } from '../config/farm.ts';
 import { identityAt, isEmpty, mountRecord, readRecords, recordsPath, writeRecords } from './records.ts';
 
-/** Returns the farm-relative directories that the server needs. */
+/** Returns the farm-relative directories that the server uses. */
 export function servedParts({ profiles }: Pick<Farm, 'profiles'>): readonly string[] {
   const shared = profiles.flatMap((profile) => profile.shared.map(({ path }) => join('shared', path)));
   return ['state/private', 'state', 'images', 'overlays/root', 'uploads', ...new Set(shared)];
 }
 
-/** Returns a `disk.missing` for each disk that is needed for these farm-relative directories. */
-export function missingDisks(directory: string, parts: readonly string[]): readonly FarmError[] {
+export interface MissingDisk {
+  /** The mount point, or the symlink that leads to it. */
+  readonly path: string;
+  /** Has the code `disk.missing`. */
+  readonly error: FarmError;
+}
+
+/** Returns the missing disks that hold these farm-relative directories, or belong inside them. */
+export function missingDisks(directory: string, parts: readonly string[]): readonly MissingDisk[] {
   const top = realpathSync(directory);
   const places = parts.map((part) => truePath(join(top, part)));
   const listed = unmountedPoints().filter(
@@ -32,10 +47,10 @@ export function missingDisks(directory: string, parts: readonly string[]): reado
   );
   const hint = `mount the disk; to go on without its files, delete ${recordsPath(top)}`;
   return [
-    ...listed.map(unmountedError),
+    ...listed.map((path) => ({ path, error: unmountedError(path) })),
     ...remembered.map(({ path }) => {
       const contents = isEmpty(path) ? 'is empty' : 'has older files';
-      return new FarmError('disk.missing', `${path} ${contents}, but a disk was mounted there`, hint);
+      return { path, error: new FarmError('disk.missing', `${path} ${contents}, but a disk was mounted there`, hint) };
     }),
     ...[...new Set(parts.flatMap(withParents))].flatMap((path) => brokenLink(join(top, path)) ?? []),
   ];
@@ -43,8 +58,34 @@ export function missingDisks(directory: string, parts: readonly string[]): reado
 
 /** Throws the first of `missingDisks`. */
 export function requireDisks(directory: string, parts: readonly string[]): void {
-  const [error] = missingDisks(directory, parts);
-  if (error !== undefined) throw error;
+  const [disk] = missingDisks(directory, parts);
+  if (disk !== undefined) throw disk.error;
+}
+
+/** Is `requireDisks` for a caller that can do without the disks inside these directories. */
+export function requireOwnDisks(directory: string, parts: readonly string[]): void {
+  const missing = missingDisks(directory, parts);
+  const [disk] = parts.flatMap((part) => diskHolding(missing, join(directory, part)) ?? []);
+  if (disk !== undefined) throw disk.error;
+}
+
+/** Returns the one of `missing` on which `path` lies. */
+export function diskHolding(missing: readonly MissingDisk[], path: string): MissingDisk | undefined {
+  return missing.find((disk) => isWithin(truePath(resolve(path)), disk.path));
+}
+
+/** Returns the test by which the tree at `directory` closes the bare mount points that fstab has inside it. */
+export function bareMountPoints(directory: string): IsMountPoint {
+  const top = realpathSync(directory);
+  const points = fstabPoints()
+    .filter((point) => isBelow(point, top))
+    .map((point) => ({
+      point,
+      parent: identityAt(dirname(point)),
+      name: Buffer.from(basename(point)).toString('latin1'),
+    }));
+  return (parent, name) =>
+    points.some((each) => each.name === name && each.parent === parent && !mountPoints().includes(each.point));
 }
 
 /** Records the disks that hold these directories now. */
@@ -64,12 +105,13 @@ function withParents(path: string): readonly string[] {
   return path.split('/').map((_name, index, names) => join(...names.slice(0, index + 1)));
 }
 
-function brokenLink(path: string): FarmError | undefined {
+function brokenLink(path: string): MissingDisk | undefined {
   const target = examined(
     () => (statSync(path, { throwIfNoEntry: false }) === undefined ? readlinkSync(path) : undefined),
     undefined,
   );
   if (target === undefined) return undefined;
   const hint = 'mount its disk; to go on without its files, remove the link';
-  return new FarmError('disk.missing', `${path} is a symlink to ${target}, which is missing`, hint);
+  const error = new FarmError('disk.missing', `${path} is a symlink to ${target}, which is missing`, hint);
+  return { path: truePath(path), error };
 }

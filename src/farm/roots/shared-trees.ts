@@ -16,7 +16,7 @@ import { type Tree, TreeError } from '../../tree/tree.ts';
 import { sharedDirectory, sharedStateDirectory } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
 import type { SharedPath } from '../config/shared.ts';
-import { requireDisks } from '../disks/missing.ts';
+import { bareMountPoints, requireOwnDisks } from '../disks/missing.ts';
 import { makeShared } from './shared-origin.ts';
 import { TreeTaskQueue } from './tree-work.ts';
 import { userQuotas } from './user-quotas.ts';
@@ -110,7 +110,7 @@ export class SharedTrees {
   private async opened(path: string, image: () => Base | undefined): Promise<DiskTree> {
     const directory = sharedDirectory(this.farm, path);
     await Promise.allSettled([statAsync(directory)]); // the blocking calls below then find it cached, or report the error
-    requireDisks(this.farm, [sharedDirectory('', path)]);
+    requireOwnDisks(this.farm, [sharedDirectory('', path)]);
     if (!existsSync(directory)) {
       const base = image();
       const leftOut = await makeShared(this.farm, path, base);
@@ -123,9 +123,10 @@ export class SharedTrees {
         });
     }
     const { clock, log } = this;
+    const mounted = bareMountPoints(directory);
     const limits = { reserve: () => this.current().reserve, quotas: () => this.quotas() };
     return await runCooperatively(
-      openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, ...limits }),
+      openingDiskTree({ directory, state: sharedStateDirectory(this.farm, path), clock, log, mounted, ...limits }),
     );
   }
 

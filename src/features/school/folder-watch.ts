@@ -1,14 +1,16 @@
 // Keeps the class folders and the teachers' Veyon keys, and archives the folders of leavers and former years. A worker
 // thread does the work.
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
 import { sharedDirectory } from '../../farm/config/directory.ts';
+import { diskHolding, missingDisks, servedParts } from '../../farm/disks/missing.ts';
 import type { FollowedFarm } from '../../farm/published/live.ts';
 import { runInWorker } from '../../farm/run-in-worker.ts';
 import { homesPath } from '../../farm/users/homes.ts';
 import { permissionHint, retryHint } from '../../server/home-watch.ts';
 import { canServeAllUsers } from '../../tree/disk/open-disk-tree.ts';
-import { leaverHomes, sharesHomes } from './homes.ts';
+import { folderPlaces, leaverHomes, sharesHomes } from './homes.ts';
 import { veyonKeysPath, veyonTeachers } from './veyon.ts';
 
 export class FolderWatch {
@@ -33,9 +35,14 @@ export class FolderWatch {
     const { farm } = published;
     // A shared path is created with its first home.
     const exists = (path: string): boolean => existsSync(sharedDirectory(directory, path));
-    const leavers = leaverHomes(farm).filter(({ shared }) => exists(shared));
+    const isWithheld = this.withheldFinder();
+    const leavers = leaverHomes(farm).filter(
+      ({ shared, within }) =>
+        exists(shared) && !isWithheld(join(shared, within)) && !isWithheld(join(shared, '.archive')),
+    );
+    const hasFolders = !folderPlaces.some(isWithheld);
     const classes = sharesHomes(farm) && exists(homesPath) ? farm.classes : [];
-    if (leavers.length + classes.length === 0) return;
+    if (!hasFolders || leavers.length + classes.length === 0) return;
     const gids = farm.groups.map(({ gid }) => gid);
     const { archived, made, failed } = await runInWorker('arrangeFolders', { directory, leavers, classes, gids });
     if (archived.length > 0) this.log('info', 'folders.archived', { paths: archived });
@@ -48,6 +55,7 @@ export class FolderWatch {
   private async arrangeVeyonKeys(): Promise<boolean> {
     const { directory, published } = this.live;
     const uids = veyonTeachers(published.farm).map(({ uid }) => uid);
+    if (this.withheldFinder()(veyonKeysPath)) return false;
     // Without teachers, there is work only if keys are left.
     if (!existsSync(sharedDirectory(directory, uids.length > 0 ? homesPath : veyonKeysPath))) return false;
     const { made, removed, hasMore, error } = await runInWorker('arrangeVeyonKeys', { directory, uids });
@@ -55,6 +63,13 @@ export class FolderWatch {
     if (error !== undefined && error !== this.keysError) this.logFailure(veyonKeysPath, error);
     this.keysError = error;
     return hasMore;
+  }
+
+  /** Returns a test of whether a path on nodes lies on a missing disk. */
+  private withheldFinder(): (path: string) => boolean {
+    const { directory, published } = this.live;
+    const missing = missingDisks(directory, servedParts(published.farm));
+    return (path) => diskHolding(missing, sharedDirectory(directory, path)) !== undefined;
   }
 
   private logFailure(path: string, error: string): void {

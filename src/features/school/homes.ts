@@ -2,6 +2,7 @@
 import { dirname } from 'node:path';
 import type { Farm } from '../../farm/config/farm.ts';
 import { homesOf, homesPath, type SharedHome, sharedHomes } from '../../farm/users/homes.ts';
+import { classesName } from './classes.ts';
 
 export function sharesHomes({ profiles }: Pick<Farm, 'profiles'>): boolean {
   return profiles.some(({ shared }) => shared.some(({ path }) => path === homesPath));
@@ -23,3 +24,6 @@ export function leaverHomes(farm: Pick<Farm, 'users' | 'profiles' | 'nodes'>): r
     ({ user: { name, uid }, shared, within }) => ({ login: name, uid, shared, within }),
   );
 }
+
+/** The directories that hold present and archived class folders, as nodes would name them. */
+export const folderPlaces: readonly string[] = [`${homesPath}/${classesName}`, `${homesPath}/.archive/${classesName}`];

@@ -5,9 +5,10 @@ import * as z from 'zod';
 import { unlessError } from '../../../base/errors.ts';
 import { sharedDirectory } from '../../../farm/config/directory.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
+import { requireOwnDisks } from '../../../farm/disks/missing.ts';
 import { historyPath, readRecord, writeRecord } from '../../../farm/edit/history/records.ts';
-import { homesPath } from '../../../farm/users/homes.ts';
-import { classesName, classKey } from '../classes.ts';
+import { classKey } from '../classes.ts';
+import { folderPlaces } from '../homes.ts';
 import { isTeacher, pupilsByClass } from '../teaching.ts';
 import { mayKeep, type Roster, withPupils } from './folder-rules.ts';
 
@@ -59,12 +60,16 @@ export function pupilUids({ users }: Pick<Farm, 'users'>): (className: string) =
 
 /** Only root can open the folders. For anybody else, each counts as written by root. */
 function folderWriters(directory: string): ClassFolders['writers'] {
+  requireOwnDisks(
+    directory,
+    folderPlaces.map((place) => sharedDirectory('', place)),
+  );
   const writers = new Map<number, readonly number[]>();
   const list = (path: string) => unlessError(['ENOENT', 'ENOTDIR', 'EACCES'], () => readdirSync(path, 'buffer'));
   const statOf = (parent: string, name: Buffer) =>
     lstatSync(Buffer.concat([Buffer.from(`${parent}/`), name]), { throwIfNoEntry: false });
-  for (const place of [classesName, join('.archive', classesName)]) {
-    const parent = sharedDirectory(directory, join(homesPath, place));
+  for (const place of folderPlaces) {
+    const parent = sharedDirectory(directory, place);
     for (const name of list(parent) ?? []) {
       const stat = statOf(parent, name);
       if (stat?.isDirectory() !== true) continue;
