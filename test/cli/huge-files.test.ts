@@ -1,6 +1,9 @@
 // Names a disk image where commands expect a small file.
 import { spawnSync } from 'node:child_process';
+import { truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { readInput } from '../../src/base/files/read-input.ts';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
 import { command } from '../support/farm-under-test.ts';
 import { temporaryDirectory } from '../tree/fixtures.ts';
@@ -22,4 +25,11 @@ it.each([
     status: 2,
     stderr: expect.stringMatching(/^farm: .* is (larger than 64 MB|too long)/),
   });
+});
+
+it('a file of exactly 64 MB is read', () => {
+  const path = join(temporaryDirectory(), 'list');
+  writeFileSync(path, '');
+  truncateSync(path, 64 * 2 ** 20);
+  expect(readInput(path).length).toBe(64 * 2 ** 20);
 });
