@@ -42,6 +42,35 @@ describe('a class folder', () => {
     expect(readers('aash', 'belm', 'boak')).toEqual(['', 'elms', 'oaks']);
   });
 
+  it.each([
+    ['doubles', [...elm('7a'), ...ash('7a')], 'aash'],
+    ['takes in another class', [...elm('7a'), ...oak('7a')], 'aoak'],
+    ['loses one pupil and gains three', [...elm('7a').slice(0, 2), '22,Cleo Elm,7b', ...ash('7a')], 'aash'],
+    ['grows under a new name', [...elm('7 Blue'), ...ash('7 Blue')], 'aash'],
+  ])('stays with a class that %s, also at the next import', async (_, list, joiner) => {
+    await school.import(list);
+    await school.import(['40,Dan Yew,5a']);
+    expect([readers('aelm', joiner, 'tfir'), doctor(school)]).toEqual([['elms', 'elms', 'elms'], []]);
+  });
+
+  it('stays when a list has only the parallel class that joins', async () => {
+    await school.import(ash('7b'));
+    await school.import(ash('7a'));
+    expect(readers('aelm', 'aash')).toEqual(['elms', 'elms']);
+  });
+
+  it('stays with the rest of a class that shrinks and gets a new pupil', async () => {
+    await school.import([...elm('7a'), ...ash('7a'), ...oak('8a')], ...newYear);
+    await school.import([...ash('7b'), '22,Cleo Elm,7c', '40,Dan Yew,7a']);
+    expect(readers('aelm', 'dyew', 'aash')).toEqual(['elms', 'elms', '']);
+  });
+
+  it('leaves with its pupils, though a list has had them beside their successors', async () => {
+    await school.import([...elm('7a'), ...ash('7a')]);
+    await school.import([...ash('7a'), ...elm('8a'), ...oak('9a')]);
+    expect(readers('aash', 'aelm')).toEqual(['', 'elms']);
+  });
+
   it('is closed to a new pupil who is listed with a class of leavers', async () => {
     await school.import(oak('8a'), ...newYear, '--force');
     for (const attempt of ['first', 'repeated']) {

@@ -81,6 +81,12 @@ class Run {
       // Beside two cohorts, a third can be as few as the new pupils whom a class lets into its folder.
       const others = this.pupils().filter(({ school: record }) => record?.className === `${grade}${suffix}`);
       if (new Set([...others.map(cohortOf), familyOf(cohort)]).size > 2) return [];
+      // Parallel classes that merge share a folder on purpose.
+      const parallel = `${grade}${suffix === 'a' ? ' Blue' : 'a'}`;
+      const merges = this.pupils().some(
+        (user) => cohortOf(user) === familyOf(cohort) && user.school?.className === parallel,
+      );
+      if (merges && others.length > 0) return [];
       return firstNames.map((name, seat) => `${idOf(cohort, seat)},${name} ${familyOf(cohort)},${grade}${suffix}`);
     });
     // The id is that of the pupil with the same first name in a neighbouring cohort.

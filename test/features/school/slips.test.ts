@@ -16,21 +16,17 @@ const newYear = ['--new-year', '--yes'];
 beforeEach(() => importRows(pupils), 60_000);
 
 it.each([
-  [
-    "a new pupil with a leaver's id, among her classmates",
-    nextYear.with(0, '71,Ada Stone,6c'),
-    newYear,
-    ':2: is Ada Stone',
-  ],
-  ['the id of a classmate with the same first name', ['71,Ada Stone,5c'], [], ':2: is Ada Stone'],
-  ["a brother's id", pupils.with(0, '71,Tom Finch,5c'), [], ':2: is Tom Finch'],
+  ["a new pupil with a leaver's id", [...nextYear.slice(1), '71,Ada Stone,5c'], newYear, ':5: is Ada Stone'],
+  ["an id of last year's class among its successors", ['71,Ada Stone,5c', '61,Flo Yew,5c'], [], ':2: is Ada Stone'],
+  ["a brother's id", ['71,Tom Finch,6c'], [], ':2: is Tom Finch'],
+  ['a new name beside the old one', [...pupils.with(0, '71,Ada Stone,5c'), '99,Ada Finch,5c'], [], ':2: is Ada Stone'],
   ['an id whose pupil has another line', ['71,Ada Finck,5c', ',Ada Finch,9c'], [], ':2: is Ada Finck'],
   ['a mistyped id in a new year', nextYear.with(0, '17,Ada Finch,6c'), newYear, ':2: is Ada Finch'],
   ['a doubtful role', ['74,Gus Fir,5c,Student Teacher'], [], '--role 2=pupil or --role 2=teacher'],
   ['a pupil who is listed as a teacher', ['71,Ada Finch,5c,Teacher'], [], 'in class 5c so far'],
   ['lines of both roles', ['74,Gus Fir,5c,Teacher', '74,Gus Fir,5c'], [], 'lines of both kinds'],
   ['a new year of one class', pupils.slice(3), newYear, '3 of 5 pupils'],
-  ['a list that locks everybody', pupils.map((row) => `${row},,inactive`), ['--yes'], '5 of 5 pupils'],
+  ['a new year of the new class alone', ['61,Flo Yew,5c', '62,Gus Fir,5c', '63,Hal Box,5c'], newYear, '5 of 5 pupils'],
   ['a pupil without a class', nextYear.with(0, '71,Ada Finch,'), newYear, ':2: afinch has no class'],
 ])('a script stops at %s', async (_, rows, options, message) => {
   const before = config();

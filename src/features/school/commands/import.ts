@@ -92,7 +92,7 @@ async function runImport(directory: string, file: string, options: ImportOptions
   const needsConfirmation = isNewYear && planned.plan.added.length + planned.plan.changes.size > 0;
   if (needsConfirmation && !json) printYear(planned.plan, notes);
   const isPreview = dryRun || (needsConfirmation && !yes && !canAsk);
-  await confirmRisks(planned.plan, { json, canAsk, isWaived: isPreview || options.force === true });
+  await confirmRisks(planned.plan, { json, yes, canAsk, isForced: isPreview || options.force === true });
   if (needsConfirmation && !json && dryRun) return;
   const isConfirmed =
     !needsConfirmation || dryRun || yes || (canAsk && (await promptYesNo('Start the new year?', process.stderr)));
@@ -104,12 +104,13 @@ async function runImport(directory: string, file: string, options: ImportOptions
   await writeUsers(directory, planned, writing, notes);
 }
 
-/** Scripts pass --yes every year, so it does not cover these. Throws `users.risky`. */
+/** Scripts pass --yes every year, so it does not cover an incomplete list. Throws `users.risky`. */
 async function confirmRisks(
-  { risks }: UsersPlan,
-  { json, canAsk, isWaived }: Readonly<Record<'json' | 'canAsk' | 'isWaived', boolean>>,
+  { risks, needsForce }: UsersPlan,
+  { json, yes, canAsk, isForced }: Readonly<Record<'json' | 'yes' | 'canAsk' | 'isForced', boolean>>,
 ): Promise<void> {
   if (risks.length === 0) return;
+  const isWaived = isForced || (!needsForce && (yes || !canAsk));
   if (!json && (isWaived || canAsk)) for (const risk of risks) printNotice(risk);
   if (isWaived || (canAsk && (await promptYesNo('Is that intended?', process.stderr)))) return;
   throw new FarmError(

@@ -23,23 +23,41 @@ function ownersAmong({ owners }: Roster, pupils: readonly number[]): number {
   return owners.filter((uid) => present.has(uid)).length;
 }
 
-/** A class keeps its folder while most of the owners are in it, and new pupils are too few to be a class themselves. */
+/**
+ * A class keeps its folder while most of the owners are in it or most of it are owners, and new pupils are too few to
+ * be next year's class.
+ */
 export function mayKeep(roster: Roster, pupils: readonly number[]): boolean {
   const owners = ownersAmong(roster, pupils);
   if (roster.owners.length === 0 || owners === pupils.length) return true;
   const strangers = strangersTo(roster, pupils).length;
-  if (strangers === 0) return 2 * owners >= roster.owners.length;
+  if (strangers === 0 && 2 * owners >= roster.owners.length) return true;
   const others = pupils.length - strangers;
-  // In a very small class, one or two new pupils are more than a quarter.
-  const areFew = 3 * strangers <= others || strangers === 1 || (strangers === 2 && others > 2);
-  return areFew && 2 * owners > roster.owners.length;
+  // In a very small class, one or two new pupils are more than a third.
+  const areFew = 2 * strangers <= others || strangers === 1 || (strangers === 2 && others > 2);
+  return areFew && 2 * owners > Math.min(roster.owners.length, pupils.length);
+}
+
+/**
+ * Returns true if one list puts the new pupils into a class with the owners, so that they cannot be their successors,
+ * however many they are. `placed` has the pupils to whom the list gives a class.
+ */
+export function joinsOwners(roster: Roster, pupils: readonly number[], placed: ReadonlySet<number>): boolean {
+  const owners = ownersAmong(
+    roster,
+    pupils.filter((uid) => placed.has(uid)),
+  );
+  const areEnough = 2 * owners >= roster.owners.length || 2 * owners > pupils.length;
+  return areEnough && strangersTo(roster, pupils).every((uid) => placed.has(uid));
+}
+
+export function hasMostOwners(roster: Roster, pupils: readonly number[]): boolean {
+  return 2 * ownersAmong(roster, pupils) > roster.owners.length;
 }
 
 /** A folder goes to another class, or leaves the archive, for most of its owners and at most a quarter of new pupils. */
 export function mayTake(roster: Roster, pupils: readonly number[]): boolean {
-  return (
-    2 * ownersAmong(roster, pupils) > roster.owners.length && 4 * strangersTo(roster, pupils).length <= pupils.length
-  );
+  return hasMostOwners(roster, pupils) && 4 * strangersTo(roster, pupils).length <= pupils.length;
 }
 
 /** Returns the Jaccard index of the owners and the class: 1 for the same set, 0 if they have nobody in common. */

@@ -4,9 +4,8 @@ import { FarmError } from '../../../base/errors.ts';
 import type { UserAccount } from '../../../farm/config/users/accounts.ts';
 import { countOf } from '../../../farm/users/count.ts';
 import type { Person } from '../../../farm/users/person.ts';
-import { classKey } from '../classes.ts';
-import { classOf, pupilsByClass } from '../teaching.ts';
 import { newPerson, type Question, UnsureError } from './questions.ts';
+import { renameChecker } from './renames.ts';
 import { comparePerson, idKey, isSameClass, nameKey, yearsUp } from './same-person.ts';
 
 interface MatchOptions {
@@ -105,14 +104,16 @@ class Matching {
     return nameKey(person.fullName) !== nameKey(fullName) && this.listedNames.has(nameKey(fullName));
   }
 
-  /** A mistyped id looks like a new family name, so only a pupil who is alone in her class is renamed unasked. */
+  /** A mistyped id looks like a new name. It shows if another line has the old name, or another user the new one. */
   matchRenamed(users: readonly UserAccount[]): void {
     if (this.open.size === 0) return;
-    const classes = pupilsByClass(users);
+    const openNames = new Set([...this.open].map(keys.name));
+    const namesakes = this.finder('name');
+    const fitsClass = renameChecker(this.people, users, this.known);
     this.matchBy('id', (person, user) => {
-      const className = classOf(user);
-      const isAlone = className !== undefined && classes.get(classKey(className))?.length === 1;
-      return isAlone && comparePerson(person, user) === 'renamed' && !this.isContested(person, user);
+      if (openNames.has(nameKey(user.fullName))) return false;
+      const verdict = comparePerson(person, user);
+      return verdict === 'same' || (verdict === 'renamed' && namesakes(person).length === 0 && fitsClass(person, user));
     });
   }
 

@@ -1,6 +1,15 @@
 // Gives each class the folder that belongs to its pupils, or else a new one. Pure.
 import { classKey } from '../classes.ts';
-import { likeness, mayKeep, mayTake, type Roster, strangersTo, withPupils } from '../history/folder-rules.ts';
+import {
+  hasMostOwners,
+  joinsOwners,
+  likeness,
+  mayKeep,
+  mayTake,
+  type Roster,
+  strangersTo,
+  withPupils,
+} from '../history/folder-rules.ts';
 import type { ClassFolders } from '../history/rosters.ts';
 
 /** A class as the import leaves it. */
@@ -19,6 +28,10 @@ export interface FolderOptions {
   readonly kept: ReadonlySet<string>;
   /** The uids of the list's people. Somebody who merely stays behind in a class gets no folder of other pupils. */
   readonly listed: ReadonlySet<number>;
+  /** Those of them to whom the list gives a class. */
+  readonly placed: ReadonlySet<number>;
+  /** Those who come from another class of the same year, and so are not next year's pupils. */
+  readonly parallel: ReadonlySet<number>;
   /** The list's leavers, with the `classKey` that it gives them. */
   readonly leavers: readonly { readonly uid: number; readonly key: string }[];
 }
@@ -50,7 +63,9 @@ export function planFolders(
     const gid = former?.gid ?? nextGid();
     // A class that outlasts the year, such as a choir, passes its folder on to its present pupils.
     const hasNewOwners =
-      former === undefined || options.kept.has(classKey(name)) || (isNewYear && mayTake(former, pupils));
+      former === undefined ||
+      options.kept.has(classKey(name)) ||
+      (isNewYear && (mayTake(former, pupils) || joinsOwners(former, pupils, options.placed)));
     rosters.set(
       gid,
       hasNewOwners
@@ -65,7 +80,7 @@ export function planFolders(
 function claimsOf(
   classes: readonly NextClass[],
   { rosters, writers }: ClassFolders,
-  { ended, kept, listed, leavers }: FolderOptions,
+  { ended, kept, listed, placed, parallel, leavers }: FolderOptions,
 ): readonly Claim[] {
   const endedGids = new Set(classes.filter(({ name }) => ended?.has(classKey(name))).map(({ gid }) => gid));
   const byOwner = new Map<number, readonly Roster[]>();
@@ -85,16 +100,26 @@ function claimsOf(
       (roster) =>
         roster !== own &&
         (!roster.isEnded || classKey(roster.name) === classKey(name)) &&
-        mayTake(roster, setFor(roster)) &&
+        (mayTake(roster, setFor(roster)) || (hasMostOwners(roster, pupils) && joinsOwners(roster, pupils, placed))) &&
         strangersTo(roster, pupils).every((uid) => listed.has(uid)),
     );
-    return [...(own !== undefined && mayKeep(own, setFor(own)) ? [own] : []), ...others]
+    const stays = (roster: Roster): boolean =>
+      mayKeep(roster, setFor(roster)) ||
+      joinsOwners(roster, pupils, placed) ||
+      (hasMostOwners(roster, pupils) && strangersTo(roster, setFor(roster)).every((uid) => parallel.has(uid)));
+    return [...(own !== undefined && stays(own) ? [own] : []), ...others]
       .filter((roster) => !endedGids.has(roster.gid))
       .map((roster) => {
         const isUsed = (writers.get(roster.gid)?.length ?? 0) > 0;
         const fit = likeness(roster, pupils);
         const isSettled = roster === own && isUsed && fit > settledLikeness;
-        return { next, roster, rank: [isSettled, isUsed, fit, roster === own, roster.gid].map(Number) };
+        // A class that takes in a larger one keeps its own folder.
+        const isClose = roster === own || mayTake(roster, pupils);
+        return {
+          next,
+          roster,
+          rank: [isSettled, isUsed, fit > 0, isClose, fit, roster === own, roster.gid].map(Number),
+        };
       });
   });
 }

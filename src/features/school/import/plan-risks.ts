@@ -3,7 +3,7 @@ import type { UserAccount } from '../../../farm/config/users/accounts.ts';
 import type { UserChange } from '../../../farm/edit/users-text.ts';
 import type { Person } from '../../../farm/users/person.ts';
 import { classKey } from '../classes.ts';
-import { classOf, isTeacher } from '../teaching.ts';
+import { classOf, isTeacher, pupilsByClass } from '../teaching.ts';
 import { someNames } from './login-names.ts';
 
 /** In a farm with a handful of users, one or two leavers can be most of them. */
@@ -18,11 +18,36 @@ export function closingRisks(
   const pupils = open.filter((user) => classOf(user) !== undefined);
   for (const [kind, all] of Object.entries({ pupils, users: open })) {
     const closed = all.filter((user) => (changes.get(user)?.['left'] ?? changes.get(user)?.['locked']) !== undefined);
-    if (closed.length <= maxFewAccounts || 2 * closed.length <= all.length) continue;
+    if (!isMost(closed, all)) continue;
     const names = someNames(closed.map(({ name }) => name));
     return [`the list would close the accounts of ${closed.length} of ${all.length} ${kind}: ${names}`];
   }
   return [];
+}
+
+function isMost(some: readonly unknown[], all: readonly unknown[]): boolean {
+  return some.length > maxFewAccounts && 2 * some.length > all.length;
+}
+
+/** Returns true if a list lacks most of the pupils, and others do not take their places, as in a one-year course. */
+export function isPartOfSchool(
+  users: readonly UserAccount[],
+  people: readonly Person[],
+  known: ReadonlyMap<Person, UserAccount>,
+): boolean {
+  const pupils = users.filter((user) => !user.locked && classOf(user) !== undefined);
+  const listed = new Set(known.values());
+  if (
+    !isMost(
+      pupils.filter((user) => !listed.has(user) && !isTeacher(user)),
+      pupils,
+    )
+  )
+    return false;
+  const next = people.filter(({ school }) => school?.className !== undefined);
+  const arrivals = next.filter((person) => known.get(person)?.hasLeft || !known.has(person));
+  const isNextCourse = pupilsByClass(pupils).size === 1 && isMost(arrivals, next);
+  return !isNextCourse && 3 * next.length < 2 * pupils.length;
 }
 
 /** Names the pupils whose line has no class, although their class, one of `changing`, gets other pupils. */

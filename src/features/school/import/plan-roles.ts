@@ -56,13 +56,13 @@ export function requireClearRoles(
   if (questions.length > 0) throw new UnsureError(questions);
 }
 
-function doubtAbout({ doubtfulRole, school = {} }: Person, user: UserAccount | undefined): string | undefined {
+function doubtAbout({ role, school = {} }: Person, user: UserAccount | undefined): string | undefined {
   const storedClass =
     user === undefined || isTeacher(user) || user.school?.isUndone ? undefined : user.school?.className;
   if (school.teaches === undefined) {
     // A doubtful role is read as a pupil's, which is right for somebody who is a pupil already.
-    const isOpen = doubtfulRole !== undefined && school.className !== undefined && storedClass === undefined;
-    return isOpen ? `whose role is "${doubtfulRole}"` : undefined;
+    const isOpen = role?.kind === 'doubtful' && school.className !== undefined && storedClass === undefined;
+    return isOpen ? `whose role is "${role.text}"` : undefined;
   }
   if (user !== undefined && school.teaches.every((name) => teaches(user, name))) return undefined;
   if (school.className !== undefined) return 'who has lines of both kinds';

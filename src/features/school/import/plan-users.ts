@@ -9,14 +9,16 @@ import type { SchoolClass } from '../classes.ts';
 import { classesName, classKey, labelPattern } from '../classes.ts';
 import { namesIn, userValues } from '../history/user-values.ts';
 import { classNamed, isTeacher } from '../teaching.ts';
+import { asEstablished } from './established.ts';
 import { loginStem, nameAllocator, someNames } from './login-names.ts';
 import { matchUsers } from './match-users.ts';
 import { type ClassesPlan, planClasses } from './plan-classes.ts';
 import { namesakeNotes, planClosing } from './plan-closing.ts';
 import { planPupils, replacedClasses } from './plan-pupils.ts';
-import { classlessRisks, closingRisks } from './plan-risks.ts';
+import { classlessRisks, closingRisks, isPartOfSchool } from './plan-risks.ts';
 import { requireClearRoles, withRoles } from './plan-roles.ts';
 import type { Answers } from './questions.ts';
+import { isParallelMove } from './same-person.ts';
 import type { TakenWithClasses } from './taken.ts';
 
 export interface PlanOptions {
@@ -39,6 +41,8 @@ export interface UsersPlan extends ClassesPlan {
   readonly notes: readonly string[];
   /** The reasons why the plan needs a confirmation of its own. */
   readonly risks: readonly string[];
+  /** The list seems incomplete, so the risks stop a script too. */
+  readonly needsForce: boolean;
 }
 
 /**
@@ -51,7 +55,8 @@ export function planUsers(
   editable: ReadonlySet<string>,
   { newYear, answers, keepFolders = [] }: PlanOptions = {},
 ): UsersPlan {
-  const people = withRoles(listed, taken.classes, answers?.role);
+  const established = asEstablished(listed, taken.users, answers?.role);
+  const people = withRoles(established.people, taken.classes, answers?.role);
   const known = matchUsers(people, taken.users, { answers: answers?.match, isNewYear: newYear !== undefined });
   requireClearRoles(people, known, answers?.role);
   const fresh = people.filter((person) => !known.has(person));
@@ -64,9 +69,12 @@ export function planUsers(
   const changes = new Map(pupils.changes);
   for (const [user, status] of closing.closed) changes.set(user, { ...changes.get(user), ...status });
   const entries = added.map(({ entry }) => entry);
+  const placed = [...known].filter(([{ school }]) => school?.className !== undefined);
   const classes = planClasses(taken, entries, changes, {
     ended: newYear === undefined ? undefined : replacedClasses(taken.users, changes),
     listed: new Set([...known.values(), ...entries].map(({ uid }) => uid)),
+    placed: new Set([...placed.map(([, user]) => user), ...entries].map(({ uid }) => uid)),
+    parallel: new Set(placed.flatMap(([person, user]) => (isParallelMove(person, user) ? user.uid : []))),
     leavers: [...known].flatMap(([{ school }, { uid, hasLeft }]) =>
       hasLeft ? { uid, key: classKey(school?.className ?? '') } : [],
     ),
@@ -78,15 +86,18 @@ export function planUsers(
     changes,
   );
   const changing = classes.folderChanges.map(({ name }) => name);
+  const classless = classlessRisks(known, changing);
   return {
     ...classes,
-    risks: [...closingRisks(taken.users, changes), ...classlessRisks(known, changing)],
+    risks: [...closingRisks(taken.users, changes), ...classless],
+    needsForce: classless.length > 0 || (newYear !== undefined && isPartOfSchool(taken.users, people, known)),
     added,
     changes,
     known: [...known.values()].map(({ name }) => name),
     absent: pupils.absent,
     classes: taken.classes,
     notes: [
+      ...established.notes,
       ...statusNotes(added),
       ...closing.notes,
       ...namesakeNotes(fresh, known),

@@ -5,8 +5,8 @@ import type { Person } from '../../../farm/users/person.ts';
 import { classKey, yearOf } from '../classes.ts';
 
 /**
- * `namesake`: the names are equal, and nothing but the class speaks for or against. `renamed`: id and first name are
- * equal, which a mistyped id can cause too.
+ * `namesake`: the names are equal, and nothing but the class speaks for or against. `renamed`: the id and a part of
+ * the name or the birthday are equal, which a mistyped id can cause too.
  */
 export type Verdict = 'same' | 'namesake' | 'renamed' | 'unsure' | 'other';
 
@@ -37,6 +37,10 @@ export function yearsUp({ school }: Person, user: UserAccount): number {
 export function isSameClass({ school }: Person, user: UserAccount): boolean | undefined {
   const [listed, stored] = [school?.className, user.school?.className];
   return listed === undefined || stored === undefined ? undefined : classKey(listed) === classKey(stored);
+}
+
+export function isParallelMove(person: Person, user: UserAccount): boolean {
+  return !user.hasLeft && isSameClass(person, user) === false && yearsUp(person, user) === 0;
 }
 
 /** Whether each detail agrees; undefined if one side lacks it. */
@@ -89,18 +93,16 @@ function agree(one: string | undefined, other: string | undefined): boolean | un
 }
 
 /** Schools reuse ids, and the lists of two systems may have the same ones, so something else must agree too. */
-function compareWithSameId(person: Person, user: UserAccount, { name, born, mayBeReused }: Evidence): Verdict {
+function compareWithSameId(person: Person, user: UserAccount, { name, born, hasLeft, mayBeReused }: Evidence): Verdict {
   const isOddMove = mayBeReused || Math.abs(yearsUp(person, user)) > 1;
   if (name !== false) return born === false && isOddMove ? 'unsure' : 'same';
   const [stored = [], listed = []] = [user, person].map(({ fullName }) => nameKey(fullName)?.split(' '));
-  if (listed.every((word) => !stored.includes(word))) return born === false ? 'other' : 'unsure';
+  if (born !== true && listed.every((word) => !stored.includes(word))) return born === false ? 'other' : 'unsure';
   if (born === false) return 'unsure';
   if (listed.toSorted().join() === stored.toSorted().join()) return 'same';
   // Twins have the same family name and birthday, and often neighbouring ids.
-  if (listed[0] !== stored[0]) return 'unsure';
-  if (born === true) return 'same';
-  if (isOddMove) return 'unsure';
-  return isRespelled(listed, stored) ? 'same' : 'renamed';
+  if (listed[0] === stored[0] && (born === true || (!isOddMove && isRespelled(listed, stored)))) return 'same';
+  return hasLeft ? 'unsure' : 'renamed';
 }
 
 /** Returns true if one name has all words of the other, or they differ in one letter: Lund, Lund-Berg, Lundh. */

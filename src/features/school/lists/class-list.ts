@@ -6,13 +6,13 @@ import { isValidLogin } from '../../../farm/users/validate-user.ts';
 import type { SchoolRecord } from '../classes.ts';
 import { fullNameOf, type PersonName, splitFamilyFirst, splitName, tidy } from '../import/login-names.ts';
 import { isMailAddress, nameKey } from '../import/same-person.ts';
-import { classNamer, taughtClasses } from './class-names.ts';
+import { classNamer, taughtClasses, unitNamer } from './class-names.ts';
 import type { ChosenColumns, Column } from './columns.ts';
 import { readDates } from './dates.ts';
-import type { UserList } from './people.ts';
+import type { ClassNames, UserList } from './people.ts';
 import { filled, listedSecret } from './people.ts';
 import { mergeRepeated } from './repeated-rows.ts';
-import { roleOf, staffWords } from './roles.ts';
+import { isTeaching, roleOf, staffWords } from './roles.ts';
 import { isStatusHeading, rowStatus } from './status-columns.ts';
 import { readTable, type Table } from './table.ts';
 
@@ -24,8 +24,6 @@ export interface ClassListOptions {
   readonly today: string;
 }
 
-/** Roles that get no account. */
-const relatives = /^(?:parent|guardian|relative|eltern)$/i;
 /** Placeholders that exports write into an empty cell, and the errors of spreadsheets. */
 const noValue = /^(?:[-–—?/]+|n\/a|#n\/a|#nv|#[a-z/0]+[!?]|null|none|\\N)$/i;
 /** The first cell of a report's last line. */
@@ -45,6 +43,7 @@ class ClassListReader {
   private readonly statusColumns: readonly (readonly [number, string])[];
   private readonly notes: string[];
   private readonly withGrade: ReturnType<typeof classNamer>;
+  private readonly ofUnit: ReturnType<typeof unitNamer>;
 
   constructor({ headings, columns, rows, note }: Table, source: string, options: ClassListOptions) {
     this.headings = headings;
@@ -61,6 +60,7 @@ class ClassListReader {
     this.withGrade = classNamer(
       this.rows.map((row) => ({ name: this.label(row, 'class'), grade: this.label(row, 'grade') })),
     );
+    this.ofUnit = unitNamer(this.rows.flatMap((row) => this.pupilsUnit(row) ?? []));
   }
 
   read(): UserList {
@@ -68,9 +68,11 @@ class ClassListReader {
     const ids = this.ids(names);
     const [birthdays, exits] = [this.dates('born'), this.dates('exit')];
     const people = this.rows.map((row, index) => {
-      const school = { schoolId: ids[index], born: birthdays[index], ...this.classesOf(row) };
+      const classNames = this.classNamesOf(row);
+      const school = { schoolId: ids[index], born: birthdays[index], ...this.classesOf(row, classNames?.chosen) };
       const hasLeft = (exits[index] ?? this.options.today) < this.options.today;
-      return this.personOf(row, names[index] ?? { given: '', family: '' }, school, hasLeft);
+      const person = this.personOf(row, names[index] ?? { given: '', family: '' }, school, hasLeft);
+      return classNames?.longer.length ? { ...person, classNames: [classNames] } : person;
     });
     return { people: mergeRepeated(people, this.notes), notes: this.notes };
   }
@@ -80,7 +82,7 @@ class ClassListReader {
     const [first = '', ...others] = row.cells.flatMap((cell) => filled(cell) ?? []);
     const isTotal = totalWords.test(first) && !others.some((cell) => /\p{L}/u.test(cell));
     const isTitle = others.length === 0 && /\d/.test(first) && first.includes(' ') && this.columns.size > 1;
-    if (!(isTotal || isTitle || relatives.test(this.cell(row, 'role') ?? ''))) return true;
+    if (!(isTotal || isTitle || roleOf(this.cell(row, 'role')) === 'relative')) return true;
     const what = isTotal || isTitle ? JSON.stringify(first) : `a ${this.cell(row, 'role')}`;
     this.notes.push(`${this.source}:${row.line}: not imported: ${what}`);
     return false;
@@ -152,19 +154,25 @@ class ClassListReader {
     return column === 'born' ? days : [];
   }
 
-  private classesOf(row: Row): Pick<SchoolRecord, 'className' | 'teaches'> {
-    const listed = this.listedClass(row) ?? this.options.className;
-    if (listed === undefined || staffWords.test(listed)) return {};
-    // Google's organizational units are paths: /Pupils/7A.
-    const name = listed.startsWith('/') ? filled(listed.split('/').at(-1)) : listed;
-    if (name === undefined || roleOf(this.cell(row, 'role')) !== 'teacher') return { className: name };
-    return { teaches: taughtClasses(name) };
+  private classesOf(row: Row, name: string | undefined): Pick<SchoolRecord, 'className' | 'teaches'> {
+    if (name === undefined) return {};
+    return isTeaching(roleOf(this.cell(row, 'role'))) ? { teaches: taughtClasses(name) } : { className: name };
   }
 
-  private listedClass(row: Row): string | undefined {
+  private classNamesOf(row: Row): ClassNames | undefined {
     const [name, grade] = [this.label(row, 'class'), this.label(row, 'grade')];
-    if (name === undefined) return this.groupsOf(row)?.find(isClassName) ?? grade;
-    return this.withGrade(name, grade);
+    const listed = name ?? this.groupsOf(row)?.find(isClassName) ?? grade ?? this.options.className;
+    if (listed === undefined) return undefined;
+    const names = this.withGrade(listed, name === undefined ? undefined : grade);
+    if (staffWords.test(names.chosen)) return undefined;
+    return listed.startsWith('/') ? this.ofUnit(listed) : names;
+  }
+
+  /** Staff and leavers may be in units that are named after a class, but are none themselves. */
+  private pupilsUnit(row: Row): string | undefined {
+    const path = this.label(row, 'class');
+    if (!path?.startsWith('/') || staffWords.test(path) || isTeaching(roleOf(this.cell(row, 'role')))) return undefined;
+    return rowStatus(this.statusColumns, row.cells, '', []).locked ? undefined : path;
   }
 
   private groupsOf(row: Row): readonly string[] | undefined {
@@ -182,6 +190,7 @@ class ClassListReader {
       login = undefined;
     }
     const status = hasLeft ? ({ locked: true } as const) : rowStatus(this.statusColumns, row.cells, who, this.notes);
+    const role = this.label(row, 'role');
     const width = this.headings.length;
     const isWide = width > 0 && row.cells.slice(width).some((each) => each.trim() !== '');
     return {
@@ -192,7 +201,7 @@ class ClassListReader {
       uid: this.cell(row, 'uid'),
       groups: this.groupsOf(row)?.filter((group) => group !== school.className || !isClassName(group)),
       status,
-      doubtfulRole: roleOf(this.cell(row, 'role')) === 'doubtful' ? this.cell(row, 'role') : undefined,
+      role: role === undefined ? undefined : { kind: roleOf(role), text: role },
       // A closed account is in no class, whatever unit the school has moved it to.
       school: status.locked ? { schoolId: school.schoolId, born: school.born } : school,
       secret: status.locked ? { kind: 'none' } : listedSecret(this.cell(row, 'password'), who, this.notes),

@@ -3,15 +3,28 @@ import { isUsableHash } from '../../../farm/users/passwords.ts';
 import type { Person, Secret } from '../../../farm/users/person.ts';
 import type { SchoolRecord } from '../classes.ts';
 import type { PersonName } from '../import/login-names.ts';
+import type { Role } from './roles.ts';
 
 declare module '../../../farm/users/person.ts' {
   interface Person {
     /** Used to derive a missing login. */
     readonly parts?: PersonName | undefined;
     readonly school?: SchoolRecord | undefined;
-    /** A role that may or may not be a teacher's. The person is listed as a pupil. */
-    readonly doubtfulRole?: string | undefined;
+    /** With a doubtful or unknown role, the person is listed as a pupil. */
+    readonly role?: { readonly kind: Role; readonly text: string } | undefined;
+    /** From each of the person's lines whose class may have another name in the farm. */
+    readonly classNames?: readonly ClassNames[] | undefined;
   }
+}
+
+/** The names that the class of a line may have in a farm. */
+export interface ClassNames {
+  /** The name for a new class. */
+  readonly chosen: string;
+  /** The name without grade or parent units. */
+  readonly plain: string;
+  /** The names that a list with more classes may have chosen. */
+  readonly longer: readonly string[];
 }
 
 export interface UserList {

@@ -57,5 +57,6 @@ function repetitionNote(first: Person, { place, fullName, login, school: { class
 function withClassesOf(first: Person, repeated: Person): Person {
   const teaches = [...new Set([first, repeated].flatMap(({ school }) => school?.teaches ?? []))];
   const className = first.school?.className ?? repeated.school?.className;
-  return { ...first, school: { ...first.school, className, ...(teaches.length > 0 && { teaches }) } };
+  const classNames = repeated.classNames ? [...(first.classNames ?? []), ...repeated.classNames] : first.classNames;
+  return { ...first, classNames, school: { ...first.school, className, ...(teaches.length > 0 && { teaches }) } };
 }
