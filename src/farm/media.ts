@@ -8,12 +8,12 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { FarmError } from '../base/errors.ts';
+import { removeTree } from '../base/files/remove-tree.ts';
 import { run } from '../base/processes.ts';
 import { fullImageMediumMenus, mediaFiles, mediaMenu, mediaScript } from '../boot/media.ts';
 import { unpackInitramfs } from '../image/boot/initramfs.ts';
@@ -83,7 +83,7 @@ export async function makeMedium(
     const made = kind === 'floppy' ? await makeFloppy(work, script) : await makeDisc(work, await disc());
     renameSync(made, target);
   } finally {
-    rmSync(work, { recursive: true });
+    removeTree(work);
   }
 }
 

@@ -1,8 +1,9 @@
 // Writes site overlay files for all nodes, one node or one profile, with their owner and mode.
-import { chmodSync, lstatSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, lstatSync, mkdtempSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { FarmError } from '../base/errors.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../base/files/owner.ts';
+import { removeTree } from '../base/files/remove-tree.ts';
 import { didYouMean } from '../base/validation-errors.ts';
 import { templateSuffix } from '../overlay/render.ts';
 import { overlayPathError } from '../tree/tags/overlay-path.ts';
@@ -95,7 +96,7 @@ export function writeOverlayFile(
     chownToDirectoryOwner(made, dirname(to));
     renameSync(made, to);
   } finally {
-    rmSync(outside, { recursive: true });
+    removeTree(outside);
   }
   return to;
 }

@@ -1,20 +1,11 @@
 // Publishes an image version atomically: builds in a sibling directory, syncs and renames it, then swaps the `current`
 // link.
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
 import { FarmError, unlessError } from '../base/errors.ts';
 import { refuseUnmounted } from '../base/files/mounts.ts';
 import { makeOwnedDirectory } from '../base/files/owner.ts';
+import { refuseMounts, removeTree } from '../base/files/remove-tree.ts';
 import { syncDirectory } from '../base/journal/journal.ts';
 import { processStartTime } from '../base/process-start.ts';
 import { run } from '../base/processes.ts';
@@ -24,6 +15,8 @@ import { readManifest } from './manifest.ts';
 import { verifyVersion } from './verify.ts';
 
 const prefix = '.build-';
+/** A build, a damaged version, or a new link. The directory may also hold the files of the administrator's recipe. */
+const unfinishedPattern = /^\.build-([1-9]\d*-[1-9]\d*|[0-9a-f]{12}|current|previous)$/;
 
 /**
  * Removes stale builds and creates `<imageDirectory>/.build-PID-START`, which also locks the image. The start time
@@ -50,7 +43,7 @@ function claimBuildDirectory(imageDirectory: string): string {
       'wait until it has ended',
     );
   }
-  for (const name of abandoned) removeTree(join(imageDirectory, name));
+  for (const name of abandoned) removeBuild(join(imageDirectory, name));
   const directory = join(imageDirectory, `${prefix}${process.pid}-${processStartTime(process.pid)}`);
   mkdirSync(directory, { mode: 0o755 });
   return directory;
@@ -64,7 +57,7 @@ export function findUnfinishedBuilds(imageDirectory: string): {
   let builder: { readonly pid: string; readonly name: string } | undefined;
   const abandoned: string[] = [];
   for (const name of readdirSync(imageDirectory)) {
-    if (!name.startsWith(prefix)) continue;
+    if (!unfinishedPattern.test(name)) continue;
     const [pid = '', start] = name.slice(prefix.length).split('-');
     if (start !== undefined && processStartTime(Number(pid)) === start) builder = { pid, name };
     else abandoned.push(name);
@@ -73,28 +66,12 @@ export function findUnfinishedBuilds(imageDirectory: string): {
 }
 
 /**
- * Removes a directory recursively. Throws `FarmError` `image.mounted` if it contains a mount, which could be the host's
- * /dev. Retries, because a killed mmdebstrap may still be writing.
+ * Removes a build directory or a part of it. Throws `FarmError` `image.mounted` if it contains a mount, which could be
+ * the host's /dev. Retries, because a killed mmdebstrap may still be writing.
  */
-export function removeTree(directory: string): void {
-  const prefix = `${escapeMount(realpathSync(join(directory, '..')))}/${escapeMount(basename(directory))}/`;
-  const mounts = readFileSync('/proc/self/mounts', 'latin1').split('\n');
-  const mounted = mounts.map((line) => line.split(' ')[1] ?? '').find((at) => at.startsWith(prefix));
-  if (mounted !== undefined) {
-    throw new FarmError(
-      'image.mounted',
-      `${directory} cannot be removed: something is mounted on ${mounted}`,
-      `unmount it: umount ${mounted}`,
-    );
-  }
-  rmSync(directory, { recursive: true, force: true, maxRetries: 10 });
-}
-
-/** Writes a path as the kernel does in /proc/mounts (proc_pid_mounts(5), fstab(5)). */
-function escapeMount(path: string): string {
-  return Buffer.from(path)
-    .toString('latin1')
-    .replace(/[ \t\n\\#]/g, (byte) => `\\${byte.charCodeAt(0).toString(8).padStart(3, '0')}`);
+export function removeBuild(directory: string): void {
+  refuseMounts(directory, 'image.mounted');
+  removeTree(directory, { maxRetries: 10 });
 }
 
 /**
@@ -105,13 +82,14 @@ export async function publish(buildDirectory: string, imageDirectory: string, ve
   const directory = join(imageDirectory, version);
   const exists = existsSync(directory);
   const isDamaged = exists && !isIntact(directory, version);
+  if (isDamaged) refuseMounts(directory, 'image.mounted');
   // Named like a stale build, so the next build removes it after a crash.
   const damaged = join(imageDirectory, `${prefix}${version}`);
   if (exists && !isDamaged) {
     for (const name of readdirSync(buildDirectory).filter(isSnapshotName)) {
       if (!existsSync(join(directory, name))) renameSync(join(buildDirectory, name), join(directory, name));
     }
-    removeTree(buildDirectory);
+    removeBuild(buildDirectory);
   } else {
     // syncfs(2) syncs everything at once: twelve thousand fsync(2) calls would take minutes on a disk.
     await run('sync', ['--file-system', buildDirectory]);
@@ -120,7 +98,7 @@ export async function publish(buildDirectory: string, imageDirectory: string, ve
     syncDirectory(imageDirectory);
   }
   makeCurrent(imageDirectory, version);
-  if (isDamaged) removeTree(damaged);
+  if (isDamaged) removeBuild(damaged);
   return directory;
 }
 

@@ -1,8 +1,9 @@
 // Places a lab's unix sockets within the 108-byte path limit (including NUL, unix(7)), which a farm directory may
 // exceed.
-import { lstatSync, mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync } from 'node:fs';
+import { lstatSync, mkdirSync, mkdtempSync, readlinkSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { unlessError } from '../base/errors.ts';
+import { removeTree } from '../base/files/remove-tree.ts';
 
 const maxSocketPathBytes = 107;
 const linkName = 'sockets';
@@ -62,10 +63,12 @@ export function findSocketDirectory(directory: string): string | undefined {
   return unlessError(['ENOENT', 'ENOTDIR'], () => (lstatSync(near).isSymbolicLink() ? readlinkSync(near) : near));
 }
 
-/** Removes the sockets, and the directory they were in. */
+/** Removes the sockets, and the directory they were in. A link's target stays unless a lab has made it. */
 export function removeSocketDirectory(directory: string): void {
   const sockets = findSocketDirectory(directory);
   if (sockets === undefined) return;
-  rmSync(sockets, { recursive: true, force: true });
-  rmSync(join(directory, linkName), { force: true });
+  const near = join(directory, linkName);
+  const ownerOf = (path: string): number | undefined => lstatSync(path, { throwIfNoEntry: false })?.uid;
+  if (/^\/(.*\/)?farm-lab-[A-Za-z0-9]{6}$/.test(sockets) && ownerOf(sockets) === ownerOf(near)) removeTree(sockets);
+  removeTree(near);
 }

@@ -75,8 +75,8 @@ describe('a new version of an image', () => {
   test('first cleans up after killed builds, leaving the current version alone', () => {
     mkdirSync(join(image, 'aaaaaaaaaaaa'), { recursive: true });
     symlinkSync('aaaaaaaaaaaa', join(image, 'current'));
-    // All of these are stale: our pid with an old start time, an impossible pid, and malformed names.
-    for (const name of [`.build-${process.pid}-1`, '.build-4194305-77', '.build-', '.build-x', '.build-current'])
+    // All of these are stale: our pid with an old start time, an impossible pid, a damaged version and a link.
+    for (const name of [`.build-${process.pid}-1`, '.build-4194305-77', '.build-bbbbbbbbbbbb', '.build-current'])
       mkdirSync(join(image, name, 'root'), { recursive: true });
     const building = openBuildDirectory(image);
     expect(readdirSync(image).sort()).toEqual([building.slice(image.length + 1), 'aaaaaaaaaaaa', 'current'].sort());

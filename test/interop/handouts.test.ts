@@ -18,8 +18,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { removeTree } from '../../src/base/files/remove-tree.ts';
 import { makeKey } from '../../src/farm/edit/key-file.ts';
-import { removeTree } from '../../src/features/backup/remove-tree.ts';
 import { arrangeFolders } from '../../src/features/school/folders.ts';
 import { handoutsSchema, reportSchema } from '../../src/page/class-schemas.ts';
 import { fillAwkwardly } from '../support/awkward-home.ts';
@@ -339,10 +339,11 @@ it('works with only the capabilities of a service that is not root', () => {
 });
 
 it('removes what a killed command has left, but not the files of one that runs', () => {
-  for (const name of ['.farm-copy-old', '.farm-copy-new']) mkdirSync(homes(`${name}/new`), { recursive: true });
-  utimesSync(homes('.farm-copy-old'), 1, 1);
+  const names = ['0'.repeat(16), '1'.repeat(16), 'of-homes'].map((end) => `.farm-copy-${end}`);
+  for (const name of names) mkdirSync(homes(`${name}/new`), { recursive: true });
+  for (const name of names.slice(1)) utimesSync(homes(name), 1, 1);
   transfer('hand-out');
-  expect(['.farm-copy-old', '.farm-copy-new'].map((name) => existsSync(homes(name)))).toEqual([false, true]);
+  expect(names.map((name) => existsSync(homes(name)))).toEqual([true, false, true]);
 });
 
 it('a node sees the copies at once, and the running server counts them in the quota', async () => {

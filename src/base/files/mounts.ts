@@ -60,7 +60,7 @@ export function fstabPoints(fstab = '/etc/fstab'): readonly string[] {
 }
 
 /** Reads a file in the format of fstab(5). */
-function mountTable(path: string): readonly { readonly point: string; readonly options: readonly string[] }[] {
+export function mountTable(path: string): readonly { readonly point: string; readonly options: readonly string[] }[] {
   return (unlessError(['ENOENT', 'EACCES'], () => readFileSync(path, 'utf8')) ?? '').split('\n').flatMap((line) => {
     const [source = '', escaped = '', , options = ''] = line.trim().split(/[ \t]+/);
     if (source.startsWith('#') || !escaped.startsWith('/')) return [];

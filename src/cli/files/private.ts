@@ -4,6 +4,7 @@ import { Command } from 'commander';
 import type { Ipv4 } from '../../base/addresses.ts';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
+import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { silentLog } from '../../base/log.ts';
 import { printable } from '../../base/printable.ts';
 import { loadFarm } from '../../farm/config/config.ts';
@@ -12,7 +13,12 @@ import { type Farm, tagClient } from '../../farm/config/farm.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { Images } from '../../farm/images/images.ts';
 import { LiveFarm } from '../../farm/published/live.ts';
-import { type PrivateTree, privateTree, privateTrees } from '../../farm/roots/private-directories.ts';
+import {
+  type PrivateTree,
+  privateTree,
+  privateTrees,
+  requirePrivateTree,
+} from '../../farm/roots/private-directories.ts';
 import { wipePrivate } from '../../farm/roots/wipe-private.ts';
 import { selectNodes } from '../../farm/select-nodes.ts';
 import { type Difference, differences } from '../../tree/private/difference.ts';
@@ -202,13 +208,19 @@ async function wipeTrees(
   args: readonly string[],
   { yes = false, force = false, exclude }: WipeOptions,
 ): Promise<void> {
-  const nodes = chosenTrees(loadFarm(directory), privateTrees(directory), args, exclude);
+  const farm = loadFarm(directory);
+  const nodes = chosenTrees(farm, privateTrees(directory), args, exclude);
   if (nodes.length === 0)
     throw new FarmError(
       'nodes.none',
       'the selection contains no node',
       'list the private trees with: farm private list',
     );
+  const known = new Set(farm.nodes.map(({ name }) => name));
+  for (const node of nodes) {
+    refuseMounts(privateDirectory(directory, node));
+    if (!known.has(node)) requirePrivateTree(directory, node);
+  }
   await assertNotRunning(directory, nodes, force);
   if (!yes) {
     if (!process.stdin.isTTY)

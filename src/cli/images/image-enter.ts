@@ -10,7 +10,7 @@ import { parseBind } from '../../image/making/binds.ts';
 import { commitChanges, prepareCommit } from '../../image/making/commit-changes.ts';
 import { hasChanges, openChroot, requireRoot, runInChroot } from '../../image/making/enter.ts';
 import { findNfsLimitations } from '../../image/making/nfs-limitations.ts';
-import { openBuildDirectory, removeTree } from '../../image/publish.ts';
+import { openBuildDirectory, removeBuild } from '../../image/publish.ts';
 import { imageKeyFile } from '../../server/node-files.ts';
 import { openInterrupts } from '../interrupts.ts';
 import { farmDirectory } from '../options.ts';
@@ -79,7 +79,7 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
       return;
     }
     if (status !== 0 && !(await confirmKeepChanges(image, status))) return;
-    const close = (): void => removeTree(inside.work);
+    const close = (): void => removeBuild(inside.work);
     const { show: onProgress } = progress;
     const sealed = await commitChanges(
       { inside, from, building, imageDirectory, signingKey, onProgress, signal: interrupts.signal },
@@ -98,7 +98,7 @@ async function enter(farm: string, reference: string, argv: readonly string[], o
   } finally {
     progress.close();
     interrupts.close();
-    if (existsSync(building)) removeTree(building);
+    if (existsSync(building)) removeBuild(building);
   }
 }
 

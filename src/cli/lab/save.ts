@@ -2,7 +2,8 @@
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
-import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
+import { configFile, imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import { copyFarm, linkImages } from '../../farm/copy-farm.ts';
 import { type Lab, type LabOptions, startLab } from '../../lab/lab.ts';
 import { savedFile } from '../../lab/lab-files.ts';
@@ -60,9 +61,15 @@ export async function resumeLab(saved: string, to: string, { serve, ...options }
     });
   } catch (error) {
     // Keep the directory after any other error, for its logs.
-    if (error instanceof FarmError && error.code === 'lab.memory') rmSync(farm, { recursive: true, force: true });
+    if (error instanceof FarmError && error.code === 'lab.memory') removeNewDirectory(farm);
     throw error;
   }
+}
+
+/** Begins with the files by which the rest would pass for a saved lab or a farm. */
+function removeNewDirectory(directory: string): void {
+  for (const path of [savedFile(directory), join(directory, configFile)]) rmSync(path, { force: true });
+  removeTree(directory);
 }
 
 /** Creates a directory on the same file system as the farm's images and calls `fill`. Removes it on failure. */
@@ -88,7 +95,7 @@ async function populateNewDirectory(
     }
     await fill(directory);
   } catch (error) {
-    rmSync(directory, { recursive: true, force: true });
+    removeNewDirectory(directory);
     throw error;
   }
 }

@@ -3,10 +3,11 @@
 // succeeds, because rename(2) onto a non-empty directory fails, even over NFS.
 
 import { randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { lstat, mkdir, open, readdir, readFile, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorMessage, FarmError, hasCode, ignoreGone, systemCode, WireError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
+import { refuseMountsAsync, removeTreeAsync } from '../../base/files/remove-tree.ts';
 import { inner, integerIn, objectSchema, optional } from '../../base/schema.ts';
 import { isJobId, type JobId } from '../job-id.ts';
 import { type JobSpec, readSpec } from '../messages/job-spec.ts';
@@ -117,7 +118,7 @@ export function openCheckpointStore(ready: () => Promise<string>) {
           await rename(directory, join(jobDirectory, String(number)));
           await sync(jobDirectory);
           const old = numbersIn(await namesIn(jobDirectory)).slice(0, -checkpointsPerJob);
-          for (const each of old) await remove(jobDirectory, String(each));
+          for (const each of old) await removeCheckpoint(jobDirectory, each);
           return whole;
         },
         drop: () => remove(directory),
@@ -156,15 +157,16 @@ export function openCheckpointStore(ready: () => Promise<string>) {
     async ended(key: string, status: number): Promise<void> {
       const jobDirectory = await jobDirectoryOf(key);
       const names = await namesIn(jobDirectory);
-      if (!names.includes(outputName)) return await remove(jobDirectory);
+      if (!names.includes(outputName)) return await removeJob(jobDirectory);
       const spec = await current(key);
       // Write atomically, for readers such as farm job list.
       const temporaryPath = join(jobDirectory, `${statusName}${partialSuffix}`);
       await writeFile(temporaryPath, JSON.stringify({ status, spec }), { mode: 0o600 });
       await rename(temporaryPath, join(jobDirectory, statusName));
+      for (const each of numbersIn(names)) await removeCheckpoint(jobDirectory, each);
       for (const name of names) if (name !== outputName && name !== statusName) await remove(jobDirectory, name);
     },
-    remove: async (key: string): Promise<void> => remove(await jobDirectoryOf(key)),
+    remove: async (key: string): Promise<void> => removeJob(await jobDirectoryOf(key)),
     /**
      * Returns the milliseconds since the job's files last changed. Uses the server's clock, since a node's RTC may have
      * no battery.
@@ -189,7 +191,8 @@ export function openCheckpointStore(ready: () => Promise<string>) {
     async forget(key: string): Promise<void> {
       const jobDirectory = await jobDirectoryOf(key);
       const names = await namesIn(jobDirectory);
-      if (!names.includes(outputName)) return await remove(jobDirectory);
+      if (!names.includes(outputName)) return await removeJob(jobDirectory);
+      for (const each of numbersIn(names)) await removeCheckpoint(jobDirectory, each);
       for (const name of names) if (name !== outputName) await remove(jobDirectory, name);
     },
     /** Returns the output path for a detached job. */
@@ -249,7 +252,26 @@ function readTextIfExists(path: string): Promise<string | undefined> {
 }
 
 function remove(...parts: readonly string[]): Promise<void> {
-  return rm(join(...parts), { recursive: true, force: true });
+  return removeTreeAsync(join(...parts));
+}
+
+/** The record goes first, so that a half-deleted checkpoint is not restored. A symlink is not followed. */
+async function removeCheckpoint(jobDirectory: string, number: number): Promise<void> {
+  const directory = join(jobDirectory, String(number));
+  if (await isDirectory(directory)) await remove(directory, recordName);
+  await remove(directory);
+}
+
+/** The claims outlast the checkpoints, so that no generation is restored twice. */
+async function removeJob(jobDirectory: string): Promise<void> {
+  await refuseMountsAsync(jobDirectory);
+  if (await isDirectory(jobDirectory))
+    for (const number of numbersIn(await namesIn(jobDirectory))) await removeCheckpoint(jobDirectory, number);
+  await remove(jobDirectory);
+}
+
+async function isDirectory(path: string): Promise<boolean> {
+  return (await lstat(path).catch(ignoreGone))?.isDirectory() === true;
 }
 
 /** Returns undefined for a missing or invalid record, so that another checkpoint can be tried. */

@@ -2,9 +2,10 @@
 import { existsSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { run } from '../../base/processes.ts';
-import { makeCurrent, openBuildDirectory, publish, removeTree } from '../../image/publish.ts';
+import { makeCurrent, openBuildDirectory, publish, removeBuild } from '../../image/publish.ts';
 import { imagesDirectory } from '../config/directory.ts';
 import { type ImageUses, nodeReasons, planRetention, usesOf, type VersionRetention } from './image-uses.ts';
 import { findImage, findVersion, manifestOf, newImageName, type StoredVersion } from './stored-images.ts';
@@ -18,7 +19,7 @@ function withImageLock<Result>(directory: string, change: (trashDirectory: strin
   try {
     return change(trashDirectory);
   } finally {
-    removeTree(trashDirectory);
+    removeBuild(trashDirectory);
   }
 }
 
@@ -70,15 +71,17 @@ export function rollBack(
 export function collectGarbage(farm: string, name: string, uses: ImageUses, keep: number): readonly VersionRetention[] {
   return withImageLock(findImage(farm, name).directory, (trashDirectory) => {
     const sorted = planRetention(findImage(farm, name), uses, keep);
-    for (const { version, why } of sorted) if (why.length === 0) moveToTrash(farm, name, version, trashDirectory);
+    const unused = sorted.flatMap(({ version, why }) => (why.length === 0 ? [version] : []));
+    moveToTrash(farm, name, unused, trashDirectory);
     return sorted;
   });
 }
 
-/** Removes a version atomically. After a crash it is cleaned up like an interrupted build. */
-function moveToTrash(farm: string, name: string, version: string, trashDirectory: string): void {
+/** Removes each version atomically. After a crash it is cleaned up like an interrupted build. */
+function moveToTrash(farm: string, name: string, versions: readonly string[], trashDirectory: string): void {
   const directory = join(imagesDirectory(farm), name);
-  renameSync(join(directory, version), join(trashDirectory, version));
+  for (const version of versions) refuseMounts(join(directory, version), 'image.mounted');
+  for (const version of versions) renameSync(join(directory, version), join(trashDirectory, version));
   syncDirectory(directory);
 }
 
@@ -96,7 +99,7 @@ export function removeVersion(farm: string, reference: string, uses: ImageUses, 
       );
     }
     assertUnusedByNodes([`${image}/${version}`], uses, force);
-    moveToTrash(farm, image, version, trashDirectory);
+    moveToTrash(farm, image, [version], trashDirectory);
     return found;
   });
 }
@@ -121,8 +124,9 @@ export function removeImage(
       uses,
       force,
     );
+    for (const version of versions) refuseMounts(join(directory, version), 'image.mounted');
     for (const link of ['current', 'previous']) rmSync(join(directory, link), { force: true });
-    for (const version of versions) moveToTrash(farm, name, version, trashDirectory);
+    moveToTrash(farm, name, versions, trashDirectory);
   });
   try {
     rmdirSync(directory);
@@ -166,7 +170,7 @@ export function renameImage(
     moved = target;
     syncDirectory(imagesDirectory(farm));
   } finally {
-    removeTree(join(moved, trashDirectory.slice(directory.length + 1)));
+    removeBuild(join(moved, trashDirectory.slice(directory.length + 1)));
   }
 }
 
@@ -190,11 +194,11 @@ export async function copyVersion(farm: string, reference: string, to: string): 
     await run('cp', ['--archive', '--link', '--', `${from.directory}/.`, building]);
     await publish(building, target, from.version);
   } catch (error) {
-    if (building !== undefined) removeTree(building);
+    if (building !== undefined) removeBuild(building);
     if (isNew && existsSync(target)) rmdirSync(target);
     throw error;
   } finally {
-    removeTree(source);
+    removeBuild(source);
   }
   return findVersion(farm, `${to}/${from.version}`);
 }

@@ -35,6 +35,7 @@ export interface StoredImage {
 
 const imageNamePattern = /^[a-z0-9][a-z0-9._-]*$/;
 const versionPattern = /^[0-9a-f]{12}$/;
+const versionParts = ['manifest.json', 'root', 'root.mtree', 'root.squashfs', 'kernel', 'initramfs'];
 
 /** Returns all images, sorted by name. */
 export function storedImages(farm: string): readonly StoredImage[] {
@@ -47,7 +48,7 @@ export function storedImages(farm: string): readonly StoredImage[] {
 function storedImage(farm: string, name: string): StoredImage {
   const directory = join(imagesDirectory(farm), name);
   const versions = namesIn(directory)
-    .filter((version) => versionPattern.test(version))
+    .filter((version) => versionPattern.test(version) && !isForeign(join(directory, version)))
     .map((version) => storedVersion(name, version, join(directory, version)))
     .sort((a, b) => b.built - a.built || (a.version < b.version ? -1 : 1));
   const ifStored = (version: string | undefined): string | undefined =>
@@ -64,6 +65,12 @@ function storedImage(farm: string, name: string): StoredImage {
     busy: builder?.pid,
     abandoned,
   };
+}
+
+/** A name such as 203108011200 only looks like a version. A damaged version still has one of its parts, or nothing. */
+function isForeign(directory: string): boolean {
+  const names = unlessError(['ENOENT', 'EACCES'], () => readdirSync(directory)) ?? [];
+  return names.length > 0 && !names.some((name) => versionParts.includes(name));
 }
 
 export function storedVersion(image: string, version: string, directory: string): StoredVersion {

@@ -18,13 +18,14 @@ import {
   readFileSync,
   readlinkSync,
   renameSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
 import { makeDirectory } from '../../base/files/make-directory.ts';
+import { truePath } from '../../base/files/mounts.ts';
+import { refuseMounts, removeTree } from '../../base/files/remove-tree.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
 
 /** Name of the manifest, which has a line for each written file: mode, SHA-256 of the content or link, and path. */
@@ -39,12 +40,13 @@ const mtimeRangeSeconds = 365 * 86_400;
 
 /**
  * Writes `files` to `out` unless it is up to date. Also sets owners when run as root. Throws `FarmError`
- * `render.foreign` if `out` contains files not written by this function.
+ * `render.foreign` if `out` contains files not written by this function, and `file.mounted`.
  */
 export function writeRendered(out: string, files: readonly OverlayFile[]): void {
-  const target = resolve(out);
+  const target = truePath(resolve(out));
   const old = ownFiles(target);
   if (old !== undefined && isUpToDate(old, files)) return;
+  refuseMounts(target);
   makeDirectory(dirname(target));
   const staging = mkdtempSync(`${target}.new-`);
   const made = new Set(['.']);
@@ -58,7 +60,7 @@ export function writeRendered(out: string, files: readonly OverlayFile[]): void 
     if (old === undefined) renameSync(staging, target);
     else swap(staging, target);
   } catch (error) {
-    rmSync(staging, { recursive: true, force: true });
+    removeTree(staging);
     throw error;
   }
 }
@@ -72,7 +74,7 @@ function swap(staging: string, target: string): void {
     renameSync(`${old}/tree`, target);
     throw error;
   } finally {
-    rmSync(old, { recursive: true });
+    removeTree(old);
   }
 }
 

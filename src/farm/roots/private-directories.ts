@@ -1,12 +1,12 @@
 // Lists, measures and removes private trees in state/private for `farm private`, with or without a running server.
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, lstatSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { existsSync, lstatSync, readdirSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { preloadDirectory, renameAsync } from '../../base/disk/async-fs.ts';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
+import { refuseMounts, refuseMountsAsync, removeTree, removeTreeAsync } from '../../base/files/remove-tree.ts';
 import { syncDirectory, syncDirectoryAsync } from '../../base/journal/journal.ts';
 import { onDisk, preloading, runToCompletion, type Steps } from '../../base/steps.ts';
 import { filesIn } from '../../tree/private/contents.ts';
@@ -17,7 +17,11 @@ import { privateDirectory, stateDirectory } from '../config/directory.ts';
 export const wipePath = '/private/wipe';
 
 /** A tree is renamed before removal, so a crash leaves no partial tree under the node's name. */
-const wipedPrefix = '.wiped-';
+const trashPattern = /^\.wiped-(.+)-[0-9a-f]{8}$/;
+
+function newTrashPath(farm: string, node: string): string {
+  return privateDirectory(farm, `.wiped-${node}-${randomBytes(4).toString('hex')}`);
+}
 
 export interface PrivateTree {
   readonly node: string;
@@ -78,6 +82,28 @@ export function installReplacement(farm: string, node: string): void {
   syncDirectory(dirname(to));
 }
 
+/** Removes the replacement that a killed restore has left. It is renamed first, so that no part of it is installed. */
+export function removeReplacement(farm: string, node: string): void {
+  const [replacement, trashPath] = [replacementDirectory(farm, node), newTrashPath(farm, node)];
+  if (!existsSync(replacement)) return;
+  refuseMounts(replacement);
+  renameSync(replacement, trashPath);
+  syncDirectory(dirname(trashPath));
+  removeTree(trashPath);
+}
+
+/** state/private can be a disk with other directories. Throws `private.refused` for those. */
+export function requirePrivateTree(farm: string, node: string): void {
+  const directory = privateDirectory(farm, node);
+  const names = unlessError(['ENOTDIR'], () => listDirectory(directory)) ?? [];
+  if (names.length > 0 && !names.some((name) => /^(content$|journal($|\.))/.test(name)))
+    throw new FarmError(
+      'private.refused',
+      `${directory} is not a node's private tree`,
+      'move it away, or delete it yourself',
+    );
+}
+
 /** Removes the directory of a private tree. A replacement takes its place before any file is deleted. */
 export function removePrivate(farm: string, node: string): void {
   runToCompletion(removingPrivate(farm, node));
@@ -86,7 +112,11 @@ export function removePrivate(farm: string, node: string): void {
 /** Incremental version of `removePrivate`. */
 export function* removingPrivate(farm: string, node: string): Steps {
   const top = join(stateDirectory(farm), 'private');
-  const trashPath = join(top, `${wipedPrefix}${node}-${randomBytes(4).toString('hex')}`);
+  const trashPath = newTrashPath(farm, node);
+  yield* onDisk(
+    () => refuseMounts(join(top, node)),
+    () => refuseMountsAsync(join(top, node)),
+  );
   try {
     yield* onDisk(
       () => renameSync(join(top, node), trashPath),
@@ -117,10 +147,9 @@ export function* removingPrivate(farm: string, node: string): Steps {
 }
 
 function removing(path: string): Steps {
-  const options = { recursive: true, force: true };
   return onDisk(
-    () => rmSync(path, options),
-    () => rm(path, options),
+    () => removeTree(path),
+    () => removeTreeAsync(path),
   );
 }
 
@@ -128,8 +157,10 @@ function removing(path: string): Steps {
 export function finishWiping(farm: string): void {
   const top = join(stateDirectory(farm), 'private');
   if (!existsSync(top)) return;
-  for (const name of readdirSync(top).filter((entry) => entry.startsWith(wipedPrefix))) {
-    installReplacement(farm, name.slice(wipedPrefix.length, name.lastIndexOf('-')));
-    rmSync(join(top, name), { recursive: true, force: true });
+  for (const name of readdirSync(top)) {
+    const [, node] = trashPattern.exec(name) ?? [];
+    if (node === undefined) continue;
+    installReplacement(farm, node);
+    removeTree(join(top, name));
   }
 }

@@ -11,10 +11,10 @@ import {
   openSync,
   readSync,
   renameSync,
-  rmSync,
   symlinkSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { writeAll } from '../../base/journal/lines.ts';
 import { type Base, type BaseObject, type Content, resolveBasePath } from '../../tree/base.ts';
 import type { ObjectId, Timestamp } from '../../tree/tree.ts';
@@ -49,10 +49,10 @@ export async function makeShared(
  */
 function makeFromImage(directory: string, path: string, image: Base | undefined): readonly string[] {
   const parent = dirname(directory);
-  // Stage on the same file system. With only one server, an existing copy is a crash leftover.
-  const staging = join(parent, `.${basename(directory)}.new`);
+  // Stage on the same file system. The parent may have users' files, so the name is unmistakably farm's.
+  const staging = join(parent, `.farm-new-shared-${basename(directory)}`);
   mkdirSync(parent, { recursive: true });
-  rmSync(staging, { recursive: true, force: true });
+  removeTree(staging);
   const origin = image === undefined ? undefined : resolveBasePath(image, path);
   const leftOut: string[] = [];
   if (image === undefined || origin?.kind !== 'directory') makeDirectory(Buffer.from(staging), plainMode);

@@ -1,9 +1,8 @@
 // Wipes a private tree for `farm private wipe`.
-import { rmSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
 import { isHeld } from './backup-hold.ts';
-import { removePrivate, replacementDirectory, wipePath } from './private-directories.ts';
+import { removePrivate, removeReplacement, wipePath } from './private-directories.ts';
 import { runOnServerOrLocally } from './server-lock.ts';
 
 /** Wipes a private tree: the running server does it, or this process if none runs. Throws `private.refused`. */
@@ -14,7 +13,7 @@ export async function wipePrivate(farm: string, node: string, clock: Clock): Pro
       `a backup is reading the private files of ${node}`,
       'wipe them when the backup has ended',
     );
-  rmSync(replacementDirectory(farm, node), { recursive: true, force: true }); // left by a restore that was killed
+  removeReplacement(farm, node);
   await runOnServerOrLocally(
     farm,
     {

@@ -1,8 +1,9 @@
 // Provides the nodes' derived host keys to ssh(1) and scp(1): sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT".
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FarmError, systemCode } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { stateDirectory } from '../config/directory.ts';
 import type { Node } from '../config/farm.ts';
 import { readKey } from '../edit/key-file.ts';
@@ -38,7 +39,7 @@ export async function withKnownHosts<Result>(
     writeFileSync(path, nodes.map(({ name, address }) => `${address} ${keys.of(name).public}\n`).join(''));
     return await act({ kind: 'derived', path });
   } finally {
-    rmSync(scratch, { recursive: true });
+    removeTree(scratch);
   }
 }
 

@@ -11,6 +11,7 @@ import {
   unlinkSync,
 } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
+import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { type Base, type BaseObject, resolveBasePath } from '../../tree/base.ts';
 import { fdPath, lstatAt } from '../../tree/disk/descriptors.ts';
 import type { OverlayFile } from '../../tree/graft.ts';
@@ -99,6 +100,7 @@ function makeBelow(
   }
   if (exists) return false;
   if (restoreFromArchive(top, { section: 'homes', name: home.user, id: home.uid }, { parent, name })) return true;
+  refuseMounts(fdPath(parent, stagingName));
   remove(parent, stagingName);
   try {
     mkdirSync(fdPath(parent, stagingName), 0o700);
@@ -143,6 +145,7 @@ function fill(directory: number, base: Base, from: BaseObject | undefined, home:
   }
 }
 
+/** Goes by descriptors, since the new home may belong to its user already. */
 function remove(parent: number, name: string): void {
   const stat = lstatAt(parent, name);
   if (stat?.isDirectory() === true) {

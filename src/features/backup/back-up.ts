@@ -7,6 +7,7 @@ import { FarmError } from '../../base/errors.ts';
 import { type Fields, integer, nonNegative, optionalField, text, texts } from '../../base/fields.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import { isWithin } from '../../base/files/paths.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { printable } from '../../base/printable.ts';
 import { checkpointsPath } from '../../cluster/messages/server/jobs.ts';
 import {
@@ -260,7 +261,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     swapDirectory(directory),
     nodeLogsDirectory(directory),
   ];
-  rmSync(held, { recursive: true, force: true });
+  removeTree(held);
   makeOwnedDirectory(held, 0o700); // the server stores journals here, and may run as another user
   const holder = takeLock(backupHolder(directory));
   if (holder !== undefined)
@@ -276,7 +277,7 @@ async function backUpState(options: BackupOptions, sources: Sources, tags: reado
     return await store(options, { ...sources, entries, excluded, tags, step: 'store what nodes have written' });
   } finally {
     rmSync(backupHolder(directory), { force: true });
-    rmSync(held, { recursive: true, force: true });
+    removeTree(held);
   }
 }
 

@@ -17,9 +17,9 @@ import {
 import { join } from 'node:path';
 import { FarmError, unlessGone } from '../../base/errors.ts';
 import { isWithin } from '../../base/files/paths.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { outerSharedPaths } from './linked-parts.ts';
-import { removeTree } from './remove-tree.ts';
 
 /** O_PATH of open(2), which Node.js does not export. Needs no read permission. */
 const pathOnly = 0o10000000;

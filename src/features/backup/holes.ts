@@ -14,6 +14,7 @@ import {
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { FarmError, unlessError } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { run } from '../../base/processes.ts';
 
 /** A file counts as sparse if it contains an aligned block of zeros of this size. */
@@ -36,7 +37,7 @@ export async function digHoles(top: string, signal: AbortSignal | undefined): Pr
       }
     }
   } finally {
-    rmSync(scratch, { recursive: true });
+    removeTree(scratch);
   }
 }
 

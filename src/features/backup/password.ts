@@ -1,10 +1,11 @@
 // Creates the password of a farm's backups, unless the repository already has one.
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { FarmError, hasCode } from '../../base/errors.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { createSecretFile } from '../../base/files/replace-file.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import { usedRepositories } from './last-backup.ts';
@@ -38,7 +39,7 @@ export async function makePassword(
       error,
     );
   } finally {
-    rmSync(scratch, { recursive: true });
+    removeTree(scratch);
   }
   writePassword(passwordFile);
   chownToDirectoryOwner(passwordFile, dirname(passwordFile));

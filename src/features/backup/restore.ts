@@ -1,6 +1,6 @@
 // Restores a whole farm, one node's private tree, or one path.
 
-import { chownSync, existsSync, lstatSync, mkdirSync, readdirSync, renameSync, statSync } from 'node:fs';
+import { chownSync, existsSync, lstatSync, readdirSync, renameSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { FarmError, WireError } from '../../base/errors.ts';
@@ -9,6 +9,7 @@ import { makeDirectory } from '../../base/files/make-directory.ts';
 import { refuseUnmounted } from '../../base/files/mounts.ts';
 import { makeOwnedDirectory } from '../../base/files/owner.ts';
 import { isBelow } from '../../base/files/paths.ts';
+import { refuseMounts } from '../../base/files/remove-tree.ts';
 import { anyText } from '../../base/json/unlimited.ts';
 import { perlProgram } from '../../base/perl.ts';
 import { printable } from '../../base/printable.ts';
@@ -34,8 +35,8 @@ import { openExistingAncestor, openStage, pathExistsError } from './destination.
 import { placeInArchive, requireSameOwners } from './former-owners.ts';
 import { digHoles } from './holes.ts';
 import { leftOutFile } from './last-backup.ts';
+import { lockOf, withLockedStage } from './locked-stage.ts';
 import { isOmissionWithin } from './omissions.ts';
-import { removeTree } from './remove-tree.ts';
 import { type Backup, leftOutTag } from './repository.ts';
 import { type Repository, restic } from './restic.ts';
 import { installHeldFiles, prepareState } from './restored-state.ts';
@@ -54,7 +55,7 @@ const stagingName = '.farm-restore';
 export async function restoreFarm(options: RestoreSettings, to: string): Promise<readonly string[]> {
   refuseUnmounted(to);
   makeDirectory(to);
-  if (readdirSync(to).some((name) => name !== stagingName && name !== 'lost+found')) {
+  if (readdirSync(to).some((name) => ![stagingName, lockOf(stagingName), 'lost+found'].includes(name))) {
     throw new FarmError(
       'restore.there',
       `${to} is not empty`,
@@ -62,13 +63,7 @@ export async function restoreFarm(options: RestoreSettings, to: string): Promise
     );
   }
   const stage = join(to, stagingName);
-  removeTree(stage);
-  mkdirSync(stage, { mode: 0o700 });
-  try {
-    return await restoreFarmThrough(options, stage, to);
-  } finally {
-    removeTree(stage);
-  }
+  return await withLockedStage(stage, () => restoreFarmThrough(options, stage, to));
 }
 
 async function restoreFarmThrough(options: RestoreSettings, stage: string, to: string): Promise<readonly string[]> {
@@ -154,9 +149,8 @@ export async function restoreNode(
   // Stage next to the tree, because state/private may be a separate file system.
   const stage = join(dirname(to), `${stagingName}-${node}`);
   makeOwnedDirectory(dirname(to), 0o700);
-  removeTree(stage);
-  mkdirSync(stage, { mode: 0o700 });
-  try {
+  refuseMounts(to);
+  return await withLockedStage(stage, async () => {
     const wanted = [privateDirectory('', node), join(heldDirectory(''), 'private', node)];
     const errors = await unpack(options, options.backup.id, { stage, to }, `restore what ${node} has written`, wanted);
     if (errors.length > 0 && entryExists(to)) {
@@ -174,9 +168,7 @@ export async function restoreNode(
     options.signal?.throwIfAborted();
     await replaceTree(farm, node, stage, clock);
     return errors;
-  } finally {
-    removeTree(stage);
-  }
+  });
 }
 
 /**

@@ -3,6 +3,7 @@ import { lstatSync, readdirSync, renameSync, rmSync, statSync, truncateSync } fr
 import { join } from 'node:path';
 import { errorMessage, unlessError } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import {
   allSharedDirectory,
   backupDirectory,
@@ -33,7 +34,7 @@ export async function prepareState(farm: string): Promise<readonly string[]> {
       errors.push(`the file handles of /${path}: ${errorMessage(error)}`),
     );
   }
-  rmSync(heldDirectory(farm), { recursive: true, force: true });
+  removeTree(heldDirectory(farm));
   rmSync(join(backupDirectory(farm), seenFile), { force: true });
   return errors;
 }

@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { hasCode } from '../../base/errors.ts';
+import { refuseMounts, removeTree } from '../../base/files/remove-tree.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { run } from '../../base/processes.ts';
 import { allSharedDirectory, backupDirectory } from '../../farm/config/directory.ts';
 import { seenFile, sharedEntries } from './back-up.ts';
 import { compareInventories, missingCodes, readInventory, writeInventory } from './file-inventory.ts';
-import { removeTree } from './remove-tree.ts';
 import { type Repository, restic } from './restic.ts';
 import { type RestoreSettings, unpack } from './restore.ts';
 import { prepareState } from './restored-state.ts';
@@ -33,6 +33,7 @@ export function removeCopy(copy: string): void {
  */
 export async function updateCopy(options: RestoreSettings, copy: string): Promise<readonly string[]> {
   const { backup, repository } = options;
+  refuseMounts(copy); // restic's --delete would empty them
   const isInPlace = await restoresInPlace(repository);
   if (!isInPlace || backup.files === undefined || !existsSync(inventoryOf(copy))) removeCopy(copy);
   mkdirSync(copy, { recursive: true, mode: 0o700 });

@@ -3,6 +3,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { fsyncSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { systemCode } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { insideRootDirectory } from '../../farm/users/archive.ts';
 import { closing, failureMessage, inSharedPath, setOwnerAndSync } from '../../farm/users/directory-fds.ts';
 import { homesPath } from '../../farm/users/homes.ts';
@@ -38,8 +39,8 @@ export function arrangeVeyonKeys({ directory, uids }: VeyonKeysRequest): VeyonKe
   try {
     const hasMore = inKeyDirectories(directory, (publicKeys, privateKeys) => {
       for (const keys of [publicKeys, privateKeys]) {
-        for (const name of readdirSync(fdPath(keys)).filter((each) => !wanted.has(each))) {
-          rmSync(fdPath(keys, name), { recursive: true });
+        for (const name of readdirSync(fdPath(keys)).filter((each) => /^\d+$/.test(each) && !wanted.has(each))) {
+          removeTree(fdPath(keys, name));
           fsyncSync(keys);
           removed.add(name);
         }

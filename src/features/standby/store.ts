@@ -1,10 +1,11 @@
 // A standby's files, in `.standby` of its farm directory: a restic repository, and two restored copies. One is complete
 // while the other is being updated. Without farm.yaml at the top, nothing serves the directory.
 
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cidr, parseCidr } from '../../base/addresses.ts';
 import { integer, text } from '../../base/fields.ts';
+import { refuseMounts, removeTree } from '../../base/files/remove-tree.ts';
 import { syncDirectory } from '../../base/journal/journal.ts';
 import { anyList } from '../../base/json/unlimited.ts';
 import { enumOf, objectSchema, optional } from '../../base/schema.ts';
@@ -130,9 +131,18 @@ export class StandbyStore {
 
   /** Frees the space that a machine needed as a standby. Former servers' files stay. */
   removeCopies(): void {
+    const [repository, cache] = [repositoryPath(this.farm), join(this.path, 'cache')];
+    for (const path of [repository, cache, ...slots.map((slot) => this.slotPath(slot))]) refuseMounts(path);
     this.copy.remove();
     for (const slot of slots) removeCopy(this.slotPath(slot));
-    for (const name of ['repository', 'cache']) rmSync(join(this.path, name), { recursive: true, force: true });
+    // A later sync would trust the index of a half-deleted repository.
+    const trash = `${repository}.deleting`;
+    removeTree(trash);
+    if (existsSync(repository)) {
+      renameSync(repository, trash);
+      syncDirectory(this.path);
+    }
+    for (const path of [trash, cache]) removeTree(path);
   }
 }
 

@@ -1,19 +1,10 @@
 // Splits an initramfs into a base and an archive for each driver, and joins those that one node needs. The kernel
 // unpacks compressed archives that follow each other (early-userspace/buffer-format.rst).
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  readSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { run } from '../../base/processes.ts';
 import { afterCpio, type CpioEntry, decodeCpio, encodeCpio } from '../formats/cpio.ts';
 import { moduleName, readModuleIndex } from '../formats/modules.ts';
@@ -128,7 +119,7 @@ async function compressEach(archives: readonly Buffer[], directory: string, sign
     await run('zstd', ['-6', '--single-thread', '--quiet', ...names.slice(1)], { cwd: directory, signal, input: '' });
     return names.map((name) => readFileSync(join(directory, `${name}.zst`)));
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    removeTree(directory);
   }
 }
 

@@ -1,8 +1,9 @@
 // Builds the initramfs, a compressed cpio archive of busybox, images/initramfs, kernel modules and firmware. Any CPU
 // microcode is prepended.
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FarmError } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { type RunOptions, run } from '../../base/processes.ts';
 import { afterCpio, type CpioEntry, cpioFile, encodeCpio } from '../formats/cpio.ts';
 import {
@@ -207,7 +208,7 @@ async function decompressModules(options: InitramfsOptions, chosen: readonly str
     }
     return new Map(chosen.map((path) => [path, readFileSync(plainModulePath(copies.get(path) ?? fileOf(path)))]));
   } finally {
-    rmSync(workDirectory, { recursive: true, force: true });
+    removeTree(workDirectory);
   }
 }
 

@@ -11,7 +11,7 @@ import { translateImageError } from '../failure.ts';
 import { formatMtree } from '../formats/mtree.ts';
 import { type BuiltImage, squashfsFile } from '../manifest.ts';
 import type { OnProgress } from '../progress.ts';
-import { openBuildDirectory, removeTree } from '../publish.ts';
+import { openBuildDirectory, removeBuild } from '../publish.ts';
 import { isPackageName, loadRecipe, type Recipe } from '../recipe.ts';
 import type { RecipeFile } from '../recipe-file.ts';
 import { RootWriter } from '../root/root-writer.ts';
@@ -94,7 +94,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       (detail) => onProgress(steps[3], detail),
       options.signal,
     );
-    removeTree(aside);
+    removeBuild(aside);
     const lacksSnapshot =
       options.agent === undefined ? undefined : await buildAgentSnapshot(building, options.agent, options.signal);
     onProgress(steps[4]);
@@ -115,7 +115,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       losingCapabilities: programsWithCapabilities(attributes, entries),
     };
   } catch (error) {
-    removeTree(building);
+    removeBuild(building);
     throw translateImageError(error, imageDirectory);
   }
 }
@@ -148,7 +148,7 @@ async function makeRoot(recipe: Recipe, building: string, onProgress: OnProgress
           onProgress(steps[1], `${count} paths, ${Math.round((root.bytes + stagingWriter.bytes) / 1e6)} MB`),
       }),
   );
-  removeTree(temporaryDirectory);
+  removeBuild(temporaryDirectory);
   if (recipe.base === 'busybox')
     await addBusyboxRoot(
       root,

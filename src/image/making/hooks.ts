@@ -29,6 +29,9 @@ export const stagingDirectoryName = '.farm-build';
 /** Files that mmdebstrap copies from the build host; a node gets its own from the overlays. */
 export const hostFiles: ReadonlySet<string> = new Set(['etc/hostname', 'etc/resolv.conf']);
 
+/** mmdebstrap mounts the host's directories here, which a file in their place would empty. */
+const mountedPattern = /^(dev|proc|sys)$|^dev\/(shm|pts)(\/|$)/;
+
 const inputs = `${stagingDirectoryName}/inputs`;
 
 interface Hook {
@@ -39,7 +42,7 @@ interface Hook {
 
 /** Returns the recipe's files that are added during the bootstrap, so that its scripts can use and change them. */
 export function filesForScripts({ scripts, files }: Recipe): readonly RecipeFile[] {
-  return scripts.length === 0 ? [] : files.filter(({ path }) => !hostFiles.has(path));
+  return scripts.length === 0 ? [] : files.filter(({ path }) => !hostFiles.has(path) && !mountedPattern.test(path));
 }
 
 /** Writes the archive into the empty `directory`, and returns mmdebstrap's arguments. */

@@ -16,7 +16,7 @@ import { blobStoreName } from '../oci/blob-store.ts';
 import type { ContainerSource } from '../oci/import-source.ts';
 import { unpackContainer } from '../oci/unpack-container.ts';
 import type { OnProgress } from '../progress.ts';
-import { openBuildDirectory, removeTree } from '../publish.ts';
+import { openBuildDirectory, removeBuild } from '../publish.ts';
 import { loadRecipe } from '../recipe.ts';
 import type { RootFiles } from '../root/links.ts';
 import { assertRootAtTop } from '../root/nested-root.ts';
@@ -132,7 +132,7 @@ export async function importImage(options: ImportOptions): Promise<ImportedImage
       maskedUnits: findMaskedUnits(files),
     };
   } catch (error) {
-    removeTree(building);
+    removeBuild(building);
     throw translateImageError(error, imageDirectory);
   }
 }

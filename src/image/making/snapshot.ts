@@ -7,7 +7,7 @@ import { makeWorldReadable } from '../../base/files/owner.ts';
 import { run } from '../../base/processes.ts';
 import { shellProgram } from '../../base/shell.ts';
 import buildSnapshot from '../../helpers/agent-snapshot.sh' with { type: 'text' };
-import { removeTree } from '../publish.ts';
+import { removeBuild } from '../publish.ts';
 
 export interface AgentProgram {
   /** Path of the snapshot's entry script. */
@@ -49,6 +49,6 @@ export async function buildAgentSnapshot(
     signal.throwIfAborted();
     return errorMessage(error);
   } finally {
-    removeTree(work);
+    removeBuild(work);
   }
 }

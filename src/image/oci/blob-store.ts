@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { hasCode } from '../../base/errors.ts';
 import { listDirectory } from '../../base/files/list-directory.ts';
 import { chownToDirectoryOwner } from '../../base/files/owner.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 
 /** Not a valid image name, so it can share the images directory. */
 export const blobStoreName = '.blobs';
@@ -44,7 +45,7 @@ export function storedBytes(store: string): number {
 
 /** Removes all blobs. A running import keeps those it has already linked or moved. */
 export function emptyBlobStore(store: string): void {
-  rmSync(store, { recursive: true, force: true });
+  removeTree(store);
 }
 
 /** Returns false if the source is missing, the target exists, or they are on different file systems (no caching). */

@@ -1,10 +1,11 @@
 // Unpacks a container image from a path or registry into a root.
-import { createWriteStream, mkdirSync, rmSync, statSync } from 'node:fs';
+import { createWriteStream, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import { FarmError } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
 import { decompressed } from '../root/decompress.ts';
 import type { RootWriter } from '../root/root-writer.ts';
 import type { Unpacked } from '../root/unpack-root.ts';
@@ -47,7 +48,7 @@ export async function unpackContainer(options: UnpackContainerOptions): Promise<
     const origin = place.kind === 'registry' ? formatReference({ ...place.reference, digest }) : digest;
     return { ...unpacked, origin };
   } finally {
-    rmSync(workDirectory, { recursive: true, force: true });
+    removeTree(workDirectory);
   }
 }
 

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { imageCommand } from '../../../src/cli/images/image.ts';
-import { openBuildDirectory, removeTree } from '../../../src/image/publish.ts';
+import { openBuildDirectory, removeBuild } from '../../../src/image/publish.ts';
 import { generateImageKey } from '../../../src/image/sign.ts';
 import { makeImage } from '../../support/made-image.ts';
 import { isRoot } from '../../tree/disk/fixture.ts';
@@ -181,7 +181,7 @@ describe('farm image use and rollback', () => {
     expect(await farm('gc', '--keep', '0')).toBe(
       `small: nothing removed, because process ${process.pid} is building or changing it\n`,
     );
-    removeTree(building);
+    removeBuild(building);
     expect(current()).toBe(c);
   });
 });

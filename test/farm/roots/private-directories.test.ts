@@ -232,7 +232,7 @@ describe('wiping', () => {
 
   it('works without a server and for removed nodes, and completes after a crash', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'farm-private-'));
-    for (const name of ['n9', '.wiped-n8-00'])
+    for (const name of ['n9', '.wiped-n8-0a0b0c0d'])
       mkdirSync(join(directory, 'state', 'private', name, 'content'), { recursive: true });
     expect(privateTrees(directory)).toEqual(['n9']);
     await wipePrivate(directory, 'n9', clock);

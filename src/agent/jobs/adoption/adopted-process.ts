@@ -1,10 +1,11 @@
 // Moves one plain process away from its home and back, by driving its deputy (helpers/deputy/home/home.c).
 
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
+import { removeTree } from '../../../base/files/remove-tree.ts';
 import type { JobOffer } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason } from '../../../cluster/balancing/situation.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
@@ -256,7 +257,7 @@ export class AdoptedProcess {
 
   /** Deletes its files. */
   forget(): void {
-    rmSync(this.directory, { recursive: true, force: true });
+    removeTree(this.directory);
   }
 
   private async recall(): Promise<void> {

@@ -2,9 +2,10 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, FarmError } from '../../../base/errors.ts';
+import { removeTree } from '../../../base/files/remove-tree.ts';
 import type { Job, Traffic } from '../../../cluster/balancing/job.ts';
 import type { JobOffer, RefusalReason } from '../../../cluster/balancing/job-admission.ts';
 import type { MoveReason, PendingMigrations } from '../../../cluster/balancing/situation.ts';
@@ -276,7 +277,7 @@ export class Guests {
     try {
       started = startDeputyProgram(directory, args, 'pipe');
     } catch (error) {
-      rmSync(directory, { recursive: true });
+      removeTree(directory);
       throw error;
     }
     const { child, id: deputy } = started;
@@ -310,7 +311,7 @@ export class Guests {
 
   private remove(guest: Guest): void {
     if (!this.all.delete(guest)) return;
-    rmSync(guest.directory, { recursive: true, force: true });
+    removeTree(guest.directory);
     this.options.onChange();
   }
 }

@@ -1,7 +1,8 @@
 // Records the ordinary mosrun jobs of this node. Such a job is a plain process with its descendants, and the options
 // of its mosrun apply to each of them. The records are in /run, for the next agent.
-import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { removeTree } from '../../../base/files/remove-tree.ts';
 import type { JobId } from '../../../cluster/job-id.ts';
 import { deputyOf, jobIdOf } from '../mosrun/job-ids.ts';
 import { childrenOf, statOf } from '../proc/processes.ts';
@@ -68,7 +69,7 @@ export class MosrunJobs {
 
   remove(pid: number): void {
     this.jobs.delete(pid);
-    rmSync(this.directoryOf(pid), { recursive: true, force: true });
+    removeTree(this.directoryOf(pid));
   }
 
   /** Forgets the jobs whose first process has ended, and returns them. */

@@ -1,9 +1,10 @@
 // Checkpoints one ordinary job, and turns its first process into `mosrun -R` for a restart, so that its parent goes on
 // waiting for the same child.
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FarmError, ignoreGone } from '../../../base/errors.ts';
+import { removeTree } from '../../../base/files/remove-tree.ts';
 import { perlProgram } from '../../../base/perl.ts';
 import type { CheckpointStore } from '../../../cluster/formats/checkpoint-store.ts';
 import { initialJobMetadata } from '../../../cluster/messages/job-metadata.ts';
@@ -111,7 +112,7 @@ export class OrdinaryJob {
   }
 
   forget(): void {
-    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    removeTree(this.directory, { maxRetries: 3 });
   }
 
   private async whileFrozen<Result>(work: (tree: FrozenTree) => Promise<Result>): Promise<Result> {

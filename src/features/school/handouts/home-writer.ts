@@ -12,11 +12,11 @@ import {
   openSync,
   readSync,
   renameSync,
-  rmSync,
   writeFileSync,
   writeSync,
 } from 'node:fs';
 import { FarmError, hasCode } from '../../../base/errors.ts';
+import { removeTree } from '../../../base/files/remove-tree.ts';
 import { dayMs } from '../../../farm/config/users/account-status.ts';
 import { insideRootDirectory } from '../../../farm/users/archive.ts';
 import { closing, inside, setOwnerAndSync } from '../../../farm/users/directory-fds.ts';
@@ -26,12 +26,13 @@ import type { Components } from '../../../tree/disk/search.ts';
 import { below, namesIn } from './source-folder.ts';
 
 const stagingPrefix = '.farm-copy-';
+const stagingPattern = /^\.farm-copy-[0-9a-f]{16}$/;
 const chunkBytes = 256 * 1024;
 const zeros = Buffer.alloc(chunkBytes);
 
 /** Runs `act` with a new staging directory in the shared path `top`, and removes those that killed commands left. */
 export function withStaging<Result>(top: number, act: (staging: number) => Result): Result {
-  for (const old of namesIn(top, Number.POSITIVE_INFINITY).filter((name) => name.startsWith(stagingPrefix))) {
+  for (const old of namesIn(top, Number.POSITIVE_INFINITY).filter((name) => stagingPattern.test(name))) {
     const stat = lstatAt(top, old);
     if (stat?.uid === 0n && Number(stat.mtimeMs) < Date.now() - dayMs) remove(top, old);
   }
@@ -44,7 +45,7 @@ export function withStaging<Result>(top: number, act: (staging: number) => Resul
 }
 
 function remove(parent: number, name: string): void {
-  rmSync(fdPath(parent, name).toString(), { recursive: true, force: true });
+  removeTree(fdPath(parent, name));
 }
 
 interface Owner {

@@ -2,13 +2,14 @@
 // one that she never got. Receipts hold uids and digests, but no names.
 
 import { createHash } from 'node:crypto';
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { FarmError, unlessError } from '../../../base/errors.ts';
 import { readJson } from '../../../base/fields.ts';
 import { listDirectory } from '../../../base/files/list-directory.ts';
 import { chownToDirectoryOwner, makeOwnedDirectory } from '../../../base/files/owner.ts';
+import { refuseMounts, removeTree } from '../../../base/files/remove-tree.ts';
 import { replaceFile } from '../../../base/files/replace-file.ts';
 import { stateDirectory } from '../../../farm/config/directory.ts';
 import type { UserAccount } from '../../../farm/config/users/accounts.ts';
@@ -58,17 +59,21 @@ export class Receipts {
   }
 }
 
-/** Deletes the receipts of these pupils and teachers. Throws `FarmError` `handout.receipts`. */
-export async function forgetReceipts(farm: string, uids: ReadonlySet<number>): Promise<void> {
+/** Deletes the receipts of these pupils and teachers; `dryRun` only reads. Throws `FarmError` `handout.receipts`. */
+export async function forgetReceipts(farm: string, uids: ReadonlySet<number>, dryRun = false): Promise<void> {
   const top = receiptsDirectory(farm);
   const isForgotten = (uid: string): boolean => uids.has(Number(uid));
   const ofOthers = (pupils: ReceiptsByUid): ReceiptsByUid =>
     Object.fromEntries(Object.entries(pupils).filter(([uid]) => !isForgotten(uid)));
-  for (const teacher of listDirectory(top).filter(isForgotten)) rmSync(join(top, teacher), { recursive: true });
-  for (const teacher of listDirectory(top)) {
+  const folders = listDirectory(top)
+    .filter(isForgotten)
+    .map((teacher) => join(top, teacher));
+  for (const folder of folders) refuseMounts(folder);
+  if (!dryRun) for (const folder of folders) removeTree(folder);
+  for (const teacher of listDirectory(top).filter((each) => !isForgotten(each))) {
     for (const name of listDirectory(join(top, teacher)).filter((each) => each.endsWith('.json'))) {
       const file = join(top, teacher, name);
-      if (Object.keys(readReceipts(file)).some(isForgotten)) await changeReceipts(file, ofOthers);
+      if (Object.keys(readReceipts(file)).some(isForgotten) && !dryRun) await changeReceipts(file, ofOthers);
     }
   }
 }

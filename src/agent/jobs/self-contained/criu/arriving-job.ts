@@ -1,12 +1,13 @@
 // Receives a migrating job, or restores one from a checkpoint. Rounds of pages arrive first, then the other images. The
 // restored job stays frozen until `run`.
 
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { FarmError } from '../../../../base/errors.ts';
 import { readJson } from '../../../../base/fields.ts';
+import { removeTreeAsync } from '../../../../base/files/remove-tree.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import { boostedNice } from '../../../machine/cpu-priority.ts';
 import type { ArrivingJob, LargeImage } from '../job/types.ts';
@@ -129,7 +130,7 @@ export class Arrival implements ArrivingJob {
       );
       for (const image of large) await writeFile(join(directory, image.name), image.chunks(), { mode: 0o600 });
       await this.restoreFrozen(directory, unread, true);
-      await rm(join(this.directory, 'rounds'), { recursive: true, force: true });
+      await removeTreeAsync(join(this.directory, 'rounds'));
     } catch (error) {
       await this.drop();
       throw error;

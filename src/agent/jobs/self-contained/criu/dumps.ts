@@ -1,7 +1,8 @@
 // Dumps a job: pre-copy rounds while it runs, then a final or full dump while it is frozen.
 
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { removeTreeAsync } from '../../../../base/files/remove-tree.ts';
 import { boostedNice, normalNice } from '../../../machine/cpu-priority.ts';
 import type { PageStreamHandler, PreCopyRound } from '../job/types.ts';
 import { codeStartsOf } from './code-starts.ts';
@@ -62,7 +63,7 @@ export class Dumps {
 
   async forgetRounds(): Promise<void> {
     this.rounds = 0;
-    await rm(join(this.body.directory, 'rounds'), { recursive: true, force: true });
+    await removeTreeAsync(join(this.body.directory, 'rounds'));
   }
 
   private dumpFrozen<Value>(options: DumpOptions, freezeAndDump: FreezeAndDump<Value>): Promise<Value> {
@@ -83,7 +84,7 @@ export class Dumps {
 
   private async nextRound(pages: PageStreamHandler): Promise<DumpOptions> {
     const directory = join(this.body.directory, 'rounds', String(this.rounds + 1));
-    await rm(directory, { recursive: true, force: true });
+    await removeTreeAsync(directory);
     await mkdir(directory, { recursive: true, mode: 0o700 });
     return { directory, previous: this.rounds === 0 ? undefined : String(this.rounds), pages };
   }

@@ -4,9 +4,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { FarmError, systemCode, unlessGone } from '../../../../base/errors.ts';
+import { removeTreeAsync } from '../../../../base/files/remove-tree.ts';
 import { isJobId, type JobId } from '../../../../cluster/job-id.ts';
 import type { JobSpec } from '../../../../cluster/messages/job-spec.ts';
 import type { RootOf } from '../job/types.ts';
@@ -72,7 +72,7 @@ export async function removeJobSlot(places: EnginePaths, id: JobId, holder: numb
   await cgroup.kill();
   await cgroup.remove();
   // Retry on ENOTEMPTY: the holder or a page server may create a file before it dies.
-  await rm(join(places.jobs, id), { recursive: true, force: true, maxRetries: removalRetries, retryDelay: 20 });
+  await removeTreeAsync(join(places.jobs, id), { maxRetries: removalRetries, retryDelay: 20 });
 }
 
 export function killIfAlive(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {

@@ -1,0 +1,28 @@
+// A staging directory with a fixed name. Its lock tells the leftovers of a killed restore from the files of a running one.
+import { mkdirSync, rmSync } from 'node:fs';
+import { FarmError } from '../../base/errors.ts';
+import { removeTree } from '../../base/files/remove-tree.ts';
+import { takeLock } from '../../farm/edit/config-lock.ts';
+
+export function lockOf(stage: string): string {
+  return `${stage}.lock`;
+}
+
+/** Runs `fill` with an empty `stage`, and removes that afterwards. Throws `restore.running` and `file.mounted`. */
+export async function withLockedStage<Result>(stage: string, fill: () => Promise<Result>): Promise<Result> {
+  const lock = lockOf(stage);
+  const holder = takeLock(lock);
+  if (holder !== undefined)
+    throw new FarmError(
+      'restore.running',
+      `${holder} is restoring to the same place`,
+      `wait until it has ended; if it is no longer running, remove its lock: ${lock}`,
+    );
+  try {
+    removeTree(stage);
+    mkdirSync(stage, { mode: 0o700 });
+    return await fill().finally(() => removeTree(stage));
+  } finally {
+    rmSync(lock, { force: true });
+  }
+}
