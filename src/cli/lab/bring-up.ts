@@ -25,6 +25,9 @@ import { commandName, commandPath } from '../package.ts';
 import { table } from '../text.ts';
 import { labDevices } from './devices.ts';
 
+/** QEMU's prefix; the fourth byte avoids its auto-assigned addresses. */
+export const labMacPrefix = '52:54:00:fa:';
+
 export interface LabUpOptions {
   readonly memoryMiB: number;
   readonly accel: Accelerator | 'auto';
@@ -115,9 +118,8 @@ async function ensureNodes(directory: string, count: number | undefined): Promis
   const taken = new Set(farm.nodes.flatMap(macsOf));
   const macs: Mac[] = [];
   for (let number = 1; macs.length < missing; number++) {
-    // QEMU's prefix; the fourth byte avoids its auto-assigned addresses.
     const mac =
-      `52:54:00:fa:${(number >> 8).toString(16).padStart(2, '0')}:${(number & 255).toString(16).padStart(2, '0')}` as Mac;
+      `${labMacPrefix}${(number >> 8).toString(16).padStart(2, '0')}:${(number & 255).toString(16).padStart(2, '0')}` as Mac;
     if (!taken.has(mac)) macs.push(mac);
   }
   const { added } = await addNodes(

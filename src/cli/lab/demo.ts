@@ -1,15 +1,13 @@
 // farm demo: boots diskless virtual machines and waits until they form a cluster.
 
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Command } from 'commander';
 import { systemClock } from '../../base/clock.ts';
 import { FarmError } from '../../base/errors.ts';
-import { replaceFile } from '../../base/files/replace-file.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { configFile, imagesDirectory, labDirectory, stateDirectory } from '../../farm/config/directory.ts';
-import { initFarm } from '../../farm/edit/init-farm.ts';
+import { imagesDirectory, labDirectory } from '../../farm/config/directory.ts';
 import type { FarmStatus } from '../../farm/machines/status.ts';
 import type { NodeStatus } from '../../farm/machines/status-response.ts';
 import { farmMap } from '../../farm/published/own-map.ts';
@@ -21,6 +19,7 @@ import { openInterrupts } from '../interrupts.ts';
 import { numberArgument } from '../options.ts';
 import { table } from '../text.ts';
 import { accelOption, bringUpLab, type LabUpOptions, labUsageHints } from './bring-up.ts';
+import { openDemoFarm, resetDemoNodes } from './demo-farm.ts';
 
 interface DemoOptions {
   readonly directory: string;
@@ -50,14 +49,15 @@ export function demoCommand(): Command {
 async function demo(options: DemoOptions): Promise<void> {
   const directory = resolve(options.directory); // the server is started in another working directory
   const started = Date.now();
+  openDemoFarm(directory);
   if (findLab(labDirectory(directory)) !== undefined) {
     throw new FarmError('lab.running', 'the demo is running already', `stop it with: farm -C ${directory} lab down`);
   }
-  prepareFarm(directory);
   if (options.rebuild === true || !existsSync(join(imagesDirectory(directory), image, 'current'))) {
     console.log('Building the node image: Debian 13, its kernel and the node agent.');
     await buildWithProgress(directory, image);
   }
+  await resetDemoNodes(directory, systemClock);
   const { signal } = openInterrupts(
     new FarmError('demo.interrupted', 'interrupted', "the demo's machines and server were stopped"),
   );
@@ -83,23 +83,6 @@ async function demo(options: DemoOptions): Promise<void> {
   }
   await lab.down();
   console.log('The demo has stopped. To keep it running next time, add --keep.');
-}
-
-/** Creates the demo farm. On later runs, keeps its image and clears node state. */
-function prepareFarm(directory: string): void {
-  const path = join(directory, configFile);
-  if (existsSync(path)) {
-    for (const name of ['private', 'observed'])
-      rmSync(join(stateDirectory(directory), name), { recursive: true, force: true });
-    return;
-  }
-  initFarm(
-    directory,
-    { name: 'demo', interface: 'farm0', address: '10.11.0.1/24', range: '10.11.0.11-10.11.0.250' },
-    [],
-  );
-  const text = readFileSync(path, 'utf8');
-  replaceFile(path, text.replace('    # console_login: true', '    console_login: true'));
 }
 
 /** Shows every machine's stage until all machines are up and see each other. */

@@ -33,7 +33,7 @@ export interface InitOptions {
   readonly range?: string | undefined;
   readonly domain?: string | undefined;
   readonly image?: string | undefined;
-  /** The keys of `initSwitches` that are switched on. */
+  /** The commented keys, such as those of `initSwitches`, that are switched on. */
   readonly switches?: readonly string[];
 }
 
