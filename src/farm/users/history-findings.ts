@@ -1,8 +1,9 @@
-// `farm doctor` checks for readable password hashes, uids that were given twice, and a damaged history of accounts.
+// `farm doctor` checks for readable password hashes, uids that were given twice, half-erased users and a damaged history.
 import { join } from 'node:path';
-import { errorMessage, FarmError, systemCode } from '../../base/errors.ts';
+import { errorMessage, FarmError, systemCode, unlessError } from '../../base/errors.ts';
 import { configFile } from '../config/directory.ts';
 import type { Farm } from '../config/farm.ts';
+import { erasingError, readErasures } from '../edit/history/erasures.ts';
 import { exposesHashes } from '../edit/history/exposed-hashes.ts';
 import { GivenIds } from '../edit/history/given-ids.ts';
 import { PasswordHistory } from '../edit/history/password-history.ts';
@@ -11,7 +12,8 @@ import type { Finding } from '../explain/finding.ts';
 const warning = (says: string, remedy: string): Finding => ({ check: 'accounts', state: 'warn', says, remedy });
 
 export function historyFindings(farm: Farm): readonly Finding[] {
-  if (farm.users.length === 0) return [];
+  // Only its owner can read the history, which a farm without users need not have.
+  if (farm.users.length === 0) return checkHistory(() => unlessError(['EACCES'], () => erasureFindings(farm)) ?? []);
   const exposed = warning(
     'everybody on this server can read the hashes of the passwords',
     `give the file to the user who runs farm serve, and run: chmod o-r ${join(farm.directory, configFile)}`,
@@ -32,12 +34,20 @@ export function checkHistory(check: () => readonly Finding[]): readonly Finding[
   }
 }
 
+function erasureFindings({ directory }: Farm): readonly Finding[] {
+  const erasures = readErasures(directory);
+  if (erasures.length === 0) return [];
+  const { message, hint = '' } = erasingError(erasures);
+  return [warning(message, hint)];
+}
+
 function recordFindings(farm: Farm): readonly Finding[] {
   const passwords = new PasswordHistory(farm.directory);
   const outdated = farm.users.filter((user) => passwords.isOutdated(user));
   const reuseHint =
     'remove the user, and let farm user add choose a uid; if it is the same person, use the former login';
   return [
+    ...erasureFindings(farm),
     ...new GivenIds(farm.directory).reuseWarnings(farm).map((says) => warning(says, reuseHint)),
     ...outdated.map(({ name }) =>
       warning(

@@ -3,6 +3,7 @@ import { parseFarm } from '../../config/config.ts';
 import type { UserAccount } from '../../config/users/accounts.ts';
 import { type Commit, type EditedConfig, editConfig } from '../edit-config.ts';
 import { setPasswords } from '../users-text.ts';
+import { refuseReopening } from './erasures.ts';
 import { hideHashes } from './exposed-hashes.ts';
 import { rememberIds } from './given-ids.ts';
 import { PasswordHistory } from './password-history.ts';
@@ -15,6 +16,7 @@ export function editAccounts(
   commit: Commit = (write) => write(),
 ): Promise<EditedConfig> {
   return editConfig(directory, edit, dryRun, (write, edited) => {
+    refuseReopening(edited);
     const writeWithIds = (): void => {
       rememberIds(edited.farm);
       hideHashes(edited.farm);

@@ -1,5 +1,5 @@
 // farm user erase.
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { FarmError } from '../../../base/errors.ts';
 import { printable } from '../../../base/printable.ts';
 import { farmDirectory } from '../../../cli/options.ts';
@@ -12,15 +12,17 @@ import { loadFarm } from '../../../farm/config/config.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
 import { daySchema } from '../../../farm/config/users/accounts.ts';
 import type { Feature } from '../../../feature.ts';
-import { erase, nodesWithFiles } from '../erase/erase.ts';
+import { cancelErasing, checkRecords, erase, nodesWithFiles } from '../erase/erase.ts';
 import { findFiles, type Place } from '../erase/leaver-files.ts';
 import { chooseLeavers, type Leaver } from '../erase/leavers.ts';
 import { findMentions } from '../erase/mentions.ts';
+import { otherAccounts } from '../erase/other-accounts.ts';
 import { someNames } from '../import/login-names.ts';
 
 interface EraseOptions extends ChangeOptions {
   readonly leftBefore?: string;
   readonly yes?: boolean;
+  readonly cancel?: boolean;
 }
 
 interface Preview {
@@ -39,9 +41,13 @@ export function userErase(features: readonly Feature[]): Command {
     .option('--left-before <day>', 'erase everybody who left before this day, e.g. 2031-08-01')
     .option('--yes', 'do not ask for confirmation')
     .option('--dry-run', 'only show what would be deleted')
+    .addOption(
+      new Option('--cancel', 'give up an interrupted run, and keep what is left').conflicts(['leftBefore', 'dryRun']),
+    )
     .option(...jsonOption)
     .action((logins: readonly string[], options: EraseOptions, command: Command) => {
       requireChoice(logins, options);
+      if (options.cancel === true) return runCancel(farmDirectory(command), logins, options);
       return runErase(farmDirectory(command), logins, options, features);
     });
 }
@@ -51,6 +57,14 @@ function requireChoice(logins: readonly string[], { leftBefore }: EraseOptions):
     throw new FarmError('usage', 'the command does not say whom to erase', 'give logins, or --left-before DAY');
   if (leftBefore !== undefined && !daySchema.safeParse(leftBefore).success)
     throw new FarmError('usage', `--left-before ${JSON.stringify(leftBefore)} is not a day`, 'write it as 2031-08-01');
+}
+
+async function runCancel(directory: string, logins: readonly string[], options: EraseOptions): Promise<void> {
+  await cancelErasing(directory, logins);
+  report(options, { cancelled: logins }, () => {
+    console.log(printable(`these users keep what is left of their files: ${someNames(logins)}`));
+    printNotice('farm restore gets the deleted files back from a backup');
+  });
 }
 
 async function runErase(
@@ -64,6 +78,7 @@ async function runErase(
   const users = chooseLeavers(farm, logins, leftBefore);
   const unchanged = { users, places: [], mentions: [], copies: [], kept: [], applied: false };
   if (users.length === 0) return report(options, unchanged, () => `nobody left before ${leftBefore}\n`);
+  await checkRecords(farm, users);
   const preview = {
     users,
     places: await findFiles(farm, users),
@@ -71,6 +86,9 @@ async function runErase(
     copies: await copiesOf(farm, users, features),
   };
   if (!json) printPreview(preview);
+  const { unlisted } = otherAccounts(farm);
+  if (!json && unlisted !== undefined)
+    printNotice(`nodes also get users from ${unlisted}; farm cannot see whether these have an account there`);
   const canAsk = process.stdin.isTTY === true && !json;
   if (dryRun || !(yes || (canAsk && (await promptYesNo('Erase them? This cannot be undone.', process.stderr))))) {
     if (!dryRun) process.exitCode = 1;
@@ -78,10 +96,8 @@ async function runErase(
       printNotice('nothing was erased; --yes erases without asking'),
     );
   }
-  // An import or an undo may have brought somebody back while the question was open.
-  const now = loadFarm(directory);
   const names = users.map(({ name }) => name);
-  const kept = await erase(now, chooseLeavers(now, names));
+  const kept = await erase(loadFarm(directory), users);
   report(options, { ...preview, kept, applied: true }, () => {
     for (const path of kept) printNotice(`${path} stays, because other users have files in it`);
     console.log(printable(`these users are erased: ${someNames(names)}`));

@@ -3,15 +3,19 @@ import { Command } from 'commander';
 import { printable } from '../../../base/printable.ts';
 import { dryRunOption, printConfigDiff } from '../../../cli/dry-run.ts';
 import { farmDirectory } from '../../../cli/options.ts';
+import { promptYesNo } from '../../../cli/prompt.ts';
 import { report } from '../../../cli/report.ts';
 import { table } from '../../../cli/text.ts';
 import type { ChangeOptions } from '../../../cli/users/user-change.ts';
 import { jsonOption, printNotice } from '../../../cli/users/user-output.ts';
-import { loadFarm } from '../../../farm/config/config.ts';
+import { loadFarm, parseFarm } from '../../../farm/config/config.ts';
+import type { EditedConfig } from '../../../farm/edit/edit-config.ts';
 import { ImportLog, type ImportRecord } from '../history/import-log.ts';
 import { undoImports } from '../history/undo.ts';
 import { someNames } from '../import/login-names.ts';
 import { today } from './today.ts';
+
+const manyAccounts = 10;
 
 export function userImports(): Command {
   return new Command('imports')
@@ -48,10 +52,19 @@ export function userUndoYear(): Command {
 
 function undoCommand(name: string, isYear: boolean): Command {
   return new Command(name)
+    .option('--yes', 'do not ask for confirmation')
     .option(...dryRunOption)
     .option(...jsonOption)
-    .action(async ({ dryRun = false, json }: ChangeOptions, command: Command) => {
-      const undone = await undoImports(farmDirectory(command), { isYear, today: today(), dryRun });
+    .action(async ({ dryRun = false, json, yes }: ChangeOptions & { readonly yes?: boolean }, command: Command) => {
+      const [directory, options] = [farmDirectory(command), { isYear, today: today(), dryRun }];
+      const canAsk =
+        [process.stdin, process.stdout, process.stderr].every(({ isTTY }) => isTTY) && !(dryRun || json || yes);
+      const preview = canAsk ? await undoImports(directory, { ...options, dryRun: true }) : undefined;
+      if (preview !== undefined && !(await confirmClosing(preview, preview.records))) {
+        process.exitCode = 1;
+        return printNotice('nothing was undone');
+      }
+      const undone = await undoImports(directory, { ...options, confirmed: preview?.records });
       const { records, restored, closed, notes, next } = undone;
       report({ json }, { restored, closed, undone: records.map(({ source }) => source), notes }, () => {
         for (const note of notes) printNotice(note);
@@ -63,6 +76,18 @@ function undoCommand(name: string, isYear: boolean): Command {
         if (next !== undefined) console.log(`${titleOf(next)} is still in force; farm user undo takes it back`);
       });
     });
+}
+
+/** Asks if the undo closes many accounts, or most of those of a small farm. */
+async function confirmClosing({ before, farm }: EditedConfig, records: readonly ImportRecord[]): Promise<boolean> {
+  const open = parseFarm(before, farm.directory).users.filter(({ locked }) => !locked);
+  const staying = new Set(farm.users.flatMap(({ uid, locked }) => (locked ? [] : [uid])));
+  const closed = open.filter(({ uid }) => !staying.has(uid)).map(({ name }) => name);
+  const isMost = closed.length > 1 && 2 * closed.length > open.length;
+  if (closed.length < manyAccounts && !isMost) return true;
+  const titles = records.map(titleOf).join(' and ');
+  printNotice(`undoing ${titles} closes ${closed.length} of ${open.length} accounts: ${someNames(closed)}`);
+  return await promptYesNo('Undo it?', process.stderr);
 }
 
 function titleOf({ source, isNewYear }: ImportRecord): string {

@@ -1,8 +1,10 @@
 // Finds and deletes leavers' files in the shared paths. find(1) does the walking: it follows no symlink, not even one
 // that a user puts in the way meanwhile, and it copes with any depth.
-import { lstatSync } from 'node:fs';
-import { join } from 'node:path';
+import { accessSync, constants, lstatSync, realpathSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { unlessGone } from '../../../base/errors.ts';
 import { isBelow, isWithin } from '../../../base/files/paths.ts';
+import { mountedError, mountsWithin } from '../../../base/files/remove-tree.ts';
 import { run } from '../../../base/processes.ts';
 import { sharedDirectory } from '../../../farm/config/directory.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
@@ -23,7 +25,7 @@ export interface Place {
 /** Keeps the arguments of find within the kernel's limit. */
 const batchSize = 200;
 
-/** Throws `disk.missing` and `program.failed`. */
+/** Throws `disk.missing`, `file.mounted`, `program.failed`, and EROFS or EACCES if a place cannot be deleted. */
 export async function findFiles(farm: Farm, leavers: readonly Leaver[]): Promise<readonly Place[]> {
   const places: Place[] = [];
   for await (const { shared, output } of search(farm, leavers, ['-printf', '%y %s %P\\0'])) {
@@ -37,6 +39,8 @@ export async function findFiles(farm: Farm, leavers: readonly Leaver[]): Promise
       place.bytes += Number(size);
     }
   }
+  for (const { path } of places)
+    unlessGone(() => accessSync(sharedDirectory(farm.directory, dirname(path)), constants.W_OK));
   return places.sort((one, other) => (one.path < other.path ? -1 : 1));
 }
 
@@ -59,10 +63,13 @@ async function* search(farm: Farm, leavers: readonly Leaver[], action: readonly 
     for (let first = 0; first < leavers.length; first += batchSize) {
       const batch = leavers.slice(first, first + batchSize);
       const homes = batch.filter((leaver) => isBelow(leaver.home, shared) && hasOwnHome(leaver));
-      const test = selection(
+      const whole = wholeDirectories(
+        farm,
         batch,
         homes.map(({ home }) => home.slice(shared.length + 1)),
       );
+      refuseMountsIn(realpathSync(sharedDirectory(farm.directory, shared)), whole);
+      const test = ['(', ...batch.flatMap(({ uid }) => ['-uid', String(uid), '-o']), '-regex', whole, ')'];
       yield { shared, output: String(await findIn(farm, shared, [...test, ...action])) };
     }
   }
@@ -86,12 +93,20 @@ export function findIn({ directory }: Farm, shared: string, expression: readonly
   return run('find', args, { cwd: sharedDirectory(directory, shared), env });
 }
 
-/** Selects what the leavers own, everything in their homes, and the work that teachers collected from them. */
-function selection(leavers: readonly Leaver[], homes: readonly string[]): readonly string[] {
+/** Other disks in a shared path are searched too, but only for what the leavers own. */
+function refuseMountsIn(top: string, whole: string): void {
+  const pattern = new RegExp(`^${whole}$`, 's');
+  const point = mountsWithin(top).find((each) => pattern.test(`./${relative(top, each)}`));
+  if (point !== undefined) throw mountedError(point);
+}
+
+/** Returns a pattern for what goes whoever owns it: the leavers' homes, and the work that teachers collected. */
+function wholeDirectories(farm: Farm, leavers: readonly Leaver[], homes: readonly string[]): string {
   const anyOf = (texts: readonly string[]): string =>
     texts.map((text) => text.replace(/[.[\\(){*+?|^$]/g, '\\$&')).join('|');
   const archived = leavers.map(({ name, uid }) => archivePath({ section: 'homes', name, id: uid }));
-  const collected = `.+/${collectedName}/[^/]+/[^/]+/(${anyOf(leavers.map(({ name }) => name))})`;
-  const owned = leavers.flatMap(({ uid }) => ['-uid', String(uid), '-o']);
-  return ['(', ...owned, '-regex', `\\./(${anyOf([...homes, ...archived])}|${collected})(/.*)?`, ')'];
+  const ownNames = farm.classes.map(({ group }) => group).filter((group) => !group.startsWith('class-'));
+  const classes = `class-[^/]*|${anyOf(['class', ...ownNames])}`;
+  const collected = `.+/${collectedName}/(${classes})/[^/]+/(${anyOf(leavers.map(({ name }) => name))})`;
+  return `\\./(${anyOf([...homes, ...archived])}|${collected})(/.*)?`;
 }

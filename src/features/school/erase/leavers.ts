@@ -3,7 +3,9 @@ import { FarmError } from '../../../base/errors.ts';
 import { printable } from '../../../base/printable.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
 import { firstId, isReservedId } from '../../../farm/config/users/user-ids.ts';
+import { readErasures } from '../../../farm/edit/history/erasures.ts';
 import { takenAccounts } from '../../../farm/users/taken-accounts.ts';
+import { isServerAccount, type OtherAccounts, otherAccounts } from './other-accounts.ts';
 
 export interface Leaver {
   readonly name: string;
@@ -21,8 +23,11 @@ export function chooseLeavers(farm: Farm, logins: readonly string[], leftBefore 
     .filter(({ hasLeft }) => hasLeft)
     .map(({ name, uid, home, fullName, school }) => ({ name, uid, home, fullName, left: school?.left }));
   const present = new Set(taken.users.flatMap(({ name, uid }) => [name, uid]));
-  const removed = new Map([...taken.left, ...taken.archived].map(([name, uid]) => [uid, name]));
-  for (const [uid, name] of taken.given) if (name !== undefined) removed.set(uid, name);
+  const recorded = new Map([...taken.archived].map(([name, uid]) => [uid, name]));
+  for (const [uid, name] of taken.given) if (name !== undefined) recorded.set(uid, name);
+  for (const { uid, name } of readErasures(farm.directory)) recorded.set(uid, name);
+  // Versions up to 0.3.0 kept no history, so only a home tells of the users whom they removed.
+  const removed = new Map([...[...taken.left].map(([name, uid]) => [uid, name] as const), ...recorded]);
   for (const [uid, name] of removed) {
     const isSystem = uid < firstId || isReservedId(uid) || taken.imageNames.has(name);
     if (!isSystem && !present.has(uid) && !present.has(name)) leavers.push({ name, uid, home: `/home/${name}` });
@@ -38,5 +43,26 @@ export function chooseLeavers(farm: Farm, logins: readonly string[], leftBefore 
       problems.join('\n'),
       'nothing was erased; to erase a present user, run farm user remove first',
     );
-  return leavers.filter(({ name, left }) => logins.includes(name) || (left !== undefined && left < leftBefore));
+  const chosen = leavers.filter(({ name, left }) => logins.includes(name) || (left !== undefined && left < leftBefore));
+  const others = otherAccounts(farm);
+  for (const leaver of chosen) requireGone(leaver, leaver.left !== undefined || recorded.has(leaver.uid), others);
+  return chosen;
+}
+
+/** `isRecorded` says that farm.yaml has had this user. */
+function requireGone({ name, uid }: Leaver, isRecorded: boolean, { files, unlisted }: OtherAccounts): void {
+  const login = printable(name);
+  const file = files.get(uid) ?? (!isRecorded && isServerAccount(name, uid) ? "the server's /etc/passwd" : undefined);
+  if (file !== undefined)
+    throw new FarmError(
+      'users.not-leaver',
+      `${login} has not left: ${printable(file)} has an account with uid ${uid}`,
+      'nothing was erased; remove the account there first',
+    );
+  if (!isRecorded && unlisted !== undefined)
+    throw new FarmError(
+      'users.not-leaver',
+      `farm has no record that ${login} has left, and nodes also get users from ${printable(unlisted)}`,
+      `nothing was erased; if this user is gone, first run: farm user add ${login} --uid ${uid} --no-password && farm user remove ${login}`,
+    );
 }

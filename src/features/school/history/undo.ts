@@ -1,4 +1,6 @@
 // Reverts imports in farm.yaml, latest first. The server moves the files back.
+
+import { isDeepStrictEqual } from 'node:util';
 import { FarmError } from '../../../base/errors.ts';
 import { parseFarm } from '../../../farm/config/config.ts';
 import type { EditedConfig } from '../../../farm/edit/edit-config.ts';
@@ -14,6 +16,8 @@ export interface UndoOptions {
   readonly isYear: boolean;
   readonly today: string;
   readonly dryRun: boolean;
+  /** The imports that a dry run has shown. No others are undone. */
+  readonly confirmed?: readonly ImportRecord[] | undefined;
 }
 
 interface Undone {
@@ -39,7 +43,7 @@ export async function undoImports(directory: string, options: UndoOptions): Prom
   return { ...edited, ...planned.undone };
 }
 
-function planUndo(text: string, directory: string, { isYear, today, dryRun }: UndoOptions) {
+function planUndo(text: string, directory: string, { isYear, today, dryRun, confirmed }: UndoOptions) {
   const farm = parseFarm(text, directory);
   const log = new ImportLog(farm);
   if (!dryRun) log.settle();
@@ -53,6 +57,12 @@ function planUndo(text: string, directory: string, { isYear, today, dryRun }: Un
     );
   }
   const records = entries.map((entry) => log.read(entry));
+  if (confirmed !== undefined && !isDeepStrictEqual(records, confirmed))
+    throw new FarmError(
+      'config.busy',
+      'another command has changed the imports meanwhile',
+      'nothing was undone; try again',
+    );
   const reversal = new Reversal(takenWithClasses(farm));
   for (const record of records) reversal.revert(record, today);
   const after = reversal.applyTo(text);
