@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { recipeIn, writeOwnRecipe } from '../../src/farm/images/own-recipes.ts';
 import { resolveLocale, translationPackages } from '../../src/image/locale.ts';
+import { filesForScripts } from '../../src/image/making/hooks.ts';
 import { loadRecipe, type Recipe } from '../../src/image/recipe.ts';
 
 let top: string;
@@ -137,6 +138,12 @@ describe('farm image recipe', () => {
 
 describe('repositories and scripts', () => {
   const repository = (keys: string) => `repositories: { acme: { url: "http://apt.example.org", ${keys} } }\n`;
+
+  it("get no file in place of the host's mounted /dev/shm, which would be emptied", () => {
+    const files = '{ /dev/shm: { content: a }, /devel: { content: b } }';
+    const recipe = loadRecipe(write('own.yaml', `from: debian-13\nscripts: [run: ls]\nfiles: ${files}\n`));
+    expect(filesForScripts(recipe).flatMap(({ path }) => (path.startsWith('dev') ? [path] : []))).toEqual(['devel']);
+  });
 
   it('follow those of the parent, whose repository of the same name is replaced', () => {
     write('site/setup', '#!/bin/bash\nfirst\n');

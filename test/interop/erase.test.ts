@@ -10,7 +10,7 @@ import { historyFindings } from '../../src/farm/users/history-findings.ts';
 import { listing, put, withBindMount } from '../support/foreign-files.ts';
 import { SchoolFarm } from '../support/school-farm.ts';
 
-const pupils = ['1,Ada Elm,7a', '2,Ben Elm,7a', '3,Cleo Elm,7a', '4,Dan Elm,7a'];
+const pupils = ['310,Ada Elm,7a', '420,Ben Elm,7a', '530,Cleo Elm,7a', '640,Dan Elm,7a'];
 const archived = 'shared/home/.archive/homes/delm.1004';
 let school: SchoolFarm;
 let diary: string;
@@ -109,7 +109,7 @@ exec /usr/bin/find "$@"
 it('while it runs, nothing brings its user back, and other users can be added', async () => {
   const end = await pausedErase();
   const refused = [await school.import(pupils, '--new-year', '--yes'), await erase('delm', '--cancel')];
-  const added = await school.import(['5,Eva Elm,7a']);
+  const added = await school.import(['750,Eva Elm,7a']);
   expect([await end('resume'), added.status, findings()]).toEqual([0, 0, '']);
   for (const { stderr } of refused) expect(stderr).toContain('is deleting the files of delm');
 });
