@@ -10,6 +10,9 @@ export type { LoaderChoice } from './loader-choice.ts';
 /** `default` and `reinstall` boot the image; `shell` stops in its initramfs. */
 export type BootAction = 'default' | 'local' | 'memtest' | 'shell' | 'reinstall';
 
+/** What starts the disk of a UEFI machine for the action `local`. */
+export type LocalBoot = 'firmware' | 'loader';
+
 /** Everything that is needed to boot one node. */
 export interface BootPlan {
   readonly node: string;
@@ -41,6 +44,8 @@ export interface BootPlan {
       };
   readonly loader: LoaderChoice;
   readonly action: BootAction;
+  /** Default: `firmware`. */
+  readonly localBoot?: LocalBoot | undefined;
   /**
    * Consecutive boots that fetched a loader but no kernel (default 0). With `auto`, each advances to the next loader.
    */
@@ -73,6 +78,8 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
   const byTftp = (path: string): BootFile => ({ kind: 'tftp', server: plan.server, file: path.slice(1) });
   if (loader === 'none' && !client.bootp) return nothing('an operating system needs no boot file');
   if (!isBootable(firmware)) return nothing(`${firmware} firmware cannot start a kernel for x86-64`);
+  // The TPM would record any loader, and then withhold the key of an encrypted disk.
+  if (isUefiBoot(client) && plan.action === 'local' && plan.localBoot !== 'loader') return ownDisk;
   // Detect iPXE by its own options: its option 60 is also PXEClient, and serving it iPXE again would loop.
   const loaderPath = (name: string): string => `${imagePath(plan.image)}/loaders/${name}`;
   if (loader === 'ipxe') {
@@ -86,8 +93,7 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
       : byTftp(scriptPath(plan.node));
   }
   if (loader === 'uboot') return nothing('U-Boot cannot start a kernel for x86-64');
-  if (needsNetBootImage(client))
-    return plan.action === 'local' ? nothing('the node is set to boot from its own disk') : byTftp(nbiPath(plan.node));
+  if (needsNetBootImage(client)) return plan.action === 'local' ? ownDisk : byTftp(nbiPath(plan.node));
   // Use the full path, so the loader finds its other files whichever DHCP server assigned the address.
   const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0));
   return client.http ? { kind: 'url', url: `${httpBase(plan)}${path}` } : byTftp(path);
@@ -97,6 +103,13 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
 export function needsNetBootImage({ loader, bootp }: BootClient): boolean {
   return loader === 'etherboot' || (loader === 'none' && bootp);
 }
+
+/** True for the network boot of a UEFI firmware, with its own client or with iPXE. */
+export function isUefiBoot({ firmware, loader }: BootClient): boolean {
+  return firmware === 'efi-x64' && (loader === 'rom' || loader === 'ipxe');
+}
+
+const ownDisk = nothing('the node is set to boot from its own disk');
 
 function nothing(reason: string): NothingToBoot {
   return { kind: 'nothing', reason };

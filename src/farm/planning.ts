@@ -1,8 +1,10 @@
 // Builds a node's boot plan from farm.yaml, image and boot action, and provides the DHCP server's callbacks.
+import type { Mac } from '../base/addresses.ts';
 import type { BootAction, BootPlan } from '../boot/plan.ts';
 import { isSerialConsole, nextBoot } from '../boot/plan.ts';
 import { bootPackFile } from '../image/manifest.ts';
 import type { DhcpCallbacks } from '../protocols/dhcp/callbacks.ts';
+import type { BootClient } from '../protocols/dhcp/pxe.ts';
 import { BootNics } from './config/boot-nics.ts';
 import { bootBond } from './config/devices/interfaces.ts';
 import type { Farm, Node } from './config/farm.ts';
@@ -60,6 +62,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
     root,
     loader: profile.loader,
     action,
+    localBoot: profile.localBoot,
     failedBoots: sources.failedBoots?.(node) ?? 0,
   };
 }
@@ -88,7 +91,7 @@ interface ServedFarm {
 
 export function createDhcpCallbacks(
   live: ServedFarm,
-  plan: (node: Node) => BootPlan | undefined,
+  plan: (node: Node, client: BootClient, mac: Mac | undefined) => BootPlan | undefined,
   register: Register,
   nicInUse: NicInUse = () => undefined,
 ): DhcpCallbacks {
@@ -102,10 +105,10 @@ export function createDhcpCallbacks(
         register,
         nicInUse,
       }),
-    bootFile: (client, host) => {
+    bootFile: (client, host, mac) => {
       const node = host.name === undefined ? undefined : live.published.byName.get(host.name);
       if (node === undefined) return { kind: 'nothing', reason: 'it is not a node of the farm' };
-      const boot = plan(node);
+      const boot = plan(node, client, mac);
       return boot === undefined ? { kind: 'nothing', reason: noPlanReason(node) } : nextBoot(client, boot);
     },
     mode: (link) => live.published.networkOf(link)?.dhcp ?? 'off',

@@ -5,6 +5,7 @@ import { needsNetBootImage } from '../boot/plan.ts';
 import type { Node } from '../farm/config/farm.ts';
 import type { BootActions } from '../farm/machines/action-store.ts';
 import type { BootTracker } from '../farm/machines/boot-tracker.ts';
+import type { FirmwareBoots } from '../farm/machines/firmware-boots.ts';
 import type { LiveFarm } from '../farm/published/live.ts';
 import type { DhcpExchange } from '../protocols/dhcp/exchange.ts';
 import type { BootFileBody, BootFiles } from './boot-files.ts';
@@ -45,7 +46,7 @@ export function createBootDelivery({ files, actions, bootTracker, live, clock }:
     // The node is running and sent no DHCP request, so this is probably not a boot. In case it is, withhold any
     // one-shot action, which would run without being consumed.
     if (isBehindTunnel || (bootTracker.sessions.seesDhcpOf(menuOf) && bootTracker.sessions.isRunning(menuOf)))
-      return files.find(path, client, actions.standing(menuOf.name) ?? menuOf.profile.boot)?.body;
+      return files.find(path, client, actions.requested(menuOf.name).standing ?? menuOf.profile.boot)?.body;
     // Persist consumption before sending the menu: a crash may lose the action but never repeats it.
     const action = await actions.menu(menuOf.name, clock.now());
     const menu = files.find(path, client, action ?? menuOf.profile.boot) ?? found;
@@ -60,17 +61,23 @@ const repeatWindowMs = 60_000;
 
 /**
  * Returns a callback that applies DHCP replies to one-shot actions. `begins` marks a boot's first message. A menuless
- * ROM gets `local` in the DHCP reply and fetches no file.
+ * ROM and UEFI get `local` in the DHCP reply and fetch no file.
  */
 export function trackDhcpReplies(
-  actions: BootActions,
-  clock: Clock,
+  { actions, bootTracker, live, clock }: Omit<BootDeliveryParts, 'files'>,
+  firmwareBoots: FirmwareBoots,
 ): (exchange: DhcpExchange, begins: boolean) => void {
   /** When each node's ROM was last told to boot from disk. */
   const sentToDisk = new Map<string, number>();
-  return ({ event, client, host }, begins) => {
-    const node = host?.name;
-    if (node === undefined) return;
+  return (exchange, begins) => {
+    const { event, client, host } = exchange;
+    const known = host?.name === undefined ? undefined : live.published.byName.get(host.name);
+    if (known === undefined) return;
+    if (firmwareBoots.note(known, exchange)) {
+      bootTracker.reached(known.address, 'menu', 'no boot file, local');
+      return;
+    }
+    const node = known.name;
     const now = clock.now();
     const toDisk = needsNetBootImage(client) && actions.current(node, now) === 'local';
     const isRepeat = toDisk && Math.abs(now - (sentToDisk.get(node) ?? -Infinity)) < repeatWindowMs;

@@ -2,6 +2,7 @@
 import { ChunkCache } from '../boot/http/chunk-cache.ts';
 import { SendScheduler } from '../boot/http/send-scheduler.ts';
 import { withNextImages } from '../farm/images/outdated-nodes.ts';
+import { FirmwareBoots } from '../farm/machines/firmware-boots.ts';
 import type { FarmStatus } from '../farm/machines/status.ts';
 import { withProgress } from '../farm/machines/status-progress.ts';
 import { createDhcpCallbacks } from '../farm/planning.ts';
@@ -38,6 +39,7 @@ export class Wiring {
   readonly page: Page;
   readonly context: ServiceContext;
   private readonly options: WiringOptions;
+  private readonly firmwareBoots: FirmwareBoots;
   private readonly trackDhcpReply: ReturnType<typeof trackDhcpReplies>;
 
   /** Throws as `ServerState`. */
@@ -47,7 +49,8 @@ export class Wiring {
     this.state = new ServerState(options, (node) => this.gate.hasLiveTunnel(node));
     const { live, images, bootTracker, actions, follower } = this.state;
     this.imageWatch = new ImageWatch(live, images, log);
-    this.trackDhcpReply = trackDhcpReplies(actions, clock);
+    this.firmwareBoots = new FirmwareBoots(actions, clock);
+    this.trackDhcpReply = trackDhcpReplies({ actions, bootTracker, live, clock }, this.firmwareBoots);
     const nodeServices = new NodeServices({
       live,
       servesNfs: only.includes('nfs'),
@@ -113,7 +116,7 @@ export class Wiring {
       live,
       callbacks: createDhcpCallbacks(
         live,
-        (node) => state.plan(node),
+        (node, client, mac) => state.plan(node, this.firmwareBoots.actionFor(node, client, mac)),
         state.registrar.seen,
         (node) => bootTracker.nicInUse(node),
       ),

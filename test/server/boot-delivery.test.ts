@@ -12,6 +12,7 @@ import type { Node } from '../../src/farm/config/farm.ts';
 import { initFarm } from '../../src/farm/edit/init-farm.ts';
 import { BootActions } from '../../src/farm/machines/action-store.ts';
 import { BootTracker } from '../../src/farm/machines/boot-tracker.ts';
+import { FirmwareBoots } from '../../src/farm/machines/firmware-boots.ts';
 import { bootPlan } from '../../src/farm/planning.ts';
 import { LiveFarm } from '../../src/farm/published/live.ts';
 import type { DhcpExchange } from '../../src/protocols/dhcp/exchange.ts';
@@ -77,7 +78,7 @@ beforeEach(() => {
   } as unknown as RouteParts).routes;
   http = (path, client) =>
     routes({ method: 'GET', path, query: new URLSearchParams(), client } as Parameters<typeof routes>[0]);
-  const noteAnswer = trackDhcpReplies(actions, clock);
+  const noteAnswer = trackDhcpReplies({ actions, bootTracker, live, clock }, new FirmwareBoots(actions, clock));
   dhcp = (client, event) => {
     const node = live.published.byName.get('n1');
     const boot = node === undefined ? undefined : plan(node);

@@ -1,7 +1,7 @@
 // The types Farm, Network, Profile and Node: a checked farm.yaml with all defaults filled in.
 
 import { type Cidr, type Ipv4, ipv4Number, type Mac, prefixMask } from '../../base/addresses.ts';
-import type { BootAction, LoaderChoice } from '../../boot/plan.ts';
+import type { BootAction, LoaderChoice, LocalBoot } from '../../boot/plan.ts';
 import type { Power } from '../../power/setting.ts';
 import type { CustomOption, DhcpMode } from '../../protocols/dhcp/callbacks.ts';
 import type { Access } from '../../protocols/nfs/access.ts';
@@ -96,6 +96,7 @@ export interface Profile {
   readonly loader: LoaderChoice;
   /** Default boot action. */
   readonly boot: BootAction;
+  readonly localBoot: LocalBoot;
   readonly quota: Quota;
   /** Power control method. */
   readonly power: Power;

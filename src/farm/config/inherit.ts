@@ -28,6 +28,7 @@ const defaults = {
   root: 'nfs',
   loader: 'auto',
   boot: 'default',
+  local_boot: 'firmware',
 } as const satisfies Required<Omit<BootText, (typeof mergedKeys)[number]>>;
 
 const bootKeys = [...mergedKeys, ...(Object.keys(defaults) as (keyof typeof defaults)[])] as const;
@@ -126,6 +127,7 @@ function valuesOf(layers: readonly Layer[]): Values {
   const root = resolveKey('root') ?? defaults.root;
   const loader = resolveKey('loader') ?? defaults.loader;
   const boot = resolveKey('boot') ?? defaults.boot;
+  const localBoot = resolveKey('local_boot') ?? defaults.local_boot;
   for (const key of mergedKeys) resolveKey(key);
   const quota: Quota = {
     bytes: quotaField(layers, 'bytes') ?? unlimited.bytes,
@@ -148,6 +150,7 @@ function valuesOf(layers: readonly Layer[]): Values {
     root,
     loader,
     boot,
+    localBoot,
     quota,
     power,
     openmosix,

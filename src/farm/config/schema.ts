@@ -196,6 +196,7 @@ export const bootSchema = z.strictObject({
   root: z.enum(['nfs', 'ram']).optional(),
   loader: loaderSchema.optional(),
   boot: z.enum(bootActions).optional(),
+  local_boot: z.enum(['firmware', 'loader']).optional(),
   quota: quotaSchema.optional(),
   power: powerSchema.optional(),
   openmosix: openmosixSchema.optional(),

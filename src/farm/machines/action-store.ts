@@ -164,9 +164,8 @@ export class BootActions {
       this.recordIfPossible({ at: now, node: machine, event }, node);
   }
 
-  /** Returns the node's persistent action; undefined if its profile decides. */
-  standing(node: string): BootAction | undefined {
-    return this.of(this.machineOf(node)).standing;
+  requested(node: string): RequestedActions {
+    return this.of(this.machineOf(node));
   }
 
   /**

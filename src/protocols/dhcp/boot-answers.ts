@@ -48,7 +48,7 @@ function replyWithBootFile(
     return ignore(incoming, 'proxy', 'the client does not ask to boot: it is neither a PXEClient nor an HTTPClient');
   const host = bootHost(incoming, identity);
   if ('kind' in host) return host;
-  const next = context.callbacks.bootFile(client, host);
+  const next = context.callbacks.bootFile(client, host, incoming.mac);
   const bootFile = next?.kind === 'nothing' ? undefined : next;
   const file = usableFile(client, bootFile);
   if (bootFile === undefined || file === undefined)

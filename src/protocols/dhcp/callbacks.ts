@@ -101,7 +101,7 @@ export interface DhcpCallbacks {
   /** Looks up the machine. With `unknown: register`, may add it to farm.yaml asynchronously. */
   place(identity: DhcpClientIdentity): Placement;
   /** Returns undefined if there is no boot file and no reason worth logging. */
-  bootFile(client: BootClient, host: DhcpHost): BootFile | NothingToBoot | undefined;
+  bootFile(client: BootClient, host: DhcpHost, mac?: Mac): BootFile | NothingToBoot | undefined;
   mode(link: Ipv4): DhcpMode;
   /** Returns true if this is the farm's own address in any of its networks. */
   isServer(address: Ipv4): boolean;

@@ -48,7 +48,7 @@ export function grantAddress(
   { pool, rapid = false }: { readonly pool?: Pool; readonly rapid?: boolean } = {},
 ): DhcpDecision {
   const { request, context, client, self } = incoming;
-  const next = context.callbacks.bootFile(client, host);
+  const next = context.callbacks.bootFile(client, host, incoming.mac);
   const bootFile = next?.kind === 'nothing' ? undefined : next;
   const result = composeReply(kind, {
     request,

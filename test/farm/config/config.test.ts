@@ -45,6 +45,7 @@ describe('farm.yaml', () => {
           kernelArgs: [],
           consoleLogin: false,
           alwaysOn: false,
+          localBoot: 'firmware',
           root: 'nfs',
           loader: 'auto',
           boot: 'default',
