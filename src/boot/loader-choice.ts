@@ -22,6 +22,15 @@ const autoLoaderOrder: Readonly<Record<BootableFirmware, readonly [string, ...st
   'efi-x64': ['snponly.efi', 'shimx64.efi', 'ipxe.efi'],
 };
 
+/** The price of shim, for messages: see set_sbat_uefi_variable in its sbat.c. */
+export const shimRisk =
+  "shim raises the firmware's SBAT level, which can stop an older Linux on the PC's disk from starting (docs/nodes/own-system.md)";
+
+/** True if a UEFI machine with these settings gets shim, at once or after a failed boot. */
+export function mayGetShim(choice: LoaderChoice, autoShim = true): boolean {
+  return choice === 'shim' || (autoShim && loaderFiles['efi-x64'][choice] === undefined);
+}
+
 export function isBootable(firmware: BootClient['firmware']): firmware is BootableFirmware {
   return firmware === 'bios' || firmware === 'efi-x64';
 }
@@ -44,7 +53,13 @@ export function needsOurIpxe({ firmware, gpxe, features }: BootClient): boolean 
 }
 
 /** Returns a file name in loaders/. `failedBoots` counts consecutive boots that did not reach the kernel. */
-export function loaderFor(firmware: BootableFirmware, choice: LoaderChoice, failedBoots: number): string {
-  const order = autoLoaderOrder[firmware];
-  return loaderFiles[firmware][choice] ?? order[failedBoots % order.length] ?? order[0];
+export function loaderFor(
+  firmware: BootableFirmware,
+  choice: LoaderChoice,
+  failedBoots: number,
+  autoShim = true,
+): string {
+  const all = autoLoaderOrder[firmware];
+  const order = autoShim ? all : all.filter((file) => file !== loaderFiles[firmware].shim);
+  return loaderFiles[firmware][choice] ?? order[failedBoots % order.length] ?? all[0];
 }

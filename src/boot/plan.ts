@@ -43,6 +43,8 @@ export interface BootPlan {
         readonly fromPeers?: boolean;
       };
   readonly loader: LoaderChoice;
+  /** Whether `auto` tries shim; true by default. */
+  readonly autoShim?: boolean | undefined;
   readonly action: BootAction;
   /** Default: `firmware`. */
   readonly localBoot?: LocalBoot | undefined;
@@ -78,8 +80,7 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
   const byTftp = (path: string): BootFile => ({ kind: 'tftp', server: plan.server, file: path.slice(1) });
   if (loader === 'none' && !client.bootp) return nothing('an operating system needs no boot file');
   if (!isBootable(firmware)) return nothing(`${firmware} firmware cannot start a kernel for x86-64`);
-  // The TPM would record any loader, and then withhold the key of an encrypted disk.
-  if (isUefiBoot(client) && plan.action === 'local' && plan.localBoot !== 'loader') return ownDisk;
+  if (startsDiskItself(client, plan)) return nothing('the node is set to boot from its own disk');
   // Detect iPXE by its own options: its option 60 is also PXEClient, and serving it iPXE again would loop.
   const loaderPath = (name: string): string => `${imagePath(plan.image)}/loaders/${name}`;
   if (loader === 'ipxe') {
@@ -93,9 +94,9 @@ export function nextBoot(client: BootClient, plan: BootPlan): BootFile | Nothing
       : byTftp(scriptPath(plan.node));
   }
   if (loader === 'uboot') return nothing('U-Boot cannot start a kernel for x86-64');
-  if (needsNetBootImage(client)) return plan.action === 'local' ? ownDisk : byTftp(nbiPath(plan.node));
+  if (needsNetBootImage(client)) return byTftp(nbiPath(plan.node));
   // Use the full path, so the loader finds its other files whichever DHCP server assigned the address.
-  const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0));
+  const path = loaderPath(loaderFor(firmware, plan.loader, plan.failedBoots ?? 0, plan.autoShim));
   return client.http ? { kind: 'url', url: `${httpBase(plan)}${path}` } : byTftp(path);
 }
 
@@ -109,7 +110,10 @@ export function isUefiBoot({ firmware, loader }: BootClient): boolean {
   return firmware === 'efi-x64' && (loader === 'rom' || loader === 'ipxe');
 }
 
-const ownDisk = nothing('the node is set to boot from its own disk');
+/** UEFI gets no loader for `local`: the TPM would record it, and then withhold the key of an encrypted disk. */
+function startsDiskItself(client: BootClient, { action, localBoot }: BootPlan): boolean {
+  return action === 'local' && (needsNetBootImage(client) || (isUefiBoot(client) && localBoot !== 'loader'));
+}
 
 function nothing(reason: string): NothingToBoot {
   return { kind: 'nothing', reason };

@@ -168,11 +168,14 @@ function loaderDisc(farm: Farm, script: string): Disc {
   };
 }
 
-async function wholeDisc(
-  { directory, httpPort }: Farm,
-  { server }: Network,
-  { image, kernelArgs, consoleLogin }: Profile,
-): Promise<Disc> {
+/** True if a medium with this profile's whole image starts GRUB through shim, as Secure Boot requires. */
+export function mediumHasShim({ autoShim }: Farm, { loader }: Profile): boolean {
+  return autoShim !== false || loader === 'shim';
+}
+
+async function wholeDisc(farm: Farm, { server }: Network, profile: Profile): Promise<Disc> {
+  const { directory, httpPort } = farm;
+  const { image, kernelArgs, consoleLogin } = profile;
   const images = new Images(directory, []);
   const version = images.current(image);
   const root = version === undefined ? undefined : images.packedRoot(version);
@@ -204,8 +207,9 @@ async function wholeDisc(
       'grub/grub.cfg': grub,
     },
     uefi: {
-      'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'),
-      'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi'),
+      ...(mediumHasShim(farm, profile)
+        ? { 'EFI/BOOT/BOOTX64.EFI': part('loaders/shimx64.efi'), 'EFI/BOOT/grubx64.efi': part('loaders/grubx64.efi') }
+        : { 'EFI/BOOT/BOOTX64.EFI': part('loaders/grubx64.efi') }),
       'grub/grub.cfg': grub,
     },
   };

@@ -61,6 +61,7 @@ export function bootPlan(farm: Farm, node: Node, sources: BootSources): BootPlan
       sources.parts?.partialName(`${name}/${version}`, bond === undefined ? modules : [...modules, 'bonding']),
     root,
     loader: profile.loader,
+    autoShim: farm.autoShim,
     action,
     localBoot: profile.localBoot,
     failedBoots: sources.failedBoots?.(node) ?? 0,

@@ -87,7 +87,12 @@ describe('the loader that a ROM gets', () => {
     expect(next(efi, { loader: 'ipxe', failedBoots: 5 })).toBe('tftp loaders/ipxe.efi');
   });
 
-  test.each<BootAction>(['local', 'memtest', 'shell', 'reinstall'])(
+  it('starts the disk of a BIOS, but not that of UEFI', () => {
+    expect(next({}, { action: 'local' })).toBe('tftp loaders/undionly.kpxe');
+    expect(nextBoot(client(efi), { ...plan, action: 'local' }).kind).toBe('nothing');
+  });
+
+  test.each<BootAction>(['memtest', 'shell', 'reinstall'])(
     'is the same for action %s, which the menu handles',
     (action) => {
       expect([next({}, { action }), next(efi, { action })]).toEqual([

@@ -1,7 +1,7 @@
 // One farm with many features at once: sealed, booting from peers, swap on the server, adoption, a root in RAM, Secure
 // Boot and a standby. The PCs really boot; the servers run in namespaces. Needs root.
 
-import { copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -9,6 +9,7 @@ import type { Server } from '../interop/standby-machines.ts';
 import { hashPassword } from '../support/crypt.ts';
 import { farm, kernelArgs, makeFarm, sharedImages } from '../support/farm-under-test.ts';
 import { checkedOutput, MemoryChecker } from '../support/memory-nodes.ts';
+import { secureBootArguments, secureBootVariables } from '../support/secure-boot.ts';
 import { type EmulatedPc, netbootArguments, until } from './failover/emulated-pc.ts';
 import { farmOn, nodeStatus, StandbyRoom, shellReady } from './failover/standby-room.ts';
 
@@ -38,18 +39,6 @@ const thirdNode = '  n3: { id: 3, mac: "52:54:00:00:01:03", ip: 10.11.0.13, prof
 
 /** What each task of pool.py computes. */
 const total = '1400000';
-
-/** UEFI firmware that enforces Secure Boot with Microsoft's keys. */
-function secureBootArguments(variables: string): readonly string[] {
-  copyFileSync('/usr/share/OVMF/OVMF_VARS_4M.ms.fd', variables);
-  return [
-    ...['-machine', 'q35,smm=on', '-global', 'driver=cfi.pflash01,property=secure,value=on'],
-    ...['-drive', 'if=pflash,unit=0,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.ms.fd'],
-    ...['-drive', `if=pflash,unit=1,format=raw,file=${variables}`],
-    // EDK2's own PXE client needs random numbers. QEMU's iPXE ROM would take its place.
-    ...['-device', 'virtio-rng-pci', '-global', 'virtio-net-pci.romfile='],
-  ];
-}
 
 describe('a farm with everything', { timeout: 1_800_000 }, () => {
   let room: StandbyRoom;
@@ -83,7 +72,7 @@ describe('a farm with everything', { timeout: 1_800_000 }, () => {
     room.one.put('overlays/root/opt/pool.py', readFileSync(fixture('pool.py'), 'utf8'));
     n1 = room.addPc(1, ['-m', '512', ...netbootArguments]);
     n2 = room.addPc(2, ['-m', '512', ...netbootArguments]);
-    n3 = room.addPc(3, ['-m', '1024', ...secureBootArguments(join(scratch, 'n3.variables'))]);
+    n3 = room.addPc(3, ['-m', '1024', ...secureBootArguments(secureBootVariables(join(scratch, 'n3.variables')))]);
     checker = new MemoryChecker((line) => n1.run(line));
     await room.one.start('farm -C /srv/lab serve').prints('serve.ready');
   });

@@ -44,7 +44,7 @@ export async function withMachine(
       '-netdev',
       `tap,id=n,ifname=${tap},script=no,downscript=no`,
       '-device',
-      `virtio-net-pci,netdev=n,mac=${mac},romfile=`,
+      `virtio-net-pci,id=nic,netdev=n,mac=${mac},romfile=`,
     ],
     ...[
       '-chardev',

@@ -1,6 +1,7 @@
 // farm node set, rename and remove: edit nodes in farm.yaml.
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { shimRisk } from '../../boot/loader-choice.ts';
 import { foldNames } from '../../farm/config/host-range.ts';
 import { deleteNodes, nameNodes, setNodes } from '../../farm/edit/change-nodes.ts';
 import { type NodeChange, valueFromText } from '../../farm/edit/nodes-text.ts';
@@ -51,6 +52,7 @@ export function nodeSet(): Command {
       if (dryRun === true) printConfigDiff(edited);
       else if (edited.before === edited.after) console.log('nothing to change');
       else warnOfOverlayErrors(directory, edited);
+      if (values['loader'] === 'shim') process.stderr.write(`note: under Secure Boot, ${shimRisk}\n`);
     });
 }
 

@@ -32,7 +32,7 @@ export function statusCommand(features: readonly Feature[]): Command {
 }
 
 function statusText(status: FarmStatus, now: number, paragraphs: readonly ((status: FarmStatus) => string)[]): string {
-  const lines = [progressLine(status)];
+  const lines = [progressLine(status), loaderProblemText(status)];
   if (!status.serving) lines.push('farm serve is not running; this is what it saw last.\n\n');
   if (status.configRejected === true)
     lines.push('farm serve has rejected farm.yaml and uses the last good version. To see why, run: farm doctor\n\n');
@@ -72,6 +72,18 @@ function statusText(status: FarmStatus, now: number, paragraphs: readonly ((stat
   const images = (status.damagedImages ?? []).map(({ error, hint }) => `  ${error}\n    ${hint}\n`);
   if (images.length > 0) lines.push('\nImages that nodes cannot boot:\n', ...images);
   return lines.join('');
+}
+
+/** It comes before the table, and is wrapped, since `--watch` cuts what does not fit the screen. */
+function loaderProblemText({ nodes }: FarmStatus): string {
+  const stuck = nodes.filter(({ stage, problem }) => (stage === 'dhcp' || stage === 'loader') && problem !== undefined);
+  const hints = new Map(stuck.map(({ problem }) => [problem?.reason, problem?.hint]));
+  const paragraphs = [...hints].map(([reason, hint = '']) => {
+    const names = stuck.filter(({ problem }) => problem?.reason === reason).map(({ name }) => name);
+    const wrapped = hint.replaceAll('. ', '.\n').replace(/(.{1,76})(?:\s|$)/g, '  $1\n');
+    return `${foldNames(names)}: ${reason}\n${wrapped}\n`;
+  });
+  return paragraphs.join('');
 }
 
 function outdatedText({ nodes }: FarmStatus): string {

@@ -26,6 +26,7 @@ import {
   oldImageFinding,
   programFinding,
 } from '../../farm/explain/doctor-programs.ts';
+import { shimFindings } from '../../farm/explain/doctor-shim.ts';
 import type { Finding } from '../../farm/explain/finding.ts';
 import { imageSecretFindings } from '../../farm/explain/image-secrets.ts';
 import { imagesLacking } from '../../farm/explain/images-lacking.ts';
@@ -85,6 +86,7 @@ export function doctorCommand(features: readonly Feature[]): Command {
         ...ineffectiveImageFindings(farm, trial),
         ...deviceFindings(farm, trial),
         ...storedImages(directory).flatMap(({ versions }) => versions.flatMap(imageSecretFindings)),
+        ...shimFindings(farm),
         ...ofNodes,
         ...cpuFindings(status.cpuKinds ?? []),
         ...ofDisks,

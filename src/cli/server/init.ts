@@ -3,6 +3,7 @@
 import { Command } from 'commander';
 import { FarmError } from '../../base/errors.ts';
 import { didYouMean } from '../../base/validation-errors.ts';
+import { shimRisk } from '../../boot/loader-choice.ts';
 import type { Farm } from '../../farm/config/farm.ts';
 import type { InitSwitch } from '../../farm/config/feature-settings.ts';
 import { editConfig } from '../../farm/edit/edit-config.ts';
@@ -23,6 +24,9 @@ import { cidrArgument } from '../options.ts';
 import { promptLine, promptYesNo } from '../prompt.ts';
 import { setUpServer } from './init-setup.ts';
 
+const secureBootNote = `PCs with Secure Boot will boot only once you allow shim; farm status then shows how.
+Note that ${shimRisk}.`;
+
 export function initCommand(features: readonly Feature[]): Command {
   const command = new Command('init')
     .description(
@@ -40,6 +44,7 @@ export function initCommand(features: readonly Feature[]): Command {
     .option('--image <recipe>', `image that nodes boot, e.g. classroom (default: ${defaultImage})`);
   for (const { key, optionHelp } of initSwitches()) command.option(`--${key}`, optionHelp);
   return command
+    .option('--auto-shim', 'also boot PCs with Secure Boot; an older Linux on their disks may then no longer start')
     .option('--yes', 'configure the interface and install the service without prompting')
     .addHelpText('after', '\nExample: farm init lab --interface eth1 --address 10.11.0.1/24')
     .action((directory: string, options: InitOptions) => {
@@ -71,6 +76,7 @@ async function init(
   const { farm: created, proposals } = initFarm(directory, { ...options, interface: nic }, local);
   for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
   console.log(`farm ${created.name} created in ${created.directory}`);
+  if (interactive && created.autoShim === false) console.log(secureBootNote);
   let farm = created;
   if (interactive) for (const each of initSwitches()) farm = await offer(each, farm);
   const missingPackages = await Promise.all(initSwitches().map((each) => each.missingPackages?.(farm) ?? []));

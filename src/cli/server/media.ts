@@ -1,11 +1,18 @@
 // farm media: creates boot media for machines that cannot netboot, or would reach another server.
 import { Argument, Command, Option } from 'commander';
 import { FarmError } from '../../base/errors.ts';
+import { shimRisk } from '../../boot/loader-choice.ts';
 import { loadFarm } from '../../farm/config/config.ts';
-import { type MediaKind, makeMedium, mediaKinds } from '../../farm/media.ts';
+import { type MediaKind, makeMedium, mediaKinds, mediumHasShim } from '../../farm/media.ts';
 import { farmDirectory } from '../options.ts';
 
 const fileSuffixes: Readonly<Record<MediaKind, string>> = { usb: 'usb.img', iso: 'cd.iso', floppy: 'floppy.img' };
+
+function secureBootNote(hasShim: boolean): string {
+  return hasShim
+    ? `note: under Secure Boot, this medium's ${shimRisk}\n`
+    : `note: for Secure Boot, the medium's profile needs \`loader: shim\`, but ${shimRisk}\n`;
+}
 
 export function mediaCommand(): Command {
   return new Command('media')
@@ -47,6 +54,7 @@ export function mediaCommand(): Command {
         const path = file ?? `${farm.name}-${fileSuffixes[kind]}`;
         await makeMedium(kind, farm, network, path, embeddedProfile);
         process.stdout.write(`${path}\n`);
+        if (embeddedProfile !== undefined) process.stderr.write(secureBootNote(mediumHasShim(farm, embeddedProfile)));
         if (kind !== 'iso')
           process.stderr.write(`write it to the whole device: dd if=${path} of=/dev/DEVICE bs=1M conv=fsync\n`);
       },

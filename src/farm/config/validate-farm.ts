@@ -77,6 +77,7 @@ export function validateFarm(
     name: data.name,
     domain: data.domain,
     httpPort: data.http_port,
+    autoShim: data.auto_shim,
     tls:
       tls === undefined ? undefined : { certificate: pemPath(tls.certificate), key: pemPath(tls.key), port: tls.port },
     pageGroup: data.page?.group,

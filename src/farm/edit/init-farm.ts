@@ -33,6 +33,7 @@ export interface InitOptions {
   readonly range?: string | undefined;
   readonly domain?: string | undefined;
   readonly image?: string | undefined;
+  readonly autoShim?: boolean | undefined;
   /** The commented keys, such as those of `initSwitches`, that are switched on. */
   readonly switches?: readonly string[];
 }
@@ -87,9 +88,18 @@ export function initFarm(directory: string, options: InitOptions, local: readonl
   const address = chooseAddress(options, chosen, local, proposals);
   const range = options.range ?? defaultRange(address, proposals);
   const name = options.name ?? farmName(path, proposals);
-  const { domain = 'farm.lan', image = defaultImage } = options;
+  const { domain = 'farm.lan', image = defaultImage, autoShim = false } = options;
   const loginKey = newLoginKey();
-  const plain = configText({ name, domain, interface: chosen.name, address, range, image, loginKey: loginKey.line });
+  const plain = configText({
+    name,
+    domain,
+    interface: chosen.name,
+    address,
+    range,
+    image,
+    autoShim,
+    loginKey: loginKey.line,
+  });
   const text = (options.switches ?? []).reduce(switchedOn, plain);
   const farm = parseNewFarm(text, path);
   for (const made of [path, imagesDirectory(path), overlayDirectory(path)]) makeDirectory(made);
@@ -251,6 +261,7 @@ function configText(values: {
   address: Cidr;
   range: string;
   image: string;
+  autoShim: boolean;
   loginKey: string;
 }): string {
   return `# A farm of diskless machines. Edit by hand as you like: commands that change this file keep your comments.
@@ -260,6 +271,10 @@ name: ${yamlScalarText(values.name)}
 domain: ${yamlScalarText(values.domain)}
 
 ${switchLines('farm', '')}
+# PCs with Secure Boot need shim, which can stop an older Linux on their disks from starting: docs/nodes/own-system.md.
+# With false, only nodes whose loader is set to shim get it. With true, so does any UEFI PC after a failed boot.
+auto_shim: ${values.autoShim}
+
 # These keys log in as root on every node. The first is that of farm ssh and farm cp; add your own.
 ssh_keys:
   - ${values.loginKey}

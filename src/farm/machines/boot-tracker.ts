@@ -29,6 +29,7 @@ import { LastNics } from './last-nics.ts';
 import { type BootStage, beginsBoot, type SeenMachine } from './observed.ts';
 import { OverlayAccess } from './overlay-access.ts';
 import { PeerTracker } from './peer-tracker.ts';
+import { hasUnsignedLoader, loaderStartMs, refusedLoader } from './refused-loaders.ts';
 import { type FarmStatus, farmStatus } from './status.ts';
 
 /** After this much silence a machine has left its loader, even without fetching a kernel. */
@@ -72,6 +73,7 @@ export class BootTracker {
   private readonly reports = new Map<string, AgentReport>();
   private readonly cluster = new ClusterView();
   private readonly instructions = new CommonInstructions();
+  private readonly loaderTimers = new Map<string, NodeJS.Timeout>();
   private readonly lastNics: LastNics;
   private readonly hasLiveTunnel: BootEnvironment['hasLiveTunnel'];
 
@@ -135,7 +137,22 @@ export class BootTracker {
     const isUser = this.sessions.seesDhcpOf(node)
       ? this.sessions.requiresSignature(node)
       : this.sessions.isRunning(node);
-    if (!isUser) this.reached(client, stage, detail);
+    if (isUser) return;
+    this.reached(client, stage, detail);
+    this.watchLoader(node);
+  }
+
+  /** Logs a warning unless the loader that a node has just fetched shows a sign of life. */
+  private watchLoader(node: Node): void {
+    const { name } = node;
+    const isWaiting = (): boolean => hasUnsignedLoader(this.live.published.farm, node, this.machineOf(node));
+    if (this.loaderTimers.has(name) || !isWaiting()) return;
+    const check = (): void => {
+      this.loaderTimers.delete(name);
+      const { reason, hint } = refusedLoader;
+      if (isWaiting()) this.log('warn', 'loader.not-started', { node: name, reason, hint });
+    };
+    this.loaderTimers.set(name, setTimeout(check, loaderStartMs).unref());
   }
 
   /** Records a DHCP message. Returns `boots: true` if it starts a new boot. */
@@ -277,6 +294,7 @@ export class BootTracker {
   }
 
   async close(): Promise<void> {
+    for (const timer of this.loaderTimers.values()) clearTimeout(timer);
     await this.bootStateStore.close();
     await this.sessions.close();
     await this.modules.close();

@@ -47,7 +47,7 @@ export class FirmwareBoots {
   note(node: Node, { event, reason, client, mac }: DhcpExchange): boolean {
     const { name } = node;
     const now = this.clock.now();
-    const isOwnSystem = client.loader === 'none' && event === 'dhcp.ack';
+    const isOwnSystem = client.loader === 'none';
     if (isOwnSystem && this.turns.delete(name) && this.servedAt(node) !== undefined)
       this.actions.note(name, 'running', now);
     if (node.profile.localBoot === 'loader' || this.actionFor(node, client, mac) !== 'local') return false;

@@ -67,7 +67,7 @@ const readNode = objectSchema({
   nextImage: optional(text),
   /** This node's gossip state. */
   cluster: optional(inner(readMemberReport)),
-  /** A problem that a feature has found. It is shown instead of those that follow from the stage. */
+  /** A problem that the server or a feature has found. It is shown instead of those that follow from the stage. */
   problem: optional(inner(readProblem)),
 });
 /** An interface, so that a feature can add its fields. */

@@ -5,6 +5,7 @@ import type { DamagedImage } from '../../image/manifest.ts';
 import { type Farm, macsOf, type Node } from '../config/farm.ts';
 import type { OverlayProblem } from '../published/farm-overlay.ts';
 import { isSilent, type SeenMachine } from './observed.ts';
+import { hasRefusedLoader, refusedLoader } from './refused-loaders.ts';
 import type { AgentSummary, MemberReport, NodeStatus, Problem, readStatus } from './status-response.ts';
 
 /** A server's response, with the fields that commands pass on without checking them. */
@@ -81,6 +82,7 @@ export function farmStatus(
         reached,
         agent: summary(reports.get(name)),
         cluster: memberReport(id),
+        problem: hasRefusedLoader(farm, node, machine, now) ? refusedLoader : undefined,
       };
     }),
     unknown: machines

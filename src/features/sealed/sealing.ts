@@ -95,7 +95,7 @@ export class Sealing implements NodeGate {
     if (tunnels === undefined && pending === undefined) return status;
     const nodes = status.nodes.map((node) => {
       const seal = tunnels?.statusOf(node.name);
-      return { ...node, seal, problem: seal?.refused && noTunnel(seal.refused) };
+      return { ...node, seal, problem: node.problem ?? (seal?.refused && noTunnel(seal.refused)) };
     });
     return { ...status, nodes, seal: { isSealed: tunnels !== undefined, pending } };
   }
