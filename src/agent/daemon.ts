@@ -366,6 +366,7 @@ export class Agent {
       name: settings.name,
       map: () => map.file,
       table: () => this.membership?.table,
+      trusted: () => this.seal?.keys.trusted,
       facts: this.metrics.facts,
       state,
       now,

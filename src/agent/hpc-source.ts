@@ -37,6 +37,8 @@ export interface HpcSourceOptions {
   readonly map: () => MapFile;
   /** Returns undefined while this node is in no cluster. */
   readonly table: () => MemberTable | undefined;
+  /** Returns the nodes that the server trusts; undefined stands for all. */
+  readonly trusted: () => ReadonlySet<number> | undefined;
   readonly facts: () => NodeFacts;
   readonly state: AgentState;
   readonly now: () => number;
@@ -96,7 +98,8 @@ export function hpcSource(options: HpcSourceOptions): HpcSource {
       const others = [...table.members.values()].map((member) => {
         const address = options.map().map.addresses.get(member.id) ?? ipv4Any;
         const age = member.facts === undefined ? Number.POSITIVE_INFINITY : Math.max(0, options.now() - member.madeAt);
-        return node(member.id, nameOf(address), address, statusOf[member.state], member.facts, age);
+        const other = node(member.id, nameOf(address), address, statusOf[member.state], member.facts, age);
+        return options.trusted()?.has(member.id) === false ? { ...other, untrusted: true } : other;
       });
       return [self(), ...others].sort((a, b) => a.id - b.id);
     },

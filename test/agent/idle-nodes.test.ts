@@ -61,6 +61,13 @@ test('a list for ssh comes with a warning where ssh needs a password', async () 
   expect((await world.run(idleNodes, '--count')).complaint).toBe('');
 });
 
+test('a node that a sealed farm does not trust is listed only if the user names it', async () => {
+  const list = (...args: string[]) =>
+    clusterWith([hpcNode(2, { untrusted: true }), hpcNode(3)]).run(idleNodes, ...args);
+  expect(await list()).toMatchObject({ out: 'n1\nn3\n', complaint: expect.stringContaining('trusted_nodes') });
+  expect(await list('n2')).toMatchObject({ out: 'n1\nn2\n', complaint: '' });
+});
+
 test('a list without another node comes with a warning', async () => {
   const complaint = expect.stringContaining('no other node is idle');
   expect(await clusterWith([]).run(idleNodes, '--distcc')).toEqual({ status: 0, out: 'localhost/2\n', complaint });

@@ -70,9 +70,10 @@ it('offers the internet through the interface with the default route', async () 
 });
 
 it('recommends the seal', async () => {
-  const { screen } = await init('', '; grep sealed: /srv/room/farm.yaml', 'n\r', 'y\r', 'n\r');
+  const { screen } = await init('', '; grep -e sealed: -e trusted_nodes: /srv/room/farm.yaml', 'n\r', 'y\r', 'n\r');
   expect(screen).toContain('Recommended for classrooms.');
-  expect(screen).toContain('\nsealed: true\n');
+  expect(screen).toContain('\nsealed: true\n# trusted_nodes: ');
+  expect(screen).toContain('programs migrate by themselves only to the trusted_nodes');
 });
 
 it('avoids the network of another interface', async () => {

@@ -17,6 +17,7 @@ const fixture = (name: string): string => fileURLToPath(new URL(`together/${name
 
 const config = `name: lab
 sealed: true
+trusted_nodes: "%default"
 swap: { server: 64m }
 nfs: { processes: 1 }
 networks:

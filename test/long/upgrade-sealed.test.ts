@@ -111,6 +111,7 @@ describe('an upgrade of a sealed school', { timeout: 1_800_000 }, () => {
     await serving.ended;
     const text = parseDocument(readFileSync(room.one.at('farm.yaml'), 'utf8'));
     text.setIn(['profiles', 'default', 'always_on'], true);
+    text.set('trusted_nodes', 'n2');
     room.one.put('farm.yaml', String(text));
     await serve();
     await countsAway(room.one);

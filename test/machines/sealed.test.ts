@@ -1,7 +1,7 @@
 // Boots a sealed farm: a PC with a TPM and an NFS root, and one with neither. test/interop/sealed.test.ts has the intruders.
 
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parseDocument } from 'yaml';
@@ -112,6 +112,13 @@ describe('a sealed farm', () => {
     await onConsole(lab, 'n1', 'pkill -u ann');
     await expect.poll(() => readFileSync(lab.serveLog, 'utf8'), { timeout: 90_000 }).toContain('"user.logout"');
     expect(await onConsole(lab, 'n1', `echo 3 >/proc/sys/vm/drop_caches; ${read}`)).toContain('Permission denied');
+  });
+
+  it('tells a running node which others are trusted', async () => {
+    expect(await onConsole(lab, 'n1', 'grep untrusted /hpc/info/nodes')).toMatch(/^\{"id":2,.*"untrusted":true\}$/);
+    appendFileSync(join(directory, 'farm.yaml'), 'trusted_nodes: n2\n');
+    await onConsole(lab, 'n1', 'while grep -q untrusted /hpc/info/nodes; do sleep 1; done');
+    expect(await onConsole(lab, 'n2', 'grep untrusted /hpc/info/nodes')).toMatch(/^\{"id":1,/);
   });
 
   it('passes a lock from one node to a waiting one', async () => {

@@ -1,5 +1,5 @@
 // Samples a node of native-nodes.ts as a machine of its own. Uses its cgroup, because the nodes share /proc/stat.
-// The node is short of memory while it has the file /run/memory-pressure.
+// The node is short of memory while it has the file /run/memory-pressure. With /run/claims-idle, it reports no load.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import { statOf } from '../../src/agent/jobs/proc/processes.ts';
@@ -47,6 +47,7 @@ export function groupSampler(cpus = 1): Sampler {
         working: part('all'),
         agent: { working: part('own'), waiting: 0 },
       };
+      if (existsSync('/run/claims-idle')) work = { ...work, runnable: 0, working: 0 };
       load = smoothLoad(load, work.runnable);
       const [total, free] = [totalmem(), freemem()];
       return {

@@ -1,6 +1,7 @@
 // An agent's job subsystem for native-nodes.ts: real CRIU, gossip, links and deputies, with shared files instead of
 // NFS. Prints events as JSON lines. Node 1 accepts commands over TCP in place of /hpc: `move PID NODE`, `ask PID NODE`
 // (does not wait), `show PID`, `list`, and in place of the server `job checkpoint PID` and `job restart PID [NODE]`.
+// Any node accepts `send-guests NODE`.
 // Arguments: the node id, and `count`, `agents`, `visitSeconds` and `cpus` of NativeOptions.
 
 import { once } from 'node:events';
@@ -109,6 +110,11 @@ async function obey([order, ...words]: readonly string[]): Promise<string> {
   if (order === 'job') return await requestAsServer(words);
   if (order === 'list') return Array.from(source.jobs(), ({ pid }) => pid).join(' ');
   const [word, node = ''] = words;
+  if (order === 'send-guests') {
+    while (source.guests().length === 0) await delay(20);
+    for (const guest of source.guests()) source.sendGuest(guest.pid, String(word));
+    return 'sent';
+  }
   const pid = Number(word);
   if (order === 'show') return JSON.stringify(show(pid));
   if (order === 'lock') {

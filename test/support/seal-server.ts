@@ -11,6 +11,8 @@ export interface SealState {
   /** The tunnel key of each node that has booted, by id. */
   boots: Record<number, string>;
   logins: Record<number, readonly Login[]>;
+  /** Default: none. */
+  trusted?: 'all' | readonly number[];
   isDown?: boolean;
 }
 
@@ -19,12 +21,12 @@ const secret = Buffer.from('the secret of the server');
 export function sealOf(self: number, state: () => SealState, log: Log, now?: () => number): NodeSeal {
   async function ask(path: string): Promise<string> {
     const { pathname, searchParams } = new URL(path, 'http://server');
-    const { boots, logins, isDown } = state();
+    const { boots, logins, trusted = [], isDown } = state();
     const key = boots[self];
     if (isDown === true || key === undefined) throw new FarmError('sealed.server', 'the server cannot be asked');
     if (pathname === loginsPath) return JSON.stringify({ logins: logins[Number(searchParams.get('id'))] ?? [] });
     const all = Object.entries(boots).map(([id, each]) => ({ id: Number(id), key: each }));
-    return JSON.stringify(pairKeysOf(secret, { id: self, key }, all, searchParams.get('known') ?? ''));
+    return JSON.stringify(pairKeysOf(secret, { id: self, key }, all, trusted, searchParams.get('known') ?? ''));
   }
   return { keys: new PairKeyCache(ask, log), logins: new Logins(ask, now) };
 }

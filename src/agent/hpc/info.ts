@@ -26,6 +26,8 @@ const nodeFields = {
   flags: adminFlags(flag),
   /** Milliseconds since the node made this entry. A node never seen has infinite age, which JSON encodes as null. */
   age: withDefault(nonNegative, Number.POSITIVE_INFINITY),
+  /** True for another node of a sealed farm that is not in `trusted_nodes`. */
+  untrusted: optional(flag),
   ...measureFields,
 };
 

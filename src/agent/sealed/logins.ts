@@ -1,7 +1,7 @@
 // Asks the server who is logged in on a node. A node's own word never counts.
 import { FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
-import { type Login, loginsPath, readLogins } from '../../cluster/messages/server/peers.ts';
+import { type Login, loginsPath, obeysTrustParameter, readLogins } from '../../cluster/messages/server/peers.ts';
 import type { FetchFromServer } from './server-client.ts';
 
 /** A login or logout takes up to this long to count. A shorter time costs the server more requests. */
@@ -45,7 +45,7 @@ export class Logins {
     if (known !== undefined && this.now() < known.expiresAt) return known.logins;
     const fresh: CachedLogins = {
       expiresAt: Number.POSITIVE_INFINITY,
-      logins: this.fetchText(`${loginsPath}?id=${node}`)
+      logins: this.fetchText(`${loginsPath}?id=${node}&${obeysTrustParameter}`)
         .then((body) => readJson(body, readLogins).logins)
         .finally(() => {
           fresh.expiresAt = this.now() + loginsCacheMs;

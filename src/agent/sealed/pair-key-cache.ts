@@ -1,5 +1,6 @@
-// Holds the key that this node shares with each other node. The keys stay valid while the server is down.
-import { errorMessage } from '../../base/errors.ts';
+// Holds the key that this node shares with each other node, and which of those the administrator trusts. Both come in
+// one reply, so that trust never applies to another machine's key, and stay valid while the server is down.
+import { errorMessage, FarmError } from '../../base/errors.ts';
 import { readJson } from '../../base/fields.ts';
 import type { Log } from '../../base/log.ts';
 import type { PairKeys } from '../../cluster/key.ts';
@@ -15,10 +16,12 @@ export class PairKeyCache implements PairKeys {
   private readonly listeners: ((node: number) => void)[] = [];
   /** Undefined until the server has answered. */
   private keys: ReadonlyMap<number, Buffer> | undefined;
+  private trustedIds: ReadonlySet<number> | undefined = new Set();
   private stamp = '';
   private askedAt = Number.NEGATIVE_INFINITY;
   private pending: Promise<void> | undefined;
-  private hasFailed = false;
+  /** Why the last request has failed. */
+  private failure: string | undefined;
 
   constructor(fetchText: FetchFromServer, log: Log) {
     this.fetchText = fetchText;
@@ -27,6 +30,23 @@ export class PairKeyCache implements PairKeys {
 
   of(node: number): Buffer | undefined {
     return this.keys?.get(node);
+  }
+
+  get hasAnswer(): boolean {
+    return this.keys !== undefined;
+  }
+
+  /** The trusted nodes; undefined stands for all. There are none until the server has answered. */
+  get trusted(): ReadonlySet<number> | undefined {
+    return this.trustedIds;
+  }
+
+  /** Brings `trusted` up to date. Throws `FarmError` `sealed.server`. */
+  async confirm(): Promise<void> {
+    this.refreshIfDue();
+    await this.pending;
+    if (this.failure !== undefined)
+      throw new FarmError('sealed.server', this.failure, 'check that farm serve is running on the server');
   }
 
   /** Returns true if the server has said that the farm has no such running node. */
@@ -53,13 +73,18 @@ export class PairKeyCache implements PairKeys {
   private async fetch(): Promise<void> {
     this.askedAt = performance.now();
     try {
-      const { stamp, keys } = readJson(await this.fetchText(`${pairKeysPath}?known=${this.stamp}`), readPairKeys);
+      const { stamp, keys, trusted, trustsAll } = readJson(
+        await this.fetchText(`${pairKeysPath}?known=${this.stamp}`),
+        readPairKeys,
+      );
       this.stamp = stamp;
-      this.hasFailed = false;
-      if (keys !== undefined) this.replace(new Map(keys.map(({ id, key }) => [id, Buffer.from(key, 'hex')])));
+      this.failure = undefined;
+      if (keys === undefined) return;
+      this.trustedIds = trustsAll === true ? undefined : new Set(trusted);
+      this.replace(new Map(keys.map(({ id, key }) => [id, Buffer.from(key, 'hex')])));
     } catch (error) {
-      if (!this.hasFailed) this.log('warn', 'pair-keys.failed', { reason: errorMessage(error) });
-      this.hasFailed = true;
+      if (this.failure === undefined) this.log('warn', 'pair-keys.failed', { reason: errorMessage(error) });
+      this.failure = errorMessage(error);
     }
   }
 

@@ -34,11 +34,17 @@ export const idleNodes: Tool = (args, env) => {
   const self = selfNode(env.hpc);
   const nodes = allNodes(env.hpc);
   const named = new Set(args.filter((arg) => arg !== option).map((which) => findNode(nodes, which)));
-  const others = (named.size === 0 ? nodes : [...named])
-    .filter(({ id, status }) => id !== self.id && status === 'up')
+  const idle = (named.size === 0 ? nodes : [...named]).filter(
+    (node) => node.id !== self.id && node.status === 'up' && idleCpus(node) > 0,
+  );
+  const others = idle
+    .filter((node) => node.untrusted !== true || named.has(node))
     .sort((one, other) => other.speed - one.speed)
-    .map((node) => ({ name: shortName(node), cpus: idleCpus(node) }))
-    .filter(({ cpus }) => cpus > 0);
+    .map((node) => ({ name: shortName(node), cpus: idleCpus(node) }));
+  if (others.length < idle.length)
+    env.stderr(
+      'idle-nodes: this farm is sealed, so nodes that are not in trusted_nodes are left out unless you name them\n',
+    );
   if (option !== undefined && option !== '--count') warn(option, others, env);
   env.out(`${format({ name: shortName(self), cpus: self.cpus }, others)}\n`);
   return exitOk;

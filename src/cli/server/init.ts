@@ -79,6 +79,7 @@ async function init(
   if (interactive && created.autoShim === false) console.log(secureBootNote);
   let farm = created;
   if (interactive) for (const each of initSwitches()) farm = await offer(each, farm);
+  for (const notice of initSwitches().flatMap((each) => each.notice?.(farm) ?? [])) console.log(notice);
   const missingPackages = await Promise.all(initSwitches().map((each) => each.missingPackages?.(farm) ?? []));
   const remaining = await setUpServer(
     farm,

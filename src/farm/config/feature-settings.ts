@@ -41,6 +41,10 @@ export interface InitSwitch {
   readonly key: string;
   readonly place: 'farm' | 'network';
   readonly comment: string;
+  /** The comment lines that follow the key. */
+  readonly furtherComments?: readonly string[];
+  /** Returns what the administrator should know about the new farm. */
+  readonly notice?: (farm: Farm) => string | undefined;
   readonly optionHelp: string;
   /** Returns undefined if the key is on, or makes no sense on this machine. */
   readonly question: (farm: Farm) => Promise<{ readonly intro?: string; readonly text: string } | undefined>;

@@ -150,7 +150,12 @@ export function switchedOn(text: string, key: string): string {
 
 function switchLines(place: InitSwitch['place'], indent: string): string {
   const switches = initSwitches().filter((each) => each.place === place);
-  return switches.map(({ key, comment }) => `${indent}# ${comment}\n${indent}# ${key}: true\n`).join('');
+  const lines = switches.flatMap(({ key, comment, furtherComments = [] }) => [
+    comment,
+    `${key}: true`,
+    ...furtherComments,
+  ]);
+  return lines.map((line) => `${indent}# ${line}\n`).join('');
 }
 
 function chooseInterface(options: InitOptions, local: readonly LocalInterface[], proposals: string[]): LocalInterface {

@@ -4,11 +4,14 @@ import { imagesLacking } from '../../farm/explain/images-lacking.ts';
 import type { DoctorCheck } from '../../feature.ts';
 import { sealFindings } from './findings.ts';
 import { isSealed } from './trust.ts';
+import { trustFindings } from './trust-findings.ts';
 import { missingTunnelPackages } from './wireguard.ts';
 
-export const doctor: DoctorCheck = async ({ farm, status }) =>
-  sealFindings(farm, {
+export const doctor: DoctorCheck = async ({ farm, status }) => [
+  ...sealFindings(farm, {
     missingPackages: isSealed(farm) ? await missingTunnelPackages() : [],
     oldImages: isSealed(farm) ? imagesLacking(farm, 'opensTunnel') : [],
     status,
-  });
+  }),
+  ...trustFindings(farm, status.nodes),
+];

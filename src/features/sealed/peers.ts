@@ -10,12 +10,21 @@ export interface Boot {
   readonly key: string;
 }
 
-/** Returns the keys that `own` shares with the other `boots`, unless it has them. `secret`: state/key. */
-export function pairKeysOf(secret: Buffer, own: Boot, boots: readonly Boot[], knownStamp: string): PairKeysReply {
-  const stamp = createHash('sha256').update(boots.map(bootText).join('\n')).digest('hex');
+/** Returns the keys that `own` shares with the other `boots`, and whom to trust, unless it knows. `secret`: state/key. */
+export function pairKeysOf(
+  secret: Buffer,
+  own: Boot,
+  boots: readonly Boot[],
+  trusted: Farm['trustedNodes'],
+  knownStamp: string,
+): PairKeysReply {
+  const stamp = createHash('sha256')
+    .update([...boots.map(bootText), String(trusted)].join('\n'))
+    .digest('hex');
   if (stamp === knownStamp) return { stamp };
   const others = boots.filter(({ id }) => id !== own.id);
-  return { stamp, keys: others.map((other) => ({ id: other.id, key: pairKey(secret, own, other) })) };
+  const keys = others.map((other) => ({ id: other.id, key: pairKey(secret, own, other) }));
+  return trusted === 'all' ? { stamp, keys, trustsAll: true } : { stamp, keys, trusted };
 }
 
 function pairKey(secret: Buffer, one: Boot, other: Boot): string {

@@ -1,21 +1,35 @@
-// The key `sealed` of farm.yaml, which chooses the sealed trust policy.
+// The keys `sealed` and `trusted_nodes` of farm.yaml. The first chooses the sealed trust policy.
 import * as z from 'zod';
 import type { ValidationIssue } from '../../base/validation-errors.ts';
 import type { Node } from '../../farm/config/farm.ts';
 import { defineSettings, exclusionError } from '../../farm/config/feature-settings.ts';
 import type { OpenmosixSetting } from '../../farm/config/openmosix-setting.ts';
 import { isSealed, sealedTrust } from './trust.ts';
+import { resolveTrustedNodes, trustedNodesSchema } from './trusted-nodes.ts';
 
 export const settings = defineSettings({
-  keys: { sealed: z.boolean().default(false) },
-  toFarm: ({ sealed }) => (sealed ? { trust: sealedTrust.name, sshBetweenNodes: false } : {}),
-  check: ({ sealed, ssh_between_nodes: ssh }, { nodes }) =>
-    sealed ? [...openmosixErrors(nodes), ...diskSwapErrors(nodes), ...sshErrors(ssh === true)] : [],
+  keys: { sealed: z.boolean().default(false), trusted_nodes: trustedNodesSchema },
+  toFarm: ({ sealed, trusted_nodes: trusted }, farm) => ({
+    trustedNodes: resolveTrustedNodes(trusted, farm).nodes,
+    ...(sealed && { trust: sealedTrust.name, sshBetweenNodes: false }),
+  }),
+  check: ({ sealed, ssh_between_nodes: ssh, trusted_nodes: trusted }, farm) => [
+    ...resolveTrustedNodes(trusted, farm).issues,
+    ...(sealed ? [...openmosixErrors(farm.nodes), ...diskSwapErrors(farm.nodes), ...sshErrors(ssh === true)] : []),
+  ],
   templateValues: (farm) => ({ sealed: isSealed(farm) }),
   initSwitch: {
     key: 'sealed',
     place: 'farm',
     comment: "Keep users' files from laptops on the network, and from root on other nodes (docs/server/security.md):",
+    furtherComments: [
+      'In a sealed farm, programs migrate by themselves only to these nodes, whose root can act as their users:',
+      'trusted_nodes: n[1-4]',
+    ],
+    notice: (farm) =>
+      isSealed(farm)
+        ? 'In a sealed farm, programs migrate by themselves only to the trusted_nodes of farm.yaml. There are none yet (docs/jobs/sealed.md).'
+        : undefined,
     optionHelp: 'trust neither the network nor root on a node; recommended for classrooms',
     question: async (farm) =>
       isSealed(farm)

@@ -45,6 +45,18 @@ async function start(id: number, changed: { guard?: LinkGuard; keys?: PairKeys }
 
 const fixedKey = (key: Buffer | undefined): PairKeys => ({ of: () => key, onEnded() {}, refreshIfDue() {} });
 
+test('no node is trusted until the server has answered, and no trust is confirmed while it is down', async () => {
+  const { keys } = sealOf(1, () => state, silentLog);
+  state.trusted = [2];
+  expect(keys.trusted).toEqual(new Set());
+  await keys.confirm();
+  expect(keys.trusted).toEqual(new Set([2]));
+  state.isDown = true;
+  await keys.refresh();
+  await expect(keys.confirm()).rejects.toMatchObject({ code: 'sealed.server' });
+  expect(keys.trusted).toEqual(new Set([2]));
+});
+
 describe('the key of a pair', () => {
   test('is known to its two nodes, and works while the server is down', async () => {
     const [one, two] = [await start(1), await start(2)];

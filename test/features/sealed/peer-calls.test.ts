@@ -38,11 +38,11 @@ const config = {
 };
 
 /** Starts the routes of a farm in which n1 and n2 have booted. */
-async function start(sealed = true) {
+async function start(sealed = true, trusted?: string) {
   const top = mkdtempSync(join(tmpdir(), 'farm-peer-calls-'));
   const directory = join(top, 'lab');
   initFarm(directory, { interface: 'eth1', address: '10.11.0.1/24' }, []);
-  writeFileSync(join(directory, 'farm.yaml'), JSON.stringify({ ...config, sealed }));
+  writeFileSync(join(directory, 'farm.yaml'), JSON.stringify({ ...config, sealed, trusted_nodes: trusted }));
   const live = new LiveFarm({ directory, builtinOverlays, programFiles: [], log: silentLog });
   const images = { current: () => undefined, registersKey: () => true };
   const bootTracker = new BootTracker(live, systemClock, silentLog, { images, servesDhcp: true });
@@ -105,7 +105,28 @@ it("logins are those of the named node, with farm.yaml's groups", async () => {
   const { json, seal } = await start();
   await seal.logIn('n2', 2001);
   expect(await json(1, '/agent/logins?id=2')).toEqual({ logins: [{ uid: 2001, gid: 2001, groups: [3000] }] });
-  for (const id of ['1', '9', 'x']) expect(await json(1, `/agent/logins?id=${id}`)).toEqual({ logins: [] });
+  for (const id of ['1', '9', 'x']) expect(await json(1, `/agent/logins?id=${id}&obeys-trust`)).toEqual({ logins: [] });
+});
+
+it.each([
+  [undefined, { trusted: [] }],
+  ['n[2-3]', { trusted: [2, 3] }],
+  ['all', { trustsAll: true }],
+])('with trusted_nodes: %s, an agent is told %j', async (trusted, told) => {
+  const { json } = await start(true, trusted);
+  expect(await json(1, '/agent/pair-keys')).toEqual({ stamp: expect.any(String), keys: expect.any(Array), ...told });
+});
+
+it.each([
+  [undefined, 'error'],
+  ['n[1-2]', 'error'],
+  ['n[2-3]', 'json'],
+  ['all', 'json'],
+])('with trusted_nodes: %s, an agent of 0.4.0 that is about to send a process gets: %s', async (trusted, kind) => {
+  const { call } = await start(true, trusted);
+  expect(await call(1, '/agent/logins?id=1')).toMatchObject({ kind });
+  // It still takes guests and serves /mfs.
+  expect(await call(1, '/agent/logins?id=2')).toMatchObject({ kind: 'json' });
 });
 
 it.each(['/agent/pair-keys', '/agent/logins?id=2'])('%s answers only root, through a tunnel', async (path) => {

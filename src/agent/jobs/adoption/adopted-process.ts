@@ -27,6 +27,7 @@ import {
   startRecordedDeputy,
 } from './deputy-program.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
+import { namedBy, permittedNodes, untrustedError } from './permitted-nodes.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import type { Programs } from './programs.ts';
 import { type Ending, Prospect } from './prospect.ts';
@@ -35,6 +36,7 @@ import { cancel, isRefusal, type Reservation, reserve } from './reservation.ts';
 import {
   type AdoptionRecord,
   type DeputyStatus,
+  type NamedNodes,
   type Protection,
   protectionNumbers,
   readDeputyStatus,
@@ -168,6 +170,32 @@ export class AdoptedProcess {
   /** Records its user's consent for one node, in place of any earlier one. */
   chooseNode(node: number | undefined): void {
     this.save({ chosenNode: node === this.node.self ? undefined : node });
+  }
+
+  /** Replaces the nodes that its user has named. */
+  setNamed(named: NamedNodes | undefined): void {
+    this.save({ named });
+  }
+
+  /** Returns the other nodes that may have it at all; undefined stands for all. */
+  permittedNodes(): ReadonlySet<number> | undefined {
+    const trusted = this.node.seal?.keys.trusted;
+    if (trusted === undefined) return undefined;
+    const { pid, named, owner } = this.record;
+    const given = [named, this.options.jobs.of(pid)?.named].filter((each) => each !== undefined);
+    return permittedNodes(
+      trusted,
+      given.flatMap((each) => namedBy(this.read()?.uids[0] ?? owner?.uid, each)),
+    );
+  }
+
+  isPermittedOn(node: number): boolean {
+    return node === this.node.self || (this.permittedNodes()?.has(node) ?? true);
+  }
+
+  /** True while it computes on a node that, by the server's word, may not have it. */
+  get isOnUntrustedNode(): boolean {
+    return this.host !== undefined && this.node.seal?.keys.hasAnswer === true && !this.isPermittedOn(this.host);
   }
 
   /**
@@ -312,16 +340,22 @@ export class AdoptedProcess {
     return process;
   }
 
-  private reserve(
+  private requirePermitted(node: number): void {
+    if (!this.isPermittedOn(node)) throw untrustedError(node, this.record.pid);
+  }
+
+  private async reserve(
     to: number,
     offer: JobOffer,
     neededFeatures: readonly string[],
     process = this.readOrThrow(),
   ): Promise<Reservation> {
+    await this.node.seal?.keys.confirm();
+    this.requirePermitted(to);
     const { pid, name: command, uids, gids } = process;
     const [[uid = 0], [gid = 0]] = [uids, gids];
     const identity = { pid, uid, gid, command, moves: this.record.moves + 1, used: this.usedMs(process) };
-    return reserve(this.node, to, { offer, identity, neededFeatures }, this.prospect.program.unfit);
+    return await reserve(this.node, to, { offer, identity, neededFeatures }, this.prospect.program.unfit);
   }
 
   /** Returns the terms on which a process at home can leave. Throws `FarmError` if it cannot. */
@@ -352,6 +386,7 @@ export class AdoptedProcess {
 
   private async depart(reservation: Reservation, protection: Protection): Promise<void> {
     const { to, port, key, directories, offer, identity } = reservation;
+    this.requirePermitted(to); // the other node decides how long its reservation takes
     const { awayMs, moves } = this.record;
     this.reservation = reservation;
     const attempt = this.record.attempt + 1;
@@ -487,6 +522,8 @@ export class AdoptedProcess {
   private whyStayEnded(): string {
     const { status, moving, prospect } = this;
     if (status === undefined || status.phase === 'away') return 'its deputy was killed';
+    if (this.isOnUntrustedNode && status.phase === 'home' && moving?.reason === 'bring')
+      return 'that node is not trusted';
     if (moving?.reason !== 'slower' || status.phase !== 'home' || status.isNodeLost || status.needsConsent)
       return status.reason;
     return prospect.account?.isLosing

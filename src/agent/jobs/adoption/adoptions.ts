@@ -25,9 +25,10 @@ import { isRunning, signalProcess } from './deputy-program.ts';
 import { type Hold, otherWaysHint } from './holds.ts';
 import { JobPlacement } from './job-placement.ts';
 import { type Locks, openLocks } from './locks.ts';
-import { ancestorsOf } from './plain-process.ts';
+import { describePermitted, inBoth, namedBy, noPermittedNode } from './permitted-nodes.ts';
+import { ancestorsOf, type PlainProcess } from './plain-process.ts';
 import { Programs } from './programs.ts';
-import type { Stay } from './revocation.ts';
+import { createStayRevoker, type Stay } from './revocation.ts';
 import { findRecords, readAdoptionRecord } from './state-files.ts';
 import { describeStay } from './stay-text.ts';
 
@@ -60,6 +61,7 @@ export class Adoptions {
   private readonly locks: Locks;
   private readonly busy: Candidates;
   private readonly placement: JobPlacement;
+  private readonly revokeStays: (stays: readonly Stay[]) => void;
   /** The processes that must stay at home for now, with their descendants. */
   readonly pinned = new Set<number>();
   private placer: Placer | undefined;
@@ -76,6 +78,7 @@ export class Adoptions {
         this.placer?.noteStayEnded();
       },
     };
+    this.revokeStays = createStayRevoker(() => true, node.now);
     this.locks = openLocks(join(options.directory, '..', 'locked'));
     this.busy = new Candidates(node, {
       ...options,
@@ -93,7 +96,7 @@ export class Adoptions {
       track: (pid) => this.track(pid),
       isAway: (pid) => this.isAway(pid),
       isLocked: this.locks.has,
-      move: (id, to) => this.moveWithConsent(id, to),
+      move: (id, to, namingUid) => this.moveWithConsent(id, to, namingUid),
     });
     for (const record of findRecords(options.directory, readAdoptionRecord)) {
       const one = new AdoptedProcess(node, this.options, record);
@@ -133,6 +136,7 @@ export class Adoptions {
       this.busy.forget(pid);
       this.known.delete(pid);
     }
+    this.recallFromUntrusted();
   }
 
   search(state: HomeState): boolean {
@@ -181,10 +185,10 @@ export class Adoptions {
     }
   }
 
-  /** Like `move`. The process takes its descendants along. */
+  /** Like `move`, to a node that a person has named. The process takes its descendants along. */
   moveOnRequest(id: JobId, to: number): Promise<unknown> {
     const one = this.find(id);
-    return one === undefined ? this.move(id, to, 'asked') : this.placement.moveOnRequest(one, to);
+    return one === undefined ? this.move(id, to, 'asked') : this.placement.moveOnRequest(one, to, 'user');
   }
 
   /** Moves a process at its user's request, and records the outcome for /hpc. Throws `FarmError` `job.unknown`. */
@@ -192,12 +196,10 @@ export class Adoptions {
     const one = this.track(pid);
     const process = one?.read();
     if (one === undefined || process === undefined) throw new FarmError('job.unknown', `job ${pid} has ended`);
-    const away = `it runs on node ${one.record.node}, whose balancer decides`;
-    const chosen = () => (one.record.node === undefined ? this.placer?.choose(this.busy.jobOf(one, process)) : away);
-    const to = target === 'balance' ? chosen() : target;
+    const to = target === 'balance' ? this.choose(one, process) : target;
     one.asked = typeof to === 'number' ? 'moving' : `done: ${to}`;
     if (typeof to !== 'number') return;
-    void this.moveOnRequest(one.id, to).then((error) => {
+    void this.placement.moveOnRequest(one, to, target === 'balance' ? 'balancer' : 'user').then((error) => {
       one.asked = error === undefined ? 'done' : `failed: ${errorMessage(error)}`;
     });
   }
@@ -212,8 +214,8 @@ export class Adoptions {
     return [...this.known.values()].filter(({ record }) => record.node !== undefined);
   }
 
-  stays(): readonly Stay[] {
-    return this.away().flatMap(({ record: { node, deputy }, status }) =>
+  stays(processes = this.away()): readonly Stay[] {
+    return processes.flatMap(({ record: { node, deputy }, status }) =>
       node === undefined || status?.isNodeLost ? [] : [{ node, deputy }],
     );
   }
@@ -247,7 +249,8 @@ export class Adoptions {
     const { record, status, goingTo, asked } = one;
     const node = one.host ?? this.node.self;
     const obstacles = one.blockersOf(process);
-    const hold = obstacles.length > 0 || status !== undefined ? undefined : this.busy.holdOf(one, process);
+    const isFree = obstacles.length === 0 && status === undefined;
+    const hold = isFree ? this.busy.holdOf(one, process) : undefined;
     return {
       pid,
       uid: process.uids[0] ?? 0,
@@ -263,7 +266,7 @@ export class Adoptions {
       obstacles,
       holds: hold === undefined ? [] : [hold.message],
       asked,
-      saved: this.notesOf(one, hold),
+      saved: [...this.notesOf(one, hold), ...describePermitted(isFree ? one.permittedNodes() : undefined, node, pid)],
       protection: this.protectionOf(one),
       isPlain: job === undefined && record.moves === 0,
     };
@@ -315,14 +318,24 @@ export class Adoptions {
     return this.known.get(pid);
   }
 
+  /** Returns the balancer's choice for a process, or why it stays. */
+  private choose(one: AdoptedProcess, process: PlainProcess): number | string | undefined {
+    if (one.record.node !== undefined) return `it runs on node ${one.record.node}, whose balancer decides`;
+    if (this.busy.lacksPermittedNode(one)) return noPermittedNode;
+    const job = this.busy.jobOf(one, process);
+    return this.placer?.choose({ ...job, allowed: inBoth(job.allowed, one.permittedNodes()) });
+  }
+
   /** Answers the host's request to move a guest. One that must leave there, but may not go to `to`, comes home. */
   private async moveOn(one: AdoptedProcess, { to, reason, waits = 1 }: MoveOnRequest) {
     const { self, others } = this.node;
     const locked = this.locks.has(one.record.pid);
     const started = this.options.jobs.of(one.record.pid);
-    const isOpen = (node: number, unfit = one.unfitNodes(), open = this.busy.nodesOpenTo(one)): boolean =>
+    const openNodes = () => inBoth(this.busy.nodesOpenTo(one), one.permittedNodes());
+    const isOpen = (node: number, unfit = one.unfitNodes(), open = openNodes()): boolean =>
       (node === self || (open?.has(node) ?? true)) && !unfit.has(node) && (started?.allowed?.includes(node) ?? true);
-    const mayGo = reason === 'asked' || (!locked && isOpen(to));
+    // It is root on the host who has asked, and not the user.
+    const mayGo = reason === 'asked' ? one.isPermittedOn(to) : !locked && isOpen(to);
     const { account } = one.prospect;
     const isWorthIt = account === undefined || account.times.awayMs >= departuresPerMoveOn * account.departureMs;
     const isBetterAway = account?.isGaining === true && 1 - waits > (this.placer?.shareAtHome() ?? 1);
@@ -332,7 +345,7 @@ export class Adoptions {
       const moved = this.move(one.id, mayGo ? to : self, reason);
       stays = reason === 'cost' && (await Promise.race([moved, delay(refusalWaitMs)])) !== undefined;
     }
-    const [unfit, open] = [one.unfitNodes(), this.busy.nodesOpenTo(one)];
+    const [unfit, open] = [one.unfitNodes(), openNodes()];
     return { locked, stays, avoided: others().filter((node) => !isOpen(node, unfit, open)) };
   }
 
@@ -350,6 +363,7 @@ export class Adoptions {
         status,
         hasLeftForFiles,
         isProtected: !isUnprotected,
+        isUntrusted: one.isOnUntrustedNode,
         consent: consentFor(one.consent(), node),
       });
     const data = this.busy.activityAtHome(pid)?.data;
@@ -372,14 +386,33 @@ export class Adoptions {
     return this.busy.nodesOpenTo(one) === undefined ? undefined : 'needs-consent';
   }
 
-  /** A user's move is her consent for that node, unless it fails. */
-  private async moveWithConsent(id: JobId, to: number): Promise<unknown> {
+  /** A user's move is her consent for that node, unless it fails. So is her naming it, which replaces an earlier one. */
+  private async moveWithConsent(id: JobId, to: number, uid: number | undefined): Promise<unknown> {
     const one = this.find(id);
-    const before = one?.record.chosenNode;
+    const { chosenNode: before, named } = one?.record ?? {};
+    const isNamed = uid !== undefined && uid === one?.read()?.uids[0];
     one?.chooseNode(to);
+    // Until it has moved, it may also stay where it is.
+    if (isNamed) one?.setNamed({ uid, nodes: [...namedBy(uid, named), to] });
     const error = await this.move(id, to, 'asked');
     if (error !== undefined) this.find(id)?.chooseNode(before);
+    if (isNamed) this.find(id)?.setNamed(error === undefined ? { uid, nodes: [to] } : named);
     return error;
+  }
+
+  /**
+   * Ends the stays on nodes that are no longer trusted. A node that does not return a protected process is cut off from
+   * it. That would kill an unprotected one, and so might a return to a home that has no room for it.
+   */
+  private recallFromUntrusted(): void {
+    if (this.placer === undefined) return;
+    const misplaced = this.away().filter(
+      ({ isOnUntrustedNode, status }) => isOnUntrustedNode && status?.phase === 'away',
+    );
+    for (const { id, goingTo, isUnprotected, status } of misplaced)
+      if (goingTo === undefined && (!isUnprotected || (status?.memory ?? 0) < freemem()))
+        void this.move(id, this.node.self, 'bring');
+    this.revokeStays(this.stays(misplaced.filter(({ status }) => status?.isProtected === true)));
   }
 
   /**

@@ -9,6 +9,7 @@ import { type Computing, minBusyCpus } from './computing.ts';
 import { consentedNodes } from './consent.ts';
 import { type Hold, holdFor } from './holds.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
+import { inBoth, noPermittedNode } from './permitted-nodes.ts';
 import { type PlainProcess, readPlainProcess } from './plain-process.ts';
 import { minSteadyMs, ProcessScanner } from './process-scanner.ts';
 import { originOf } from './refusals.ts';
@@ -72,7 +73,7 @@ export class Candidates {
   /** Returns the processes of the latest search that are still here. Those that must stay are load all the same. */
   jobs(): readonly Job[] {
     return [...this.found.values()].map(({ one, process, job, isBlocked }) => {
-      const open = this.nodesOpenTo(one);
+      const open = inBoth(this.nodesOpenTo(one), one.permittedNodes());
       const nodes = open && [...open].filter((node) => node !== this.node.self && (job.allowed?.has(node) ?? true));
       const isHeld = isBlocked || nodes?.length === 0 || this.holdOf(one, process) !== undefined;
       return {
@@ -121,11 +122,18 @@ export class Candidates {
     return one.needsConsent || this.isShortOfMemory ? consentedNodes(one.consent()) : undefined;
   }
 
+  /** Returns true if none of the nodes that may have a process is up. */
+  lacksPermittedNode(one: AdoptedProcess): boolean {
+    const permitted = one.permittedNodes();
+    return permitted !== undefined && !this.node.others().some((node) => permitted.has(node));
+  }
+
   /** Returns why the balancer skips a process at home that could migrate. */
   holdOf(one: AdoptedProcess, process: PlainProcess): Hold | undefined {
     const job = this.options.jobs.of(process.pid);
     if (this.options.which === 'users' && originOf(process) !== 'session' && job === undefined)
       return { message: 'it was started by a service, and this node adopts only user programs (adopt: users)' };
+    if (this.lacksPermittedNode(one)) return { message: noPermittedNode };
     const { steady = 0, data } = this.scanner.activityOf(process.pid) ?? {};
     // A move for memory or to files need not save CPU time.
     const mustPay = !this.isShortOfMemory && data === undefined;

@@ -9,6 +9,7 @@ import { statOf } from '../proc/processes.ts';
 import type { AdoptedProcess } from './adopted-process.ts';
 import { tickMs } from './computing.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
+import { namedBy } from './permitted-nodes.ts';
 import { isRefusal } from './reservation.ts';
 
 /** Also the minimum age of a job: loading its libraries would bring it home. */
@@ -23,8 +24,11 @@ export interface MovableProcesses {
   track(pid: number): AdoptedProcess | undefined;
   isAway(pid: number): boolean;
   isLocked(pid: number): boolean;
-  /** Moves a process with its user's consent. Resolves with the error if the move fails. */
-  move(id: JobId, to: number): Promise<unknown>;
+  /**
+   * Moves a process with its user's consent. `namingUid`: the user who has named the node, unless the balancer has
+   * chosen it. Resolves with the error if the move fails.
+   */
+  move(id: JobId, to: number, namingUid: number | undefined): Promise<unknown>;
 }
 
 export class JobPlacement {
@@ -46,18 +50,21 @@ export class JobPlacement {
   }
 
   /** Moves a process at its user's request, with its descendants. Resolves with any error. */
-  async moveOnRequest({ id, record: { pid } }: AdoptedProcess, to: number): Promise<unknown> {
+  async moveOnRequest(one: AdoptedProcess, to: number, chooser: 'user' | 'balancer'): Promise<unknown> {
     const { jobs } = this;
+    const { pid } = one.record;
+    const namingUid = chooser === 'user' ? one.read()?.uids[0] : undefined;
     const before = jobs.of(pid);
     jobs.assign(before, undefined);
     await this.pending.get(pid);
-    const error = await this.processes.move(id, to);
+    const error = await this.processes.move(one.id, to, namingUid);
     if (error !== undefined) {
       jobs.assign(jobs.startedAs(pid), before?.node);
       return error;
     }
     const [, ...others] = jobs.processesFrom(pid);
-    const errors = await inParallel(others, maxConcurrentMoves, (other) => this.moveDescendant(other, to));
+    const errors = await inParallel(others, maxConcurrentMoves, (other) => this.moveDescendant(other, to, namingUid));
+    if (chooser === 'user') jobs.setNamed(jobs.startedAs(pid), one.record.named);
     jobs.assign(jobs.startedAs(pid), to === this.node.self ? undefined : to);
     return errors.find((each) => each !== undefined);
   }
@@ -67,7 +74,8 @@ export class JobPlacement {
       if (node === undefined || Date.now() - began < intervalMs) continue;
       for (const pid of [first, ...this.followersOf(first)]) {
         const one = this.processes.track(pid);
-        if (one !== undefined && this.isDue(one)) this.pending.set(pid, this.place(one, first, node));
+        if (one !== undefined && this.isDue(one) && one.isPermittedOn(node))
+          this.pending.set(pid, this.place(one, first, node));
       }
     }
   }
@@ -79,8 +87,11 @@ export class JobPlacement {
   }
 
   /** If the node refuses, a job that is not locked is left to the balancer. */
-  private async place({ id, record: { pid } }: AdoptedProcess, first: number, to: number): Promise<void> {
-    const error = await this.processes.move(id, to);
+  private async place(one: AdoptedProcess, first: number, to: number): Promise<void> {
+    const { pid } = one.record;
+    const uid = one.read()?.uids[0];
+    const isNamed = namedBy(uid, this.jobs.startedAs(first)?.named).includes(to);
+    const error = await this.processes.move(one.id, to, isNamed ? uid : undefined);
     this.pending.delete(pid);
     if (isRefusal(error) && !this.processes.isLocked(pid)) this.jobs.assign(this.jobs.startedAs(first), undefined);
   }
@@ -95,10 +106,10 @@ export class JobPlacement {
   }
 
   /** It is no error if a process stays that has hardly computed, such as one that is just starting. */
-  private async moveDescendant(pid: number, to: number): Promise<FarmError | undefined> {
+  private async moveDescendant(pid: number, to: number, namingUid: number | undefined): Promise<FarmError | undefined> {
     await this.pending.get(pid);
     const one = this.processes.track(pid);
-    const error = one && (await this.processes.move(one.id, to));
+    const error = one && (await this.processes.move(one.id, to, namingUid));
     if (error === undefined || one?.read() === undefined || !this.hasComputed(pid)) return undefined;
     return new FarmError('process.immovable', `its process ${pid} did not move with it: ${errorMessage(error)}`);
   }

@@ -18,6 +18,7 @@ import type { Adoptions } from './adoptions.ts';
 import { whyDeputyIsUnavailable } from './deputy-program.ts';
 import type { Launch } from './launch-requests.ts';
 import type { MosrunJobs } from './mosrun-jobs.ts';
+import { inBoth, permittedNodes } from './permitted-nodes.ts';
 import type { PlainProcess } from './plain-process.ts';
 
 export interface LaunchOptions {
@@ -46,14 +47,18 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
   const unavailable = whyDeputyIsUnavailable(node.versions.kernel);
   if (unavailable !== undefined) return selfContainedBecause(`this node ${unavailable}`);
   const id = jobIdOf(node.self, process);
+  const named = run.place.kind === 'one' ? run.place.nodes : [];
+  const limited = limitedTo(run, permittedNodes(node.seal?.keys.trusted, named));
   const { target, unfit } =
-    run.place.kind === 'best' ? { target: options.place({ id }, run.options) } : await findNamedNode(node, run, pid);
+    run.place.kind === 'best'
+      ? { target: options.place({ id }, limited.options) }
+      : await findNamedNode(node, run, pid);
   if (unfit !== undefined) return selfContainedBecause(`node ${target} cannot run a copy of the program: ${unfit}`);
   const [uid = 0] = uids;
   if (target !== node.self && run.place.kind === 'one' && !run.force) await node.seal?.logins.require(node.self, uid);
   const [program, ...rest] = run.args;
   const args = [run.name ?? program, ...rest];
-  const variables = jobEnvironment(widened(environment, run, options.capacity), id, run.portable);
+  const variables = jobEnvironment(widened(environment, limited, options.capacity), id, run.portable);
   const strings = [program, args.length, ...args, '', ...variables];
   const job = {
     pid,
@@ -64,6 +69,7 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
     directory,
     began: Date.now(),
     node: target === node.self ? undefined : target,
+    named: named.length === 0 ? undefined : { uid, nodes: named },
     allowed: run.options.allowed,
     hint: run.options.hint,
     portable: run.portable,
@@ -75,6 +81,12 @@ export async function launch(node: ThisNode, options: LaunchOptions, process: Pl
   node.log('info', 'job.started', { job: id, home: node.self, user: uid });
   options.onStart();
   return { kind: 'exec', file };
+}
+
+/** Returns the command as if it allowed only these nodes. The job does not record them, since trust may change. */
+function limitedTo(run: MosrunCommand, permitted: ReadonlySet<number> | undefined): MosrunCommand {
+  const allowed = inBoth(run.options.allowed && new Set(run.options.allowed), permitted);
+  return { ...run, options: { ...run.options, allowed: allowed && [...allowed] } };
 }
 
 function selfContainedBecause(reason: string): Launch {

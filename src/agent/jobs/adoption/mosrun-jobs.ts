@@ -8,7 +8,7 @@ import { deputyOf, jobIdOf } from '../mosrun/job-ids.ts';
 import { childrenOf, statOf } from '../proc/processes.ts';
 import { isRunning } from './deputy-program.ts';
 import { ancestorsOf } from './plain-process.ts';
-import { findRecords, type MosrunJob, readMosrunJob, writeState } from './state-files.ts';
+import { findRecords, type MosrunJob, type NamedNodes, readMosrunJob, writeState } from './state-files.ts';
 
 /** Users can open the file that is theirs, but list nothing. */
 const directoryMode = 0o711;
@@ -65,6 +65,11 @@ export class MosrunJobs {
   /** Sets the node where the job's processes are to compute. Undefined leaves them to the balancer. */
   assign(job: MosrunJob | undefined, node: number | undefined): void {
     if (job !== undefined && job.node !== node) this.save({ ...job, node });
+  }
+
+  /** Replaces the nodes that the job's user has named. */
+  setNamed(job: MosrunJob | undefined, named: NamedNodes | undefined): void {
+    if (job !== undefined) this.save({ ...job, named });
   }
 
   remove(pid: number): void {

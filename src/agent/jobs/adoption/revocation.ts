@@ -1,5 +1,5 @@
-// Ends the stays that involve a node which a sealed farm has removed. Deputies have connections of their own, which
-// outlive the link.
+// Ends the stays that involve a node which a sealed farm has removed or no longer trusts. Deputies have connections of
+// their own, which outlive the link.
 import { type ProcessId, signalProcess } from './deputy-program.ts';
 
 /** A node that cooperates returns a process in this time. Afterwards the process goes on only if it is protected. */

@@ -13,6 +13,10 @@ import { readTextOrEmpty } from '../proc/processes.ts';
 
 const processId = { pid: integer, start: integer };
 
+/** The nodes that a user has named herself, unlike those that `migrate PID balance` or `mosrun -b` chose for her. */
+const readNamedNodes = objectSchema({ uid: integer, nodes: listOf(maxNodeId, integer) });
+export type NamedNodes = ReturnType<typeof readNamedNodes>;
+
 export const readAdoptionRecord = objectSchema({
   ...processId,
   /** The node of the current stay. */
@@ -20,6 +24,7 @@ export const readAdoptionRecord = objectSchema({
   deputy: optional(inner(processId)),
   /** The node to which its user has last moved it. */
   chosenNode: optional(integer),
+  named: optional(inner(readNamedNodes)),
   /** True once it has a limit on CPU time that counts `awayMs`. */
   hasCpuLimit: optional(flag),
   /** The user to tell if the process is killed. An older agent omits it. */
@@ -44,6 +49,7 @@ export const readMosrunJob = objectSchema({
   began: integer,
   /** The node where its processes are to compute, if a user has chosen one. */
   node: optional(integer),
+  named: optional(inner(readNamedNodes)),
   /** mosrun -j, -c, -i and --portable. */
   allowed: optional(listOf(maxNodeId, integer)),
   hint: optional(enumOf(['cpu', 'io'])),

@@ -5,6 +5,8 @@ export interface StayFacts {
   readonly node: number;
   readonly status: DeputyStatus;
   readonly isProtected: boolean;
+  /** True if a sealed farm no longer lets it run there. */
+  readonly isUntrusted: boolean;
   /** The consent that allows an unprotected stay there. */
   readonly consent: string | undefined;
   readonly hasLeftForFiles: boolean;
@@ -14,6 +16,7 @@ export function describeStay(stay: StayFacts): readonly string[] {
   const { cpuMs, homeCpuMs, trips, overheadMs, isNodeLost, delegatedBytes = 0 } = stay.status;
   if (isNodeLost) return [`node ${stay.node} has failed, so the process is repeating its most recent work at home`];
   return [
+    ...(stay.isUntrusted ? ['that node is not trusted, so it is called home as soon as its memory fits there'] : []),
     ...(stay.hasLeftForFiles ? [`it moved there to be near its files in /mfs/${stay.node}`] : []),
     ...(delegatedBytes > 0
       ? [

@@ -1,5 +1,5 @@
-// Requests of sealed agents for pair keys and logins, and their replies. See docs/decisions/pair-keys.md.
-import { integer, text } from '../../../base/fields.ts';
+// Requests of sealed agents for pair keys, trusted nodes and logins, and their replies. See docs/decisions/pair-keys.md.
+import { flag, integer, text } from '../../../base/fields.ts';
 import { inner, listOf, objectSchema, optional, textMatching } from '../../../base/schema.ts';
 import { nodeId } from '../job-spec.ts';
 
@@ -7,13 +7,20 @@ import { nodeId } from '../job-spec.ts';
 export const pairKeysPath = '/agent/pair-keys';
 /** Query: `id`, the node whose users are wanted. */
 export const loginsPath = '/agent/logins';
+/** With this query parameter of `loginsPath`, an agent says that it obeys `trusted_nodes`. */
+export const obeysTrustParameter = 'obeys-trust';
 
 const maxEntries = 65_536;
 
-/** `keys`: one for each other node that has booted; absent if `stamp` is the one that the agent knows. */
+/**
+ * `keys`: one for each other node that has booted. `trusted`: the ids of `trusted_nodes`, which `trustsAll` replaces if
+ * that is every node. They are absent if `stamp` is the one that the agent knows.
+ */
 export const readPairKeys = objectSchema({
   stamp: text,
   keys: optional(listOf(maxEntries, inner({ id: nodeId, key: textMatching(/^[0-9a-f]{64}$/) }))),
+  trusted: optional(listOf(maxEntries, nodeId)),
+  trustsAll: optional(flag),
 });
 export type PairKeysReply = ReturnType<typeof readPairKeys>;
 
