@@ -76,9 +76,7 @@ async function init(
   const { farm: created, proposals } = initFarm(directory, { ...options, interface: nic }, local);
   for (const proposal of [...proposals, ...(isAbsent ? [absence] : [])]) console.log(`  ${proposal}`);
   console.log(`farm ${created.name} created in ${created.directory}`);
-  if (interactive && created.autoShim === false) console.log(secureBootNote);
-  let farm = created;
-  if (interactive) for (const each of initSwitches()) farm = await offer(each, farm);
+  const farm = interactive ? await offerChoices(created) : created;
   for (const notice of initSwitches().flatMap((each) => each.notice?.(farm) ?? [])) console.log(notice);
   const missingPackages = await Promise.all(initSwitches().map((each) => each.missingPackages?.(farm) ?? []));
   const remaining = await setUpServer(
@@ -89,6 +87,13 @@ async function init(
   );
   const steps = await Promise.all(initSwitches().map((each) => each.nextStep?.(farm)));
   printNextSteps(image, [...steps.filter((step) => step !== undefined), ...remaining]);
+}
+
+async function offerChoices(created: Farm): Promise<Farm> {
+  if (created.autoShim === false) console.log(secureBootNote);
+  let farm = created;
+  for (const each of initSwitches()) farm = await offer(each, farm);
+  return farm;
 }
 
 async function offer({ key, question }: InitSwitch, farm: Farm): Promise<Farm> {
