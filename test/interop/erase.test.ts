@@ -1,9 +1,10 @@
 // Slips with farm user erase and undo, each beside the nearest right input.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, chmodSync, chownSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, chmodSync, chownSync, existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { removeTree } from '../../src/base/files/remove-tree.ts';
 import { commandPath } from '../../src/cli/package.ts';
 import { loadFarm } from '../../src/farm/config/config.ts';
 import { historyFindings } from '../../src/farm/users/history-findings.ts';
@@ -39,6 +40,7 @@ afterEach(() => school.remove());
 it.each([
   ['overlays/root/etc/passwd', 'alice:x:20001:20001::/home/alice:/bin/sh'],
   ['overlays/root/etc/passwd$$HOST=n1$$.hbs', 'alice:x:{{vars.uid}}:100::/home/alice:/bin/sh'],
+  ['overlays/root/var/lib/extrausers$$CLIENT$$/passwd', 'alice:x:20001:100::/home/alice:/bin/sh'],
   ['overlays/root/etc/userdb/alice.user', '{"userName":"alice","uid":20001}'],
   ['images/small/current/root/etc/passwd', 'amiller:x:20001:100::/home/alice:/bin/sh'],
   ['images/small/current/root/etc/nsswitch.conf', 'passwd: files ldap'],
@@ -48,6 +50,24 @@ it.each([
   expect([(await erase('delm')).status, existsSync(diary)]).toEqual([0, false]);
   rmSync(file);
   expect([(await erase('alice')).status, existsSync(thesis)]).toEqual([0, false]);
+});
+
+it("a user stays whose directory service is named behind a symlink, as with Rocky's authselect", async () => {
+  const thesis = homeOfAlice();
+  write('images/small/current/root/etc/authselect/nsswitch.conf', 'passwd: files winbind');
+  symlinkSync('/etc/authselect/nsswitch.conf', school.path('images/small/current/root/etc/nsswitch.conf'));
+  expect([(await erase('alice')).stderr, existsSync(thesis)]).toEqual([expect.stringContaining('nsswitch'), true]);
+});
+
+it.each(['overlays', 'images/staff'])('without the disk of %s, only a recorded leaver is erased', async (part) => {
+  const thesis = homeOfAlice();
+  write(
+    'farm.yaml',
+    readFileSync(school.path('farm.yaml'), 'utf8').replace('profiles: {', '$& staff: { image: staff },'),
+  );
+  symlinkSync(join(school.top, 'unplugged'), school.path(part));
+  expect([(await erase('alice')).stderr, existsSync(thesis)]).toEqual([expect.stringContaining('is missing'), true]);
+  expect([(await erase('delm')).status, existsSync(diary)]).toEqual([0, false]);
 });
 
 it('a user of LDAP is erased only after the steps of the hint', async () => {
@@ -85,6 +105,24 @@ it('a folder that only looks like collected work stays', async () => {
   const files = ['poems', 'class-5c'].map((name) => write(`shared/home/aelm/old/Collected/${name}/2031/delm/a`));
   await erase('delm');
   expect(files.map(existsSync)).toEqual([true, false]);
+});
+
+it('the collected work of a former class goes, whatever its group was called', async () => {
+  write('shared/home/.archive/classes/year5.70500/a');
+  const work = write('shared/home/aelm/Collected/year5/2031/delm/a');
+  expect([(await erase('delm')).status, existsSync(work)]).toEqual([0, false]);
+});
+
+it("a leaver's file goes although its path is too long for the kernel", async () => {
+  const cwd = dirname(write('shared/home/deep/a'));
+  const nest = 'for (1..25) { mkdir "d" x 200; chdir "d" x 200 } open F, ">own"; chown 1004, 0, "own" or die';
+  expect(spawnSync('perl', ['-e', nest], { cwd }).status).toBe(0);
+  try {
+    expect((await erase('delm')).status).toBe(0);
+    expect(listing(cwd)).not.toContain('own');
+  } finally {
+    removeTree(cwd);
+  }
 });
 
 /** Starts an erase whose find(1) waits before it deletes. The result lets it go on, or kills it. */

@@ -4,7 +4,7 @@ import type { ManifestEntry } from '../formats/mtree.ts';
 export type RootFiles = ReadonlyMap<string, Pick<ManifestEntry, 'kind'> & Partial<Pick<ManifestEntry, 'target'>>>;
 
 /** Returns undefined unless `path` resolves to a regular file. */
-export function resolveFileInRoot(files: RootFiles, path: string): string | undefined {
+export function resolveFileInRoot(files: Pick<RootFiles, 'get'>, path: string): string | undefined {
   let trail: string[] = [];
   const open = path.split('/').reverse();
   for (let hops = 0; open.length > 0 && hops < 40; ) {

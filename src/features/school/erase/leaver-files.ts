@@ -2,7 +2,7 @@
 // that a user puts in the way meanwhile, and it copes with any depth.
 import { accessSync, constants, lstatSync, realpathSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { unlessGone } from '../../../base/errors.ts';
+import { unlessError } from '../../../base/errors.ts';
 import { isBelow, isWithin } from '../../../base/files/paths.ts';
 import { mountedError, mountsWithin } from '../../../base/files/remove-tree.ts';
 import { run } from '../../../base/processes.ts';
@@ -10,8 +10,9 @@ import { sharedDirectory } from '../../../farm/config/directory.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
 import { withAccounts } from '../../../farm/config/users/server-account-files.ts';
 import { requireDisks } from '../../../farm/disks/missing.ts';
-import { archivePath } from '../../../farm/users/archive.ts';
+import { archivedEntries, archivePath } from '../../../farm/users/archive.ts';
 import { homesPath } from '../../../farm/users/homes.ts';
+import { classesName } from '../classes.ts';
 import { collectedName } from '../handouts/lesson.ts';
 import type { Leaver } from './leavers.ts';
 
@@ -39,8 +40,11 @@ export async function findFiles(farm: Farm, leavers: readonly Leaver[]): Promise
       place.bytes += Number(size);
     }
   }
+  // Only find can reach a place whose path is too long.
   for (const { path } of places)
-    unlessGone(() => accessSync(sharedDirectory(farm.directory, dirname(path)), constants.W_OK));
+    unlessError(['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'], () =>
+      accessSync(sharedDirectory(farm.directory, dirname(path)), constants.W_OK),
+    );
   return places.sort((one, other) => (one.path < other.path ? -1 : 1));
 }
 
@@ -105,7 +109,10 @@ function wholeDirectories(farm: Farm, leavers: readonly Leaver[], homes: readonl
   const anyOf = (texts: readonly string[]): string =>
     texts.map((text) => text.replace(/[.[\\(){*+?|^$]/g, '\\$&')).join('|');
   const archived = leavers.map(({ name, uid }) => archivePath({ section: 'homes', name, id: uid }));
-  const ownNames = farm.classes.map(({ group }) => group).filter((group) => !group.startsWith('class-'));
+  const former = archivedEntries(farm.directory, homesPath, classesName).map(({ name }) => name);
+  const ownNames = [...farm.classes.map(({ group }) => group), ...former].filter(
+    (group) => !group.startsWith('class-'),
+  );
   const classes = `class-[^/]*|${anyOf(['class', ...ownNames])}`;
   const collected = `.+/${collectedName}/(${classes})/[^/]+/(${anyOf(leavers.map(({ name }) => name))})`;
   return `\\./(${anyOf([...homes, ...archived])}|${collected})(/.*)?`;

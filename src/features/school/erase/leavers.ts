@@ -5,7 +5,7 @@ import type { Farm } from '../../../farm/config/farm.ts';
 import { firstId, isReservedId } from '../../../farm/config/users/user-ids.ts';
 import { readErasures } from '../../../farm/edit/history/erasures.ts';
 import { takenAccounts } from '../../../farm/users/taken-accounts.ts';
-import { isServerAccount, type OtherAccounts, otherAccounts } from './other-accounts.ts';
+import { isServerAccount, type OtherAccounts, otherAccounts, requireAccountDisks } from './other-accounts.ts';
 
 export interface Leaver {
   readonly name: string;
@@ -44,8 +44,10 @@ export function chooseLeavers(farm: Farm, logins: readonly string[], leftBefore 
       'nothing was erased; to erase a present user, run farm user remove first',
     );
   const chosen = leavers.filter(({ name, left }) => logins.includes(name) || (left !== undefined && left < leftBefore));
+  const isRecorded = ({ left, uid }: Leaver): boolean => left !== undefined || recorded.has(uid);
+  if (!chosen.every(isRecorded)) requireAccountDisks(farm);
   const others = otherAccounts(farm);
-  for (const leaver of chosen) requireGone(leaver, leaver.left !== undefined || recorded.has(leaver.uid), others);
+  for (const leaver of chosen) requireGone(leaver, isRecorded(leaver), others);
   return chosen;
 }
 

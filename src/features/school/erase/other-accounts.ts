@@ -1,10 +1,13 @@
 // Finds the accounts that nodes have besides those of farm.yaml: in passwd(5), userdb records and nsswitch.conf(5).
-import { lstatSync, readFileSync } from 'node:fs';
+import { lstatSync, readFileSync, readlinkSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { unlessError } from '../../../base/errors.ts';
 import { listDirectory } from '../../../base/files/list-directory.ts';
 import { overlayDirectory } from '../../../farm/config/directory.ts';
 import type { Farm } from '../../../farm/config/farm.ts';
+import { requireOwnDisks } from '../../../farm/disks/missing.ts';
 import { currentRoot, imagesOf } from '../../../farm/published/file-owners.ts';
+import { type RootFiles, resolveFileInRoot } from '../../../image/root/links.ts';
 
 export interface OtherAccounts {
   /** The file that has each uid. */
@@ -23,15 +26,39 @@ const lists = [
 ];
 const servicePattern = /^passwd:[^#\n]*\b(sss|ldap|nis|nisplus|winbind|db|cache)\b/m;
 
-export function otherAccounts({ directory, profiles, nodes, hasOtherUsers }: Farm): OtherAccounts {
+function rootsOf({ directory, profiles, nodes }: Farm): readonly string[] {
   const images = new Set([...profiles.map(({ image }) => image), ...imagesOf(nodes)]);
-  const roots = [overlayDirectory(directory), ...[...images].map((image) => currentRoot(directory, image))];
+  return [overlayDirectory(directory), ...[...images].map((image) => currentRoot(directory, image))];
+}
+
+/** Throws `disk.missing` if `otherAccounts` would overlook the accounts on a disk. */
+export function requireAccountDisks(farm: Farm): void {
+  const parts = rootsOf(farm).flatMap((root) => lists.map(({ place }) => relative(farm.directory, join(root, place))));
+  requireOwnDisks(farm.directory, parts);
+}
+
+/** Finds files in every tagged version of the directory `place`. A file's symlink is followed as a node would. */
+function filesIn(root: string, place: string, name: RegExp): readonly string[] {
+  const matching = (parent: string, pattern: RegExp) =>
+    (unlessError(['ENOTDIR'], () => listDirectory(join(root, parent))) ?? [])
+      .filter((each) => pattern.test(each))
+      .map((each) => join(parent, each));
+  const get: RootFiles['get'] = (path) => {
+    const stat = lstatSync(join(root, path), { throwIfNoEntry: false });
+    if (stat?.isSymbolicLink()) return { kind: 'symlink', target: readlinkSync(join(root, path)) };
+    return stat?.isFile() ? { kind: 'file' } : undefined;
+  };
+  return [...place.split('/').map(named), name]
+    .reduce((parents, pattern) => parents.flatMap((parent) => matching(parent, pattern)), [''])
+    .flatMap((path) => resolveFileInRoot({ get }, path) ?? [])
+    .map((path) => join(root, path));
+}
+
+export function otherAccounts(farm: Farm): OtherAccounts {
+  const { directory, hasOtherUsers } = farm;
   const read = (place: string, name: RegExp) =>
-    roots
-      .flatMap((root) =>
-        listDirectory(join(root, place)).flatMap((each) => (name.test(each) ? [join(root, place, each)] : [])),
-      )
-      .filter((path) => lstatSync(path).isFile())
+    rootsOf(farm)
+      .flatMap((root) => filesIn(root, place, name))
       .map((path) => ({ path: relative(directory, path), text: readFileSync(path, 'utf8') }));
   const found = lists.flatMap(({ place, name, uid }) => read(place, name).map((file) => ({ ...file, uid })));
   const files = new Map(
