@@ -179,6 +179,14 @@ describe.each(['full', 'proxy'])('the action local, with dhcp: %s,', (dhcp) => {
     expect(files).toEqual(['none', 'none', 'shimx64.efi']);
   });
 
+  it('is not repeated for a boot option that had its turn before the server restarted', async () => {
+    const { ask, order, restart } = await serve(setup);
+    await order('local');
+    expect([ask(0), ask(100, 'http')]).toEqual(['none', 'none']);
+    restart();
+    expect([ask(4, 'http'), ask(200)]).toEqual(['none', 'shimx64.efi']);
+  });
+
   it('ends for a PC without a disk, which keeps asking', async () => {
     const { ask, order } = await serve(setup);
     await order('local');

@@ -27,6 +27,8 @@ interface Turn {
 export class FirmwareBoots {
   /** The boot options that each node has tried in this boot. */
   private readonly turns = new Map<string, Map<string, Turn>>();
+  /** The nodes whose boot began before this server did, so that some of their turns are unknown. */
+  private readonly resumed = new Set<string>();
   private readonly actions: BootActions;
   private readonly clock: Clock;
 
@@ -57,7 +59,8 @@ export class FirmwareBoots {
     if (!isSameBoot) {
       this.turns.delete(name);
       this.actions.note(name, 'began', now);
-    }
+      this.resumed.delete(name);
+    } else if (!this.turns.has(name)) this.resumed.add(name);
     const turns = this.turns.get(name) ?? new Map<string, Turn>();
     this.turns.set(name, turns.set(option, { first: turns.get(option)?.first ?? now, last: now }));
     void this.actions.menu(name, now);
@@ -72,7 +75,8 @@ export class FirmwareBoots {
     // After a restart of the server, only the journal's time is known.
     if (turns === undefined) return now - seen < maxPauseMs;
     const turn = turns.get(option);
-    return turn === undefined || (now - turn.last < maxPauseMs && now - turn.first < maxTurnMs);
+    if (turn !== undefined) return now - turn.last < maxPauseMs && now - turn.first < maxTurnMs;
+    return !this.resumed.has(node.name) || [...turns.values()].some(({ last }) => now - last < maxPauseMs);
   }
 
   /** Returns when the journal last recorded a one-shot `local` as served; undefined if none is under way. */
