@@ -158,7 +158,10 @@ export class Wiring {
     const { bootTracker } = this.state;
     this.context.yieldToDhcp();
     this.gate.noteDhcp(exchange);
-    if (!bootTracker.admitDhcp(exchange, sourcePort)) return;
+    if (!bootTracker.admitDhcp(exchange, sourcePort)) {
+      this.noteUnprovenBoot(exchange);
+      return;
+    }
     const { boots } = bootTracker.recordDhcp(exchange);
     this.trackDhcpReply(exchange, boots);
     const { name: node, address } = exchange.host ?? {};
@@ -166,6 +169,17 @@ export class Wiring {
       this.nodeServices.release(address);
       bootTracker.peers.forget(address);
     }
+  }
+
+  /**
+   * Behind a relay, a quick reboot looks like a user's request. It consumes a one-shot `local` as a menu would, and the
+   * next report of a node that has not rebooted restores that.
+   */
+  private noteUnprovenBoot(exchange: DhcpExchange): void {
+    const { live, bootTracker } = this.state;
+    const node = live.published.byName.get(exchange.host?.name ?? '');
+    if (node === undefined || node.network.link.kind === 'direct' || bootTracker.runsBehindTunnel(node)) return;
+    if (exchange.relay !== undefined) this.firmwareBoots.note(node, exchange);
   }
 
   /** Stops following the disk, and ends the web UI's streams, for which the HTTP servers would wait. */
